@@ -45,7 +45,7 @@ const BENCHES: Readonly<
   failover: { what: 'how long writes wait when the leader is killed', run: benchFailover },
   rebuild: { what: 'a follower of 1 GB rebuilt by snapshot under load', run: benchRebuild },
   move: { what: 'moving from Redis: the lag, the pause, and loading an RDB file', run: benchMove },
-  memory: { what: 'the memory budget under 10,000 clients that hold long values', run: benchMemory },
+  memory: { what: 'the memory budget of nodes and a proxy under floods', run: benchMemory },
   soak: { what: 'rate, memory and pauses under a long load, then a restart', run: benchSoak },
   metrics: { what: 'what counting and scraping cost', run: benchMetrics },
   vectors: { what: 'vector search against hnswlib, faiss and usearch', run: benchVectors },

@@ -1,60 +1,103 @@
-/**
- * Measures a node's memory under almost 10,000 misbehaving clients. They either request a long value and never read it, or
- * send a long SET and never finish it.
- */
-import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
+/** Measures the private memory of three nodes and a proxy under the loads of `floods.ts`, and what another client notices. */
+import type { Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Client } from '../src/client/client.ts';
+import { ProxyProcess } from '../test/process/proxy_process.ts';
+import { FLOODS, type Flood, openSockets } from './floods.ts';
 import { memoryBytes, startCluster } from './servers.ts';
 
-const CONNECTIONS = 9990;
 const MIB = 1024 * 1024;
-const SECONDS = 25;
 const HOST = '127.0.0.1';
+const BUDGET = ['--memory-bytes', '512MiB'];
+const TARGETS = ['leader', 'follower', 'proxy'] as const;
+const SAMPLE_MS = 10;
+const USAGE = `Usage: npm run bench -- memory [FLOOD...] [TARGET...]
 
-const FLOODS = {
-  'GET of 8 MiB, never read': Buffer.from('GET long\r\n'),
-  '1 MiB of an unfinished SET': Buffer.from(`SET k ${'v'.repeat(MIB)}`),
-};
+  floods:  ${Object.keys(FLOODS).join(', ')}
+  targets: ${TARGETS.join(', ')}
+`;
 
-export async function benchMemory(args: readonly string[]): Promise<void> {
-  if (args.length > 0) {
-    process.stdout.write('Usage: npm run bench -- memory\n');
-    return;
-  }
-  for (const [name, bytes] of Object.entries(FLOODS))
-    process.stdout.write(`${name}: ${await flood(bytes)}\n`);
+export interface FloodFigures {
+  /** The peak of the largest node, and of the proxy. */
+  readonly nodeMib: number;
+  readonly proxyMib: number;
+  readonly seconds: number;
+  readonly failures: number;
+  readonly elections: number;
+  /** Of another client, which writes a few bytes at a time. */
+  readonly otherFailures: number;
+  readonly otherWaitMs: number;
 }
 
-async function flood(bytes: Uint8Array): Promise<string> {
-  const { ports, pids, stop } = await startCluster(3, ['--memory-bytes', '512MiB']);
+export async function benchMemory(args: readonly string[]): Promise<void> {
+  if (args.some((word) => !(word in FLOODS) && !TARGETS.some((target) => target === word))) {
+    process.stdout.write(USAGE);
+    return;
+  }
+  const chosen = <Name extends string>(all: readonly Name[]): readonly Name[] =>
+    all.some((name) => args.includes(name)) ? all.filter((name) => args.includes(name)) : all;
+  process.stdout.write(
+    "| flood | at | node, MiB | proxy, MiB | seconds | failed | elections | other's failures | other's longest wait, ms |\n",
+  );
+  for (const name of chosen(Object.keys(FLOODS) as (keyof typeof FLOODS)[]))
+    for (const target of chosen(TARGETS)) {
+      const figures = Object.values(await measureFlood(FLOODS[name], target));
+      process.stdout.write(`| ${[name, target, ...figures].join(' | ')} |\n`);
+    }
+}
+
+/** @throws if a process has ended. */
+export async function measureFlood(
+  flood: Flood,
+  target: (typeof TARGETS)[number],
+  flags: readonly string[] = [],
+): Promise<FloodFigures> {
+  const { ports, pids, stop } = await startCluster(3, [...BUDGET, ...flags]);
+  const proxy = target === 'proxy' ? await ProxyProcess.start(ports, ...BUDGET) : null;
+  const port = proxy?.port ?? ports[target === 'leader' ? 0 : 1];
   const sockets: Socket[] = [];
-  let peak = 0;
-  const sampler = setInterval(() => {
-    peak = Math.max(peak, ...pids.map(memoryBytes));
-  }, 50);
+  let [nodeBytes, proxyBytes] = [0, 0];
+  const sample = (): void => {
+    nodeBytes = Math.max(nodeBytes, ...pids.map(memoryBytes));
+    if (proxy !== null) proxyBytes = Math.max(proxyBytes, memoryBytes(proxy.pid));
+  };
+  const sampler = setInterval(sample, SAMPLE_MS);
   try {
-    const client = await Client.connect({ host: HOST, port: ports[0] });
-    await client.set('long', new Uint8Array(8 * MIB));
-    while (sockets.length < CONNECTIONS) {
-      const socket = connect(ports[0], HOST).pause();
-      sockets.push(socket.on('error', () => {}));
-      await once(socket, 'connect');
+    const [other, operator] = await Promise.all(
+      [port, ports[0]].map((one) => Client.connect({ host: HOST, port: one })),
+    );
+    const firstTerm = await termOf(operator);
+    let [isOver, otherFailures, otherWaitMs] = [false, 0, 0];
+    const startMs = performance.now();
+    const flooding = flood(async (count) => {
+      const opened = await openSockets(port, count);
+      sockets.push(...opened);
+      return opened;
+    }).finally(() => {
+      isOver = true;
+    });
+    for (; !isOver; await pause(SAMPLE_MS)) {
+      const sentMs = performance.now();
+      if ((await other.command('INCR', 'n')).type === 'error') otherFailures++;
+      otherWaitMs = Math.max(otherWaitMs, Math.round(performance.now() - sentMs));
     }
-    for (const socket of sockets) socket.write(bytes);
-    const other = { writes: 0, failed: 0, longestMs: 0 };
-    for (const endMs = performance.now() + 1000 * SECONDS; performance.now() < endMs; await pause(100)) {
-      const startMs = performance.now();
-      if ((await client.command('INCR', 'n')).type === 'error') other.failed++;
-      other.writes++;
-      other.longestMs = Math.max(other.longestMs, performance.now() - startMs);
-    }
-    client.close();
-    return `at most ${(peak / MIB).toFixed(0)} MiB a node; of another client's ${other.writes} writes ${other.failed} failed, the slowest took ${other.longestMs.toFixed(0)} ms`;
+    const seconds = Math.round((performance.now() - startMs) / 100) / 10;
+    const [failures, elections] = [await flooding, (await termOf(operator)) - firstTerm];
+    for (const client of [other, operator]) client.close();
+    sample();
+    if (Number.isNaN(nodeBytes + proxyBytes)) throw new Error('a process has ended');
+    const [nodeMib, proxyMib] = [nodeBytes, proxyBytes].map((bytes) => Math.round(bytes / MIB));
+    return { nodeMib, proxyMib, seconds, failures, elections, otherFailures, otherWaitMs };
   } finally {
     clearInterval(sampler);
     for (const socket of sockets) socket.destroy();
+    await proxy?.end();
     await stop();
   }
+}
+
+async function termOf(client: Client): Promise<number> {
+  const reply = await client.command('INFO');
+  const text = reply.type === 'bulk' && reply.value !== null ? Buffer.from(reply.value).toString() : '';
+  return Number(/^term:(\d+)/m.exec(text)?.[1]);
 }

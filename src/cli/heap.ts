@@ -1,12 +1,7 @@
 /** Tunes V8's garbage collector for a server. The heap's sizes are fixed when Node starts, but V8 reads these flags anew. */
-import { PerformanceObserver } from 'node:perf_hooks';
 import { setFlagsFromString } from 'node:v8';
-import type { ClientMemory } from '../server/connection/client_memory.ts';
+import { runInNewContext } from 'node:vm';
 import { HEAP_GROWTH } from '../server/options/memory_plan.ts';
-
-/** Early enough that the heap has shrunk when the clients' memory is full. */
-const PRESSURE_SHARE = 0.4;
-const RECOUNT_MS = 1000;
 
 /**
  * V8 counts buffers as heap growth when it schedules full collections. A node's heap starts at about 12 MB, and its sockets
@@ -18,29 +13,24 @@ export function spaceOutCollections(): void {
 }
 
 /**
- * Node 24 grows its young generation to 128 MiB. That saves processor time, and fits into the budget while clients leave their
- * share unused. While they need it, full collections give that memory back.
- * @returns A function that ends the watch.
+ * Node 24 grows its young generation to 128 MiB, which saves processor time. With `small`, full collections give that back, and
+ * the old generation grows in small steps.
  */
-export function shrinkHeapUnderPressure(
-  clients: Pick<ClientMemory, 'bytes' | 'bytesMax' | 'recount'>,
-): () => void {
-  let wasPressed = false;
-  let recountAtMs = 0;
-  const observer = new PerformanceObserver(() => {
-    // The running total may include replies that have left.
-    if (wasPressed && performance.now() >= recountAtMs) {
-      recountAtMs = performance.now() + RECOUNT_MS;
-      clients.recount();
-    }
-    const isPressed = clients.bytes > PRESSURE_SHARE * clients.bytesMax;
-    // On Node 20 the first flag also caps the young generation of threads that start later.
-    if (isPressed !== wasPressed)
-      setFlagsFromString(
-        isPressed ? '--optimize-for-size' : '--no-optimize-for-size --max-semi-space-size=0',
-      );
-    wasPressed = isPressed;
-  });
-  observer.observe({ type: 'gc' });
-  return () => observer.disconnect();
+export function sizeHeap(size: 'small' | 'fast'): void {
+  // On Node 20 the first flag also caps the young generation of threads that start later.
+  setFlagsFromString(
+    size === 'small' ? '--optimize-for-size' : '--no-optimize-for-size --max-semi-space-size=0',
+  );
+}
+
+let collect: (() => void) | null = null;
+
+/** Runs a full collection. */
+export function collectGarbage(): void {
+  if (collect === null) {
+    setFlagsFromString('--expose-gc');
+    collect = runInNewContext('gc') as () => void;
+    setFlagsFromString('--no-expose-gc');
+  }
+  collect();
 }

@@ -17,6 +17,7 @@ import { diskSpace } from '../io/node/disk_space.ts';
 import { GuardedDisk } from '../io/node/guarded_disk.ts';
 import { NodeLogger } from '../io/node/logger.ts';
 import { openFilesMax } from '../io/node/open_files.ts';
+import { containerLimitBytes } from '../io/node/process_memory.ts';
 import { NodeRandom } from '../io/node/random.ts';
 import { notifySystemd } from '../io/node/systemd.ts';
 import type { NodeTls } from '../io/node/tls.ts';
@@ -24,6 +25,7 @@ import type { AdminServer } from '../server/admin/admin_server.ts';
 import { NodeQuestions } from '../server/admin/console/node_questions.ts';
 import { SPARE_FILE } from '../server/cluster/disk/spare_file.ts';
 import { Node, type NodeOptions } from '../server/node/node.ts';
+import { leastBudget, MEMORY_BYTES } from '../server/options/memory_plan.ts';
 import { CONNECTIONS_MAX } from '../server/options/node_options.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
 import type { Values } from './args.ts';
@@ -31,8 +33,9 @@ import { clearDirectory } from './clear_directory.ts';
 import { noteDefect, takeDefectNote } from './defect_note.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given } from './given.ts';
-import { shrinkHeapUnderPressure, spaceOutCollections } from './heap.ts';
+import { spaceOutCollections } from './heap.ts';
 import { founderIdentity, join, joinAnew, readIdentity, writeIdentity } from './identity.ts';
+import { guardMemory } from './memory_guard.ts';
 import { checkHandshake, describeExposure, networkOf } from './node_security.ts';
 import { accessOf, securityOf } from './security_flags.ts';
 import { diskOptionsOf, tuningOf } from './settings.ts';
@@ -77,7 +80,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
   const security = securityOf(flags);
   const network = networkOf(flags, logger);
   await checkHandshake(flags);
-  const tuning = tuningOf(flags);
+  const tuning = tuningOf(flags, containerLimitBytes());
   const diskOptions = diskOptionsOf(flags);
   const disk = new NodeDisk(diskOptions);
   mkdirSync(directory, { recursive: true });
@@ -141,7 +144,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
     );
   });
   setStopper(stopperOf(node, logger));
-  shrinkHeapUnderPressure(node.internals.clients.memory);
+  keepBudget(node, diskOptions.pageCacheBytes ?? 0, logger);
   const { limit: connections } = node.internals.clients.connections;
   if (openFiles !== null && connections < connectionsWanted)
     logger.log('warn', 'connections-limited', { connections, open_files: openFiles });
@@ -155,6 +158,19 @@ export async function startNode(options: HostOptions): Promise<Node> {
   admin?.serve(node, questions);
   if (!node.isStopped) notifySystemd('READY=1', logger);
   return node;
+}
+
+/** @param cacheBytes The page cache, which the node's own budget leaves out. */
+function keepBudget(node: Node, cacheBytes: number, logger: NodeLogger): void {
+  const { options, clients, vectorMemory } = node.internals;
+  const { memoryBytes = MEMORY_BYTES } = options;
+  const keptBytes = cacheBytes + leastBudget({ ...options, memoryBytes }, 'keeps');
+  warnOfBudget(cacheBytes + memoryBytes, keptBytes, logger);
+  guardMemory(clients.memory, () => keptBytes + Math.max(0, vectorMemory.bytes - vectorMemory.bytesMax));
+}
+
+export function warnOfBudget(bytes: number, keptBytes: number, logger: NodeLogger): void {
+  if (keptBytes > bytes) logger.log('warn', 'memory-budget-too-small', { bytes, least_bytes: keptBytes });
 }
 
 export function loggerOf({

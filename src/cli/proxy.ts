@@ -7,16 +7,19 @@ import { type Address, formatAddress, isLoopback, parseAddresses, parseHost } fr
 import type { LogLevel } from '../io/logger.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { NodeNetwork } from '../io/node/network.ts';
+import { containerLimitBytes } from '../io/node/process_memory.ts';
 import { NodeRandom } from '../io/node/random.ts';
 import { notifySystemd } from '../io/node/systemd.ts';
 import type { Answers } from '../protocol/command.ts';
 import { RedisProxy } from '../proxy/proxy.ts';
-import { PROXY_MEMORY_BYTES, PROXY_TIMEOUT_MS } from '../proxy/proxy_options.ts';
+import { PROXY_TIMEOUT_MS } from '../proxy/proxy_options.ts';
+import { budgetWithin, clientShareOf, PROXY_BYTES_MIN } from '../server/options/memory_plan.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given, givenPath } from './given.ts';
 import { spaceOutCollections } from './heap.ts';
-import { loggerOf } from './host.ts';
+import { loggerOf, warnOfBudget } from './host.ts';
+import { guardMemory } from './memory_guard.ts';
 import { bytes, ms, port, textOption } from './options.ts';
 import { accessOf, TLS_FLAGS } from './security_flags.ts';
 import { SETTINGS, sentinelNamesOf } from './settings.ts';
@@ -24,6 +27,7 @@ import { setStopper } from './stop_request.ts';
 import { version } from './version.ts';
 
 const MIB = 1024 * 1024;
+const BUDGET_BYTES = 512 * MIB;
 const LISTEN_POLL_MS = 5;
 const SHARED = [
   'admin-port',
@@ -61,10 +65,10 @@ export const PROXY_COMMAND: Subcommand = {
     socket: textOption('PATH', 'A Unix socket to listen on, for its user and group'),
     'timeout-ms': ms(PROXY_TIMEOUT_MS, 100, 60_000, 'How long a command is repeated until it fails'),
     'memory-bytes': bytes(
-      PROXY_MEMORY_BYTES,
-      MIB,
+      0,
+      0,
       1024 * 1024 * MIB,
-      "Budget for clients' commands and unread replies",
+      "Private memory of the process; 0: three quarters of the container's limit, or 512MiB",
     ),
     ...TLS_FLAGS,
     ...Object.fromEntries(SHARED.map((name) => [name, SETTINGS[name]])),
@@ -83,6 +87,10 @@ export function checkProxy(values: Values): { nodes: readonly Address[]; listen:
     ...(values.port === 0 ? [] : [{ host, port: Number(values.port) }]),
     ...(values.socket === '' ? [] : [{ host: resolve(givenPath(String(values.socket))), port: 0 }]),
   ];
+  if (Number(values['memory-bytes']) > 0 && Number(values['memory-bytes']) < MIB)
+    throw new UsageError(
+      `memory-bytes must be at least 1MiB, not ${values['memory-bytes']} bytes: add a unit`,
+    );
   if (listen.length === 0) throw new UsageError('--port 0 needs --socket');
   if (Boolean(values['tls-cert']) !== Boolean(values['tls-key']))
     throw new UsageError('--tls-cert and --tls-key go together');
@@ -100,6 +108,9 @@ async function runProxy(values: Values): Promise<void> {
   setStopper({ stop: () => process.exit(0) });
   spaceOutCollections();
   if (socket !== undefined) await removeIfAbandoned(socket);
+  const limitBytes = containerLimitBytes();
+  const budgetBytes =
+    Number(values['memory-bytes']) || (limitBytes === null ? BUDGET_BYTES : budgetWithin(limitBytes));
   const proxy = new RedisProxy({
     nodes,
     listen,
@@ -111,13 +122,16 @@ async function runProxy(values: Values): Promise<void> {
     limits: { keyBytes, valueBytes, lineBytes: keyBytes + valueBytes, answers: values.answers as Answers },
     connectionsMax: Number(values['connections-max']),
     idleTimeoutSeconds: Number(values['idle-timeout-seconds']),
-    memoryBytes: Number(values['memory-bytes']),
+    memoryBytes: clientShareOf(budgetBytes),
     sentinelNames: sentinelNamesOf(values),
     onFailure: (error) => {
       process.stderr.write(`envelopedb: the proxy cannot go on: ${error.message}\n`);
       process.exit(exitStatusOf(error));
     },
   });
+  const keptBytes = Math.max(budgetBytes, PROXY_BYTES_MIN);
+  warnOfBudget(budgetBytes, keptBytes, logger);
+  guardMemory(proxy.memory, () => keptBytes);
   setStopper({
     stop: (cause) => {
       logger.log('info', 'stopping', { cause });

@@ -16,7 +16,7 @@ import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
 import { DEFAULT_SNAPSHOT_LIMITS } from '../replica/transfer/snapshots.ts';
 import { IDLE_SECONDS_MAX } from '../server/connection/idle_timeout.ts';
-import { MEMORY_BYTES, memoryPlan } from '../server/options/memory_plan.ts';
+import { budgetWithin, leastBudget, MEMORY_BYTES, memoryPlan } from '../server/options/memory_plan.ts';
 import {
   CONNECTIONS_MAX,
   DEFAULT_SLOW_LOG,
@@ -114,7 +114,12 @@ export const SETTINGS = {
     'Keeps an upgrade undoable: the cluster stays at this peer revision until member finish-upgrade; 0: no hold',
   ),
 
-  'memory-bytes': bytes(MEMORY_BYTES, MIB, TIB, 'Budget for memtables, caches, vectors and clients'),
+  'memory-bytes': bytes(
+    0,
+    0,
+    TIB,
+    "Private memory of the process; 0: three quarters of the container's limit, or 1GiB",
+  ),
   'resident-bytes': bytes(
     0,
     ...LIMITS.residentBytes,
@@ -256,8 +261,11 @@ function holdOf(revision: number): number {
   );
 }
 
-/** @throws UsageError if settings conflict. */
-export function tuningOf(given: Values): Partial<NodeOptions> {
+/**
+ * @param limitBytes The memory that the node's container may use, if that is limited.
+ * @throws UsageError if settings conflict.
+ */
+export function tuningOf(given: Values, limitBytes: number | null = null): Partial<NodeOptions> {
   const values = { ...defaultsOf(SETTINGS), ...given };
   const number = (name: keyof typeof SETTINGS): number => Number(values[name]);
   const numbers = (fields: readonly string[]): Record<string, number> =>
@@ -287,7 +295,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     scriptLimits: scriptLimitsOf(number),
     luaRunner: new ThreadLuaRunner(),
     // The disk owns the page cache, so the node's budget excludes it.
-    memoryBytes: number('memory-bytes') - number('page-cache-bytes'),
+    memoryBytes: (number('memory-bytes') || MEMORY_BYTES) - number('page-cache-bytes'),
     diskReserveBytes: number('disk-reserve-bytes'),
     holdRevision: holdOf(number('hold-revision')),
     sentinelPort: number('sentinel-port'),
@@ -315,6 +323,10 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
       compressions: nodeCompressions,
     },
   };
+  if (limitBytes !== null && number('memory-bytes') === 0) {
+    const memoryBytes = budgetWithin(limitBytes) - number('page-cache-bytes');
+    return { ...tuning, memoryBytes: leastBudget({ ...tuning, memoryBytes }, 'starts') };
+  }
   try {
     memoryPlan(tuning);
   } catch (error) {

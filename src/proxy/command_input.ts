@@ -4,10 +4,13 @@ import { Queue } from '../base/queue.ts';
 import { concatBytes } from '../codec/bytes.ts';
 import { ClientParser } from '../protocol/client_parser.ts';
 import type { ClientCommand, Commands, FoundCommand, ProtocolLimits } from '../protocol/command.ts';
+import { heapBytesOf } from '../server/connection/heap_bytes.ts';
 
 const EMPTY = new Uint8Array(0);
 /** Room for the framing and the options of the longest command that a parser accepts. */
 const SPARE_BYTES = 4 * 1024 * 1024;
+/** The memory of a `Parsed` beside its command. */
+const PARSED_BYTES = 200;
 
 export interface Parsed {
   readonly command: ClientCommand;
@@ -17,6 +20,10 @@ export interface Parsed {
   readonly bytes: Uint8Array;
   /** Counts the connection's commands. */
   readonly number: number;
+}
+
+export function heldBytesOf({ command, bytes }: Parsed): number {
+  return PARSED_BYTES + bytes.length + heapBytesOf(command);
 }
 
 export class CommandInput {

@@ -16,6 +16,7 @@ import { ScriptCache } from '../script/script_cache.ts';
 import { ClientMemory } from '../server/connection/client_memory.ts';
 import { CommandStatistics } from '../server/connection/command_statistics.ts';
 import { IdleTimeout } from '../server/connection/idle_timeout.ts';
+import { WriteAdmission } from '../server/connection/write_admission.ts';
 import { clientLine } from '../server/features/client_list/client_line.ts';
 import { COMMAND_TABLE } from '../server/features/command_table.ts';
 import { CONNECTIONS_MAX } from '../server/options/node_options.ts';
@@ -47,6 +48,7 @@ export class RedisProxy implements ProxyParts {
   readonly scripts = new ScriptCache();
   readonly seenMessages = new SeenMessages();
   readonly memory: ClientMemory;
+  readonly writes: WriteAdmission;
   readonly statistics = new CommandStatistics();
   readonly counts = { clients: 0, rejected: 0, bytesIn: 0, bytesOut: 0, closedSubscribers: 0 };
   readonly #sessions = new Map<
@@ -69,10 +71,12 @@ export class RedisProxy implements ProxyParts {
     this.timeoutMs = options.timeoutMs ?? PROXY_TIMEOUT_MS;
     this.logins = new Logins(options, this.timeoutMs);
     const sessions = () => [...this.#sessions.values()].map(({ session }) => session);
+    this.writes = new WriteAdmission(clock);
     this.memory = new ClientMemory(
       { clientBytesMax: options.memoryBytes ?? PROXY_MEMORY_BYTES },
       sessions,
       options,
+      { writes: this.writes, waitMs: this.timeoutMs },
     );
     this.#idleTimeout = new IdleTimeout(clock, (sinceMs) => {
       for (const [client, { session }] of this.#sessions)

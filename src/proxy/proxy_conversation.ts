@@ -7,7 +7,7 @@ import { breaksIfRefused, DISCARD_WITHOUT_MULTI } from '../server/connection/mul
 import { replyWhileSubscribed } from '../server/connection/subscribed_mode.ts';
 import { TRACKING_HANDLERS } from '../server/features/tracking/tracking_commands.ts';
 import type { Relayed } from '../wire/envelopedb_pb.ts';
-import type { Parsed } from './command_input.ts';
+import { CommandInput, type Parsed } from './command_input.ts';
 import { isOwn } from './own_commands.ts';
 import { isError } from './part.ts';
 import type { ProxyClient } from './proxy_client.ts';
@@ -29,11 +29,20 @@ export class ProxyConversation {
   constructor(client: ProxyClient, proxy: ProxyParts) {
     this.#client = client;
     this.#proxy = proxy;
-    this.#block = new TransactionBlock(proxy.limits);
+    this.#block = new TransactionBlock(proxy.limits, () => {
+      const input = new CommandInput(proxy.limits, proxy.commands);
+      input.parser.bucket = client.parser.bucket;
+      return input;
+    });
   }
 
   get heldBytes(): number {
-    return this.#block.bytes;
+    return this.#block.heldBytes;
+  }
+
+  /** Between MULTI and EXEC. */
+  get isQueueing(): boolean {
+    return this.#block.isOpen;
   }
 
   /** The command needs a login first, or `own_commands.ts` executes it. Both wait for the replies to earlier commands. */

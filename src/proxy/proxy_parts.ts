@@ -5,6 +5,7 @@ import type { Commands, ProtocolLimits } from '../protocol/command.ts';
 import type { ScriptCache } from '../script/script_cache.ts';
 import type { ClientMemory } from '../server/connection/client_memory.ts';
 import type { CommandStatistics } from '../server/connection/command_statistics.ts';
+import type { WriteAdmission } from '../server/connection/write_admission.ts';
 import type { ClientRegistry } from '../server/features/client_list/client_commands.ts';
 import type { Login } from './logins.ts';
 import type { ProxyClient } from './proxy_client.ts';
@@ -21,6 +22,7 @@ export interface ProxyParts extends ClientRegistry, FeedHost {
   readonly scripts: ScriptCache;
   readonly seenMessages: SeenMessages;
   readonly memory: ClientMemory;
+  readonly writes: WriteAdmission;
   readonly statistics: CommandStatistics;
   /** Totals since the start. */
   readonly counts: Record<'clients' | 'rejected' | 'bytesIn' | 'bytesOut' | 'closedSubscribers', number>;

@@ -18,11 +18,13 @@ import { plainAnswer } from '../protocol/answer.ts';
 import { RESP_CODEC } from '../protocol/codecs.ts';
 import { errorReply, type FailureCode, failureReply, type Reply } from '../protocol/reply.ts';
 import { UNREAD_BYTES_MAX, WAITING_BYTES_MAX } from '../server/connection/back_pressure.ts';
-import { ALLOWANCE_BYTES, MEMORY_FULL } from '../server/connection/client_memory.ts';
+import { MEMORY_FULL } from '../server/connection/client_memory.ts';
 import { CommandLoop, type LoopedSession } from '../server/connection/command_loop.ts';
 import { countError } from '../server/connection/command_statistics.ts';
 import { NO_AUTH } from '../server/connection/hello.ts';
+import { ALLOWANCE_BYTES } from '../server/connection/read_admission.ts';
 import { UNREAD_MESSAGE_BYTES_MAX } from '../server/connection/subscriber.ts';
+import { needsCredit } from '../server/connection/write_admission.ts';
 import { type Relayed, RelayStatus } from '../wire/envelopedb_pb.ts';
 import { CommandInput, type Parsed } from './command_input.ts';
 import { failureOf } from './logins.ts';
@@ -68,6 +70,8 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
   #next: Parsed | Unit | null = null;
   /** The reply to a blocking command that CLIENT UNBLOCK has ended, if it finds nothing. */
   #unblocked: Result | null = null;
+  /** Null until a round has needed credit. */
+  #releaseCredit: (() => void) | null = null;
   #hasInputEnded = false;
   #ending: 'no' | 'after-answers' | 'closed' = 'no';
   /** The connection has released its buffers. */
@@ -122,17 +126,30 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
     if (this.#isDestroyed) return 0;
     return (
       this.#input.heldBytes +
-      this.#round.bytes +
+      this.#parsedBytes +
       this.#heldReplyBytes +
       this.#pieceBytes +
-      this.#conversation.heldBytes +
       (this.client.tracker?.bytes ?? 0) +
       this.#connection.bufferedBytes
     );
   }
 
+  get inputBytes(): number {
+    // A blocked client must not keep a permit. What it sends meanwhile has a limit of its own.
+    return (this.isBusy ? 0 : this.#input.heldBytes) + this.#parsedBytes;
+  }
+
+  get #parsedBytes(): number {
+    const nextBytes = this.#next instanceof Unit ? this.#next.heldBytes : 0;
+    return this.#round.heldBytes + nextBytes + this.#conversation.heldBytes;
+  }
+
+  wake(): void {
+    this.#loop.proceed();
+  }
+
   isIdleSince(ms: number): boolean {
-    return this.#busy === 0 && this.#activeAtMs < ms;
+    return this.#busy === 0 && this.#activeAtMs < ms && !this.#proxy.memory.readers.isPaused(this);
   }
 
   evict(): void {
@@ -222,6 +239,8 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
   }
 
   onProgress(part: Part): void {
+    // From here on the round may wait for its client to read.
+    this.#returnCredit();
     this.#stalled.add(part);
     this.#resumeParts();
   }
@@ -274,7 +293,9 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
     const { command, bytes } = parsed;
     if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal))
       this.#ending = 'after-answers';
-    if (bytes.length > ALLOWANCE_BYTES && this.#proxy.memory.isFull)
+    const { isQueueing, heldBytes } = this.#conversation;
+    const keptBytes = bytes.length + (isQueueing && command.verb !== 'discard' ? heldBytes : 0);
+    if (keptBytes > ALLOWANCE_BYTES && this.#proxy.memory.readers.refuses(this))
       return this.#conversation.refuse(parsed, NO_MEMORY);
     return this.#conversation.take(parsed);
   }
@@ -293,8 +314,33 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
       return;
     }
     this.#busy = parts.size;
-    this.#parts = [];
-    for (const units of parts.values()) this.#parts.push(new Part(this, units));
+    this.#parts = [...parts.values()].map((units) => new Part(this, units));
+    const bytes = this.#round.writtenBytes;
+    if (needsCredit(bytes)) this.#admit(bytes);
+    else this.#sendParts();
+  }
+
+  #admit(bytes: number): void {
+    this.#proxy.writes.add({
+      bytes,
+      deadlineMs: this.#startedAtMs + this.timeoutMs,
+      start: (release) => {
+        this.#releaseCredit = release;
+        if (this.isOpen) this.#sendParts();
+        else release();
+      },
+      refuse: (why) => {
+        for (const unit of [...this.#round.parts.values()].flat()) {
+          unit.reply = this.#encode(plainAnswer(why));
+          countError(this.#proxy.statistics.of(unit.last.found), 'overloaded');
+        }
+        this.#busy = 0;
+        this.#reply();
+      },
+    });
+  }
+
+  #sendParts(): void {
     for (const part of this.#parts) part.send();
     if (this.#hasInputEnded && this.isBlocked) this.#close();
   }
@@ -311,7 +357,6 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
       this.#reply();
     };
     this.#busy = 1;
-    this.#parts = [];
     this.client.lastCommand = parsed.found?.name ?? this.client.lastCommand;
     if (this.#conversation.needsLogin(parsed))
       this.#own.confirm((refusal) => finish(refusal && this.#conversation.refuse(parsed, refusal)));
@@ -345,8 +390,11 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
 
   /** Sends the remaining replies of the round. */
   #reply(): void {
-    const { units } = this.#round;
+    const { units, parts } = this.#round;
+    this.#returnCredit();
+    if (parts.size > 0 || !this.#conversation.isQueueing) this.#proxy.memory.readers.leave(this);
     this.#round = new Round();
+    this.#parts = [];
     this.#unblocked = null;
     this.#heldReplyBytes = 0;
     if (this.#ending === 'closed') return;
@@ -384,6 +432,11 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
     this.#connection.write(bytes);
   }
 
+  #returnCredit(): void {
+    this.#releaseCredit?.();
+    this.#releaseCredit = null;
+  }
+
   #encode(reply: Reply): Uint8Array {
     return RESP_CODEC.write(reply, this.client, 'unsafe');
   }
@@ -396,6 +449,8 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
 
   #release(): void {
     this.#ending = 'closed';
+    this.#returnCredit();
+    this.#proxy.memory.readers.leave(this);
     for (const part of this.#parts) part.cancel();
     this.#stalled.clear();
     this.#input.abandon();

@@ -6,9 +6,10 @@
 import { addTo } from '../base/add_to.ts';
 import { size } from '../base/sizes.ts';
 import type { Engine } from '../client/driver/engine/engine.ts';
+import { isBlocking } from '../server/connection/command_class.ts';
 import type { Unit } from './unit.ts';
 
-const ROUND_COMMANDS = size('proxy-round-commands', 1024, 3);
+export const ROUND_COMMANDS = size('proxy-round-commands', 1024, 3);
 const ROUND_BYTES = size('proxy-round-bytes', 1024 * 1024, 512);
 /** The part of the units that may need several shards. */
 const SEVERAL = -1;
@@ -18,6 +19,9 @@ export class Round {
   readonly units: Unit[] = [];
   readonly parts = new Map<number, Unit[]>();
   bytes = 0;
+  heldBytes = 0;
+  /** The memory of the units that write and do not block. */
+  writtenBytes = 0;
   #commands = 0;
   /** Later units must follow all earlier ones, so they join only if there is one part. */
   #isOrdered = false;
@@ -42,6 +46,7 @@ export class Round {
     this.units.push(unit);
     this.#commands++;
     this.bytes += unit.reply?.length ?? 0;
+    this.heldBytes += unit.reply?.length ?? 0;
   }
 
   /** Returns false if the unit must wait for the next round. */
@@ -59,6 +64,8 @@ export class Round {
     this.units.push(unit);
     addTo(this.parts, part, unit);
     this.bytes += unit.bytes;
+    this.heldBytes += unit.heldBytes;
+    if (unit.mayWrite && !isBlocking(unit.last.command)) this.writtenBytes += unit.heldBytes;
     this.#commands += unit.commands.length;
     this.#isOrdered = isOrdered;
     this.#isClosed = !unit.isPlain;

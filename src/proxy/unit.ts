@@ -8,7 +8,7 @@ import type { ClientCommand } from '../protocol/command.ts';
 import { textOf } from '../script/values.ts';
 import { mayWrite } from '../server/frontends/calls/errors.ts';
 import type { Watched } from '../wire/envelopedb_pb.ts';
-import type { Parsed } from './command_input.ts';
+import { heldBytesOf, type Parsed } from './command_input.ts';
 
 const NONE: readonly never[] = [];
 /** Whether a script's source names PUBLISH. */
@@ -22,6 +22,8 @@ export class Unit {
   /** The keys that it names. Null if it may touch any. */
   keys: Uint8Array[] | null = [];
   bytes = 0;
+  /** A transaction may have so many words that they take far more memory than its bytes. */
+  readonly heldBytes: number;
   /** It may share a call with other units. */
   isPlain: boolean;
   mayWrite = false;
@@ -44,6 +46,8 @@ export class Unit {
       this.bytes += bytes.length;
       this.#add(command);
     }
+    this.heldBytes =
+      commands.length === 1 ? this.bytes : commands.reduce((sum, one) => sum + heldBytesOf(one), 0);
     for (const source of sources) this.mayPublish ||= namesPublish(source);
   }
 

@@ -94,7 +94,10 @@ describe('settings', () => {
       if (/^(admin-|log-(level|format))/.test(name) || option.type === 'flag') continue;
       const other =
         option.type === 'integer' ? option.default + 1 : String('choices' in option && option.choices?.[1]);
-      expect(made({ [name]: name === 'hold-revision' ? 16 : other }), name).not.toEqual(made({}));
+      expect(
+        made({ [name]: { 'hold-revision': 16, 'memory-bytes': 2 ** 31 }[name] ?? other }),
+        name,
+      ).not.toEqual(made({}));
     }
   });
 

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import { RESP_CODEC } from '../../src/protocol/codecs.ts';
+import { ProxyRig } from '../proxy/rig.ts';
 import { ServerRig } from './rig.ts';
 
 const LONG = 'v'.repeat(20_000);
@@ -36,11 +37,11 @@ function withUnread(...shares: number[]) {
 }
 
 describe('when the memory for clients is full', () => {
-  it('short commands succeed, and long commands and long replies are refused until memory is free', () => {
+  it('commands succeed, and long replies are refused until memory is free', () => {
     const { client, readers, closed } = withUnread(0.8);
     expect(client.ask('SET k 1\nGET k\n')).toBe('+OK\r\n$1\r\n1\r\n');
     expect(client.ask('GET long\n')).toMatch(FULL);
-    expect(client.ask(`SET k ${LONG}\n`)).toMatch(FULL);
+    expect(client.ask(`SET other ${LONG}\n`)).toBe('+OK\r\n');
     expect(client.ask('INCR k\n'.repeat(500), 2000)).toMatch(/:501\r\n$/);
     readers[0].bufferedBytes = 0;
     client.ask('PING\n');
@@ -57,9 +58,32 @@ describe('when the memory for clients is full', () => {
     expect(withUnread(0.8).client.ask('GETDEL long\n')).toContain(LONG);
   });
 
-  it('a transaction that grows long is refused as a whole', () => {
-    const { client } = withUnread(0.8);
-    expect(client.ask(`MULTI\n${'SET k 1\n'.repeat(500)}EXEC\nGET k\n`)).toMatch(
+  it('the oldest partial transaction finishes, and the next waits for it without an error', () => {
+    const { rig, client } = withUnread(0.8);
+    const [next, small] = [rig.connect(1), rig.connect(1)];
+    expect(client.ask(`MULTI\nSET k ${LONG}\n`)).toBe('+OK\r\n+QUEUED\r\n');
+    expect([next.ask(`SET k ${LONG}2\n`, 2000), small.ask('SET small 1\n')]).toEqual(['', '+OK\r\n']);
+    expect([client.ask('EXEC\n'), next.take()]).toEqual(['*1\r\n+OK\r\n', '+OK\r\n']);
+    expect(small.ask('STRLEN k\n')).toBe(`:${LONG.length + 1}\r\n`);
+  });
+
+  it('a long command is refused once it has waited past its deadline', () => {
+    const { rig, client, readers } = withUnread(0.8);
+    const late = rig.connect(1);
+    client.ask(`MULTI\nSET k ${LONG}\n`);
+    const answers = [late.ask(`SET k ${LONG}\n`, 1)];
+    for (const ms of [5000, 4500, 1000]) {
+      // Neither is closed as idle.
+      readers[0].session.onDrain?.();
+      client.ask('PING\n', ms);
+      answers.push(late.take());
+    }
+    expect(answers).toEqual(['', '', '', expect.stringMatching(FULL)]);
+  });
+
+  it('a transaction that grows long is refused as a whole if there is no room to wait', () => {
+    const { client } = withUnread(0.95);
+    expect(client.ask(`MULTI\n${'SET k 1\n'.repeat(5000)}EXEC\nGET k\n`)).toMatch(
       /overloaded.*\r\n-EXECABORT.*\r\n\$-1\r\n$/,
     );
   });
@@ -67,8 +91,8 @@ describe('when the memory for clients is full', () => {
   it.each([
     `SET k ${LONG}`,
     `*3\r\n$3\r\nSET\r\n$20000\r\n${LONG}\r\n`,
-  ])('a partly received long command is refused and its connection closed: %#', (text) => {
-    const { client } = withUnread(0.8);
+  ])('a partly received long command is refused and its connection closed if there is no room to wait: %#', (text) => {
+    const { client } = withUnread(0.95);
     expect([client.ask(text), client.isClosed]).toEqual([expect.stringMatching(FULL), true]);
   });
 
@@ -78,6 +102,71 @@ describe('when the memory for clients is full', () => {
     rig.run(11_000);
     expect(client.ask(`SET k ${LONG}\n`)).toBe('+OK\r\n');
     expect(closed()).toEqual([false, true]);
+  });
+});
+
+it('clients that have a permit and send nothing more hold up nobody while memory is only tight', () => {
+  const { rig, client } = withUnread(0.6);
+  for (let count = 0; count < 12; count++) rig.connect(1).ask(`MULTI\nSET k ${LONG}\n`, 1);
+  expect(client.ask(`SET k ${LONG}\n`, 1000)).toBe('+OK\r\n');
+});
+
+describe.each(['node', 'proxy'])('at a %s', (where) => {
+  const start = (bytesMax: number) => {
+    const rig = new ProxyRig(1, {}, 1);
+    const memory =
+      where === 'node' ? (rig.machine(1).node ?? expect.fail()).internals.clients.memory : rig.proxy.memory;
+    Object.defineProperty(memory, 'bytesMax', { value: bytesMax, configurable: true });
+    return { rig, memory, connect: () => rig.connect(where === 'node' ? 1 : 'proxy') };
+  };
+  const QUEUED = `MULTI\n${'HSET h a 1 b 2 c 3 d 4 e 5 f 6 g 7 h 8 i 9 j 10\n'.repeat(3000)}`;
+
+  it('an open transaction holds about the bytes that arrived', () => {
+    const { memory, connect } = start(1e9);
+    const client = connect();
+    client.ask(QUEUED);
+    expect(memory.recount()).toBeGreaterThan(QUEUED.length);
+    expect(memory.recount()).toBeLessThan(4 * QUEUED.length);
+    expect(client.ask('EXEC\n')).toBe(`*3000\r\n:10\r\n${':0\r\n'.repeat(2999)}`);
+  });
+
+  it('transactions that do not fit into memory together execute one after another', () => {
+    const { rig, memory, connect } = start(10e6);
+    const clients = Array.from({ length: 6 }, connect);
+    for (const client of clients) client.ask(QUEUED);
+    for (const client of clients) client.send('EXEC\n');
+    let peak = 0;
+    for (let ms = 0; ms < 2000; ms++) {
+      rig.run(1);
+      peak = Math.max(peak, memory.recount());
+    }
+    expect(clients.map((client) => client.take().slice(0, 7))).toEqual(Array(6).fill('*3000\r\n'));
+    expect(peak).toBeLessThan(15e6);
+  });
+
+  it('EXEC is refused, and ends its transaction, if there is no room to wait', () => {
+    const { memory, connect } = start(1e9);
+    const client = connect();
+    client.ask(QUEUED);
+    Object.defineProperty(memory, 'bytesMax', { value: 1.05 * memory.recount() });
+    expect(client.ask('EXEC\n')).toMatch(FULL);
+    expect(client.ask('EXISTS h\n')).toBe(':0\r\n');
+  });
+
+  it('clients that send long commands at once, and read only afterwards, all get their answers', () => {
+    const { rig, memory, connect } = start(8e6);
+    const clients = Array.from({ length: 12 }, connect);
+    const input = `SET k ${'v'.repeat(1e6)}\n`.repeat(2);
+    // As a socket delivers it.
+    for (let at = 0; at < input.length; at += 65_536) {
+      for (const client of clients) client.send(input.slice(at, at + 65_536));
+      rig.run(1);
+    }
+    rig.run(5000);
+    expect([clients.map((client) => client.take()), memory.evicted]).toEqual([
+      Array(12).fill('+OK\r\n+OK\r\n'),
+      0,
+    ]);
   });
 });
 

@@ -1,9 +1,11 @@
 /** A node's frontends and features without users, over a router and a store that the test provides. */
 
+import type { Clock } from '../../src/io/clock.ts';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { Clients } from '../../src/server/clients/clients.ts';
 import type { PieceExchange } from '../../src/server/cluster/piece_exchange.ts';
 import type { Shards } from '../../src/server/cluster/shards.ts';
+import { WriteAdmission } from '../../src/server/connection/write_admission.ts';
 import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import type { Services } from '../../src/server/features/feature.ts';
 import { RunningFeatures } from '../../src/server/features/running_features.ts';
@@ -21,7 +23,16 @@ export function loneFrontends(later: (task: () => void) => void, router: object,
   const clock = { monotonicMs: () => 0, wallMs: () => 0, later };
   const bus = { on() {}, answer() {} };
   const options = { clock };
-  const shards = { options, first, peers: { bus }, map: { isSplit: false, all: [] } } as unknown as Shards;
+  const writes = new WriteAdmission(clock as unknown as Clock);
+  // A stopped one lets every write start at once.
+  writes.stop();
+  const shards = {
+    options,
+    first,
+    writes,
+    peers: { bus },
+    map: { isSplit: false, all: [] },
+  } as unknown as Shards;
   const features = new RunningFeatures();
   const clients = new Clients({
     shards,

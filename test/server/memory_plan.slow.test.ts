@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { HEAP_GROWTH, memoryPlan } from '../../src/server/options/memory_plan.ts';
+import { tuningOf } from '../../src/cli/settings.ts';
+import { HEAP_GROWTH, leastBudget, memoryPlan } from '../../src/server/options/memory_plan.ts';
 import { ServerRig } from './rig.ts';
 
 const MIB = 1024 * 1024;
@@ -15,6 +16,21 @@ it.each([
   const plan = memoryPlan({ memoryBytes: budget * MIB });
   expect(plan.resident_set).toBe(HEAP_GROWTH * resident * MIB);
   expect(Object.values(plan).reduce((sum, bytes) => sum + bytes)).toBe(budget * MIB);
+});
+
+it('names the least budget that a node keeps', () => {
+  const least = leastBudget({ memoryBytes: 200 * MIB }, 'keeps');
+  expect([least / MIB, memoryPlan({ memoryBytes: least }).runtime / MIB]).toEqual([396, 160]);
+  expect(leastBudget({ memoryBytes: 512 * MIB }, 'keeps')).toBe(512 * MIB);
+});
+
+it.each([
+  [{}, 2048, 1536],
+  [{}, 128, 200],
+  [{ 'page-cache-bytes': 1024 * MIB }, 4096, 2048],
+  [{ 'memory-bytes': 512 * MIB }, 2048, 512],
+])('with %j in a container of %i MiB the budget is %i MiB', (values, limit, budget) => {
+  expect(tuningOf(values, limit * MIB).memoryBytes).toBe(budget * MIB);
 });
 
 it('gives a node the planned resident set, and reports its use', () => {

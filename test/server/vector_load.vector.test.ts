@@ -138,7 +138,7 @@ it('vector indexes take their memory from the budget for clients, and warn when 
     CLIENT_BYTES_MIN +
     150_000;
   const logger = { log: (_level: string, event: string) => void events.push(event) };
-  const { rig, client, indexesOf } = start(1, { memoryBytes, logger });
+  const { rig, client, indexesOf } = start(1, { memoryBytes, logger, store: { residentBytes: 0 } });
   const spareBytes = (): number =>
     Number(rig.machine(1).node?.status().client_memory_bytes_max) - CLIENT_BYTES_MIN;
   const warnings = (): number => events.filter((event) => event === 'vector-memory-over-budget').length;

@@ -85,10 +85,11 @@ export class ClientState<Parser extends ParserState = ParserState> extends Conne
   }
 
   /** Like `Pipeline.route`, in the group that the connection addresses or its shards. One batch at a time. */
-  route(batch: RequestBatch, done: Done, requester: Requester = this.wait): void {
+  route(batch: RequestBatch, done: Done, requester: Requester = this.wait, writtenBytes = 0): void {
     this.#pipeline.group = this.group;
     const task = this.share?.taskFor(batch, requester) ?? null;
-    if (task === null || this.group.group !== FIRST_GROUP) this.#pipeline.route(batch, done, requester);
+    if (task === null || this.group.group !== FIRST_GROUP)
+      this.#pipeline.route(batch, done, requester, writtenBytes);
     else this.#pipeline.performOnEach(batch[0], task, done, requester);
   }
 

@@ -6,7 +6,7 @@ import type { Shards } from '../cluster/shards.ts';
 import { ClientMemory, type MemoryHolder } from '../connection/client_memory.ts';
 import { CommandStatistics } from '../connection/command_statistics.ts';
 import type { ParserState } from '../connection/connection_state.ts';
-import { CONNECTIONS_MAX } from '../options/node_options.ts';
+import { CONNECTIONS_MAX, DEFAULT_TIMEOUTS } from '../options/node_options.ts';
 import { ClientState, type KnownUsers } from './client_state.ts';
 import { ConnectionLimit } from './connection_limit.ts';
 import { SilentClients } from './silent_clients.ts';
@@ -63,7 +63,10 @@ export class Clients {
       max: descriptorsMax,
       shards: () => shards.map.all.length,
     });
-    this.memory = new ClientMemory(budget, () => this.sessions.values(), shards.options);
+    this.memory = new ClientMemory(budget, () => this.sessions.values(), shards.options, {
+      writes: shards.writes,
+      waitMs: (shards.options.timeouts ?? DEFAULT_TIMEOUTS).answerMs,
+    });
   }
 
   get firstPort(): number {

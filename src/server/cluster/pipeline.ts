@@ -19,6 +19,7 @@ import { type Evaluated, isEvaluated, type Request } from '../../kv/requests/req
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import type { Once } from '../../kv/shard/shard_sessions.ts';
 import { reportsRevision } from '../connection/command_class.ts';
+import { needsCredit } from '../connection/write_admission.ts';
 import { DEFAULT_TIMEOUTS } from '../options/node_options.ts';
 import type { Router } from './routing/router.ts';
 import { type Done, hasUnknown, isStaleRead, isUnknown, type Requester } from './routing/router_job.ts';
@@ -63,8 +64,15 @@ export class Pipeline {
     this.#target = shards.first;
   }
 
-  /** Calls `done` with the results of a non-empty prefix, possibly before returning. It drops the rest of an earlier batch. */
-  route(batch: RequestBatch, done: Done, requester: Requester): void {
+  /**
+   * Calls `done` with the results of a non-empty prefix, possibly before returning. It drops the rest of an earlier batch.
+   * @param writtenBytes The size of the batch if it writes, for `write_admission.ts`.
+   */
+  route(batch: RequestBatch, done: Done, requester: Requester, writtenBytes = 0): void {
+    if (needsCredit(writtenBytes)) {
+      this.#admit(batch, done, requester, writtenBytes);
+      return;
+    }
     if (this.#results.length > 0) this.#results = [];
     this.#leaving = null;
     this.#batch = batch;
@@ -94,6 +102,25 @@ export class Pipeline {
   /** Makes later commands wait for this write, whose outcome is unknown. */
   onUnknown(write: Request): void {
     this.#order.onUnknown(this.#routersOf(write));
+  }
+
+  #admit(batch: RequestBatch, done: Done, requester: Requester, bytes: number): void {
+    const { writes, options, first } = this.#shards;
+    const { clock, timeouts = DEFAULT_TIMEOUTS } = options;
+    writes.add({
+      bytes,
+      deadlineMs: requester.waitingSinceMs + timeouts.answerMs,
+      start: (release, hasWaited) => {
+        const finish: Done = (results) => {
+          release();
+          done(results);
+        };
+        // Time spent waiting for credit while a leader was known does not count as waiting for a leader.
+        if (hasWaited && first.replica.leader !== null) requester.onProgress?.(clock.monotonicMs());
+        this.route(batch, finish, requester);
+      },
+      refuse: (why) => done(batch.map(() => why)),
+    });
   }
 
   #isSplit(): boolean {

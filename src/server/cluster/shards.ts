@@ -12,6 +12,7 @@ import type { NodeId } from '../../raft/message.ts';
 import { isMajority } from '../../raft/quorum.ts';
 import type { TimedMessage } from '../../replica/message_codec.ts';
 import type { ShardHooks } from '../../replica/replica_options.ts';
+import { WriteAdmission } from '../connection/write_admission.ts';
 import type { NodeOptions } from '../options/node_options.ts';
 import type { Peers } from '../peers/peers.ts';
 import { interpreterOf, type SharedParts } from './groups/host_group.ts';
@@ -54,6 +55,8 @@ export class Shards implements ShardContext {
   readonly coordinators: Coordinators;
   readonly reads: ShardReads;
   readonly gossip: ShardGossip;
+  /** Admits the writes of this node's clients. */
+  readonly writes: WriteAdmission;
   readonly #parts: ShardsOptions;
   readonly #replicas: ShardReplicas;
   readonly #upkeep: ShardUpkeep;
@@ -70,6 +73,7 @@ export class Shards implements ShardContext {
     this.options = options;
     this.peers = shared.peers;
     this.first = shared.first();
+    this.writes = new WriteAdmission(options.clock);
     this.#startedAtMs = options.clock.monotonicMs();
     const neighbours: Neighbours = {
       isDegraded: () => this.map.all.some(({ router }) => router.isLongLeaderless),
@@ -186,6 +190,8 @@ export class Shards implements ShardContext {
     for (const shard of this.map.all) shard.reviewWaiting();
     this.calls.stop();
     this.coordinators.stop();
+    this.writes.stop();
+    this.#parts.shared.forwardedWrites.stop();
   }
 
   #hooksOf(shard: Shard): ShardHooks {

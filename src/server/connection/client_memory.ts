@@ -1,9 +1,9 @@
 /**
  * Bounds the total memory of a node's client connections: incoming and executing commands, transactions, and unread replies.
  *
- * Memory counts as full from three quarters of the budget. Then long commands and long replies to reads are refused, and
- * idle connections that hold much memory are closed. The reply to a write cannot be refused, so above the whole budget the
- * largest connections are closed.
+ * From half of the budget, memory is **tight**, and connections with much input need a permit (`read_admission.ts`). From three
+ * quarters it is **full**: long replies to reads are refused, and idle connections that hold much memory are closed. The reply to
+ * a write cannot be refused, so above the whole budget the largest connections are closed.
  */
 import type { Clock } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
@@ -11,6 +11,8 @@ import type { Connection } from '../../io/network.ts';
 import { isWrite } from '../../kv/operations/operation.ts';
 import { answerBytes, type RequestBatch } from '../../kv/operations/request_batch.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
+import { ALLOWANCE_BYTES, ReadAdmission, type Reader } from './read_admission.ts';
+import type { WriteAdmission } from './write_admission.ts';
 
 export interface MemoryHolder {
   readonly heldBytes: number;
@@ -22,12 +24,12 @@ export interface MemoryHolder {
   evict(): void;
 }
 
-/** Each connection may use this much even while memory is full. */
-export const ALLOWANCE_BYTES = 16 * 1024;
 export const MEMORY_FULL =
   'overloaded: the memory for clients is used up, so long commands and answers are refused (memory-bytes)';
 const NO_MEMORY = errorResult('overloaded', MEMORY_FULL);
+const TIGHT_SHARE = 0.5;
 const FULL_SHARE = 0.75;
+const WAITING_SHARE = 0.9;
 /** Below this share, a node reads the rest of a pipeline without waiting to see whether the client reads its replies. */
 const SPARE_SHARE = 0.25;
 const PROGRESS_MS = 2000;
@@ -38,12 +40,16 @@ const LOG_PAUSE_MS = 60_000;
 export class ClientMemory {
   /** Number of connections evicted so far. */
   evicted = 0;
+  /** The process is short of memory, whatever the connections hold: see `cli/memory_guard.ts`. */
+  isPressed = false;
+  readonly readers: ReadAdmission<MemoryHolder & Reader>;
   /** The memory of all connections. It may be too high: a connection does not report that a short reply has left. */
   #bytes = 0;
   #reviewAtMs = 0;
   #logAtMs = 0;
   /** For each long pipeline, its connection's `sentBytes` when the last pause began. */
   readonly #pauses = new WeakMap<MemoryHolder, { readonly sentBytes: number; isOver: boolean }>();
+  readonly #writes: WriteAdmission;
   readonly #budget: { readonly clientBytesMax: number };
   readonly #holders: () => Iterable<MemoryHolder>;
   readonly #seams: { readonly clock: Clock; readonly logger: Logger };
@@ -52,14 +58,17 @@ export class ClientMemory {
     budget: { readonly clientBytesMax: number },
     holders: () => Iterable<MemoryHolder>,
     seams: { clock: Clock; logger: Logger },
+    admission: { readonly writes: WriteAdmission; readonly waitMs: number },
   ) {
+    this.#writes = admission.writes;
+    this.readers = new ReadAdmission<MemoryHolder & Reader>(this, seams.clock, admission.waitMs);
     this.#budget = budget;
     this.#holders = holders;
     this.#seams = seams;
   }
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#bytes + this.readers.pausedBytes;
   }
 
   /** It shrinks as vector indexes grow. */
@@ -67,19 +76,40 @@ export class ClientMemory {
     return this.#budget.clientBytesMax;
   }
 
+  get isBacklogged(): boolean {
+    return this.#writes.isBacklogged;
+  }
+
+  get isTight(): boolean {
+    return this.isPressed || this.bytes >= TIGHT_SHARE * this.bytesMax;
+  }
+
+  get allowsOneReader(): boolean {
+    return this.isPressed || this.isFull;
+  }
+
   get isFull(): boolean {
-    return this.#bytes >= FULL_SHARE * this.bytesMax;
+    return this.bytes >= FULL_SHARE * this.bytesMax;
+  }
+
+  get hasNoRoomToWait(): boolean {
+    return this.#lastingBytes >= WAITING_SHARE * this.bytesMax;
+  }
+
+  /** Commands that are executing free their memory by themselves, so they are no reason to refuse or close anybody. */
+  get #lastingBytes(): number {
+    return this.bytes - this.readers.executingBytes;
   }
 
   recount(): number {
-    for (const holder of this.#holders()) this.#count(holder);
-    return this.#bytes;
+    for (const holder of this.#holders()) this.count(holder);
+    return this.bytes;
   }
 
   /** Recounts one connection. This may evict any connection. */
   update(holder: MemoryHolder): void {
-    this.#count(holder);
-    if (this.isFull) this.#review();
+    this.count(holder);
+    if (this.isFull) this.review();
   }
 
   /**
@@ -92,7 +122,7 @@ export class ClientMemory {
     client: { readonly id: number; readonly connection: Connection },
     askAgain: () => void,
   ): 'read' | 'pause' {
-    this.#count(holder);
+    this.count(holder);
     if (this.#bytes < SPARE_SHARE * this.bytesMax) return 'read';
     const [last, { sentBytes = 0 }] = [this.#pauses.get(holder), client.connection];
     if (last?.isOver === false) return 'pause';
@@ -132,29 +162,29 @@ export class ClientMemory {
     });
   }
 
-  #count(holder: MemoryHolder): void {
+  /** Recounts one connection, and evicts none. */
+  count(holder: MemoryHolder): void {
     const { heldBytes } = holder;
     this.#bytes += heldBytes - holder.countedBytes;
     holder.countedBytes = heldBytes;
   }
 
-  #review(): void {
+  review(): void {
     const { clock, logger } = this.#seams;
     const nowMs = clock.monotonicMs();
-    if (nowMs < this.#reviewAtMs && this.#bytes <= this.bytesMax) return;
+    if (nowMs < this.#reviewAtMs && this.#lastingBytes <= this.bytesMax) return;
     this.#reviewAtMs = nowMs + REVIEW_MS;
     const bytes = this.recount();
     if (this.isFull && nowMs >= this.#logAtMs) {
       this.#logAtMs = nowMs + LOG_PAUSE_MS;
       logger.log('warn', 'client-memory-full', { bytes, bytes_max: this.bytesMax, evicted: this.evicted });
     }
+    const isOver = this.#lastingBytes > this.bytesMax;
     const candidates = [...this.#holders()].filter(
-      (holder) =>
-        bytes > this.bytesMax ||
-        (holder.countedBytes > ALLOWANCE_BYTES && holder.isIdleSince(nowMs - STALLED_MS)),
+      (holder) => isOver || (holder.countedBytes > ALLOWANCE_BYTES && holder.isIdleSince(nowMs - STALLED_MS)),
     );
     for (const holder of candidates.sort((a, b) => b.countedBytes - a.countedBytes)) {
-      if (!this.isFull) return;
+      if (this.#lastingBytes < FULL_SHARE * this.bytesMax) return;
       this.#evict(holder);
     }
   }
@@ -162,6 +192,6 @@ export class ClientMemory {
   #evict(holder: MemoryHolder): void {
     holder.evict();
     this.evicted++;
-    this.#count(holder);
+    this.count(holder);
   }
 }

@@ -1,6 +1,7 @@
 /**
  * Paces a connection whose commands execute in order, at a node or at the proxy. It lets the session start batches until one is
- * in flight, gives way to other connections after much input, and stops reading while too much waits.
+ * in flight, gives way to other connections after much input, and stops reading while too much waits, or while
+ * `read_admission.ts` gives it no permit.
  *
  * While the client leaves its replies unread the loop still reads, as far as `client_memory.ts` allows: most clients send a whole
  * pipeline before they read any of its replies.
@@ -10,11 +11,10 @@ import type { Clock } from '../../io/clock.ts';
 import { BackPressure, UNREAD_BYTES_MAX } from './back_pressure.ts';
 import type { ClientMemory, MemoryHolder } from './client_memory.ts';
 import type { ConnectionState } from './connection_state.ts';
+import type { Reader } from './read_admission.ts';
 
-export interface LoopedSession extends MemoryHolder {
+export interface LoopedSession extends MemoryHolder, Reader {
   readonly isOpen: boolean;
-  /** A batch is in flight, or its replies are being sent. */
-  readonly isBusy: boolean;
   /** Starts the next batch, which may end at once. Returns false if the input has none. */
   step(): boolean;
   afterSteps?(): void;
@@ -68,7 +68,7 @@ export class CommandLoop {
     try {
       const { parser } = this.#client;
       const restBytes = parser.unreadBytes - this.#options.turnBytes.value;
-      while (session.isOpen && !this.#mustWait()) {
+      while (session.isOpen && !this.#mustWait() && this.#hasPermit()) {
         if (parser.unreadBytes < restBytes && !this.#isLastTurn) this.yieldTurn();
         else if (!session.step()) break;
       }
@@ -101,13 +101,18 @@ export class CommandLoop {
     const session = this.#session;
     if (!session.isOpen) return;
     const hasBacklog = this.#client.parser.unreadBytes > waitingBytes.value && this.#mustWait();
-    const wanted = !hasBacklog
-      ? 'read'
-      : this.hasUnread
-        ? memory.limitPipeline(session, this.#client, this.proceed)
-        : 'pause';
+    let wanted: 'pause' | 'read';
+    if (hasBacklog && this.hasUnread) {
+      // This connection waits for its own client, so it needs no permit.
+      memory.readers.leave(session);
+      wanted = memory.limitPipeline(session, this.#client, this.proceed);
+    } else wanted = this.#hasPermit() && !hasBacklog ? 'read' : 'pause';
     if (wanted === 'read' && this.isPaused) session.onResume?.();
     this.#backPressure.set(wanted);
+  }
+
+  #hasPermit(): boolean {
+    return this.#isLastTurn || this.#options.memory.readers.admits(this.#session);
   }
 
   #mustWait(): boolean {

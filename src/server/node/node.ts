@@ -37,6 +37,7 @@ import { ShardReadiness } from '../cluster/placement/shard_readiness.ts';
 import { degradedShards, shardsWithoutLeader } from '../cluster/placement/shard_status.ts';
 import type { Router } from '../cluster/routing/router.ts';
 import { Shards } from '../cluster/shards.ts';
+import { WriteAdmission } from '../connection/write_admission.ts';
 import { COMMAND_TABLE } from '../features/command_table.ts';
 import { CURSORS } from '../features/cursors/index.ts';
 import { PUBSUB } from '../features/pubsub/index.ts';
@@ -156,6 +157,7 @@ export class Node {
       openAnswers: this.#pieces.answers,
       resultBudget: new ResultBudget(),
       replayBudget: new ReplayBudget(),
+      forwardedWrites: new WriteAdmission(options.clock),
       options,
       log,
       peers,

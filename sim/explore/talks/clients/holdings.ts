@@ -247,8 +247,14 @@ function memory(t: Talk): void {
       ['STRLEN long', long.length],
     ]);
     query(t, 'GETEX long PERSIST', long);
+  });
+  // There is no room even to wait for a permit.
+  withBudget(t, 370_000, () => {
     query(modest, ['ECHO', half], OVERLOADED);
     sender.line.endpoint.write(bytesOf(`ECHO ${long}`));
+    advance(t, MOMENT_MS);
+  });
+  withBudget(t, 440_000, () => {
     advanceLong(t, 9000);
     query(busy, 'MULTI', new Refusal('nested'));
     expectConnections(t, { open: [stalled], closed: [sender] });

@@ -29,6 +29,7 @@ import { DEFAULT_SNAPSHOT_LIMITS, finishInstall } from '../../../replica/transfe
 import type { Turns } from '../../../replica/turns.ts';
 import { luaInterpreter } from '../../../script/interpreter.ts';
 import type { CursorMemory } from '../../../script/script_cursors.ts';
+import type { WriteAdmission } from '../../connection/write_admission.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from '../../options/node_options.ts';
 import type { VectorMemory } from '../../options/vector_memory.ts';
 import type { Peers } from '../../peers/peers.ts';
@@ -57,6 +58,8 @@ export interface SharedParts {
   readonly openAnswers: OpenAnswers;
   readonly resultBudget: ResultBudget;
   readonly replayBudget: ReplayBudget;
+  /** Apart from the admission of this node's clients, or two nodes could wait for each other. */
+  readonly forwardedWrites: WriteAdmission;
   readonly cursors: () => CursorMemory;
   readonly audienceOf: (message: Message) => Work<number>;
   readonly first: () => HostedGroup;
@@ -172,7 +175,11 @@ export function foundersOf(group: GroupId, { members }: NodeOptions): Configurat
   );
 }
 
-export function makeRouter(group: GroupId, replica: RoutedReplica, { options, peers }: SharedParts): Router {
+export function makeRouter(
+  group: GroupId,
+  replica: RoutedReplica,
+  { options, peers, forwardedWrites }: SharedParts,
+): Router {
   const { clock, random } = options;
   return new Router({
     group,
@@ -181,6 +188,7 @@ export function makeRouter(group: GroupId, replica: RoutedReplica, { options, pe
     random,
     timeouts: options.timeouts ?? DEFAULT_TIMEOUTS,
     waitingMax: WAITING_MAX,
+    forwardedWrites,
     send: (to, frame) => peers.send(to, frame),
     peerRevisionOf: (peer) => peers.peerRevisionOf(peer),
     earliestMember: () => peers.earliestMember(),

@@ -15,13 +15,15 @@ import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { witness } from '../../../base/witness.ts';
 import type { Timer } from '../../../io/clock.ts';
+import { isWrite } from '../../../kv/operations/operation.ts';
 import type { BatchDone, Caller, RequestBatch } from '../../../kv/operations/request_batch.ts';
 import type { Origin } from '../../../kv/requests/origin.ts';
 import type { Term } from '../../../log/entry.ts';
 import { CALLER_GONE } from '../../../replica/refusal.ts';
+import { bytesOfRequest } from '../../connection/command_class.ts';
+import { needsCredit } from '../../connection/write_admission.ts';
 import type { IdRange, PeerFrame, Question } from '../../peers/peer_protocol.ts';
 import { batchOf, responsesTo } from './batch_frames.ts';
-import { LargeWrites } from './large_writes.ts';
 import { executeOnReplica, NO_ORIGINS, type RouterOptions, STOPPING } from './router_job.ts';
 
 /** The sender's timeout may be shorter than this node's. */
@@ -56,8 +58,6 @@ export class ReceivedBatches {
   isDraining = false;
   readonly #options: RouterOptions;
   readonly #unanswered = new PendingMap<Received>();
-  /** Sharing the queue of this node's clients could make two nodes wait for each other. */
-  readonly #largeWrites: LargeWrites;
   #timer: Timer | null = null;
   #term: Term = 0;
   /** The last abandoned id of each sender in `#term`, by the sender's first id. That one is random, and new after a restart. */
@@ -65,8 +65,6 @@ export class ReceivedBatches {
 
   constructor(options: RouterOptions) {
     this.#options = options;
-    // Allow half of the timeout, because the sender's timeout is already running.
-    this.#largeWrites = new LargeWrites(options.clock, options.timeouts.answerMs / 2);
   }
 
   /** @throws EnvelopeError `FORMAT` */
@@ -87,8 +85,7 @@ export class ReceivedBatches {
 
     if (this.#timer === null) this.#planReport();
     if (frame.kind === 'batch' && frame.abandoned !== undefined) this.#onFence(frame.abandoned);
-    if (this.#options.replica.isLeader && LargeWrites.isLarge(batch)) this.#queueLarge(batch, done, received);
-    else this.#executeUnlessLate(batch, done, received);
+    this.#admit(batch, done, received);
   }
 
   isLate(id: number, term: Term): boolean {
@@ -101,7 +98,6 @@ export class ReceivedBatches {
   stop(): void {
     this.isDraining = true;
     this.#timer?.cancel();
-    this.#largeWrites.stop(STOPPING);
   }
 
   #onFence([first, last]: IdRange): void {
@@ -111,8 +107,17 @@ export class ReceivedBatches {
     this.#abandoned.set(first, Math.max(last, this.#abandoned.get(first) ?? last));
   }
 
-  #queueLarge(batch: RequestBatch, done: BatchDone, caller: Caller): void {
-    this.#largeWrites.add(batch, {
+  #admit(batch: RequestBatch, done: BatchDone, caller: Caller): void {
+    const { replica, forwardedWrites, clock, timeouts } = this.#options;
+    const bytes = replica.isLeader ? bytesOfClientWrites(batch) : 0;
+    if (forwardedWrites === undefined || !needsCredit(bytes)) {
+      this.#executeUnlessLate(batch, done, caller);
+      return;
+    }
+    forwardedWrites.add({
+      bytes,
+      // Allow half of the timeout, because the sender's timeout is already running.
+      deadlineMs: clock.monotonicMs() + timeouts.answerMs / 2,
       start: (release) => {
         const finish: BatchDone = (outcome) => {
           release();
@@ -120,10 +125,7 @@ export class ReceivedBatches {
         };
         this.#executeUnlessLate(batch, finish, caller);
       },
-      refuse: (why) =>
-        done(
-          why === STOPPING ? { results: [], refusal: why } : { results: batch.map(() => why), refusal: null },
-        ),
+      refuse: (why) => done({ results: batch.map(() => why), refusal: null }),
     });
   }
 
@@ -149,4 +151,12 @@ export class ReceivedBatches {
     }
     if (this.#unanswered.size > 0) this.#planReport();
   };
+}
+
+/** The steps of a transaction across shards count nothing: they hold the locks that other writes may be waiting for. */
+function bytesOfClientWrites(batch: RequestBatch): number {
+  let bytes = 0;
+  for (const request of batch)
+    if (isWrite(request) && !request.type.startsWith('txn-')) bytes += bytesOfRequest(request);
+  return bytes;
 }

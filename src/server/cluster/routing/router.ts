@@ -32,7 +32,6 @@ import type { NodeId } from '../../../raft/message.ts';
 import type { PeerFrame, Question, Response } from '../../peers/peer_protocol.ts';
 import { upgradeRefusal } from './batch_frames.ts';
 import { ForwardedBatches } from './forwarded_batches.ts';
-import { LargeWrites } from './large_writes.ts';
 import { LostBatches } from './lost_batches.ts';
 import { needsOrigin, Origins } from './origins.ts';
 import { ReceivedBatches } from './received_batches.ts';
@@ -71,7 +70,6 @@ export class Router {
   #leaderChangedAtMs = Number.NEGATIVE_INFINITY;
   /** Null once a leader has been known. */
   #startedAtMs: number | null;
-  readonly #largeWrites: LargeWrites;
   #sweep: Timer | null = null;
   #unanswered = 0;
   #draining = false;
@@ -80,7 +78,6 @@ export class Router {
   constructor(options: RouterOptions) {
     this.#options = options;
     this.#startedAtMs = options.clock.monotonicMs();
-    this.#largeWrites = new LargeWrites(options.clock, options.timeouts.answerMs);
     this.#received = new ReceivedBatches(options);
     const drawn = options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);
     this.#origins = new Origins(drawn);
@@ -118,39 +115,14 @@ export class Router {
       return;
     }
     this.#unanswered++;
-    if (!LargeWrites.isLarge(batch)) {
-      this.#start(batch, done, reader, requester, requester?.waitingSinceMs);
-      return;
-    }
-    this.#largeWrites.add(batch, {
-      start: (release, hasWaited) => {
-        // Time spent queued while a leader was known does not count as waiting for a leader.
-        const sinceMs =
-          hasWaited && this.#options.replica.leader !== null ? undefined : requester?.waitingSinceMs;
-        const finish: Done = (results) => {
-          release();
-          done(results);
-        };
-        this.#start(batch, finish, reader, requester, sinceMs);
-      },
-      refuse: (why) => {
-        this.#unanswered--;
-        done(batch.map(() => why));
-      },
-    });
+    this.#start(batch, done, reader, requester);
   }
 
-  #start(
-    batch: RequestBatch,
-    done: Done,
-    reader: 'nearest' | 'leader',
-    requester: Requester | null,
-    sinceMs?: number,
-  ): void {
+  #start(batch: RequestBatch, done: Done, reader: 'nearest' | 'leader', requester: Requester | null): void {
     const { clock, timeouts, replica } = this.#options;
     const nowMs = clock.monotonicMs();
     const leaderDeadlineMs = Math.max(
-      (sinceMs ?? nowMs) + timeouts.noLeaderMs,
+      (requester?.waitingSinceMs ?? nowMs) + timeouts.noLeaderMs,
       replica.expectsLeaderUntilMs ?? 0,
     );
     const job = new Job(batch, done, requester, leaderDeadlineMs, nowMs + timeouts.answerMs);
@@ -228,7 +200,6 @@ export class Router {
   stop(): void {
     this.#stopped = true;
     this.#sweep?.cancel();
-    this.#largeWrites.stop(STOPPING);
     this.#received.stop();
     const waiting = this.#waiting;
     this.#waiting = [];

@@ -9,6 +9,7 @@ import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { GroupId } from '../../../log/entry.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { Replica } from '../../../replica/replica.ts';
+import type { WriteAdmission } from '../../connection/write_admission.ts';
 import type { RouterTimeouts } from '../../options/node_options.ts';
 import type { OutdatedMember } from '../../peers/member_versions.ts';
 import { PEER_REVISION, type PeerFrame } from '../../peers/peer_protocol.ts';
@@ -33,6 +34,8 @@ export interface RouterOptions {
   readonly timeouts: RouterTimeouts;
   /** Limit on the batches that wait for a leader. */
   readonly waitingMax: number;
+  /** Admits the writes that peers forward, for all of the node's groups. */
+  readonly forwardedWrites?: WriteAdmission;
   /** Returns false if the frame was certainly not sent. */
   readonly send: (to: NodeId, frame: PeerFrame) => boolean;
   /** The protocol revision that the peer announced on the current connection, or 0 before that. */

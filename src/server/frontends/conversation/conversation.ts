@@ -34,12 +34,7 @@ import type { Requester } from '../../cluster/routing/router_job.ts';
 import type { Shards } from '../../cluster/shards.ts';
 import { type CommandClass, classOf, reportsRevision } from '../../connection/command_class.ts';
 import { NO_AUTH } from '../../connection/hello.ts';
-import {
-  breaksIfRefused,
-  DISCARD_WITHOUT_MULTI,
-  DISCARDED,
-  EXEC_WITHOUT_MULTI,
-} from '../../connection/multi.ts';
+import { breaksIfRefused, DISCARD_WITHOUT_MULTI, EXEC_WITHOUT_MULTI } from '../../connection/multi.ts';
 import { replyWhileSubscribed } from '../../connection/subscribed_mode.ts';
 import type { Dispatch } from '../../features/running_features.ts';
 import type { Refusals } from '../../features/users/refusals.ts';
@@ -97,7 +92,11 @@ export class Conversation {
 
   /** Memory of the watched and tracked keys, and of queued commands. */
   get heldBytes(): number {
-    return (this.#transaction?.bytes ?? 0) + this.#executingBytes + (this.#client.tracker?.bytes ?? 0);
+    return this.transactionBytes + (this.#client.tracker?.bytes ?? 0);
+  }
+
+  get transactionBytes(): number {
+    return (this.#transaction?.heldBytes ?? 0) + this.#executingBytes;
   }
 
   get executing(): readonly TransactionQueue[] {
@@ -114,11 +113,17 @@ export class Conversation {
     return this.#transaction?.isOpen === true;
   }
 
+  /** Frees the open transaction. Its EXEC gets this reply, unless an earlier command was refused. */
+  dropTransaction(refusal: Reply): void {
+    const queue = this.#queue();
+    queue.drop(queue.isBroken ? queue.refusal : refusal);
+  }
+
   classOf(command: ClientCommand): CommandClass {
     if (!this.isQueueing) return classOf(command);
     if (command.verb !== 'exec') return command.verb === 'reset' ? 'alone' : 'local';
     // Commands such as SELECT change the connection when EXEC succeeds, so later commands must wait for that.
-    const isPlain = this.#queue().commands.every(
+    const isPlain = this.#queue().queued.every(
       ({ command: { verb } }) => verb === 'ask' || verb === 'say' || verb === 'publish',
     );
     return isPlain && this.#client.rights !== null ? 'write' : 'alone';
@@ -318,19 +323,19 @@ export class Conversation {
   #exec({ once }: Exec): Request | Reply {
     const queue = this.#transaction;
     if (queue === null || !queue.isOpen) return EXEC_WITHOUT_MULTI;
-    let refusal = queue.isBroken ? DISCARDED : null;
+    let refusal = queue.isBroken ? queue.refusal : null;
     const write = queue.requestFor(this.#rights());
     // The user's rights may have changed since the commands were queued and the keys watched.
-    for (const { command, used } of queue.commands) refusal ??= this.refusalOf(command, used);
+    for (const { command, used } of queue.queued) refusal ??= this.refusalOf(command, used);
     refusal ??= this.refusalOf({ verb: 'ask', request: write, form: 'plain', waitMs: 0 }, []);
     this.#endTransaction();
     if (refusal !== null) return refusal;
     if (once !== null && write.type !== 'transaction')
       return errorReply('SESSION DO takes a write of named keys, not a transaction with a script or a scan');
     this.#executing.push(queue);
-    this.#executingBytes += queue.bytes;
+    this.#executingBytes += queue.heldBytes;
     if (once === null || write.type !== 'transaction') return write;
-    const publishes = queue.commands.some(({ command }) => command.verb === 'publish');
+    const publishes = queue.queued.some(({ command }) => command.verb === 'publish');
     const stamped = publishes ? withStamp(write, this.#parts.shards.options.random.below(2 ** 32)) : write;
     return this.#rights().restrict({ type: 'session-write', ...once, write: stamped });
   }
@@ -338,8 +343,8 @@ export class Conversation {
   #onExecuted(dialect: Dialect, result: Result): Reply {
     const queue = this.#executing.shift();
     assert(queue !== undefined, 'each EXEC is answered once');
-    const { commands, bytes } = queue;
-    this.#executingBytes -= bytes;
+    const commands = queue.queued;
+    this.#executingBytes -= queue.heldBytes;
     if (result.type !== 'transaction') {
       const places = commands.flatMap(({ command }, at) => (command.verb === 'ask' ? [at] : []));
       return answer(dialect, 'plain', renumbered(result, places), null);

@@ -4,7 +4,7 @@
  */
 
 import { size } from '../../../base/sizes.ts';
-import { answersValues, isLongRead } from '../../../kv/operations/operation.ts';
+import { answersValues, isLongRead, isWrite } from '../../../kv/operations/operation.ts';
 import {
   bytesOfFields,
   isEvaluated,
@@ -35,7 +35,7 @@ const WRITE_ANSWER_BYTES = 16 * MIB;
 /** The lowest size assumed for a value that a write returns, since long values may follow short ones. */
 const ANSWER_BYTES_MIN = WRITE_ANSWER_BYTES / 128;
 /** The memory that one command of the batch takes, not counting its keys and values. */
-const SLOT_BYTES = 400;
+export const SLOT_BYTES = 400;
 
 /** One command of the batch. It has a request for the group, or its reply already; a running task or a PUBLISH has neither. */
 export interface Slot extends ReplyStyle {
@@ -74,6 +74,11 @@ export class PendingBatch {
     return this.#bytes + SLOT_BYTES * this.slots.length;
   }
 
+  /** Its size if it writes, otherwise 0. */
+  get writtenBytes(): number {
+    return this.#hasWrites ? this.#bytes : 0;
+  }
+
   get hasMaxCommands(): boolean {
     return this.slots.length >= BATCH_COMMANDS.value;
   }
@@ -109,7 +114,8 @@ export class PendingBatch {
       return;
     }
     this.mayPublish ||= slot.command.verb === 'exec' || request.type === 'script';
-    if (kind === 'write') {
+    if (kind === 'alone') this.#hasWrites ||= isWrite(request);
+    else if (kind === 'write') {
       this.#hasWrites = true;
       if (returnsValuesLate(request)) this.#valueWrites++;
     } else if (kind === 'read') {

@@ -109,7 +109,7 @@ export class Publisher {
     if (isClusterFailure(result) && isWrite(request)) this.refusal = WITHHELD;
   }
 
-  #onExecuted({ commands }: TransactionQueue, request: Request, result: Result): Result {
+  #onExecuted({ queued }: TransactionQueue, request: Request, result: Result): Result {
     if (result.type !== 'transaction' || result.branch === 'failure') return result;
     const results = [...result.results];
     const { success } =
@@ -122,7 +122,7 @@ export class Publisher {
     )
       return { ...result, results };
     let next = 0;
-    for (const { command } of commands) {
+    for (const { command } of queued) {
       if (command.verb === 'publish') this.#sendCounted(command);
       else if (command.verb === 'ask' && next < results.length) {
         results[next] = takeMessages(command.request, results[next], this.#send);

@@ -1,11 +1,17 @@
 /**
  * Collects one transaction of a connection: the watched keys with their revisions, and the commands between MULTI and EXEC.
  * EXEC sends all of it to the group as one request.
+ *
+ * A transaction may stay open for long, and parsed commands take ten times their bytes. So the commands on named keys wait as
+ * bytes, encoded as for the log, and are decoded at EXEC.
  */
 
 import type { Rights } from '../../../access/rights.ts';
 import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
+import { Packer } from '../../../codec/message_pack.ts';
+import { unpackAll } from '../../../codec/message_pack_reader.ts';
 import { isPoint, isStep } from '../../../kv/operations/operation.ts';
+import { decodeRequest, encodeRequest } from '../../../kv/operations/request_codec.ts';
 import { countOf } from '../../../kv/requests/division.ts';
 import {
   bytesOfFields,
@@ -13,16 +19,29 @@ import {
   type Evaluated,
   type Guard,
   type OfKeys,
+  type Request,
   type Step,
   type Transaction,
 } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
-import type { ClientCommand, FoundCommand, ProtocolLimits } from '../../../protocol/command.ts';
+import {
+  ask,
+  type ClientCommand,
+  type FoundCommand,
+  type ProtocolLimits,
+} from '../../../protocol/command.ts';
 import { OK, QUEUED, type Reply } from '../../../protocol/reply.ts';
-import { Multi } from '../../connection/multi.ts';
+import { heapBytesOf } from '../../connection/heap_bytes.ts';
+import { DISCARDED, Multi } from '../../connection/multi.ts';
 
 export interface QueuedCommand {
   readonly command: ClientCommand;
+  readonly used: readonly FoundCommand[];
+}
+
+/** A command whose request is among the packed ones. */
+interface PackedCommand {
+  readonly command: null;
   readonly used: readonly FoundCommand[];
 }
 
@@ -32,8 +51,13 @@ const SPARE_BYTES = 1024 * 1024;
 const NODE_ANSWER_BYTES = 64 * 1024;
 /** The memory counted for each key or value in a command's argument list, on top of its bytes. */
 const LISTED_BYTES = 48;
+/** The memory of a place in the queue, and of an entry that it does not share with the place before. */
+const PLACE_BYTES = 8;
+const ENTRY_BYTES = 200;
+/** A copied word has a buffer of its own, which takes as much again as its view, and more. */
+const COPY_FACTOR = 2;
 
-export class TransactionQueue extends Multi<QueuedCommand, Guard> {
+export class TransactionQueue extends Multi<QueuedCommand | PackedCommand, Guard> {
   /** The bucket in use at MULTI, or null before MULTI. */
   bucketBefore: string | null = null;
   /** The queue's copies of the scripts' sources. Null while a leader may need each source as often as it is used. */
@@ -41,9 +65,36 @@ export class TransactionQueue extends Multi<QueuedCommand, Guard> {
   /** EXEC needs its request twice: to see whether it fits into the batch, and to send it. */
   #built: { readonly rights: Rights; readonly request: Transaction | Evaluated } | null = null;
 
+  /** The reply to EXEC if the transaction is broken. */
+  refusal = DISCARDED;
+  #packed: Packer | null = null;
+  /** The heap that the packed requests will take once they are decoded. */
+  #unpackedBytes = 0;
+  /** The memory of everything but the packed requests. */
+  #otherBytes = 0;
+
   constructor(limits: ProtocolLimits) {
     super(limits, SPARE_BYTES);
     this.#sources = mayUse(limits, PeerRevision.SharedSources) ? new WeakMap() : null;
+  }
+
+  get heldBytes(): number {
+    return this.#otherBytes + (this.#packed?.bytes.length ?? 0);
+  }
+
+  /** Decodes the packed commands, so only EXEC should ask. */
+  get queued(): readonly QueuedCommand[] {
+    const packed = this.#packed;
+    if (packed !== null) {
+      this.#packed = null;
+      this.#otherBytes += packed.bytes.length + this.#unpackedBytes;
+      this.#unpackedBytes = 0;
+      const requests = unpackAll(packed.takeBytes()) as unknown[][];
+      let next = 0;
+      for (const [at, { command, used }] of this.commands.entries())
+        if (command === null) this.commands[at] = { command: ask(decodeRequest(requests[next++])), used };
+    }
+    return this.commands as QueuedCommand[];
   }
 
   get isWatching(): boolean {
@@ -60,6 +111,7 @@ export class TransactionQueue extends Multi<QueuedCommand, Guard> {
     for (const [at, key] of keys.entries()) {
       const refusal = this.#count(bucket.length + key.length);
       if (refusal !== null) return refusal;
+      this.#otherBytes += ENTRY_BYTES + key.length;
       const item = found[at];
       this.watched.push(
         item.type === 'list'
@@ -81,26 +133,56 @@ export class TransactionQueue extends Multi<QueuedCommand, Guard> {
     const source =
       command.verb === 'ask' && command.request.type === 'script' ? command.request.source : null;
     const sharedBytes = source !== null && this.#sources?.has(source) === true ? source.length : 0;
-    const refusal = this.#count(
+    const bytes =
       bytesOfFields(command) -
-        sharedBytes +
-        (command.verb === 'node' ? NODE_ANSWER_BYTES : LISTED_BYTES * listed),
-    );
+      sharedBytes +
+      (command.verb === 'node' ? NODE_ANSWER_BYTES : LISTED_BYTES * listed);
+    const refusal = this.#count(bytes);
     if (refusal !== null) return refusal;
+    if (command.verb === 'ask' && isPoint(command.request)) {
+      this.#pack(command.request, used);
+      return QUEUED;
+    }
+    this.#otherBytes += ENTRY_BYTES + bytes + COPY_FACTOR * heapBytesOf(command);
     if (source !== null && sharedBytes === 0) this.#sources?.set(source, source.slice());
     const copy = deepCopy(command, source === null ? null : this.#sources);
     this.commands.push({ command: copy as ClientCommand, used });
     return QUEUED;
   }
 
+  /** Frees the commands, and lets EXEC fail with this reply. */
+  drop(refusal: Reply): void {
+    this.free();
+    this.refuse();
+    this.refusal = refusal;
+  }
+
   requestFor(rights: Rights): Transaction | Evaluated {
     if (this.#built?.rights === rights) return this.#built.request;
     const steps: Step[] = [];
-    for (const { command } of this.commands)
+    for (const { command } of this.queued)
       if (command.verb === 'ask' && isStep(command.request)) steps.push(rights.restrict(command.request));
     const request = requestOfSteps(this.watched, steps);
     this.#built = { rights, request };
     return request;
+  }
+
+  protected override free(): void {
+    super.free();
+    this.#packed = null;
+    this.#unpackedBytes = 0;
+    this.#otherBytes = 0;
+  }
+
+  #pack(request: Request, used: readonly FoundCommand[]): void {
+    this.#packed ??= new Packer('copied');
+    this.#packed.write(encodeRequest(request));
+    this.#unpackedBytes += ENTRY_BYTES + heapBytesOf(request);
+    const last = this.commands.at(-1);
+    const isLikeLast =
+      last?.command === null && used.length === 1 && last.used.length === 1 && last.used[0] === used[0];
+    this.commands.push(isLikeLast ? last : { command: null, used });
+    this.#otherBytes += PLACE_BYTES + (isLikeLast ? 0 : ENTRY_BYTES);
   }
 
   #count(bytes: number): Reply | null {

@@ -59,7 +59,7 @@ class CallBatch implements Requester {
   calls: readonly Routed[];
   readonly queue: CallQueue;
   readonly pipeline: Pipeline;
-  readonly waitingSinceMs: number;
+  waitingSinceMs: number;
   readonly #clock: Clock;
 
   constructor(calls: readonly Routed[], queue: CallQueue, shards: Shards) {
@@ -68,6 +68,10 @@ class CallBatch implements Requester {
     this.pipeline = new Pipeline(shards);
     this.waitingSinceMs = calls[0].arrivedAtMs;
     this.#clock = shards.options.clock;
+  }
+
+  onProgress(nowMs: number): void {
+    this.waitingSinceMs = nowMs;
   }
 
   get hasGivenUp(): boolean {
@@ -149,7 +153,8 @@ export class CallQueues {
 
   #route(batch: CallBatch): void {
     const requests = batch.calls.map(({ request }) => request);
-    batch.pipeline.route(requests, (results) => this.#onResults(batch, results), batch);
+    const writtenBytes = isWrite(requests[0]) ? batch.calls.reduce((sum, { bytes }) => sum + bytes, 0) : 0;
+    batch.pipeline.route(requests, (results) => this.#onResults(batch, results), batch, writtenBytes);
   }
 
   #onResults(batch: CallBatch, results: readonly Result[]): void {

@@ -26,7 +26,8 @@ import type { ClientState, KnownUsers } from '../../clients/client_state.ts';
 import type { Clients } from '../../clients/clients.ts';
 import type { Shards } from '../../cluster/shards.ts';
 import { BackPressure, UNREAD_BYTES_MAX, WAITING_BYTES_MAX } from '../../connection/back_pressure.ts';
-import { ALLOWANCE_BYTES, MEMORY_FULL, type MemoryHolder } from '../../connection/client_memory.ts';
+import { MEMORY_FULL, type MemoryHolder } from '../../connection/client_memory.ts';
+import { ALLOWANCE_BYTES, type Reader } from '../../connection/read_admission.ts';
 import type { Dispatch } from '../../features/running_features.ts';
 import { type Body, Call, errorBody } from '../calls/call.ts';
 import { type Problem, refusal } from '../calls/errors.ts';
@@ -78,7 +79,7 @@ export interface DriverParts {
   readonly onFailure: (error: Error) => void;
 }
 
-export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember, StreamHost {
+export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, HubMember, StreamHost {
   countedBytes = 0;
   readonly translator: StreamHost['translator'];
   readonly progress: StreamHost['progress'];
@@ -92,6 +93,10 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   readonly #requestBytesMax: number;
   readonly #calls = new PendingMap<Call | Relay>();
   #callBytes = 0;
+  /** The frames of the calls that are longer than the allowance. */
+  #longCallBytes = 0;
+  /** What the relays among them hold beside their frames. */
+  #relayBytes = 0;
   readonly #streams = new Map<number, Stream>();
   #streamBytes = 0;
   /** The reads that streams have asked for. They start in the next turn. */
@@ -150,10 +155,19 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     if (this.#isDestroyed) return 0;
     const output = this.#outputBytes + this.#connection.bufferedBytes;
     const streams = this.#streamBytes + (this.#subscriptions?.heldBytes ?? 0);
-    return this.#callBytes + streams + this.#frames.unreadBytes + output;
+    return this.#callBytes + this.#relayBytes + streams + this.#frames.unreadBytes + output;
+  }
+
+  get inputBytes(): number {
+    return this.#frames.unreadBytes + this.#longCallBytes + this.#relayBytes;
+  }
+
+  get isBusy(): boolean {
+    return this.#longCallBytes > 0;
   }
 
   isIdleSince(ms: number): boolean {
+    if (this.#parts.clients.memory.readers.isPaused(this)) return false;
     return (this.#calls.size === 0 || !this.hasRoom) && this.#client.heardAtMs < ms;
   }
 
@@ -264,13 +278,17 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
 
   #mayRead(): boolean {
     if (this.#state !== 'open') return this.#state === 'new';
-    const bytesMax = this.#parts.clients.memory.isFull ? ALLOWANCE_BYTES : CALL_BYTES_MAX;
-    return this.#calls.size < CALLS_MAX.value && this.#callBytes < bytesMax && this.hasRoom;
+    const { isFull, readers } = this.#parts.clients.memory;
+    const bytesMax = isFull ? ALLOWANCE_BYTES : CALL_BYTES_MAX;
+    return (
+      readers.admits(this) && this.#calls.size < CALLS_MAX.value && this.#callBytes < bytesMax && this.hasRoom
+    );
   }
 
   #applyBackPressure(): void {
     if (this.#state === 'closed') return;
-    const isFull = this.#frames.unreadBytes > WAITING_BYTES_MAX && (!this.#mayRead() || this.#hasBacklog);
+    const mustWait = !this.#mayRead() || this.#hasBacklog;
+    const isFull = mustWait && this.#frames.unreadBytes > WAITING_BYTES_MAX;
     this.#backPressure.set(isFull ? 'pause' : 'read');
   }
 
@@ -288,7 +306,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
       else if (frame === 'too-long') this.#breakOff(`a frame is longer than ${bytesMax} bytes`);
       else if (frame === 'bad-preamble') this.#breakOff('the first four bytes are not C1 45 44 0A');
       else {
-        if (this.#parts.clients.memory.isFull && this.#frames.unreadBytes > ALLOWANCE_BYTES)
+        if (this.#frames.unreadBytes > ALLOWANCE_BYTES && this.#parts.clients.memory.readers.refuses(this))
           this.#refuse(0, NO_MEMORY);
         else if (this.#hasInputEnded) this.#state = 'ending';
         return;
@@ -329,7 +347,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     } else if (this.#calls.has(id) || this.#streams.has(id) || this.#subscriptions?.has(id))
       this.#breakOff(`the id ${id} is in use`);
     else if (body.case === 'ping') this.send(id, PONG);
-    else if (frame.length > ALLOWANCE_BYTES && this.#parts.clients.memory.isFull)
+    else if (frame.length > ALLOWANCE_BYTES && this.#parts.clients.memory.readers.refuses(this))
       this.#refuse(id, NO_MEMORY, request);
     else if (body.case === 'relay' && this.#relays !== null)
       this.#startRelay(request, body.value, frame.length, this.#relays);
@@ -340,11 +358,16 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
 
   #startRelay(request: Request, value: RelayMessage, bytes: number, relays: Relays): void {
     const terms = { id: request.id, bytes };
-    const relay = new Relay(relays, request, value, (body) => this.#onCallDone(terms, body));
-    this.#calls.set(request.id, relay);
-    this.#callBytes += bytes + CALL_OVERHEAD_BYTES;
+    let heldBytes = 0;
+    const relay = new Relay(relays, request, value, (body) => {
+      this.#relayBytes -= heldBytes;
+      this.#onCallDone(terms, body);
+    });
+    this.#addCall(terms, relay);
     if (this.#hasInputEnded) relay.hurry();
     relay.start();
+    if (bytes > ALLOWANCE_BYTES && this.#calls.has(request.id)) heldBytes = relay.heldBytes;
+    this.#relayBytes += heldBytes;
   }
 
   #start(request: Request, bytes: number): void {
@@ -360,14 +383,23 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     const arrivedAtMs = this.#client.heardAtMs;
     const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : arrivedAtMs + timeoutMs;
     const call = new Call({ id, once, arrivedAtMs, deadlineMs, bytes }, meaning, this.#onCallDone);
+    this.#addCall(call, call);
+    this.#executor.submit(call);
+  }
+
+  #addCall({ id, bytes }: Pick<Call, 'id' | 'bytes'>, call: Call | Relay): void {
     this.#calls.set(id, call);
     this.#callBytes += bytes + CALL_OVERHEAD_BYTES;
-    this.#executor.submit(call);
+    if (bytes > ALLOWANCE_BYTES) this.#longCallBytes += bytes;
   }
 
   readonly #onCallDone = ({ id, bytes }: Pick<Call, 'id' | 'bytes'>, body: Body): void => {
     this.#calls.delete(id);
     this.#callBytes -= bytes + CALL_OVERHEAD_BYTES;
+    if (bytes > ALLOWANCE_BYTES) {
+      this.#longCallBytes -= bytes;
+      this.#parts.clients.memory.readers.leave(this);
+    }
     this.send(id, body);
   };
 
@@ -464,6 +496,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   #abandon(): void {
     this.#state = 'closed';
     this.#frames.clear();
+    this.#parts.clients.memory.readers.leave(this);
     this.#client.wait.onClosed();
     this.#hub.leave(this);
     this.#relays?.stopListening();

@@ -23,14 +23,15 @@ import { KeyCollector } from '../../../kv/transactions/touched_keys.ts';
 import type { ClientParser } from '../../../protocol/client_parser.ts';
 import { RESP_CODEC } from '../../../protocol/codecs.ts';
 import type { ClientCommand, Commands, ProtocolLimits } from '../../../protocol/command.ts';
-import { errorReply, OK, type Reply } from '../../../protocol/reply.ts';
+import { say } from '../../../protocol/node_commands.ts';
+import { errorReply, OK, QUEUED, type Reply } from '../../../protocol/reply.ts';
 import type { Protocol } from '../../../protocol/reply_writer.ts';
 import type { ScriptCache } from '../../../script/script_cache.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { ErrorCode, RelayStatus } from '../../../wire/envelopedb_pb.ts';
 import { ClientState } from '../../clients/client_state.ts';
 import { isFailure } from '../../clients/leader_wait.ts';
-import { isUnknown } from '../../cluster/routing/router_job.ts';
+import { type Done, isUnknown } from '../../cluster/routing/router_job.ts';
 import type { Shards } from '../../cluster/shards.ts';
 import { isBlocking } from '../../connection/command_class.ts';
 import type { Subscriber } from '../../connection/subscriber.ts';
@@ -42,7 +43,7 @@ import { inLane, NO_SESSION, type SessionClaims } from '../calls/session_claims.
 import { NO_FUNCTION } from '../conversation/binder.ts';
 import { type Conversation, isRequest, type OpenConversation } from '../conversation/conversation.ts';
 import { LongList } from '../conversation/long_list.ts';
-import { PendingBatch, type Slot } from '../conversation/pending_batch.ts';
+import { PendingBatch, SLOT_BYTES, type Slot } from '../conversation/pending_batch.ts';
 import type { MessageSink } from '../conversation/publisher.ts';
 import { Responder, type ResponderParts } from '../conversation/responder.ts';
 import { Arrival } from './arrival.ts';
@@ -97,6 +98,7 @@ const NOT_UPGRADED: Problem = {
 /** A retry that is refused in these ways may have been allowed before. */
 const CHANGEABLE_REFUSAL = new RegExp(`^(NOPERM |NOAUTH |NOSCRIPT |ERR ${NO_FUNCTION})`);
 const ENDED_EARLY: Problem = { code: ErrorCode.UNAVAILABLE, message: 'a long answer has ended early' };
+const QUEUED_COMMAND = say('queued', QUEUED);
 
 export class Relay implements MessageSink {
   /** The reply waits for the messages, so that the node's death cannot lose them afterwards. */
@@ -138,6 +140,11 @@ export class Relay implements MessageSink {
     if (relay.tracks) this.#client.scriptKeys = new KeyCollector();
     this.#conversation = parts.openConversation(this.#client, this);
     this.#client.wait.onProgress(this.#startedAtMs);
+  }
+
+  /** The memory of its parsed commands. */
+  get heldBytes(): number {
+    return this.#conversation.heldBytes + SLOT_BYTES * this.#batch.slots.length;
   }
 
   start(): void {
@@ -274,7 +281,9 @@ export class Relay implements MessageSink {
     else if (command.verb === 'multi' && !conversation.isQueueing) this.#refusedMulti = reply;
     const counts = this.#host.parts.clients.statistics.of(used[0]);
     witness?.onRelayed(this.#client.connection, this.#request.id, this.#batch.slots.length, request);
-    this.#batch.add({ command, dialect, protocol, usesCodes, counts, request, reply }, kind, terms);
+    // The transaction has its own copy of a queued request.
+    const kept = reply === QUEUED && command.verb === 'ask' ? QUEUED_COMMAND : command;
+    this.#batch.add({ command: kept, dialect, protocol, usesCodes, counts, request, reply }, kind, terms);
   }
 
   #sinceArrival(request: Request): Request {
@@ -393,13 +402,15 @@ export class Relay implements MessageSink {
   #route(write: Request, mayRepeat: boolean, done: (result: Result) => void): void {
     const { once } = this.#request;
     const { claims } = this.#host;
-    const send = (request: Request): void =>
-      this.#client.route([request], ([result]) => {
+    const send = (request: Request): void => {
+      const onResults: Done = ([result]) => {
         claims.onError(request, result);
         if (isUnknown(result) && !mayRepeat) done(result);
         else if (this.#isFinal(result, request !== write)) done(result);
         else this.#failWith(result);
-      });
+      };
+      this.#client.route([request], onResults, this.#client.wait, this.#batch.writtenBytes);
+    };
     if (once === undefined || !claims.hasLane(write)) send(write);
     else this.#claim(once, (place) => send(inLane(write, place, once)));
   }

@@ -1,11 +1,13 @@
-/** Reads commands from a connection's parser, and enforces the limits that apply before login and while memory is full. */
+/** Reads commands from a connection's parser, and enforces the limits that apply before login, and to a client that has waited in vain for memory. */
 
 import { bytesOfFields } from '../../../kv/requests/request.ts';
 import { fatal } from '../../../protocol/arguments.ts';
 import type { CommandParser } from '../../../protocol/client_codec.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
+import { failureReply } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import { ALLOWANCE_BYTES, MEMORY_FULL } from '../../connection/client_memory.ts';
+import { MEMORY_FULL } from '../../connection/client_memory.ts';
+import { ALLOWANCE_BYTES } from '../../connection/read_admission.ts';
 import { STRANGER_BYTES_MAX } from '../../options/security.ts';
 import type { Conversation } from '../conversation/conversation.ts';
 
@@ -63,6 +65,9 @@ export class CommandReader {
       return { ...NO_MEMORY, fatal: true };
     }
     const { isQueueing, heldBytes } = this.#conversation;
+    // EXEC would decode the transaction, which then takes ten times the memory.
+    if (command.verb === 'exec' && isQueueing && heldBytes > ALLOWANCE_BYTES)
+      this.#conversation.dropTransaction(failureReply('overloaded', MEMORY_FULL));
     const isKept =
       'request' in command ||
       command.verb === 'publish' ||

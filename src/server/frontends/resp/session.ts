@@ -28,9 +28,9 @@ import type { ClientState, Share } from '../../clients/client_state.ts';
 import { isFailure } from '../../clients/leader_wait.ts';
 import { isUnknown } from '../../cluster/routing/router_job.ts';
 import { WAITING_BYTES_MAX } from '../../connection/back_pressure.ts';
-import { ALLOWANCE_BYTES } from '../../connection/client_memory.ts';
 import { bytesOfCommand, type CommandClass, isBlocking } from '../../connection/command_class.ts';
 import { CommandLoop, type LoopedSession } from '../../connection/command_loop.ts';
+import { ALLOWANCE_BYTES } from '../../connection/read_admission.ts';
 import type { Waits } from '../../features/blocking/index.ts';
 import type { Users } from '../../features/users/users.ts';
 import { type Conversation, isRequest, type OpenConversation } from '../conversation/conversation.ts';
@@ -138,7 +138,18 @@ export class Session implements ConnectionHandler, LoopedSession {
     return commands + parser.heldBytes + (subscriber?.bytes ?? 0) + this.#connection.bufferedBytes;
   }
 
+  get inputBytes(): number {
+    // A blocked client must not keep a permit. What it sends meanwhile has a limit of its own.
+    const unparsedBytes = this.isBusy ? 0 : this.#client.parser.heldBytes;
+    return unparsedBytes + this.#batch.heldBytes + this.#conversation.transactionBytes;
+  }
+
+  wake(): void {
+    this.#loop.proceed();
+  }
+
   isIdleSince(ms: number): boolean {
+    if (this.#parts.clients.memory.readers.isPaused(this)) return false;
     const { parser, subscriber } = this.#client;
     if (subscriber?.isListeningSince(ms) === true && parser.heldBytes <= ALLOWANCE_BYTES) return false;
     return this.#inFlight === 'nothing' && this.#activeAtMs() < ms;
@@ -247,9 +258,10 @@ export class Session implements ConnectionHandler, LoopedSession {
   #collect(): void {
     const batch = this.#batch;
     while (!batch.isFull && this.#ending === 'no') {
-      const { isFull } = this.#parts.clients.memory;
+      const { isFull, readers } = this.#parts.clients.memory;
       if (isFull && batch.heldBytes > ALLOWANCE_BYTES) return;
-      const command = this.#blocked ?? (isFull ? this.#reader.nextShort() : this.#reader.next());
+      const command =
+        this.#blocked ?? (isFull && readers.refuses(this) ? this.#reader.nextShort() : this.#reader.next());
       if (command === null) return;
       if (batch.slots.length === 0) this.#client.wait.onBatch(this.#client.parser.unreadBytes);
       const kind = this.#conversation.classOf(command);
@@ -340,7 +352,7 @@ export class Session implements ConnectionHandler, LoopedSession {
     } else if (command.verb === 'ask' && command.waitMs > 0 && reply === null && isPoint(request))
       this.#block(command, request);
     else if (this.#batch.isBegun) this.#client.resume();
-    else this.#client.route(requests, this.#onResults);
+    else this.#client.route(requests, this.#onResults, this.#client.wait, this.#batch.writtenBytes);
   }
 
   #block(command: Ask, request: Point): void {
@@ -429,6 +441,7 @@ export class Session implements ConnectionHandler, LoopedSession {
     }
     const ms = this.#answeredAtMs - this.#startedAtMs;
     const answers = this.#responder.answer(this.#batch, results, this.#retryAdvice(results), ms);
+    if (results.length > 0 || !this.#conversation.isQueueing) this.#parts.clients.memory.readers.leave(this);
     if (this.#ending === 'closed') return;
     this.#connection.write(joinInSlab(answers));
     if (this.#batch.slots.length === 0) this.#client.tracker?.onAnswered();
@@ -458,6 +471,7 @@ export class Session implements ConnectionHandler, LoopedSession {
   }
 
   #release(): void {
+    this.#parts.clients.memory.readers.leave(this);
     this.#conversation.onClosed();
     this.#sender.stop();
     this.#parts.features.events.clientReset(this.#client);
