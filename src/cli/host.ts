@@ -166,7 +166,10 @@ function keepBudget(node: Node, cacheBytes: number, logger: NodeLogger): void {
   const { memoryBytes = MEMORY_BYTES } = options;
   const keptBytes = cacheBytes + leastBudget({ ...options, memoryBytes }, 'keeps');
   warnOfBudget(cacheBytes + memoryBytes, keptBytes, logger);
-  guardMemory(clients.memory, () => keptBytes + Math.max(0, vectorMemory.bytes - vectorMemory.bytesMax));
+  guardMemory(clients.memory, () => ({
+    bytes: keptBytes - Math.min(vectorMemory.bytes, vectorMemory.bytesMax),
+    apartBytes: vectorMemory.bytes,
+  }));
 }
 
 export function warnOfBudget(bytes: number, keptBytes: number, logger: NodeLogger): void {

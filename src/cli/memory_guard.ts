@@ -27,10 +27,13 @@ const GROWTH_SHARE = 0.05;
 const RETRY_MS = 5000;
 
 /**
- * @param budgetBytes It may grow, as with vector indexes that exceed theirs.
+ * @param budget `apartBytes` are alive and beyond the guard's reach, like vector indexes. `bytes` is for the rest.
  * @returns A function that ends the watch.
  */
-export function guardMemory(clients: Pick<ClientMemory, 'isPressed'>, budgetBytes: () => number): () => void {
+export function guardMemory(
+  clients: Pick<ClientMemory, 'isPressed'>,
+  budget: () => { readonly bytes: number; readonly apartBytes: number },
+): () => void {
   const [privateBytes, trim] = [privateBytesReader(), loadTrim()];
   let size: 'small' | 'fast' = 'fast';
   /** The share that was in use after the last collection, and when the next may come. */
@@ -38,7 +41,8 @@ export function guardMemory(clients: Pick<ClientMemory, 'isPressed'>, budgetByte
   let lookAtMs = 0;
   const usedShare = (): number => {
     const heap = getHeapStatistics();
-    return Math.max(privateBytes() / budgetBytes(), heap.used_heap_size / heap.heap_size_limit);
+    const { bytes, apartBytes } = budget();
+    return Math.max((privateBytes() - apartBytes) / bytes, heap.used_heap_size / heap.heap_size_limit);
   };
   const look = (): void => {
     const nowMs = performance.now();

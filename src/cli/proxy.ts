@@ -131,7 +131,7 @@ async function runProxy(values: Values): Promise<void> {
   });
   const keptBytes = Math.max(budgetBytes, PROXY_BYTES_MIN);
   warnOfBudget(budgetBytes, keptBytes, logger);
-  guardMemory(proxy.memory, () => keptBytes);
+  guardMemory(proxy.memory, () => ({ bytes: keptBytes, apartBytes: 0 }));
   setStopper({
     stop: (cause) => {
       logger.log('info', 'stopping', { cause });

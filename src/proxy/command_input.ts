@@ -2,6 +2,7 @@
 
 import { Queue } from '../base/queue.ts';
 import { concatBytes } from '../codec/bytes.ts';
+import { fatal } from '../protocol/arguments.ts';
 import { ClientParser } from '../protocol/client_parser.ts';
 import type { ClientCommand, Commands, FoundCommand, ProtocolLimits } from '../protocol/command.ts';
 import { heapBytesOf } from '../server/connection/heap_bytes.ts';
@@ -34,6 +35,8 @@ export class CommandInput {
   #offset = 0;
   #bytes = 0;
   #count = 0;
+  /** The start of the current command is gone. Blank lines before it can cause that although the parser accepts it. */
+  #hasDropped = false;
 
   constructor(limits: ProtocolLimits, commands: Commands) {
     this.parser = new ClientParser(limits, commands);
@@ -53,13 +56,20 @@ export class CommandInput {
   /** Null if more bytes are needed. @param input `ended`: an incomplete last command is an invalid one. */
   next(input: 'open' | 'ended'): Parsed | null {
     const { parser } = this;
-    const command = parser.next() ?? (input === 'ended' ? parser.end() : null);
+    let command = parser.next() ?? (input === 'ended' ? parser.end() : null);
     const parsedBytes = this.#bytes - parser.unreadBytes;
     if (command === null) {
       // The parser skips a command that is too long, and empty lines.
-      if (parser.isEmpty || parsedBytes > this.#commandBytesMax) this.#take(parsedBytes, 'dropped');
+      const isTooLong = parsedBytes > this.#commandBytesMax;
+      if (parser.isEmpty || isTooLong) this.#take(parsedBytes, 'dropped');
+      this.#hasDropped = !parser.isEmpty && (this.#hasDropped || isTooLong);
       return null;
     }
+    if (this.#hasDropped && command.verb !== 'invalid')
+      command = fatal(
+        `a command and the blank lines before it have over ${this.#commandBytesMax} bytes (max command bytes)`,
+      );
+    this.#hasDropped = false;
     const bytes = this.#take(parsedBytes, command.verb === 'invalid' ? 'dropped' : 'kept');
     return { command, found: parser.used[0], bytes, number: this.#count++ };
   }

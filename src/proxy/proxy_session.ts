@@ -323,6 +323,7 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
   #admit(bytes: number): void {
     this.#proxy.writes.add({
       bytes,
+      target: this.#round.parts.keys().next().value,
       deadlineMs: this.#startedAtMs + this.timeoutMs,
       start: (release) => {
         this.#releaseCredit = release;

@@ -10,7 +10,7 @@ it("changes V8's flags, and presses the clients, only while the process is near 
   const clients = { isPressed: false };
   const state = () => ({ isUsual: cachedDataVersionTag() === usual, ...clients });
   let budgetBytes = 2 ** 20;
-  onTestFinished(guardMemory(clients, () => budgetBytes));
+  onTestFinished(guardMemory(clients, () => ({ bytes: budgetBytes, apartBytes: 0 })));
   await expect.poll(state, { timeout: 20_000 }).toEqual({ isUsual: false, isPressed: true });
   budgetBytes = 2 ** 40;
   await expect.poll(state, { timeout: 20_000 }).toEqual({ isUsual: true, isPressed: false });

@@ -111,6 +111,33 @@ it('clients that have a permit and send nothing more hold up nobody while memory
   expect(client.ask(`SET k ${LONG}\n`, 1000)).toBe('+OK\r\n');
 });
 
+it('a quiet client with an open transaction holds up nobody while the process is short of memory', () => {
+  const { rig, clients, client } = withUnread();
+  clients.memory.isPressed = true;
+  rig.connect(1).ask(`MULTI\nSET k ${LONG}\n`, 1);
+  expect(client.ask(`SET k ${LONG}\n`, 1000)).toBe('+OK\r\n');
+});
+
+it('short pipelines that are executing count only what they hold while the process is short of memory', () => {
+  const { rig, clients } = withUnread();
+  Object.defineProperty(clients.memory, 'bytesMax', { value: 2e6 });
+  clients.memory.isPressed = true;
+  const all = Array.from({ length: 40 }, () => rig.connect(1));
+  rig.run(100);
+  for (const client of all) client.send('SET k v\n'.repeat(50));
+  rig.run(2000);
+  expect(all.map((client) => client.take())).toEqual(Array(40).fill('+OK\r\n'.repeat(50)));
+});
+
+it('the proxy refuses a command whose start it has dropped with a long blank line', () => {
+  const rig = new ProxyRig(1, {}, 1);
+  const client = rig.connect('proxy');
+  const blanks = ' '.repeat(11 << 20);
+  client.ask(`MULTI\n${'SET k v\n'.repeat(70)}${blanks}`);
+  client.ask(`\n*5\r\n$4\r\nMSET\r\n$1\r\na\r\n$${blanks.length}\r\n${blanks}\r\n$1\r\nb\r\n$2\r\n`);
+  expect(client.ask('  \r\nEXEC\n')).toContain('max command bytes');
+});
+
 describe.each(['node', 'proxy'])('at a %s', (where) => {
   const start = (bytesMax: number) => {
     const rig = new ProxyRig(1, {}, 1);

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { concatBytes, utf8 } from '../../src/codec/bytes.ts';
+import { WriteAdmission } from '../../src/server/connection/write_admission.ts';
 import { ProxyRig } from '../proxy/rig.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
@@ -77,4 +78,26 @@ it.each([
   expect(inFlight).toBeLessThan(12);
   expect(placeOfMedium).toBeGreaterThanOrEqual(0);
   expect(placeOfMedium).toBeLessThan(12);
+});
+
+it("a shard that answers nothing holds up no other shard's writes, and does not stop their reading", () => {
+  const rig = new ProxyRig(1, {}, 1);
+  const admission = new WriteAdmission(rig.proxy.clock);
+  const started: string[] = [];
+  const add = (target: string) =>
+    admission.add({
+      bytes: 1e6,
+      target,
+      deadlineMs: rig.proxy.clock.monotonicMs() + 10_000,
+      start: (release) => {
+        started.push(target);
+        if (target === 'healthy') rig.proxy.clock.after(5, release);
+      },
+      refuse: () => expect.fail(),
+    });
+  for (let count = 0; count < 30; count++) add('stuck');
+  expect(admission.isBacklogged).toBe(true);
+  for (let count = 0; count < 30; count++) add('healthy');
+  rig.run(1500);
+  expect([started.length, admission.isBacklogged]).toEqual([8 + 30, false]);
 });

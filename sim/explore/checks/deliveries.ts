@@ -23,6 +23,8 @@ export interface Publication {
   fate(): 'sent' | 'unknown' | 'not sent';
 }
 
+const SENTINEL_CHANNELS = ['+switch-master', '+slave', '+sdown', '-sdown'];
+
 export class Subscription {
   readonly owner: string;
   readonly scope: Scope;
@@ -155,10 +157,10 @@ export class Deliveries {
     return call === undefined ? eventIn(channel, payload)?.key : sourceOf(call);
   }
 
-  /** The model knows only its own databases. Talks check the sentinels' event and the count of receivers. */
+  /** The model knows only its own databases. Talks check the sentinels' events and the count of receivers. */
   #isPredicted(channel: string, payload: string): boolean {
     const event = eventIn(channel, payload);
-    if (event === null) return channel !== '+switch-master' && channel !== COUNTED_CHANNEL;
+    if (event === null) return !SENTINEL_CHANNELS.includes(channel) && channel !== COUNTED_CHANNEL;
     return event.isModelled && !(this.timedHashes.has(event.key) && OF_EXPIRED_FIELDS.test(event.name));
   }
 }

@@ -109,6 +109,7 @@ export class Pipeline {
     const { clock, timeouts = DEFAULT_TIMEOUTS } = options;
     writes.add({
       bytes,
+      target: this.#isSplit() ? targetOf(this.#shards, batch[0]) : this.group,
       deadlineMs: requester.waitingSinceMs + timeouts.answerMs,
       start: (release, hasWaited) => {
         const finish: Done = (results) => {

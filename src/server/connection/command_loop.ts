@@ -106,7 +106,11 @@ export class CommandLoop {
       // This connection waits for its own client, so it needs no permit.
       memory.readers.leave(session);
       wanted = memory.limitPipeline(session, this.#client, this.proceed);
-    } else wanted = this.#hasPermit() && !hasBacklog ? 'read' : 'pause';
+    } else {
+      // A busy session starts nothing, so the limit on its backlog is enough.
+      const mayRead = this.#hasPermit() || session.isBusy;
+      wanted = mayRead && !hasBacklog ? 'read' : 'pause';
+    }
     if (wanted === 'read' && this.isPaused) session.onResume?.();
     this.#backPressure.set(wanted);
   }

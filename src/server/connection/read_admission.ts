@@ -20,6 +20,8 @@ const PERMITS_MAX = 8;
 const EXECUTING_BYTES_MAX = 32 * 1024 * 1024;
 /** Those who have a permit may be slow to send. So one more gets a permit at this interval, unless memory is full. */
 const TICK_MS = 100;
+/** A connection that has sent nothing for so many ticks loses its permit, unless memory is full. */
+const SILENT_TICKS_MAX = 2;
 
 export interface Reader {
   /** The memory of the commands that it has received and not answered. */
@@ -46,12 +48,17 @@ interface Place {
   readonly deadlineMs: number;
   isPaused: boolean;
   executingBytes: number;
+  /** It is paused with input to come, which its socket reads ahead. */
+  isCounted: boolean;
+  /** The ticks since it last asked. */
+  silentTicks: number;
 }
 
 export class ReadAdmission<R extends Reader> {
   /** The input of the connections here that are executing. */
   executingBytes = 0;
   #paused = 0;
+  #counted = 0;
   readonly #permits = new Map<R, Place>();
   readonly #waiting = new Map<R, Place>();
   /** They read without a permit, and are refused while memory is full. */
@@ -71,7 +78,7 @@ export class ReadAdmission<R extends Reader> {
 
   /** What the sockets of the paused connections hold. */
   get pausedBytes(): number {
-    return PAUSED_BYTES * this.#paused;
+    return PAUSED_BYTES * this.#counted;
   }
 
   /** Whether the connection may read, and start its next commands. Otherwise it is woken later. */
@@ -88,6 +95,7 @@ export class ReadAdmission<R extends Reader> {
     if (executingBytes < place.executingBytes) this.#planReview();
     this.executingBytes += executingBytes - place.executingBytes;
     place.executingBytes = executingBytes;
+    place.silentTicks = 0;
     this.#setPaused(place, !this.#mayGoOn(reader));
     return !place.isPaused;
   }
@@ -129,6 +137,8 @@ export class ReadAdmission<R extends Reader> {
       deadlineMs: this.#clock.monotonicMs() + this.#waitMs,
       isPaused: false,
       executingBytes: 0,
+      isCounted: false,
+      silentTicks: 0,
     };
     (this.#waiting.size === 0 && this.#hasFreePermit() ? this.#permits : this.#waiting).set(reader, place);
     this.#planTick();
@@ -148,6 +158,9 @@ export class ReadAdmission<R extends Reader> {
   #setPaused(place: Place, isPaused: boolean): void {
     this.#paused += Number(isPaused) - Number(place.isPaused);
     place.isPaused = isPaused;
+    const isCounted = isPaused && place.executingBytes === 0;
+    this.#counted += Number(isCounted) - Number(place.isCounted);
+    place.isCounted = isCounted;
   }
 
   #remove(reader: R): void {
@@ -195,6 +208,8 @@ export class ReadAdmission<R extends Reader> {
   readonly #onTick = (): void => {
     this.#isTicking = false;
     if (this.#paused > 0) this.#memory.review();
+    for (const [reader, place] of this.#memory.isFull ? [] : this.#permits)
+      if (!place.isPaused && !reader.isBusy && ++place.silentTicks > SILENT_TICKS_MAX) this.#remove(reader);
     if (!this.#memory.allowsOneReader) this.#givePermit();
     this.#review();
     const nowMs = this.#clock.monotonicMs();

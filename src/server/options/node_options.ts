@@ -83,7 +83,7 @@ export interface NodeOptions {
   /** What HELLO calls the server. Default: the value of `answers`. */
   readonly serverName?: string;
   readonly slowLog?: SlowLogLimits;
-  /** The budget for memtables, caches and clients together; see `memory_plan.ts`. By default clients get 1 GiB. */
+  /** The private memory of the process; see `memory_plan.ts`. By default clients get 1 GiB. */
   readonly memoryBytes?: number;
   readonly timing?: RaftTiming;
   readonly flow?: Partial<FlowLimits>;

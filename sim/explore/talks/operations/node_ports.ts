@@ -182,7 +182,7 @@ function failover(site: Installation): void {
     'SENTINEL SENTINELS late',
     [1, 2].map((id) => withFields({ port: PORTS.sentinel + id })),
   ]);
-  const listeners = [SWITCH, SWITCH, '*'].flatMap((name) =>
+  const listeners = [SWITCH, SWITCH, '*-master'].flatMap((name) =>
     [sentinel(3), site.connect(3)].map((client) => {
       site.ask(client, `${name === SWITCH ? '' : 'P'}SUBSCRIBE ${name}`);
       return { head: name === SWITCH ? ['message'] : ['pmessage', name], replies: client.replies };

@@ -116,6 +116,7 @@ export class ReceivedBatches {
     }
     forwardedWrites.add({
       bytes,
+      target: this,
       // Allow half of the timeout, because the sender's timeout is already running.
       deadlineMs: clock.monotonicMs() + timeouts.answerMs / 2,
       start: (release) => {
