@@ -56,7 +56,7 @@ describe.each(['2', '3'])('a reply in RESP%s', (protocol) => {
     const show = prompt(protocol);
     expect(show('VINFO s')).toMatch(/^quant-type {12}int8\n(.{20} {2}\w+\n){14}digest {16}0$/);
     expect(show('VINFO none')).toBe('(nil)');
-    expect(show('CONFIG GET timeout save')).toBe('timeout  "0"\nsave     ""');
+    expect(show('CONFIG GET timeout save')).toBe('save     ""\ntimeout  "0"');
     expect(show('ACL GETUSER default')).toMatch(/^flags {6}"on" "nopass"\npasswords {2}\(empty array\)\n/);
     expect(show('CLUSTER SHARDS')).toMatch(/^1\) slots {2}0 16383\n {3}nodes {2}1\) id +"0+\d"\n {13}port /);
     show('MSET a 1 aaa {"n":1}');

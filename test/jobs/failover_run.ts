@@ -66,7 +66,7 @@ export async function expectEachJobOnce(
   const endProbe = await startProbe(proxy.url);
   for (const worker of workers) run.startWorker(worker(proxy.url));
   await run.produce(producer(proxy.url), size);
-  await until(() => expect(run.undone()).toEqual([]));
+  await until(() => expect(run.undone(), `${run.summary()}\n${run.errors}`).toEqual([]));
   const summary = run.summary();
   console.info(`${name}: ${summary}, longest pause ${await endProbe()} ms`);
   expect(summary, run.errors).toContain(
