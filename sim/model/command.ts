@@ -28,6 +28,8 @@ export type Trait =
   | 'evaluated'
   /** Only runs without shards send it. */
   | 'unsplit'
+  /** It came with the newest peer revision. Runs with an upgrade do not send it. */
+  | 'newest'
   /** It destroys much, so it is drawn seldom. */
   | 'rare';
 

@@ -24,7 +24,7 @@ const EVEN_IDLE = /^(LTRIM|PFMERGE|XSETID)$/;
 const RECREATING = /^(RENAME|MOVE|COPY|RESTORE)/;
 /** If these leave no key, they send only `del`. */
 const REPLACING =
-  /^(SETX?|P?SETEX|GET(EX|DEL)|DEL|UNLINK|P?EXPIRE(AT)?|BITOP|SORT|GEORADIUS.*|.*STORE(-ASKING)?)$/;
+  /^(SETX?|[PM]?SETEX|GET(EX|DEL)|DEL(EX)?|UNLINK|P?EXPIRE(AT)?|BITOP|SORT|GEORADIUS.*|.*STORE(-ASKING)?)$/;
 /** These send no `del` when they remove a key. */
 const SILENTLY_REMOVING = /^(RENAME|MOVE|JSON\.)/;
 const SILENT = /^(V|FLUSH|DROP)/;
@@ -37,7 +37,7 @@ const RULES: readonly Rule[] = [
     ({ args, key }) =>
       args
         .all('key')
-        .map((one) => (one === key ? 'set' : ''))
+        .map((one) => (one !== key ? '' : expiryIn(args, 0) === null ? 'set' : 'expire set'))
         .join(' '),
   ],
   [/^(GETSET|SETNX|BITOP)$/, 'set'],
@@ -67,9 +67,13 @@ const RULES: readonly Rule[] = [
     ({ before, after }) =>
       streamOf(after).entries.size > streamOf(before).entries.size ? 'xadd' : 'xadd xtrim',
   ],
+  [
+    /^X(DELEX|ACKDEL)$/,
+    ({ before, after }) => (streamOf(after).entries.size < streamOf(before).entries.size ? 'xdel' : ''),
+  ],
   [/^XGROUP$/, ({ args }) => (args.has('SETCONSUMER') ? '' : `xgroup-${args.list[1].word.toLowerCase()}`)],
   [
-    /^X(READGROUP|CLAIM|AUTOCLAIM|ACK)$/,
+    /^X(READGROUP|CLAIM|AUTOCLAIM|N?ACK)$/,
     ({ before, after }) => (consumersOf(after) > consumersOf(before) ? 'xgroup-createconsumer' : ''),
   ],
 ];

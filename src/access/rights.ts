@@ -42,6 +42,7 @@ const DESTINATIONS = new Map<Request['type'], number>([
   ['sort-store', 0],
   ['geo-store', 0],
   ['bit-combine', 0],
+  ['bit-select', 0],
 ]);
 
 export function describeDenial({ reason, object }: Denial): string {

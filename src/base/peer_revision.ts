@@ -58,12 +58,14 @@ export const PeerRevision = {
   NarrowPaths: 18,
   /** Across shards: reads without locks, rounds that lock keys and that nodes share, and commits that carry the writes. */
   SharedRounds: 19,
+  /** The commands and options that Redis 8.2 to 8.8 added to strings, bits and streams, and Redis 8.10's payloads. */
+  Redis8Commands: 20,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];
 
 /** The peer revision of this release: the highest of `PeerRevision`. */
-export const PEER_REVISION = 19;
+export const PEER_REVISION = 20;
 /** Files hold nothing newer than this revision, unless they carry a later one as their **mark**. */
 export const UNMARKED_REVISION = 16;
 

@@ -7,6 +7,7 @@ const UNKNOWN_BYTES_SHOWN = 64;
 /** The most words in one command, including the verb. Each word costs an object, however short it is. */
 export const WORDS_MAX = 128 * 1024;
 const TO_UPPER = 0xdf;
+const FIRST_LETTER = 0x41;
 const MINUS = 0x2d;
 const ZERO = 0x30;
 const QUESTION_MARK = 0x3f;
@@ -87,7 +88,11 @@ export function checkValue(value: Uint8Array, limits: ProtocolLimits): Invalid |
 /** Whether the bytes are the word, in any case. */
 export function isWord(bytes: Uint8Array, word: string): boolean {
   if (bytes.length !== word.length) return false;
-  for (let i = 0; i < bytes.length; i++) if ((bytes[i] & TO_UPPER) !== word.charCodeAt(i)) return false;
+  for (let i = 0; i < bytes.length; i++) {
+    const wanted = word.charCodeAt(i);
+    // Only letters have a case.
+    if ((wanted < FIRST_LETTER ? bytes[i] : bytes[i] & TO_UPPER) !== wanted) return false;
+  }
   return true;
 }
 

@@ -167,7 +167,7 @@ function searchFor(place: KeyPlace): Record<'begin_search' | 'find_keys', Plain>
     case 'keynum':
       return {
         begin_search: { type: 'index', spec: { index: place.at } },
-        find_keys: { type: 'keynum', spec: { keynumidx: 0, firstkey: 1, keystep: 1 } },
+        find_keys: { type: 'keynum', spec: { keynumidx: 0, firstkey: 1, keystep: place.step } },
       };
     case 'streams':
       return {

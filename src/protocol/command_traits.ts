@@ -14,7 +14,7 @@ const CATEGORY_FLAGS = ['admin', 'pubsub', 'blocking', 'fast'];
 /** A name that ends in a bar stands for all its subcommands. */
 const OTHER_FLAGS = byName({
   denyoom: `
-    set setx setnx getset setex psetex append setrange copy incrbyfloat incr decr incrby decrby mset msetnx jset jincr
+    set setx setnx getset setex psetex append setrange copy incrbyfloat incr decr incrby decrby mset msetnx msetex jset jincr
     hset hmset hsetnx hincrby hincrbyfloat lpush rpush lpushx rpushx lmove blmove rpoplpush brpoplpush lset linsert
     restore sadd sunionstore sinterstore sdiffstore zadd zincrby zrangestore zunionstore zinterstore zdiffstore
     xadd xsetid xgroup|create xgroup|createconsumer sort setbit bitop bitfield pfadd pfmerge vadd
@@ -77,7 +77,7 @@ const FIRST_KEY_FLAGS = byName({
   'RO access': 'copy sort xreadgroup georadius georadiusbymember',
   'OW insert': 'setnx msetnx',
   'OW update':
-    'restore restore-asking setex psetex mset zunionstore zinterstore zdiffstore sunionstore sinterstore sdiffstore zrangestore geosearchstore bitop',
+    'restore restore-asking setex psetex mset msetex zunionstore zinterstore zdiffstore sunionstore sinterstore sdiffstore zrangestore geosearchstore bitop',
   'RM delete': 'del unlink',
   'RW access': 'pfcount',
   'RW access delete': `
@@ -87,12 +87,14 @@ const FIRST_KEY_FLAGS = byName({
   'RW access update variable_flags': 'set bitfield',
   'RW delete': `
     hdel lrem ltrim srem zrem zremrangebyrank zremrangebyscore zremrangebylex
-    xtrim xdel xgroup|destroy xgroup|delconsumer xautoclaim`,
+    xtrim xdel xdelex xgroup|destroy xgroup|delconsumer xautoclaim`,
   'RW insert':
     'append hsetnx lpush rpush lpushx rpushx linsert sadd xgroup|create xgroup|createconsumer pfadd',
   'RW update': `
-    setrange expire pexpire expireat pexpireat persist hset hmset lset zadd xadd xsetid xgroup|setid xack xclaim
+    setrange expire pexpire expireat pexpireat persist hset hmset lset zadd xadd xsetid xgroup|setid xack xnack xclaim
     hexpire hpexpire hexpireat hpexpireat hpersist hsetex geoadd`,
+  'RW delete variable_flags': 'delex',
+  'RW update delete': 'xackdel',
   not_key: 'spublish ssubscribe sunsubscribe',
 });
 
@@ -110,7 +112,7 @@ export type KeyPlace =
   /** A negative `last` counts from the end. */
   | { readonly type: 'range'; readonly first: number; readonly last: number; readonly step: number }
   /** The keys follow their number. */
-  | { readonly type: 'keynum'; readonly at: number }
+  | { readonly type: 'keynum'; readonly at: number; readonly step: number }
   /** The keys are the first half of the words after STREAMS. */
   | { readonly type: 'streams'; readonly from: number }
   | { readonly type: 'unknown' };
@@ -133,7 +135,7 @@ const RANGES = {
 
 /** The position of the number of keys. */
 const KEY_COUNT_AT = byName({
-  1: 'sintercard zunion zinter zdiff zintercard lmpop zmpop',
+  1: 'sintercard zunion zinter zdiff zintercard lmpop zmpop msetex',
   2: 'eval evalsha eval_ro evalsha_ro fcall fcall_ro blmpop bzmpop zunionstore zinterstore zdiffstore',
 });
 const STREAMS_FROM = byName({ 1: 'xread', 4: 'xreadgroup' });
@@ -187,7 +189,11 @@ function placesOf(command: Described): KeyPlace[] {
     return isDivided ? [range(first, first), range(first + 1, last)] : [range(first, last)];
   }
   const [at, from] = [KEY_COUNT_AT, STREAMS_FROM].map((table) => Number(table.get(name)?.[0] ?? 0));
-  if (at > 0) return [...(first > 0 ? [range(first, last)] : []), { type: 'keynum', at }];
+  if (at > 0)
+    return [
+      ...(first > 0 ? [range(first, last)] : []),
+      { type: 'keynum', at, step: name === 'msetex' ? 2 : 1 },
+    ];
   return [from > 0 ? { type: 'streams', from } : { type: 'unknown' }];
 }
 

@@ -9,7 +9,7 @@ const BACKSLASH = 0x5c;
 const QUOTES = [0x22, 0x27];
 const OPENING = [0x28, 0x5b, 0x7b];
 const CLOSING = [0x29, 0x5d, 0x7d];
-const OPTIONS_WITH_ARGUMENT = ['EX', 'PX', 'EXAT', 'PXAT', 'IFEQ', 'IFREV'];
+const OPTIONS_WITH_ARGUMENT = ['EX', 'PX', 'EXAT', 'PXAT', 'IFEQ', 'IFREV', 'IFNE', 'IFDEQ', 'IFDNE'];
 
 /** Splits a line into arguments. Spaces may occur in those that `phrases` names, by position or by preceding option. */
 export function cutPhrases(

@@ -25,6 +25,7 @@ const CATCHING_UP = errorResult('unavailable', 'the leader is catching up with i
 const NEVER_CREATING: ReadonlySet<string> = new Set(
   [
     'flush-keys',
+    'delete-compared',
     ...['delete', 'get-delete', 'get-expire', 'expire', 'persist', 'hash-delete', 'set-remove', 'set-pop'],
     ...['list-pop', 'list-pop-first', 'list-remove', 'list-trim'],
     ...['zset-pop', 'zset-pop-first', 'zset-remove', 'zset-remove-range'],

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import * as encode from '../../src/kinds/rdb/encode.ts';
-import { Checksum, ValueType } from '../../src/kinds/rdb/layout.ts';
+import { Checksum, Opcode, ValueType } from '../../src/kinds/rdb/layout.ts';
 import { type RdbPart, readPayload } from '../../src/kinds/rdb/read_rdb.ts';
 import type { Words } from '../../src/protocol/kind_exchange.ts';
 import { rdbPages } from '../../src/tools/exchange/rdb/import_rdb.ts';
@@ -211,15 +211,47 @@ describe.skipIf(!HAS_REDIS_8)('the RDB reader, with Redis 8,', () => {
       ['ARSET', 'array', '0', 'a long enough text', '5', '1.5', 'ab'],
       ['ARINSERT', 'array', 'x'],
       ['XADD', 's', 'IDMP', 'p', 'i', '*', 'f', 'v'],
-      ['XADD', 't', '1-1', 'f', 'v'],
-      ['XGROUP', 'CREATE', 't', 'g', '0'],
-      ['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 't', '>'],
-      ['XNACK', 't', 'g', 'FAIL', 'IDS', '1', '1-1'],
     ]);
     const omissions = omissionsOf(await read((await redis.save()).bytes));
-    expect(omissions.sort().join('\n')).toMatch(
-      /^array: its type array.*\ns: its idempotency.*\nt: .*released.*$/,
+    expect(omissions.sort().join('\n')).toMatch(/^array: its type array.*\ns: its idempotency.*$/);
+  });
+
+  it('carries the entries that XNACK has released', async ({ skip }) => {
+    const redis = await RealRedis.start();
+    if ((await redis.text('COMMAND', 'DOCS', 'XNACK')) === '') skip();
+    await redis.link.ask([
+      ...['1-1', '2-2'].map((id) => ['XADD', 't', id, 'f', 'v']),
+      ['XGROUP', 'CREATE', 't', 'g', '0'],
+      ['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 't', '>'],
+      ['XNACK', 't', 'g', 'FAIL', 'IDS', '1', '1-1', 'RETRYCOUNT', '7'],
+    ]);
+    const commands = (await read((await redis.save()).bytes)).flatMap((part) =>
+      part.type === 'command' ? [part.words.join(' ')] : [],
     );
+    expect(commands.at(-1)).toBe('XNACK t g FAIL IDS 1 1-1 RETRYCOUNT 7 FORCE');
+  });
+
+  it("reads the four forms of Redis 8.10's hash templates", async () => {
+    const listpack = (...items: (string | number)[]) =>
+      string(encode.listpack(items.map((item) => (typeof item === 'string' ? Buffer.from(item) : item))));
+    const [fields, values] = [
+      bytesOf(2, string('age'), string('name')),
+      bytesOf(string('42'), string('Ann')),
+    ];
+    const file = (id: number) =>
+      bytesOf(
+        ...['REDIS0015', Opcode.hashTemplate, id, fields],
+        ...[ValueType.templateListpackById, string('a'), listpack(3, 42, 'Ann')],
+        ...[ValueType.templateArrayById, string('b'), 3, values],
+        ...[ValueType.templateListpack, string('c'), 0, listpack('age', 'name'), listpack(0, 42, 'Ann')],
+        ...[ValueType.templateArray, string('d'), 1, fields, values],
+        ...[Opcode.end, Buffer.alloc(8)],
+      );
+    const commands = (await read(file(3))).flatMap((part) =>
+      part.type === 'command' ? [part.words.join(' ')] : [],
+    );
+    expect(commands).toEqual([...'abcd'].flatMap((key) => [`DEL ${key}`, `HSET ${key} age 42 name Ann`]));
+    await expect(read(file(4))).rejects.toThrow('a hash refers to the unknown template 3');
   });
 
   it('refuses a truncated or damaged file with a clear error', async () => {

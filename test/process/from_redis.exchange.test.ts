@@ -316,11 +316,7 @@ describe.skipIf(SERVER === undefined)("the tools, with Redis' data types", () =>
             ['XNACK', 'released', 'g', 'FATAL', 'IDS', '1', '1-1'],
             ...range(101).map((at) => ['ARSET', `a${at}`, '0', 'x']),
           ],
-          [
-            "'once' has idempotency ids",
-            "'released' has 1 released entry",
-            ...range(101).map((at) => `key 'a${at}': its type array`),
-          ],
+          ["'once' has idempotency ids", ...range(101).map((at) => `key 'a${at}': its type array`)],
         );
       }
       await source.ask([['FLUSHALL'], ['HSET', 'h', 'f', 'v'], ['ACL', 'SETUSER', 'default', '-info']]);

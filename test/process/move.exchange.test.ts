@@ -229,7 +229,8 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
   });
 
   it('releases expiries and repairs keys before the pause, and in it reads only what was written last', async () => {
-    const redis = await RealRedis.start();
+    // No node knows the command by this name.
+    const redis = await RealRedis.start({ config: ['rename-command XDEL XERASE'] });
     await redis.link.ask([
       ...range(300).map((at) => ['SET', `old ${at}`, '1', 'PXAT', EXPIRY]),
       ['HSETEX', 'hash', 'PXAT', EXPIRY, 'FIELDS', '1', 'f', 'v'],
@@ -238,14 +239,14 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     const flags = flagsFor(redis.url);
     startFollower(flags);
     await until(async () => expect(await ask('DBSIZE')).toBe('302'));
-    await redis.text('XDELEX', 'stream', 'IDS', '1', '1-1');
+    await redis.text('XERASE', 'stream', '1-1');
     const finisher = startFollower(flags, '--finish');
     await until(() => expect(finisher.errors).toContain('pause the writers now'));
     expect(await contentOf(linkTo(cluster.ports))).toEqual(await contentOf(redis.link));
 
     await redis.link.ask([
       ['CONFIG', 'RESETSTAT'],
-      ['XDELEX', 'stream', 'IDS', '1', '2-2'],
+      ['XERASE', 'stream', '2-2'],
       ['MOVE', 'old 1', '2'],
       ['CLIENT', 'PAUSE', '600000', 'WRITE'],
     ]);

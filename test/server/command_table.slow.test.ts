@@ -65,6 +65,8 @@ describe('the command table', () => {
           two: args.slice(0, 2),
           all: args,
           pairs: args.filter((_word, at) => at % 2 === 0),
+          // Of these families, only MSETEX.
+          carried: args.filter((_word, at) => at % 2 === 1 && at < 2 * Number(args[0])),
         }[keys as string];
         const named = !isPoint(request) ? [] : keysOf(request).map(({ key }) => textOf(key));
         expect([verb, access, new Set(told)]).toEqual([

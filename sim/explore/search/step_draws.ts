@@ -74,7 +74,10 @@ export class StepDraws {
     this.#generator = new Generator({
       random,
       latest: state.oracle.latest,
-      without: state.setup.splits === undefined ? [] : ['unsplit'],
+      without: [
+        ...(state.setup.splits === undefined ? [] : (['unsplit'] as const)),
+        ...(state.setup.revision === undefined ? [] : (['newest'] as const)),
+      ],
       chosen,
     });
     const named = earlier.flatMap((step) => ('client' in step ? step.client : []));

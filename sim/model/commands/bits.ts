@@ -51,6 +51,11 @@ export const BITS: Family = {
     }),
     write('BITOP (AND|OR|XOR) destination source...', combine),
     write('BITOP NOT destination source', combine),
+    write(
+      'BITOP ((DIFF|DIFF1|ANDOR) destination source source...|ONE destination source...)',
+      combine,
+      'newest',
+    ),
     read('BITFIELD_RO key [(GET type place)...]', accessFields),
     // Without a change the product takes it for a read.
     write(`BITFIELD key [(GET type place|${OVERFLOW})...]`, accessFields, 'not-in-session'),
@@ -87,14 +92,23 @@ function bitSpan(args: Arguments, bits: string, span: typeof spanOf): [from: num
   return [from * unit, to * unit];
 }
 
+const or = (bytes: readonly number[]): number => bytes.reduce((one, other) => one | other, 0);
+const OPERATORS: Readonly<Record<string, (bytes: readonly number[]) => number>> = {
+  AND: (bytes) => bytes.reduce((one, other) => one & other),
+  OR: or,
+  XOR: (bytes) => bytes.reduce((one, other) => one ^ other),
+  NOT: ([byte]) => ~byte,
+  DIFF: ([first, ...rest]) => first & ~or(rest),
+  DIFF1: ([first, ...rest]) => ~first & or(rest),
+  ANDOR: ([first, ...rest]) => first & or(rest),
+  ONE: (bytes) => or(bytes.map((byte, at) => byte & ~or(bytes.toSpliced(at, 1)))),
+};
+
 function combine(args: Arguments, db: Database): number {
   const sources = args.all('source').map((key) => getString(db, key));
   const length = Math.max(...sources.map((source) => source.length));
-  const [isAnd, isOr, mask] = [args.has('AND'), args.has('OR'), args.has('NOT') ? 0xff : 0];
-  const fold = (one: number, other: number): number =>
-    isAnd ? one & other : isOr ? one | other : one ^ other;
-  const byteAt = (at: number): number =>
-    sources.map((source) => source.charCodeAt(at) || 0).reduce(fold) ^ mask;
+  const operator = OPERATORS[args.list[1].word];
+  const byteAt = (at: number): number => operator(sources.map((source) => source.charCodeAt(at) || 0)) & 0xff;
   const content = Array.from({ length }, (_none, at) => String.fromCharCode(byteAt(at))).join('');
   if (length === 0) db.delete(args.one('destination'));
   else db.put(args.one('destination'), { type: 'string', content }, null);

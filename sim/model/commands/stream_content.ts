@@ -38,7 +38,8 @@ export interface Consumer {
 }
 
 export interface Pending {
-  readonly consumer: string;
+  /** Null: XNACK has released it. */
+  readonly consumer: string | null;
   readonly deliveredAtMs: number;
   readonly deliveries: number;
 }

@@ -3,6 +3,7 @@ import { type Command, type Run, write } from '../command.ts';
 import type { Expected } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
 import {
+  COUNTER_MAX,
   edit,
   entryOf,
   existingStream,
@@ -85,6 +86,22 @@ export const GROUP_COMMANDS: readonly Command[] = [
       const pending = groups.get(args.one('group'))?.pending;
       return args.all('pendingId').filter((word) => pending?.delete(idOf(word))).length;
     }),
+  ),
+  write(
+    'XNACK key group (SILENT|FAIL|FATAL) IDS #(pendingId...) [RETRYCOUNT counter] [FORCE]',
+    (args, db) =>
+      edit(db, args.one('key'), (stream) => {
+        const { pending } = groupOf(stream, args);
+        const ids = args.all('pendingId').map((word) => idOf(word));
+        const released = ids.filter((id) => pending.has(id) || (args.has('FORCE') && stream.entries.has(id)));
+        for (const id of released) {
+          const before = pending.get(id)?.deliveries ?? 0;
+          const counted = args.has('FATAL') ? COUNTER_MAX : Math.max(0, before - Number(args.has('SILENT')));
+          pending.set(id, { consumer: null, deliveredAtMs: 0, deliveries: args.number('counter', counted) });
+        }
+        return released.length;
+      }),
+    'newest',
   ),
   claiming(
     'XCLAIM key group consumer minIdle:ms pendingId... [IDLE idle:msOrNone|TIME timeMs] [RETRYCOUNT counterOrNone] [FORCE] [JUSTID] [LASTID id]',

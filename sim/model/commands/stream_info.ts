@@ -38,7 +38,12 @@ export const INFO_COMMANDS: readonly Command[] = [
       .map(([id, pending]) => ({ id, ...pending, idle: idleMs(pending.deliveredAtMs, db.nowMs(key)) }))
       .filter(({ id, idle }) => isInRange(id, args) && idle >= args.number('ms', 0))
       .slice(0, Math.max(0, args.number('limit')))
-      .map(({ id, consumer, idle, deliveries }) => [idText(id), consumer, idle, deliveries]);
+      .map(({ id, consumer, idle, deliveries }) => [
+        idText(id),
+        consumer ?? '',
+        consumer === null ? -1 : idle,
+        deliveries,
+      ]);
   }),
   read('XINFO STREAM key', (args, db) => {
     const stream = existingStream(db, args.one('key'));
@@ -133,7 +138,7 @@ function detailsOf(group: Group, count: number): Record<string, Expected> {
   const listed = (name?: string): Record<string, Expected> => {
     const rows = pendingOf(group, name).map(([id, { consumer, deliveredAtMs, deliveries }]) => [
       idText(id),
-      ...(name === undefined ? [consumer] : []),
+      ...(name === undefined ? [consumer ?? ''] : []),
       deliveredAtMs,
       deliveries,
     ]);

@@ -29,6 +29,7 @@ const NODE_ENTRIES = 100;
 const NODE_BYTES = 4096;
 const ENTRY_OVERHEAD_BYTES = 8;
 const TRIM_LIMIT = 10_000;
+const POLICIES = 'KEEPREF|DELREF|ACKED';
 
 const SLOTS: Slots = {
   id: drawId,
@@ -99,12 +100,16 @@ export const STREAMS: Family = {
   slots: SLOTS,
   dump: ({ key }) => [['XINFO', 'STREAM', key, 'FULL', 'COUNT', '0']],
   commands: [
+    // It comes first, since the next row would take its trimming for an id.
+    write(
+      `XADD key (${trimming('capacity', 'oldId')}) (${POLICIES}) newId (word:field word:value)...`,
+      add,
+      'newest',
+    ),
     // Two rows, because most other commands need entries.
     write(`XADD key [NOMKSTREAM] [${trimming('capacity', 'oldId')}] newId (word:field word:value)...`, add),
     write('XADD key newId (word:field word:value)...', add),
-    write(`XTRIM key (${trimming('length', 'id')})`, (args, db) =>
-      edit(db, args.one('key'), (stream) => trim(stream, args, stream.entries.values().next().value ?? [])),
-    ),
+    write(`XTRIM key (${trimming('length', 'id')})`, trimKey),
     write('XDEL key id [id...]', (args, db) =>
       edit(db, args.one('key'), (stream) => {
         const ids = args.all('id').map((word) => idOf(word));
@@ -133,6 +138,8 @@ export const STREAMS: Family = {
     read('XREVRANGE key end start [COUNT limit]', readRange),
     read(`XREAD [COUNT limit] ${streamsSyntax('readId')}`, readStreams),
     read(`XREAD [COUNT limit] BLOCK blockMs ${streamsSyntax('awaitedId')}`, readStreams, 'blocks'),
+    write(`XTRIM key (${trimming('length', 'id')}) (${POLICIES})`, trimKey, 'newest'),
+    write(`(XDELEX key|XACKDEL key group) [${POLICIES}] IDS #(pendingId...)`, deleteEach, 'newest'),
     ...GROUP_COMMANDS,
     ...INFO_COMMANDS,
   ],
@@ -148,6 +155,34 @@ function add(args: Arguments, db: Database): string | null {
     trim(stream, args, args.all('word'));
     return idText(stream.lastId);
   });
+}
+
+function trimKey(args: Arguments, db: Database): number {
+  return edit(db, args.one('key'), (stream) =>
+    trim(stream, args, stream.entries.values().next().value ?? []),
+  );
+}
+
+function deleteEach(args: Arguments, db: Database): number[] {
+  return edit(db, args.one('key'), (stream) =>
+    args.all('pendingId').map((word) => {
+      const id = idOf(word);
+      if (args.has('XACKDEL') && !stream.groups.get(args.one('group'))?.pending.delete(id)) return -1;
+      if (!release(stream, args, id)) return 2;
+      if (!stream.entries.delete(id)) return args.has('XACKDEL') ? 1 : -1;
+      if (id > stream.maxDeletedId) stream.maxDeletedId = id;
+      return 1;
+    }),
+  );
+}
+
+/** Applies the command's policy to the groups' references. Returns whether the entry may go. */
+function release({ groups }: Stream, args: Arguments, id: Id): boolean {
+  if (args.has('DELREF')) for (const { pending } of groups.values()) pending.delete(id);
+  return (
+    !args.has('ACKED') ||
+    [...groups.values()].every(({ lastId, pending }) => lastId >= id && !pending.has(id))
+  );
 }
 
 function nextId(lastId: Id, word: string, nowMs: number): Id {
@@ -167,6 +202,15 @@ function trimming(lengthSlot: string, idSlot: string): string {
 function trim(stream: Stream, args: Arguments, typical: Words): number {
   const ids = idsOf(stream);
   const minId = idOf(args.optional('minId') ?? '0');
+  if (args.has('DELREF') || args.has('ACKED')) {
+    const limit = (args.has('~') && args.number('trimLimit', TRIM_LIMIT)) || Infinity;
+    for (const id of ids) {
+      const isExcess = id < minId || stream.entries.size > args.number('length', Infinity);
+      if (isExcess && ids.length - stream.entries.size < limit && release(stream, args, id))
+        stream.entries.delete(id);
+    }
+    return ids.length - stream.entries.size;
+  }
   let count = ids.filter((id, at) => id < minId || ids.length - at > args.number('length', Infinity)).length;
   if (args.has('~')) {
     const bytes = typical.reduce((sum, { length }) => sum + length + (length < 128 ? 1 : 2), 0);

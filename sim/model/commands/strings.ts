@@ -1,7 +1,7 @@
 /** Strings. */
 import { type Command, type Family, read, write } from '../command.ts';
 import type { Database } from '../database.ts';
-import { type Expected, Refusal } from '../reply.ts';
+import { type Expected, Matcher, Refusal } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
 import { EXPIRY_SLOTS, expiryIn } from './keys.ts';
 import { getString, orderedSpanOf, overwrite, putString, STRING_BYTES_MAX, storedString } from './scalars.ts';
@@ -9,6 +9,19 @@ import { getString, orderedSpanOf, overwrite, putString, STRING_BYTES_MAX, store
 const EXPIRIES = 'EX seconds|PX ms|EXAT atSeconds|PXAT atMs';
 const SET_OPTIONS = `[NX|XX|IFEQ current|IFREV revision] [${EXPIRIES}|KEEPTTL] [GET|REV]`;
 const ODD_TEXTS = ['', '7', '-0', '\0', '\xff\r\n\0 \xc3', 'e'.repeat(44), 'r'.repeat(45)];
+/** The model does not compute XXH3. It knows what Redis answers for these values, and that no other value has their digests. */
+const DIGESTS = new Map([
+  ['', '2d06800538d394c2'],
+  ['7', '06eed105b82285fa'],
+  ['-0', '773d18eedb6ed630'],
+  ['e'.repeat(44), 'db04653e6a3f7ae8'],
+]);
+const ANY_DIGEST = new Matcher(
+  () => 'a digest',
+  (reply) => typeof reply === 'string' && /^[0-9a-f]{16}$/.test(reply),
+);
+const PAIR = 'key value:text';
+const COMPARISONS = 'IFNE current|IFDEQ digest|IFDNE digest';
 const LCS_CELLS_MAX = 2 ** 27;
 
 export const GET = read('GET key', (args, db) => db.get(args.one('key'), 'string') ?? null);
@@ -26,6 +39,7 @@ export const STRINGS: Family = {
     },
     // A value in capitals could be parsed as an option.
     current: (draws) => (draws.random.chance(800) ? storedString(draws).replace(/^[A-Z]+$/, '') : 'other'),
+    digest: (draws) => DIGESTS.get(storedString(draws)) ?? draws.random.pick([...DIGESTS.values()]),
     revision: ({ random, stored }) => `${random.chance(800) ? (stored?.revision ?? 0) : random.below(2)}`,
   },
   dump: ({ key }) => [['GETREV', key]],
@@ -79,6 +93,21 @@ export const STRINGS: Family = {
       return getString(db, key).length;
     }),
     read('LCS key key [LEN|IDX] [MINMATCHLEN count] [WITHMATCHLEN]', lcs),
+    write(`SET key value:text (${COMPARISONS}) [${EXPIRIES}|KEEPTTL] [GET|REV]`, set, 'newest'),
+    write(
+      `MSETEX (1 ${PAIR}|2 ${PAIR} ${PAIR}|3 ${PAIR} ${PAIR} ${PAIR}) [NX|XX] [${EXPIRIES}|KEEPTTL]`,
+      setAllExpiring,
+      'newest',
+    ),
+    write(`DELEX key [IFEQ current|${COMPARISONS}]`, deleteCompared, 'newest'),
+    read(
+      'DIGEST key',
+      (args, db) => {
+        const value = db.get(args.one('key'), 'string');
+        return value === undefined ? null : (DIGESTS.get(value) ?? ANY_DIGEST);
+      },
+      'newest',
+    ),
   ],
 };
 
@@ -91,16 +120,49 @@ function set(args: Arguments, db: Database): Expected {
   const key = args.one('key');
   const stored = db.find(key);
   const answersOld = args.has('GET') || args.has('GETSET');
-  const old = answersOld || args.has('IFEQ') ? (db.get(key, 'string') ?? null) : null;
+  const old = answersOld || compares(args) ? (db.get(key, 'string') ?? null) : null;
   const isPrevented =
     args.has(stored === undefined ? 'XX' : 'NX') ||
-    (args.has('IFEQ') && old !== args.one('current')) ||
+    (compares(args) && !holds(args, old)) ||
     (args.has('IFREV') && (stored?.revision ?? 0) !== args.number('revision'));
   if (isPrevented) return answersOld ? old : null;
   const expiry = args.has('KEEPTTL') ? 'keep' : expiryIn(args, db.nowMs(key));
   db.put(key, { type: 'string', content: args.one('value') }, expiry);
   if (answersOld) return old;
   return args.has('REV') ? db.draft.moment.revision(key) : 'OK';
+}
+
+function compares(args: Arguments): boolean {
+  return args.has('current') || args.has('digest');
+}
+
+function holds(args: Arguments, value: string | null): boolean {
+  const isEqual =
+    value !== null &&
+    (args.has('digest') ? DIGESTS.get(value) === args.one('digest') : value === args.one('current'));
+  return isEqual === (args.has('IFEQ') || args.has('IFDEQ'));
+}
+
+function deleteCompared(args: Arguments, db: Database): number {
+  const key = args.one('key');
+  const stored = db.find(key);
+  if (stored === undefined) return 0;
+  if (compares(args) && stored.type !== 'string') throw new Refusal('should be of string type');
+  if (compares(args) && !holds(args, getString(db, key))) return 0;
+  db.delete(key);
+  return 1;
+}
+
+function setAllExpiring(args: Arguments, db: Database): number {
+  const [keys, values] = [args.all('key'), args.all('value')];
+  if (keys.some((key) => args.has(db.find(key) === undefined ? 'XX' : 'NX'))) return 0;
+  for (const [at, key] of keys.entries())
+    db.put(
+      key,
+      { type: 'string', content: values[at] },
+      args.has('KEEPTTL') ? 'keep' : expiryIn(args, db.nowMs(key)),
+    );
+  return 1;
 }
 
 function setAll(args: Arguments, db: Database): Expected {

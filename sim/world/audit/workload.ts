@@ -70,6 +70,7 @@ export class AuditedWorkload implements Actor {
       ageFactor: ageFactorOf(options),
     });
     const without: Trait[] = isSplit ? ['unsplit'] : [];
+    if (upgrade !== undefined) without.push('newest');
     // A proxy may still execute a command in the calm, when others write.
     if (others + drivers > 0 || audited.hasProxy) without.push('flushes-all');
     const generator = new Generator({

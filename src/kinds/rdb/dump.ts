@@ -34,7 +34,11 @@ declare module '../../kv/requests/request.ts' {
 export type Installed = () => { readonly kinds: readonly Kind[]; readonly commands: Commands };
 
 /** The first version of the format that has the type; 9, of Redis 5, for the others. Redis refuses a later version than its own. */
-const VERSIONS: Readonly<Record<number, number>> = { [ValueType.stream2]: 10, [ValueType.expiringHash]: 12 };
+const VERSIONS: Readonly<Record<number, number>> = {
+  [ValueType.stream2]: 10,
+  [ValueType.expiringHash]: 12,
+  [ValueType.stream5]: 14,
+};
 const SLICE_BYTES = size('payload-slice-bytes', 16 * 1024, 64);
 const CHECKSUM_BYTES_PER_STEP = 64;
 const CANNOT_READ = 'DUMP cannot read this value; use envelopedb export';

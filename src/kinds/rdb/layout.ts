@@ -9,6 +9,7 @@
  */
 
 export const Opcode = {
+  hashTemplate: 242,
   /** In Valkey's own files: a slot that is being imported. */
   keyMetadata: 243,
   slotInfo: 244,
@@ -52,6 +53,11 @@ export const ValueType = {
   stream4: 26,
   stream5: 27,
   array: 28,
+  /** Hashes whose fields are those of a template. A payload holds the template, and a file refers to it by its id. */
+  templateListpack: 29,
+  templateListpackById: 30,
+  templateArray: 31,
+  templateArrayById: 32,
 } as const;
 
 export const LENGTH_32 = 0x80;

@@ -6,6 +6,7 @@ import { CHECKSUM_BYTES, FIRST_VALKEY_VERSION, Opcode } from './layout.ts';
 import { ENDS_EARLY, openPayload } from './payload.ts';
 import { MORE, RdbError, RdbInput, type ReadBudget, type Reading, TOO_LONG } from './rdb_input.ts';
 import { moduleName, skipModuleItems } from './read_module.ts';
+import { readTemplate, type Templates } from './read_template.ts';
 import { readValue, type ValueHead } from './read_value.ts';
 
 export type RdbPart =
@@ -35,6 +36,7 @@ export function* readRdb(input: RdbInput, wallMs: () => number): Reading<void, R
   let database = 0;
   let expiresAtMs: number | null = null;
   let hasMetadata = false;
+  const templates: Templates = new Map();
   for (let type = yield* input.byte(); type !== Opcode.end; type = yield* input.byte()) {
     if (type === Opcode.database) database = yield* input.length();
     else if (type === Opcode.expiryMs) expiresAtMs = yield* input.time();
@@ -42,11 +44,13 @@ export function* readRdb(input: RdbInput, wallMs: () => number): Reading<void, R
     else if (type === Opcode.keyMetadata && version < FIRST_VALKEY_VERSION) {
       yield* skipKeyMetadata(input);
       hasMetadata = true;
-    } else if (type >= Opcode.keyMetadata) yield* readOther(input, type);
+    } else if (type === Opcode.hashTemplate && version < FIRST_VALKEY_VERSION)
+      yield* readTemplate(input, templates);
+    else if (type >= Opcode.keyMetadata) yield* readOther(input, type);
     else {
       const key = yield* input.string();
       const writes = new KeyWrites(key);
-      const value = readValue(input, { type, version, expiresAtMs, nowMs: wallMs() }, writes);
+      const value = readValue(input, { type, version, expiresAtMs, nowMs: wallMs(), templates }, writes);
       yield { type: 'key', database };
       if (hasMetadata) yield* writes.omit("a module's metadata on it is left out");
       if (key !== TOO_LONG && key.length <= DEFAULT_LIMITS.keyBytes) yield* value;
@@ -109,14 +113,14 @@ function* skipKeyMetadata(input: RdbInput): Reading {
 export function* readPayload(
   key: Buffer,
   payload: Buffer,
-  times: Pick<ValueHead, 'expiresAtMs' | 'nowMs'>,
+  terms: Pick<ValueHead, 'expiresAtMs' | 'nowMs' | 'revision'>,
   budget?: ReadBudget,
 ): Generator<KeyPart> {
   const { body, version } = openPayload(payload);
   if (body.length === 0) throw new RdbError(ENDS_EARLY);
   const input = new RdbInput(budget);
   input.push(body.subarray(1));
-  const head = { type: body[0], version, ...times };
+  const head = { type: body[0], version, ...terms };
   for (const part of readValue(input, head, new KeyWrites(key))) {
     if (part === MORE) throw new RdbError(ENDS_EARLY);
     yield part;

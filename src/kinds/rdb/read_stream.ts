@@ -24,6 +24,8 @@ const FIELDS_MAX = 60_000;
 interface StreamForm {
   readonly version: number;
   readonly nowMs: number | null;
+  /** False if the commands must not include XNACK. */
+  readonly mayRelease: boolean;
 }
 
 export function* readStream(input: RdbInput, writes: KeyWrites, form: StreamForm): KeyReading {
@@ -103,17 +105,31 @@ function* readConsumers(
   input: RdbInput,
   writes: KeyWrites,
   group: Buffer,
-  { version, nowMs }: StreamForm,
+  { version, nowMs, mayRelease }: StreamForm,
 ): KeyReading {
   const pending = new Map<string, readonly [deliveredAtMs: number, deliveries: bigint]>();
   for (let left = yield* input.length(); left > 0; left--)
     pending.set(yield* readRawId(input), [yield* input.time(), yield* input.exactLength()]);
-  function* claim(consumer: Buffer): KeyReading {
+  /** @param consumer Null releases the entry. */
+  function* claim(consumer: Buffer | null): KeyReading {
     const id = yield* readRawId(input);
     const delivery = pending.get(id);
     if (delivery === undefined) throw new RdbError(`a consumer holds the entry ${id}, which is not pending`);
-    const options = ['TIME', String(delivery[0]), 'RETRYCOUNT', String(delivery[1]), 'FORCE', 'JUSTID'];
-    yield* writes.command('XCLAIM', writes.key, group, consumer, '0', id, ...options);
+    const forced = ['RETRYCOUNT', String(delivery[1]), 'FORCE'];
+    yield* consumer === null
+      ? writes.command('XNACK', writes.key, group, 'FAIL', 'IDS', '1', id, ...forced)
+      : writes.command(
+          'XCLAIM',
+          writes.key,
+          group,
+          consumer,
+          '0',
+          id,
+          'TIME',
+          String(delivery[0]),
+          ...forced,
+          'JUSTID',
+        );
   }
   for (let left = yield* input.length(); left > 0; left--) {
     const [consumer, seenAtMs] = [yield* input.string(), yield* input.time()];
@@ -133,7 +149,8 @@ function* readConsumers(
     }
   }
   for (let left = version >= 5 ? yield* input.length() : 0; left > 0; left--) {
-    yield* claim(Buffer.alloc(0));
+    yield* claim(mayRelease ? null : Buffer.alloc(0));
+    if (mayRelease) continue;
     yield* writes.omit(
       `the group '${printable(group)}' has released entries (XNACK): in the copy a consumer with an empty name holds them`,
     );

@@ -3,6 +3,7 @@
  * Log entries depend on those commands: read `restore_packed.ts` before you change them.
  */
 
+import { knows, PEER_REVISION, PeerRevision } from '../../base/peer_revision.ts';
 import { LATEST_EXPIRY_MS } from '../../protocol/kind_exchange.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { FIRST_VALKEY_VERSION, ValueType } from './layout.ts';
@@ -17,6 +18,7 @@ import {
 import { RdbError, type RdbInput, type Reading, TOO_LONG } from './rdb_input.ts';
 import { readModuleValue } from './read_module.ts';
 import { readStream } from './read_stream.ts';
+import { readTemplateArray, readTemplateListpack, type Templates } from './read_template.ts';
 
 export interface ValueHead {
   readonly type: number;
@@ -25,6 +27,10 @@ export interface ValueHead {
   readonly expiresAtMs: number | null;
   /** For the idle times of a stream's consumers. Null resets them. */
   readonly nowMs: number | null;
+  /** The commands may use what this peer revision has. Default: the latest. */
+  readonly revision?: number;
+  /** Those of the file. */
+  readonly templates?: Templates;
 }
 
 type ReadMembers = (input: RdbInput, writes: KeyWrites, head: ValueHead) => KeyReading;
@@ -99,16 +105,22 @@ const READERS: Readonly<Record<number, ReadMembers>> = {
     yield* input.time();
     yield* packed(listpackItems, expiringField)(input, writes);
   },
+  [ValueType.templateListpack]: (input, writes) => readTemplateListpack(input, writes, null),
+  [ValueType.templateListpackById]: (input, writes, { templates = new Map() }) =>
+    readTemplateListpack(input, writes, templates),
+  [ValueType.templateArray]: (input, writes) => readTemplateArray(input, writes, null),
+  [ValueType.templateArrayById]: (input, writes, { templates = new Map() }) =>
+    readTemplateArray(input, writes, templates),
   [ValueType.valkeyExpiringHash]: repeated(function* (input, writes) {
     const [name, value, expiresAtMs] = [yield* input.string(), yield* input.string(), yield* input.time()];
     yield* writes.field(name, value, expiresAtMs < 0 ? null : expiresAtMs);
   }),
 
-  [ValueType.stream1]: (input, writes, { nowMs }) => readStream(input, writes, { version: 1, nowMs }),
-  [ValueType.stream2]: (input, writes, { nowMs }) => readStream(input, writes, { version: 2, nowMs }),
-  [ValueType.stream3]: (input, writes, { nowMs }) => readStream(input, writes, { version: 3, nowMs }),
-  [ValueType.stream4]: (input, writes, { nowMs }) => readStream(input, writes, { version: 4, nowMs }),
-  [ValueType.stream5]: (input, writes, { nowMs }) => readStream(input, writes, { version: 5, nowMs }),
+  [ValueType.stream1]: stream(1),
+  [ValueType.stream2]: stream(2),
+  [ValueType.stream3]: stream(3),
+  [ValueType.stream4]: stream(4),
+  [ValueType.stream5]: stream(5),
   [ValueType.module]: readModuleValue,
   *[ValueType.array](input, writes) {
     yield* skipArray(input);
@@ -138,6 +150,11 @@ function readerOf({ type, version }: ValueHead): ReadMembers {
   const isForeign = isValkey ? type > ValueType.valkeyExpiringHash : type === ValueType.valkeyExpiringHash;
   if (type in READERS && !isForeign) return READERS[type];
   throw new RdbError(`a value has the unknown type ${type}: the input is damaged, or from a newer server`);
+}
+
+function stream(version: number): ReadMembers {
+  return (input, writes, { nowMs, revision = PEER_REVISION }) =>
+    readStream(input, writes, { version, nowMs, mayRelease: knows(revision, PeerRevision.Redis8Commands) });
 }
 
 function repeated(read: ReadMembers): ReadMembers {

@@ -27,7 +27,7 @@ import { ANY, type Documented, define, writesKey } from '../../protocol/definiti
 import { toBuffer } from './key_writes.ts';
 import { OVER_BUDGET, RdbError, type ReadBudget } from './rdb_input.ts';
 import { readPayload } from './read_rdb.ts';
-import { checkType } from './restore_packed.ts';
+import { checkType, laterRevision } from './restore_packed.ts';
 import { BAD_FORMAT, describeDamage, notWhole, replaceKey, writeOf } from './restored_key.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -94,16 +94,17 @@ function parse(
   const budget = { expandedBytes: BYTES_MAX, items: ITEMS_MAX };
   const mayPack = mayUse(context, PeerRevision.Corrections);
   const isLong = payload.length > (mayPack ? PARSED_BYTES_MAX.value : BYTES_MAX);
-  const commands = checkKeys([key], context) ?? (isLong ? TOO_LARGE : commandsOf(key, payload, budget));
+  const commands =
+    checkKeys([key], context) ?? (isLong ? TOO_LARGE : commandsOf(key, payload, budget, context));
   const isPacked = mayPack && commands === TOO_LARGE;
-  const parsed = isPacked ? (checkType(payload) ?? []) : commands;
+  const parsed = isPacked ? (checkType(payload, context) ?? []) : commands;
   const writes = isInvalid(parsed) ? parsed : writesOf([...parsed, ...expiry], context);
   const named = { bucket: context.bucket, key, replaces: options.replaces };
   const command = isInvalid(writes)
     ? writes
     : ask(
         isPacked
-          ? { type: 'restore-payload-v2', ...named, writes, payload }
+          ? { type: 'restore-payload-v2', ...named, writes, payload, ...laterRevision(payload, context) }
           : { type: 'restore-payload', ...named, writes },
       );
   const items = ITEMS_MAX - budget.items + (BYTES_MAX - budget.expandedBytes) / BYTES_PER_ITEM;
@@ -141,14 +142,19 @@ function writesOf(commands: readonly Uint8Array[][], context: CommandContext): P
   return writes;
 }
 
-function commandsOf(key: Uint8Array, payload: Uint8Array, budget: ReadBudget): Uint8Array[][] | Invalid {
+function commandsOf(
+  key: Uint8Array,
+  payload: Uint8Array,
+  budget: ReadBudget,
+  context: CommandContext,
+): Uint8Array[][] | Invalid {
   const commands: Uint8Array[][] = [];
   let [bytes, items] = [0, 0];
   try {
     for (const part of readPayload(
       toBuffer(key),
       toBuffer(payload),
-      { expiresAtMs: null, nowMs: null },
+      { expiresAtMs: null, nowMs: null, revision: context.commonRevision?.() ?? 0 },
       budget,
     )) {
       if (part.type === 'omission') return invalid(notWhole(part.why));

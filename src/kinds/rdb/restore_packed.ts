@@ -3,11 +3,11 @@
  * turns it into writes while it applies the entry, in slices.
  *
  * So the limits below, and the commands that the readers yield for these types, decide what an entry writes. They must not change:
- * another encoding or a correction needs a new request.
+ * another encoding or a correction needs a new `revision`.
  */
 
 import { toError } from '../../base/errors.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { isPointWrite, runPoint } from '../../kv/operations/operation.ts';
 import { nested } from '../../kv/operations/request_codec.ts';
@@ -22,7 +22,7 @@ import {
 import { isWork, recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { type Invalid, invalid, isInvalid, isWord } from '../../protocol/arguments.ts';
-import { type Commands, DEFAULT_LIMITS } from '../../protocol/command.ts';
+import { type CommandContext, type Commands, DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { type Definition, define } from '../../protocol/definition.ts';
 import { type KeyPart, KeyWrites, toBuffer } from './key_writes.ts';
 import { CHECKSUM_BYTES, Checksum, LENGTH_64, ValueType } from './layout.ts';
@@ -35,7 +35,11 @@ import { BAD_FORMAT, describeDamage, notWhole, replaceKey, writeOf } from './res
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** The writes follow those of the payload, and set the expiry. */
-    'restore-payload-v2': PointWrites['restore-payload'] & { readonly payload: Uint8Array };
+    'restore-payload-v2': PointWrites['restore-payload'] & {
+      readonly payload: Uint8Array;
+      /** The peer revision by whose rules the payload is read. Default: 17. */
+      readonly revision?: number | undefined;
+    };
   }
 }
 
@@ -47,6 +51,11 @@ const BYTES_MAX = 4 * VALUE_BYTES_MAX;
 const STEP_ITEMS_MAX = 200_000;
 const TOO_LARGE = `a restored value expands to at most ${BYTES_MAX} bytes, and a document or node in it has at most ${STEP_ITEMS_MAX} items; use envelopedb import (max restored bytes)`;
 const MODULES = ['ReJSON-RL 2', 'ReJSON-RL 3', 'ReJSON-RL 4', 'vectorset 0'];
+const LATER_TYPES: readonly number[] = [
+  ValueType.stream5,
+  ValueType.templateListpack,
+  ValueType.templateArray,
+];
 const CHUNK_BYTES = size('payload-chunk-bytes', 16 * 1024, 7);
 /** Summing or expanding this many bytes takes about a microsecond, as does reading an item. */
 const BYTES_PER_STEP = 128;
@@ -60,8 +69,9 @@ export function restorePacked(commands: () => Commands): Definition {
       replaces: field.flag,
       writes: field.list(nested(isPointWrite, 'RESTORE')),
       payload: field.bytes,
+      revision: field.optional(field.number),
     },
-    peerRevision: PeerRevision.Corrections,
+    peerRevision: ({ revision }) => revision ?? PeerRevision.Corrections,
     isBlind: () => true,
     wholeValueBytes: (_keys, { payload }) => payload.length,
     run: (keys, restore) => replaceKey(keys, restore, (drafted) => build(drafted, restore, commands())),
@@ -69,8 +79,9 @@ export function restorePacked(commands: () => Commands): Definition {
 }
 
 /** Keeps out of the log what this release would refuse, and a later one that replays the entry might read. */
-export function checkType(payload: Uint8Array): Invalid | null {
+export function checkType(payload: Uint8Array, context: CommandContext): Invalid | null {
   const [type] = payload;
+  if (laterRevision(payload, context) !== null) return null;
   if (type > ValueType.stream5) return invalid(describeDamage(`the type ${type} is not supported`));
   if (type !== ValueType.module) return null;
   if (payload[1] !== LENGTH_64) return invalid(BAD_FORMAT);
@@ -81,17 +92,24 @@ export function checkType(payload: Uint8Array): Invalid | null {
     : invalid(notWhole(`its type ${name} (version ${version}) is not supported`));
 }
 
+/** The request's `revision`, if the payload needs one and all members know it. */
+export function laterRevision([type]: Uint8Array, context: CommandContext): { revision: number } | null {
+  const revision = PeerRevision.Redis8Commands;
+  return LATER_TYPES.includes(type) && mayUse(context, revision) ? { revision } : null;
+}
+
 /** @throws Refused */
-function* build(keys: LiveKeys, { bucket, key, payload, writes }: Restore, commands: Commands): Work<void> {
+function* build(keys: LiveKeys, restore: Restore, commands: Commands): Work<void> {
+  const { bucket, key, payload, writes, revision = PeerRevision.Corrections } = restore;
   const context = {
     ...DEFAULT_LIMITS,
     commands,
     bucket,
     used: [],
-    commonRevision: () => PeerRevision.Corrections,
+    commonRevision: () => revision,
   };
   let [bytes, isEmpty] = [0, true];
-  for (const part of partsOf(toBuffer(key), toBuffer(payload))) {
+  for (const part of partsOf(toBuffer(key), toBuffer(payload), revision)) {
     if (typeof part === 'number') {
       yield part;
       continue;
@@ -119,7 +137,7 @@ function* run(keys: LiveKeys, write: PointWrite): Work<void> {
 }
 
 /** Yields the parts of the value, and between them the cost of reading. @throws Refused */
-function* partsOf(key: Buffer, payload: Buffer): Generator<KeyPart | number> {
+function* partsOf(key: Buffer, payload: Buffer, revision: number): Generator<KeyPart | number> {
   try {
     const checksum = new Checksum();
     for (const chunk of chunksOf(payload.subarray(0, -CHECKSUM_BYTES))) {
@@ -129,7 +147,7 @@ function* partsOf(key: Buffer, payload: Buffer): Generator<KeyPart | number> {
     const { body, version } = openPayload(payload, checksum);
     const budget = { expandedBytes: BYTES_MAX, items: STEP_ITEMS_MAX };
     const [input, chunks] = [new RdbInput(budget), chunksOf(body.subarray(1))];
-    const head = { type: body[0], version, expiresAtMs: null, nowMs: null };
+    const head = { type: body[0], version, expiresAtMs: null, nowMs: null, revision };
     let { expandedBytes } = budget;
     for (const part of readValue(input, head, new KeyWrites(key))) {
       yield STEP_ITEMS_MAX - budget.items + (expandedBytes - budget.expandedBytes) / BYTES_PER_STEP;

@@ -7,6 +7,7 @@ import { size } from '../../base/sizes.ts';
 import { EXPIRY_FIELD, type ExportRecord } from '../../protocol/kind_exchange.ts';
 import * as encode from './encode.ts';
 import { ValueType } from './layout.ts';
+import { IDEMPOTENCY_DEFAULT } from './read_stream.ts';
 
 type Fields = ExportRecord['fields'];
 
@@ -57,6 +58,8 @@ const BLOCK_BYTES = size('payload-block-bytes', 64 * 1024, 32);
 const ZERO_BYTES = 64 * 1024;
 const NODE_ENTRIES = 100;
 const NODE_BYTES = size('payload-node-bytes', 4096, 30);
+/** The default settings, no producers, and two counters. */
+const NO_IDEMPOTENCY = [IDEMPOTENCY_DEFAULT, IDEMPOTENCY_DEFAULT, 0, 0, 0];
 const UNKNOWN_COUNT = 2n ** 64n - 1n;
 const LASTING = encode.length(0);
 
@@ -206,9 +209,11 @@ interface Group {
   readonly held: Map<string, Buffer[]>;
   /** When each consumer was last seen. */
   readonly seenAtMs: Map<string, number>;
+  /** The pending ids without a consumer. */
+  readonly released: Buffer[];
 }
 
-/** Writes version 2 of the layout in `read_stream.ts`. No entry uses common fields. */
+/** Writes version 2 of the layout in `read_stream.ts`, or version 5 if an entry is released. No entry uses common fields. */
 class StreamWriter implements ValueWriter {
   readonly #nodes: Members;
   readonly #nowMs: number;
@@ -235,7 +240,7 @@ class StreamWriter implements ValueWriter {
     else if (part === 'group') {
       const read = encode.length(BigInt(String(fields.entries_read ?? UNKNOWN_COUNT)));
       const head = [stringOf(fields.group), encode.id(String(fields.last_id)), read];
-      this.#groups.push({ head, pending: [], held: new Map(), seenAtMs: new Map() });
+      this.#groups.push({ head, pending: [], held: new Map(), seenAtMs: new Map(), released: [] });
     } else if (part !== 'empty') this.#addToGroup(part, fields, this.#groups[this.#groups.length - 1]);
   }
 
@@ -243,14 +248,17 @@ class StreamWriter implements ValueWriter {
     if (this.#counters === null) return null;
     this.#endNode();
     const { last_id, max_deleted_id = '0-0', entries_added = this.#entries } = this.#counters;
+    const hasReleased = this.#groups.some(({ released }) => released.length > 0);
+    const type = hasReleased ? ValueType.stream5 : ValueType.stream2;
     const tail = [
       encode.length(this.#entries),
       ...[last_id, this.#firstId, max_deleted_id].map((id) => encode.id(String(id))),
       encode.length(Number(entries_added)),
       encode.length(this.#groups.length),
-      ...this.#groups.map(encodeGroup),
+      ...this.#groups.map((group) => encodeGroup(group, type)),
+      ...(hasReleased ? NO_IDEMPOTENCY.map((number) => encode.length(number)) : []),
     ];
-    return { type: ValueType.stream2, chunks: this.#nodes.chunks([], tail), isDisputed: this.#isDisputed };
+    return { type, chunks: this.#nodes.chunks([], tail), isDisputed: this.#isDisputed };
   }
 
   discard(): void {
@@ -280,12 +288,15 @@ class StreamWriter implements ValueWriter {
   }
 
   #addToGroup(part: string, fields: Fields, group: Group): void {
-    const consumer = Buffer.from(fields.consumer as Uint8Array).toString('latin1');
-    const atMs = this.#nowMs - Number(fields.idle_ms);
-    const held = group.held.get(consumer) ?? [];
-    group.held.set(consumer, held);
-    group.seenAtMs.set(consumer, atMs);
-    if (part !== 'pending') return;
+    const atMs = part === 'released' ? 0 : this.#nowMs - Number(fields.idle_ms);
+    let held = group.released;
+    if (part !== 'released') {
+      const consumer = Buffer.from(fields.consumer as Uint8Array).toString('latin1');
+      held = group.held.get(consumer) ?? [];
+      group.held.set(consumer, held);
+      group.seenAtMs.set(consumer, atMs);
+    }
+    if (part === 'consumer') return;
     const id = encode.rawId(String(fields.id));
     held.push(id);
     group.pending.push(
@@ -294,10 +305,12 @@ class StreamWriter implements ValueWriter {
   }
 }
 
-function encodeGroup({ head, pending, held, seenAtMs }: Group): Buffer {
+function encodeGroup({ head, pending, held, seenAtMs, released }: Group, type: number): Buffer {
+  const isVersion5 = type === ValueType.stream5;
   const consumers = [...held].flatMap(([name, ids]) => [
     encode.string(Buffer.from(name, 'latin1')),
-    encode.time(seenAtMs.get(name) ?? 0),
+    // The second time is that of its last activity.
+    ...Array<Buffer>(isVersion5 ? 2 : 1).fill(encode.time(seenAtMs.get(name) ?? 0)),
     encode.length(ids.length),
     ...ids,
   ]);
@@ -307,6 +320,7 @@ function encodeGroup({ head, pending, held, seenAtMs }: Group): Buffer {
     ...pending,
     encode.length(held.size),
     ...consumers,
+    ...(isVersion5 ? [encode.length(released.length), ...released] : []),
   ]);
 }
 

@@ -1,5 +1,6 @@
 /** XADD and XTRIM, which share their options. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { compareBytes } from '../../codec/bytes.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { NO_VALUE, ZERO } from '../../kv/requests/answers.ts';
@@ -21,10 +22,11 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { ANY, define, fast } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import type { Tree } from '../collection/tree.ts';
+import { checkRemoved, type Tree } from '../collection/tree.ts';
 import { inTwoVersions, isVersion2, latest } from '../collection/version_2.ts';
 import { ALL, BLIND_WRITE, WRITES } from './command_parts.ts';
 import { packFields } from './entry_fields.ts';
+import { POLICY_USAGE, type Policy, policyField, policyOf, References } from './references.ts';
 import { increased, Stream, timeOf } from './stream.ts';
 import {
   adjacentId,
@@ -55,6 +57,9 @@ declare module '../../kv/requests/request.ts' {
     'stream-trim': OfKey & Trimming;
     'stream-add-v2': PointWrites['stream-add'];
     'stream-trim-v2': PointWrites['stream-trim'];
+    /** These trim by a policy other than `keep`. */
+    'stream-add-by-policy': PointWrites['stream-add'] & { readonly policy: Policy };
+    'stream-trim-by-policy': PointWrites['stream-trim'] & { readonly policy: Policy };
   }
 }
 
@@ -68,6 +73,7 @@ interface Trimming {
 
 interface Options extends Trimming {
   createsStream: boolean;
+  policy: Policy | undefined;
   /** The position of the first argument after the options. */
   end: number;
 }
@@ -82,7 +88,16 @@ const TRIMMING = {
   minId: idOrNullField,
   approximateLimit: field.numberOrNull,
 };
-const TRIM_USAGE = 'MAXLEN|MINID [=|~] threshold [LIMIT count]';
+const ADDED = {
+  ...field.ofKey,
+  id: idOrNullField,
+  generatesSequence: field.flag,
+  fields: field.bytes,
+  createsStream: field.flag,
+  ...TRIMMING,
+};
+const BY_POLICY = { ...BLIND_WRITE, peerRevision: PeerRevision.Redis8Commands } as const;
+const TRIM_USAGE = `MAXLEN|MINID [=|~] threshold [LIMIT count] ${POLICY_USAGE}`;
 
 export const ADDING = [
   ...inTwoVersions(
@@ -96,14 +111,7 @@ export const ADDING = [
         },
       },
       ...BLIND_WRITE,
-      fields: {
-        ...field.ofKey,
-        id: idOrNullField,
-        generatesSequence: field.flag,
-        fields: field.bytes,
-        createsStream: field.flag,
-        ...TRIMMING,
-      },
+      fields: ADDED,
       run: add,
     }),
   ),
@@ -129,6 +137,17 @@ export const ADDING = [
       },
     }),
   ),
+  define('stream-add-by-policy', { ...BY_POLICY, fields: { ...ADDED, policy: policyField }, run: add }),
+  define('stream-trim-by-policy', {
+    ...BY_POLICY,
+    fields: { ...field.ofKey, ...TRIMMING, policy: policyField },
+    *run(keys, write) {
+      const stream = Stream.open(keys, write);
+      const count = yield* trimByPolicy(stream, write);
+      if (count > 0) yield* stream.save();
+      return countResult(count);
+    },
+  }),
 ];
 
 function parseAdd(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
@@ -144,22 +163,30 @@ function parseAdd(args: readonly Uint8Array[], context: CommandContext, verb: st
     return invalid('The ID specified in XADD must be greater than 0-0');
   const [key] = args;
   const fields = packFields(args, end + 1);
+  const request = {
+    type: approximateLimit === null ? 'stream-add' : latest('stream-add', context),
+    bucket: context.bucket,
+    key,
+    id,
+    generatesSequence,
+    fields,
+    createsStream,
+    maxLength,
+    minId,
+    approximateLimit,
+  } as const;
+  const policy = specialPolicy(options);
   return (
     checkKeys([key], context) ??
     checkValue(fields, context) ??
-    ask({
-      type: approximateLimit === null ? 'stream-add' : latest('stream-add', context),
-      bucket: context.bucket,
-      key,
-      id,
-      generatesSequence,
-      fields,
-      createsStream,
-      maxLength,
-      minId,
-      approximateLimit,
-    })
+    ask(policy === null ? request : { ...request, type: 'stream-add-by-policy', policy })
   );
+}
+
+/** Null if the command does the same without one. */
+function specialPolicy(options: Options): Policy | null {
+  const { policy } = options;
+  return policy === undefined || policy === 'keep' || !trims(options) ? null : policy;
 }
 
 /** Null for `*`. `ms-*` gives the first id of that millisecond. */
@@ -180,9 +207,11 @@ function parseTrim(args: readonly Uint8Array[], context: CommandContext, verb: s
   const { maxLength, minId, approximateLimit } = options;
   const [key] = args;
   const type = approximateLimit === null ? 'stream-trim' : latest('stream-trim', context);
+  const trimming = { bucket: context.bucket, key, maxLength, minId, approximateLimit };
+  const policy = specialPolicy(options);
   return (
     checkKeys([key], context) ??
-    ask({ type, bucket: context.bucket, key, maxLength, minId, approximateLimit })
+    ask(policy === null ? { type, ...trimming } : { type: 'stream-trim-by-policy', ...trimming, policy })
   );
 }
 
@@ -193,6 +222,7 @@ function parseOptions(args: readonly Uint8Array[], verb: string): Options | Inva
     minId: null,
     approximateLimit: null,
     createsStream: true,
+    policy: undefined,
     end: 1,
   };
   let limit: number | null = null;
@@ -211,16 +241,17 @@ function parseOptions(args: readonly Uint8Array[], verb: string): Options | Inva
       limit = parseIndex(args[++at]);
       if (limit === null) return NOT_AN_INTEGER;
       if (limit < 0) return invalid('The LIMIT argument must be >= 0.');
-    } else if (verb === 'XTRIM') return SYNTAX_ERROR;
+    } else if (options.policy === undefined && policyOf(word) !== undefined) options.policy = policyOf(word);
+    else if (verb === 'XTRIM') return SYNTAX_ERROR;
     else if (isWord(word, 'NOMKSTREAM')) options.createsStream = false;
     else if (parseNewId(word) === INVALID_ID) return INVALID_ID;
     else break;
   }
-  if (limit === null) return options;
-  if (limit > 0 && !trims(options))
+  if (limit !== null && limit > 0 && !trims(options))
     return invalid('syntax error, LIMIT cannot be used without specifying a trimming strategy');
   if (verb === 'XTRIM' && !trims(options))
     return invalid('syntax error, XTRIM must be called with a trimming strategy');
+  if (limit === null) return options;
   if (options.approximateLimit === null)
     return invalid('syntax error, LIMIT cannot be used without the special ~ option');
   options.approximateLimit = limit === 0 ? ALL : limit;
@@ -243,23 +274,28 @@ function trims({ maxLength, minId }: Trimming): boolean {
   return maxLength !== null || minId !== null;
 }
 
-function* add(keys: LiveKeys, write: RequestOf<'stream-add'>): Work<Result> {
+function* add(keys: LiveKeys, write: RequestOf<'stream-add' | 'stream-add-by-policy'>): Work<Result> {
   const stream = write.createsStream ? Stream.open(keys, write) : Stream.find(keys, write);
   if (stream === null) return NO_VALUE;
   const id = chooseId(stream.lastId, write, timeOf(keys));
   stream.entries.set(id, write.fields);
   stream.lastId = id;
   stream.entriesAdded = increased(stream.entriesAdded);
-  const trimmed = countTrimmed(stream.entries, write);
+  const trimmed =
+    'policy' in write ? yield* trimByPolicy(stream, write) : countTrimmed(stream.entries, write);
   if (trimmed > 0) {
-    yield* stream.entries.removeRange(0, trimmed);
+    if (!('policy' in write)) yield* stream.entries.removeRange(0, trimmed);
     stream.noteEvent('xtrim');
   }
   yield* stream.save();
   return idResult(id);
 }
 
-function chooseId(lastId: Id, { id, generatesSequence }: RequestOf<'stream-add'>, nowMs: number): Id {
+function chooseId(
+  lastId: Id,
+  { id, generatesSequence }: RequestOf<'stream-add' | 'stream-add-by-policy'>,
+  nowMs: number,
+): Id {
   if (id === null ? nowMs > msOf(lastId) : compareBytes(id, lastId) > 0) return id ?? idAt(nowMs);
   const next = adjacentId(lastId, 1);
   if (next === null)
@@ -281,4 +317,27 @@ function countTrimmed(entries: Tree, write: RequestOf<'stream-add' | 'stream-tri
   const entryBytes = 'fields' in write ? write.fields.length : entries.at(0).valueLength;
   const step = Math.min(NODE_ENTRIES, Math.floor(NODE_BYTES / (ENTRY_OVERHEAD_BYTES + entryBytes)) || 1);
   return allowed - (allowed % step);
+}
+
+/** Looks at each entry, so `~` only sets a limit. Returns how many it has removed. @throws Refused if they are too many. */
+function* trimByPolicy(stream: Stream, write: Trimming & { readonly policy: Policy }): Work<number> {
+  const { entries } = stream;
+  const { minId, maxLength, approximateLimit } = write;
+  const excess = minId === null ? entries.size - (maxLength ?? ALL) : entries.rankOf(minId);
+  const wanted = Math.min(excess, approximateLimit ?? ALL);
+  if (wanted <= 0) return 0;
+  const references = yield* References.open(stream, write.policy);
+  // For MAXLEN, later entries go instead of the spared ones.
+  const candidates = minId === null ? entries.size : excess;
+  let [removed, spared] = [0, 0];
+  while (removed < wanted && removed + spared < candidates) {
+    const id = entries.at(spared).key();
+    if (references.sparesFrom(id)) break;
+    if (yield* references.release(id)) {
+      checkRemoved(++removed);
+      entries.delete(id);
+    } else spared++;
+    yield entries.takeCost();
+  }
+  return removed;
 }

@@ -15,7 +15,7 @@ import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { inTwoVersions, isVersion2, latest, spaceFor } from '../collection/version_2.ts';
 import { ALL, checkGroup, checkName, OF_GROUP, type OfGroup, WRITE, WRITES } from './command_parts.ts';
 import { entryResult } from './entry_fields.ts';
-import { Group, idleMs, type Pending } from './group.ts';
+import { Group, idleMs, NOBODY, type Pending } from './group.ts';
 import { increased, timeOf } from './stream.ts';
 import { adjacentId, type Id, idField, idResult, parseBound, parseId, ZERO_ID } from './stream_id.ts';
 
@@ -53,8 +53,6 @@ const AUTO_COUNT = 100;
 const AUTO_COUNT_MAX = 2n ** 59n - 1n;
 /** XAUTOCLAIM examines at most this many pending entries for each that it may claim. */
 const ATTEMPTS_PER_CLAIM = 10;
-/** No consumer has this number. */
-const NOBODY = 0;
 const CLAIM = { ...OF_GROUP, consumer: field.bytes, minIdleMs: field.number, answersIds: field.flag };
 const TRAITS = { ...WRITE, answersValues: true, isBlind: ({ answersIds }: Claim) => answersIds } as const;
 

@@ -78,7 +78,7 @@ function* deleteEntries(keys: LiveKeys, write: RequestOf<'stream-delete'>): Work
   const { entries } = stream;
   const before = entries.size;
   for (const id of write.ids) {
-    if (entries.delete(id) && compareBytes(id, stream.maxDeletedId) > 0) stream.maxDeletedId = id;
+    stream.deleteEntry(id);
     yield entries.takeCost();
   }
   if (entries.size < before) yield* stream.save();

@@ -9,7 +9,13 @@ import { EnvelopeError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
 import { printable } from '../../protocol/arguments.ts';
-import { type Exporting, integerOf, itemsOf, type ReadReply } from '../../protocol/kind_exchange.ts';
+import {
+  type Exporting,
+  type ExportRecord,
+  integerOf,
+  itemsOf,
+  type ReadReply,
+} from '../../protocol/kind_exchange.ts';
 import {
   bytesOfReply,
   collectionExchange,
@@ -56,6 +62,11 @@ const PARTS = {
     'FORCE',
     'JUSTID',
   ],
+  released: (key, { word, option }) => [
+    ...['XNACK', key, word('group'), 'FAIL', 'IDS', '1', word('id')],
+    ...option('RETRYCOUNT', 'deliveries'),
+    'FORCE',
+  ],
 } satisfies Record<string, Part>;
 
 type Make = MakeRecord<keyof typeof PARTS>;
@@ -64,6 +75,8 @@ type Info = Readonly<Record<string, ReadReply>>;
 
 /** Each pending entry of a page is read, to see whether it still exists. */
 const PENDING_PAGE = size('export-pending-entries', 64, 2);
+/** The idle time that XPENDING gives an entry that XNACK has released. */
+const RELEASED = -1;
 const SEQUENCE_MAX = 2n ** 64n - 1n;
 /** The errors for a stream or group that was deleted meanwhile. */
 const GONE = /^(NOGROUP |ERR no such key)/;
@@ -144,23 +157,30 @@ function* exportPending(key: Uint8Array, group: Uint8Array, lastId: string, reco
         group,
         consumer: bytesOfReply(consumer),
         id: textOf(id),
-        idle_ms: Math.max(0, integerOf(idleMs)),
+        idle_ms: integerOf(idleMs),
         deliveries: textOrNumber(deliveries),
       }));
     if (pending.length === 0) return dropped;
     const entries = yield { ask: pending.map(({ id }) => ['XRANGE', key, id, id]) };
     const kept = pending.filter((_one, at) => itemsOf(entries[at]).length > 0);
     dropped += pending.length - kept.length;
-    yield {
-      records: kept.map((one) => ({
-        ...record('pending', one),
-        compared: [group, one.consumer, one.id, String(one.deliveries)],
-      })),
-    };
+    yield { records: kept.map((one) => pendingRecord(one, record)) };
     const reached = pending[pending.length - 1].id;
     if (pending.length < PENDING_PAGE.value || reached === lastId) return dropped;
     from = idAfter(reached);
   }
+}
+
+function pendingRecord(
+  one: { group: Uint8Array; consumer: Uint8Array; id: string; idle_ms: number; deliveries: string | number },
+  record: Make,
+): ExportRecord {
+  const { group, consumer, id, deliveries } = one;
+  // Redis counts further than a node does.
+  const compared = [group, consumer, id, String(Math.min(Number(deliveries), Number.MAX_SAFE_INTEGER))];
+  if (one.idle_ms === RELEASED && consumer.length === 0)
+    return { ...record('released', { group, id, deliveries }), compared };
+  return { ...record('pending', { ...one, idle_ms: Math.max(0, one.idle_ms) }), compared };
 }
 
 /** Redis has exclusive ranges only since version 6.2. */

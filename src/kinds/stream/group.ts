@@ -9,6 +9,8 @@
  *     g 1 id         pending entry: c, the time of its last delivery, its deliveries
  *     g 2 c          the consumer's name
  *     g 3 c id       nothing: the consumer's own pending list
+ *
+ * An entry that XNACK has **released** is pending for the number 0, which no consumer has, and its time is 0.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -50,6 +52,8 @@ export interface Pending {
 
 /** A consumer that gets nothing is noted as seen only this often, so that polling seldom writes. It decides what a log entry does. */
 const SEEN_STEP_MS = 1000;
+/** The owner of a released entry. */
+export const NOBODY = 0;
 const GROUPS = 0;
 const Section = { Consumers: 0, Pending: 1, Names: 2, Owned: 3 } as const;
 
@@ -206,7 +210,9 @@ export class Group {
       yield decodeConsumer(cursor.key().subarray(length), cursor.value());
   }
 
+  /** Empty for a released entry. */
   ownerName({ owner }: Pending): Uint8Array {
+    if (owner === NOBODY) return new Uint8Array(0);
     const name = this.#tree.get(pack([this.#number, Section.Names, owner]));
     assert(name !== null, 'a pending entry has a consumer', { owner });
     return name;
@@ -237,6 +243,10 @@ export class Group {
   /** @param consumer Null, here and below, means the whole group. */
   countPending(consumer: Consumer | null): number {
     return countMembers(this.#tree, this.#listOf(consumer));
+  }
+
+  countReleased(): number {
+    return countMembers(this.#tree, [this.#number, Section.Owned, NOBODY]);
   }
 
   /** The pending entries from that id on. The group must not change meanwhile. */
@@ -290,8 +300,9 @@ export class Group {
   }
 }
 
-export function idleMs({ deliveredAtMs }: Pending, nowMs: number): number {
-  return Math.max(0, nowMs - deliveredAtMs);
+/** A released entry is idle enough for every claim. */
+export function idleMs({ owner, deliveredAtMs }: Pending, nowMs: number): number {
+  return owner === NOBODY ? Number.POSITIVE_INFINITY : Math.max(0, nowMs - deliveredAtMs);
 }
 
 function decodeConsumer(name: Uint8Array, value: Uint8Array): Consumer {

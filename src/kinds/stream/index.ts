@@ -4,6 +4,7 @@ import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { ADDING } from './adding.ts';
 import { CLAIMING } from './claiming.ts';
+import { DELETING } from './deleting.ts';
 import { EDITING } from './editing.ts';
 import { STREAM_EXCHANGE } from './exchange.ts';
 import { GROUP_COMMANDS } from './group_commands.ts';
@@ -11,6 +12,7 @@ import { INFO_COMMANDS } from './info.ts';
 import { PENDING } from './pending.ts';
 import { RANGES } from './ranges.ts';
 import { READING } from './reading.ts';
+import { RELEASING } from './releasing.ts';
 
 export const STREAM: Kind = {
   value: collectionKind('stream', ['stream', 'stream']),
@@ -23,6 +25,8 @@ export const STREAM: Kind = {
     ...PENDING,
     ...CLAIMING,
     ...INFO_COMMANDS,
+    DELETING,
+    RELEASING,
   ],
   exchange: STREAM_EXCHANGE,
 };

@@ -15,7 +15,7 @@ import { AnswerList, countResult, listResult, NOTHING, valueResult } from '../co
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { BLIND_WRITE, checkGroup, OF_GROUP, type OfGroup, READ, READS, WRITES } from './command_parts.ts';
 import { ID_COST } from './entry_fields.ts';
-import { Group, idleMs } from './group.ts';
+import { Group, idleMs, NOBODY } from './group.ts';
 import { Stream, timeOf } from './stream.ts';
 import { type Id, idField, idResult, parseBound, parseIds, ZERO_ID } from './stream_id.ts';
 
@@ -154,7 +154,12 @@ function* listPending(keys: LiveKeys, read: RequestOf<'stream-pending'>): Work<R
     if (idle >= read.minIdleMs) {
       const owner = valueResult(group.ownerName(pending));
       answer.add(
-        listResult([idResult(pending.id), owner, countResult(idle), countResult(pending.deliveries)]),
+        listResult([
+          idResult(pending.id),
+          owner,
+          countResult(pending.owner === NOBODY ? -1 : idle),
+          countResult(pending.deliveries),
+        ]),
       );
     }
     yield ID_COST + group.takeCost();

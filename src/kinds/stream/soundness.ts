@@ -26,7 +26,7 @@ export function isSoundStream(stream: Stream): boolean {
 }
 
 function listsAgree(group: Group, unusedNumber: number): boolean {
-  let owned = 0;
+  let owned = group.countReleased();
   for (const consumer of group.consumers()) {
     if (consumer.number >= unusedNumber) return false;
     for (const pending of group.pendingFrom(ZERO_ID, consumer)) {

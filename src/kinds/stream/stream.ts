@@ -96,13 +96,20 @@ export class Stream {
     return next === null ? this.entries.size : this.entries.rankOf(next);
   }
 
+  /** Removes an entry as XDEL does. Returns whether there was one. */
+  deleteEntry(id: Id): boolean {
+    if (!this.entries.delete(id)) return false;
+    if (compareBytes(id, this.maxDeletedId) > 0) this.maxDeletedId = id;
+    return true;
+  }
+
   /** A number above 0 that no group or consumer of this stream has had. */
   takeNumber(): number {
     return ++this.#lastNumber;
   }
 
   /** Sends the keyspace event after the command's own. */
-  noteEvent(name: 'xtrim' | 'xgroup-createconsumer'): void {
+  noteEvent(name: 'xtrim' | 'xdel' | 'xgroup-createconsumer'): void {
     noteEvent(this.#keys, this.#key, ['t', name]);
   }
 

@@ -32,6 +32,7 @@ import { ANY, define, fast, oneKey, valueLength } from '../../protocol/definitio
 import { takesArgument } from '../../protocol/text_phrases.ts';
 import { READS, WRITES } from './categories.ts';
 import { readWhole } from './chunks.ts';
+import { type Comparison, comparisonOf } from './comparisons.ts';
 import { answerRange, isLongerThanAValue } from './long_ranges.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -50,6 +51,8 @@ declare module '../../kv/requests/request.ts' {
 const SECOND = 1000;
 const NO_EXPIRY: Expiry = { type: 'never' };
 const ALWAYS: Condition = { type: 'always' };
+const ABSENT: Condition = { type: 'absent' };
+const PRESENT: Condition = { type: 'present' };
 const NOTHING: Result = { type: 'nothing' };
 const EXPIRY_OPTIONS = ['EX', 'PX', 'EXAT', 'PXAT'] as const;
 
@@ -75,7 +78,7 @@ export const GET_AND_SET = [
       SET: {
         ...WRITES,
         help: [
-          'key value [NX|XX|IFEQ value|IFREV n] [EX s|PX ms|EXAT s|PXAT ms|KEEPTTL] [GET|REV]',
+          'key value [NX|XX|IFEQ value|IFNE value|IFDEQ digest|IFDNE digest|IFREV n] [EX s|PX ms|EXAT s|PXAT ms|KEEPTTL] [GET|REV]',
           'Writes a key',
         ],
         args: [2, ANY],
@@ -244,11 +247,11 @@ function setWithOptions(
   options: readonly Uint8Array[],
   context: CommandContext,
 ): ClientCommand {
-  let condition: Condition = ALWAYS;
+  let condition: Condition | Comparison = ALWAYS;
   let expiry: Expiry = NO_EXPIRY;
   /** As in Redis an option may be repeated, and the last one counts. */
   let expiryName = '';
-  let answer: RequestOf<'set-if'>['answer'] = 'status';
+  let answer: RequestOf<'set-compared'>['answer'] = 'status';
   for (let at = 0; at < options.length; at++) {
     const option = options[at];
     const argument = takesArgument(option) ? options[++at] : undefined;
@@ -257,7 +260,7 @@ function setWithOptions(
     const nextExpiry = expiryOption('SET', option, argument);
     if (nextCondition !== null) {
       if (isInvalid(nextCondition)) return nextCondition;
-      if (condition !== ALWAYS && (condition.type !== nextCondition.type || argument !== undefined))
+      if (condition !== ALWAYS && condition !== nextCondition)
         return invalid('SET takes one condition: NX, XX, IFEQ or IFREV');
       condition = nextCondition;
     } else if (nextExpiry !== null) {
@@ -270,7 +273,10 @@ function setWithOptions(
     else if (isWord(option, 'REV') && answer !== 'old') answer = 'revision';
     else return syntaxError('SET', option);
   }
-  return ask({ type: 'set-if', bucket: context.bucket, key, value, condition, expiry, answer });
+  const { bucket } = context;
+  return 'test' in condition
+    ? ask({ type: 'set-compared', bucket, key, value, ...condition, expiry, answer })
+    : ask({ type: 'set-if', bucket, key, value, condition, expiry, answer });
 }
 
 /** `SETX key [options] VALUE value`: for the text dialect, where a value is the rest of the line. */
@@ -293,18 +299,18 @@ function conditionOf(
   option: Uint8Array,
   argument: Uint8Array | undefined,
   context: CommandContext,
-): Condition | Invalid | null {
-  if (isWord(option, 'NX')) return { type: 'absent' };
-  if (isWord(option, 'XX')) return { type: 'present' };
+): Condition | Comparison | Invalid | null {
+  if (isWord(option, 'NX')) return ABSENT;
+  if (isWord(option, 'XX')) return PRESENT;
   if (argument === undefined) return null;
   if (isWord(option, 'IFEQ')) return checkValue(argument, context) ?? { type: 'value', value: argument };
-  if (!isWord(option, 'IFREV')) return null;
+  if (!isWord(option, 'IFREV')) return comparisonOf(option, argument, context);
   const revision = integerIn(argument, 0, Number.MAX_SAFE_INTEGER);
   return revision === null ? badRevision(argument) : { type: 'revision', revision };
 }
 
 /** Parses an expiry option, such as EX or KEEPTTL. Returns null for any other option. */
-function expiryOption(
+export function expiryOption(
   verb: string,
   option: Uint8Array,
   argument: Uint8Array | undefined,
@@ -342,7 +348,7 @@ function parseSetNxOrGetSet(
   const [key, value] = args;
   const { bucket } = context;
   const answer = verb === 'SETNX' ? 'flag' : 'old';
-  const condition: Condition = verb === 'SETNX' ? { type: 'absent' } : ALWAYS;
+  const condition: Condition = verb === 'SETNX' ? ABSENT : ALWAYS;
   return (
     checkKeys([key], context) ??
     checkValue(value, context) ??

@@ -6,10 +6,12 @@ import { PLAIN } from '../../kv/records/stored_value.ts';
 import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { joinChunks } from './chunks.ts';
+import { COMPARISONS } from './comparisons.ts';
 import { COUNTERS } from './counters.ts';
 import { BITMAP_EXCHANGE } from './exchange.ts';
 import { GET_AND_SET } from './get_and_set.ts';
 import { MANY_KEYS } from './many_keys.ts';
+import { SET_MANY_EXPIRING } from './set_many_expiring.ts';
 import { BITMAP_RANGE, SUBSTRINGS } from './substrings.ts';
 
 /** Redis calls the encoding of a string up to this length `embstr`. */
@@ -27,7 +29,7 @@ export const STRING = {
     },
     copy: (_keys, found) => found,
   },
-  definitions: [...GET_AND_SET, ...SUBSTRINGS, ...COUNTERS, ...MANY_KEYS],
+  definitions: [...GET_AND_SET, ...SUBSTRINGS, ...COUNTERS, ...MANY_KEYS, ...COMPARISONS, SET_MANY_EXPIRING],
 } satisfies Kind;
 
 /** A long bitmap, which is stored in chunks. To clients it is a string like any other. */

@@ -19,7 +19,7 @@ import { ANSWER_BYTES_MAX, ITEM_BYTES, type Point } from '../../kv/requests/requ
 import type { Result } from '../../kv/requests/result.ts';
 import { eachKey, recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
-import { checkKeys, checkValue, wrongCount } from '../../protocol/arguments.ts';
+import { checkKeys, checkValue, type Invalid, isInvalid, wrongCount } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
 import { ANY, define, fast, onlyKeys } from '../../protocol/definition.ts';
@@ -130,16 +130,26 @@ function plainCopyOf(found: StoredValue | null): Uint8Array | null {
 
 function parseSetMany(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
   if (args.length % 2 !== 0) return wrongCount(verb);
-  const keys = args.filter((_arg, at) => at % 2 === 0);
-  const values = args.filter((_arg, at) => at % 2 === 1);
+  const pairs = parsePairs(args, context);
+  if (isInvalid(pairs)) return pairs;
+  const condition = verb === 'MSET' ? 'always' : 'all-absent';
+  return ask({ type: 'set-many', bucket: context.bucket, keys: pairs.keys, values: pairs.values, condition });
+}
+
+/** @param words Each key is followed by its value. */
+export function parsePairs(
+  words: readonly Uint8Array[],
+  context: CommandContext,
+): { readonly keys: Uint8Array[]; readonly values: Uint8Array[] } | Invalid {
+  const keys = words.filter((_word, at) => at % 2 === 0);
+  const values = words.filter((_word, at) => at % 2 === 1);
   const bad = checkKeys(keys, context);
   if (bad !== null) return bad;
   for (const value of values) {
     const badValue = checkValue(value, context);
     if (badValue !== null) return badValue;
   }
-  const condition = verb === 'MSET' ? 'always' : 'all-absent';
-  return ask({ type: 'set-many', bucket: context.bucket, keys, values, condition });
+  return { keys, values };
 }
 
 function* setMany(

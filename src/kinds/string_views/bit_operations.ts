@@ -18,10 +18,12 @@ import { countResult } from '../collection/answer_list.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { ChunkReader, findString } from '../string/chunks.ts';
 import { WRITES } from './bit_offsets.ts';
+import { SELECTORS } from './bit_selection.ts';
 import {
   type ChunkSource,
   combineChunks,
   fold,
+  OPEN_SOURCE_BYTES,
   OPERATORS,
   type Operator,
   PlainSource,
@@ -35,14 +37,11 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-/** What a source in chunks counts as met bytes before it is read. All stay open together, and each caches nodes of its tree. */
-const OPEN_SOURCE_BYTES = 128 * 1024;
-
 export const BIT_OPERATIONS = define('bit-combine', {
   commands: {
     BITOP: {
       ...WRITES,
-      help: ['AND|OR|XOR|NOT to key...', 'Combines values bit by bit'],
+      help: ['AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE to key...', 'Combines values bit by bit'],
       keys: 'all-but-first',
       args: [3, ANY],
       parse,
@@ -60,10 +59,18 @@ export const BIT_OPERATIONS = define('bit-combine', {
 
 function parse([word, ...keys]: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const operator = OPERATORS.find((name) => isWord(word, name.toUpperCase()));
-  if (operator === undefined) return SYNTAX_ERROR;
+  if (operator === undefined) return parseSelection(word, keys, context);
   if (operator === 'not' && keys.length > 2)
     return invalid('BITOP NOT must be called with a single source key.');
   return checkKeys(keys, context) ?? ask({ type: 'bit-combine', bucket: context.bucket, keys, operator });
+}
+
+function parseSelection(word: Uint8Array, keys: Uint8Array[], context: CommandContext): ClientCommand {
+  const operator = SELECTORS.find((name) => isWord(word, name.toUpperCase()));
+  if (operator === undefined) return SYNTAX_ERROR;
+  if (operator !== 'one' && keys.length < 3)
+    return invalid(`BITOP ${operator.toUpperCase()} must be called with at least two source keys.`);
+  return checkKeys(keys, context) ?? ask({ type: 'bit-select', bucket: context.bucket, keys, operator });
 }
 
 function* combine(keys: LiveKeys, { bucket, keys: names, operator }: RequestOf<'bit-combine'>): Work<Result> {

@@ -16,7 +16,9 @@ export type Operator = (typeof OPERATORS)[number];
 export type ChunkSource = Pick<ChunkReader, 'number' | 'advance' | 'read' | 'takeCost'>;
 
 /** The cost of looking at one source's chunk number. */
-const SOURCE_COST = 0.02;
+export const SOURCE_COST = 0.02;
+/** What a source in chunks counts as met bytes before it is read. All stay open together, and each caches nodes of its tree. */
+export const OPEN_SOURCE_BYTES = 128 * 1024;
 
 /** Passes a plain string as chunks. */
 export class PlainSource implements ChunkSource {

@@ -26,6 +26,7 @@ const BUILDING: ReadonlyMap<string, number> = new Map<PointWrite['type'], number
   ['sort-store', 0],
   ['geo-store', 0],
   ['bit-combine', 0],
+  ['bit-select', 0],
 ]);
 
 /** Up to this offset a write is assumed to create its value, which saves a lookup. */

@@ -49,6 +49,8 @@ function isTime({ type }: Expiry): boolean {
   return type === 'after' || type === 'at';
 }
 
+const setWithExpiry: Rule<{ readonly expiry: Expiry }> = ({ expiry }, { isGone }) =>
+  isGone ? [DEL] : [['$', 'set'], ...(isTime(expiry) ? [['g', 'expire'] as const] : [])];
 const listPop = edits<{ readonly end: string }>('l', ({ end }) => `${end[0]}pop`);
 const sortedPop = edits<{ readonly end: string }>('z', ({ end }) => `zpop${end}`);
 const STORES = { union: 'unionstore', intersection: 'interstore', difference: 'diffstore' } as const;
@@ -59,8 +61,9 @@ const noted: Rule<unknown> = () => [];
 
 const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } = {
   set: replaces('$', 'set'),
-  'set-if': ({ expiry }, { isGone }) =>
-    isGone ? [DEL] : [['$', 'set'], ...(isTime(expiry) ? [['g', 'expire'] as const] : [])],
+  'set-if': setWithExpiry,
+  'set-compared': setWithExpiry,
+  'set-many-expiring': (write, key) => setWithExpiry(write, key).toReversed(),
   'set-many': replaces('$', 'set'),
   'bitmap-set-range': edits('$', 'setrange'),
   append: edits('$', 'append'),
@@ -70,11 +73,13 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
   'bit-set': edits('$', 'setbit'),
   'bit-fields-change': edits('$', 'setbit'),
   'bit-combine': replaces('$', 'set'),
+  'bit-select': replaces('$', 'set'),
   'sketch-add': edits('$', 'pfadd'),
   'sketch-merge': edits('$', 'pfadd'),
 
   delete: () => [DEL],
   'get-delete': () => [DEL],
+  'delete-compared': () => [DEL],
   'get-expire': replaces('g', ({ expiry }) => (isTime(expiry) ? 'expire' : 'persist')),
   expire: replaces('g', 'expire'),
   persist: replaces('g', 'persist'),
@@ -131,7 +136,10 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
 
   'stream-add': edits('t', 'xadd'),
   'stream-trim': edits('t', 'xtrim'),
+  'stream-add-by-policy': edits('t', 'xadd'),
+  'stream-trim-by-policy': edits('t', 'xtrim'),
   'stream-delete': edits('t', 'xdel'),
+  'stream-delete-each': noted,
   'stream-set-id': edits('t', 'xsetid'),
   'stream-create-group': edits('t', 'xgroup-create'),
   'stream-move-group': edits('t', 'xgroup-setid'),
@@ -159,6 +167,7 @@ export type Manner = 'target-first' | 'each-mention' | 'recreates' | 'even-uncha
 const MANNERS: { readonly [Type in PointWrite['type']]?: Manner } = {
   'list-move': 'target-first',
   'set-many': 'each-mention',
+  'set-many-expiring': 'each-mention',
   rename: 'recreates',
   move: 'recreates',
   copy: 'recreates',

@@ -15,7 +15,7 @@ import { compareWithRedis, HAS_REDIS_8, type Parsed, parseReplies, useRedis } fr
 const NOW_MS = 4e12;
 const SUBJECTS = ['string', 'number', 'bits', 'hash', 'timed-hash', 'list', 'set', 'zset', 'stream'];
 /** Commands that Redis lacks, or that depend on its clock, its chance or the size of its nodes. */
-const LEFT_OUT = /^(SETX|SPOP|X(READGROUP|CLAIM|AUTOCLAIM))$/;
+const LEFT_OUT = /^(SETX|SPOP|X(READGROUP|CLAIM|AUTOCLAIM|NACK))$/;
 /** Redis does not define BYLEX for members of different scores. */
 const LEFT_OUT_WORDS =
   /^(P?SETEX|H?P?EXPIRE|EX|PX|DELCONSUMER|IFEQ|IFREV|REV|FAIL|SETID|-9223372036854775808|MAXLEN|MINID|(ZREMRANGE)?BYLEX|\*)$/;
@@ -69,7 +69,7 @@ XTRIM x MAXLEN 9; XGROUP CREATE x g 0; XGROUP CREATE x2 g 0 MKSTREAM; XREADGROUP
 XREADGROUP GROUP g c2 STREAMS x x2 > >; XCLAIM x g d 0 3; XCLAIM x g d2 0 99; XAUTOCLAIM x g e 0 0;
 XACK x g 3; XGROUP CREATECONSUMER x g e; XGROUP CREATECONSUMER x g f; XGROUP DELCONSUMER x g no;
 XGROUP DELCONSUMER x g e; XGROUP SETID x g 4; XSETID x 4; XDEL x 99; XDEL x 3; XGROUP DESTROY x no;
-XGROUP DESTROY x g;
+XGROUP DESTROY x g; SET a 1; SET a 2 IFNE 3 EX 100; DELEX a IFNE 2; DELEX a IFEQ 2; MSETEX 2 a 1 b 2 EX 100;
 SET a 1; MULTI + FLUSHDB + SET b 1 + EXEC; EVAL redis.call('FLUSHDB')redis.call('SET','b',1) 0; FLUSHDB`
   .split(';')
   .map((write) => write.split(' + ').map((command) => command.trim().split(' ')));

@@ -84,7 +84,9 @@ class Draws {
     const [strategy, threshold] = random.chance(500)
       ? ['MAXLEN', random.pick(['0', '5', '40', '200', '9223372036854775807'])]
       : ['minid', this.#id()];
-    return [strategy, ...this.#maybe('='), threshold];
+    // With ACKED, Redis ends a trim by length at the end of one of its nodes.
+    const policy = random.pick(['keepref', 'DELREF', strategy === 'MAXLEN' ? 'DELREF' : 'ACKED']);
+    return [strategy, ...this.#maybe('='), threshold, ...this.#maybe(policy)];
   }
 
   #add(key: string): Words {
@@ -146,10 +148,23 @@ class Draws {
       random.pick(['$', '0', this.#id()]),
       ...this.#maybe('ENTRIESREAD', random.pick(['-1', '0', '9'])),
     ];
+    const policy = this.#maybe(random.pick(['KEEPREF', 'delref', 'ACKED']));
+    const ids = this.#some(this.#id);
+    const listed = ['IDS', `${ids.length}`, ...ids];
     const choices: [weight: number, draw: () => Words][] = [
       [24, () => this.#add(key)],
       [1, () => ['XTRIM', key, ...this.#trimming()]],
       [4, () => ['XDEL', key, ...this.#some(this.#id)]],
+      [2, () => ['XDELEX', key, ...policy, ...listed]],
+      [3, () => ['XACKDEL', ...named, ...listed, ...policy]],
+      [
+        4,
+        () => [
+          ...['XNACK', ...named, random.pick(['silent', 'FAIL']), ...listed],
+          ...this.#maybe('RETRYCOUNT', '4'),
+          ...this.#maybe('FORCE'),
+        ],
+      ],
       [1, () => ['XLEN', key]],
       [2, () => ['XRANGE', key, this.#bound('-'), this.#bound('+'), ...count]],
       [2, () => ['XREVRANGE', key, this.#bound('+'), this.#bound('-'), ...count]],
@@ -289,7 +304,9 @@ function normalize(words: readonly string[], reply: Parsed): Parsed {
     if (typeof item !== 'string') return normalize(words, item);
     if (/^\$radix-tree/.test(String(kept[at - 1])) || /^:\d{12,13}$/.test(item)) return 'any';
     const isIdle =
-      kept[at - 1] === '$idle' || (kept[at - 1] === '$inactive' && item !== ':-1') || (isListed && at === 3);
+      kept[at - 1] === '$idle' ||
+      (kept[at - 1] === '$inactive' && item !== ':-1') ||
+      (isListed && at === 3 && item !== ':-1');
     return isIdle ? `${Math.round(Number(item.slice(1)) / HOUR_MS)} h` : item;
   });
 }

@@ -50,7 +50,7 @@ compareWithRedis('bit commands', {
     (random) => ['BITPOS', bitKey(random), bit(random), ...range(random).slice(0, random.below(4))],
     (random) => [
       'BITOP',
-      rarely(random, ['NAND'], random.pick(['AND', 'or', 'XOR', 'NOT'])),
+      rarely(random, ['NAND'], random.pick(['AND', 'or', 'XOR', 'NOT', 'DIFF', 'diff1', 'ANDOR', 'ONE'])),
       ...times(random.between(2, 4), () => bitKey(random)),
     ],
     (random) => [
@@ -128,7 +128,7 @@ compareWithRedis('bitmaps in chunks', {
     oneOf(
       (random) => [
         'BITOP',
-        random.pick(['AND', 'OR', 'XOR']),
+        random.pick(['AND', 'OR', 'XOR', 'DIFF', 'DIFF1', 'ANDOR', 'ONE']),
         ...times(random.between(2, 4), () => longKey(random)),
       ],
       (random) => ['BITOP', 'NOT', longKey(random), longKey(random)],

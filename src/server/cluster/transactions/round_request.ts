@@ -45,7 +45,7 @@ function isDivisible(point: Point): boolean {
 
 /** A round's writes share one revision. A client that saw it between two of them could miss the second. */
 function answersRevision(point: Point): boolean {
-  if (point.type === 'set-if') return point.answer === 'revision';
+  if (point.type === 'set-if' || point.type === 'set-compared') return point.answer === 'revision';
   return point.type === 'get-revision' || point.type === 'revisions' || point.type === 'watch';
 }
 

@@ -68,7 +68,7 @@ export const PARTS: Readonly<Record<string, PartsFormat | undefined>> = {
       XADD: (words) => [addedId(words)],
       XDEL: all,
       // Groups and counters are compared whole.
-      ...each('XTRIM XSETID XGROUP XCLAIM XACK', none),
+      ...each('XTRIM XSETID XGROUP XCLAIM XACK XNACK', none),
     },
   },
   string: {

@@ -5,6 +5,7 @@
  * including those that a node does not know. Before version 7, it sends expiries as durations.
  */
 
+import { CHECKSUM_BYTES, Checksum } from '../../../kinds/rdb/layout.ts';
 import { readPayload } from '../../../kinds/rdb/read_rdb.ts';
 import type { Warn } from '../export_run.ts';
 import { toBuffer } from '../record.ts';
@@ -13,10 +14,13 @@ import { held } from './held_expiry.ts';
 type Command = readonly Buffer[];
 type Translate = (words: Command, nowMs: number, omit: Warn) => Command[];
 
-const [SET, PXAT, PEXPIREAT, KEEPTTL] = ['SET', 'PXAT', 'PEXPIREAT', 'KEEPTTL'].map(toBuffer);
+const [DEL, SET, PXAT, PEXPIREAT, KEEPTTL] = ['DEL', 'SET', 'PXAT', 'PEXPIREAT', 'KEEPTTL'].map(toBuffer);
 const TIME_OPTIONS = ['EX', 'PX', 'EXAT', 'PXAT'];
 /** The conditions of SET that have an argument. */
 const COMPARISONS = ['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'];
+
+/** The options of XADD and XTRIM that have no argument, and matter here. */
+const KEPT_OPTIONS = ['NOMKSTREAM', 'DELREF', 'ACKED'];
 
 const TRANSLATIONS: Readonly<Record<string, Translate>> = {
   SET: (words, nowMs) => [
@@ -40,6 +44,7 @@ const TRANSLATIONS: Readonly<Record<string, Translate>> = {
     const options = [...words.slice(2, start), ...words.slice(end)];
     return [[words[0], words[1], ...expiryOf(options, nowMs), ...words.slice(start, end)]];
   },
+  DELEX: ([, key]) => [[DEL, key]],
   XADD: withPlainTrimming,
   XTRIM: withPlainTrimming,
   RESTORE: restore,
@@ -88,7 +93,7 @@ function withPlainTrimming(words: Command): Command[] {
     const dropped = { KEEPREF: 1, LIMIT: 2, IDMPAUTO: 2, IDMP: 3 }[option];
     const isThreshold = option === 'MAXLEN' || option === 'MINID';
     const length = dropped ?? (isThreshold ? (/^[=~]$/.test(upper(words[at + 1])) ? 3 : 2) : 1);
-    if (dropped === undefined && !isThreshold && option !== 'NOMKSTREAM') break;
+    if (dropped === undefined && !isThreshold && !KEPT_OPTIONS.includes(option)) break;
     if (dropped === undefined) kept.push(...words.slice(at, at + length));
     at += length;
   }
@@ -98,11 +103,18 @@ function withPlainTrimming(words: Command): Command[] {
 function restore([, key, time, payload, ...options]: Command, nowMs: number, omit: Warn): Command[] {
   const ms = numberOf(time);
   const expiresAtMs = ms === 0 ? null : ms + (options.some((word) => upper(word) === 'ABSTTL') ? 0 : nowMs);
-  return [...readPayload(key, payload, { expiresAtMs, nowMs })].flatMap((part) => {
+  return [...readPayload(key, withChecksum(payload), { expiresAtMs, nowMs })].flatMap((part) => {
     if (part.type === 'command') return translate(upper(part.words[0]), part.words, nowMs);
     omit(part.why);
     return [];
   });
+}
+
+/** Redis 8.10 sends HIMPORT as a RESTORE whose checksum is 0. */
+function withChecksum(payload: Buffer): Buffer {
+  if (payload.subarray(-CHECKSUM_BYTES).some((byte) => byte !== 0)) return payload;
+  const summed = payload.subarray(0, -CHECKSUM_BYTES);
+  return Buffer.concat([summed, new Checksum().add(summed).finish()]);
 }
 
 export function numberOf(word: Buffer): number {

@@ -55,7 +55,6 @@ export function* withOmissions(key: Uint8Array, exporting: Exporting): Exporting
 class KeyOmissions {
   readonly #key: Uint8Array;
   #isReduced = false;
-  #releasedEntries = 0;
   #hasIdempotency = false;
 
   constructor(key: Uint8Array) {
@@ -68,9 +67,6 @@ class KeyOmissions {
 
   checkReply([verb, part]: Words, reply: ReadReply): void {
     const items = reply.type === 'array' ? itemsOf(reply) : [];
-    // An entry that XNACK has released has no consumer, and an idle time of -1.
-    if (verb === 'XPENDING')
-      this.#releasedEntries += items.filter((one) => integerOf(itemsOf(one)[2]) < 0).length;
     if (verb !== 'XINFO' || part !== 'STREAM') return;
     for (let at = 0; at < items.length; at += 2) {
       const name = printable(bulkBytesOf(items[at]) ?? new Uint8Array(0));
@@ -85,8 +81,6 @@ class KeyOmissions {
     if (this.#isReduced) yield notWhole(this.#key, OTHER_PROJECTION);
     if (this.#hasIdempotency)
       yield `the stream ${key} has idempotency ids or settings (XADD IDMP, XCFGSET): they are left out`;
-    if (this.#releasedEntries > 0)
-      yield `the stream ${key} has ${counted(this.#releasedEntries, 'released entry', 'released entries')} (XNACK): in the copy a consumer with an empty name holds them`;
   }
 }
 

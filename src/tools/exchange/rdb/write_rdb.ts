@@ -111,6 +111,10 @@ class KeyWriter {
     const value = writer.finish();
     if (value !== null) {
       if (value.type === ValueType.expiringHash) this.#expiringHashes++;
+      if (value.type === ValueType.stream5)
+        this.#content.note(
+          `the stream '${printable(key)}' has released entries (XNACK), so the file needs Redis 8.8`,
+        );
       if (value.isDisputed === true)
         this.#content.note(
           `the stream '${printable(key)}' has a field or value of 16378 or 2097146 bytes, so the file needs Redis 8.8 or Valkey 9.1: earlier servers misread it`,
