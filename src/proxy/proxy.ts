@@ -120,7 +120,7 @@ export class RedisProxy implements ProxyParts {
     const login = this.logins.acquire(ANONYMOUS);
     const finish = (failure: Failure | null): void => {
       this.logins.release(login);
-      done(failure === null || failure.message.includes('needs a password') ? null : failure.message);
+      done(failure === null || failure.code === 'UNAUTHENTICATED' ? null : failure.message);
     };
     this.logins.confirm(login, finish, PROBE_MS);
   }

@@ -13,6 +13,7 @@ import { CHUNKED_TAG, encodeUint32, lastUint32, stringLength } from '../../kv/re
 import { LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
 import { PLAIN, StoredValue } from '../../kv/records/stored_value.ts';
 import { type OfKey, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
+import { refusalResult } from '../../kv/requests/result.ts';
 import { SLICE_COST } from '../../kv/slices.ts';
 import { finish, type Work } from '../../kv/work.ts';
 import { readHead } from '../collection/collection_head.ts';
@@ -143,7 +144,12 @@ export function* readRange(keys: LiveKeys, found: StoredValue, from: number, to:
   if (length > VALUE_BYTES_MAX) {
     // A read that outlasts its first slice starts again, and in pieces if its sender takes them (`long_ranges.ts`).
     yield SLICE_COST;
-    throw new Refused(`value is ${length} bytes, the limit is ${VALUE_BYTES_MAX}: ${READ_IN_PARTS}`);
+    throw new Refused(
+      refusalResult(
+        'string-too-long',
+        `value is ${length} bytes, the limit is ${VALUE_BYTES_MAX}: ${READ_IN_PARTS}`,
+      ),
+    );
   }
   const range = new Uint8Array(length);
   for (const { offset, bytes, cost } of piecesOf(keys, found, from, to)) {

@@ -4,7 +4,7 @@ import { hasKey, hasSlot, slotOf, slotOfRange } from '../../codec/slots.ts';
 import { type Holdings, isLocked, isShard, lockName } from '../records/shard_state.ts';
 import type { ScriptLane } from '../requests/request.ts';
 import { isEvaluated, type OfKey, type Request, SYSTEM_BUCKET } from '../requests/request.ts';
-import { failure, type Reason, type Result } from '../requests/result.ts';
+import { failure, type Result } from '../requests/result.ts';
 import { SetInPayload } from '../requests/set_in_payload.ts';
 import { isPoint, keysOf } from './operation.ts';
 
@@ -128,8 +128,4 @@ export function overlap(one: LockNames, other: LockNames): boolean {
   const [fewer, more] = one.size < other.size ? [one, other] : [other, one];
   for (const name of fewer) if (more.has(name)) return true;
   return false;
-}
-
-export function hasReason(result: Result | null | undefined, reason: Reason): boolean {
-  return result?.type === 'error' && result.reason === reason;
 }

@@ -17,7 +17,7 @@ import { kindOfValue } from '../records/kind.ts';
 import type { LiveKeys } from '../records/live_keys.ts';
 import { NO_VALUE } from '../requests/answers.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES, type LongRead } from '../requests/request.ts';
-import { errorResult, type Result } from '../requests/result.ts';
+import { errorResult, hasReason, type Result, refusalResult } from '../requests/result.ts';
 import { readChangePage } from './change_pages.ts';
 import { Visibility } from './visibility.ts';
 
@@ -50,8 +50,8 @@ export function readFeed(keys: LiveKeys, keyJournal: Journal, appliedIndex: Inde
   const since = read.since ?? appliedIndex;
   // A partly applied entry may have moved the journal's start past `appliedIndex`.
   if (since < Math.min(journal.start, appliedIndex)) {
-    return errorResult(
-      'invalid',
+    return refusalResult(
+      'feed-expired',
       `changes after revision ${since} are not kept any more, only those after ${journal.start}: read the keys anew and feed from there`,
     );
   }
@@ -90,7 +90,7 @@ export function readFeed(keys: LiveKeys, keyJournal: Journal, appliedIndex: Inde
 
 /** Whether the result says that the changes after a feed's position are gone. */
 export function isFeedExpired(result: Result): boolean {
-  return result.type === 'error' && /^changes after .* are not kept any more/.test(result.message);
+  return hasReason(result, 'feed-expired');
 }
 
 /** Removes the keys that were written again after the scanned part of the journal. A later page reports them. */

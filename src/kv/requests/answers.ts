@@ -1,17 +1,18 @@
 /** Results that many operations return. */
+
 import { ANSWER_BYTES_MAX, MET_BYTES_MAX, VALUE_BYTES_MAX } from './request.ts';
 import type { Result } from './result.ts';
-import { errorResult } from './result.ts';
+import { errorResult, refusalResult } from './result.ts';
 
 export const OK: Result = { type: 'ok' };
 export const NO_VALUE: Result = { type: 'value', value: null };
 export const ZERO: Result = { type: 'count', count: 0 };
 export const ONE: Result = { type: 'count', count: 1 };
 
-export const ANSWER_TOO_LONG = `the answer is longer than ${ANSWER_BYTES_MAX} bytes (max answer bytes)`;
+const ANSWER_TOO_LONG = `the answer is longer than ${ANSWER_BYTES_MAX} bytes (max answer bytes)`;
 
 export function answerTooLong(): Result {
-  return errorResult('invalid', ANSWER_TOO_LONG);
+  return refusalResult('answer-too-long', ANSWER_TOO_LONG);
 }
 
 export function tooManyBytesRead(): Result {

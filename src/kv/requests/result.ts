@@ -1,5 +1,7 @@
 /** The answer to a request, independent of any protocol. */
 
+import { assert } from '../../base/assert.ts';
+
 export type Result =
   | { readonly type: 'ok' }
   /** The value is null if the key does not exist. The receiver owns the bytes. */
@@ -104,13 +106,49 @@ export const FAILURES = {
   ],
   'leaves-shard': ['invalid', 'the script needs keys of another shard'],
   'session-unproven': ['unavailable', 'the shard needs a later proof that the session is open'],
+  'no-origins': ['unavailable', 'a member cannot apply entries with an origin'],
+  'locks-late': ['unavailable', 'a transaction over several shards could not get its locks in time'],
 } as const satisfies Record<string, readonly [ErrorCode, string]>;
 
-export type Reason = keyof typeof FAILURES;
+/** The same for `invalid` failures whose messages have figures in them. Each message must match its pattern. */
+const REFUSALS = {
+  'feed-expired': /^changes after .* are not kept any more/,
+  'write-given-up': /^write \d+ was given up/,
+  'session-not-open': /^session \d+ is not open/,
+  'number-too-old': /^number \d+ of session \d+ is too old/,
+  'answer-too-long': /^the answer is longer than \d+ bytes \(max answer bytes\)$/,
+  'string-too-long': /^value is \d+ bytes, the limit is \d+: read it in parts with GETRANGE/,
+} as const;
 
-export function failure(reason: Reason): Result {
+export type FixedReason = keyof typeof FAILURES;
+type RefusalReason = keyof typeof REFUSALS;
+export type Reason = FixedReason | RefusalReason;
+
+const BY_MESSAGE = new Map<string, FixedReason>(
+  (Object.keys(FAILURES) as FixedReason[]).map((reason) => [FAILURES[reason][1], reason]),
+);
+
+export function failure(reason: FixedReason): Result {
   const [code, message] = FAILURES[reason];
   return { type: 'error', code, message, reason };
+}
+
+export function refusalResult(reason: RefusalReason, message: string): Result {
+  assert(REFUSALS[reason].test(message), 'other nodes can tell the reason from the message', { reason });
+  return { type: 'error', code: 'invalid', message, reason };
+}
+
+/** Restores the reason of an error that was encoded. */
+export function decodedError(code: ErrorCode, message: string): Result {
+  const fixed = BY_MESSAGE.get(message);
+  if (fixed !== undefined && FAILURES[fixed][0] === code) return failure(fixed);
+  const reasons = code === 'invalid' ? (Object.keys(REFUSALS) as RefusalReason[]) : [];
+  const reason = reasons.find((one) => REFUSALS[one].test(message));
+  return reason === undefined ? errorResult(code, message) : { type: 'error', code, message, reason };
+}
+
+export function hasReason(result: Result | null | undefined, reason: Reason): boolean {
+  return result?.type === 'error' && result.reason === reason;
 }
 
 export function errorResult(code: ErrorCode, message: string): Result {

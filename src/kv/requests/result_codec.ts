@@ -16,7 +16,7 @@ import {
   text,
   union,
 } from './field_codecs.ts';
-import { type ErrorCode, FAILURES, failure, type PieceSource, type Reason, type Result } from './result.ts';
+import { decodedError, type ErrorCode, type PieceSource, type Result } from './result.ts';
 
 const CODES: Codec<ErrorCode> = oneOf(
   'invalid',
@@ -26,10 +26,6 @@ const CODES: Codec<ErrorCode> = oneOf(
   'unknown',
   'corruption',
   'internal',
-);
-
-const REASONS = new Map<string, Reason>(
-  (Object.keys(FAILURES) as Reason[]).map((reason) => [FAILURES[reason][1], reason]),
 );
 
 const someResult: Codec<Result> = { encode: encodeResult, decode: decodeResult };
@@ -78,9 +74,7 @@ export function decodeResult(fields: unknown): Result {
     return { type: 'value', value: bytesOrNull.decode(fields[1]) };
   const decoded = result.decode(fields);
   if (decoded.type === 'script-error') return decodeScriptError(decoded.message);
-  if (decoded.type !== 'error') return decoded;
-  const reason = REASONS.get(decoded.message);
-  return reason !== undefined && FAILURES[reason][0] === decoded.code ? failure(reason) : decoded;
+  return decoded.type === 'error' ? decodedError(decoded.code, decoded.message) : decoded;
 }
 
 /** Also decodes errors that come out of Lua, where an error is only a string that a script may catch and return. */

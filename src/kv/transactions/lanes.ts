@@ -12,7 +12,7 @@ import { concatBytes } from '../../codec/bytes.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.ts';
 import { laneKey } from '../records/key_space.ts';
 import type { Cells } from '../records/key_value_store.ts';
-import { errorResult, type Result } from '../requests/result.ts';
+import { hasReason, type Result, refusalResult } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
 
 export const LANES_MAX = 2 ** 20;
@@ -37,11 +37,14 @@ export function answerInLane(record: Uint8Array, number: number): Result | null 
 }
 
 export function givenUp(number: number, last: number): Result {
-  return errorResult('invalid', `write ${number} was given up: its lane has gone on to write ${last}`);
+  return refusalResult(
+    'write-given-up',
+    `write ${number} was given up: its lane has gone on to write ${last}`,
+  );
 }
 
 export function isGivenUp(result: Result): boolean {
-  return result.type === 'error' && /^write \d+ was given up/.test(result.message);
+  return hasReason(result, 'write-given-up');
 }
 
 /** The next call may overwrite the returned bytes. */

@@ -17,7 +17,7 @@ import type { LiveKeys } from '../records/live_keys.ts';
 import { isShard } from '../records/shard_state.ts';
 import { decodeStored, encodeStored } from '../records/stored_value.ts';
 import { type OnceWrite, TIME_MS_MAX, type Write } from '../requests/request.ts';
-import { errorResult, type Result } from '../requests/result.ts';
+import { hasReason, type Result, refusalResult } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
 import type { Work } from '../work.ts';
 import { forgetLanes } from './lanes.ts';
@@ -61,19 +61,16 @@ export function* writeOnce(
 }
 
 export function notOpen(session: number): Result {
-  return errorResult('invalid', `session ${session} is not open: it was closed, or has expired`);
+  return refusalResult('session-not-open', `session ${session} is not open: it was closed, or has expired`);
 }
 
 export function isNotOpen(result: Result): boolean {
-  return result.type === 'error' && /^session \d+ is not open/.test(result.message);
+  return hasReason(result, 'session-not-open');
 }
 
 /** Whether the session no longer knows if it has executed the write. */
 export function hasLostAnswer(result: Result): boolean {
-  return (
-    isNotOpen(result) ||
-    (result.type === 'error' && /^number \d+ of session \d+ is too old/.test(result.message))
-  );
+  return isNotOpen(result) || hasReason(result, 'number-too-old');
 }
 
 /** Executes a write of an open session, unless its number has a stored answer. */
@@ -92,8 +89,8 @@ export function* writeNumbered(
     return decodeResult(decoder.decode(known.slice()) as unknown[]);
   }
   if (number <= record.last - WINDOW) {
-    return errorResult(
-      'invalid',
+    return refusalResult(
+      'number-too-old',
       `number ${number} of session ${session} is too old: answers are kept of the last ${WINDOW} (max session window)`,
     );
   }

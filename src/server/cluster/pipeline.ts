@@ -11,12 +11,12 @@
 import { addTo } from '../../base/add_to.ts';
 import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
-import { footprintOf, hasReason } from '../../kv/operations/footprint.ts';
+import { footprintOf } from '../../kv/operations/footprint.ts';
 import { isOnceWrite, isPoint, isWrite } from '../../kv/operations/operation.ts';
 import { type RequestBatch, valueBytes } from '../../kv/operations/request_batch.ts';
 import { SCRIPT_SPANS_SHARDS } from '../../kv/requests/division.ts';
 import { type Evaluated, isEvaluated, type Request } from '../../kv/requests/request.ts';
-import { errorResult, type Result } from '../../kv/requests/result.ts';
+import { errorResult, hasReason, type Result } from '../../kv/requests/result.ts';
 import type { Once } from '../../kv/shard/shard_sessions.ts';
 import { reportsRevision } from '../connection/command_class.ts';
 import { needsCredit } from '../connection/write_admission.ts';

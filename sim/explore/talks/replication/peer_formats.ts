@@ -22,8 +22,8 @@ import { type Script, TIME_MS_MAX, type Write } from '../../../../src/kv/request
 import {
   errorResult,
   FAILURES,
+  type FixedReason,
   failure,
-  type Reason,
   type Result,
 } from '../../../../src/kv/requests/result.ts';
 import { isWork } from '../../../../src/kv/slices.ts';
@@ -319,7 +319,7 @@ function logResults(t: Talk, { numbers: [a, b, c], bytes, flag }: Sample): void 
     { type: 'transaction', branch: flag ? 'success' : 'failure', results: items },
     { type: 'pieces', form: flag ? 'pairs' : 'bytes', length: a, sources: [{ node: b, id: c }], items },
     ...[a + 0.1, 1e300, -1 / 0].map((value): Result => ({ type: 'double', value })),
-    ...(Object.keys(FAILURES) as Reason[]).map(failure),
+    ...(Object.keys(FAILURES) as FixedReason[]).map(failure),
     ...(['aborted', 'overloaded', 'unknown', 'corruption', 'internal'] as const).map((code) =>
       errorResult(code, 'é'),
     ),

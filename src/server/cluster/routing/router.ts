@@ -19,7 +19,7 @@ import { knows, mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { rarely, sometimes } from '../../../base/rare.ts';
 import type { Timer } from '../../../io/clock.ts';
-import { hasReason, LOCKED } from '../../../kv/operations/footprint.ts';
+import { LOCKED } from '../../../kv/operations/footprint.ts';
 import {
   type BatchOutcome,
   isDamage,
@@ -28,6 +28,7 @@ import {
 } from '../../../kv/operations/request_batch.ts';
 import { isFeedExpired } from '../../../kv/reads/feed.ts';
 import type { Result } from '../../../kv/requests/result.ts';
+import { hasReason } from '../../../kv/requests/result.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { PeerFrame, Question, Response } from '../../peers/peer_protocol.ts';
 import { upgradeRefusal } from './batch_frames.ts';
@@ -45,7 +46,6 @@ import {
   Job,
   LOST,
   NO_LEADER,
-  NO_ORIGINS,
   prefixUnderstoodBy,
   type Requester,
   STOPPING,
@@ -331,8 +331,10 @@ export class Router {
       if (hasReason(refusal, 'wrong-shard') || hasReason(refusal, 'locked')) this.#finish(job, [refusal]);
       else this.#giveUp(job, refusal);
       return;
+    } else if (hasReason(refusal, 'no-origins')) {
+      job.mayHaveOrigin = false;
+      job.refusal = NO_LEADER;
     } else {
-      if (refusal.type === 'error' && refusal.message === NO_ORIGINS.message) job.mayHaveOrigin = false;
       // Keep a refusal that names a cause: an election will not end that cause, so it says more than "no leader".
       job.refusal = refusal.type === 'error' && refusal.reason !== undefined ? refusal : NO_LEADER;
     }

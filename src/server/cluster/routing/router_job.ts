@@ -5,7 +5,7 @@ import type { Random } from '../../../io/random.ts';
 import { isWrite, peerRevisionNeeded } from '../../../kv/operations/operation.ts';
 import type { BatchDone, Caller, RequestBatch } from '../../../kv/operations/request_batch.ts';
 import type { Request } from '../../../kv/requests/request.ts';
-import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { errorResult, failure, type Result } from '../../../kv/requests/result.ts';
 import type { GroupId } from '../../../log/entry.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { Replica } from '../../../replica/replica.ts';
@@ -56,11 +56,7 @@ export const LOST = errorResult(
 );
 
 /** The leader has heard of a member that is too old, and the sender has not. */
-export const NO_ORIGINS = {
-  type: 'error',
-  code: 'unavailable',
-  message: 'a member cannot apply entries with an origin',
-} as const satisfies Result;
+export const NO_ORIGINS = failure('no-origins');
 
 /** The client that waits for a batch. */
 export interface Requester {

@@ -8,10 +8,11 @@
 
 import { sometimes } from '../../../base/rare.ts';
 import type { Clock } from '../../../io/clock.ts';
-import { hasReason, LOCKED, type LockNames, lockNamesOf, overlap } from '../../../kv/operations/footprint.ts';
+import { LOCKED, type LockNames, lockNamesOf, overlap } from '../../../kv/operations/footprint.ts';
 import type { BatchDone, BatchOutcome, Caller, RequestBatch } from '../../../kv/operations/request_batch.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import { isEvaluated } from '../../../kv/requests/request.ts';
+import { hasReason } from '../../../kv/requests/result.ts';
 import { NOT_LEADER } from '../../../replica/refusal.ts';
 import type { HostedGroup } from '../groups/hosted_group.ts';
 import { isStaleRead } from '../routing/router_job.ts';

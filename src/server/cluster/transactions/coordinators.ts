@@ -10,15 +10,15 @@
 
 import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
-import { footprintOf, hasReason } from '../../../kv/operations/footprint.ts';
+import { footprintOf } from '../../../kv/operations/footprint.ts';
 import { isWrite } from '../../../kv/operations/operation.ts';
 import { answerBytes, isUnavailable } from '../../../kv/operations/request_batch.ts';
 import { ANSWER_BYTES_MAX, bytesOfFields, isEvaluated } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
+import { hasReason } from '../../../kv/requests/result.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { Done, Requester } from '../routing/router_job.ts';
 import { hasUnknown, LOST } from '../routing/router_job.ts';
-import { AGAIN } from './cross_shard.ts';
 import { asRepeat, OwnLanes } from './own_lanes.ts';
 import { RoundExchange } from './round_exchange.ts';
 import type { RoundDone } from './round_member.ts';
@@ -127,7 +127,8 @@ export class Coordinators {
       this.#lanes.release(own);
       if (hasReason(results[0], 'session-unproven')) this.#lanes.doubt();
       // The cause may lie with that node alone. A request that has used up its time for locks gets no more.
-      if (isUnavailable(results[0]) && !isAgain(results[0])) this.rounds.execute(requests, requester, done);
+      if (isUnavailable(results[0]) && !hasReason(results[0], 'locks-late'))
+        this.rounds.execute(requests, requester, done);
       else done(results);
     });
     if (isSent) sometimes('a request goes to another coordinator');
@@ -183,8 +184,4 @@ function forwardedPrefix(requests: readonly RoundRequest[]): readonly RoundReque
 /** Whether the result is a failure of the attempt, which no lane keeps. */
 function isUndecided(result: Result): boolean {
   return result.type === 'error' && result.code !== 'invalid' && result.code !== 'aborted';
-}
-
-function isAgain(result: Result): boolean {
-  return result.type === 'error' && AGAIN.type === 'error' && result.message === AGAIN.message;
 }

@@ -13,7 +13,7 @@ import { maybe, sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { witness } from '../../../base/witness.ts';
 import { slotOf } from '../../../codec/slots.ts';
-import { type Footprint, footprintOf, hasReason } from '../../../kv/operations/footprint.ts';
+import { type Footprint, footprintOf } from '../../../kv/operations/footprint.ts';
 import { isPoint, isWrite } from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import type { Decision } from '../../../kv/records/shard_state.ts';
@@ -30,7 +30,7 @@ import {
   TRANSACTION_VALUE_BYTES_MAX,
   VALUE_BYTES_MAX,
 } from '../../../kv/requests/request.ts';
-import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { errorResult, failure, hasReason, type Result } from '../../../kv/requests/result.ts';
 import { finishOf } from '../../../kv/shard/intents.ts';
 import type { Once } from '../../../kv/shard/shard_sessions.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
@@ -82,10 +82,7 @@ interface Locks {
 }
 
 /** The attempt has written nothing and is to be repeated. */
-export const AGAIN = errorResult(
-  'unavailable',
-  'a transaction over several shards could not get its locks in time',
-);
+export const AGAIN = failure('locks-late');
 export const BACKUP_PREFIX = 'backup';
 const PATIENCE_DOUBLINGS_MAX = 4;
 /** From this attempt on a transaction waits in all its shards, so that it finishes. */

@@ -6,13 +6,13 @@
 import { assert } from '../../../base/assert.ts';
 import { witness } from '../../../base/witness.ts';
 import { slotOf } from '../../../codec/slots.ts';
-import { hasReason } from '../../../kv/operations/footprint.ts';
 import { isWrite } from '../../../kv/operations/operation.ts';
 import { OK } from '../../../kv/requests/answers.ts';
 import { countOf } from '../../../kv/requests/division.ts';
 import type { PointWrite, ScriptLane, Transaction } from '../../../kv/requests/request.ts';
 import { isEvaluated } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
+import { hasReason } from '../../../kv/requests/result.ts';
 import { isGivenUp } from '../../../kv/transactions/lanes.ts';
 import { NO_EFFECTS } from '../../../kv/transactions/script_effects.ts';
 import { isNotOpen } from '../../../kv/transactions/sessions.ts';

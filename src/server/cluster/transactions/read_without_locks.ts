@@ -9,13 +9,13 @@
 
 import { sometimes } from '../../../base/rare.ts';
 import { witness } from '../../../base/witness.ts';
-import { hasReason } from '../../../kv/operations/footprint.ts';
 import { isPoint, isWrite, keysOf } from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { countOf } from '../../../kv/requests/division.ts';
 import type { Point, Read, Request } from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX, bytesOfFields } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
+import { hasReason } from '../../../kv/requests/result.ts';
 import type { Index } from '../../../log/entry.ts';
 import type { Requester } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';

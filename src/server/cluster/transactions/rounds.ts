@@ -8,11 +8,11 @@
 import { assert } from '../../../base/assert.ts';
 import { maybe } from '../../../base/rare.ts';
 import { slotOf } from '../../../codec/slots.ts';
-import { footprintOf, hasReason } from '../../../kv/operations/footprint.ts';
+import { footprintOf } from '../../../kv/operations/footprint.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import { isEvaluated } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
-import { errorResult } from '../../../kv/requests/result.ts';
+import { errorResult, hasReason } from '../../../kv/requests/result.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
 import { KILL_AFTER_MS } from '../../../replica/mixed_batches.ts';
 import { CALLER_GONE } from '../../../replica/refusal.ts';

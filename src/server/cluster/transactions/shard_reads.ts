@@ -25,7 +25,7 @@ import type {
   RequestOf,
 } from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
-import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { errorResult, type Result, refusalResult } from '../../../kv/requests/result.ts';
 import { isClusterFailure, isStaleRead, type Requester } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';
 import { isError, type Task } from '../shards/shard_calls.ts';
@@ -41,8 +41,8 @@ const NOT_A_POSITION = errorResult(
   'invalid',
   'the cluster has several shards: feed from $, or from a position that FEED has answered',
 );
-const DROPPED = errorResult(
-  'invalid',
+const DROPPED = refusalResult(
+  'feed-expired',
   'changes after this position are not kept any more, since the bucket was dropped: read the keys anew and feed from there',
 );
 

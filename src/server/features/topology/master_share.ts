@@ -9,11 +9,12 @@
 
 import { utf8 } from '../../../codec/bytes.ts';
 import { crc32 } from '../../../codec/crc32.ts';
-import { hasReason, WRONG_SHARD } from '../../../kv/operations/footprint.ts';
+import { WRONG_SHARD } from '../../../kv/operations/footprint.ts';
 import type { RequestBatch } from '../../../kv/operations/request_batch.ts';
 import { bytesOf, countOf, itemsOf } from '../../../kv/requests/division.ts';
 import type { LongRead, Read, Request, RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
+import { hasReason } from '../../../kv/requests/result.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
 import type { Share } from '../../clients/client_state.ts';
 import { NO_LEADER, type Requester } from '../../cluster/routing/router_job.ts';

@@ -10,10 +10,8 @@ import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { witness } from '../../../base/witness.ts';
 import type { Timer } from '../../../io/clock.ts';
-import { READ_IN_PARTS } from '../../../kinds/string/chunks.ts';
 import { isPoint, isWrite, operationOf } from '../../../kv/operations/operation.ts';
 import { inPiecesIfLong, isInPieces } from '../../../kv/reads/long_answer.ts';
-import { ANSWER_TOO_LONG } from '../../../kv/requests/answers.ts';
 import { DEFAULT_BUCKET, type Request } from '../../../kv/requests/request.ts';
 import type { PiecesResult, Result } from '../../../kv/requests/result.ts';
 import type { InLane } from '../../../kv/shard/lane_writes.ts';
@@ -546,7 +544,7 @@ export class Relay implements MessageSink {
 /** Whether the read was refused for a length that it may have in pieces. */
 function needsPieces(read: Request, result: Result): boolean {
   if (result.type !== 'error' || isInPieces(read) || operationOf(read).list === null) return false;
-  return result.message === ANSWER_TOO_LONG || result.message.endsWith(READ_IN_PARTS);
+  return result.reason === 'answer-too-long' || result.reason === 'string-too-long';
 }
 
 /** A message's id contains the session. */
