@@ -66,9 +66,9 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'lane-dropped-across-shards',
     what: "a driver's write to several shards is executed outside its lane",
-    file: 'src/server/cluster/pipeline.ts',
-    find: 'transactions.execute(write, once, this.#requester)',
-    replace: 'transactions.execute(write, null, this.#requester)',
+    file: 'src/server/cluster/spanning_request.ts',
+    find: 'transactions.execute(write, once, requester)',
+    replace: 'transactions.execute(write, null, requester)',
   },
   {
     name: 'expired-session-settles-write',

@@ -12,21 +12,21 @@ import { addTo } from '../../base/add_to.ts';
 import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { footprintOf } from '../../kv/operations/footprint.ts';
-import { isOnceWrite, isPoint, isWrite } from '../../kv/operations/operation.ts';
+import { isWrite } from '../../kv/operations/operation.ts';
 import { type RequestBatch, valueBytes } from '../../kv/operations/request_batch.ts';
-import { SCRIPT_SPANS_SHARDS } from '../../kv/requests/division.ts';
 import { type Evaluated, isEvaluated, type Request } from '../../kv/requests/request.ts';
-import { errorResult, hasReason, type Result } from '../../kv/requests/result.ts';
-import type { Once } from '../../kv/shard/shard_sessions.ts';
+import { hasReason, type Result } from '../../kv/requests/result.ts';
 import { reportsRevision } from '../connection/command_class.ts';
 import { needsCredit } from '../connection/write_admission.ts';
 import { DEFAULT_TIMEOUTS } from '../options/node_options.ts';
+import { targetOf } from './request_target.ts';
 import type { Router } from './routing/router.ts';
 import { type Done, hasUnknown, isStaleRead, isUnknown, type Requester } from './routing/router_job.ts';
 import { WriteOrder } from './routing/write_order.ts';
 import { Shard } from './shards/shard.ts';
-import { call, isError, type Target, type Task, withShardName } from './shards/shard_calls.ts';
+import { isError, type Target, type Task, withShardName } from './shards/shard_calls.ts';
 import type { Shards } from './shards.ts';
+import { executeSpanning, needsOneMoment } from './spanning_request.ts';
 import { firstKeyPop } from './transactions/first_key_pop.ts';
 import { readsOf, readWithoutLocks } from './transactions/read_without_locks.ts';
 import { ROUND_REQUESTS } from './transactions/round.ts';
@@ -199,7 +199,13 @@ export class Pipeline {
     };
     const withLocks = (): void => {
       if (this.#mayJoinRound(first)) this.#joinRound(first);
-      else this.#perform(first, this.#span(first), this.#requester, onResult);
+      else
+        this.#perform(
+          first,
+          executeSpanning(this.#shards, first, this.#requester),
+          this.#requester,
+          onResult,
+        );
     };
     const read = first.type === 'lane-write' ? first.write : first;
     const short = this.#order.isSettled ? firstKeyPop(map, first) : null;
@@ -306,33 +312,6 @@ export class Pipeline {
     return once && { type: 'shard-session-write', ...once, write: request.write };
   }
 
-  *#span(request: Request): Task<Result> {
-    const { first, sessions, reads, transactions } = this.#shards;
-    if (request.type === 'session-close') sessions.doubt(request.session);
-    const refusal = request.type === 'member-remove' ? this.#shards.refusalToRemove(request.id) : null;
-    if (refusal !== null) return errorResult('invalid', refusal);
-    if (request.type === 'session-close' || request.type === 'member-remove')
-      return yield* call(first, request);
-    if (isEvaluated(request)) return SCRIPT_SPANS_SHARDS;
-    if (!isWrite(request)) {
-      return yield* isPoint(request) && needsOneMoment(request)
-        ? transactions.execute(request, null, this.#requester)
-        : reads.execute(request, this.#requester);
-    }
-    if (isOnceWrite(request)) return yield* transactions.execute(request, null, this.#requester);
-    if (request.type === 'lane-write') {
-      const { type: _type, write, ...once } = request;
-      if (isOnceWrite(write)) return yield* transactions.execute(write, once, this.#requester);
-    }
-    if (request.type !== 'session-write')
-      return errorResult('invalid', `'${request.type}' cannot write several shards`);
-    const proof: Once | Result = yield* sessions.prove(request);
-    if ('type' in proof) return proof;
-    const target = targetOf(this.#shards, request);
-    if (target === null) return yield* transactions.execute(request.write, proof, this.#requester);
-    return yield* call(target, { type: 'shard-session-write', ...proof, write: request.write });
-  }
-
   #take(at: number, result: Result): void {
     const request = this.#batch[at];
     if (isUnknown(result)) this.onUnknown(request);
@@ -394,17 +373,6 @@ export function routeAside(
   });
 }
 
-/** Null if the request needs several shards, or work of this node. */
-export function targetOf({ map, first }: Shards, request: Request): Target | null {
-  if (request.type === 'session-close' || request.type === 'member-remove') return null;
-  const footprint = footprintOf(request);
-  if (footprint === 'all') return isEvaluated(request) && map.all.length === 1 ? map.all[0] : null;
-  if (footprint.length === 0) return isEvaluated(request) ? map.all[0] : first;
-  const shard = map.ofKey(footprint[0].key);
-  for (let at = 1; at < footprint.length; at++) if (map.ofKey(footprint[at].key) !== shard) return null;
-  return shard;
-}
-
 /**
  * A shard may refuse a session's write only when it applies it, for want of a later proof. The write is then sent again, so only
  * those that would be refused with it may follow it in a batch.
@@ -421,11 +389,6 @@ function hasScriptWithoutKeys(request: Evaluated): boolean {
     footprintOf(request).length === 0 ||
     steps.some((step) => step.type === 'script' && step.keys.length === 0)
   );
-}
-
-/** WATCH needs none, since EXEC checks all its revisions under locks. */
-function needsOneMoment(request: Request): boolean {
-  return !isStaleRead(request) && request.type !== 'revisions' && request.type !== 'watch';
 }
 
 function isMisrouted(result: Result): boolean {

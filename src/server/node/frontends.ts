@@ -25,7 +25,7 @@ import { CallExecutor, type ExecutorParts } from '../frontends/driver/call_execu
 import { DriverHub } from '../frontends/driver/driver_hub.ts';
 import { type DriverParts, DriverSession } from '../frontends/driver/driver_session.ts';
 import { SubscriptionStreams } from '../frontends/driver/subscription_streams.ts';
-import type { RelayParts } from '../frontends/relay/relay.ts';
+import type { RelayParts } from '../frontends/relay/relay_host.ts';
 import { Relays } from '../frontends/relay/relays.ts';
 import { Session, type SessionParts } from '../frontends/resp/session.ts';
 

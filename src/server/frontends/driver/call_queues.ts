@@ -11,7 +11,8 @@ import { answersValues, isPoint, isWrite } from '../../../kv/operations/operatio
 import { answerBytes, isUnavailable } from '../../../kv/operations/request_batch.ts';
 import { type ReadTerms, type Request, sameTerms } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
-import { Pipeline, targetOf } from '../../cluster/pipeline.ts';
+import { Pipeline } from '../../cluster/pipeline.ts';
+import { targetOf } from '../../cluster/request_target.ts';
 import type { Requester } from '../../cluster/routing/router_job.ts';
 import type { Target } from '../../cluster/shards/shard_calls.ts';
 import type { Shards } from '../../cluster/shards.ts';

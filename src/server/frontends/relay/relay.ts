@@ -8,8 +8,6 @@
 
 import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
-import { witness } from '../../../base/witness.ts';
-import type { Timer } from '../../../io/clock.ts';
 import { isPoint, isWrite, operationOf } from '../../../kv/operations/operation.ts';
 import { inPiecesIfLong, isInPieces } from '../../../kv/reads/long_answer.ts';
 import { DEFAULT_BUCKET, type Request } from '../../../kv/requests/request.ts';
@@ -20,67 +18,33 @@ import { hasLostAnswer, isNotOpen } from '../../../kv/transactions/sessions.ts';
 import { KeyCollector } from '../../../kv/transactions/touched_keys.ts';
 import type { ClientParser } from '../../../protocol/client_parser.ts';
 import { RESP_CODEC } from '../../../protocol/codecs.ts';
-import type { ClientCommand, Commands, ProtocolLimits } from '../../../protocol/command.ts';
-import { say } from '../../../protocol/node_commands.ts';
-import { errorReply, OK, QUEUED, type Reply } from '../../../protocol/reply.ts';
+import type { ClientCommand } from '../../../protocol/command.ts';
+import { errorReply, type Reply } from '../../../protocol/reply.ts';
 import type { Protocol } from '../../../protocol/reply_writer.ts';
-import type { ScriptCache } from '../../../script/script_cache.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { ErrorCode, RelayStatus } from '../../../wire/envelopedb_pb.ts';
 import { ClientState } from '../../clients/client_state.ts';
 import { isFailure } from '../../clients/leader_wait.ts';
 import { type Done, isUnknown } from '../../cluster/routing/router_job.ts';
-import type { Shards } from '../../cluster/shards.ts';
 import { isBlocking } from '../../connection/command_class.ts';
 import type { Subscriber } from '../../connection/subscriber.ts';
-import type { Notifications } from '../../features/pubsub/notifications.ts';
-import type { PubSub } from '../../features/pubsub/pubsub.ts';
 import { type Body, errorBody } from '../calls/call.ts';
 import { isRepeatable, NOT_REPEATABLE, type Problem, problemOfResult, refusal } from '../calls/errors.ts';
-import { inLane, NO_SESSION, type SessionClaims } from '../calls/session_claims.ts';
+import { inLane, NO_SESSION } from '../calls/session_claims.ts';
 import { NO_FUNCTION } from '../conversation/binder.ts';
-import { type Conversation, isRequest, type OpenConversation } from '../conversation/conversation.ts';
 import { LongList } from '../conversation/long_list.ts';
-import { PendingBatch, SLOT_BYTES, type Slot } from '../conversation/pending_batch.ts';
+import { SLOT_BYTES, type Slot } from '../conversation/pending_batch.ts';
 import type { MessageSink } from '../conversation/publisher.ts';
-import { Responder, type ResponderParts } from '../conversation/responder.ts';
-import { Arrival } from './arrival.ts';
-import { bucketOf, guardOf, learnScripts, watchedOf } from './relay_input.ts';
-import type { RelayPieces } from './relay_pieces.ts';
+import { Responder } from '../conversation/responder.ts';
+import { CatchUp } from './relay_catch_up.ts';
+import { RelayCommands } from './relay_commands.ts';
+import type { RelayHost } from './relay_host.ts';
+import { watchedOf } from './relay_input.ts';
 import { areSimpleReads, divided, merged } from './relay_plan.ts';
-import { RelayWait, type WaitParts } from './relay_wait.ts';
-
-export interface RelayParts extends ResponderParts, WaitParts {
-  /** Differs between nodes, and between the starts of one. */
-  readonly runId: string;
-  readonly shards: Shards;
-  readonly limits: ProtocolLimits;
-  readonly commands: Commands;
-  readonly scripts: ScriptCache;
-  readonly pubsub: PubSub;
-  readonly notifications: Notifications;
-  readonly openConversation: OpenConversation;
-}
-
-/** What the relays of one connection share. */
-export interface RelayHost {
-  readonly parts: RelayParts;
-  /** The proxy's connection. It has the user, and the subscriptions. */
-  readonly client: ClientState;
-  readonly claims: SessionClaims;
-  /** Empty between calls. */
-  readonly parser: ClientParser;
-  /** Null if the proxy takes only whole replies. */
-  readonly pieces: RelayPieces | null;
-}
+import { RelayWait } from './relay_wait.ts';
 
 type Answer = Extract<Body, { case: 'relayed' }>['value'];
 
-/** A call has no more commands than a batch, or than one transaction. */
-const UNITS_MAX = 4096;
-/** A publisher may die with the messages of an anchor, so the proxy must get a new one after this time. */
-const ANCHOR_WAIT_MS = 500;
-const ANCHOR_LOOK_MS = 50;
 const MALFORMED: Problem = {
   code: ErrorCode.INVALID,
   message: 'a relay has whole commands, and the state that a node has given',
@@ -96,7 +60,6 @@ const NOT_UPGRADED: Problem = {
 /** A retry that is refused in these ways may have been allowed before. */
 const CHANGEABLE_REFUSAL = new RegExp(`^(NOPERM |NOAUTH |NOSCRIPT |ERR ${NO_FUNCTION})`);
 const ENDED_EARLY: Problem = { code: ErrorCode.UNAVAILABLE, message: 'a long answer has ended early' };
-const QUEUED_COMMAND = say('queued', QUEUED);
 
 export class Relay implements MessageSink {
   /** The reply waits for the messages, so that the node's death cannot lose them afterwards. */
@@ -108,23 +71,13 @@ export class Relay implements MessageSink {
   readonly #done: (body: Body) => void;
   readonly #client: ClientState<ClientParser>;
   readonly #startedAtMs: number;
-  #conversation: Conversation;
-  #batch = new PendingBatch();
-  #bucket = '';
+  readonly #commands: RelayCommands;
+  #catchUp: CatchUp | null = null;
   #wait: RelayWait | null = null;
   /** The rest of the reply, if that comes in pieces. */
   #list: LongList | null = null;
-  /** Set while the node waits for the messages up to the anchor. */
-  #pause: Timer | null = null;
-  /** Null unless the call has a stale read. */
-  #arrival: Arrival | null = null;
   #isHurried = false;
   #messages = 0;
-  /** The proxy has told its client that the commands up to EXEC are queued, so they must not run by themselves. */
-  #refusedMulti: Reply | null = null;
-  /** The users and the cursors have been fetched. */
-  #isPrepared = false;
-  #hasFunctions = false;
 
   constructor(host: RelayHost, request: wire.Request, relay: wire.Relay, done: (body: Body) => void) {
     const { parts, client, parser } = host;
@@ -136,26 +89,28 @@ export class Relay implements MessageSink {
     this.#client = new ClientState(client.id, client.connection, parser, parts.shards, client.connectedAtMs);
     this.#client.isRelaying = true;
     if (relay.tracks) this.#client.scriptKeys = new KeyCollector();
-    this.#conversation = parts.openConversation(this.#client, this);
+    this.#commands = new RelayCommands(host, request.id, relay, this.#client, this);
     this.#client.wait.onProgress(this.#startedAtMs);
   }
 
   /** The memory of its parsed commands. */
   get heldBytes(): number {
-    return this.#conversation.heldBytes + SLOT_BYTES * this.#batch.slots.length;
+    return this.#commands.conversation.heldBytes + SLOT_BYTES * this.#commands.batch.slots.length;
   }
 
   start(): void {
     const { parts, client } = this.#host;
     if (!mayUse(parts.shards.peers, PeerRevision.SpanningScripts)) this.#fail(NOT_UPGRADED);
     else if (!parts.pubsub.mayPublish) this.#fail(STOPPING);
-    else if (this.#relay.input.length === 0 && client.subscriber !== null) this.#catchUp(client.subscriber);
+    else if (this.#relay.input.length === 0 && client.subscriber !== null)
+      this.#startCatchUp(client.subscriber);
     else {
-      const taken = this.#takeCommands();
+      const taken = this.#commands.take();
       if (taken === 'taken') this.#execute();
       else if (taken === 'malformed') this.#fail(MALFORMED);
       else if (taken === 'needs-sources') this.#answer({ status: RelayStatus.NEEDS_SOURCES });
-      else this.#prepare(taken);
+      else
+        this.#commands.prepare(taken, (problem) => (problem === null ? this.start() : this.#fail(problem)));
     }
   }
 
@@ -170,10 +125,7 @@ export class Relay implements MessageSink {
     this.#isHurried = true;
     this.#wait?.end();
     if (this.#list !== null) this.#host.pieces?.end(this.#list, null);
-    if (this.#pause === null) return;
-    this.#pause.cancel();
-    this.#pause = null;
-    this.#fail(STOPPING);
+    if (this.#catchUp?.interrupt() === true) this.#fail(STOPPING);
   }
 
   /** Takes a long answer from the `Responder`. No reply follows it. */
@@ -192,133 +144,20 @@ export class Relay implements MessageSink {
     return this.#request.once?.repeated === true;
   }
 
-  /** A relay without commands asks for the events that this node still owes the proxy, and for the messages up to its anchor. */
-  #catchUp(subscriber: Subscriber): void {
-    const { clock, notifications, pubsub } = this.#host.parts;
-    this.#pause = null;
-    if (pubsub.gaps.hasReached(this.#relay.anchor))
-      notifications.catchUp(subscriber, (failure) =>
-        failure === null
-          ? pubsub.askForAnchor((anchor) => this.#answer({ anchor }))
-          : this.#failWith(failure),
-      );
-    else if (clock.monotonicMs() >= this.#startedAtMs + ANCHOR_WAIT_MS)
-      this.#answer({ status: RelayStatus.TIMED_OUT });
-    else this.#pause = clock.after(ANCHOR_LOOK_MS, () => this.#catchUp(subscriber));
+  #startCatchUp(subscriber: Subscriber): void {
+    this.#catchUp = new CatchUp(
+      this.#host.parts,
+      subscriber,
+      this.#relay.anchor,
+      this.#startedAtMs,
+      (outcome) => ('failure' in outcome ? this.#failWith(outcome.failure) : this.#answer(outcome)),
+    );
+    this.#catchUp.start();
     if (this.#isHurried) this.hurry();
   }
 
-  /** Parses and interprets the commands. Returns a command that needs something from other nodes first. */
-  #takeCommands(): 'taken' | 'malformed' | 'needs-sources' | ClientCommand {
-    const { parts, client: proxy } = this.#host;
-    const { bucket, input, settings, resp3, watched, sources } = this.#relay;
-    const client = this.#client;
-    const { parser } = client;
-    const name = bucket === parser.bucket ? bucket : bucketOf(bucket);
-    if (name === null) return 'malformed';
-    parser.bucket = name;
-    client.rights = proxy.rights;
-    client.protocol = resp3 ? 3 : 2;
-    if (sources.length > 0) learnScripts(sources, client, parts);
-    for (const one of watched) {
-      const guard = guardOf(one, parts.limits);
-      if (guard === null) return 'malformed';
-      this.#conversation.watched.push(guard);
-    }
-    const outcome =
-      (settings.length > 0 ? this.#takeEach(settings, 'settings') : null) ??
-      this.#takeEach(input, 'commands');
-    this.#bucket = parser.bucket;
-    if (outcome === null && parser.isEmpty && !this.#conversation.isQueueing) return 'taken';
-    parser.reset();
-    return outcome ?? 'malformed';
-  }
-
-  #takeEach(
-    bytes: Uint8Array,
-    what: 'settings' | 'commands',
-  ): 'malformed' | 'needs-sources' | ClientCommand | null {
-    const { parts } = this.#host;
-    const conversation = this.#conversation;
-    const client = this.#client;
-    const { parser } = client;
-    parser.push(bytes);
-    let units = 0;
-    for (let command = parser.next(); command !== null; command = parser.next()) {
-      const isSetting = command.verb === 'errors' || command.verb === 'consistency';
-      if ((command.verb === 'invalid' && command.fatal) || (what === 'settings' && !isSetting))
-        return 'malformed';
-      if (!conversation.isQueueing && ++units > UNITS_MAX) return 'malformed';
-      if (command.verb === 'fcall' && !this.#hasFunctions) return command;
-      if (!this.#isPrepared && this.#needsPeers(command)) return command;
-      const isMissing = command.verb === 'evalsha' && parts.scripts.find(command.request.source) === null;
-      if (isMissing && this.#relay.sources.length === 0) return 'needs-sources';
-      if (what === 'settings') conversation.take(command);
-      else this.#add(command);
-    }
-    return null;
-  }
-
-  #needsPeers(command: ClientCommand): boolean {
-    if (!this.#conversation.hasFreshUsersFor(command)) return true;
-    return this.#host.parts.features.prepare(this.#client, command) !== null;
-  }
-
-  #add(command: ClientCommand): void {
-    const conversation = this.#conversation;
-    const { protocol, usesCodes, parser, terms } = this.#client;
-    const { dialect, used } = parser;
-    const kind = conversation.classOf(command);
-    const taken = this.#relay.checksOnly
-      ? (conversation.refusalOf(command, used) ?? OK)
-      : (this.#refusedMulti ?? conversation.take(command));
-    const isForGroup = isRequest(taken);
-    const request = isForGroup ? this.#sinceArrival(taken) : null;
-    const reply = isForGroup ? null : taken;
-    if (command.verb === 'exec') this.#refusedMulti = null;
-    else if (command.verb === 'multi' && !conversation.isQueueing) this.#refusedMulti = reply;
-    const counts = this.#host.parts.clients.statistics.of(used[0]);
-    witness?.onRelayed(this.#client.connection, this.#request.id, this.#batch.slots.length, request);
-    // The transaction has its own copy of a queued request.
-    const kept = reply === QUEUED && command.verb === 'ask' ? QUEUED_COMMAND : command;
-    this.#batch.add({ command: kept, dialect, protocol, usesCodes, counts, request, reply }, kind, terms);
-  }
-
-  #sinceArrival(request: Request): Request {
-    if (!('terms' in request) || request.terms?.consistency !== 'stale') return request;
-    const { runId, clock } = this.#host.parts;
-    this.#arrival ??= new Arrival(this.#relay.arrival, runId, clock.monotonicMs());
-    return { ...request, terms: this.#arrival.limit(request.terms) };
-  }
-
-  /** Fetches the users, the functions and the command's cursors, and begins again. */
-  #prepare(command: ClientCommand): void {
-    const { parts } = this.#host;
-    const again = (): void => {
-      this.#isPrepared = true;
-      this.#refusedMulti = null;
-      this.#batch = new PendingBatch();
-      this.#conversation = parts.openConversation(this.#client, this);
-      this.start();
-    };
-    const onConfirmed = (result: Result): void => {
-      const fetch = parts.features.prepare(this.#client, command);
-      if (result.type === 'error') this.#fail(problemOfResult(result, null));
-      else if (fetch === null) parts.clock.later(again);
-      else fetch(() => parts.clock.later(again));
-    };
-    this.#hasFunctions ||= command.verb === 'fcall';
-    if (command.verb !== 'fcall' && this.#conversation.hasFreshUsersFor(command)) onConfirmed({ type: 'ok' });
-    else
-      this.#conversation.confirm(
-        command.verb === 'fcall' ? 'functions' : 'users',
-        onConfirmed,
-        this.#client.wait,
-      );
-  }
-
   #execute(): void {
-    const { slots, requests } = this.#batch;
+    const { slots, requests } = this.#commands.batch;
     const { once } = this.#request;
     const own = slots.filter(
       ({ command, request, reply }) => request !== null || (reply === null && command.verb === 'task'),
@@ -360,7 +199,7 @@ export class Relay implements MessageSink {
 
   /** A reply in pieces needs a call of its own. Most replies fit into a frame, so that is tried first. */
   #readInPieces(read: Request): void {
-    if (this.#batch.slots.length > 1) this.#answer({ status: RelayStatus.SINGLY });
+    if (this.#commands.batch.slots.length > 1) this.#answer({ status: RelayStatus.SINGLY });
     else this.#host.parts.clock.later(() => this.#read([inPiecesIfLong(read)]));
   }
 
@@ -378,7 +217,7 @@ export class Relay implements MessageSink {
   }
 
   #writeTogether(): void {
-    const { slots } = this.#batch;
+    const { slots } = this.#commands.batch;
     const write = merged(slots);
     if (write === null) this.#answer({ status: RelayStatus.SINGLY });
     else {
@@ -407,7 +246,7 @@ export class Relay implements MessageSink {
         else if (this.#isFinal(result, request !== write)) done(result);
         else this.#failWith(result);
       };
-      this.#client.route([request], onResults, this.#client.wait, this.#batch.writtenBytes);
+      this.#client.route([request], onResults, this.#client.wait, this.#commands.batch.writtenBytes);
     };
     if (once === undefined || !claims.hasLane(write)) send(write);
     else this.#claim(once, (place) => send(inLane(write, place, once)));
@@ -461,7 +300,7 @@ export class Relay implements MessageSink {
         this.#fail({ code: ErrorCode.UNAVAILABLE, message: reply.text.replace(/^ERR /, '') });
         return;
       }
-      const { slots } = this.#batch;
+      const { slots } = this.#commands.batch;
       const at = slots.findIndex((slot) => slot.command === command);
       slots[at] = { ...slots[at], reply };
       this.#reply([]);
@@ -478,10 +317,10 @@ export class Relay implements MessageSink {
 
   /** Publishes the messages of the executed prefix of the commands, and then replies. */
   #reply(results: readonly Result[], isTimedOut = false): void {
-    const { publisher, executing } = this.#conversation;
-    if (!this.#batch.mayPublish) this.#sendReplies(results, isTimedOut);
+    const { publisher, executing } = this.#commands.conversation;
+    if (!this.#commands.batch.mayPublish) this.#sendReplies(results, isTimedOut);
     else {
-      publisher.publish(this.#batch.slots, results, executing, (plain) => {
+      publisher.publish(this.#commands.batch.slots, results, executing, (plain) => {
         if (this.#host.parts.shards.first.router.isStopped) this.#fail(STOPPING, 'maybe');
         else this.#sendReplies(plain, isTimedOut);
       });
@@ -490,15 +329,17 @@ export class Relay implements MessageSink {
 
   #sendReplies(results: readonly Result[], isTimedOut: boolean): void {
     const { parts } = this.#host;
-    const conversation = this.#conversation;
+    const conversation = this.#commands.conversation;
     const { parser } = this.#client;
-    const isWatch = this.#batch.slots[0]?.command.verb === 'watch';
+    const isWatch = this.#commands.batch.slots[0]?.command.verb === 'watch';
     const ms = this.#wait === null ? parts.clock.monotonicMs() - this.#startedAtMs : 0;
     // Other calls have used the parser meanwhile. A SELECT in a transaction takes effect now.
-    parser.bucket = this.#bucket;
+    parser.bucket = this.#commands.bucket;
     const responder = new Responder(RESP_CODEC, this.#client, conversation, parts, this);
     const replies =
-      this.#batch.slots.length === 0 ? [] : responder.answer(this.#batch, results, 'unsafe', ms);
+      this.#commands.batch.slots.length === 0
+        ? []
+        : responder.answer(this.#commands.batch, results, 'unsafe', ms);
     const answer: Answer = { replies };
     if (parser.bucket !== (this.#relay.bucket || DEFAULT_BUCKET)) answer.bucket = parser.bucket;
     if (this.#client.scriptKeys?.hasScripts) answer.touched = this.#client.scriptKeys.take();
@@ -517,7 +358,8 @@ export class Relay implements MessageSink {
   }
 
   #answer(value: Answer): void {
-    if (this.#arrival !== null) value.arrival = this.#arrival.text;
+    const { arrival } = this.#commands;
+    if (arrival !== null) value.arrival = arrival.text;
     this.#done({ case: 'relayed', value });
   }
 

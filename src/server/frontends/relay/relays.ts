@@ -7,7 +7,7 @@ import type { MemoryHolder } from '../../connection/client_memory.ts';
 import { Subscriber } from '../../connection/subscriber.ts';
 import type { Body } from '../calls/call.ts';
 import type { SessionClaims } from '../calls/session_claims.ts';
-import type { RelayHost, RelayParts } from './relay.ts';
+import type { RelayHost, RelayParts } from './relay_host.ts';
 import type { RelayPieces } from './relay_pieces.ts';
 
 export class Relays implements RelayHost {

@@ -1,0 +1,41 @@
+import { isOnceWrite, isPoint, isWrite } from '../../kv/operations/operation.ts';
+import { SCRIPT_SPANS_SHARDS } from '../../kv/requests/division.ts';
+import { isEvaluated, type Request } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
+import type { Once } from '../../kv/shard/shard_sessions.ts';
+import { targetOf } from './request_target.ts';
+import { isStaleRead, type Requester } from './routing/router_job.ts';
+import { call, type Task } from './shards/shard_calls.ts';
+import type { Shards } from './shards.ts';
+
+export function* executeSpanning(shards: Shards, request: Request, requester: Requester): Task<Result> {
+  const { first, sessions, reads, transactions } = shards;
+  if (request.type === 'session-close') sessions.doubt(request.session);
+  const refusal = request.type === 'member-remove' ? shards.refusalToRemove(request.id) : null;
+  if (refusal !== null) return errorResult('invalid', refusal);
+  if (request.type === 'session-close' || request.type === 'member-remove')
+    return yield* call(first, request);
+  if (isEvaluated(request)) return SCRIPT_SPANS_SHARDS;
+  if (!isWrite(request)) {
+    return yield* isPoint(request) && needsOneMoment(request)
+      ? transactions.execute(request, null, requester)
+      : reads.execute(request, requester);
+  }
+  if (isOnceWrite(request)) return yield* transactions.execute(request, null, requester);
+  if (request.type === 'lane-write') {
+    const { type: _type, write, ...once } = request;
+    if (isOnceWrite(write)) return yield* transactions.execute(write, once, requester);
+  }
+  if (request.type !== 'session-write')
+    return errorResult('invalid', `'${request.type}' cannot write several shards`);
+  const proof: Once | Result = yield* sessions.prove(request);
+  if ('type' in proof) return proof;
+  const target = targetOf(shards, request);
+  if (target === null) return yield* transactions.execute(request.write, proof, requester);
+  return yield* call(target, { type: 'shard-session-write', ...proof, write: request.write });
+}
+
+/** WATCH needs none, since EXEC checks all its revisions under locks. */
+export function needsOneMoment(request: Request): boolean {
+  return !isStaleRead(request) && request.type !== 'revisions' && request.type !== 'watch';
+}
