@@ -25,6 +25,7 @@ import { HELD as LARGE } from '../fixtures/with_large_values.ts';
 import { HELD as LATER_TYPES } from '../fixtures/with_later_types.ts';
 import { HELD as NARROW_PATHS } from '../fixtures/with_narrow_paths.ts';
 import { HELD as ORIGINS } from '../fixtures/with_origins.ts';
+import { HELD as REDIS_8_COMMANDS } from '../fixtures/with_redis_8_commands.ts';
 import { HELD as RESIDENT_VALUES } from '../fixtures/with_resident_values.ts';
 import { HELD as SECOND_VERSIONS } from '../fixtures/with_second_versions.ts';
 import { HELD as SHARDED_COLLECTIONS } from '../fixtures/with_sharded_collections.ts';
@@ -124,6 +125,7 @@ it.each([
   ['with-narrow-paths', '929fed36', NARROW_PATHS],
   ['with-shared-rounds', 'bcc708bf', SHARED_ROUNDS],
   ['with-resident-values', '3580d459', RESIDENT_VALUES],
+  ['with-redis-8-commands', 'c2951339', REDIS_8_COMMANDS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
