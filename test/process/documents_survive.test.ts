@@ -45,7 +45,7 @@ it.runIf(HAS_NODE_RELEASES)(
 it('a node that a defect in the resident set has ended goes on without the set, and says so', async () => {
   const defect = `const { encodeInto } = TextEncoder.prototype;
     TextEncoder.prototype.encodeInto = function (text, target) {
-      if (text.includes('яяя') && new Error().stack.includes('writeContainer')) throw new TypeError('planted');
+      if (text.includes('яяя') && new Error().stack.includes('at writeContainer')) throw new TypeError('planted');
       return encodeInto.call(this, text, target);
     };`;
   const program = ['--import', `data:text/javascript,${encodeURIComponent(defect)}`, ...PROGRAM];
