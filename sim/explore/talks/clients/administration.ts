@@ -220,7 +220,9 @@ function libraries(t: Talk): void {
     ['FCALL_RO read 0 a b', ['read\xff', ['a', 'b']]],
     ['FCALL write 1 k a', ['write\xff', ['a']]],
     ['FUNCTION DELETE Solo', 'OK'],
-    ['FCALL read 0', new Refusal('not found')],
+    // Without an exact match, any letter case will do.
+    ['FCALL read 0', ['Read\xff', []]],
+    ['FCALL write 1 k a', new Refusal('not found')],
     ['FCALL Read 0', ['Read\xff', []]],
     [['FUNCTION', 'RESTORE', saved, 'FLUSH'], 'OK'],
   ]);

@@ -143,9 +143,16 @@ function samples(): Sample[] {
     ],
     [
       `\x1b${STREAM}${counted('gh', (group) => `\x01${group}\x05\0\x01\x01${RAW_ID}${NO_CHECKSUM}\x03\0\x01${RAW_ID}`)}${DEFAULT_SETTINGS}\0\0\0`,
-      2,
-      { 'XPENDING k h': [1, '5-0', '5-0', [['', '1']]] },
+      0,
+      { 'XPENDING k h - + 9': [['5-0', '', -1, 3]] },
     ],
+    // Hashes that hold their template.
+    [
+      `\x1d\0${stringOf(listpack(['a', 'b']))}${stringOf(listpack(['7', 'x', 'y']))}`,
+      0,
+      { 'HMGET k a b': ['x', 'y'] },
+    ],
+    ['\x1f\x01\x02\x01a\x01b\x01x\x01y', 0, { 'HMGET k a b': ['x', 'y'] }],
     ...vectorSamples(),
     ...DOCUMENTS.filter(({ length }) => length > 1).map(
       ([hex, text]): Sample => [documentOf(hex), 0, { 'GET k': text }],
