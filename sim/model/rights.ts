@@ -6,10 +6,10 @@ import { type Arguments, KEY_SLOTS, type Words } from './syntax.ts';
 const PATTERNS = ['*', '{t}*', '*[0-2]', '*[^1]', '*s*', '?t?*[03]', 's*', 'st*', '{t}s*', '[h-z]*', 'j*'];
 /** They write, and answer no content. */
 const BLIND =
-  /^(P?SETEX|MSET|H(M?SET|SETNX|SETEX|DEL|P?EXPIRE(AT)?|PERSIST)|GEOADD|[LR]PUSHX?|L(SET|INSERT|REM|TRIM)|S(ADD|REM)|Z(ADD|REM.*)|X(ADD|TRIM|DEL|SETID|ACK|GROUP)|PFADD)$/;
+  /^(P?SETEX|MSET|H(M?SET|SETNX|SETEX|DEL|P?EXPIRE(AT)?|PERSIST)|GEOADD|[LR]PUSHX?|L(SET|INSERT|REM|TRIM)|S(ADD|REM)|Z(ADD|REM.*)|X(ADD|TRIM|DEL(EX)?|SETID|N?ACK|ACKDEL|GROUP)|PFADD)$/;
 /** They change their source. */
 const MOVING = /^(RENAME(NX)?|B?LMOVE|B?RPOPLPUSH|SMOVE)$/;
-const REVEALING_OPTIONS = ['NX', 'XX', 'IFEQ', 'IFREV', 'GET'];
+const REVEALING_OPTIONS = ['NX', 'XX', 'IFEQ', 'IFNE', 'IFDEQ', 'IFDNE', 'IFREV', 'GET'];
 /** The writes with these verbs need the right to write all keys. */
 const SWEEPING = /^(FLUSHDB|FLUSHALL|DROP|VINDEX)$/;
 
@@ -104,7 +104,7 @@ function needsOfWrite(args: Arguments, name: string, at: number): 'R' | 'W' | 'R
   const verb = args.list[0].word;
   if (name === 'destination') return 'W';
   if (args.has('destination')) return MOVING.test(verb) ? 'RW' : 'R';
-  if (verb === 'SET' || verb === 'SETX') return REVEALING_OPTIONS.some((word) => args.has(word)) ? 'RW' : 'W';
+  if (/^(SETX?|MSETEX)$/.test(verb)) return REVEALING_OPTIONS.some((word) => args.has(word)) ? 'RW' : 'W';
   if (verb === 'SORT' || (verb === 'PFMERGE' && at > 0)) return 'R';
   if (verb === 'BITFIELD' && !args.has('SET') && !args.has('INCRBY')) return 'R';
   return (BLIND.test(verb) && !args.has('INCR')) || args.has('JUSTID') ? 'W' : 'RW';

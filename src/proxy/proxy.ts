@@ -120,7 +120,8 @@ export class RedisProxy implements ProxyParts {
     const login = this.logins.acquire(ANONYMOUS);
     const finish = (failure: Failure | null): void => {
       this.logins.release(login);
-      done(failure === null || failure.code === 'UNAUTHENTICATED' ? null : failure.message);
+      // A refusal of the proxy's TLS has the same code, and the drivers' protocol carries no finer one.
+      done(failure === null || failure.message.includes('needs a password') ? null : failure.message);
     };
     this.logins.confirm(login, finish, PROBE_MS);
   }

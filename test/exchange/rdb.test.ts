@@ -252,6 +252,8 @@ describe.skipIf(!HAS_REDIS_8)('the RDB reader, with Redis 8,', () => {
     );
     expect(commands).toEqual([...'abcd'].flatMap((key) => [`DEL ${key}`, `HSET ${key} age 42 name Ann`]));
     await expect(read(file(4))).rejects.toThrow('a hash refers to the unknown template 3');
+    const wide = fileOf('REDIS0015', Opcode.hashTemplate, 0, encode.length(200_001));
+    await expect(read(wide)).rejects.toThrow('over 200000 fields');
   });
 
   it('refuses a truncated or damaged file with a clear error', async () => {

@@ -225,3 +225,18 @@ it('transfers, scripts and reads go on while the nodes are upgraded to shared ro
   }
   rig.expectNoFailure();
 });
+
+it('a command that the coordinator does not know yet is refused, and is not sent to it', () => {
+  const rig = new ShardRig(3, { peerRevision: PeerRevision.SharedRounds });
+  rig.operate('SHARD SPLIT INTO 3');
+  rig.kill(3);
+  rig.bootWith(3, { peerRevision: PeerRevision.Redis8Commands });
+  rig.run(3000);
+  const client = rig.client(3);
+  loop(rig, [rig.client(1), rig.client(1), client], TRANSFER, 100);
+  const sent = vi.spyOn(rig.shardsOf(3).peers.bus, 'send');
+  const membersSent = () => sent.mock.calls.filter(([, [type]]) => type === 36).length;
+  expect(client.ask(`MSET ${A} 1 ${B} 2`)).toBe('OK');
+  expect(client.ask(`MSETEX 2 ${A} 3 ${B} 4`)).toMatch(/upgrade all nodes first/);
+  expect(membersSent()).toBe(1);
+});

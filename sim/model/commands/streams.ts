@@ -204,10 +204,9 @@ function trim(stream: Stream, args: Arguments, typical: Words): number {
   const minId = idOf(args.optional('minId') ?? '0');
   if (args.has('DELREF') || args.has('ACKED')) {
     const limit = (args.has('~') && args.number('trimLimit', TRIM_LIMIT)) || Infinity;
-    for (const id of ids) {
+    for (const id of ids.slice(0, limit)) {
       const isExcess = id < minId || stream.entries.size > args.number('length', Infinity);
-      if (isExcess && ids.length - stream.entries.size < limit && release(stream, args, id))
-        stream.entries.delete(id);
+      if (isExcess && release(stream, args, id)) stream.entries.delete(id);
     }
     return ids.length - stream.entries.size;
   }

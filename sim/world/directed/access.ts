@@ -21,7 +21,10 @@ const DENIED = refused('NOPERM');
 const BANS: readonly (readonly [string, RegExp])[] = [
   ['+get', /^$/],
   ['-GET -append -object|encoding', /^(GET|APPEND|OBJECT)$/],
-  ['-@string +get +set', /^(J.*|[GS]ET.+|PSETEX|M[GS]ET.*|INCR.*|DECR.*|APPEND|STRLEN|SUBSTR|LCS)$/],
+  [
+    '-@string +get +set',
+    /^(J.*|[GS]ET.+|PSETEX|M[GS]ET.*|INCR.*|DECR.*|APPEND|STRLEN|SUBSTR|LCS|DELEX|DIGEST)$/,
+  ],
   ['+del -del -memory -mset +mset', /^(DEL|MEMORY)$/],
   ['-@fast +@all -@slow +@read +@write +@scripting +@transaction -command|docs +acl', /^$/],
 ];

@@ -16,6 +16,8 @@ export type Templates = Map<number, Template>;
 
 const PACKED_FIELDS = 0;
 const PLAIN_FIELDS = 1;
+/** A template is held in memory as a whole. */
+const FIELDS_MAX = 200_000;
 
 export function* readTemplate(input: RdbInput, templates: Templates): Reading {
   templates.set(yield* input.length(), yield* readFields(input));
@@ -58,7 +60,9 @@ function* readOwnTemplate(input: RdbInput): Reading<Template> {
 
 function* readFields(input: RdbInput): Reading<Template> {
   const fields: Buffer[] = [];
-  for (let left = yield* input.length(); left > 0; left--) {
+  const count = yield* input.length();
+  if (count > FIELDS_MAX) throw new RdbError(`a hash's template has over ${FIELDS_MAX} fields`);
+  for (let left = count; left > 0; left--) {
     const name = yield* input.string();
     // A view would keep its whole chunk of the input in memory.
     fields.push(name === TOO_LONG ? name : Buffer.from(name));

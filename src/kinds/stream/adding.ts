@@ -22,7 +22,7 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { ANY, define, fast } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { checkRemoved, type Tree } from '../collection/tree.ts';
+import type { Tree } from '../collection/tree.ts';
 import { inTwoVersions, isVersion2, latest } from '../collection/version_2.ts';
 import { ALL, BLIND_WRITE, WRITES } from './command_parts.ts';
 import { packFields } from './entry_fields.ts';
@@ -319,22 +319,21 @@ function countTrimmed(entries: Tree, write: RequestOf<'stream-add' | 'stream-tri
   return allowed - (allowed % step);
 }
 
-/** Looks at each entry, so `~` only sets a limit. Returns how many it has removed. @throws Refused if they are too many. */
+/** Looks at each entry, so `~` only limits how many it looks at. Returns how many it has removed. @throws Refused if they are too many. */
 function* trimByPolicy(stream: Stream, write: Trimming & { readonly policy: Policy }): Work<number> {
   const { entries } = stream;
   const { minId, maxLength, approximateLimit } = write;
   const excess = minId === null ? entries.size - (maxLength ?? ALL) : entries.rankOf(minId);
-  const wanted = Math.min(excess, approximateLimit ?? ALL);
-  if (wanted <= 0) return 0;
+  if (excess <= 0) return 0;
   const references = yield* References.open(stream, write.policy);
   // For MAXLEN, later entries go instead of the spared ones.
-  const candidates = minId === null ? entries.size : excess;
+  const candidates = Math.min(minId === null ? entries.size : excess, approximateLimit ?? ALL);
   let [removed, spared] = [0, 0];
-  while (removed < wanted && removed + spared < candidates) {
+  while (removed < excess && removed + spared < candidates) {
     const id = entries.at(spared).key();
     if (references.sparesFrom(id)) break;
     if (yield* references.release(id)) {
-      checkRemoved(++removed);
+      removed++;
       entries.delete(id);
     } else spared++;
     yield entries.takeCost();

@@ -7,6 +7,7 @@ import { compareBytes } from '../../codec/bytes.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { Work } from '../../kv/work.ts';
 import { isWord } from '../../protocol/arguments.ts';
+import { checkRemoved } from '../collection/tree.ts';
 import { Group } from './group.ts';
 import type { Stream } from './stream.ts';
 import type { Id } from './stream_id.ts';
@@ -29,6 +30,8 @@ export class References {
   readonly #policy: Policy;
   /** The lowest position of a group. Null if there is no group. */
   readonly #readThrough: Id | null;
+  /** The members that the command removes. A pending entry counts as two. */
+  #removed = 0;
 
   private constructor(groups: readonly Group[], policy: Policy) {
     this.#groups = groups;
@@ -54,15 +57,19 @@ export class References {
     return this.#policy === 'acked' && this.#readThrough !== null && compareBytes(id, this.#readThrough) > 0;
   }
 
-  /** Applies the policy to the id. Returns whether its entry may be removed. */
+  /** Applies the policy to the id. Returns whether its entry may be removed. @throws Refused if the command removes too much. */
   *release(id: Id): Work<boolean> {
     if (this.sparesFrom(id)) return false;
     for (const group of this.#groups) {
       const pending = group.findPending(id);
       if (pending !== null && this.#policy === 'acked') return false;
-      if (pending !== null) group.removePending(pending);
+      if (pending !== null) {
+        group.removePending(pending);
+        this.#removed += 2;
+      }
       yield group.takeCost();
     }
+    checkRemoved(++this.#removed);
     return true;
   }
 }

@@ -261,7 +261,9 @@ function setWithOptions(
     if (nextCondition !== null) {
       if (isInvalid(nextCondition)) return nextCondition;
       if (condition !== ALWAYS && condition !== nextCondition)
-        return invalid('SET takes one condition: NX, XX, IFEQ or IFREV');
+        return invalid(
+          `SET takes one condition${'test' in condition || 'test' in nextCondition ? '' : ': NX, XX, IFEQ or IFREV'}`,
+        );
       condition = nextCondition;
     } else if (nextExpiry !== null) {
       if (isInvalid(nextExpiry)) return nextExpiry;

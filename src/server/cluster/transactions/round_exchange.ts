@@ -11,6 +11,7 @@ import { maybe } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { witness } from '../../../base/witness.ts';
 import { utf8 } from '../../../codec/bytes.ts';
+import { highestPeerRevision } from '../../../kv/operations/operation.ts';
 import { isUnavailable } from '../../../kv/operations/request_batch.ts';
 import { decodeRequest, encodeRequest } from '../../../kv/operations/request_codec.ts';
 import { mapScripts } from '../../../kv/operations/shared_sources.ts';
@@ -71,6 +72,8 @@ export class RoundExchange {
   /** Returns false if nothing was sent. */
   send(peer: NodeId, requests: readonly RoundRequest[], requester: Requester, done: ForwardDone): boolean {
     const { peers, options } = this.#parts;
+    // An earlier version would end the link at a request that it cannot decode.
+    if (highestPeerRevision(requests) > peers.peerRevisionOf(peer)) return false;
     // The first id is random, so that no answer to an earlier process of this node fits.
     this.#lastId ||= options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);
     const [id, nowMs] = [++this.#lastId, this.#nowMs];

@@ -28,6 +28,11 @@ const evens = (words: Command): Command => words.filter((_word, at) => at % 2 ==
 const fields = (words: Command): Command =>
   words.slice(2 + words.findIndex((word, at) => at >= 2 && upper(word) === 'FIELDS'));
 
+function listedIds(words: Command): Command {
+  const at = words.findLastIndex((word) => upper(word) === 'IDS');
+  return words.slice(at + 2, at + 2 + numberOf(words[at + 1]));
+}
+
 /** By the answer of TYPE. Lists have no names for their parts: see `list_ends.ts`. */
 export const PARTS: Readonly<Record<string, PartsFormat | undefined>> = {
   hash: {
@@ -67,6 +72,7 @@ export const PARTS: Readonly<Record<string, PartsFormat | undefined>> = {
     changes: {
       XADD: (words) => [addedId(words)],
       XDEL: all,
+      ...each('XDELEX XACKDEL', listedIds),
       // Groups and counters are compared whole.
       ...each('XTRIM XSETID XGROUP XCLAIM XACK XNACK', none),
     },
