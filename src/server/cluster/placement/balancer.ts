@@ -10,6 +10,7 @@ import type { ShardReport } from '../shards/shard_report.ts';
 import { type Settings, SHARDS_MAX } from '../shards/shard_settings.ts';
 import { measureShard } from '../shards/shard_size.ts';
 import { type Plan, planPlacement, replicasWanted, type Step } from './placement.ts';
+import { SplitPause } from './split_pause.ts';
 
 /** Splits in progress at once. Each holds up its shard for a dozen syncs, and they share the disk. */
 const SPLITS_MAX = 3;
@@ -35,6 +36,7 @@ export class Balancer {
   /** The groups with a step in progress. */
   readonly #acting = new Set<Target>();
   readonly #awaited = new Map<Shard, AwaitedStep>();
+  readonly #splitPause: SplitPause;
   #isChangingSettings = false;
   #restsUntilMs = 0;
   /** The last term in which this node has read the settings as the leader, and whether it is reading them now. */
@@ -44,6 +46,10 @@ export class Balancer {
 
   constructor(shards: ShardContext) {
     this.#shards = shards;
+    this.#splitPause = new SplitPause(
+      shards.map,
+      (shards.options.timing ?? DEFAULT_TIMING).electionTimeoutMs,
+    );
   }
 
   review(nowMs: number): void {
@@ -53,7 +59,8 @@ export class Balancer {
     if (this.#known.revision !== settings.revision)
       this.#known = { revision: settings.revision, sinceMs: nowMs };
     else if (nowMs < this.#restsUntilMs) return;
-    // The pause lets every replica flush first.
+    if (!this.#splitPause.isOver(nowMs)) return;
+    // The delay lets every replica flush first.
     const maySplit = nowMs >= this.#known.sinceMs + electionTimeoutMs;
     if (maySplit) this.#split(nowMs);
     const nodes = this.#shards.nodes();
@@ -167,6 +174,7 @@ export class Balancer {
       };
       if (result.type === 'error')
         options.logger.log('debug', 'shard-step-failed', { ...fields, why: result.message });
+      else if (request.type === 'shard-split') this.#splitPause.onSplit(request.at, nowMs);
     });
   }
 
