@@ -18,6 +18,7 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
   ],
   'paused-leader': ['a link doubts its peer', 'a write is lost with its leader'],
   'catch-up': ['a snapshot is installed'],
+  flood: ['a write waits for credit', 'a connection waits for a permit'],
   divergence: [
     'a replica has diverged',
     'the leader has diverged',

@@ -5,6 +5,7 @@ import { AUDITED_PROFILES } from '../audit/profiles.ts';
 import { DIRECTED_PROFILES } from '../directed/all.ts';
 import type { WorldOptions } from '../options.ts';
 import { CATCH_UP } from './catch_up.ts';
+import { FLOOD } from './flood.ts';
 import { MEMBERSHIP } from './membership.ts';
 import { PAUSED_LEADER } from './paused_leader.ts';
 import type { Profile } from './profile.ts';
@@ -15,6 +16,7 @@ export const PROFILES: readonly Profile[] = [
   TABLE_REPAIR,
   PAUSED_LEADER,
   CATCH_UP,
+  FLOOD,
   ...AUDITED_PROFILES,
   ...DIRECTED_PROFILES,
 ];

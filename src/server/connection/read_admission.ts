@@ -8,6 +8,7 @@
  *
  * A connection is refused only if memory is full, and it has waited past its deadline or there is no room even to wait.
  */
+import { sometimes } from '../../base/rare.ts';
 import type { Clock } from '../../io/clock.ts';
 import { BULK_BYTES } from './write_admission.ts';
 
@@ -97,6 +98,7 @@ export class ReadAdmission<R extends Reader> {
     place.executingBytes = executingBytes;
     place.silentTicks = 0;
     this.#setPaused(place, !this.#mayGoOn(reader));
+    if (place.isPaused) sometimes('a connection waits for a permit');
     return !place.isPaused;
   }
 

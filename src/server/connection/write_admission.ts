@@ -11,6 +11,7 @@
  */
 
 import { Queue } from '../../base/queue.ts';
+import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
@@ -115,6 +116,7 @@ class Credit {
       this.#start(share, write, false);
       return;
     }
+    if (hasWaited) sometimes('a write waits for credit');
     share.waiting.push({ write, hasWaited });
     share.waitingBytes += write.bytes;
     if (share.waiting.size > 1) return;
