@@ -17,7 +17,7 @@ const OTHER_FLAGS = byName({
     set setx setnx getset setex psetex append setrange copy incrbyfloat incr decr incrby decrby mset msetnx msetex jset jincr
     hset hmset hsetnx hincrby hincrbyfloat lpush rpush lpushx rpushx lmove blmove rpoplpush brpoplpush lset linsert
     restore sadd sunionstore sinterstore sdiffstore zadd zincrby zrangestore zunionstore zinterstore zdiffstore
-    xadd xsetid xgroup|create xgroup|createconsumer sort setbit bitop bitfield pfadd pfmerge vadd
+    xadd xidmprecord xsetid xgroup|create xgroup|createconsumer sort setbit bitop bitfield pfadd pfmerge vadd
     json.set json.mset json.merge json.strappend json.arrappend json.arrinsert
     hsetex geoadd georadius georadiusbymember geosearchstore`,
   blocking: 'wait',
@@ -92,7 +92,7 @@ const FIRST_KEY_FLAGS = byName({
     'append hsetnx lpush rpush lpushx rpushx linsert sadd xgroup|create xgroup|createconsumer pfadd',
   'RW update': `
     setrange expire pexpire expireat pexpireat persist hset hmset lset zadd xadd xsetid xgroup|setid xack xnack xclaim
-    hexpire hpexpire hexpireat hpexpireat hpersist hsetex geoadd`,
+    hexpire hpexpire hexpireat hpexpireat hpersist hsetex geoadd xcfgset xidmprecord`,
   'RW delete variable_flags': 'delex',
   'RW update delete': 'xackdel',
   not_key: 'spublish ssubscribe sunsubscribe',

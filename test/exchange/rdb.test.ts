@@ -210,10 +210,27 @@ describe.skipIf(!HAS_REDIS_8)('the RDB reader, with Redis 8,', () => {
     await redis.link.ask([
       ['ARSET', 'array', '0', 'a long enough text', '5', '1.5', 'ab'],
       ['ARINSERT', 'array', 'x'],
-      ['XADD', 's', 'IDMP', 'p', 'i', '*', 'f', 'v'],
+      ['SET', 's', 'v'],
     ]);
     const omissions = omissionsOf(await read((await redis.save()).bytes));
-    expect(omissions.sort().join('\n')).toMatch(/^array: its type array.*\ns: its idempotency.*$/);
+    expect(omissions.sort().join('\n')).toMatch(/^array: its type array.*$/);
+  });
+
+  it('carries idempotency ids and their settings, also of trimmed entries', async ({ skip }) => {
+    const redis = await RealRedis.start();
+    if ((await redis.text('COMMAND', 'DOCS', 'XNACK')) === '') skip();
+    await redis.link.ask([
+      ['XADD', 's', '99999999999999-0', 'f', 'v'],
+      ['XCFGSET', 's', 'IDMP-MAXSIZE', '7'],
+      ['XADD', 's', 'MAXLEN', '0', 'IDMP', 'p', 'i', '*', 'f', 'v'],
+    ]);
+    const commands = (await read((await redis.save()).bytes)).flatMap((part) =>
+      part.type === 'command' ? [part.words.join(' ')] : [],
+    );
+    expect(commands.slice(-2)).toEqual([
+      'XCFGSET s IDMP-DURATION 100 IDMP-MAXSIZE 7',
+      'XIDMPRECORD s p i 99999999999999-1',
+    ]);
   });
 
   it('carries the entries that XNACK has released', async ({ skip }) => {

@@ -181,6 +181,23 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     expect(await ask('LIST', 'BUCKETS')).toBe('db5 default');
   });
 
+  it('keeps a retried XADD from adding its entry again after the move', async () => {
+    const redis = await RealRedis.start();
+    const sends = [
+      ['XADD', 'orders', 'IDMP', '1', 'before', '*', 'f', 'v'],
+      ['XADD', 'orders', 'MAXLEN', '~', '9', 'IDMP', '1', '2', '*', 'f', 'v'],
+      ['XADD', 'orders', 'IDMPAUTO', '2', '*', 'f', 'v'],
+    ];
+    const ids = [await redis.text(...sends[0])];
+    const follower = startFollower(flagsFor(redis.url));
+    await until(() => expect(follower.errors).toContain('following'));
+    for (const words of sends.slice(1)) ids.push(await redis.text(...words));
+    await caughtUp(cluster, redis);
+    for (const [at, words] of sends.entries()) expect(await ask(...words)).toBe(ids[at]);
+    expect(await ask('XLEN', 'orders')).toBe('3');
+    await follower.kill();
+  });
+
   it('copies everything again if Redis has lost its place, and at the finish what it could not follow', async () => {
     const redis = await RealRedis.start({ config: ['repl-diskless-sync no'] });
     const flags = flagsFor(redis.url);

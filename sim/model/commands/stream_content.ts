@@ -21,6 +21,15 @@ export interface Stream {
   lastId: Id;
   maxDeletedId: Id;
   entriesAdded: number;
+  /** Absent until the stream uses it. */
+  idempotency?: Idempotency;
+}
+
+export interface Idempotency {
+  readonly seconds: number;
+  readonly idsMax: number;
+  /** Some may have expired. */
+  readonly messages: readonly { readonly producer: string; readonly name: string; readonly id: Id }[];
 }
 
 export interface Group {

@@ -17,6 +17,7 @@ import {
   sorted,
   streamAt,
 } from './stream_content.ts';
+import { idempotencyOf } from './stream_producers.ts';
 
 const FULL_COUNT = 10;
 const ESTIMATE = new Matcher(
@@ -49,7 +50,11 @@ export const INFO_COMMANDS: readonly Command[] = [
     const stream = existingStream(db, args.one('key'));
     const entries = idsOf(stream).map((id) => entryOf(stream, id));
     const ends = { 'first-entry': entries.at(0) ?? null, 'last-entry': entries.at(-1) ?? null };
-    return flat({ ...summaryOf(stream), groups: stream.groups.size, ...ends });
+    return flat({
+      ...summaryOf(stream, () => db.nowMs(args.one('key'))),
+      groups: stream.groups.size,
+      ...ends,
+    });
   }),
   read('XINFO STREAM key FULL [COUNT limit]', (args, db) => {
     const stream = existingStream(db, args.one('key'));
@@ -57,7 +62,7 @@ export const INFO_COMMANDS: readonly Command[] = [
     const count = limit < 0 ? FULL_COUNT : limit || Infinity;
     const ids = idsOf(stream).slice(0, count);
     return flat({
-      ...summaryOf(stream),
+      ...summaryOf(stream, () => db.nowMs(args.one('key'))),
       entries: ids.map((id) => entryOf(stream, id)),
       groups: sorted(stream.groups).map(([name, group]) =>
         flat({ name, ...progressOf(stream, group), ...detailsOf(group, count) }),
@@ -117,7 +122,7 @@ function pendingOf({ pending }: Group, name?: string): [Id, Pending][] {
   return sorted(pending).filter(([, { consumer }]) => consumer === (name ?? consumer));
 }
 
-function summaryOf(stream: Stream): Record<string, Expected> {
+function summaryOf(stream: Stream, nowMs: () => number): Record<string, Expected> {
   return {
     length: stream.entries.size,
     'radix-tree-keys': ESTIMATE,
@@ -126,6 +131,7 @@ function summaryOf(stream: Stream): Record<string, Expected> {
     'max-deleted-entry-id': idText(stream.maxDeletedId),
     'entries-added': stream.entriesAdded,
     'recorded-first-entry-id': idText(firstIdOf(stream)),
+    ...(stream.idempotency && idempotencyOf(stream, nowMs())),
   };
 }
 

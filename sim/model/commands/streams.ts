@@ -24,6 +24,7 @@ import {
 } from './stream_content.ts';
 import { GROUP_COMMANDS } from './stream_groups.ts';
 import { INFO_COMMANDS } from './stream_info.ts';
+import { knownId, PRODUCER_COMMANDS, PRODUCER_SLOTS, remember } from './stream_producers.ts';
 
 const NODE_ENTRIES = 100;
 const NODE_BYTES = 4096;
@@ -32,6 +33,7 @@ const TRIM_LIMIT = 10_000;
 const POLICIES = 'KEEPREF|DELREF|ACKED';
 
 const SLOTS: Slots = {
+  ...PRODUCER_SLOTS,
   id: drawId,
   pendingId: (draws) => {
     const ids = [...streamOf(draws).groups.values()].flatMap(({ pending }) => [...pending.keys()]);
@@ -45,6 +47,7 @@ const SLOTS: Slots = {
     const id = clamp((random.chance(50) ? lastId | (SEQUENCES - 1n) : lastId) + step);
     return random.chance(400) ? `${id / SEQUENCES}-*` : idText(id);
   },
+  wholeId: (draws) => (draws.random.chance(900) ? '*' : idText(clamp(streamOf(draws).lastId + 1n))),
   /** The parser refuses XSETID if `lowId` is above `highId`. */
   highId: (draws) => idText(streamOf(draws).lastId | draws.random.pick([0n, 3n, SEQUENCES])),
   lowId: (draws) => {
@@ -100,7 +103,12 @@ export const STREAMS: Family = {
   slots: SLOTS,
   dump: ({ key }) => [['XINFO', 'STREAM', key, 'FULL', 'COUNT', '0']],
   commands: [
-    // It comes first, since the next row would take its trimming for an id.
+    // These two come first, since the next rows would take their options for an id.
+    write(
+      `XADD key (IDMP producer idempotencyId|IDMPAUTO deriver) [${trimming('capacity', 'oldId')}] newId:wholeId (word:field word:value)...`,
+      add,
+      'newest',
+    ),
     write(
       `XADD key (${trimming('capacity', 'oldId')}) (${POLICIES}) newId (word:field word:value)...`,
       add,
@@ -140,6 +148,7 @@ export const STREAMS: Family = {
     read(`XREAD [COUNT limit] BLOCK blockMs ${streamsSyntax('awaitedId')}`, readStreams, 'blocks'),
     write(`XTRIM key (${trimming('length', 'id')}) (${POLICIES})`, trimKey, 'newest'),
     write(`(XDELEX key|XACKDEL key group) [${POLICIES}] IDS #(pendingId...)`, deleteEach, 'newest'),
+    ...PRODUCER_COMMANDS,
     ...GROUP_COMMANDS,
     ...INFO_COMMANDS,
   ],
@@ -148,8 +157,12 @@ export const STREAMS: Family = {
 function add(args: Arguments, db: Database): string | null {
   const key = args.one('key');
   if (args.has('NOMKSTREAM') && db.get(key, 'stream') === undefined) return null;
+  const isOnce = args.has('IDMP') || args.has('IDMPAUTO');
   return edit(db, key, (stream) => {
+    const known = isOnce && args.one('newId') === '*' ? knownId(stream, args, db.nowMs(key)) : undefined;
+    if (known !== undefined) return idText(known);
     stream.lastId = nextId(stream.lastId, args.one('newId'), db.nowMs(key));
+    if (isOnce) remember(stream, args, stream.lastId);
     stream.entries.set(stream.lastId, args.all('word'));
     stream.entriesAdded = increased(stream.entriesAdded);
     trim(stream, args, args.all('word'));

@@ -9,6 +9,7 @@
  */
 
 import { printable } from '../../protocol/arguments.ts';
+import { DEFAULT_RETENTION } from '../stream/producers.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { STREAM_ID_BYTES } from './layout.ts';
 import { listpackItems, nextItem } from './packed_lists.ts';
@@ -16,16 +17,14 @@ import { RdbError, type RdbInput, type Reading, TOO_LONG } from './rdb_input.ts'
 
 const DELETED = 1n;
 const HAS_COMMON_FIELDS = 2n;
-/** The default of Redis' `stream-idmp-duration` and `stream-idmp-maxsize`. */
-export const IDEMPOTENCY_DEFAULT = 100;
 /** An entry with more fields would not fit into a command. */
 const FIELDS_MAX = 60_000;
 
 interface StreamForm {
   readonly version: number;
   readonly nowMs: number | null;
-  /** False if the commands must not include XNACK. */
-  readonly mayRelease: boolean;
+  /** False if the commands must not include those of Redis 8, such as XNACK. */
+  readonly knowsRedis8: boolean;
 }
 
 export function* readStream(input: RdbInput, writes: KeyWrites, form: StreamForm): KeyReading {
@@ -51,8 +50,7 @@ export function* readStream(input: RdbInput, writes: KeyWrites, form: StreamForm
     yield* writes.command('XGROUP', 'CREATE', key, group, deliveredId, ...option);
     yield* readConsumers(input, writes, group, form);
   }
-  if (version >= 4 && (yield* hasIdempotency(input)))
-    yield* writes.omit('its idempotency ids or settings (XADD IDMP, XCFGSET) are left out');
+  if (version >= 4) yield* readIdempotency(input, writes, form);
 }
 
 /** Returns the number of entries. */
@@ -105,7 +103,7 @@ function* readConsumers(
   input: RdbInput,
   writes: KeyWrites,
   group: Buffer,
-  { version, nowMs, mayRelease }: StreamForm,
+  { version, nowMs, knowsRedis8 }: StreamForm,
 ): KeyReading {
   const pending = new Map<string, readonly [deliveredAtMs: number, deliveries: bigint]>();
   for (let left = yield* input.length(); left > 0; left--)
@@ -149,8 +147,8 @@ function* readConsumers(
     }
   }
   for (let left = version >= 5 ? yield* input.length() : 0; left > 0; left--) {
-    yield* claim(mayRelease ? null : Buffer.alloc(0));
-    if (mayRelease) continue;
+    yield* claim(knowsRedis8 ? null : Buffer.alloc(0));
+    if (knowsRedis8) continue;
     yield* writes.omit(
       `the group '${printable(group)}' has released entries (XNACK): in the copy a consumer with an empty name holds them`,
     );
@@ -158,19 +156,23 @@ function* readConsumers(
 }
 
 /** Two settings, the ids of each producer, and two counters. */
-function* hasIdempotency(input: RdbInput): Reading<boolean> {
-  const settings = [yield* input.length(), yield* input.length()];
-  const producers = yield* input.length();
+function* readIdempotency(input: RdbInput, writes: KeyWrites, { knowsRedis8 }: StreamForm): KeyReading {
+  const { key } = writes;
+  const [seconds, idsMax, producers] = [yield* input.length(), yield* input.length(), yield* input.length()];
+  const isDefault = seconds === DEFAULT_RETENTION.seconds && idsMax === DEFAULT_RETENTION.idsMax;
+  if (knowsRedis8 && !isDefault)
+    yield* writes.command('XCFGSET', key, 'IDMP-DURATION', String(seconds), 'IDMP-MAXSIZE', String(idsMax));
   for (let left = producers; left > 0; left--) {
-    yield* input.string();
+    const producer = yield* input.string();
     for (let ids = yield* input.length(); ids > 0; ids--) {
-      yield* input.string();
-      yield* readId(input);
+      const [idempotencyId, id] = [yield* input.string(), yield* readId(input)];
+      if (knowsRedis8) yield* writes.command('XIDMPRECORD', key, producer, idempotencyId, id);
     }
   }
   yield* input.length();
   yield* input.length();
-  return producers > 0 || settings.some((setting) => setting !== IDEMPOTENCY_DEFAULT);
+  if (!knowsRedis8 && (producers > 0 || !isDefault))
+    yield* writes.omit('its idempotency ids or settings (XADD IDMP, XCFGSET) are left out');
 }
 
 function* readId(input: RdbInput): Reading<string> {

@@ -154,7 +154,7 @@ function readerOf({ type, version }: ValueHead): ReadMembers {
 
 function stream(version: number): ReadMembers {
   return (input, writes, { nowMs, revision = PEER_REVISION }) =>
-    readStream(input, writes, { version, nowMs, mayRelease: knows(revision, PeerRevision.Redis8Commands) });
+    readStream(input, writes, { version, nowMs, knowsRedis8: knows(revision, PeerRevision.Redis8Commands) });
 }
 
 function repeated(read: ReadMembers): ReadMembers {

@@ -52,6 +52,7 @@ const STEP_ITEMS_MAX = 200_000;
 const TOO_LARGE = `a restored value expands to at most ${BYTES_MAX} bytes, and a document or node in it has at most ${STEP_ITEMS_MAX} items; use envelopedb import (max restored bytes)`;
 const MODULES = ['ReJSON-RL 2', 'ReJSON-RL 3', 'ReJSON-RL 4', 'vectorset 0'];
 const LATER_TYPES: readonly number[] = [
+  ValueType.stream4,
   ValueType.stream5,
   ValueType.templateListpack,
   ValueType.templateArray,

@@ -5,9 +5,9 @@
 
 import { size } from '../../base/sizes.ts';
 import { EXPIRY_FIELD, type ExportRecord } from '../../protocol/kind_exchange.ts';
+import { DEFAULT_RETENTION } from '../stream/producers.ts';
 import * as encode from './encode.ts';
 import { ValueType } from './layout.ts';
-import { IDEMPOTENCY_DEFAULT } from './read_stream.ts';
 
 type Fields = ExportRecord['fields'];
 
@@ -58,8 +58,6 @@ const BLOCK_BYTES = size('payload-block-bytes', 64 * 1024, 32);
 const ZERO_BYTES = 64 * 1024;
 const NODE_ENTRIES = 100;
 const NODE_BYTES = size('payload-node-bytes', 4096, 30);
-/** The default settings, no producers, and two counters. */
-const NO_IDEMPOTENCY = [IDEMPOTENCY_DEFAULT, IDEMPOTENCY_DEFAULT, 0, 0, 0];
 const UNKNOWN_COUNT = 2n ** 64n - 1n;
 const LASTING = encode.length(0);
 
@@ -226,6 +224,7 @@ class StreamWriter implements ValueWriter {
     bytes: number;
   } | null = null;
   #counters: Fields | null = null;
+  #retention: Fields | null = null;
   #isDisputed = false;
   readonly #groups: Group[] = [];
 
@@ -237,6 +236,7 @@ class StreamWriter implements ValueWriter {
   add(part: string, fields: Fields): void {
     if (part === 'entry') this.#addEntry(String(fields.id), fields.fields as readonly Uint8Array[]);
     else if (part === 'counters') this.#counters = fields;
+    else if (part === 'retention') this.#retention = fields;
     else if (part === 'group') {
       const read = encode.length(BigInt(String(fields.entries_read ?? UNKNOWN_COUNT)));
       const head = [stringOf(fields.group), encode.id(String(fields.last_id)), read];
@@ -249,14 +249,17 @@ class StreamWriter implements ValueWriter {
     this.#endNode();
     const { last_id, max_deleted_id = '0-0', entries_added = this.#entries } = this.#counters;
     const hasReleased = this.#groups.some(({ released }) => released.length > 0);
-    const type = hasReleased ? ValueType.stream5 : ValueType.stream2;
+    const { seconds = DEFAULT_RETENTION.seconds, ids_max = DEFAULT_RETENTION.idsMax } = this.#retention ?? {};
+    // No producers follow the settings, and their two counters are 0.
+    const idempotency = [Number(seconds), Number(ids_max), 0, 0, 0];
+    const type = hasReleased || this.#retention !== null ? ValueType.stream5 : ValueType.stream2;
     const tail = [
       encode.length(this.#entries),
       ...[last_id, this.#firstId, max_deleted_id].map((id) => encode.id(String(id))),
       encode.length(Number(entries_added)),
       encode.length(this.#groups.length),
       ...this.#groups.map((group) => encodeGroup(group, type)),
-      ...(hasReleased ? NO_IDEMPOTENCY.map((number) => encode.length(number)) : []),
+      ...(type === ValueType.stream5 ? idempotency.map((number) => encode.length(number)) : []),
     ];
     return { type, chunks: this.#nodes.chunks([], tail), isDisputed: this.#isDisputed };
   }

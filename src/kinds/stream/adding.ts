@@ -26,6 +26,8 @@ import type { Tree } from '../collection/tree.ts';
 import { inTwoVersions, isVersion2, latest } from '../collection/version_2.ts';
 import { ALL, BLIND_WRITE, WRITES } from './command_parts.ts';
 import { packFields } from './entry_fields.ts';
+import { messageOf, parseSender, type Sender } from './idempotency.ts';
+import { type Message, Producers } from './producers.ts';
 import { POLICY_USAGE, type Policy, policyField, policyOf, References } from './references.ts';
 import { increased, Stream, timeOf } from './stream.ts';
 import {
@@ -60,8 +62,12 @@ declare module '../../kv/requests/request.ts' {
     /** These trim by a policy other than `keep`. */
     'stream-add-by-policy': PointWrites['stream-add'] & { readonly policy: Policy };
     'stream-trim-by-policy': PointWrites['stream-trim'] & { readonly policy: Policy };
+    /** With a generated id, it adds nothing if the stream knows the message. */
+    'stream-add-once': PointWrites['stream-add'] & Sender & { readonly policy: Policy };
   }
 }
+
+type Addition = RequestOf<'stream-add' | 'stream-add-by-policy' | 'stream-add-once'>;
 
 /** At most one of `maxLength` and `minId` is set. */
 interface Trimming {
@@ -74,6 +80,7 @@ interface Trimming {
 interface Options extends Trimming {
   createsStream: boolean;
   policy: Policy | undefined;
+  sender: Sender | null;
   /** The position of the first argument after the options. */
   end: number;
 }
@@ -96,7 +103,7 @@ const ADDED = {
   createsStream: field.flag,
   ...TRIMMING,
 };
-const BY_POLICY = { ...BLIND_WRITE, peerRevision: PeerRevision.Redis8Commands } as const;
+const OF_REDIS_8 = { ...BLIND_WRITE, peerRevision: PeerRevision.Redis8Commands } as const;
 const TRIM_USAGE = `MAXLEN|MINID [=|~] threshold [LIMIT count] ${POLICY_USAGE}`;
 
 export const ADDING = [
@@ -105,7 +112,10 @@ export const ADDING = [
       commands: {
         XADD: {
           ...fast(WRITES),
-          help: [`key [NOMKSTREAM] [${TRIM_USAGE}] *|id field value...`, 'Appends an entry to a stream'],
+          help: [
+            `key [NOMKSTREAM] [IDMP producer id|IDMPAUTO producer] [${TRIM_USAGE}] *|id field value...`,
+            'Appends an entry to a stream',
+          ],
           args: [4, ANY],
           parse: parseAdd,
         },
@@ -137,9 +147,14 @@ export const ADDING = [
       },
     }),
   ),
-  define('stream-add-by-policy', { ...BY_POLICY, fields: { ...ADDED, policy: policyField }, run: add }),
+  define('stream-add-by-policy', { ...OF_REDIS_8, fields: { ...ADDED, policy: policyField }, run: add }),
+  define('stream-add-once', {
+    ...OF_REDIS_8,
+    fields: { ...ADDED, policy: policyField, producer: field.bytes, idempotencyId: field.bytesOrNull },
+    run: add,
+  }),
   define('stream-trim-by-policy', {
-    ...BY_POLICY,
+    ...OF_REDIS_8,
     fields: { ...field.ofKey, ...TRIMMING, policy: policyField },
     *run(keys, write) {
       const stream = Stream.open(keys, write);
@@ -153,7 +168,7 @@ export const ADDING = [
 function parseAdd(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
   const options = parseOptions(args, verb);
   if (isInvalid(options)) return options;
-  const { end, createsStream, maxLength, minId, approximateLimit } = options;
+  const { end, createsStream, sender, maxLength, minId, approximateLimit } = options;
   const words = args.length - end - 1;
   if (words < 2 || words % 2 === 1) return wrongCount(verb);
   const id = parseNewId(args[end]);
@@ -161,6 +176,9 @@ function parseAdd(args: readonly Uint8Array[], context: CommandContext, verb: st
   const generatesSequence = id !== null && endsWithStar(args[end]);
   if (id !== null && !generatesSequence && isZero(id))
     return invalid('The ID specified in XADD must be greater than 0-0');
+  // Redis takes a whole id only from its master. We take it from anybody, so that an import can follow one.
+  if (generatesSequence && sender !== null)
+    return invalid('syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs');
   const [key] = args;
   const fields = packFields(args, end + 1);
   const request = {
@@ -176,11 +194,11 @@ function parseAdd(args: readonly Uint8Array[], context: CommandContext, verb: st
     approximateLimit,
   } as const;
   const policy = specialPolicy(options);
-  return (
-    checkKeys([key], context) ??
-    checkValue(fields, context) ??
-    ask(policy === null ? request : { ...request, type: 'stream-add-by-policy', policy })
-  );
+  const refusal = checkKeys([key], context) ?? checkValue(fields, context);
+  if (refusal !== null) return refusal;
+  if (sender !== null)
+    return ask({ ...request, type: 'stream-add-once', policy: policy ?? 'keep', ...sender });
+  return ask(policy === null ? request : { ...request, type: 'stream-add-by-policy', policy });
 }
 
 /** Null if the command does the same without one. */
@@ -223,6 +241,7 @@ function parseOptions(args: readonly Uint8Array[], verb: string): Options | Inva
     approximateLimit: null,
     createsStream: true,
     policy: undefined,
+    sender: null,
     end: 1,
   };
   let limit: number | null = null;
@@ -244,7 +263,14 @@ function parseOptions(args: readonly Uint8Array[], verb: string): Options | Inva
     } else if (options.policy === undefined && policyOf(word) !== undefined) options.policy = policyOf(word);
     else if (verb === 'XTRIM') return SYNTAX_ERROR;
     else if (isWord(word, 'NOMKSTREAM')) options.createsStream = false;
-    else if (parseNewId(word) === INVALID_ID) return INVALID_ID;
+    else if ((more > 1 && isWord(word, 'IDMP')) || (more > 0 && isWord(word, 'IDMPAUTO'))) {
+      if (options.sender !== null) return invalid('syntax error, IDMP/IDMPAUTO specified multiple times');
+      const words = args.slice(at, at + (isWord(word, 'IDMP') ? 3 : 2));
+      const sender = parseSender(words);
+      if (isInvalid(sender)) return sender;
+      options.sender = sender;
+      at += words.length - 1;
+    } else if (parseNewId(word) === INVALID_ID) return INVALID_ID;
     else break;
   }
   if (limit !== null && limit > 0 && !trims(options))
@@ -274,28 +300,36 @@ function trims({ maxLength, minId }: Trimming): boolean {
   return maxLength !== null || minId !== null;
 }
 
-function* add(keys: LiveKeys, write: RequestOf<'stream-add' | 'stream-add-by-policy'>): Work<Result> {
+function* add(keys: LiveKeys, write: Addition): Work<Result> {
   const stream = write.createsStream ? Stream.open(keys, write) : Stream.find(keys, write);
   if (stream === null) return NO_VALUE;
+  const once = 'producer' in write ? yield* openProducers(stream, write, timeOf(keys)) : null;
+  const known = write.id === null ? once?.producers.find(once.message) : null;
+  if (known) return idResult(known);
   const id = chooseId(stream.lastId, write, timeOf(keys));
+  once?.producers.add(once.message, id);
   stream.entries.set(id, write.fields);
   stream.lastId = id;
   stream.entriesAdded = increased(stream.entriesAdded);
-  const trimmed =
-    'policy' in write ? yield* trimByPolicy(stream, write) : countTrimmed(stream.entries, write);
+  const isByPolicy = 'policy' in write && write.policy !== 'keep';
+  const trimmed = isByPolicy ? yield* trimByPolicy(stream, write) : countTrimmed(stream.entries, write);
   if (trimmed > 0) {
-    if (!('policy' in write)) yield* stream.entries.removeRange(0, trimmed);
+    if (!isByPolicy) yield* stream.entries.removeRange(0, trimmed);
     stream.noteEvent('xtrim');
   }
   yield* stream.save();
   return idResult(id);
 }
 
-function chooseId(
-  lastId: Id,
-  { id, generatesSequence }: RequestOf<'stream-add' | 'stream-add-by-policy'>,
+function* openProducers(
+  stream: Stream,
+  write: RequestOf<'stream-add-once'>,
   nowMs: number,
-): Id {
+): Work<{ producers: Producers; message: Message }> {
+  return { producers: new Producers(stream, nowMs), message: yield* messageOf(write, write.fields) };
+}
+
+function chooseId(lastId: Id, { id, generatesSequence }: Addition, nowMs: number): Id {
   if (id === null ? nowMs > msOf(lastId) : compareBytes(id, lastId) > 0) return id ?? idAt(nowMs);
   const next = adjacentId(lastId, 1);
   if (next === null)
@@ -306,12 +340,12 @@ function chooseId(
 }
 
 /** How many of the oldest entries go. It never depends on the tree's shape. */
-function countTrimmed(entries: Tree, write: RequestOf<'stream-add' | 'stream-trim'>): number {
+function countTrimmed(entries: Tree, write: Addition | RequestOf<'stream-trim'>): number {
   const { maxLength, minId, approximateLimit } = write;
   const excess = minId === null ? Math.max(0, entries.size - (maxLength ?? ALL)) : entries.rankOf(minId);
   if (approximateLimit === null || excess === 0) return excess;
   const allowed = Math.min(excess, approximateLimit);
-  if (!isVersion2(write)) return allowed - (allowed % NODE_ENTRIES);
+  if (!isVersion2(write) && write.type !== 'stream-add-once') return allowed - (allowed % NODE_ENTRIES);
   if (allowed === entries.size) return allowed;
   // XADD takes its own entry as typical, which saves a lookup.
   const entryBytes = 'fields' in write ? write.fields.length : entries.at(0).valueLength;

@@ -23,6 +23,7 @@ import {
   Pager,
   type Part,
 } from '../collection/exchange.ts';
+import { DEFAULT_RETENTION } from './producers.ts';
 
 const PARTS = {
   entry: (key, { word, list }) => ['XADD', key, word('id'), ...list('fields')],
@@ -34,6 +35,14 @@ const PARTS = {
     word('last_id'),
     ...option('ENTRIESADDED', 'entries_added'),
     ...option('MAXDELETEDID', 'max_deleted_id'),
+  ],
+  retention: (key, { word }) => [
+    'XCFGSET',
+    key,
+    'IDMP-DURATION',
+    word('seconds'),
+    'IDMP-MAXSIZE',
+    word('ids_max'),
   ],
   group: (key, { word, option }) => [
     'XGROUP',
@@ -100,7 +109,22 @@ function* exportStream(key: Uint8Array, record: Make): Exporting {
     ...optional('max_deleted_id', info['max-deleted-entry-id']),
   });
   yield { records: [{ ...counters, compared: [lastId] }] };
+  yield* exportRetention(key, info, record);
   for (const group of itemsUnlessGone(groups)) yield* exportGroup(key, infoOf(group), lastId, record);
+}
+
+/** No command lists the idempotency ids themselves. */
+function* exportRetention(key: Uint8Array, info: Info, record: Make): Exporting {
+  if (!('idmp-duration' in info)) return;
+  const [seconds, idsMax, ids] = ['idmp-duration', 'idmp-maxsize', 'iids-tracked'].map((name) =>
+    integerOf(info[name]),
+  );
+  if (seconds !== DEFAULT_RETENTION.seconds || idsMax !== DEFAULT_RETENTION.idsMax)
+    yield { records: [record('retention', { seconds, ids_max: idsMax })] };
+  if (ids > 0)
+    yield {
+      warning: `the stream '${printable(key)}' has idempotency ids (XADD IDMP): no command lists them, so they are neither exported nor compared`,
+    };
 }
 
 /** Returns the number of entries. */

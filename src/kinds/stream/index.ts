@@ -8,6 +8,7 @@ import { DELETING } from './deleting.ts';
 import { EDITING } from './editing.ts';
 import { STREAM_EXCHANGE } from './exchange.ts';
 import { GROUP_COMMANDS } from './group_commands.ts';
+import { IDEMPOTENCY } from './idempotency.ts';
 import { INFO_COMMANDS } from './info.ts';
 import { PENDING } from './pending.ts';
 import { RANGES } from './ranges.ts';
@@ -27,6 +28,7 @@ export const STREAM: Kind = {
     ...INFO_COMMANDS,
     DELETING,
     RELEASING,
+    ...IDEMPOTENCY,
   ],
   exchange: STREAM_EXCHANGE,
 };

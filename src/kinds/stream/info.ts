@@ -23,6 +23,7 @@ import {
 } from './command_parts.ts';
 import { entriesResult, entryResult } from './entry_fields.ts';
 import { type Consumer, Group } from './group.ts';
+import { Producers } from './producers.ts';
 import { ReadCounter } from './read_counter.ts';
 import { Stream, timeOf } from './stream.ts';
 import { idResult, ZERO_ID } from './stream_id.ts';
@@ -86,7 +87,8 @@ export const INFO_COMMANDS = [
       },
       ...INFO,
       fields: { ...field.ofKey, fullCount: field.numberOrNull },
-      run: (keys, read) => describeStream(Stream.require(keys, read), read.fullCount, versionOf(read)),
+      run: (keys, read) =>
+        describeStream(Stream.require(keys, read), read.fullCount, versionOf(read), timeOf(keys)),
     }),
   ),
   ...inTwoVersions(
@@ -141,7 +143,12 @@ function parseInfo(args: readonly Uint8Array[], context: CommandContext, verb: s
   );
 }
 
-function* describeStream(stream: Stream, fullCount: number | null, version: Version): Work<Result> {
+function* describeStream(
+  stream: Stream,
+  fullCount: number | null,
+  version: Version,
+  nowMs: number,
+): Work<Result> {
   const { entries } = stream;
   // There is no radix tree, but clients expect its figures.
   const nodes = Math.ceil(entries.size / REDIS_NODE_ENTRIES);
@@ -153,6 +160,7 @@ function* describeStream(stream: Stream, fullCount: number | null, version: Vers
     'max-deleted-entry-id': idResult(stream.maxDeletedId),
     'entries-added': stream.entriesAdded,
     'recorded-first-entry-id': idResult(stream.firstId),
+    ...(yield* describeProducers(new Producers(stream, nowMs))),
   };
   if (fullCount === null) {
     return factsResult({
@@ -169,6 +177,17 @@ function* describeStream(stream: Stream, fullCount: number | null, version: Vers
     entries: yield* entriesResult(entries, 0, fullCount),
     groups: groups.result(),
   });
+}
+
+/** Other streams answer without these fields, since some clients refuse a field that they do not know. */
+function* describeProducers(producers: Producers): Work<Facts> {
+  if (!producers.isUsed) return {};
+  return {
+    'idmp-duration': producers.retention.seconds,
+    'idmp-maxsize': producers.retention.idsMax,
+    'pids-tracked': yield* producers.countProducers(),
+    'iids-tracked': producers.countIds(),
+  };
 }
 
 function* entryAt({ entries }: Stream, rank: number): Work<Result> {

@@ -3,6 +3,7 @@
 import { AssertionError } from '../../base/errors.ts';
 import { compareBytes, equalBytes } from '../../codec/bytes.ts';
 import { Group } from './group.ts';
+import { Producers } from './producers.ts';
 import type { Stream } from './stream.ts';
 import { ZERO_ID } from './stream_id.ts';
 
@@ -11,7 +12,7 @@ export function isSoundStream(stream: Stream): boolean {
   const { entries, groups } = stream;
   if (entries.size > 0 && compareBytes(entries.at(entries.size - 1).key(), stream.lastId) > 0) return false;
   const unused = stream.takeNumber();
-  let members = 0;
+  let members = Producers.countMembers(stream);
   try {
     for (const group of Group.all(stream)) {
       if (!listsAgree(group, unused)) return false;

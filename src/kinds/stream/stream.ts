@@ -1,6 +1,6 @@
 /**
  * A stream, opened for one command. Tree 0 maps ids to entries (`entry_fields.ts`), and tree 1 holds the consumer groups
- * (`group.ts`). The collection's `extra`:
+ * (`group.ts`) and the idempotency ids (`producers.ts`). The collection's `extra`:
  *
  *     varint    entries ever added
  *     varint    the last number given to a group or a consumer

@@ -137,6 +137,7 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
   'stream-add': edits('t', 'xadd'),
   'stream-trim': edits('t', 'xtrim'),
   'stream-add-by-policy': edits('t', 'xadd'),
+  'stream-add-once': edits('t', 'xadd'),
   'stream-trim-by-policy': edits('t', 'xtrim'),
   'stream-delete': edits('t', 'xdel'),
   'stream-delete-each': noted,

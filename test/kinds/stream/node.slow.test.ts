@@ -162,3 +162,40 @@ describe('a new leader', () => {
     expect(rig.client().ask(`XINFO STREAM ${a} FULL`)).toEqual(before);
   });
 });
+
+describe('an idempotency id', () => {
+  const add = (producer: string) => `XADD ${a} IDMP ${producer} order-1 * f v`;
+  const tracked = () => client.ask(`XINFO STREAM ${a}`).slice(18, 22);
+
+  it('holds on another shard and after a failover, until its time is over', () => {
+    client = rig.client();
+    fill(`XADD ${b} 1 f v`, `XCFGSET ${b} IDMP-DURATION 5`);
+    const id = client.ask(add('shop').replace(a, b));
+    expect(client.ask(`RENAME ${b} ${a}`)).toBe('OK');
+    const { leader } = client.shards()[0];
+    rig.kill(leader);
+    rig.boot(leader);
+    rig.run(2000);
+    client = rig.client();
+    expect(client.pipeline(add('shop'), `XLEN ${a}`)).toEqual([id, 2]);
+    expect(tracked()).toEqual(['pids-tracked', 1, 'iids-tracked', 1]);
+    rig.run(3000);
+    expect(tracked()).toEqual(['pids-tracked', 0, 'iids-tracked', 0]);
+    expect(client.pipeline(add('shop'), `XLEN ${a}`)).toEqual([expect.not.stringMatching(id), 3]);
+  });
+
+  it('of a producer that never returns gives its space back', () => {
+    const addMany = (from: number) =>
+      client.pipeline(
+        ...Array.from({ length: 200 }, (_none, at) => add(`p${from + at}`).replace('*', 'MAXLEN 1 *')),
+      );
+    fill(`XADD ${a} 1 f v`, `XCFGSET ${a} IDMP-DURATION 1`);
+    const bytes = [1000, 2000, 3000].map((from) => {
+      addMany(from);
+      rig.run(1100);
+      return client.ask(`MEMORY USAGE ${a}`);
+    });
+    expect(bytes[0]).toBeGreaterThan(10_000);
+    expect(bytes[2]).toBeLessThan(1.2 * bytes[0]);
+  });
+});

@@ -54,6 +54,7 @@ class Draws {
       if (random.chance(3)) this.#queueLongStream();
       else if (random.chance(4)) this.#queueApproximateTrims();
       else if (random.chance(5)) this.#queueGeneratedIds();
+      else if (random.chance(10)) this.#queueRepeatedMessages();
       else if (random.chance(200)) this.#queueSpoiled();
       else this.#queued.push(random.chance(30) ? this.#keyCommand() : this.#command());
     }
@@ -279,6 +280,36 @@ class Draws {
       ['MINID', '~', '321'],
     ]);
     this.#queued.push(['XINFO', 'STREAM', 'short'], ['XTRIM', 'short', ...all], ['XLEN', 'short']);
+  }
+
+  /** The ids lie in the far future, so no idempotency id expires. */
+  #queueRepeatedMessages(): void {
+    const random = this.#random;
+    const producer = () => random.pick(['p', 'p', 'p', 'pq', '']);
+    const name = () => random.pick(['a', 'a', 'b', 'qa', 'c', 'd', '']);
+    const pair = () => [random.pick(['f', 'g']), random.pick(['1', '2'])];
+    const setting = () => [
+      random.pick(['IDMP-DURATION', 'idmp-maxsize']),
+      random.pick(['2', '3', '100', '0', '86401', 'x']),
+    ];
+    const sender = () => (random.chance(600) ? ['IDMP', producer(), name()] : ['idmpauto', producer()]);
+    const add = (...options: Words) => [
+      'XADD',
+      'once',
+      ...options,
+      random.chance(30) ? '5-*' : '*',
+      ...pair(),
+      ...pair(),
+    ];
+    this.#queued.push(['DEL', 'once'], ['XADD', 'once', '99999999999999-0', 'f', 'v']);
+    this.#queued.push(['XIDMPRECORD', 'once', producer(), name(), random.pick(['99999999999999', 'x'])]);
+    for (let n = 0; n < 40; n++) {
+      if (random.chance(80))
+        this.#queued.push(['XCFGSET', 'once', ...setting(), ...this.#maybe(...setting())]);
+      else
+        this.#queued.push(add(...sender(), ...(random.chance(30) ? sender() : this.#maybe('MAXLEN', '3'))));
+    }
+    this.#queued.push(['XRANGE', 'once', '-', '+']);
   }
 
   #queueGeneratedIds(): void {

@@ -4,6 +4,7 @@ import { INDEX_EXCHANGE } from '../../../../src/kinds/vector_set/index_exchange.
 import type { Exporting } from '../../../../src/protocol/kind_exchange.ts';
 import { DATABASES } from '../../../model/command.ts';
 import { stringOf } from '../../../model/commands/payloads.ts';
+import { UNUSED } from '../../../model/commands/stream_producers.ts';
 import {
   CATALOGUE,
   Draft,
@@ -84,7 +85,7 @@ function copying(commandsOf: (t: Talk, stored: Stored) => Words[]): TalkRow['che
     const t = first.aside();
     const failure = t.askAll([['DEL', stored.key], ...commands]).find((reply) => reply instanceof ErrorReply);
     if (failure !== undefined) t.fail(`got ${describe(failure)} for one of ${describe(commands)}`);
-    const draft = new Draft(new Map([[name, withoutOrphans(stored)]]), TIMELESS);
+    const draft = new Draft(new Map([[name, copiedOf(t, stored)]]), TIMELESS);
     const reads = [...readsOf(t, stored), ...(/PORT$/.test(t.words[0]) ? [['PEXPIRETIME', stored.key]] : [])];
     for (const [at, reply] of t.askAll(reads).entries())
       t.compare(reply, execute({ database: stored.database, action: reads[at] }, draft, 'one'), reads[at]);
@@ -111,13 +112,15 @@ function readsOf(t: Talk, stored: Stored): readonly Words[] {
   ];
 }
 
-/** Pending ids whose entries were deleted are not copied. */
-function withoutOrphans(stored: Stored): Stored {
+/** Pending ids whose entries were deleted are not copied, nor are idempotency ids. The model's own payloads have default settings. */
+function copiedOf(t: Talk, stored: Stored): Stored {
   if (stored.type !== 'stream') return stored;
-  const groups = structuredClone(stored.content.groups);
-  for (const { pending } of groups.values())
-    for (const id of pending.keys()) if (!stored.content.entries.has(id)) pending.delete(id);
-  return { ...stored, content: { ...stored.content, groups } };
+  const { idempotency = UNUSED, ...content } = structuredClone(stored.content);
+  for (const { pending } of content.groups.values())
+    for (const id of pending.keys()) if (!content.entries.has(id)) pending.delete(id);
+  const isDefault = idempotency.seconds === UNUSED.seconds && idempotency.idsMax === UNUSED.idsMax;
+  if (isDefault || t.args.has('form')) return { ...stored, content };
+  return { ...stored, content: { ...content, idempotency: { ...idempotency, messages: [] } } };
 }
 
 function rdbValueFor({ args }: Talk, stored: Stored): RdbValue | null {
@@ -171,7 +174,7 @@ function exportIndexes(first: Talk): void {
 function finish<T>(t: Talk, exporting: Exporting<T>): Exported<T> {
   const done = runExport(exporting, (commands) => t.askAll(commands));
   t.compare(
-    done.warnings.filter((warning) => !warning.includes('pending')),
+    done.warnings.filter((warning) => !/pending ids|idempotency ids/.test(warning)),
     [],
   );
   return done;

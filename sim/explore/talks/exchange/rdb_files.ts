@@ -135,10 +135,14 @@ function samples(): Sample[] {
       { 'XINFO STREAM k': withFields({ length: 0, 'last-generated-id': '0-0', 'entries-added': 0 }) },
     ],
     [`\x1a${STREAM}\0${DEFAULT_SETTINGS}\0\x41\0\x41\0`, 0, { 'XLEN k': 1 }],
-    [`\x1a${STREAM}\0${lengthOf(100)}\x05\0\0\0`, 1, { 'XLEN k': 1 }],
+    [
+      `\x1a${STREAM}\0${lengthOf(100)}\x05\0\0\0`,
+      0,
+      { 'XINFO STREAM k': withFields({ length: 1, 'idmp-maxsize': 5 }) },
+    ],
     [
       `\x1a${STREAM}\0${DEFAULT_SETTINGS}\x02\x01p\x02\x01a\x05\0\x01b\x41\0\0\x01q\0\x02\0`,
-      1,
+      0,
       { 'XLEN k': 1 },
     ],
     [

@@ -20,12 +20,13 @@ const NEITHER: Effect = { adds: false, takes: false };
 
 const EFFECTS = new Map<string, Effect>();
 for (const [effect, types] of [
-  [ADDS, ['list-push', 'zset-add', 'stream-add', 'stream-add-by-policy']],
+  [ADDS, ['list-push', 'zset-add', 'stream-add', 'stream-add-by-policy', 'stream-add-once']],
   [TAKES, ['set', 'list-pop', 'list-pop-first', 'list-remove', 'list-trim']],
   [TAKES, ['zset-pop', 'zset-pop-first', 'zset-remove', 'zset-remove-range']],
   [TAKES, ['stream-deliver', 'stream-delete', 'stream-delete-each', 'stream-trim', 'stream-trim-by-policy']],
   [NEITHER, ['persist', 'stream-acknowledge', 'stream-claim', 'stream-auto-claim']],
   [NEITHER, ['stream-create-consumer', 'stream-set-consumer', 'stream-release']],
+  [NEITHER, ['stream-set-retention', 'stream-record-message']],
 ] as const) {
   for (const type of types) EFFECTS.set(type, effect).set(`${type}-v2`, effect);
 }

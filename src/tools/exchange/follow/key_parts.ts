@@ -3,7 +3,7 @@
 import { itemsOf, type ReadReply, type Words } from '../../../protocol/kind_exchange.ts';
 import type { Link } from '../export_run.ts';
 import { bulkOf, toBuffer } from '../record.ts';
-import { numberOf, upper } from './translate.ts';
+import { numberOf, streamOptionsOf, upper } from './translate.ts';
 
 type Command = readonly Buffer[];
 
@@ -70,11 +70,11 @@ export const PARTS: Readonly<Record<string, PartsFormat | undefined>> = {
     names: entryIds,
     read: (key, id) => ['XRANGE', key, id, id],
     changes: {
-      XADD: (words) => [addedId(words)],
+      XADD: (words) => [words[streamOptionsOf(words).end]],
       XDEL: all,
       ...each('XDELEX XACKDEL', listedIds),
       // Groups and counters are compared whole.
-      ...each('XTRIM XSETID XGROUP XCLAIM XACK XNACK', none),
+      ...each('XTRIM XSETID XGROUP XCLAIM XACK XNACK XCFGSET XIDMPRECORD', none),
     },
   },
   string: {
@@ -162,10 +162,4 @@ export async function readParts(link: Link, commands: readonly Words[]): Promise
 /** @throws NotInParts */
 export async function readItems(link: Link, command: Words): Promise<readonly ReadReply[]> {
   return itemsOf((await readParts(link, [command]))[0]);
-}
-
-/** Each option is a word of letters, and a threshold follows those that trim. */
-function addedId(words: Command): Buffer {
-  const isThreshold = (at: number): boolean => at > 2 && /^(MAXLEN|MINID|=|~)$/.test(upper(words[at - 1]));
-  return words[words.findIndex((word, at) => at >= 2 && /^\d/.test(upper(word)) && !isThreshold(at))];
 }

@@ -19,8 +19,20 @@ const TIME_OPTIONS = ['EX', 'PX', 'EXAT', 'PXAT'];
 /** The conditions of SET that have an argument. */
 const COMPARISONS = ['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'];
 
-/** The options of XADD and XTRIM that have no argument, and matter here. */
-const KEPT_OPTIONS = ['NOMKSTREAM', 'DELREF', 'ACKED'];
+/** How many words each option of XADD and XTRIM has. A threshold may have one more, its `=` or `~`. */
+const OPTION_WORDS = new Map(
+  Object.entries({
+    NOMKSTREAM: 1,
+    KEEPREF: 1,
+    DELREF: 1,
+    ACKED: 1,
+    MAXLEN: 2,
+    MINID: 2,
+    LIMIT: 2,
+    IDMPAUTO: 2,
+    IDMP: 3,
+  }),
+);
 
 const TRANSLATIONS: Readonly<Record<string, Translate>> = {
   SET: (words, nowMs) => [
@@ -84,20 +96,26 @@ function heldTime(unit: string, time: Buffer, nowMs: number): Buffer {
   return held(numberOf(time) * (unit.startsWith('P') ? 1 : 1000) + (unit.endsWith('AT') ? 0 : nowMs));
 }
 
-/** Redis has made the threshold exact, but leaves LIMIT in place. KEEPREF is the default, and IDMP has done its work. */
+/** Redis has made the threshold exact, but leaves LIMIT in place. KEEPREF is the default. */
 function withPlainTrimming(words: Command): Command[] {
-  const kept = words.slice(0, 2);
-  let at = 2;
-  while (at < words.length) {
-    const option = upper(words[at]);
-    const dropped = { KEEPREF: 1, LIMIT: 2, IDMPAUTO: 2, IDMP: 3 }[option];
-    const isThreshold = option === 'MAXLEN' || option === 'MINID';
-    const length = dropped ?? (isThreshold ? (/^[=~]$/.test(upper(words[at + 1])) ? 3 : 2) : 1);
-    if (dropped === undefined && !isThreshold && !KEPT_OPTIONS.includes(option)) break;
-    if (dropped === undefined) kept.push(...words.slice(at, at + length));
-    at += length;
+  const { options, end } = streamOptionsOf(words);
+  const kept = options.filter(([name]) => !['LIMIT', 'KEEPREF'].includes(upper(name)));
+  return [words.slice(0, 2).concat(kept.flat(), words.slice(end))];
+}
+
+/** The options of XADD or XTRIM, and the position after them. */
+export function streamOptionsOf(words: Command): { options: Command[]; end: number } {
+  const options: Command[] = [];
+  let end = 2;
+  while (end < words.length) {
+    const name = upper(words[end]);
+    const hasSign = /^(MAXLEN|MINID)$/.test(name) && /^[=~]$/.test(upper(words[end + 1]));
+    const length = hasSign ? 3 : OPTION_WORDS.get(name);
+    if (length === undefined) break;
+    options.push(words.slice(end, end + length));
+    end += length;
   }
-  return [kept.concat(words.slice(at))];
+  return { options, end };
 }
 
 function restore([, key, time, payload, ...options]: Command, nowMs: number, omit: Warn): Command[] {

@@ -4,17 +4,8 @@
  */
 
 import { OTHER_PROJECTION } from '../../../kinds/rdb/read_module.ts';
-import { IDEMPOTENCY_DEFAULT } from '../../../kinds/rdb/read_stream.ts';
 import { printable } from '../../../protocol/arguments.ts';
-import {
-  bulkBytesOf,
-  type Exporting,
-  type ExportRecord,
-  integerOf,
-  itemsOf,
-  type ReadReply,
-  type Words,
-} from '../../../protocol/kind_exchange.ts';
+import type { Exporting, ReadReply } from '../../../protocol/kind_exchange.ts';
 import { notWhole } from '../record.ts';
 
 /**
@@ -32,9 +23,9 @@ export function omissionsOfServer(info: string | null, copied: readonly number[]
   return omissions;
 }
 
-/** Runs the export of a key in Redis, and adds a warning for each thing that its records leave out. */
+/** Runs the export of a key in Redis, and adds a warning if its records leave out a projection. */
 export function* withOmissions(key: Uint8Array, exporting: Exporting): Exporting {
-  const found = new KeyOmissions(key);
+  let isReduced = false;
   for (let next = exporting.next([]); next.done !== true; ) {
     const step = next.value;
     let replies: readonly ReadReply[];
@@ -44,44 +35,10 @@ export function* withOmissions(key: Uint8Array, exporting: Exporting): Exporting
       next = exporting.throw(error);
       continue;
     }
-    if ('records' in step) found.checkRecords(step.records);
-    else if ('send' in step)
-      for (const [at, words] of step.send.entries()) found.checkReply(words, replies[at]);
+    isReduced ||= 'records' in step && step.records.some(({ words }) => words[0] === 'VPROJECT');
     next = exporting.next(replies);
   }
-  for (const warning of found.describe()) yield { warning };
-}
-
-class KeyOmissions {
-  readonly #key: Uint8Array;
-  #isReduced = false;
-  #hasIdempotency = false;
-
-  constructor(key: Uint8Array) {
-    this.#key = key;
-  }
-
-  checkRecords(records: readonly ExportRecord[]): void {
-    this.#isReduced ||= records.some(({ words }) => words[0] === 'VPROJECT');
-  }
-
-  checkReply([verb, part]: Words, reply: ReadReply): void {
-    const items = reply.type === 'array' ? itemsOf(reply) : [];
-    if (verb !== 'XINFO' || part !== 'STREAM') return;
-    for (let at = 0; at < items.length; at += 2) {
-      const name = printable(bulkBytesOf(items[at]) ?? new Uint8Array(0));
-      if (name === 'iids-tracked') this.#hasIdempotency ||= integerOf(items[at + 1]) > 0;
-      else if (name.startsWith('idmp-'))
-        this.#hasIdempotency ||= integerOf(items[at + 1]) !== IDEMPOTENCY_DEFAULT;
-    }
-  }
-
-  *describe(): Generator<string> {
-    const key = `'${printable(this.#key)}'`;
-    if (this.#isReduced) yield notWhole(this.#key, OTHER_PROJECTION);
-    if (this.#hasIdempotency)
-      yield `the stream ${key} has idempotency ids or settings (XADD IDMP, XCFGSET): they are left out`;
-  }
+  if (isReduced) yield { warning: notWhole(key, OTHER_PROJECTION) };
 }
 
 export function farExpiry(key: Uint8Array): string {

@@ -113,7 +113,7 @@ class KeyWriter {
       if (value.type === ValueType.expiringHash) this.#expiringHashes++;
       if (value.type === ValueType.stream5)
         this.#content.note(
-          `the stream '${printable(key)}' has released entries (XNACK), so the file needs Redis 8.8`,
+          `the stream '${printable(key)}' has released entries or settings (XNACK, XCFGSET), so the file needs Redis 8.8`,
         );
       if (value.isDisputed === true)
         this.#content.note(

@@ -1,0 +1,99 @@
+/** The idempotency ids of a stream: XCFGSET, XIDMPRECORD, and what XADD remembers. */
+import { type Command, type Slots, write } from '../command.ts';
+import type { Arguments } from '../syntax.ts';
+import {
+  edit,
+  existingStream,
+  type Id,
+  type Idempotency,
+  idOf,
+  refuse,
+  SEQUENCES,
+  type Stream,
+} from './stream_content.ts';
+
+export const UNUSED: Idempotency = { seconds: 100, idsMax: 100, messages: [] };
+
+export const PRODUCER_SLOTS: Slots = {
+  producer: ({ random }) => random.pick(['p', 'p', 'pp', '\xff']),
+  idempotencyId: ({ random }) => random.pick(['a', 'ab', 'b', 'c']),
+  // Nothing else uses it, since the model does not know how its derived ids would sort among others.
+  deriver: () => 'auto',
+  keptSeconds: ({ random }) => random.pick(['1', '2', '100']),
+  keptIds: ({ random }) => random.pick(['1', '2', '100']),
+};
+
+export const PRODUCER_COMMANDS: readonly Command[] = [
+  write(
+    'XCFGSET key (IDMP-DURATION keptSeconds [IDMP-MAXSIZE keptIds]|IDMP-MAXSIZE keptIds)',
+    (args, db) => {
+      const before = existingStream(db, args.one('key')).idempotency ?? UNUSED;
+      const seconds = args.number('keptSeconds', before.seconds);
+      const idsMax = args.number('keptIds', before.idsMax);
+      return edit(db, args.one('key'), (stream) => {
+        if (seconds !== before.seconds || idsMax !== before.idsMax)
+          stream.idempotency = { seconds, idsMax, messages: [] };
+        return 'OK';
+      });
+    },
+    'newest',
+  ),
+  write(
+    'XIDMPRECORD key producer idempotencyId id',
+    (args, db) => {
+      const [key, id] = [args.one('key'), idOf(args.one('id'))];
+      existingStream(db, key);
+      return edit(db, key, (stream) => {
+        const known = knownId(stream, args, db.nowMs(key));
+        if (known !== undefined && known !== id) refuse('IID already exists');
+        if (known === undefined && isLive(stream, id, db.nowMs(key))) remember(stream, args, id);
+        return 'OK';
+      });
+    },
+    'newest',
+  ),
+];
+
+/** The entry that the command's message has added before. */
+export function knownId(stream: Stream, args: Arguments, nowMs: number): Id | undefined {
+  const { producer, name } = messageOf(args);
+  return liveMessages(stream, nowMs).find((one) => one.producer === producer && one.name === name)?.id;
+}
+
+export function remember(stream: Stream, args: Arguments, id: Id): void {
+  const { producer, name } = messageOf(args);
+  const { seconds, idsMax, messages } = stream.idempotency ?? UNUSED;
+  const own = [
+    ...messages.filter((one) => one.producer === producer && one.name !== name),
+    { producer, name, id },
+  ];
+  own.sort((one, other) => Number(one.id - other.id) || (one.name < other.name ? -1 : 1));
+  const others = messages.filter((one) => one.producer !== producer);
+  stream.idempotency = { seconds, idsMax, messages: [...others, ...own.slice(-idsMax)] };
+}
+
+/** The fields of XINFO STREAM. */
+export function idempotencyOf(stream: Stream, nowMs: number): Record<string, number> {
+  const [{ seconds, idsMax }, live] = [stream.idempotency ?? UNUSED, liveMessages(stream, nowMs)];
+  return {
+    'idmp-duration': seconds,
+    'idmp-maxsize': idsMax,
+    'pids-tracked': new Set(live.map(({ producer }) => producer)).size,
+    'iids-tracked': live.length,
+  };
+}
+
+function liveMessages(stream: Stream, nowMs: number): Idempotency['messages'] {
+  return (stream.idempotency ?? UNUSED).messages.filter(({ id }) => isLive(stream, id, nowMs));
+}
+
+function isLive({ idempotency = UNUSED }: Stream, id: Id, nowMs: number): boolean {
+  return Number(id / SEQUENCES) + 1000 * idempotency.seconds >= nowMs;
+}
+
+function messageOf(args: Arguments): { producer: string; name: string } {
+  if (!args.has('IDMPAUTO')) return { producer: args.one('producer'), name: args.one('idempotencyId') };
+  const words = args.all('word');
+  const pairs = words.flatMap((word, at) => (at % 2 === 0 ? [JSON.stringify([word, words[at + 1]])] : []));
+  return { producer: args.one('deriver'), name: pairs.sort().join() };
+}
