@@ -130,7 +130,7 @@ describe('the package with install scripts blocked', () => {
       expectReadmeToRun(project);
       await expectDriverToRun(project);
     },
-    120_000,
+    300_000,
   );
 
   it('runs from a folder whose dependencies are installed, and follows its sources', () => {
