@@ -192,9 +192,11 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     const follower = startFollower(flagsFor(redis.url));
     await until(() => expect(follower.errors).toContain('following'));
     for (const words of sends.slice(1)) ids.push(await redis.text(...words));
+    // The node refuses this id, but gets the entry.
+    await redis.text('XADD', 'orders', 'IDMP', '1', 'x'.repeat(2000), '*', 'f', 'v');
     await caughtUp(cluster, redis);
     for (const [at, words] of sends.entries()) expect(await ask(...words)).toBe(ids[at]);
-    expect(await ask('XLEN', 'orders')).toBe('3');
+    expect(await ask('XLEN', 'orders')).toBe('4');
     await follower.kill();
   });
 

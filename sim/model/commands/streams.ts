@@ -47,7 +47,7 @@ const SLOTS: Slots = {
     const id = clamp((random.chance(50) ? lastId | (SEQUENCES - 1n) : lastId) + step);
     return random.chance(400) ? `${id / SEQUENCES}-*` : idText(id);
   },
-  wholeId: (draws) => (draws.random.chance(900) ? '*' : idText(clamp(streamOf(draws).lastId + 1n))),
+  generatedId: () => '*',
   /** The parser refuses XSETID if `lowId` is above `highId`. */
   highId: (draws) => idText(streamOf(draws).lastId | draws.random.pick([0n, 3n, SEQUENCES])),
   lowId: (draws) => {
@@ -105,7 +105,7 @@ export const STREAMS: Family = {
   commands: [
     // These two come first, since the next rows would take their options for an id.
     write(
-      `XADD key (IDMP producer idempotencyId|IDMPAUTO deriver) [${trimming('capacity', 'oldId')}] newId:wholeId (word:field word:value)...`,
+      `XADD key (IDMP producer idempotencyId|IDMPAUTO deriver) [${trimming('capacity', 'oldId')}] newId:generatedId (word:field word:value)...`,
       add,
       'newest',
     ),
@@ -159,7 +159,7 @@ function add(args: Arguments, db: Database): string | null {
   if (args.has('NOMKSTREAM') && db.get(key, 'stream') === undefined) return null;
   const isOnce = args.has('IDMP') || args.has('IDMPAUTO');
   return edit(db, key, (stream) => {
-    const known = isOnce && args.one('newId') === '*' ? knownId(stream, args, db.nowMs(key)) : undefined;
+    const known = isOnce ? knownId(stream, args, db.nowMs(key)) : undefined;
     if (known !== undefined) return idText(known);
     stream.lastId = nextId(stream.lastId, args.one('newId'), db.nowMs(key));
     if (isOnce) remember(stream, args, stream.lastId);

@@ -211,7 +211,7 @@ interface Group {
   readonly released: Buffer[];
 }
 
-/** Writes version 2 of the layout in `read_stream.ts`, or version 5 if an entry is released. No entry uses common fields. */
+/** Writes version 2 of the layout in `read_stream.ts`, or version 5 for released entries or settings. No entry uses common fields. */
 class StreamWriter implements ValueWriter {
   readonly #nodes: Members;
   readonly #nowMs: number;

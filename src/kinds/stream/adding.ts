@@ -26,7 +26,7 @@ import type { Tree } from '../collection/tree.ts';
 import { inTwoVersions, isVersion2, latest } from '../collection/version_2.ts';
 import { ALL, BLIND_WRITE, WRITES } from './command_parts.ts';
 import { packFields } from './entry_fields.ts';
-import { messageOf, parseSender, type Sender } from './idempotency.ts';
+import { derivedId, parseSender, type Sender } from './idempotency.ts';
 import { type Message, Producers } from './producers.ts';
 import { POLICY_USAGE, type Policy, policyField, policyOf, References } from './references.ts';
 import { increased, Stream, timeOf } from './stream.ts';
@@ -62,7 +62,7 @@ declare module '../../kv/requests/request.ts' {
     /** These trim by a policy other than `keep`. */
     'stream-add-by-policy': PointWrites['stream-add'] & { readonly policy: Policy };
     'stream-trim-by-policy': PointWrites['stream-trim'] & { readonly policy: Policy };
-    /** With a generated id, it adds nothing if the stream knows the message. */
+    /** It adds nothing if the stream knows the message. */
     'stream-add-once': PointWrites['stream-add'] & Sender & { readonly policy: Policy };
   }
 }
@@ -176,8 +176,7 @@ function parseAdd(args: readonly Uint8Array[], context: CommandContext, verb: st
   const generatesSequence = id !== null && endsWithStar(args[end]);
   if (id !== null && !generatesSequence && isZero(id))
     return invalid('The ID specified in XADD must be greater than 0-0');
-  // Redis takes a whole id only from its master. We take it from anybody, so that an import can follow one.
-  if (generatesSequence && sender !== null)
+  if (id !== null && sender !== null)
     return invalid('syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs');
   const [key] = args;
   const fields = packFields(args, end + 1);
@@ -304,7 +303,7 @@ function* add(keys: LiveKeys, write: Addition): Work<Result> {
   const stream = write.createsStream ? Stream.open(keys, write) : Stream.find(keys, write);
   if (stream === null) return NO_VALUE;
   const once = 'producer' in write ? yield* openProducers(stream, write, timeOf(keys)) : null;
-  const known = write.id === null ? once?.producers.find(once.message) : null;
+  const known = once?.producers.find(once.message);
   if (known) return idResult(known);
   const id = chooseId(stream.lastId, write, timeOf(keys));
   once?.producers.add(once.message, id);
@@ -326,7 +325,8 @@ function* openProducers(
   write: RequestOf<'stream-add-once'>,
   nowMs: number,
 ): Work<{ producers: Producers; message: Message }> {
-  return { producers: new Producers(stream, nowMs), message: yield* messageOf(write, write.fields) };
+  const idempotencyId = write.idempotencyId ?? (yield* derivedId(write.fields));
+  return { producers: new Producers(stream, nowMs), message: { producer: write.producer, idempotencyId } };
 }
 
 function chooseId(lastId: Id, { id, generatesSequence }: Addition, nowMs: number): Id {

@@ -91,9 +91,8 @@ export function parseSender([, producer, idempotencyId]: readonly Uint8Array[]):
   return checkLengths(sender) ?? sender;
 }
 
-/** A derived id is the sum of the hashes of the pairs, since their order does not count in Redis either. */
-export function* messageOf({ producer, idempotencyId }: Sender, fields: Uint8Array): Work<Message> {
-  if (idempotencyId !== null) return { producer, idempotencyId };
+/** IDMPAUTO's id is the sum of the hashes of the pairs, since their order does not count in Redis either. */
+export function* derivedId(fields: Uint8Array): Work<Uint8Array> {
   let sum = 0n;
   for (const reader = new VarintReader(fields); reader.offset < fields.length; ) {
     const start = reader.offset;
@@ -106,7 +105,7 @@ export function* messageOf({ producer, idempotencyId }: Sender, fields: Uint8Arr
   }
   const derived = new Uint8Array(8);
   new DataView(derived.buffer).setBigUint64(0, sum);
-  return { producer, idempotencyId: derived };
+  return derived;
 }
 
 function checkLengths({ producer, idempotencyId }: Sender): Invalid | null {

@@ -160,7 +160,7 @@ function* describeStream(
     'max-deleted-entry-id': idResult(stream.maxDeletedId),
     'entries-added': stream.entriesAdded,
     'recorded-first-entry-id': idResult(stream.firstId),
-    ...(yield* describeProducers(new Producers(stream, nowMs))),
+    ...(yield* describeProducers(stream, nowMs)),
   };
   if (fullCount === null) {
     return factsResult({
@@ -180,8 +180,9 @@ function* describeStream(
 }
 
 /** Other streams answer without these fields, since some clients refuse a field that they do not know. */
-function* describeProducers(producers: Producers): Work<Facts> {
-  if (!producers.isUsed) return {};
+function* describeProducers(stream: Stream, nowMs: number): Work<Facts> {
+  if (stream.retention === null) return {};
+  const producers = new Producers(stream, nowMs);
   return {
     'idmp-duration': producers.retention.seconds,
     'idmp-maxsize': producers.retention.idsMax,

@@ -3,7 +3,6 @@
  * group gets. A **name** is the length of a producer's id, that id, and an idempotency id.
  *
  *     key                                      value
- *     P 0                                      seconds, ids per producer: the settings
  *     P 1 name                                 the entry's id
  *     P 2 length producer id idempotency-id    nothing: a producer's ids, oldest first
  *     P 3 id name                              nothing: all ids, oldest first
@@ -16,14 +15,8 @@ import { VarintReader } from '../../codec/varint.ts';
 import { pack } from '../../kv/records/collections.ts';
 import type { Work } from '../../kv/work.ts';
 import type { Tree } from '../collection/tree.ts';
-import type { Stream } from './stream.ts';
+import type { Retention, Stream } from './stream.ts';
 import { ID_BYTES, type Id, idAt } from './stream_id.ts';
-
-export interface Retention {
-  readonly seconds: number;
-  /** For each producer. */
-  readonly idsMax: number;
-}
 
 export interface Message {
   readonly producer: Uint8Array;
@@ -35,39 +28,34 @@ export const DEFAULT_RETENTION: Retention = { seconds: 100, idsMax: 100 };
 /** Each addition removes this many expired ids, so they go faster than they come. */
 const SWEPT_IDS = 4;
 const P = Number.MAX_SAFE_INTEGER;
-const Section = { Settings: 0, ByName: 1, ByProducer: 2, ByAge: 3, End: 4 } as const;
+const Section = { ByName: 1, ByProducer: 2, ByAge: 3, End: 4 } as const;
 const PREFIX_BYTES = pack([P, Section.End]).length;
 
 export class Producers {
-  /** Null until the stream has used idempotency. */
-  #retention: Retention | null;
+  readonly #stream: Stream;
   readonly #tree: Tree;
   readonly #nowMs: number;
 
   constructor(stream: Stream, nowMs: number) {
+    this.#stream = stream;
     this.#tree = stream.groups;
     this.#nowMs = nowMs;
-    const settings = this.#tree.get(pack([P, Section.Settings]));
-    const reader = settings && new VarintReader(settings);
-    this.#retention = reader && { seconds: reader.read(), idsMax: reader.read() };
-  }
-
-  static countMembers({ groups }: Stream): number {
-    return groups.rankOf(pack([P, Section.End])) - groups.rankOf(pack([P]));
-  }
-
-  get isUsed(): boolean {
-    return this.#retention !== null;
   }
 
   get retention(): Retention {
-    return this.#retention ?? DEFAULT_RETENTION;
+    return this.#stream.retention ?? DEFAULT_RETENTION;
+  }
+
+  /** The number of members in the tree, or null if its three lists differ in length. */
+  countMembers(): number | null {
+    const [byName, byProducer, byAge, end] = Object.values(Section).map((section) => this.#startOf(section));
+    return byProducer - byName === end - byAge && byAge - byProducer === end - byAge ? end - byName : null;
   }
 
   /** Forgets all ids. @throws Refused if they are too many. */
   *setRetention(retention: Retention): Work<void> {
     yield* this.#tree.removeRange(this.#startOf(Section.ByName), this.#startOf(Section.End));
-    this.#writeRetention(retention);
+    this.#stream.retention = retention;
   }
 
   /** The id of the entry that the message has added, or null. */
@@ -82,7 +70,7 @@ export class Producers {
 
   add(message: Message, id: Id): void {
     const tree = this.#tree;
-    if (this.#retention === null) this.#writeRetention(DEFAULT_RETENTION);
+    this.#stream.retention ??= DEFAULT_RETENTION;
     const earlier = tree.get(keyByName(message));
     if (earlier !== null) this.#remove(message, new Uint8Array(earlier));
     tree.set(keyByName(message), id);
@@ -150,11 +138,6 @@ export class Producers {
   #remove(message: Message, id: Id): void {
     for (const key of [keyByName(message), keyByProducer(message, id), keyByAge(message, id)])
       this.#tree.delete(key);
-  }
-
-  #writeRetention(retention: Retention): void {
-    this.#retention = retention;
-    this.#tree.set(pack([P, Section.Settings]), pack([retention.seconds, retention.idsMax]));
   }
 }
 

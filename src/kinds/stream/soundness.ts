@@ -12,7 +12,8 @@ export function isSoundStream(stream: Stream): boolean {
   const { entries, groups } = stream;
   if (entries.size > 0 && compareBytes(entries.at(entries.size - 1).key(), stream.lastId) > 0) return false;
   const unused = stream.takeNumber();
-  let members = Producers.countMembers(stream);
+  let members = new Producers(stream, 0).countMembers();
+  if (members === null) return false;
   try {
     for (const group of Group.all(stream)) {
       if (!listsAgree(group, unused)) return false;

@@ -4,6 +4,7 @@
  *
  *     varint    entries ever added
  *     varint    the last number given to a group or a consumer
+ *     varints   the `Retention`, only once the stream has used idempotency ids
  *     16 bytes  the last id
  *     16 bytes  the highest id that XDEL has removed
  */
@@ -20,12 +21,20 @@ import { adjacentId, ID_BYTES, type Id, ZERO_ID } from './stream_id.ts';
 
 const EMPTY_STREAM_EXTRA = new Uint8Array(2 + 2 * ID_BYTES);
 
+/** How long a stream keeps idempotency ids. */
+export interface Retention {
+  readonly seconds: number;
+  /** For each producer. */
+  readonly idsMax: number;
+}
+
 export class Stream {
   readonly entries: Tree;
   readonly groups: Tree;
 
   /** At least the number of entries. */
   entriesAdded = 0;
+  retention: Retention | null = null;
   #lastNumber = 0;
   /** Both are null until they are needed. */
   #lastId: Id | null = null;
@@ -45,6 +54,8 @@ export class Stream {
     const reader = new VarintReader(this.#extra);
     this.entriesAdded = reader.read();
     this.#lastNumber = reader.read();
+    if (reader.offset < this.#extra.length - 2 * ID_BYTES)
+      this.retention = { seconds: reader.read(), idsMax: reader.read() };
   }
 
   /** Null if the key is missing. @throws WrongType */
@@ -114,8 +125,15 @@ export class Stream {
   }
 
   save(): Work<void> {
-    const extra = new Uint8Array(varintSize(this.entriesAdded) + varintSize(this.#lastNumber) + 2 * ID_BYTES);
-    const at = writeVarint(extra, writeVarint(extra, 0, this.entriesAdded), this.#lastNumber);
+    const { retention } = this;
+    const retentionBytes =
+      retention === null ? 0 : varintSize(retention.seconds) + varintSize(retention.idsMax);
+    const extra = new Uint8Array(
+      varintSize(this.entriesAdded) + varintSize(this.#lastNumber) + retentionBytes + 2 * ID_BYTES,
+    );
+    let at = writeVarint(extra, writeVarint(extra, 0, this.entriesAdded), this.#lastNumber);
+    if (retention !== null)
+      at = writeVarint(extra, writeVarint(extra, at, retention.seconds), retention.idsMax);
     const deleted = this.#maxDeletedId ?? this.#extra;
     extra.set(this.lastId, at);
     copyRange(extra, at + ID_BYTES, deleted, deleted.length - ID_BYTES, deleted.length);

@@ -52,18 +52,20 @@ export class RecordError extends EnvelopeError {
 
 /** The end of the message with which a node refuses what exceeds a limit. */
 const LIMIT = /\(max [a-z ]+\)$/;
+const STREAM_DETAILS = /^(XNACK|XCFGSET|XIDMPRECORD)$/;
 
 export function notWhole(key: Uint8Array, why: string): string {
   return `the key '${printable(key)}' is not copied whole: ${why}`;
 }
 
-/** Warns of a write that exceeds a limit. @throws Error at any other refusal */
+/** Warns of a write that exceeds a limit, or that only completes a stream and is too new for the node. @throws Error at any other refusal */
 export function leaveOutExcess(
-  { key = Buffer.alloc(0) }: Write,
+  { key = Buffer.alloc(0), words }: Write,
   refusal: string,
   warn: (message: string) => void,
 ): void {
-  if (!LIMIT.test(refusal)) throw new Error(`the key '${printable(key)}' was refused: ${refusal}`);
+  if (!LIMIT.test(refusal) && !STREAM_DETAILS.test(String(words[0])))
+    throw new Error(`the key '${printable(key)}' was refused: ${refusal}`);
   warn(notWhole(key, refusal));
 }
 

@@ -3,6 +3,7 @@ import { sometimes } from '../../../base/rare.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import { memberOf } from '../../../raft/configuration.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
+import { isUnknown } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';
 import { call, type Target, type Task } from '../shards/shard_calls.ts';
 import type { NodeState, ShardContext } from '../shards/shard_context.ts';
@@ -54,6 +55,7 @@ export class Balancer {
 
   review(nowMs: number): void {
     const { first, settings, map, options } = this.#shards;
+    if (!first.replica.isLeader) this.#splitPause.clear();
     if (!first.replica.isLeader || first.replica.lag > 0 || !this.#knowsSettings()) return;
     const { electionTimeoutMs } = options.timing ?? DEFAULT_TIMING;
     if (this.#known.revision !== settings.revision)
@@ -174,7 +176,8 @@ export class Balancer {
       };
       if (result.type === 'error')
         options.logger.log('debug', 'shard-step-failed', { ...fields, why: result.message });
-      else if (request.type === 'shard-split') this.#splitPause.onSplit(request.at, nowMs);
+      if (request.type === 'shard-split' && (result.type !== 'error' || isUnknown(result)))
+        this.#splitPause.onSplit(request.at, nowMs);
     });
   }
 

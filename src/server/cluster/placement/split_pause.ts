@@ -23,6 +23,10 @@ export class SplitPause {
     this.#beganAtMs.set(slot, beganAtMs);
   }
 
+  clear(): void {
+    this.#beganAtMs.clear();
+  }
+
   /** The pause lasts until the new shards have leaders, and then as long as their splits have taken. */
   isOver(nowMs: number): boolean {
     const pauseMsMax = PAUSE_TIMEOUTS_MAX * this.#electionTimeoutMs;

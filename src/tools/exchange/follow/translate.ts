@@ -7,6 +7,9 @@
 
 import { CHECKSUM_BYTES, Checksum } from '../../../kinds/rdb/layout.ts';
 import { readPayload } from '../../../kinds/rdb/read_rdb.ts';
+import { packFields } from '../../../kinds/stream/entry_fields.ts';
+import { derivedId } from '../../../kinds/stream/idempotency.ts';
+import { finish } from '../../../kv/work.ts';
 import type { Warn } from '../export_run.ts';
 import { toBuffer } from '../record.ts';
 import { held } from './held_expiry.ts';
@@ -15,6 +18,7 @@ type Command = readonly Buffer[];
 type Translate = (words: Command, nowMs: number, omit: Warn) => Command[];
 
 const [DEL, SET, PXAT, PEXPIREAT, KEEPTTL] = ['DEL', 'SET', 'PXAT', 'PEXPIREAT', 'KEEPTTL'].map(toBuffer);
+const XIDMPRECORD = toBuffer('XIDMPRECORD');
 const TIME_OPTIONS = ['EX', 'PX', 'EXAT', 'PXAT'];
 /** The conditions of SET that have an argument. */
 const COMPARISONS = ['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'];
@@ -57,14 +61,14 @@ const TRANSLATIONS: Readonly<Record<string, Translate>> = {
     return [[words[0], words[1], ...expiryOf(options, nowMs), ...words.slice(start, end)]];
   },
   DELEX: ([, key]) => [[DEL, key]],
-  XADD: withPlainTrimming,
-  XTRIM: withPlainTrimming,
+  XADD: withPlainOptions,
+  XTRIM: withPlainOptions,
   RESTORE: restore,
   'RESTORE-ASKING': restore,
 };
 
 /**
- * If there are several commands, repeating them from the first does no harm.
+ * If there are several commands, repeating them from the first does no harm: at worst a node refuses an XADD that it has.
  * @param verb In upper case.
  * @param omit Gets what RESTORE's value loses.
  * @throws RdbError if RESTORE has a value that cannot be read
@@ -96,11 +100,18 @@ function heldTime(unit: string, time: Buffer, nowMs: number): Buffer {
   return held(numberOf(time) * (unit.startsWith('P') ? 1 : 1000) + (unit.endsWith('AT') ? 0 : nowMs));
 }
 
-/** Redis has made the threshold exact, but leaves LIMIT in place. KEEPREF is the default. */
-function withPlainTrimming(words: Command): Command[] {
+/**
+ * Redis has made the threshold exact, but leaves LIMIT in place. KEEPREF is the default. IDMP has done its work, and its id follows
+ * in a command of its own, so that a node that refuses the id still gets the entry.
+ */
+function withPlainOptions(words: Command): Command[] {
   const { options, end } = streamOptionsOf(words);
-  const kept = options.filter(([name]) => !['LIMIT', 'KEEPREF'].includes(upper(name)));
-  return [words.slice(0, 2).concat(kept.flat(), words.slice(end))];
+  const kept = options.filter(([name]) => !/^(LIMIT|KEEPREF|IDMP|IDMPAUTO)$/.test(upper(name)));
+  const plain = words.slice(0, 2).concat(kept.flat(), words.slice(end));
+  const sender = options.find(([name]) => upper(name).startsWith('IDMP'));
+  if (sender === undefined) return [plain];
+  const idempotencyId = sender[2] ?? toBuffer(finish(derivedId(packFields(words, end + 1))));
+  return [plain, [XIDMPRECORD, words[1], sender[1], idempotencyId, words[end]]];
 }
 
 /** The options of XADD or XTRIM, and the position after them. */
