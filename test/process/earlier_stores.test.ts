@@ -125,7 +125,7 @@ it.each([
   ['with-narrow-paths', '929fed36', NARROW_PATHS],
   ['with-shared-rounds', 'bcc708bf', SHARED_ROUNDS],
   ['with-resident-values', '3580d459', RESIDENT_VALUES],
-  ['with-redis-8-commands', 'd19f3e63', REDIS_8_COMMANDS],
+  ['with-redis-8-commands', '86d87749', REDIS_8_COMMANDS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
