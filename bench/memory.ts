@@ -63,9 +63,9 @@ export async function measureFlood(
   };
   const sampler = setInterval(sample, SAMPLE_MS);
   try {
-    const [other, operator] = await Promise.all(
-      [port, ports[0]].map((one) => Client.connect({ host: HOST, port: one })),
-    );
+    const connect = (to: number): Promise<Client> => Client.connect({ host: HOST, port: to });
+    const operator = await connect(ports[0]);
+    let other = await connect(port);
     const firstTerm = await termOf(operator);
     let [isOver, otherFailures, otherWaitMs] = [false, 0, 0];
     const startMs = performance.now();
@@ -78,7 +78,10 @@ export async function measureFlood(
     });
     for (; !isOver; await pause(SAMPLE_MS)) {
       const sentMs = performance.now();
-      if ((await other.command('INCR', 'n')).type === 'error') otherFailures++;
+      const reply = await other.command('INCR', 'n').catch(() => null);
+      // The proxy closes a connection after a write of unknown outcome.
+      if (reply === null) other = await connect(port);
+      else if (reply.type === 'error') otherFailures++;
       otherWaitMs = Math.max(otherWaitMs, Math.round(performance.now() - sentMs));
     }
     const seconds = Math.round((performance.now() - startMs) / 100) / 10;

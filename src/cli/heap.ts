@@ -10,6 +10,13 @@ import { HEAP_GROWTH } from '../server/options/memory_plan.ts';
  */
 export function spaceOutCollections(): void {
   setFlagsFromString(`--heap-growing-percent=${100 * (HEAP_GROWTH - 1)}`);
+  letBuffersGrow('fast');
+}
+
+/** Node 24's V8 also runs a full collection for each 64 MB of new buffers, which is a fifth of the cost of large writes. */
+function letBuffersGrow(size: 'small' | 'fast'): void {
+  if (process.versions.v8.startsWith('13.6.'))
+    setFlagsFromString(`--${size === 'small' ? 'no-' : ''}external-memory-accounted-in-global-limit`);
 }
 
 /**
@@ -21,6 +28,7 @@ export function sizeHeap(size: 'small' | 'fast'): void {
   setFlagsFromString(
     size === 'small' ? '--optimize-for-size' : '--no-optimize-for-size --max-semi-space-size=0',
   );
+  letBuffersGrow(size);
 }
 
 let collect: (() => void) | null = null;

@@ -20,7 +20,8 @@ const FAST_HEAP_SHARE = 0.5;
 const COLLECT_SHARE = 0.85;
 /** A flood allocates a GiB a second. */
 const LOOK_MS = { small: 10, fast: 200 };
-/** Collections take at most a fifth of the time. */
+/** Below this share, collections take at most a fifth of the time. */
+const URGENT_SHARE = 0.95;
 const PAUSE_FACTOR = 4;
 /** While memory stays high, it must grow by this share of the budget before another collection is worth its time. */
 const GROWTH_SHARE = 0.05;
@@ -54,7 +55,7 @@ export function guardMemory(
       sizeHeap(size);
     }
     const isWorthIt = share > last.share + GROWTH_SHARE || nowMs >= last.retryMs;
-    if (share > COLLECT_SHARE && isWorthIt && nowMs >= last.earliestMs) {
+    if (share > COLLECT_SHARE && isWorthIt && (nowMs >= last.earliestMs || share > URGENT_SHARE)) {
       collectGarbage();
       trim?.();
       const endMs = performance.now();

@@ -5,6 +5,7 @@ import { concatBytes } from '../codec/bytes.ts';
 import { fatal } from '../protocol/arguments.ts';
 import { ClientParser } from '../protocol/client_parser.ts';
 import type { ClientCommand, Commands, FoundCommand, ProtocolLimits } from '../protocol/command.ts';
+import { MEMORY_FULL } from '../server/connection/client_memory.ts';
 import { heapBytesOf } from '../server/connection/heap_bytes.ts';
 
 const EMPTY = new Uint8Array(0);
@@ -72,6 +73,13 @@ export class CommandInput {
     this.#hasDropped = false;
     const bytes = this.#take(parsedBytes, command.verb === 'invalid' ? 'dropped' : 'kept');
     return { command, found: parser.used[0], bytes, number: this.#count++ };
+  }
+
+  /** Drops a command that has arrived only in part. Its refusal ends the connection. */
+  refusePart(): Parsed {
+    this.abandon();
+    const command = { verb: 'invalid', message: MEMORY_FULL, code: 'overloaded', fatal: true } as const;
+    return { command, found: undefined, bytes: EMPTY, number: this.#count++ };
   }
 
   abandon(): void {

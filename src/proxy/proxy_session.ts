@@ -276,7 +276,7 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
     const round = this.#round;
     this.#startedAtMs = this.#activeAtMs;
     while (!round.isFull && this.#ending === 'no') {
-      const next = this.#next ?? this.#input.next(this.#hasInputEnded ? 'ended' : 'open');
+      const next = this.#next ?? this.#read();
       this.#next = next;
       if (next === null || (!(next instanceof Unit) && this.#conversation.mustWait(next))) return;
       const taken = next instanceof Unit ? next : this.#take(next);
@@ -287,6 +287,12 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
       } else this.#conversation.onSending(taken);
       this.#next = null;
     }
+  }
+
+  #read(): Parsed | null {
+    const parsed = this.#input.next(this.#hasInputEnded ? 'ended' : 'open');
+    if (parsed !== null || this.#input.heldBytes <= ALLOWANCE_BYTES) return parsed;
+    return this.#proxy.memory.readers.refuses(this) ? this.#input.refusePart() : null;
   }
 
   #take(parsed: Parsed): Unit | Reply {

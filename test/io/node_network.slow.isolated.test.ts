@@ -1,11 +1,16 @@
 import type { LookupAddress } from 'node:dns';
-import { createServer, type Server, type Socket } from 'node:net';
+import { createServer, type Server, Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { EnvelopeError } from '../../src/base/errors.ts';
 import type { Connection, ConnectionHandler } from '../../src/io/network.ts';
 import { BareSocket } from '../../src/io/node/bare_socket.ts';
-import { LINGER_MS, STALL_MS } from '../../src/io/node/connection.ts';
+import {
+  DISCARDED_BYTES_PER_TURN,
+  LINGER_MS,
+  NodeConnection,
+  STALL_MS,
+} from '../../src/io/node/connection.ts';
 import type { Lookup } from '../../src/io/node/listener.ts';
 import { NodeNetwork } from '../../src/io/node/network.ts';
 import { describeNetwork } from './network_compliance.ts';
@@ -190,6 +195,16 @@ describe('a TCP connection to a plain socket', () => {
     vi.advanceTimersByTime(LINGER_MS);
     await settle(() => recorder.closes.length > 0);
     expect(recorder.closes).toEqual([null]);
+  });
+
+  it('is dropped while it closes once too much input was discarded in one turn', () => {
+    const sockets = [new Socket(), new Socket()];
+    for (const socket of sockets) {
+      new NodeConnection(socket, 'peer', new Recorder()).close();
+      socket.emit('data', Buffer.alloc(0.6 * DISCARDED_BYTES_PER_TURN));
+    }
+    expect(sockets.map(({ destroyed }) => destroyed)).toEqual([false, true]);
+    sockets[0].destroy();
   });
 
   it('discards input while it closes, so that the peer gets no reset', async () => {

@@ -129,6 +129,18 @@ it('short pipelines that are executing count only what they hold while the proce
   expect(all.map((client) => client.take())).toEqual(Array(40).fill('+OK\r\n'.repeat(50)));
 });
 
+it('a transaction that has waited past its deadline is not decoded while the process is short of memory', () => {
+  const { rig, clients, client } = withUnread();
+  const late = rig.connect(1);
+  late.ask(`MULTI\nSET k ${LONG}\n`);
+  clients.memory.isPressed = true;
+  client.ask(`MULTI\nSET k ${LONG}\n`, 1);
+  late.send('EXEC\n');
+  // The first client keeps its permit.
+  for (let ms = 0; ms < 11_000; ms += 100) client.ask('PING\n', 100);
+  expect(late.take()).toMatch(FULL);
+});
+
 it('the proxy refuses a command whose start it has dropped with a long blank line', () => {
   const rig = new ProxyRig(1, {}, 1);
   const client = rig.connect('proxy');
@@ -178,6 +190,18 @@ describe.each(['node', 'proxy'])('at a %s', (where) => {
     Object.defineProperty(memory, 'bytesMax', { value: 1.05 * memory.recount() });
     expect(client.ask('EXEC\n')).toMatch(FULL);
     expect(client.ask('EXISTS h\n')).toBe(':0\r\n');
+  });
+
+  it('the start of a long command is refused, and closes its connection, if there is no room to wait', () => {
+    const { memory, connect } = start(1e9);
+    connect().ask(QUEUED);
+    Object.defineProperty(memory, 'bytesMax', { value: 1.1 * memory.recount() });
+    const client = connect();
+    expect([client.ask(`SET k ${LONG}`), client.isClosed, memory.evicted]).toEqual([
+      expect.stringMatching(FULL),
+      true,
+      0,
+    ]);
   });
 
   it('clients that send long commands at once, and read only afterwards, all get their answers', () => {

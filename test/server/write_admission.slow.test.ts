@@ -99,5 +99,5 @@ it("a shard that answers nothing holds up no other shard's writes, and does not 
   expect(admission.isBacklogged).toBe(true);
   for (let count = 0; count < 30; count++) add('healthy');
   rig.run(1500);
-  expect([started.length, admission.isBacklogged]).toEqual([8 + 30, false]);
+  expect([started.length, admission.isBacklogged]).toEqual([4 + 30, false]);
 });

@@ -13,7 +13,7 @@ import type { WorldState } from '../state.ts';
 import { type Actor, type Profile, planFaults, quietWorld, repeat, thinned } from './profile.ts';
 
 const KIB = 1024;
-/** A burst of these is three times a node's credit for bulk, so that connections stop reading. */
+/** A burst of these is several times a node's credit for bulk, so that connections stop reading. */
 const CLIENTS = 64;
 const VALUE_BYTES = [5 * KIB, 150 * KIB, 500 * KIB, 900 * KIB];
 const STORM_MS = 2000;

@@ -6,7 +6,8 @@
  *
  * A clean close first sends the buffered bytes, for as long as that makes progress. It then keeps reading until the peer
  * closes too, because closing with unread bytes resets the connection and could lose the last bytes sent. A peer is dropped
- * if it reads nothing for `STALL_MS`, or has read everything and does not close within `LINGER_MS`.
+ * if it reads nothing for `STALL_MS`, or has read everything and does not close within `LINGER_MS`. So is one that
+ * keeps sending while many others do: discarding their input would hold the event loop for seconds.
  */
 
 import type { Socket } from 'node:net';
@@ -15,7 +16,7 @@ import { assert } from '../../base/assert.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import type { Connection, ConnectionHandler, TlsIdentity } from '../network.ts';
 import { BareSocket } from './bare_socket.ts';
-import { clearTimeout, setTimeout } from './timers.ts';
+import { clearTimeout, setImmediate, setTimeout } from './timers.ts';
 import type { NodeTls } from './tls.ts';
 
 /** Bytes buffered in the process beyond which `write` returns false. */
@@ -32,6 +33,10 @@ export const SOCKET_OPTIONS = {
 };
 export const LINGER_MS = 1000;
 export const STALL_MS = 30_000;
+/** For all closing connections together. One alone reads at most 2 MiB in a turn of the event loop. */
+export const DISCARDED_BYTES_PER_TURN = 16 * 1024 * 1024;
+
+let discardedBytes = 0;
 
 type State = 'open' | 'closing' | 'closed';
 
@@ -168,6 +173,8 @@ export class NodeConnection implements Connection {
 
   readonly #onData = (bytes: Uint8Array): void => {
     if (this.#state === 'open') this.handler.onData(bytes);
+    else if (countDiscarded(bytes.length) > DISCARDED_BYTES_PER_TURN && this.bufferedBytes === 0)
+      this.destroy();
   };
 
   #onFinish(): void {
@@ -194,6 +201,16 @@ export class NodeConnection implements Connection {
     const { code = 'UNKNOWN', message } = error as NodeJS.ErrnoException;
     return new EnvelopeError(code, `connection with ${this.remote}: ${message === '' ? code : message}`);
   }
+}
+
+/** Returns the bytes of this turn. */
+function countDiscarded(bytes: number): number {
+  if (discardedBytes === 0)
+    setImmediate(() => {
+      discardedBytes = 0;
+    });
+  discardedBytes += bytes;
+  return discardedBytes;
 }
 
 function dropIfStalled(connection: NodeConnection): void {

@@ -6,7 +6,7 @@
  * arrival, a few at a time. While memory is full only the oldest permit counts. So the oldest partial command or transaction can
  * always finish, and each pause waits for something that drains without the paused client's help.
  *
- * A connection is refused only if memory is full, and it has waited past its deadline or there is no room even to wait.
+ * A connection is refused only if it has waited past its deadline and there is still no room, or there is no room even to wait.
  */
 import { sometimes } from '../../base/rare.ts';
 import type { Clock } from '../../io/clock.ts';
@@ -62,7 +62,7 @@ export class ReadAdmission<R extends Reader> {
   #counted = 0;
   readonly #permits = new Map<R, Place>();
   readonly #waiting = new Map<R, Place>();
-  /** They read without a permit, and are refused while memory is full. */
+  /** They read without a permit, and are refused while memory is full or much input executes. */
   readonly #late = new Set<R>();
   readonly #memory: Pressure<R>;
   readonly #clock: Clock;
@@ -104,8 +104,11 @@ export class ReadAdmission<R extends Reader> {
 
   /** Whether the connection's long commands get `overloaded`. */
   refuses(reader: R): boolean {
-    if (!this.#memory.isFull || this.#placeOf(reader) !== undefined) return false;
-    return this.#late.has(reader) || this.#memory.hasNoRoomToWait;
+    const memory = this.#memory;
+    // Many become late together. Each would decode its transaction, only to be refused for lack of credit.
+    if (this.#late.size > 0 && this.#late.has(reader))
+      return memory.allowsOneReader || this.executingBytes >= EXECUTING_BYTES_MAX;
+    return memory.isFull && memory.hasNoRoomToWait && this.#placeOf(reader) === undefined;
   }
 
   isPaused(reader: R): boolean {

@@ -24,7 +24,7 @@ const LARGE_BYTES = size('large-write-bytes', 2 * MIB, 100);
 const SMALL_BYTES = 4 * KIB;
 export const BULK_BYTES = 128 * KIB;
 /** The credit of medium batches, and of those above. A single batch may exceed it. */
-const CREDIT_BYTES = { medium: 16 * MIB, bulk: 8 * MIB };
+const CREDIT_BYTES = { medium: 16 * MIB, bulk: 4 * MIB };
 /** Each shard may have one batch in flight whatever its share, up to this much for all. A link buffers twice as much. */
 const IN_FLIGHT_BYTES_MAX = 64 * MIB;
 /** A shard whose batches have not moved for this long is no reason to stop reading those of others. */

@@ -261,7 +261,7 @@ export class Session implements ConnectionHandler, LoopedSession {
       const { isFull, readers } = this.#parts.clients.memory;
       if (isFull && batch.heldBytes > ALLOWANCE_BYTES) return;
       const command =
-        this.#blocked ?? (isFull && readers.refuses(this) ? this.#reader.nextShort() : this.#reader.next());
+        this.#blocked ?? (readers.refuses(this) ? this.#reader.nextShort() : this.#reader.next());
       if (command === null) return;
       if (batch.slots.length === 0) this.#client.wait.onBatch(this.#client.parser.unreadBytes);
       const kind = this.#conversation.classOf(command);
