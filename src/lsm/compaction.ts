@@ -16,7 +16,7 @@
  * key.
  */
 
-import { sometimes } from '../base/rare.ts';
+import { rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
@@ -140,7 +140,7 @@ export function fitCompaction(
 
 function halve({ inputs: [[table], overlapped] }: Compaction, runs: readonly Run[]): Compaction | null {
   if (overlapped.length <= OVERLAP_UNCUT_MAX.value) return null;
-  sometimes('a table is cut so that its merge fits the disk');
+  rarely('a table is cut so that its merge fits the disk');
   const at = runs.findIndex(({ tables }) => tables.includes(table));
   return { ...rewrite(table, runs, at), cutAt: overlapped[overlapped.length >> 1].low };
 }
