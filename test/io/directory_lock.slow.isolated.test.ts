@@ -137,6 +137,10 @@ describe("a data directory's lock", () => {
     try {
       const pid = Number(await new Promise((resolve) => parent.stdout.once('data', resolve)));
       const stat = (): string[] => readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
+      // Until its `exec`, the shell would reap the child.
+      await vi.waitFor(() => expect(readFileSync(`/proc/${parent.pid}/comm`, 'utf8')).toBe('sleep\n'), {
+        timeout: 10_000,
+      });
       process.kill(pid, 'SIGKILL');
       await vi.waitFor(() => expect(stat()[0]).toBe('Z'), { timeout: 10_000 });
       writeFileSync(`${root}/LOCK`, `${pid} ${stat()[19]}\n`);

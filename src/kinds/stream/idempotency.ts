@@ -8,7 +8,7 @@ import { OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import type { Work } from '../../kv/work.ts';
+import { finish, type Work } from '../../kv/work.ts';
 import {
   checkKeys,
   type Invalid,
@@ -22,6 +22,7 @@ import { ANY, define, fast } from '../../protocol/definition.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { xxh3 } from '../string/xxh3.ts';
 import { BLIND_WRITE, WRITES } from './command_parts.ts';
+import { packFields } from './entry_fields.ts';
 import { type Message, Producers } from './producers.ts';
 import { Stream, timeOf } from './stream.ts';
 import { type Id, idField, parseId } from './stream_id.ts';
@@ -106,6 +107,10 @@ export function* derivedId(fields: Uint8Array): Work<Uint8Array> {
   const derived = new Uint8Array(8);
   new DataView(derived.buffer).setBigUint64(0, sum);
   return derived;
+}
+
+export function derivedIdOfWords(fieldsAndValues: readonly Uint8Array[]): Uint8Array {
+  return finish(derivedId(packFields(fieldsAndValues, 0)));
 }
 
 function checkLengths({ producer, idempotencyId }: Sender): Invalid | null {

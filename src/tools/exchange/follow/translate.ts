@@ -7,9 +7,7 @@
 
 import { CHECKSUM_BYTES, Checksum } from '../../../kinds/rdb/layout.ts';
 import { readPayload } from '../../../kinds/rdb/read_rdb.ts';
-import { packFields } from '../../../kinds/stream/entry_fields.ts';
-import { derivedId } from '../../../kinds/stream/idempotency.ts';
-import { finish } from '../../../kv/work.ts';
+import { derivedIdOfWords } from '../../../kinds/stream/idempotency.ts';
 import type { Warn } from '../export_run.ts';
 import { toBuffer } from '../record.ts';
 import { held } from './held_expiry.ts';
@@ -110,7 +108,7 @@ function withPlainOptions(words: Command): Command[] {
   const plain = words.slice(0, 2).concat(kept.flat(), words.slice(end));
   const sender = options.find(([name]) => upper(name).startsWith('IDMP'));
   if (sender === undefined) return [plain];
-  const idempotencyId = sender[2] ?? toBuffer(finish(derivedId(packFields(words, end + 1))));
+  const idempotencyId = sender[2] ?? toBuffer(derivedIdOfWords(words.slice(end + 1)));
   return [plain, [XIDMPRECORD, words[1], sender[1], idempotencyId, words[end]]];
 }
 
