@@ -41,7 +41,7 @@ const RIVALS: Readonly<Record<string, Words | undefined>> = {
 
 /** The slots that take any word. */
 const FREE_SLOTS =
-  /^(member|anyMember|content|element|text|suffix|current|bitmap|pattern|fixed|lookup|get|group|consumer|field|value)$/;
+  /^(member|anyMember|content|element|text|suffix|current|bitmap|pattern|fixed|lookup|get|group|consumer|producer|idempotencyId|field|value)$/;
 const SPOILED_WORDS = ['x', '1x', '1 ', 'nan', '1,5', '0x1', '--1'];
 /** Each command gets all of these for its slots. They depend on the size of its key. */
 const BOUNDARIES: Readonly<Record<string, (size: number) => readonly number[]>> = {
@@ -106,6 +106,8 @@ function sweep(first: Talk, scene: Scene, rounds: number): void {
     ({ family, syntax, traits }) =>
       family.name === scene.family &&
       scene.only?.test(syntax) !== false &&
+      // The mirror does not know the exact time, from which such an id comes.
+      !syntax.includes('generatedId') &&
       !TRANSFERS.some((transfer) => transfer.syntax === syntax) &&
       !(setup.splits !== undefined && traits.includes('unsplit')),
   );
