@@ -20,8 +20,9 @@ const FAST_HEAP_SHARE = 0.5;
 const COLLECT_SHARE = 0.85;
 /** A flood allocates a GiB a second. */
 const LOOK_MS = { small: 10, fast: 200 };
-/** Below this share, collections take at most a fifth of the time. */
+/** Above this share a collection does not wait for its turn, since a flood would pass the budget meanwhile. */
 const URGENT_SHARE = 0.95;
+/** Below it, collections take at most a fifth of the time. */
 const PAUSE_FACTOR = 4;
 /** While memory stays high, it must grow by this share of the budget before another collection is worth its time. */
 const GROWTH_SHARE = 0.05;

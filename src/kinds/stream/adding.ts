@@ -345,6 +345,7 @@ function countTrimmed(entries: Tree, write: Addition | RequestOf<'stream-trim'>)
   const excess = minId === null ? Math.max(0, entries.size - (maxLength ?? ALL)) : entries.rankOf(minId);
   if (approximateLimit === null || excess === 0) return excess;
   const allowed = Math.min(excess, approximateLimit);
+  // `stream-add-once` came after the second versions, and trims as they do.
   if (!isVersion2(write) && write.type !== 'stream-add-once') return allowed - (allowed % NODE_ENTRIES);
   if (allowed === entries.size) return allowed;
   // XADD takes its own entry as typical, which saves a lookup.

@@ -52,13 +52,14 @@ export class RecordError extends EnvelopeError {
 
 /** The end of the message with which a node refuses what exceeds a limit. */
 const LIMIT = /\(max [a-z ]+\)$/;
+/** An earlier node, or one that holds its revision, refuses these. The stream's entries arrive without them. */
 const STREAM_DETAILS = /^(XNACK|XCFGSET|XIDMPRECORD)$/;
 
 export function notWhole(key: Uint8Array, why: string): string {
   return `the key '${printable(key)}' is not copied whole: ${why}`;
 }
 
-/** Warns of a write that exceeds a limit, or that only completes a stream and is too new for the node. @throws Error at any other refusal */
+/** Warns of a write that exceeds a limit, or of a stream's detail. @throws Error at any other refusal */
 export function leaveOutExcess(
   { key = Buffer.alloc(0), words }: Write,
   refusal: string,
