@@ -181,4 +181,21 @@ describe('term and vote', () => {
     machine.crash();
     expect(machine.open().initial).toMatchObject({ term: 5, vote: null });
   });
+
+  it.each<[string, (file: HardStateFile, done: () => void) => void]>([
+    ['a common revision', (file, done) => file.saveCommonRevision(16, done)],
+    ['a mark', (file, done) => file.saveMark(17, done)],
+    ['a hold', (file, done) => file.saveHold(17, done)],
+    ['the format of shards', (file, done) => file.markSharded(done)],
+  ])('are kept when %s is saved while they are being saved, or wait for that', (_what, saveOther) => {
+    for (const terms of [[1], [1, 2]]) {
+      const machine = new Machine('other');
+      const file = machine.open();
+      for (const term of terms) file.save({ term, vote: 3 }, () => {});
+      saveOther(file, () => {});
+      machine.settle();
+      machine.crash();
+      expect(machine.open().initial).toMatchObject({ term: terms.at(-1), vote: 3 });
+    }
+  });
 });
