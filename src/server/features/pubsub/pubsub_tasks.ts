@@ -40,6 +40,8 @@ function subscribe(scope: Scope): TaskHandler<PubSubParts> {
     };
     // The cluster port's events come from this node alone, so it waits for no leader.
     if (client.share !== null) return add(names, client, parts, done);
+    // Far too many names would hold the event loop in `prepare`.
+    if (bytesWith(client.subscriber, scope, names) > SUBSCRIPTION_BYTES_MAX) return done(TOO_MANY);
     parts.notifications.prepare(scope, names, (failure) => {
       // The user may have been changed meanwhile.
       const denial =
@@ -59,9 +61,7 @@ function addSubscriptions(scope: Scope): TaskHandler<PubSubParts> {
     if (session === undefined) return done(errorReply('the connection is closed'));
     client.subscriber ??= new Subscriber(client, session, client.share === null ? 'first' : 'cluster');
     const { subscriber } = client;
-    let { bytes } = subscriber;
-    for (const name of names)
-      if (!subscriber.names[scope].has(nameOf(name))) bytes += bytesOfSubscription(scope, name);
+    const bytes = bytesWith(subscriber, scope, names);
     if (bytes > SUBSCRIPTION_BYTES_MAX) return done(TOO_MANY);
     if (memory.isFull && bytes > Math.max(ALLOWANCE_BYTES, subscriber.bytes))
       return done(failureReply('overloaded', MEMORY_FULL));
@@ -71,6 +71,17 @@ function addSubscriptions(scope: Scope): TaskHandler<PubSubParts> {
     });
     done({ type: 'pushes', pushes });
   };
+}
+
+/** The memory of the connection's subscriptions with these names added. It stops counting above the limit. */
+function bytesWith(subscriber: Subscriber | null, scope: Scope, names: readonly Uint8Array[]): number {
+  const known = subscriber?.names[scope];
+  let bytes = subscriber?.bytes ?? 0;
+  for (const name of names) {
+    if (!(known?.size && known.has(nameOf(name)))) bytes += bytesOfSubscription(scope, name);
+    if (bytes > SUBSCRIPTION_BYTES_MAX) break;
+  }
+  return bytes;
 }
 
 function unsubscribe(scope: Scope): TaskHandler<PubSubParts> {
