@@ -1,0 +1,20 @@
+import { describe, expect, it } from 'vitest';
+import { FAMILIES } from '../../../sim/model/table.ts';
+import { HAS_REDIS_8, useRedis } from '../../kinds/beside_redis.ts';
+import { runs } from '../../long.ts';
+import { differenceFromRedis } from './redis_judge.ts';
+
+/** `redis-server` lacks the JSON module, and the generator's vector commands have many options of our own. */
+const NOT_JUDGED = ['json', 'json-path', 'document', 'vector'];
+const SEEDS = runs(4);
+const COMMANDS = 300;
+
+describe.skipIf(!HAS_REDIS_8)('the model answers as Redis 8 does', () => {
+  const socket = useRedis();
+  // The families without keys of their own take part in each run.
+  const families = FAMILIES.filter(({ name, type }) => type !== null && !NOT_JUDGED.includes(name));
+  it.each(families)('for the family $name', async (family) => {
+    for (let seed = 0; seed < SEEDS; seed++)
+      expect(await differenceFromRedis(socket(), family, seed, COMMANDS), `seed ${seed}`).toBeNull();
+  });
+});
