@@ -1,7 +1,6 @@
 /** `npm run sim -- explore`: replays the corpus of short scenarios, grows it, and reports the branches that it does not reach. */
 
-import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -15,16 +14,14 @@ import { CASES_OF_A_PLACE, type Place } from '../explore/search/instrument.ts';
 import { describePlaces, describeShares, type Reach, reachOf, worthsOf } from '../explore/search/reach.ts';
 import { HuntThread, ThreadFailure } from '../mutants/hunt_thread.ts';
 import { SIM } from '../root.ts';
-import type { Failure } from '../world/result.ts';
-import { count, expectWritable, quoted, readBytes, readInput, UsageError } from './arguments.ts';
+import { count, expectWritable, readBytes, readInput, UsageError } from './arguments.ts';
 import { bundle } from './compile.ts';
+import { FailedScenarios } from './failed_scenarios.ts';
 import { ProgressLine } from './progress_line.ts';
 
 const WORKER = 'sim/explore/search/explore_worker.ts';
 const GATE_PERCENT = 85;
 const SAVE_EVERY_MS = 60_000;
-/** A bug fails many scenarios in the same way. */
-const SAVED_FAILURES_MAX = 100;
 /** Thousands of function calls. It bounds the time of a replay. */
 const CORPUS_COST_MAX = 400_000;
 
@@ -74,7 +71,7 @@ export async function exploreCommand(args: readonly string[]): Promise<number> {
   try {
     await run.replay(lines);
     // Saving would drop the very scenarios that have found a bug.
-    if (minutes > 0 && run.failed === 0) await run.explore(minutes, file);
+    if (minutes > 0 && run.failures.count === 0) await run.explore(minutes, file);
   } finally {
     run.end();
   }
@@ -88,7 +85,7 @@ export async function exploreCommand(args: readonly string[]): Promise<number> {
       `${describePlaces(one.unreached)}FAILED: ${describeShares([one])} is below the gate of ${gate} %; the unreached places are above\n`,
     );
   process.stdout.write(run.summary());
-  return run.failed === 0 && low.length === 0 ? 0 : 1;
+  return run.failures.count === 0 && low.length === 0 ? 0 : 1;
 }
 
 function readCorpus(file: string): string {
@@ -102,7 +99,7 @@ function readCorpus(file: string): string {
 }
 
 class Exploration {
-  failed = 0;
+  readonly failures: FailedScenarios;
   readonly #places: readonly Place[];
   readonly #program: string;
   readonly #explorer: Explorer;
@@ -116,8 +113,9 @@ class Exploration {
   ) {
     this.#places = places;
     this.#program = program;
+    this.failures = new FailedScenarios(failures, this.#progress);
     this.#explorer = new Explorer(worthsOf(places), seed, (text, failure) =>
-      this.#onFailure(failures, text, failure),
+      this.failures.add(text, failure),
     );
     this.#threads = Array.from({ length: jobs }, () => new HuntThread(program));
   }
@@ -165,7 +163,7 @@ class Exploration {
         : '';
     return `${operations} answers checked${speed}
 corpus of ${corpus.kept.length} scenarios, ${corpus.cases} cases, ${Math.ceil(corpus.cost / 1000)} million function calls: ${describeShares(this.reach())}
-${runs} scenarios: ${runs - this.failed} held, ${this.failed} failed
+${runs} scenarios: ${runs - this.failures.count} held, ${this.failures.count} failed
 `;
   }
 
@@ -209,17 +207,6 @@ ${runs} scenarios: ${runs - this.failed} held, ${this.failed} failed
     writeCorpus(
       file,
       corpus.ranked().map(({ text }) => text),
-    );
-  }
-
-  #onFailure(folder: string, text: string, { check, message }: Failure): void {
-    if (++this.failed > SAVED_FAILURES_MAX) return;
-    const file = join(folder, `${createHash('sha1').update(text).digest('hex').slice(0, 8)}.json`);
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(file, text);
-    this.#progress.end();
-    process.stdout.write(
-      `FAILED: ${check}: ${message.split('\n')[0].slice(0, 200)}\n  ${SIM} shrink ${quoted(file)}\n`,
     );
   }
 }

@@ -49,6 +49,11 @@ const COMMANDS: Readonly<Record<string, Entry>> = {
     needsClone: true,
     load: async () => (await import('./explore.ts')).exploreCommand,
   },
+  recoveries: {
+    what: 'interrupt each recovery at each of its packets and syncs',
+    needsClone: true,
+    load: async () => (await import('./recoveries.ts')).recoveriesCommand,
+  },
   mutants: {
     what: 'plant known bugs and count the seeds that find them',
     needsClone: true,

@@ -2,6 +2,7 @@
 
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
+import { partsWithShortOnes } from '../explore/hunt_parts.ts';
 import { drawFunctions } from '../mutants/blind_draw.ts';
 import { findMutant, readMutants } from '../mutants/find.ts';
 import { finderOf } from '../mutants/finders.ts';
@@ -11,6 +12,7 @@ import { MUTANTS } from '../mutants/index.ts';
 import type { Mutant } from '../mutants/mutant.ts';
 import { type Hunt, Hunter, type HuntLimits, MutantDoesNotRun } from '../mutants/runner.ts';
 import { median } from '../percentile.ts';
+import { PROFILES } from '../world/profiles/all.ts';
 import { count, refuse, UsageError } from './arguments.ts';
 import { generatedCommand } from './generated.ts';
 
@@ -20,11 +22,12 @@ Plants known bugs, one at a time, and runs the corpus and then seeds until one f
 The part that is known to find a bug goes first (sim/mutants/finders.ts), and all parts then get the same limits again.
 
   --list           print the names, one a line
-  --file FILE      hunt the bugs of a JSON file instead: a list of {name, file, find, replace}
+  --file FILE      hunt the bugs of a JSON file instead: a list of {name, file, find, replace}; may be repeated
   --seeds N        seeds per bug, at most                  (default 500)
   --seconds S      time per bug, at most                   (default 60)
   --storm-ms MS    as in a run                             (default 20000)
   --no-trials      only the general world, without short scenarios, profiles and trials
+  --only WORD      only the parts whose names have this word, such as recoveries, corpus or trial
   --jobs J         bugs hunted at a time                   (default: cores)
   --shrink S       make the schedule of each run that failed small, for S seconds  (default: do not)
   --json           the scoreboard as JSON
@@ -32,6 +35,7 @@ The part that is known to find a bug goes first (sim/mutants/finders.ts), and al
 To measure the simulator with bugs that it was not built for:
 
   --functions N    print so many random functions for a reviewer to write bugs into; --draw says which
+  --needing-faults only the bugs that their file marks with needsFault
   --blind          give each bug exactly the runs that take --seconds of processor time without a bug
 
 With --generated, bugs that nobody thought of: small changes drawn from the sources. What the simulator does not find is
@@ -53,7 +57,9 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
     allowPositionals: true,
     options: {
       list: { type: 'boolean' },
-      file: { type: 'string' },
+      file: { type: 'string', multiple: true },
+      'needing-faults': { type: 'boolean' },
+      only: { type: 'string' },
       functions: { type: 'string' },
       blind: { type: 'boolean' },
       seeds: { type: 'string' },
@@ -87,6 +93,7 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
   const limits = {
     // Only the general world's runs are shrunk.
     hasShortScenarios: values.shrink === undefined,
+    only: values.only,
     isBlind: values.blind === true,
     seeds: count(values.seeds, 'seeds', 500, 1),
     seconds: count(values.seconds, 'seconds', 60),
@@ -94,10 +101,14 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
     trials: values['no-trials'] === true ? ('none' as const) : ('all' as const),
     shrinkSeconds: values.shrink === undefined ? null : count(values.shrink, 'shrink', 0),
   };
+  if (values.only !== undefined) {
+    refuse(values, ['shrink', 'no-trials'], 'hunts only in the general world, so it does not go with --only');
+    checkOnly(values.only);
+  }
   const jobs = count(values.jobs, 'jobs', availableParallelism(), 1);
   const names = positionals.filter((name) => fileOfName(name) !== null);
   if (values.generated !== undefined || names.length > 0) {
-    refuse(values, ['shrink'], 'is for known bugs');
+    refuse(values, ['shrink', 'needing-faults'], 'is for known bugs');
     if (names.length < positionals.length || (values.generated !== undefined && names.length > 0))
       throw new UsageError('generated bugs are hunted by themselves: give either --generated or their names');
     const drawn = { count: count(values.generated, 'generated', 0, 1), draw: values.draw ?? '1' };
@@ -111,7 +122,9 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
     });
   }
   refuse(values, ['draw', 'results', 'no-tests'], 'is for generated bugs: say how many with --generated');
-  const chosen = values.file === undefined ? choose(positionals) : readMutants(values.file, positionals);
+  const named = values.file === undefined ? choose(positionals) : readMutants(values.file, positionals);
+  const chosen = named.filter(({ needsFault }) => needsFault || !values['needing-faults']);
+  if (chosen.length === 0) throw new UsageError('none of these bugs is marked with needsFault');
   const hunter = new Hunter(chosen);
   const startedAt = performance.now();
   const hunts: Hunt[] = [];
@@ -132,12 +145,22 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
 
 async function huntOne(hunter: Hunter, mutant: Mutant, limits: HuntLimits): Promise<Hunt> {
   // Only the general world can be shrunk.
-  const isFree = limits.trials === 'all' && limits.shrinkSeconds === null && MUTANTS.includes(mutant);
+  const isFree =
+    limits.trials === 'all' &&
+    limits.shrinkSeconds === null &&
+    limits.only === undefined &&
+    MUTANTS.includes(mutant);
   const part = isFree ? finderOf(mutant.name) : undefined;
   const first = part === undefined ? null : await hunter.hunt(mutant, { ...limits, part });
   if (first?.found) return first;
   const hunt = await hunter.hunt(mutant, limits);
   return { ...hunt, seconds: hunt.seconds + (first?.seconds ?? 0) };
+}
+
+function checkOnly(word: string): void {
+  const parts = [...partsWithShortOnes(1), ...PROFILES.map(({ name }) => `${name} profile`)];
+  if (!parts.some((part) => part.includes(word)))
+    throw new UsageError(`--only: no part of a seed has '${word}' in its name`);
 }
 
 function choose(names: readonly string[]): readonly Mutant[] {

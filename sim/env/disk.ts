@@ -165,6 +165,11 @@ export class SimDisk {
     this.#drive.setSickness(sickness);
   }
 
+  /** Only the next sync takes this much longer, so later ones may end before it. */
+  delayNextSync(us: number): void {
+    this.#drive.nextSyncDelayUs = us;
+  }
+
   /** From now on each sync takes `factor` times as long. */
   setSlowness(factor: number): void {
     this.#drive.slowness = factor;

@@ -1,8 +1,9 @@
-/** Short scenarios as parts of a bug hunt: first the corpus, and with each seed some new ones. They get no feedback from the bug's place. */
+/** Short scenarios as parts of a bug hunt: the corpus, and with each seed some interrupted recoveries and new scenarios. They get no feedback from the bug's place. */
 
 import { SimRandom } from '../env/random.ts';
 import { DIRECTED_PARTS, partsOf } from '../world/parts.ts';
 import { linesOfCorpus } from './corpus_file.ts';
+import { playAnyRecovery } from './recoveries/play_recovery.ts';
 import { type Played, playShortScenario } from './run/short_run.ts';
 import { decodeShortScenario } from './scenario_file.ts';
 import { playMutation, playNew } from './search/mutate.ts';
@@ -11,7 +12,9 @@ import type { ShortScenario } from './short_scenario.ts';
 /** Small parts let a hunt skip more of those that never enter the bug's function. */
 const REPLAYED_AT_ONCE = 8;
 const PARTS_OF_A_SEED = 16;
-const PART = /^(corpus|short scenarios) (\d+)$/;
+const RECOVERY_PARTS_OF_A_SEED = 8;
+const RECOVERIES_AT_ONCE = 6;
+const PART = /^(corpus|short scenarios|recoveries) (\d+)$/;
 
 let lines: readonly string[] | undefined;
 
@@ -25,10 +28,17 @@ export function partsWithShortOnes(seed: number): string[] {
   const named = (name: string, length: number): string[] =>
     Array.from({ length }, (_none, at) => `${name} ${at + 1}`);
   const own = [...named('short scenarios', PARTS_OF_A_SEED), ...partsOf(String(seed))];
-  if (seed > 1) return own;
+  const recoveries = named('recoveries', RECOVERY_PARTS_OF_A_SEED);
+  if (seed > 1) return [...recoveries, ...own];
   const replayed = named('corpus', Math.ceil(corpus().length / REPLAYED_AT_ONCE));
   return [
-    ...new Set([...replayed.slice(0, (2 * replayed.length) / 3), ...DIRECTED_PARTS, ...replayed, ...own]),
+    ...new Set([
+      ...recoveries,
+      ...replayed.slice(0, (2 * replayed.length) / 3),
+      ...DIRECTED_PARTS,
+      ...replayed,
+      ...own,
+    ]),
   ];
 }
 
@@ -48,6 +58,11 @@ function* runsOf(seed: string, part: string): Iterable<Played> {
     const end = Number(number) * REPLAYED_AT_ONCE;
     for (const line of corpus().slice(end - REPLAYED_AT_ONCE, end))
       yield playShortScenario(decodeShortScenario(line));
+    return;
+  }
+  if (name === 'recoveries') {
+    for (let at = 0; at < RECOVERIES_AT_ONCE; at++)
+      yield playAnyRecovery(new SimRandom(`${seed}/${part}/${at}`));
     return;
   }
   for (const [at, way] of (

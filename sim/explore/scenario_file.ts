@@ -126,7 +126,13 @@ function checkStep(step: Step): void {
     expect(MISHAPS.includes(step.mishap), `\`mishap\` is not one of ${MISHAPS.join(', ')}`);
     expect(isCount(step.after), '`after` is not a whole number');
     expect((step.among ?? 'calls') === 'calls', '`among` is not "calls"');
-  } else expect('heal' in step, 'it has none of send, say, act, waitMs, fault, mishap and heal');
+  } else if ('pass' in step) expect(isCount(step.pass), '`pass` is not a whole number');
+  else if ('until' in step) expect(typeof step.until === 'string', '`until` is not a text');
+  else
+    expect(
+      'heal' in step || 'serve' in step,
+      'it has none of send, say, act, waitMs, fault, mishap, pass, until, serve and heal',
+    );
 }
 
 function expect(holds: boolean, otherwise: string): void {

@@ -33,9 +33,13 @@ export interface Setup {
 
 export const CLIENT_ACTS = ['leave', 'half-close', 'stall', 'read'] as const;
 
-/** At a sync, the disk is the receiver, and a fault of a connection does nothing. */
+/**
+ * At a sync, the disk is the receiver, and a fault of a connection does nothing. `late` lasts long enough for an election. `slow`
+ * lasts only long enough for later packets and syncs to overtake this one.
+ */
 export const MISHAPS = [
   'late',
+  'slow',
   'fin',
   'reset',
   'silence',
@@ -57,6 +61,12 @@ export type Step =
   | { readonly fault: FaultAction }
   /** Lets so many packets and syncs pass, and hits the next. `calls` are the packets between nodes and the proxy or a driver. */
   | { readonly mishap: Mishap; readonly after: number; readonly among?: 'calls' }
+  /** Runs until this many packets and syncs have happened. */
+  | { readonly pass: number }
+  /** Runs until a node reaches this coverage mark, for some seconds at most. */
+  | { readonly until: string }
+  /** The faults last. If a majority is left, it must finish its work and serve: see `checks/majority.ts`. */
+  | { readonly serve: true }
   /** Ends all faults, and waits until the cluster has recovered. */
   | { readonly heal: true };
 
@@ -82,6 +92,9 @@ export function describeStep(step: Step): string {
   if ('act' in step) return `${step.client}: ${step.act}`;
   if ('waitMs' in step) return `${step.waitMs} ms pass`;
   if ('fault' in step) return describeFault(step.fault);
+  if ('pass' in step) return `${step.pass} packets and syncs pass`;
+  if ('until' in step) return `time passes until ${step.until}`;
+  if ('serve' in step) return 'a majority must serve';
   return 'mishap' in step
     ? `after ${step.after} packets ${step.among ? 'of calls' : 'and syncs'}: ${step.mishap}`
     : 'all faults heal';

@@ -20,11 +20,15 @@ const EARLIER = join(ROOT, 'sim', 'mutants', 'blind');
 /** With its first and last line. */
 const LINES_MIN = 5;
 
+/** Those of all earlier draws. */
+export function blindBugs(): Mutant[] {
+  const files = readdirSync(EARLIER).flatMap((name) => (name.endsWith('.json') ? join(EARLIER, name) : []));
+  return readMutants(files, []);
+}
+
 /** Each as `file:first-last line`. */
 export function drawFunctions(count: number, draw: string): string[] {
-  const earlier = readdirSync(EARLIER).flatMap((name) =>
-    name.endsWith('.json') ? readMutants(join(EARLIER, name), []) : [],
-  );
+  const earlier = blindBugs();
   const all = GATED_FOLDERS.flatMap(sourcesIn).flatMap((file) => functionsIn(file, [...MUTANTS, ...earlier]));
   const random = new SimRandom(draw);
   return Array.from(

@@ -12,8 +12,15 @@ export function findMutant(name: string): Mutant {
   return found;
 }
 
-/** The bugs of a JSON file, or those of them with these names. @throws UsageError */
-export function readMutants(path: string, names: readonly string[]): Mutant[] {
+/** The bugs of some JSON files, or those of them with these names. @throws UsageError */
+export function readMutants(paths: readonly string[], names: readonly string[]): Mutant[] {
+  const bugs = paths.flatMap(readFile);
+  const unknown = names.find((name) => bugs.every((bug) => bug.name !== name));
+  if (unknown !== undefined) throw new UsageError(`${paths.join(' or ')} has no bug '${unknown}'`);
+  return bugs.filter(({ name }) => names.length === 0 || names.includes(name));
+}
+
+function readFile(path: string): Mutant[] {
   let all: unknown;
   try {
     all = JSON.parse(readFileSync(path, 'utf8').replace(/^\uFEFF/, ''));
@@ -26,7 +33,5 @@ export function readMutants(path: string, names: readonly string[]): Mutant[] {
   const bugs = isList ? (all as Mutant[]) : [];
   if (bugs.length === 0)
     throw new UsageError(`${path} is not a list of bugs, each with the texts ${fields.join(', ')}`);
-  const unknown = names.find((name) => bugs.every((bug) => bug.name !== name));
-  if (unknown !== undefined) throw new UsageError(`${path} has no bug '${unknown}'`);
-  return bugs.filter(({ name }) => names.length === 0 || names.includes(name));
+  return bugs;
 }

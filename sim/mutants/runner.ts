@@ -36,12 +36,14 @@ export interface HuntLimits {
   readonly stormMs: number;
   /** `none` runs only each seed's general cluster simulation, without its profiles and component trials. */
   readonly trials: 'all' | 'none';
-  /** Replays the corpus first, and adds short scenarios to each seed. */
+  /** Replays the corpus with the first seed, and adds interrupted recoveries and new short scenarios to each. */
   readonly hasShortScenarios?: boolean;
   /** Ends after the parts that take `seconds` of processor time without a bug. So skipping those that miss a bug's function gains it no time. */
   readonly isBlind?: boolean;
   /** Runs only this part of each seed that has it, such as `core trial`. */
   readonly part?: string;
+  /** Runs only the parts whose names contain this. */
+  readonly only?: string | undefined;
   /** Time for shrinking the failing run. Null skips shrinking. */
   readonly shrinkSeconds: number | null;
 }
@@ -211,17 +213,18 @@ export class Hunter {
   }
 
   async #partsOf(seed: number, limits: HuntLimits): Promise<Part[]> {
-    const names =
+    const all =
       limits.trials === 'none'
         ? [GENERAL_WORLD]
         : limits.hasShortScenarios
           ? partsWithShortOnes(seed)
           : partsOf(String(seed));
+    const names = all.filter((name) => name.includes(limits.only ?? ''));
     if (limits.part !== undefined || (this.#mutants.length < SURVEYED_BUGS_MIN && !limits.isBlind))
       return names
         .filter((name) => name === (limits.part ?? name))
         .map((name) => ({ name, ms: 0, entered: null }));
-    const key = `${seed} ${limits.stormMs} ${limits.trials} ${limits.hasShortScenarios} ${limits.isBlind && limits.seconds}`;
+    const key = `${seed} ${limits.stormMs} ${limits.trials} ${limits.hasShortScenarios} ${limits.only} ${limits.isBlind && limits.seconds}`;
     const survey = this.#surveys.get(key) ?? this.#survey(seed, names, limits);
     this.#surveys.set(key, survey);
     return await survey;

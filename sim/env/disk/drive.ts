@@ -52,6 +52,8 @@ export class Drive {
   slowness = 1;
   /** Counts changes of `slowness`, so that the end of a slow period does not undo a later change. */
   slownessSet = 0;
+  /** Added to the duration of the next sync alone. */
+  nextSyncDelayUs = 0;
   /** Each purpose has its own stream, so enabling one fault does not change the other draws. */
   readonly crashRandom: SimRandom;
   readonly #latencyRandom: SimRandom;
@@ -91,7 +93,8 @@ export class Drive {
 
   /** Calls `ended` after the duration of a sync of this kind. */
   afterSync(kind: SyncKind, ended: () => void): void {
-    const delayUs = delayUsOf(this.#sickness, kind);
+    const delayUs = delayUsOf(this.#sickness, kind) + this.nextSyncDelayUs;
+    this.nextSyncDelayUs = 0;
     if (delayUs === Number.POSITIVE_INFINITY) this.#hanging.push(() => this.afterSync(kind, ended));
     else this.scheduler.after(this.#drawSyncUs() + delayUs, ended);
   }

@@ -82,6 +82,11 @@ export class Channel {
     this.#isBlocked = isBlocked === 'blocked';
   }
 
+  /** The bytes of the packet that arrives next. */
+  get dueBytes(): Uint8Array {
+    return this.#pieces.first?.bytes ?? NO_BYTES;
+  }
+
   send(piece: Piece): void {
     if (this.#isCut) return;
     const arrivalUs = this.#weather.transmit(this.route, piece.bytes.length) + this.#weather.drawLatencyUs();

@@ -4,11 +4,12 @@ import type { Channel } from '../../env/network/channel.ts';
 import type { Link } from '../../env/network/link.ts';
 import { nodeOf } from '../../world/faults/faults.ts';
 import type { Mishap, Step } from '../short_scenario.ts';
-import type { RunState } from './state.ts';
-import { CLIENT_LINK } from './state.ts';
+import { CLIENT_LINK, type Point, type RunState } from './state.ts';
 
 /** Long enough for an election. */
 const LATE_US = 900_000;
+/** Several round trips and syncs, and less than a heartbeat. */
+const SLOW_US = 30_000;
 const RESTART_US = 2000;
 const CALL_ROUTE = /(proxy|driver)>node|^node\d>.*(proxy|driver)/;
 const SYNC = /^(node\d) sync(-directory)?$/;
@@ -29,14 +30,16 @@ export class Mishaps {
     this.#state = state;
     network.onPacket = (link, channel) => {
       const aimed = CALL_ROUTE.test(channel.route) ? this.#armedCalls.get(this.#calls++) : undefined;
-      if (aimed === undefined) this.#onPoint((mishap) => this.#hitPacket(mishap, link, channel));
+      if (aimed === undefined)
+        this.#onPoint(pointOf(channel), (mishap) => this.#hitPacket(mishap, link, channel));
       else this.#hitPacket(aimed, link, channel);
     };
     trace.probe = {
       onEvent: (label, name, a, b) => {
         probe?.onEvent(label, name, a, b);
         const host = label[0] === 'n' ? SYNC.exec(label)?.[1] : undefined;
-        if (host !== undefined) this.#onPoint((mishap) => this.#hitSync(mishap, host));
+        if (host !== undefined)
+          this.#onPoint({ node: nodeOf(host), packet: null }, (mishap) => this.#hitSync(mishap, host));
       },
     };
   }
@@ -55,7 +58,8 @@ export class Mishaps {
     for (const link of this.#silenced.splice(0)) link.reset();
   }
 
-  #onPoint(hit: (mishap: Mishap) => void): void {
+  #onPoint(point: Point | null, hit: (mishap: Mishap) => void): void {
+    this.#state.onPoint(point);
     const mishap = this.#armed.get(this.points++);
     if (mishap !== undefined) hit(mishap);
   }
@@ -67,9 +71,9 @@ export class Mishaps {
       this.#state.onFault(mishap, (mishap.includes(' ') ? [host] : [from, to]).map(nodeOf));
     else this.#state.onFault(CLIENT_LINK, [], mishap);
     if (mishap === 'fin') link.hangUp();
-    else if (mishap === 'late') {
+    else if (mishap === 'late' || mishap === 'slow') {
       channel.block();
-      this.#state.world.scheduler.after(LATE_US, () => channel.unblock());
+      this.#state.world.scheduler.after(mishap === 'late' ? LATE_US : SLOW_US, () => channel.unblock());
     } else if (mishap === 'silence') {
       for (const one of link.channels) one.cut();
       this.#silenced.push(link);
@@ -82,8 +86,9 @@ export class Mishaps {
     const { world } = this.#state;
     if (mishap === 'fin' || mishap === 'reset') return;
     this.#state.onFault(mishap, [nodeOf(host)]);
-    if (mishap === 'late' || mishap === 'silence') {
-      const { disk } = world.machine(nodeOf(host));
+    const { disk } = world.machine(nodeOf(host));
+    if (mishap === 'slow') disk.delayNextSync(SLOW_US);
+    else if (mishap === 'late' || mishap === 'silence') {
       disk.setSickness({ of: 'any', delayUs: Number.POSITIVE_INFINITY });
       if (mishap === 'late') world.scheduler.after(LATE_US, () => disk.setSickness(null));
     } else if (mishap === 'sender crashes')
@@ -99,4 +104,10 @@ export class Mishaps {
     if (mishap === 'receiver restarts')
       world.scheduler.after(RESTART_US, () => world.inject({ kind: 'boot', node }));
   }
+}
+
+function pointOf({ route, dueBytes }: Channel): Point | null {
+  const [from, to] = route.split('>');
+  if (!from.startsWith('node') || !to.startsWith('node')) return null;
+  return { node: nodeOf(to), packet: { sender: nodeOf(from), bytes: dueBytes } };
 }

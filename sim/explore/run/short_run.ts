@@ -19,6 +19,7 @@ import { ShardSafety } from '../../world/shards/shard_checks.ts';
 import { World } from '../../world/world.ts';
 import { leftoverOf, vectorHolderOf } from '../checks/at_rest.ts';
 import { KeyEvents } from '../checks/key_events.ts';
+import { checkMajorityServes } from '../checks/majority.ts';
 import { blocks } from '../checks/waiting_calls.ts';
 import { type CLIENT_ACTS, entranceOf, type ShortScenario, type Step } from '../short_scenario.ts';
 import { say } from '../talks/all.ts';
@@ -36,6 +37,8 @@ export const SHORT_SEED = 'short';
 const STEP_MS_MAX = 1500;
 /** Enough for a blocking command to arrive and find nothing. */
 const BLOCKED_MS = 60;
+/** The longest wait for a point or a mark. */
+const WAIT_MS_MAX = 20_000;
 const LOOK_MS = 20;
 /** The manual promises `expired` within a second, and everything else sooner. */
 const UNDISTURBED_MS = 1500;
@@ -128,6 +131,9 @@ class ShortRun {
     if ('waitMs' in step) this.#state.world.advance(step.waitMs);
     else if ('fault' in step) this.#control.inject(step.fault);
     else if ('mishap' in step) mishaps.arm(step);
+    else if ('pass' in step) this.#state.runUntil(WAIT_MS_MAX, () => mishaps.points >= before + step.pass);
+    else if ('until' in step) this.#awaitMark(step.until);
+    else if ('serve' in step) checkMajorityServes(this.harness);
     else if ('heal' in step) this.#control.recover();
     else if (!this.harness.admits(step.client)) return 0;
     else if ('send' in step) this.#send(step);
@@ -165,6 +171,12 @@ class ShortRun {
       () => hasSetting(setup, 'blackout') && world.phases.checkFiles(),
     ];
     for (const phase of phases) if (!world.failed) phase();
+  }
+
+  #awaitMark(name: string): void {
+    const { marks } = this.#state;
+    marks.delete(name);
+    this.#state.runUntil(WAIT_MS_MAX, () => marks.has(name));
   }
 
   #clientOf(name: string): RespClient | DriverClient {

@@ -21,11 +21,19 @@ const CLIENTS_HOST = 'clients';
 export const CLIENT_LINK = 'client link';
 
 /** These end by themselves within a second. */
-const BRIEF_FAULTS = /^(late|fin|reset|receiver restarts|receiver pauses)$/;
+const BRIEF_FAULTS = /^(late|slow|fin|reset|receiver restarts|receiver pauses)$/;
 /** Each fault may cost a call a second or two. */
 const FAULTS_OF_A_CALL_MAX = 3;
 /** Longer than the timeouts of the proxy and a driver, so an older fault cannot have delayed a call that ends now. */
 const CALL_US = 12_000_000;
+
+/** A sync, or a packet between nodes. */
+export interface Point {
+  /** The node that syncs or receives. */
+  readonly node: number;
+  /** Null for a sync. */
+  readonly packet: { readonly sender: number; readonly bytes: Uint8Array } | null;
+}
 
 export class RunState implements Audited {
   readonly world: World;
@@ -51,6 +59,10 @@ export class RunState implements Audited {
   readonly openFaults = new Set<string>();
   /** For each open fault, the nodes of which any one alone could be its cause. */
   readonly culprits: (readonly number[])[] = [];
+  /** The coverage marks that nodes have reached in the steps. */
+  readonly marks = new Set<string>();
+  /** Null stands for a packet of a client. */
+  onPoint: (point: Point | null) => void = () => {};
 
   /** A fault has happened that need not end by itself. */
   #hasLastingFault = false;
@@ -61,6 +73,7 @@ export class RunState implements Audited {
     const hasTrueClocks = (): boolean => this.hasTrueClocks;
     this.world = world;
     this.setup = setup;
+    world.onMark = (_node, name) => this.marks.add(name);
     this.outside = world.attachOutside(CLIENTS_HOST);
     this.oracle = new Oracle({
       nowUs: () => world.scheduler.nowUs,

@@ -7,6 +7,7 @@ import { crc32 } from '../../../src/codec/crc32.ts';
 import { SimRandom } from '../../env/random.ts';
 import { isWords } from '../../model/request.ts';
 import type { Failure } from '../../world/result.ts';
+import { playAnyRecovery } from '../recoveries/play_recovery.ts';
 import type { Harness } from '../run/harness.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import { decodeShortScenario, encodeShortScenario } from '../scenario_file.ts';
@@ -20,7 +21,7 @@ import { playMutation, playNew, playTalks } from './mutate.ts';
 
 export type ExploreOrder = { readonly stepsFile?: string } & (
   | { readonly replay: string }
-  | { readonly draw: Speed | 'talks'; readonly seed: string }
+  | { readonly draw: Speed | 'talks' | 'recovery'; readonly seed: string }
   | { readonly mutate: string; readonly focus: number; readonly other: string; readonly seed: string }
 );
 
@@ -128,8 +129,10 @@ function obey(order: ExploreOrder, play: Player): Played {
     return play(scenario, () => scenario.steps);
   }
   const random = new SimRandom(order.seed);
-  if ('draw' in order)
+  if ('draw' in order) {
+    if (order.draw === 'recovery') return playAnyRecovery(random, play);
     return order.draw === 'talks' ? playTalks(random, play) : playNew(random, order.draw, play);
+  }
   const parent = { ...decodeShortScenario(order.mutate), focus: order.focus };
   return playMutation(parent, decodeShortScenario(order.other), random, play);
 }

@@ -12,7 +12,7 @@ import type { Explored, ExploreOrder } from './explore_worker.ts';
 import { everyMishap } from './mutate.ts';
 import { trimmed } from './smaller.ts';
 
-const SHARES = { fast: 28, full: 15, talks: 12, mutate: 23, trim: 18, sweep: 4 };
+const SHARES = { recovery: 52, fast: 12, full: 7, talks: 5, mutate: 12, trim: 10, sweep: 2 };
 type Way = keyof typeof SHARES;
 
 /** A sweep replays its scenario for each mishap at each point, so that must be short. */
@@ -27,7 +27,15 @@ export class Explorer {
   operations = 0;
   /** The operations of the runs at the fast speed. */
   fastOperations = 0;
-  readonly spentMs: Record<Way, number> = { fast: 0, full: 0, talks: 0, mutate: 0, trim: 0, sweep: 0 };
+  readonly spentMs: Record<Way, number> = {
+    recovery: 0,
+    fast: 0,
+    full: 0,
+    talks: 0,
+    mutate: 0,
+    trim: 0,
+    sweep: 0,
+  };
   readonly #random: SimRandom;
   readonly #onFailure: (text: string, failure: Failure) => void;
   /** How often each has been trimmed in vain. */
@@ -64,7 +72,7 @@ export class Explorer {
   #orderOf(way: Way): ExploreOrder {
     const [corpus, random] = [this.corpus, this.#random];
     const seed = `${random.seed}/${++this.#orders}`;
-    if (way === 'fast' || way === 'full' || way === 'talks') return { draw: way, seed };
+    if (way === 'recovery' || way === 'fast' || way === 'full' || way === 'talks') return { draw: way, seed };
     const swept = way === 'sweep' ? this.#nextSwept() : undefined;
     if (swept !== undefined) return { replay: encodeShortScenario(swept) };
     if (way === 'trim') return { replay: encodeShortScenario(this.#nextTrimmed()) };

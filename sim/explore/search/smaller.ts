@@ -4,7 +4,7 @@ import type { SimRandom } from '../../env/random.ts';
 import { Reducer, type ShrinkOptions, type Shrunk } from '../../world/reducer.ts';
 import { SETTINGS } from '../run/settings.ts';
 import { playShortScenario } from '../run/short_run.ts';
-import type { ShortScenario } from '../short_scenario.ts';
+import type { ShortScenario, Step } from '../short_scenario.ts';
 
 const OPTIONAL = ['settings', 'tiny', 'maybes', 'events', 'revision', 'spares', 'splits'] as const;
 
@@ -75,11 +75,17 @@ export function trimmed(
   return {
     ...scenario,
     steps: steps.flatMap((step, at) => {
+      if ('serve' in step) return step;
       // The step after the last useful one may be what shows a wrong effect.
       if (at > last + 1 && last >= 0) return [];
-      if (profits[at] > lossMin || (keepsState && ('send' in step || 'fault' in step)) || 'mishap' in step)
+      if (profits[at] > lossMin || (keepsState && ('send' in step || 'fault' in step)) || isTiming(step))
         return step;
       return 'waitMs' in step && step.waitMs > 100 ? { waitMs: step.waitMs >> 2 } : [];
     }),
   };
+}
+
+/** Such a step reaches little itself, but decides what the next ones hit. */
+function isTiming(step: Step): boolean {
+  return 'mishap' in step || 'pass' in step || 'until' in step;
 }

@@ -191,6 +191,11 @@ export class StepDraws {
   }
 
   *#send(client = this.#freeClient()): Iterable<Step> {
+    yield this.#sending(client, this.requests(client));
+  }
+
+  /** One pipeline. A client whose name begins with `a` may have limited rights, and one with `b` a session. */
+  requests(client: string): Request[] {
     const [random, generator] = [this.#random, this.#generator];
     const isDriver = entranceOf(client).way === 'driver';
     const way = isDriver ? 'driver' : client.startsWith('b') ? 'session' : 'connection';
@@ -206,7 +211,7 @@ export class StepDraws {
       if ('watch' in request.action) break;
       isWatching = false;
     }
-    yield this.#sending(client, requests);
+    return requests;
   }
 
   /** A request or an answer of the proxy or a driver is lost or late, so they repeat it. That needs no election. */

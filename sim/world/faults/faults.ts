@@ -74,6 +74,14 @@ export function isFault(fault: FaultAction): boolean {
   );
 }
 
+/** Both directions between the node and each of the others. */
+export function routesBetween(node: number, others: readonly number[]): Route[] {
+  return others.flatMap((other): Route[] => [
+    [other, node],
+    [node, other],
+  ]);
+}
+
 export function hostOf(node: number): string {
   return `node${node}`;
 }

@@ -3,9 +3,9 @@
 import { ANY_ERROR, DENIED } from '../../../model/execute.ts';
 import { inAnyOrder, Refusal, type Reply } from '../../../model/reply.ts';
 import { PROXY_HOST } from '../../../world/audit/sim_proxy.ts';
+import { routesBetween } from '../../../world/faults/faults.ts';
 import { hasSetting } from '../../run/settings.ts';
 import { CLIENT_LINK } from '../../run/state.ts';
-import { routesBetween } from '../helpers/cluster.ts';
 import { DriverLine, PING, subscription } from '../helpers/driver_line.ts';
 import { numbered } from '../helpers/lists.ts';
 import { BUCKET, PROMPT_MS, RespLine, SILENCE_MS, USER, type Visit, visit } from '../helpers/visit.ts';

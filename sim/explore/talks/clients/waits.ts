@@ -2,8 +2,9 @@
 
 import { ANY_ERROR } from '../../../model/execute.ts';
 import { type Expected, Refusal } from '../../../model/reply.ts';
+import { routesBetween } from '../../../world/faults/faults.ts';
 import { ANY_LIST, ANYTHING, expectStrictly, NO_ERROR, query } from '../helpers/cases.ts';
-import { inject, routesBetween } from '../helpers/cluster.ts';
+import { inject } from '../helpers/cluster.ts';
 import { send } from '../helpers/commands.ts';
 import { times } from '../helpers/lists.ts';
 import {

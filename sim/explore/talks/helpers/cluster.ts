@@ -1,7 +1,7 @@
 /** The cluster's true state, and the faults that talks inject into it. */
 
 import { shardOfGroup } from '../../../../src/kv/shard/shard_group.ts';
-import { type FaultAction, isFault, type Route } from '../../../world/faults/faults.ts';
+import { type FaultAction, isFault } from '../../../world/faults/faults.ts';
 import { slotOfKey } from '../../../world/oracle/timeline.ts';
 import { INTERRUPTED, type Talk } from '../talk.ts';
 
@@ -49,12 +49,4 @@ export function wallMsOf({ state }: Talk): number {
 export function inject({ state }: Talk, fault: FaultAction): void {
   if (isFault(fault)) state.onFault(fault.kind, 'node' in fault ? [fault.node] : []);
   state.world.inject(fault);
-}
-
-/** Both directions between the node and each of the others. */
-export function routesBetween(node: number, others: readonly number[]): Route[] {
-  return others.flatMap((other): Route[] => [
-    [other, node],
-    [node, other],
-  ]);
 }

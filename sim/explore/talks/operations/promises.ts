@@ -3,8 +3,9 @@
 import { DENIED } from '../../../model/execute.ts';
 import { ErrorReply, matches, type Reply } from '../../../model/reply.ts';
 import type { Words } from '../../../model/syntax.ts';
+import { routesBetween } from '../../../world/faults/faults.ts';
 import { FUNCTIONS } from '../clients/functions.ts';
-import { routesBetween, SPREAD_MS, shardsOf } from '../helpers/cluster.ts';
+import { SPREAD_MS, shardsOf } from '../helpers/cluster.ts';
 import { times } from '../helpers/lists.ts';
 import { AT_NODES, doubtedTopics, preferring, SCRATCH, type Talk, type Topic, talk } from '../talk.ts';
 

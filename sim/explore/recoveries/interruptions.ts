@@ -1,0 +1,65 @@
+/** The second events that interrupt a recovery. Each follows one of its packets or syncs. */
+
+import { routesBetween } from '../../world/faults/faults.ts';
+import type { World } from '../../world/world.ts';
+import type { Mishap, Step } from '../short_scenario.ts';
+import { isolation, restart } from './fault_steps.ts';
+import type { Traffic } from './traffic.ts';
+
+export interface Scene {
+  readonly world: World;
+  readonly traffic: Traffic;
+  /** The node that has got the packet or begun the sync. */
+  readonly node: number;
+  /** The packet's sender. For a sync, the leader or another node. */
+  readonly peer: number;
+}
+
+export interface Interruption {
+  readonly name: string;
+  /** Hits the packet or sync itself. */
+  readonly mishap?: Mishap;
+  readonly steps: (scene: Scene) => Iterable<Step>;
+}
+
+/** Enough for an election. */
+const ISOLATED_MS = 900;
+
+export const INTERRUPTIONS: readonly Interruption[] = [
+  { name: 'crash', steps: ({ node }) => [{ fault: { kind: 'crash', node } }] },
+  { name: 'peer-crash', steps: ({ peer }) => [{ fault: { kind: 'crash', node: peer } }] },
+  { name: 'restart', steps: ({ node }) => restart('kill', [node]) },
+  {
+    name: 'blackout',
+    steps: ({ world }) =>
+      restart(
+        'crash',
+        world.machines.flatMap(({ id }) => (world.members.isWanted(id) ? id : [])),
+      ),
+  },
+  {
+    name: 'transfer',
+    steps: ({ world, node, peer }) => [
+      { fault: { kind: 'command', node, text: `MEMBER TRANSFER ${world.leader() === node ? peer : node}` } },
+    ],
+  },
+  {
+    name: 'deposed-leader',
+    *steps({ world, traffic, node, peer }) {
+      const leads = (id: number): boolean =>
+        [...(world.machine(id).node?.groups.values() ?? [])].some(({ replica }) => replica.isLeader);
+      const { cut, join } = isolation(world, [node, peer].find(leads) ?? world.leader() ?? node);
+      yield* cut;
+      yield* traffic.inFlight();
+      yield { waitMs: ISOLATED_MS };
+      yield* traffic.inFlight();
+      yield* join;
+    },
+  },
+  {
+    name: 'cut-link',
+    steps: ({ node, peer }) => [{ fault: { kind: 'cut', routes: routesBetween(node, [peer]) } }],
+  },
+  { name: 'broken-connection', steps: ({ node, peer }) => [{ fault: { kind: 'reset', node, peer } }] },
+  { name: 'overtaken', mishap: 'slow', steps: ({ traffic }) => traffic.inFlight() },
+];

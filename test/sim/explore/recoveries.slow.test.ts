@@ -1,0 +1,32 @@
+/** A sample of what `npm run sim -- recoveries` does in full. */
+import { expect, it } from 'vitest';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { SERVED_MARK } from '../../../sim/explore/checks/majority.ts';
+import { INTERRUPTIONS } from '../../../sim/explore/recoveries/interruptions.ts';
+import { interruptRecovery, surveyRecovery } from '../../../sim/explore/recoveries/play_recovery.ts';
+import { RECOVERIES } from '../../../sim/explore/recoveries/recoveries.ts';
+import { playShortScenario } from '../../../sim/explore/run/short_run.ts';
+import { encodeShortScenario, parseShortScenario } from '../../../sim/explore/scenario_file.ts';
+import { runs } from '../../long.ts';
+
+const SAMPLE = runs(2);
+
+it.each(
+  RECOVERIES.map((recovery, at) => ({ ...recovery, at })),
+)('the recovery $name happens, and survives second events', (recovery) => {
+  const { pointNumbers, result } = surveyRecovery(recovery, '1');
+  expect(result).toMatchObject({ failure: null, marks: expect.arrayContaining([SERVED_MARK]) });
+  const random = new SimRandom(recovery.name);
+  for (let count = 0; count < SAMPLE; count++) {
+    const pointNumber = random.pick(pointNumbers);
+    const second = INTERRUPTIONS[(recovery.at * SAMPLE + count) % INTERRUPTIONS.length];
+    const { failure } = interruptRecovery(recovery, '1', pointNumber, second).result;
+    expect(failure, `${second.name} at ${pointNumber}`).toBeNull();
+  }
+});
+
+it('the file of an interrupted recovery replays the same run', () => {
+  const { scenario, result } = interruptRecovery(RECOVERIES[0], 'file', 30, INTERRUPTIONS[0]);
+  const again = playShortScenario(parseShortScenario(encodeShortScenario(scenario), 'f'));
+  expect(again.result).toMatchObject({ failure: null, hash: result.hash });
+});
