@@ -90,13 +90,16 @@ function start(place: 'here' | 'container', ...args: readonly string[]): Talker 
   return talker;
 }
 
-async function openUnlessLocked(directory: string): Promise<Database | null> {
-  try {
-    return await open(directory);
-  } catch (error) {
-    if (error instanceof EnvelopeError && error.code === 'LOCKED') return null;
-    throw error;
-  }
+/** A container's process exits a moment after the container was killed. */
+function openOnceFree(): Promise<Database> {
+  return eventually('the end of the containers', 20_000, async () => {
+    try {
+      return await open(root);
+    } catch (error) {
+      if (error instanceof EnvelopeError && error.code === 'LOCKED') return null;
+      throw error;
+    }
+  });
 }
 
 describe.skipIf(!isolated)('in two containers', () => {
@@ -115,8 +118,7 @@ describe.skipIf(!isolated)('in two containers', () => {
     first.say('a');
     expect(await first.hear('')).toBe('written');
     await first.kill();
-    // The test killed the container. The process inside exits a moment later.
-    const store = await eventually('the end of the first', 20_000, async () => await openUnlessLocked(root));
+    const store = await openOnceFree();
     expect(store.bucket().get('a')).toBe('kept');
     await store.close();
   });
@@ -134,7 +136,7 @@ describe.skipIf(!isolated)('in two containers', () => {
     expect(await second.hear('')).toBe('written');
     await first.kill();
     await second.kill();
-    const store = await open(root);
+    const store = await openOnceFree();
     expect(['a', 'b', 'c'].map((key) => store.bucket().get(key))).toEqual(['kept', undefined, 'kept']);
     await store.close();
   });
