@@ -1,6 +1,6 @@
 /**
- * Encodes MessagePack. The bytes equal the library's, which encodes whatever is not an array, a short name, a byte string or a
- * common number. Only a long text that begins with a byte order mark differs: see `losesFirstMark`.
+ * Encodes MessagePack. The bytes equal the library's, which encodes whatever is not an array, a short name, a very long text, a byte
+ * string or a common number. Only a long text that begins with a byte order mark differs: see `losesFirstMark`.
  *
  * A value can also be encoded in parts, so that a long byte string is sent without a copy. Copying 16 MiB blocks the event loop
  * for 12 ms.
@@ -21,6 +21,7 @@ const KEPT_BYTES_MAX = { copied: 4 * 1024 * 1024, uncopied: 256 * 1024 } as cons
 const BYTE_ORDER_MARK = '\ufeff';
 const MARK_KEEPING_BYTES_MAX = 200;
 const FIX_STRING_BYTES_MAX = 31;
+const STRING_32_BYTES_MIN = 0x10000;
 /** Room for any value that is not a byte string or left to the library, and for a byte string's header. */
 const SHORT_BYTES_MAX = 1 + FIX_STRING_BYTES_MAX;
 
@@ -98,8 +99,8 @@ export class Packer {
     for (let at = 0; at < length; at++) this.write(items[at]);
   }
 
-  #byteString(value: Uint8Array): void {
-    this.#sized(PackType.Bytes8, value.length);
+  #byteString(value: Uint8Array, type8: number = PackType.Bytes8): void {
+    this.#sized(type8, value.length);
     if (value.length < UNCOPIED_BYTES.value || this.#longBytes === 'copied') this.#append(value);
     else this.#parts.push(this.takeBytes().slice(), value);
   }
@@ -112,11 +113,17 @@ export class Packer {
       units |= unit;
       bytes[start + 1 + at] = unit;
     }
-    if (units >= 0x80) this.#other(losesFirstMark(text) ? BYTE_ORDER_MARK + text : text);
+    if (units >= 0x80) this.#otherText(losesFirstMark(text) ? BYTE_ORDER_MARK + text : text);
     else {
       bytes[start] = PackType.FixString + text.length;
       this.at += 1 + text.length;
     }
+  }
+
+  /** The library counts a text's bytes in a loop, and copies them once more. For 16 MiB that takes over 100 ms. */
+  #otherText(text: string): void {
+    if (text.length < STRING_32_BYTES_MIN) this.#other(text);
+    else this.#byteString(utf8(text), PackType.String8);
   }
 
   #number(value: number): void {

@@ -16,6 +16,20 @@ it.each([
   expect(parts.filter((part) => part === LONG).length).toBe(2);
 });
 
+it.each([
+  ['a', 65_535],
+  ['a', 65_536],
+  ['é€😀', 20_000],
+  ['\ud800a\udc00', 30_000],
+])('packs %j, repeated %i times, as the MessagePack library does', (text, count) => {
+  const value = [1, text.repeat(count), 'end'];
+  for (const longBytes of ['copied', 'uncopied'] as const) {
+    const packer = new Packer(longBytes);
+    packer.write(value);
+    expect(Buffer.from(concatBytes(packer.takeParts())).equals(encode(value))).toBe(true);
+  }
+});
+
 it('a packer never changes the bytes that it has given away with their head', () => {
   const packer = new Packer('uncopied', 8);
   const values = Array.from({ length: 200 }, (_none, at) => new Uint8Array(37 * at).fill(at));

@@ -151,6 +151,14 @@ describe('commands', () => {
     expect(second.take() + second.ask('EXISTS a\nKEYS *\nLIST BUCKETS\n')).toBe(':0\r\n*0\r\n+default\r\n');
   });
 
+  it('match the longest key by a pattern that escapes each byte, and refuse a pattern that is too long for any key', () => {
+    const client = cluster(1).connect(1);
+    const [key, pattern] = ['k'.repeat(65_536), '\\k'.repeat(65_536) + '*'.repeat(1024)];
+    client.ask(words('SET', key, 'v'));
+    expect(client.ask(words('KEYS', pattern))).toBe(words(key));
+    expect(client.ask(words('KEYS', `k${pattern}`))).toMatch(/the limit is 132096 \(max pattern bytes\)/);
+  });
+
   it('scan the keys of a bucket in order, page by page', () => {
     const rig = cluster(3);
     const client = rig.connect(1);

@@ -91,6 +91,17 @@ describe('a plain PUBLISH', () => {
     expect(client.ask('PUBSUB NUMSUB c')).toEqual(['c', 2]);
   });
 
+  it('is counted for each of thousands of channels, in their order', () => {
+    const { rig, client, other } = cluster();
+    const channels = Array.from({ length: 9000 }, (_none, at) => (at % 4096 === 0 ? 'c' : `own${at}`));
+    rig.client(other).ask('SUBSCRIBE own4095');
+    const counts: Record<string, number> = { c: 3, own4095: 1 };
+    expect(client.ask(['PUBSUB', 'NUMSUB', ...channels])).toEqual(
+      channels.flatMap((channel) => [channel, counts[channel] ?? 0]),
+    );
+    expect(client.ask('PUBSUB NUMSUB')).toEqual([]);
+  });
+
   it('waits briefly for a silent node, then not at all, and repeats nothing when it returns', () => {
     const { rig, client, heard, cut, timed, leader, follower, other } = cluster();
     cut(follower, other);

@@ -163,7 +163,7 @@ function badPath(): Invalid {
 function documentOf(keys: LiveKeys, { bucket, key }: OfKey): Edit {
   const found = keys.findValue(bucket, key);
   if (found === null) return { type: 'absent' };
-  const text = strictUtf8(found.copy());
+  const text = strictUtf8(found.value);
   return text === null ? { type: 'error', message: NOT_UTF8 } : { type: 'document', text };
 }
 

@@ -260,6 +260,10 @@ interface Pattern {
 }
 
 function parsePattern(match: Uint8Array, context: CommandContext): Pattern | Invalid {
+  // Each byte of a prefix may be escaped. Splitting the longest word would hold the event loop.
+  const bytesMax = 2 * context.keyBytes + GLOB_REST_BYTES_MAX;
+  if (match.length > bytesMax)
+    return invalid(`the pattern has ${match.length} bytes, the limit is ${bytesMax} (max pattern bytes)`);
   const { prefix, rest } = splitGlob(match);
   if (rest.length > GLOB_REST_BYTES_MAX) {
     return invalid(

@@ -29,6 +29,8 @@ export const SUBSCRIPTION_BYTES_MAX = 16 * 1024 * 1024;
 export const TOO_MANY = errorReply(
   `the subscriptions of a connection take at most ${SUBSCRIPTION_BYTES_MAX} bytes (max subscription bytes)`,
 );
+/** A peer's answer is decoded in one turn, so many channels are counted by several questions. */
+const COUNTED_AT_ONCE = 4096;
 const PREFIXES = { channel: '', pattern: 'p', shard: 's' };
 
 function subscribe(scope: Scope): TaskHandler<PubSubParts> {
@@ -108,11 +110,22 @@ function ask(
 }
 
 function countSubscribers(scope: Scope): TaskHandler<PubSubParts> {
-  return (names, client, { pubsub }, done) =>
-    ask(pubsub, client, { type: 'count', scope, names }, (answers) => {
-      const sumAt = (at: number): number => answers.reduce((sum, one) => sum + countOf(itemsOf(one)[at]), 0);
-      done(replyOf(names.flatMap((name, at) => [name, sumAt(at)])));
-    });
+  return (names, client, { pubsub }, done) => {
+    const items: Reply[] = [];
+    const countFrom = (first: number): void => {
+      const some = names.slice(first, first + COUNTED_AT_ONCE);
+      ask(pubsub, client, { type: 'count', scope, names: some }, (answers) => {
+        for (const [at, name] of some.entries())
+          items.push(
+            replyOf(name),
+            replyOf(answers.reduce((sum, one) => sum + countOf(itemsOf(one)[at]), 0)),
+          );
+        if (first + some.length < names.length) countFrom(first + some.length);
+        else done({ type: 'array', items });
+      });
+    };
+    countFrom(0);
+  };
 }
 
 function listNames(scope: Scope, reply: (names: Uint8Array[]) => Reply): TaskHandler<PubSubParts> {
