@@ -30,6 +30,8 @@ export class AttachedDisk implements Disk {
 
   list(directory: string): string[] {
     this.#life.check();
+    this.#drive.takeDescriptor('list', directory);
+    this.#drive.freeDescriptor();
     const found = this.#drive.names.directory(directory);
     if (found === null) throw this.#missing('list', `${directory}/`, directory);
     return namesIn(found);

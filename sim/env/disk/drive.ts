@@ -23,7 +23,7 @@ export type CrashPoint = 'before' | 'partly' | 'after';
 
 /**
  * A temporary shortage. With `space-at-sync`, appends succeed but syncs fail with EDQUOT and lose their data, as on NFS or
- * thin volumes. With `descriptors`, opening a file fails with EMFILE.
+ * thin volumes. With `descriptors`, opening a file or listing a directory fails with EMFILE.
  */
 export type Shortage = 'space-at-sync' | 'descriptors';
 

@@ -462,7 +462,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'vector-failed-survey-not-repeated',
-    what: 'vector indexes stay closed after startup hits a damaged table',
+    what: 'vector indexes stay closed after the search for their collections has failed once',
     file: 'src/kinds/vector_set/indexes.ts',
     find: 'this.#surveyAtMs = clock.monotonicMs() + RETRY_MS;',
     replace: '',

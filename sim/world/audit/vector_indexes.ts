@@ -15,9 +15,9 @@ import type { WorldState } from '../state.ts';
 import { SimWorkers, WORKER_FAILURE } from './sim_workers.ts';
 import { CHECKPOINT, indexProblem } from './vector_checks.ts';
 
-/** How many times a table tries a read before it reports damage. */
-const READ_ATTEMPTS = 5;
-const UNREADABLE_PERMILLE = 500;
+const SHORTAGE_PERMILLE = 500;
+/** In this many election timeouts, a cluster has mostly started and replayed its log. */
+const SHORTAGE_TIMEOUTS = 5;
 /** A failed index is tried again after ten seconds. */
 const PATIENCE_MS = 60_000;
 const PAUSE_MS_MAX = 1000;
@@ -49,21 +49,14 @@ export class VectorIndexes implements Actor {
 
   finish(): void {
     this.#checkIndexes();
-    const { atlas, options, lifecycle } = this.#world;
-    if (
-      options.nodes !== 3 ||
-      options.spares > 0 ||
-      options.audit?.isSplit ||
-      !this.#random.chance(UNREADABLE_PERMILLE)
-    )
-      return;
+    const { atlas, options, lifecycle, scheduler } = this.#world;
+    if (options.nodes !== 3 || options.spares > 0 || !this.#random.chance(SHORTAGE_PERMILLE)) return;
     const [victim] = atlas.minority;
-    this.#world.operate(victim, 'FLUSH');
-    // Without checkpoints or entries to apply, its first reads after the blackout are those that look for collections.
+    // After the blackout, one node has no file descriptor when it looks for its collections.
     lifecycle.hooks.onOpen = ({ id, disk }) => {
       if (id !== victim) return;
-      for (const path of disk.files()) if (CHECKPOINT.test(path)) disk.loseName(path);
-      for (let after = 1; after <= READ_ATTEMPTS; after++) disk.failRead({ kind: 'table', after });
+      disk.lack('descriptors');
+      scheduler.after(1000 * SHORTAGE_TIMEOUTS * options.timing.electionTimeoutMs, () => disk.restoreSpace());
     };
   }
 

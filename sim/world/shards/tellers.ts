@@ -6,6 +6,7 @@
  * each transfer counts once.
  */
 import { setRareProbe, sometimes } from '../../../src/base/rare.ts';
+import { coordinatorOf } from '../../../src/server/cluster/transactions/cross_shard.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
 import { encode } from '../audit/wire.ts';
@@ -22,6 +23,7 @@ const MOVE = "redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2]) return {re
 const WRITE_BYTES = 2000;
 const STEP_MS = 5;
 const [AIM_MS, AIM_STEPS] = [0.25, 400];
+const LOCK_AIM_MS = 1;
 /** A call may wait this many election timeouts, to notice a lost coordinator, and this many commits. */
 const [WAIT_TIMEOUTS, WAIT_COMMITS] = [2, 60];
 
@@ -88,9 +90,7 @@ export class Tellers {
       });
     }
     this.#serve(this.#random.between(electionTimeoutMs, 2 * electionTimeoutMs));
-    // The lowest node coordinates most rounds.
-    const victim = this.#random.pick([machines[0], this.#random.pick(machines)]);
-    if (this.#random.chance(700)) this.#serveUntilCommitAt(victim);
+    const victim = this.#chooseVictim(machines);
     this.#victim = victim;
     if (this.#random.chance(700)) victim.process.pause();
     else lifecycle.crash(victim);
@@ -108,6 +108,27 @@ export class Tellers {
       for (const teller of this.#tellers) if (teller.commands.length === 0) this.#send(teller);
       this.#step(stepMs);
     }
+  }
+
+  #chooseVictim(machines: readonly Machine[]): Machine {
+    const holder = this.#random.chance(400) ? this.#serveUntilLongLock(machines) : undefined;
+    if (holder !== undefined) return holder;
+    // The lowest node coordinates most rounds.
+    const victim = this.#random.pick([machines[0], this.#random.pick(machines)]);
+    if (this.#random.chance(700)) this.#serveUntilCommitAt(victim);
+    return victim;
+  }
+
+  /** Returns the coordinator of a lock whose patience is longer than a call may wait, if one comes soon. */
+  #serveUntilLongLock(machines: readonly Machine[]): Machine | undefined {
+    for (let steps = 0; steps < AIM_STEPS && !this.#world.failed; steps++) {
+      this.#serve(LOCK_AIM_MS, LOCK_AIM_MS);
+      const shards = machines.flatMap(({ node }) => node?.internals.shards.map.all ?? []);
+      const intents = shards.flatMap(({ state }) => [...(state?.intents ?? [])]);
+      const [txn] = intents.find(([, { patienceMs }]) => patienceMs > this.#boundMs) ?? [];
+      if (txn !== undefined) return machines.find(({ id }) => id === coordinatorOf(txn));
+    }
+    return undefined;
   }
 
   /** Stops while the commit of a round of this coordinator is under way, if one comes soon. */

@@ -4,6 +4,7 @@
  */
 
 import { CorruptionError, DiskError, toError } from '../../base/errors.ts';
+import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
@@ -280,6 +281,7 @@ export class VectorIndexes {
         this.#due.add(this.#surveyed);
       }
     } catch (error) {
+      sometimes('the search for vector collections fails');
       this.#surveyAtMs = clock.monotonicMs() + RETRY_MS;
       if (error instanceof CorruptionError) this.#options.onDamage(error);
       else if (!(error instanceof DiskError)) throw error;
