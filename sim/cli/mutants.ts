@@ -15,6 +15,7 @@ import { median } from '../percentile.ts';
 import { PROFILES } from '../world/profiles/all.ts';
 import { count, refuse, UsageError } from './arguments.ts';
 import { generatedCommand } from './generated.ts';
+import { ProgressLine } from './progress_line.ts';
 
 const HELP = `Usage: npm run mutants -- [NAME ...] [options]
 
@@ -129,15 +130,21 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
   const startedAt = performance.now();
   const hunts: Hunt[] = [];
   const width = Math.max(...chosen.map(({ name }) => name.length));
+  const progress = new ProgressLine();
   const onEnd = (hunt: Hunt | MutantDoesNotRun): void => {
     if (hunt instanceof MutantDoesNotRun) throw hunt;
     hunts.push(hunt);
+    progress.end();
     if (values.json !== true) process.stdout.write(`${formatHunt(hunt, width)}\n`);
+    progress.show(
+      () => `${hunts.length}/${chosen.length} bugs, ${hunts.filter(({ found }) => !found).length} not found`,
+    );
   };
   const hunting = limits.isBlind
     ? hunter.huntTogether(chosen, { ...limits, jobs }, (_mutant, end) => onEnd(end))
     : runInParallel(chosen, jobs, async (mutant) => onEnd(await huntOne(hunter, mutant, limits)));
   await hunting.finally(() => hunter.end());
+  progress.end();
   if (values.json === true) process.stdout.write(`${JSON.stringify(hunts, null, 2)}\n`);
   else process.stdout.write(summarize(hunts, (performance.now() - startedAt) / 1000));
   return hunts.every(({ found }) => found) ? 0 : 1;

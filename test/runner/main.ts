@@ -28,6 +28,7 @@ Without options: lint, types and the quick tests. docs/development.md says when 
   --record-costs  save the files' times in test/runner/costs.json, which orders the queue
 `;
 const REPORT = join(ROOT, 'node_modules/.cache/test-report.jsonl');
+const HUNT_REPORT = join(ROOT, 'node_modules/.cache/hunt-report.txt');
 /** The same for every commit, so that CI fails only for what the commit has changed. */
 const CI_SEEDS = { first: 2, count: 4 };
 /** The long run goes on past the first number until its seeds have reached every coverage mark. */
@@ -146,6 +147,7 @@ function hunt(): Step {
   return steps.hunt(
     MUTANTS.map(({ name }) => name).filter((name) => !NOT_FOUND.includes(name)),
     HUNT_SECONDS,
+    HUNT_REPORT,
   );
 }
 

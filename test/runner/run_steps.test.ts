@@ -135,3 +135,13 @@ it("names a campaign's failing seed at once, and keeps its progress out of the o
   const [, lines] = await linesOf([step('seeds', program, 8)]);
   expect(lines.slice(0, 2)).toEqual(['     seed 2 FAILED: panic', 'seed 2 FAILED: panic']);
 });
+
+it('names a bug that a hunt has missed at once, and keeps its progress out of the output', async () => {
+  const missed = 'second-vote  60.0 s  NOT FOUND in 9 seeds';
+  const program = `console.error('1/9 bugs, 0 not found\\n${missed}'); process.exitCode = 1`;
+  const [, lines] = await linesOf([step('hunt', program, 8)]);
+  expect(lines.slice(0, 2)).toEqual([
+    expect.stringMatching(/^ {5}second-vote .* NOT FOUND/),
+    expect.stringMatching(/^second-vote/),
+  ]);
+});

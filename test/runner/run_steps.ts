@@ -47,9 +47,9 @@ export interface StepOptions {
 export const PROGRESS = 'progress: ';
 /** A step's line that begins with this is shown at once. */
 export const FAILING = 'failing: ';
-/** The same two, as a campaign of the simulator prints them. */
-const SEEDS_DONE = /^\d+\/\d+ seeds, /;
-const SEED_FAILED = /^seed \S+ FAILED: /;
+/** The same two, as the simulator prints them in a campaign or a hunt. */
+const SIM_PROGRESS = /^\d+\/\d+ (seeds|bugs), /;
+const SIM_FAILURE = /^seed \S+ FAILED: | s {2}NOT FOUND in /;
 const LEFT_OUT = /^left out: .*/gm;
 const CLEAR_LINE = '\r\x1b[K';
 
@@ -77,9 +77,9 @@ export async function runSteps(steps: readonly Step[], options: StepOptions): Pr
     }, progressMs);
     const count = await step.check(async (args, node = process.execPath) => {
       const ended = await run(node, args, options.directory, (line) => {
-        if (SEED_FAILED.test(line)) print(`     ${line}`);
+        if (SIM_FAILURE.test(line)) print(`     ${line}`);
         if (line.startsWith(PROGRESS)) progress = line.slice(PROGRESS.length);
-        else if (SEEDS_DONE.test(line)) progress = line;
+        else if (SIM_PROGRESS.test(line)) progress = line;
         else if (line.startsWith(FAILING)) print(`     ${line}`);
         else return 'kept';
         return 'taken';

@@ -1,5 +1,5 @@
 /** The kinds of steps that `main.ts` puts together, and how each counts its passes and failures. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import type { FileReport } from './reporter.ts';
 import type { Count, Step } from './run_steps.ts';
 
@@ -73,11 +73,13 @@ export function corpusReplay(): Step {
   };
 }
 
-export function hunt(bugs: readonly string[], seconds: number): Step {
+/** @param report The file that gets the time of each bug. */
+export function hunt(bugs: readonly string[], seconds: number, report: string): Step {
   return {
     name: 'hunt of planted bugs',
     check: async (run) => {
       const { output } = await run([...SIM, 'mutants', ...bugs, '--seconds', String(seconds)]);
+      writeFileSync(report, output);
       const passed = output.match(/^\S+ .* found at seed /gm)?.length ?? 0;
       return { passed, failed: bugs.length - passed, failures: output.match(/^.* NOT FOUND .*/gm) ?? [] };
     },
