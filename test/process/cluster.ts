@@ -28,15 +28,19 @@ export class ProcessCluster {
   /** The output of the nodes, shown when a test fails. */
   log = '';
 
-  private constructor(ports: readonly number[], options: readonly string[]) {
+  private constructor(ports: readonly number[], options: readonly string[], parent: string) {
     this.ports = ports;
     this.options = options;
-    this.directory = mkdtempSync(join(tmpdir(), 'envelopedb-cluster-'));
+    this.directory = mkdtempSync(join(parent, 'envelopedb-cluster-'));
   }
 
-  /** Picks ports and creates an empty directory, but starts no node. */
-  static async prepare(options: readonly string[] = [], nodes = 3): Promise<ProcessCluster> {
-    return new ProcessCluster(await freePorts(nodes), options);
+  /** Picks ports and creates an empty directory in `parent`, but starts no node. */
+  static async prepare(
+    options: readonly string[] = [],
+    nodes = 3,
+    parent = tmpdir(),
+  ): Promise<ProcessCluster> {
+    return new ProcessCluster(await freePorts(nodes), options, parent);
   }
 
   /** @param options Passed to every node. */

@@ -6,6 +6,8 @@
  * In the long run, or with `ENVELOPEDB_DEFAULT_TIMEOUTS=1`, the nodes keep the default timeout. That needs a quiet machine, so
  * these tests run alone.
  */
+import { existsSync, statfsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { expect } from 'vitest';
 import { IS_LONG } from '../long.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
@@ -14,12 +16,24 @@ const WATCH = new URL('long_turns.mjs', import.meta.url).href;
 const HAS_DEFAULTS = IS_LONG || process.env.ENVELOPEDB_DEFAULT_TIMEOUTS === '1';
 const OPTIONS = HAS_DEFAULTS ? [] : ['--election-timeout-ms', '4000'];
 const TURN_MS_MAX = 1000;
+const MEMORY = '/dev/shm';
+const FILE_BYTES_MAX = 10 * 2 ** 30;
 
 /** With the default, each endless script would take a quarter of a minute. */
 export const FEW_STEPS = ['--script-steps-max', '3000000'];
 
+/**
+ * Three nodes that write gigabytes to one disk wait for each other. With the default timeout, a leader whose sync takes a second
+ * hands over, as it should. So their files are in memory, if there is room.
+ */
+function placeOfFiles(): string {
+  if (!HAS_DEFAULTS || !existsSync(MEMORY)) return tmpdir();
+  const { bavail, bsize } = statfsSync(MEMORY);
+  return bavail * bsize >= FILE_BYTES_MAX ? MEMORY : tmpdir();
+}
+
 export async function startWatched(options: readonly string[] = []): Promise<ProcessCluster> {
-  const cluster = await ProcessCluster.prepare([...OPTIONS, ...options]);
+  const cluster = await ProcessCluster.prepare([...OPTIONS, ...options], 3, placeOfFiles());
   for (const port of cluster.ports) cluster.start(port, ['--import', WATCH, ...ProcessCluster.program]);
   await cluster.allAnswer();
   const isWatched = async () => cluster.log.includes('turns are measured') || null;
