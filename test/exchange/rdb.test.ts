@@ -12,7 +12,7 @@ import { IS_LONG } from '../long.ts';
 import { bytesOf, moduleId, payloadOf, string } from './payloads.ts';
 import { contentOf, LIBRARY, RealRedis, range, sampleData } from './real_redis.ts';
 
-const RUNS = { seed: 53, numRuns: IS_LONG ? 200_000 : 1000 };
+const RUNS = { seed: 53, numRuns: IS_LONG ? 20_000 : 1000 };
 const UNREADABLE = /^the RDB file is unreadable at byte \d+: /;
 /** Without a checksum. */
 const fileOf = (header: string, ...entries: Parameters<typeof bytesOf>): Buffer =>

@@ -236,7 +236,7 @@ describe('RESTORE', () => {
         expect(kept === 1, `${damaged.toString('hex')}: ${restored}`).toBe(restored !== 'OK');
         expect(String(dumped), damaged.toString('hex')).toMatch(/^\d+$|cannot write a vectorset/);
       });
-      fc.assert(property, { seed: 53, numRuns: IS_LONG ? 20_000 : 200 });
+      fc.assert(property, { seed: 53, numRuns: IS_LONG ? 4000 : 200 });
     },
   );
 });

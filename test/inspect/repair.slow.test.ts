@@ -9,7 +9,7 @@ import { type Repair, type RepairOptions, repairStore } from '../../src/tools/in
 import { verify } from '../../src/tools/inspect/verify.ts';
 import { contentsIn, run } from '../backup/rig.ts';
 import { EngineRig } from '../embedded/rig.ts';
-import { IS_LONG } from '../long.ts';
+import { IS_LONG, runs } from '../long.ts';
 import { close, flip, flush, makeStore, putOf, replace, TUNING, writeAll } from './store_rig.ts';
 
 type Contents = Record<string, string>;
@@ -178,7 +178,7 @@ describe('a repaired store', () => {
     let { rig, expected, before } = start();
     const paths = [...before.keys()];
     let differences = 0;
-    for (let round = 0; round < (IS_LONG ? 1000 : 60); round++) {
+    for (let round = 0; round < runs(60); round++) {
       if (round % ROUNDS_MAX === ROUNDS_MAX - 1) ({ rig, expected, before } = start());
       for (let place = 0; place <= round % 5; place++) {
         const path = paths[(round * 7 + place * 3) % paths.length] ?? '';

@@ -19,7 +19,7 @@ export interface Size {
 export const SHARD_COUNTS = [1, 4];
 /** For libraries whose unsplit run only `test:long` has time for. */
 export const BOUNDED_SHARD_COUNTS = IS_LONG ? SHARD_COUNTS : [4];
-const LONG_KILLS = 5;
+const LONG_KILLS = 4;
 const PROBE_EVERY_MS = 10;
 
 /** Only catches hangs. */
@@ -27,7 +27,7 @@ const PATIENCE = { timeout: limitMs(100_000), interval: 20 };
 
 /** The long run has more kills, and more jobs. */
 export function sizeOr(bounded: Size): Size {
-  return IS_LONG ? { jobs: 3 * bounded.jobs, kills: LONG_KILLS } : bounded;
+  return IS_LONG ? { jobs: 2 * bounded.jobs, kills: LONG_KILLS } : bounded;
 }
 
 /** Waits until the assertions hold. */

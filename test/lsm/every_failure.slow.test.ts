@@ -12,6 +12,13 @@ import { type Counted, FailingDisk } from './failing_disk.ts';
 
 /** The distance between tested positions. */
 const STRIDE = IS_LONG ? 1 : 17;
+/** Most operations are views of a table's bytes, so even the long run samples them. */
+const FAILURES: readonly (readonly [Counted, number])[] = IS_LONG
+  ? [
+      ['all but views', 1],
+      ['everything', 13],
+    ]
+  : [['changes', STRIDE]];
 const PATIENCE_MS = 900_000;
 
 const SHAPES: readonly Partial<StoreOptions>[] = [
@@ -64,13 +71,13 @@ function withFailure(run: EngineRun, nth: number, counted: Counted): FailingDisk
 for (const shape of SHAPES) {
   describe(`a ${shape.compaction} store`, () => {
     for (const then of ['crash', 'reopen'] as const) {
-      it(
-        `reports any single failed disk operation, and is correct after a ${then}`,
-        () => {
+      it.each(FAILURES)(
+        `reports any single failed disk operation, and is correct after a ${then}, counting %s`,
+        (counted, stride) => {
           let nth = 1;
-          for (let hasFailed = true; hasFailed; nth += STRIDE) {
+          for (let hasFailed = true; hasFailed; nth += stride) {
             const run = new EngineRun(`${nth}`, { ...TINY, ...shape });
-            const disk = withFailure(run, nth, IS_LONG ? 'everything' : 'changes');
+            const disk = withFailure(run, nth, counted);
             let error: Error | null = null;
             try {
               run.apply({ do: 'reopen' });

@@ -8,7 +8,7 @@
 import { DiskError } from '../../src/base/errors.ts';
 import type { AppendFile, Disk, ReadFile } from '../../src/io/disk.ts';
 
-export type Counted = 'everything' | 'changes' | 'space';
+export type Counted = 'everything' | 'all but views' | 'changes' | 'space';
 
 const CHANGES: ReadonlySet<string> = new Set(['create', 'append', 'truncate', 'rename', 'remove']);
 
@@ -130,7 +130,8 @@ export class FailingDisk implements Disk {
   }
 
   #count(operation: string, path: string): void {
-    if (this.#counted !== 'everything' && !CHANGES.has(operation)) return;
+    if (this.#counted === 'all but views' && operation === 'view') return;
+    if (this.#counted === 'changes' && !CHANGES.has(operation)) return;
     if (this.#counted === 'space' && operation !== 'append' && operation !== 'create') return;
     this.#left--;
     const isRead = operation === 'open' || operation === 'view';

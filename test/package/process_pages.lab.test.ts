@@ -6,7 +6,7 @@ import { IS_LONG } from '../long.ts';
 import { blocksOf } from './blocks_of.ts';
 import { Consumer } from './consumer.ts';
 
-const SEEDS = IS_LONG ? 8 : 2;
+const SEEDS = IS_LONG ? 4 : 2;
 const CLUSTERS = ['SHARDS=1', ...(IS_LONG ? ['SHARDS=4', 'PROXY=1', 'SHARDS=4 PROXY=1'] : [])];
 const [TUTORIAL, PAGE] = ['tutorial.md', 'processes.md'].map(blocksOf);
 

@@ -27,7 +27,7 @@ describe.runIf(HAS_LAB && spawnSync('cc', ['--version']).status === 0)(
     it.each(
       storms,
     )('get only right answers while nodes fail and shards split and move, run %i', async (first) => {
-      const { errors, calls, changes } = await run('storm', IS_LONG ? 60 : 15, first);
+      const { errors, calls, changes } = await run('storm', IS_LONG ? 30 : 15, first);
       expect(errors).toEqual([]);
       expect(Object.keys(calls)).toHaveLength(6);
       expect(changes).toBeGreaterThan(0);

@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { format } from '../../../sim/world/clients/dialect.ts';
-import { IS_LONG } from '../../long.ts';
+import { runs } from '../../long.ts';
 import { ShardRig } from '../../shards/rig.ts';
 import { HAS_REDIS_8, type Parsed, parseReplies, sorted, useRedis } from '../beside_redis.ts';
 
@@ -70,7 +70,7 @@ function normalize([verb, second]: string[], text: string): Parsed[] {
 describe.skipIf(!HAS_REDIS_8)('pub/sub answers as in Redis 8', () => {
   const path = useRedis();
 
-  it.each(Array.from({ length: IS_LONG ? 50 : 2 }, (_none, seed) => seed))('seed %i', async (seed) => {
+  it.each(Array.from({ length: runs(2) }, (_none, seed) => seed))('seed %i', async (seed) => {
     const random = new SimRandom(`pubsub ${seed}`);
     const rig = new ShardRig(3);
     const clients = [1, 2, 3].map((id) => ({
