@@ -42,13 +42,14 @@ export const PRODUCER_COMMANDS: readonly Command[] = [
     'XIDMPRECORD key producer idempotencyId id',
     (args, db) => {
       const [key, id] = [args.one('key'), idOf(args.one('id'))];
-      existingStream(db, key);
-      return edit(db, key, (stream) => {
-        const known = knownId(stream, args, db.nowMs(key));
-        if (known !== undefined && known !== id) refuse('IID already exists');
-        if (known === undefined && isLive(stream, id, db.nowMs(key))) remember(stream, args, id);
-        return 'OK';
-      });
+      const content = { ...existingStream(db, key) };
+      const known = knownId(content, args, db.nowMs(key));
+      if (known !== undefined && known !== id) refuse('IID already exists');
+      if (known !== undefined || !isLive(content, id, db.nowMs(key))) return 'OK';
+      remember(content, args, id);
+      // It is a write even if the id is its producer's oldest, and is dropped at once.
+      db.put(key, { type: 'stream', content });
+      return 'OK';
     },
     'newest',
   ),
