@@ -1,4 +1,4 @@
-/** `npm run mutants`: plants known bugs, one at a time, and counts how long the simulator takes to find each. */
+/** `npm run mutants`: plants known bugs, and counts how long the simulator takes to find each. */
 
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -10,7 +10,7 @@ import { fileOfName } from '../mutants/generated/generate.ts';
 import { runInParallel } from '../mutants/in_parallel.ts';
 import { MUTANTS } from '../mutants/index.ts';
 import type { Mutant } from '../mutants/mutant.ts';
-import { type Hunt, Hunter, type HuntLimits, MutantDoesNotRun } from '../mutants/runner.ts';
+import { compatibleSets, type Hunt, Hunter, type HuntLimits, MutantDoesNotRun } from '../mutants/runner.ts';
 import { median } from '../percentile.ts';
 import { PROFILES } from '../world/profiles/all.ts';
 import { count, refuse, UsageError } from './arguments.ts';
@@ -19,8 +19,9 @@ import { ProgressLine } from './progress_line.ts';
 
 const HELP = `Usage: npm run mutants -- [NAME ...] [options]
 
-Plants known bugs, one at a time, and runs the corpus and then seeds until one fails. Without names: all of them.
+Plants known bugs, and runs the corpus and then seeds until one fails. Without names: all of them.
 The part that is known to find a bug goes first (sim/mutants/finders.ts), and all parts then get the same limits again.
+Bugs share the runs of their part, and pool their time there. One counts as found only when it fails alone.
 
   --list           print the names, one a line
   --file FILE      hunt the bugs of a JSON file instead: a list of {name, file, find, replace}; may be repeated
@@ -142,7 +143,7 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
   };
   const hunting = limits.isBlind
     ? hunter.huntTogether(chosen, { ...limits, jobs }, (_mutant, end) => onEnd(end))
-    : runInParallel(chosen, jobs, async (mutant) => onEnd(await huntOne(hunter, mutant, limits)));
+    : huntKnownFirst(hunter, chosen, { ...limits, jobs }, onEnd);
   await hunting.finally(() => hunter.end());
   progress.end();
   if (values.json === true) process.stdout.write(`${JSON.stringify(hunts, null, 2)}\n`);
@@ -150,18 +151,35 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
   return hunts.every(({ found }) => found) ? 0 : 1;
 }
 
-async function huntOne(hunter: Hunter, mutant: Mutant, limits: HuntLimits): Promise<Hunt> {
+/** The bugs that one part is known to find share its runs. Each of the others, and each that its part misses, meets all parts. */
+async function huntKnownFirst(
+  hunter: Hunter,
+  mutants: readonly Mutant[],
+  limits: HuntLimits & { readonly jobs: number },
+  onEnd: (hunt: Hunt | MutantDoesNotRun) => void,
+): Promise<void> {
   // Only the general world can be shrunk.
-  const isFree =
-    limits.trials === 'all' &&
-    limits.shrinkSeconds === null &&
-    limits.only === undefined &&
-    MUTANTS.includes(mutant);
-  const part = isFree ? finderOf(mutant.name) : undefined;
-  const first = part === undefined ? null : await hunter.hunt(mutant, { ...limits, part });
-  if (first?.found) return first;
-  const hunt = await hunter.hunt(mutant, limits);
-  return { ...hunt, seconds: hunt.seconds + (first?.seconds ?? 0) };
+  const isFree = limits.trials === 'all' && limits.shrinkSeconds === null && limits.only === undefined;
+  const partOf = (mutant: Mutant) => (isFree && MUTANTS.includes(mutant) ? finderOf(mutant.name) : undefined);
+  const huntEverywhere = async (mutant: Mutant, earlierSeconds = 0): Promise<void> => {
+    const hunt = await hunter.hunt(mutant, limits);
+    onEnd({ ...hunt, seconds: earlierSeconds + hunt.seconds });
+  };
+  const huntIn = async (part: string, own: readonly Mutant[]): Promise<void> => {
+    const missed = new Map<Mutant, number>();
+    await hunter.huntTogether(own, { ...limits, part, jobs: 1 }, (mutant, end) => {
+      if (end instanceof MutantDoesNotRun || end.found) onEnd(end);
+      else missed.set(mutant, end.seconds);
+    });
+    for (const [mutant, seconds] of missed) await huntEverywhere(mutant, seconds);
+  };
+  const unknown = mutants.flatMap((mutant) => (partOf(mutant) ? [] : () => huntEverywhere(mutant)));
+  const known = [...new Set(mutants.flatMap((mutant) => partOf(mutant) ?? []))].flatMap((part) =>
+    compatibleSets(mutants.filter((mutant) => partOf(mutant) === part)).map((own) => () => huntIn(part, own)),
+  );
+  // The first hunt in all parts surveys them, and another one would only wait for that.
+  const hunts = [...unknown.slice(0, 1), ...known, ...unknown.slice(1)];
+  await runInParallel(hunts, limits.jobs, (hunt) => hunt());
 }
 
 function checkOnly(word: string): void {

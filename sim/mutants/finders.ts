@@ -119,7 +119,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     answered-key-untracked script-events-lost
     proxy-publishes-beside-writes round-forgets-earlier-scripts`,
   'retries profile': `
-    proposed-write-waits-on request-ids-restart uncertain-pop-repeated wait-begins-anew wait-used-up-by-work
+    proposed-write-waits-on uncertain-pop-repeated wait-begins-anew wait-used-up-by-work
     write-outlives-its-client`,
   'router trial': `
     goodbye-counts-too-few goodbye-for-earlier-connections goodbye-unheard lost-write-repeated

@@ -162,8 +162,7 @@ export class Hunter {
   }
 
   #suspects(mutants: readonly Mutant[]): Suspect[] {
-    const files = new Set(mutants.length > 1 ? mutants.map(({ file }) => file) : []);
-    const hidden = [...files].flatMap((file) => hiddenMutants(readSource(file), inFile(mutants, file)));
+    const hidden = hiddenAmong(mutants);
     return mutants.map((mutant) => ({
       mutant,
       bug: hidden.includes(mutant) ? null : (this.#numbers.get(mutant.name) ?? null),
@@ -273,6 +272,18 @@ export class Hunter {
         this.#idle.splice(this.#idle.indexOf(cold[0]), 1)[0].thread.end();
     }
   }
+}
+
+/** Splits bugs into sets whose switches work together, so that none needs a program of its own. */
+export function compatibleSets(mutants: readonly Mutant[]): Mutant[][] {
+  if (mutants.length === 0) return [];
+  const hidden = hiddenAmong(mutants);
+  return [mutants.filter((mutant) => !hidden.includes(mutant)), ...compatibleSets(hidden)];
+}
+
+function hiddenAmong(mutants: readonly Mutant[]): Mutant[] {
+  const files = new Set(mutants.length > 1 ? mutants.map(({ file }) => file) : []);
+  return [...files].flatMap((file) => hiddenMutants(readSource(file), inFile(mutants, file)));
 }
 
 /** The compiler reads all other files by itself, which is faster. */
