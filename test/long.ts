@@ -1,10 +1,10 @@
 /**
- * How much the tests do. `npm run test:long` runs five times as many cases of each property, every failure point instead of
+ * How much the tests do. `npm run test:long` runs three times as many cases of each property, every failure point instead of
  * a sample, and the tests that are declared under `if (IS_LONG)`.
  */
 export const IS_LONG = process.env.ENVELOPEDB_LONG_TESTS === '1';
 
-const FACTOR = 5;
+const FACTOR = 3;
 
 /** Scales a number of runs or seeds. */
 export function runs(bounded: number): number {

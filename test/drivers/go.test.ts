@@ -105,30 +105,32 @@ describe.skipIf(!isUsable(toolchain))('the Go driver', () => {
       });
     });
 
-    it('installs from a git URL', async () => {
-      const hosts = join(directory, 'hosts');
-      await commitDriver(join(hosts, 'git.example/envelopedb.git'));
-      // Go accepts only URLs of hosts. Git turns every https URL into a local one, and refuses other schemes.
-      await expectToRun(blocks('go')[0], blocks('sh')[1].replaceAll('HOST', 'git.example'), {
-        GIT_ALLOW_PROTOCOL: 'file:https',
-        GIT_CONFIG_COUNT: '1',
-        GIT_CONFIG_KEY_0: `url.${pathToFileURL(hosts).href}/.insteadOf`,
-        GIT_CONFIG_VALUE_0: 'https://',
+    if (IS_LONG)
+      it('installs from a git URL', async () => {
+        const hosts = join(directory, 'hosts');
+        await commitDriver(join(hosts, 'git.example/envelopedb.git'));
+        // Go accepts only URLs of hosts. Git turns every https URL into a local one, and refuses other schemes.
+        await expectToRun(blocks('go')[0], blocks('sh')[1].replaceAll('HOST', 'git.example'), {
+          GIT_ALLOW_PROTOCOL: 'file:https',
+          GIT_CONFIG_COUNT: '1',
+          GIT_CONFIG_KEY_0: `url.${pathToFileURL(hosts).href}/.insteadOf`,
+          GIT_CONFIG_VALUE_0: 'https://',
+        });
       });
-    });
 
-    it('installs from a module zip in a proxy', async () => {
-      const proxy = join(directory, 'proxy');
-      const versions = join(proxy, MODULE, '@v');
-      mkdirSync(versions, { recursive: true });
-      writeFileSync(join(versions, 'v1.0.0.info'), '{"Version":"v1.0.0"}');
-      cpSync(join(MODULE_DIRECTORY, 'go.mod'), join(versions, 'v1.0.0.mod'));
-      const zip = [`--prefix=${MODULE}@v1.0.0/`, `--output=${join(versions, 'v1.0.0.zip')}`];
-      const repository = await commitDriver(join(directory, 'repository'));
-      await run('git', ['archive', ...zip, 'HEAD:clients/go', '.', ':!bench'], repository);
-      await expectToRun(blocks('go')[0], `go get ${MODULE}@v1.0.0`, {
-        GOPROXY: `${pathToFileURL(proxy).href},${dependencies}`,
+    if (IS_LONG)
+      it('installs from a module zip in a proxy', async () => {
+        const proxy = join(directory, 'proxy');
+        const versions = join(proxy, MODULE, '@v');
+        mkdirSync(versions, { recursive: true });
+        writeFileSync(join(versions, 'v1.0.0.info'), '{"Version":"v1.0.0"}');
+        cpSync(join(MODULE_DIRECTORY, 'go.mod'), join(versions, 'v1.0.0.mod'));
+        const zip = [`--prefix=${MODULE}@v1.0.0/`, `--output=${join(versions, 'v1.0.0.zip')}`];
+        const repository = await commitDriver(join(directory, 'repository'));
+        await run('git', ['archive', ...zip, 'HEAD:clients/go', '.', ':!bench'], repository);
+        await expectToRun(blocks('go')[0], `go get ${MODULE}@v1.0.0`, {
+          GOPROXY: `${pathToFileURL(proxy).href},${dependencies}`,
+        });
       });
-    });
   });
 });

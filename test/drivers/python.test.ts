@@ -1,4 +1,5 @@
 /** The Python driver's own checks and tests, and its README's examples in projects that installed it. */
+
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,6 +7,7 @@ import { basename, delimiter, dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { version } from '../../src/cli/version.ts';
+import { IS_LONG } from '../long.ts';
 import { buildRelease } from '../package/release.ts';
 import { eventually, ProcessCluster } from '../process/cluster.ts';
 import { PROJECT, python, toolchain } from './python.ts';
@@ -101,24 +103,25 @@ describe.skipIf(!isUsable(toolchain))('the Python driver', () => {
     await runExamples(await install('from-wheel', wheel), EXAMPLES);
   });
 
-  it("installs from a git URL, and runs the README's first example", async () => {
-    const repository = join(scratch, 'envelopedb');
-    const filter = (path: string): boolean => path === PROJECT || !basename(path).match(/^\.venv$|cache/);
-    cpSync(PROJECT, join(repository, 'clients', 'python'), { recursive: true, filter });
-    const author = [
-      '-c',
-      'user.name=test',
-      '-c',
-      'user.email=test@example.com',
-      '-c',
-      'commit.gpgsign=false',
-    ];
-    for (const args of [['init'], ['add', '.'], [...author, 'commit', '--message', 'The driver']]) {
-      await run('git', args, repository);
-    }
-    const url = README.match(/pip install "(.*?)"/)?.[1] ?? '';
-    const local = url.replace('https://HOST/envelopedb.git', pathToFileURL(repository).href);
-    expect(local).toMatch(/^git\+file:/);
-    await runExamples(await install('from-git', local), EXAMPLES.slice(0, 1));
-  });
+  if (IS_LONG)
+    it("installs from a git URL, and runs the README's first example", async () => {
+      const repository = join(scratch, 'envelopedb');
+      const filter = (path: string): boolean => path === PROJECT || !basename(path).match(/^\.venv$|cache/);
+      cpSync(PROJECT, join(repository, 'clients', 'python'), { recursive: true, filter });
+      const author = [
+        '-c',
+        'user.name=test',
+        '-c',
+        'user.email=test@example.com',
+        '-c',
+        'commit.gpgsign=false',
+      ];
+      for (const args of [['init'], ['add', '.'], [...author, 'commit', '--message', 'The driver']]) {
+        await run('git', args, repository);
+      }
+      const url = README.match(/pip install "(.*?)"/)?.[1] ?? '';
+      const local = url.replace('https://HOST/envelopedb.git', pathToFileURL(repository).href);
+      expect(local).toMatch(/^git\+file:/);
+      await runExamples(await install('from-git', local), EXAMPLES.slice(0, 1));
+    });
 });

@@ -1,4 +1,5 @@
 /** Whole moves to three nodes and back, while clients write. A node and the tool are killed on the way. */
+
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { Cluster } from 'ioredis';
@@ -6,6 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { runCli } from '../cli/run_cli.ts';
 import { contentOf, HOST, linkTo, RealRedis, range } from '../exchange/real_redis.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
+import { IS_LONG } from '../long.ts';
 import type { ProcessCluster } from '../process/cluster.ts';
 import {
   BACKLOG,
@@ -98,39 +100,40 @@ describe.skipIf(!HAS_REDIS_8)('a BullMQ application', () => {
   });
 });
 
-describe.skipIf(!HAS_REDIS_8)('a Redis Cluster of three masters', () => {
-  const cluster = useCluster(2);
+if (IS_LONG)
+  describe.skipIf(!HAS_REDIS_8)('a Redis Cluster of three masters', () => {
+    const cluster = useCluster(2);
 
-  it('moves under load into shards, and its data moves back', async () => {
-    const masters = await startRedisCluster(3);
-    const client = new Cluster([{ host: HOST, port: masters[0].port }]);
-    onTestFinished(() => client.disconnect());
-    await Promise.all(range(100).map((at) => client.set(`before ${at}`, at, 'EX', 9000)));
+    it('moves under load into shards, and its data moves back', async () => {
+      const masters = await startRedisCluster(3);
+      const client = new Cluster([{ host: HOST, port: masters[0].port }]);
+      onTestFinished(() => client.disconnect());
+      await Promise.all(range(100).map((at) => client.set(`before ${at}`, at, 'EX', 9000)));
 
-    const flags = ['--from', masters[1].url, ...nodeFlag(cluster())];
-    await moveUnderLoad(cluster(), masters, flags, (round) =>
-      Promise.all([
-        client.incr(`counter ${round % 11}`),
-        client.rpush(`list ${round % 7}`, round),
-        client.hincrby(`hash ${round % 5}`, `f${round % 3}`, 2),
-        client.zincrby(`zset ${round % 5}`, 0.5, `m${round % 9}`),
-        client.xadd(`stream ${round % 3}`, '*', 'round', round),
-        client.del(`before ${round % 50}`),
-      ]),
-    );
-    await expectEqualThereAndBack(cluster(), masters);
+      const flags = ['--from', masters[1].url, ...nodeFlag(cluster())];
+      await moveUnderLoad(cluster(), masters, flags, (round) =>
+        Promise.all([
+          client.incr(`counter ${round % 11}`),
+          client.rpush(`list ${round % 7}`, round),
+          client.hincrby(`hash ${round % 5}`, `f${round % 3}`, 2),
+          client.zincrby(`zset ${round % 5}`, 0.5, `m${round % 9}`),
+          client.xadd(`stream ${round % 3}`, '*', 'round', round),
+          client.del(`before ${round % 50}`),
+        ]),
+      );
+      await expectEqualThereAndBack(cluster(), masters);
 
-    const copied = await runCli([
-      'import',
-      '--from',
-      `${masters[0].url}/0`,
-      '--bucket',
-      'copy',
-      ...nodeFlag(cluster()),
-    ]);
-    expect(copied.code, copied.stderr).toBe(0);
-    expect(await contentOf(linkTo(cluster().ports, 'copy'))).toEqual(
-      await contentOf(...masters.map(({ link }) => link)),
-    );
+      const copied = await runCli([
+        'import',
+        '--from',
+        `${masters[0].url}/0`,
+        '--bucket',
+        'copy',
+        ...nodeFlag(cluster()),
+      ]);
+      expect(copied.code, copied.stderr).toBe(0);
+      expect(await contentOf(linkTo(cluster().ports, 'copy'))).toEqual(
+        await contentOf(...masters.map(({ link }) => link)),
+      );
+    });
   });
-});

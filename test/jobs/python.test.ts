@@ -72,12 +72,13 @@ describe.skipIf(!canRun('Celery and RQ', missingPython(10)))('in Python', () => 
       );
     });
 
-    it('RQ runs each job once through the proxy, while nodes are killed', async () => {
-      const workers = copies(
-        (url) => rq('work', url, 'even'),
-        (url) => rq('work', url, 'odd', 'other'),
-      );
-      await expectEachJobOnce('RQ', cluster(), 100, (url) => rq('produce', url, 'even', 'odd'), workers);
-    });
+    if (IS_LONG)
+      it('RQ runs each job once through the proxy, while nodes are killed', async () => {
+        const workers = copies(
+          (url) => rq('work', url, 'even'),
+          (url) => rq('work', url, 'odd', 'other'),
+        );
+        await expectEachJobOnce('RQ', cluster(), 100, (url) => rq('produce', url, 'even', 'odd'), workers);
+      });
   });
 });

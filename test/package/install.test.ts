@@ -173,7 +173,7 @@ describe('the package with install scripts blocked', () => {
     const manifest = readFileSync(join(repository, 'package.json'), 'utf8');
     mkdirSync(join(repository, 'deploy/tls'), { recursive: true });
     writeFileSync(join(repository, 'deploy/tls/ca.key'), 'of a trial with Docker Compose');
-    const parts = IS_LINUX ? 'server,client,linux' : 'server,client';
+    const parts = IS_LONG && IS_LINUX ? 'server,client,linux' : 'server,client';
     const filter = (path: string): boolean => !/\/(target|\.venv)$/.test(path);
     if (BUILDS_ALL) cpSync(join(ROOT, 'clients'), join(repository, 'clients'), { recursive: true, filter });
     await buildRelease(released(''), ['--runtime', RUNTIME, ...(BUILDS_ALL ? [] : ['--only', parts])], {
@@ -260,31 +260,35 @@ describe("the driver's own package", () => {
   });
 });
 
-it.skipIf(!IS_LINUX)("the archive for Linux runs its README's example with no Node on the PATH", async () => {
-  const name = `envelopedb-${version()}-linux-${process.arch}`;
-  const [place, bin] = [join(root, 'with a space'), join(root, 'bin')];
-  for (const path of [place, bin]) mkdirSync(path);
-  run(place, 'tar', 'xzf', released(`${name}.tar.gz`));
-  const cwd = join(place, name);
-  symlinkSync(run(root, 'sh', '-c', 'command -v readlink').trim(), join(bin, 'readlink'));
-  symlinkSync(join(cwd, 'bin/envelopedb'), join(bin, 'envelopedb'));
-  const options = { cwd, env: { PATH: bin }, encoding: 'utf8' } as const;
-  const shell = (line: string): string => spawnSync('/bin/sh', ['-c', line], options).stdout;
-  expect(shell('envelopedb --version')).toBe(`${version()}\n`);
-  expect(shell('runtime/node --version')).toBe(run(root, RUNTIME, '--version'));
-  expect(shell(`runtime/node --print "require('koffi').version"`)).toMatch(/^\d/);
-  expect(readFileSync(join(cwd, 'runtime/LICENSE'), 'utf8')).toMatch(/^Node\.js is licensed/);
+if (IS_LONG)
+  it.skipIf(!IS_LINUX)(
+    "the archive for Linux runs its README's example with no Node on the PATH",
+    async () => {
+      const name = `envelopedb-${version()}-linux-${process.arch}`;
+      const [place, bin] = [join(root, 'with a space'), join(root, 'bin')];
+      for (const path of [place, bin]) mkdirSync(path);
+      run(place, 'tar', 'xzf', released(`${name}.tar.gz`));
+      const cwd = join(place, name);
+      symlinkSync(run(root, 'sh', '-c', 'command -v readlink').trim(), join(bin, 'readlink'));
+      symlinkSync(join(cwd, 'bin/envelopedb'), join(bin, 'envelopedb'));
+      const options = { cwd, env: { PATH: bin }, encoding: 'utf8' } as const;
+      const shell = (line: string): string => spawnSync('/bin/sh', ['-c', line], options).stdout;
+      expect(shell('envelopedb --version')).toBe(`${version()}\n`);
+      expect(shell('runtime/node --version')).toBe(run(root, RUNTIME, '--version'));
+      expect(shell(`runtime/node --print "require('koffi').version"`)).toMatch(/^\d/);
+      expect(readFileSync(join(cwd, 'runtime/LICENSE'), 'utf8')).toMatch(/^Node\.js is licensed/);
 
-  const [port] = await freePorts(1);
-  const example = /```sh\n(.*?)\n```/s.exec(readFileSync(join(cwd, 'README.md'), 'utf8'))?.[1] ?? '';
-  const [start, set, get] = example.replaceAll('9001', String(port)).split('\n');
-  const server = spawn('/bin/sh', ['-c', `exec ${start}`], { ...options, stdio: 'ignore' });
-  onTestFinished(() => void server.kill('SIGKILL'));
-  await expect.poll(() => shell(set), { timeout: 60_000 }).toBe('OK\n');
-  expect(shell(get)).toBe('hello\n');
-  server.kill('SIGTERM');
-  expect(await once(server, 'exit')).toEqual([0, null]);
-});
+      const [port] = await freePorts(1);
+      const example = /```sh\n(.*?)\n```/s.exec(readFileSync(join(cwd, 'README.md'), 'utf8'))?.[1] ?? '';
+      const [start, set, get] = example.replaceAll('9001', String(port)).split('\n');
+      const server = spawn('/bin/sh', ['-c', `exec ${start}`], { ...options, stdio: 'ignore' });
+      onTestFinished(() => void server.kill('SIGKILL'));
+      await expect.poll(() => shell(set), { timeout: 60_000 }).toBe('OK\n');
+      expect(shell(get)).toBe('hello\n');
+      server.kill('SIGTERM');
+      expect(await once(server, 'exit')).toEqual([0, null]);
+    },
+  );
 
 describe('the release command', () => {
   it('refuses before it builds anything, and says why', async () => {

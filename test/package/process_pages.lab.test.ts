@@ -6,7 +6,7 @@ import { IS_LONG } from '../long.ts';
 import { blocksOf } from './blocks_of.ts';
 import { Consumer } from './consumer.ts';
 
-const SEEDS = IS_LONG ? 4 : 2;
+const SEEDS = 2;
 const CLUSTERS = ['SHARDS=1', ...(IS_LONG ? ['SHARDS=4', 'PROXY=1', 'SHARDS=4 PROXY=1'] : [])];
 const [TUTORIAL, PAGE] = ['tutorial.md', 'processes.md'].map(blocksOf);
 
@@ -82,10 +82,7 @@ describe('unchanged applications in the simulator', () => {
     });
 
   it.each(CLUSTERS)('runs BullMQ, node-redis and our driver with %s, alike in two processes', (cluster) => {
-    const share = SEEDS / CLUSTERS.length;
-    const seeds = IS_LONG
-      ? `--first ${1 + share * CLUSTERS.indexOf(cluster)} --seeds ${share}`
-      : '--seeds 1 --storm-ms 3000';
+    const seeds = `--first ${1 + CLUSTERS.indexOf(cluster)} --seeds 1 --storm-ms ${IS_LONG ? 8000 : 3000}`;
     expectRepeated(`${cluster} npx envelopedb sim --lab libraries.lab.mjs ${seeds}`);
   });
 

@@ -1,4 +1,5 @@
 /** Chromium plays the page that `npm run playground` serves, and the command line replays its links. */
+
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -8,6 +9,7 @@ import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { CHROMIUM, launchChromium } from '../chromium.ts';
+import { IS_LONG } from '../long.ts';
 
 /** Only catches hangs. */
 const PATIENCE_MS = 120_000;
@@ -108,9 +110,13 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
 
   it.each([
     ['election', 'Node 1 leads in term 2'],
-    ['partition', 'Node 3 reaches nodes 1, 2 again'],
-    ['torn-log', 'torn bytes off its log'],
-    ['bit-rot', 'Node 2 repairs its table from node 3'],
+    ...(IS_LONG
+      ? [
+          ['partition', 'Node 3 reaches nodes 1, 2 again'],
+          ['torn-log', 'torn bytes off its log'],
+          ['bit-rot', 'Node 2 repairs its table from node 3'],
+        ]
+      : []),
     ['stale-read', 'GET door'],
   ])('plays %s to its end, with the hash and verdict of the command line', async (story, event) => {
     if (page.url() === 'about:blank') await open('v1/free/t=0');

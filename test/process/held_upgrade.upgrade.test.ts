@@ -45,13 +45,11 @@ function shareRustDependencies(): void {
   writeFileSync(join(directory, 'config.toml'), config);
 }
 
-/** Only the long run builds that release's drivers of the other languages. */
 async function oldAgents(): Promise<Agent[]> {
   shareRustDependencies();
   const build = `import(${oldModule('test/drivers/support/agent.ts')}).then((m) => m.selectedAgents()).then(JSON.stringify).then(console.log)`;
-  const env = IS_LONG ? process.env : { ...process.env, ENVELOPEDB_DRIVERS: 'typescript' };
   const programs: [string, Program][] = JSON.parse(
-    (await promisify(execFile)(process.execPath, ['--import', LOADER, '-e', build], { env })).stdout,
+    (await promisify(execFile)(process.execPath, ['--import', LOADER, '-e', build])).stdout,
   );
   const agents = programs.map(([name, program]) => new Agent(name, program));
   onTestFinished(() => agents.forEach((agent) => void agent.kill()));
@@ -127,85 +125,95 @@ async function expectRefusal(directory: string, why: string, ...args: string[]):
 }
 
 describe.skipIf(!RELEASE.isBuilt)('release 1.0.0', () => {
-  it('takes back a held cluster with shards under load, and is refused by a finished one', async () => {
-    const agents = await oldAgents();
-    const cluster = await ProcessCluster.prepare();
-    onTestFinished(() => cluster.stop());
-    const { ports, directory } = cluster;
-    const first = hostsOf([ports[0]]);
-    for (const port of ports) cluster.start(port, OLD);
-    await cluster.leader();
-    await cluster.split(2);
-    const proxies = [await throughProxy(OLD, ports), await throughProxy(NEW, ports)];
-    for (const [at, proxy] of proxies.entries()) await proxy.call('JSON.SET', `doc${at}`, '$', '{"n":0}');
-    for (const agent of agents)
-      await agent.send({ op: 'connect', client: 'a', url: `envelopedb://${hostsOf(ports)}` });
-    const load = keepCounting([
-      ...agents.map((agent) => async () => {
-        const { result, error } = await agent.send({
-          op: 'increment',
-          client: 'a',
-          key: agent.name,
-          by: '1',
-          timeoutMs: 60_000,
-        });
-        return result ?? error?.message;
-      }),
-      ...proxies.map((proxy, at) => () => proxy.call('JSON.NUMINCRBY', `doc${at}`, '.n', 1)),
-      // These collections outgrow their keys' records.
-      ...proxies.map((proxy, at) => () => proxy.rpush(`list${at}`, 'element'.repeat(30))),
-      ...proxies.map((proxy, at) => () => proxy.eval(ADD_MEMBER, 1, `{members${at}}`)),
-      // The two keys lie in different shards.
-      () => proxies[1].eval(`redis.call('JSON.SET', 'a', '$', '{}') return redis.call('INCR', 'b')`, 0),
-    ]);
-    const restartAll = async (program: readonly string[], options: string[]): Promise<void> => {
-      cluster.options = options;
-      for (const [at, port] of ports.entries()) {
-        await node(...NEW, 'member', 'can-stop', `${at + 1}`, '--wait-ms', '1min', '--node', first);
-        expect(await cluster.end(port, 'SIGTERM')).toBe(0);
-        cluster.start(port, program);
-        await cluster.leader();
-        await load.expectProgress();
-      }
-    };
+  if (IS_LONG)
+    it('takes back a held cluster with shards under load, and is refused by a finished one', async () => {
+      const agents = await oldAgents();
+      const cluster = await ProcessCluster.prepare();
+      onTestFinished(() => cluster.stop());
+      const { ports, directory } = cluster;
+      const first = hostsOf([ports[0]]);
+      for (const port of ports) cluster.start(port, OLD);
+      await cluster.leader();
+      await cluster.split(2);
+      const proxies = [await throughProxy(OLD, ports), await throughProxy(NEW, ports)];
+      for (const [at, proxy] of proxies.entries()) await proxy.call('JSON.SET', `doc${at}`, '$', '{"n":0}');
+      for (const agent of agents)
+        await agent.send({ op: 'connect', client: 'a', url: `envelopedb://${hostsOf(ports)}` });
+      const load = keepCounting([
+        ...agents.map((agent) => async () => {
+          const { result, error } = await agent.send({
+            op: 'increment',
+            client: 'a',
+            key: agent.name,
+            by: '1',
+            timeoutMs: 60_000,
+          });
+          return result ?? error?.message;
+        }),
+        ...proxies.map((proxy, at) => () => proxy.call('JSON.NUMINCRBY', `doc${at}`, '.n', 1)),
+        // These collections outgrow their keys' records.
+        ...proxies.map((proxy, at) => () => proxy.rpush(`list${at}`, 'element'.repeat(30))),
+        ...proxies.map((proxy, at) => () => proxy.eval(ADD_MEMBER, 1, `{members${at}}`)),
+        // The two keys lie in different shards.
+        () => proxies[1].eval(`redis.call('JSON.SET', 'a', '$', '{}') return redis.call('INCR', 'b')`, 0),
+      ]);
+      const restartAll = async (program: readonly string[], options: string[]): Promise<void> => {
+        cluster.options = options;
+        for (const [at, port] of ports.entries()) {
+          await node(...NEW, 'member', 'can-stop', `${at + 1}`, '--wait-ms', '1min', '--node', first);
+          expect(await cluster.end(port, 'SIGTERM')).toBe(0);
+          cluster.start(port, program);
+          await cluster.leader();
+          await load.expectProgress();
+        }
+      };
 
-    await node(...NEW, 'backup', '--node', first, `${directory}/before`);
-    await restartAll(NEW, HOLD);
-    await expectUpgrade(cluster, 'held');
-    await load.expectProgress();
-    await node(...NEW, 'backup', '--node', first, `${directory}/held`);
-    await node(...OLD, 'restore', `${directory}/held`, `${directory}/restored`, '--as', 'server');
-    await restartAll(OLD, []);
-    await restartAll(NEW, HOLD);
-    // It is refused until this node has reached the restarted one.
-    await expect
-      .poll(() => cluster.member(ports[1], 'finish-upgrade'), { timeout: 60_000 })
-      .toContain('the upgrade is finished');
-    await expectUpgrade(cluster, 'complete');
-    await load.expectProgress();
-    await load.stop();
-    expect(cluster.log).not.toMatch(/state-diverged|node-failed/);
+      await node(...NEW, 'backup', '--node', first, `${directory}/before`);
+      await restartAll(NEW, HOLD);
+      await expectUpgrade(cluster, 'held');
+      await load.expectProgress();
+      await node(...NEW, 'backup', '--node', first, `${directory}/held`);
+      await node(...OLD, 'restore', `${directory}/held`, `${directory}/restored`, '--as', 'server');
+      await restartAll(OLD, []);
+      await restartAll(NEW, HOLD);
+      // It is refused until this node has reached the restarted one.
+      await expect
+        .poll(() => cluster.member(ports[1], 'finish-upgrade'), { timeout: 60_000 })
+        .toContain('the upgrade is finished');
+      await expectUpgrade(cluster, 'complete');
+      await load.expectProgress();
+      await load.stop();
+      expect(cluster.log).not.toMatch(/state-diverged|node-failed/);
 
-    const backup = `${directory}/finished`;
-    await node(...NEW, 'backup', '--node', first, backup);
-    await expectRefusal(
-      backup,
-      UNKNOWN_RECORD,
-      ...OLD,
-      'restore',
-      backup,
-      `${backup}.copy`,
-      '--as',
-      'server',
-    );
-    const [joiner] = await freePorts(1);
-    const late = spawn(process.execPath, [...OLD, 'node', `${joiner}`, '--data', directory, '--join', first]);
-    onTestFinished(() => void late.kill('SIGKILL'));
-    const status = async () => [...((await cluster.info(joiner)) ?? [])].join();
-    await expect.poll(status, { timeout: 60_000 }).toContain('has finished its upgrade');
-    expect((await cluster.info(joiner))?.get('applied_index')).toBe('0');
-    for (const port of ports) expect((await cluster.info(port))?.get('common_peer_revision')).not.toBe('16');
-  });
+      const backup = `${directory}/finished`;
+      await node(...NEW, 'backup', '--node', first, backup);
+      await expectRefusal(
+        backup,
+        UNKNOWN_RECORD,
+        ...OLD,
+        'restore',
+        backup,
+        `${backup}.copy`,
+        '--as',
+        'server',
+      );
+      const [joiner] = await freePorts(1);
+      const late = spawn(process.execPath, [
+        ...OLD,
+        'node',
+        `${joiner}`,
+        '--data',
+        directory,
+        '--join',
+        first,
+      ]);
+      onTestFinished(() => void late.kill('SIGKILL'));
+      const status = async () => [...((await cluster.info(joiner)) ?? [])].join();
+      await expect.poll(status, { timeout: 60_000 }).toContain('has finished its upgrade');
+      expect((await cluster.info(joiner))?.get('applied_index')).toBe('0');
+      for (const port of ports)
+        expect((await cluster.info(port))?.get('common_peer_revision')).not.toBe('16');
+    });
 
   it('reads what a held node stores, but refuses a finished node and all its copies, and changes none', async () => {
     const cluster = await ProcessCluster.prepare(HOLD, 1);

@@ -13,7 +13,7 @@ if (!hasTools)
   process.stderr.write("left out: the commands of the operator's pages; needs curl and redis-cli\n");
 
 function blocksOf(page: string, kind: string): string[] {
-  // shard_manual.test.ts runs the section on shards.
+  // shard_manual.long.test.ts runs the section on shards.
   const manual = readFileSync(`docs/${page}.md`, 'utf8').replace(/^## Shards\n.*?(?=^## )/ms, '');
   return [...manual.matchAll(new RegExp(`\`\`\`${kind}\n(.*?)\n\`\`\``, 'gs'))].map(([, text]) => text);
 }

@@ -1,7 +1,9 @@
 /** Backup, restore, import, export, verify, repair and readdress of a cluster with shards, with real processes. */
+
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
+import { IS_LONG } from '../long.ts';
 import { makeAuthority } from './certificates.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
@@ -87,39 +89,40 @@ it('shards go through import, an archive, a restore to fewer nodes, and export',
   await expectAllKeys(fresh, fresh.ports[1]);
 });
 
-it('stopped nodes with shards are verified, and move to other addresses', async () => {
-  const cluster = await filled();
-  const directoryOf = (port: number): string => `${cluster.directory}/node-${port}`;
-  const stop = (ports: readonly number[]) => Promise.all(ports.map((port) => cluster.end(port, 'SIGTERM')));
-  await stop(cluster.ports);
-  const first = directoryOf(cluster.ports[0]);
-  expect(await cluster.run('verify', first)).toMatch(/^\S+: every checksum holds/);
+if (IS_LONG)
+  it('stopped nodes with shards are verified, and move to other addresses', async () => {
+    const cluster = await filled();
+    const directoryOf = (port: number): string => `${cluster.directory}/node-${port}`;
+    const stop = (ports: readonly number[]) => Promise.all(ports.map((port) => cluster.end(port, 'SIGTERM')));
+    await stop(cluster.ports);
+    const first = directoryOf(cluster.ports[0]);
+    expect(await cluster.run('verify', first)).toMatch(/^\S+: every checksum holds/);
 
-  // The founders move by a new --peers alone, although the shards have recorded the old addresses.
-  const ports = await freePorts(8);
-  const [second, third] = [ports.slice(0, 4), ports.slice(4)];
-  const founders = second.slice(0, 3);
-  for (const [place, port] of founders.entries()) {
-    renameSync(directoryOf(cluster.ports[place]), directoryOf(port));
-    cluster.startAmong(port, founders);
-  }
-  await expectAllKeys(cluster, second[0]);
+    // The founders move by a new --peers alone, although the shards have recorded the old addresses.
+    const ports = await freePorts(8);
+    const [second, third] = [ports.slice(0, 4), ports.slice(4)];
+    const founders = second.slice(0, 3);
+    for (const [place, port] of founders.entries()) {
+      renameSync(directoryOf(cluster.ports[place]), directoryOf(port));
+      cluster.startAmong(port, founders);
+    }
+    await expectAllKeys(cluster, second[0]);
 
-  cluster.join(second[3], second[0]);
-  await eventually('a fourth voter', 40_000, async () =>
-    (await cluster.info(second[3]))?.get('voters') === '1 2 3 4' ? true : null,
-  );
-  await operate(cluster, second[0], 'SHARD REBALANCE');
-  await stop(second);
-  for (const [place, port] of third.entries()) {
-    expect(
-      await cluster.run('readdress', directoryOf(second[place]), '--peers', third.map(at).join()),
-    ).toContain('from now on');
-    renameSync(directoryOf(second[place]), directoryOf(port));
-  }
-  for (const port of third) cluster.startAmong(port, third);
-  await expectAllKeys(cluster, third[3]);
-});
+    cluster.join(second[3], second[0]);
+    await eventually('a fourth voter', 40_000, async () =>
+      (await cluster.info(second[3]))?.get('voters') === '1 2 3 4' ? true : null,
+    );
+    await operate(cluster, second[0], 'SHARD REBALANCE');
+    await stop(second);
+    for (const [place, port] of third.entries()) {
+      expect(
+        await cluster.run('readdress', directoryOf(second[place]), '--peers', third.map(at).join()),
+      ).toContain('from now on');
+      renameSync(directoryOf(second[place]), directoryOf(port));
+    }
+    for (const port of third) cluster.startAmong(port, third);
+    await expectAllKeys(cluster, third[3]);
+  });
 
 it('the last node of a cluster is repaired, and serves all shards alone', async () => {
   const old = await prepare(3);

@@ -10,6 +10,7 @@ import type { Client } from '../../src/client/client.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { lastRelease } from '../earlier.ts';
 import { LOADER } from '../loader.ts';
+import { IS_LONG } from '../long.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
 
@@ -160,23 +161,24 @@ describe.runIf(canPreload)('a hung or slow disk', () => {
     await soon(async () => expect(await get(leader, '/readyz')).toMatch(/^503 disk (slow|hung)/));
   });
 
-  it.runIf(EARLIER.isBuilt)(
-    'makes the leader transfer leadership to nodes of an earlier version',
-    async () => {
-      await start(3, [], 2);
-      const [leader, follower] = cluster.ports;
-      const own = await connect(leader);
-      await soon(async () => {
-        await ask(own, 'MEMBER', 'TRANSFER', '1');
-        expect(await cluster.leader()).toBe(leader);
-      });
-      sicken(leader, 'sync', '', HANGS);
-      expect(await writeUntilReplaced(follower, leader)).toBeLessThan(RESUME_MS);
-      expect(await ask(own, 'SET', 'a', '1')).toBe('OK');
-      expect(await ask(own, 'GET', 'a')).toBe('1');
-      expect(cluster.log).not.toContain('peer-message-refused');
-    },
-  );
+  if (IS_LONG)
+    it.runIf(EARLIER.isBuilt)(
+      'makes the leader transfer leadership to nodes of an earlier version',
+      async () => {
+        await start(3, [], 2);
+        const [leader, follower] = cluster.ports;
+        const own = await connect(leader);
+        await soon(async () => {
+          await ask(own, 'MEMBER', 'TRANSFER', '1');
+          expect(await cluster.leader()).toBe(leader);
+        });
+        sicken(leader, 'sync', '', HANGS);
+        expect(await writeUntilReplaced(follower, leader)).toBeLessThan(RESUME_MS);
+        expect(await ask(own, 'SET', 'a', '1')).toBe('OK');
+        expect(await ask(own, 'GET', 'a')).toBe('1');
+        expect(cluster.log).not.toContain('peer-message-refused');
+      },
+    );
 
   it('lets the others take over when a read blocks the whole process', async () => {
     await start(3, ['--read-tables', 'pieces']);
@@ -191,24 +193,25 @@ describe.runIf(canPreload)('a hung or slow disk', () => {
     expect(await blocked).toBe('1');
   });
 
-  it('is detected on an idle follower, which keeps serving reads and logins', async () => {
-    await start(3);
-    const { leader, followers } = await roles();
-    const own = await connect(followers[0]);
-    expect(await ask(own, 'ACL', 'SETUSER', 'ann', 'on', '>secret', '~*', '+@all')).toBe('OK');
-    const term = await field(leader, 'term');
-    await soon(async () =>
-      expect(await field(followers[0], 'applied_index')).toBe(await field(leader, 'last_index')),
-    );
-    sicken(followers[0], 'sync', '', HANGS);
-    await soon(async () => expect(await get(followers[0], '/readyz')).toBe('503 disk hung\n'));
-    expect(await ask(own, 'AUTH', 'ann', 'secret')).toBe('OK');
-    expect(await ask(own, 'SET', 'a', '1')).toBe('OK');
-    const startMs = performance.now();
-    expect(await ask(own, 'GET', 'a')).toBe('1');
-    expect(performance.now() - startMs).toBeLessThan(RESUME_MS);
-    expect(await field(leader, 'term')).toBe(term);
-  });
+  if (IS_LONG)
+    it('is detected on an idle follower, which keeps serving reads and logins', async () => {
+      await start(3);
+      const { leader, followers } = await roles();
+      const own = await connect(followers[0]);
+      expect(await ask(own, 'ACL', 'SETUSER', 'ann', 'on', '>secret', '~*', '+@all')).toBe('OK');
+      const term = await field(leader, 'term');
+      await soon(async () =>
+        expect(await field(followers[0], 'applied_index')).toBe(await field(leader, 'last_index')),
+      );
+      sicken(followers[0], 'sync', '', HANGS);
+      await soon(async () => expect(await get(followers[0], '/readyz')).toBe('503 disk hung\n'));
+      expect(await ask(own, 'AUTH', 'ann', 'secret')).toBe('OK');
+      expect(await ask(own, 'SET', 'a', '1')).toBe('OK');
+      const startMs = performance.now();
+      expect(await ask(own, 'GET', 'a')).toBe('1');
+      expect(performance.now() - startMs).toBeLessThan(RESUME_MS);
+      expect(await field(leader, 'term')).toBe(term);
+    });
 
   it('leaves threads for name lookups and password hashes, however many syncs hang', async () => {
     cluster = await ProcessCluster.prepare([], 1);
@@ -240,21 +243,22 @@ describe.runIf(canPreload)('a hung or slow disk', () => {
     expect(await ask(client, 'GET', 'a')).toBe('1');
   });
 
-  it('causes no leader change when every sync takes 2 s on all nodes, and a dead leader is still replaced', async () => {
-    await start(3);
-    const { leader, followers } = await roles();
-    const client = await connect(followers[0]);
-    const term = Number(await field(leader, 'term'));
-    for (const port of cluster.ports) sicken(port, 'sync', '', 2000);
-    for (const value of ['1', '2', '3']) expect(await ask(client, 'SET', 'a', value)).toBe('OK');
-    for (const port of cluster.ports) expect(await get(port, '/readyz')).toBe('200 ok\n');
-    expect(Number(await field(leader, 'term'))).toBe(term);
+  if (IS_LONG)
+    it('causes no leader change when every sync takes 2 s on all nodes, and a dead leader is still replaced', async () => {
+      await start(3);
+      const { leader, followers } = await roles();
+      const client = await connect(followers[0]);
+      const term = Number(await field(leader, 'term'));
+      for (const port of cluster.ports) sicken(port, 'sync', '', 2000);
+      for (const value of ['1', '2', '3']) expect(await ask(client, 'SET', 'a', value)).toBe('OK');
+      for (const port of cluster.ports) expect(await get(port, '/readyz')).toBe('200 ok\n');
+      expect(Number(await field(leader, 'term'))).toBe(term);
 
-    await cluster.end(leader, 'SIGKILL');
-    await eventually('a write under the next leader', 80_000, async () =>
-      (await ask(client, 'SET', 'a', '4')) === 'OK' ? true : null,
-    );
-    // A vote may be split.
-    expect(Number(await field(followers[0], 'term'))).toBeLessThanOrEqual(term + 3);
-  });
+      await cluster.end(leader, 'SIGKILL');
+      await eventually('a write under the next leader', 80_000, async () =>
+        (await ask(client, 'SET', 'a', '4')) === 'OK' ? true : null,
+      );
+      // A vote may be split.
+      expect(Number(await field(followers[0], 'term'))).toBeLessThanOrEqual(term + 3);
+    });
 });

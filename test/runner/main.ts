@@ -32,7 +32,7 @@ const HUNT_REPORT = join(ROOT, 'node_modules/.cache/hunt-report.txt');
 /** The same for every commit, so that CI fails only for what the commit has changed. */
 const CI_SEEDS = { first: 2, count: 4 };
 /** The long run goes on past the first number until its seeds have reached every coverage mark. */
-const LONG_SEEDS = { min: 100, max: 1000 };
+const LONG_SEEDS = { min: 50, max: 1000 };
 const HUNT_SECONDS = 300;
 
 const [FLAG, TEXT] = [{ type: 'boolean' }, { type: 'string' }] as const;

@@ -1,4 +1,5 @@
 /** The simulator's commands report bad arguments clearly before doing any work, and write usable files. */
+
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,6 +13,7 @@ import { mutantsCommand } from '../../sim/cli/mutants.ts';
 import { replayCommand } from '../../sim/cli/replay.ts';
 import { runCommand } from '../../sim/cli/run.ts';
 import { shrinkCommand } from '../../sim/cli/shrink.ts';
+import { IS_LONG } from '../long.ts';
 
 /** A planted bug, and three requests that expose it to clients. */
 const UNASKED = ['--mutant', 'reads-of-a-follower-unasked'];
@@ -158,19 +160,22 @@ describe('planted bugs', () => {
   });
 });
 
-describe('a targeted trial that fails', () => {
-  it("is reported separately from the seed's cluster run, and has no schedule to shrink", () => {
-    const planted = ['--storm-ms', '200', '--mutant', 'memtable-used-under-iterator'];
-    const transcript = join(directory, 'run.txt');
-    expect(sim('--seed', QUICK_SEED, ...planted, '--transcript', transcript).status).toBe(1);
-    expect(readFileSync(transcript, 'utf8')).toContain('The cluster that is shown here held all its checks.');
-    const { status, stdout } = sim('shrink', QUICK_SEED, ...planted);
-    expect(stdout).toContain(
-      `again with its seed alone: npm run sim -- --seed ${QUICK_SEED} --storm-ms 200 --mutant memtable-used-under-iterator`,
-    );
-    expect(status).toBe(1);
+if (IS_LONG)
+  describe('a targeted trial that fails', () => {
+    it("is reported separately from the seed's cluster run, and has no schedule to shrink", () => {
+      const planted = ['--storm-ms', '200', '--mutant', 'memtable-used-under-iterator'];
+      const transcript = join(directory, 'run.txt');
+      expect(sim('--seed', QUICK_SEED, ...planted, '--transcript', transcript).status).toBe(1);
+      expect(readFileSync(transcript, 'utf8')).toContain(
+        'The cluster that is shown here held all its checks.',
+      );
+      const { status, stdout } = sim('shrink', QUICK_SEED, ...planted);
+      expect(stdout).toContain(
+        `again with its seed alone: npm run sim -- --seed ${QUICK_SEED} --storm-ms 200 --mutant memtable-used-under-iterator`,
+      );
+      expect(status).toBe(1);
+    });
   });
-});
 
 describe('the command line', () => {
   it('reports a usage error in one line, with exit code 2', () => {

@@ -12,7 +12,7 @@ import { describeScenario, encodeScenario, eventCount, parseScenario } from '../
 import { withoutNode } from '../../sim/world/shrink.ts';
 import { World } from '../../sim/world/world.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
-import { runs } from '../long.ts';
+import { IS_LONG, runs } from '../long.ts';
 
 /** Faults that a short storm seldom draws. */
 const ALL_FAULTS: readonly TimedFault[] = (
@@ -56,17 +56,18 @@ describe('a saved scenario fails with its planted bug', () => {
   });
 
   // A scenario does not list the calls of drivers, so they change with the code. About two seeds in three find this bug.
-  it('script_meets_its_repeat with round-forgets-its-lanes', () => {
-    const scenario = parseScenario(readFileSync(`${SCENARIOS}/script_meets_its_repeat.json`, 'utf8'));
-    const folder = mkdtempSync(join(tmpdir(), 'envelopedb-scenario-'));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const isFound = (seed: string): boolean => {
-      const file = join(folder, `${seed}.json`);
-      writeFileSync(file, encodeScenario({ ...scenario, seed }));
-      return replay(file, 'round-forgets-its-lanes').stdout.includes('was executed twice');
-    };
-    expect([...'123456789'].some(isFound)).toBe(true);
-  });
+  if (IS_LONG)
+    it('script_meets_its_repeat with round-forgets-its-lanes', () => {
+      const scenario = parseScenario(readFileSync(`${SCENARIOS}/script_meets_its_repeat.json`, 'utf8'));
+      const folder = mkdtempSync(join(tmpdir(), 'envelopedb-scenario-'));
+      onTestFinished(() => rmSync(folder, { recursive: true }));
+      const isFound = (seed: string): boolean => {
+        const file = join(folder, `${seed}.json`);
+        writeFileSync(file, encodeScenario({ ...scenario, seed }));
+        return replay(file, 'round-forgets-its-lanes').stdout.includes('was executed twice');
+      };
+      expect([...'123456789'].some(isFound)).toBe(true);
+    });
 });
 
 describe('a scenario', () => {

@@ -1,4 +1,5 @@
 /** Libraries run their first examples of JSON, notifications, caching and functions, with their defaults, against a split cluster. */
+
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -7,6 +8,7 @@ import { Cluster } from 'ioredis';
 import { createClient } from 'redis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { run as runGo } from '../../drivers/go.ts';
+import { IS_LONG } from '../../long.ts';
 import { ProcessCluster } from '../cluster.ts';
 import { ProxyProcess } from '../proxy_process.ts';
 
@@ -57,7 +59,11 @@ it('a cluster client loads and deletes a library at every master', async () => {
 });
 
 describe.skipIf(lacks('python3 -m pip --version'))('Python', () => {
-  const RELEASES = { json_values: 'redis==8.2.1', cache: 'redis==8.2.1', object_mapper: 'redis-om==1.2.0' };
+  const RELEASES = {
+    json_values: 'redis==8.2.1',
+    cache: 'redis==8.2.1',
+    ...(IS_LONG && { object_mapper: 'redis-om==1.2.0' }),
+  };
   it.each(Object.entries(RELEASES))(
     '%s of %s',
     async (name, release) => {

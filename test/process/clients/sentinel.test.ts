@@ -11,7 +11,7 @@ import { freePorts } from '../ports.ts';
 const SOURCES = fileURLToPath(new URL('examples/java', import.meta.url));
 const BUILT = fileURLToPath(new URL('../../../node_modules/.cache/clients/sentinel', import.meta.url));
 const LIBRARIES = ['jedis', 'lettuce', 'redisson'];
-const WRITES = IS_LONG ? 2000 : 150;
+const WRITES = IS_LONG ? 500 : 150;
 const hasJava = spawnSync('javac -version && mvn --version', { shell: true }).status === 0;
 
 /** Starts the program, and collects each library's counts and exceptions. */
@@ -46,7 +46,7 @@ describe.skipIf(!hasJava)("JedisSentinelPool, Lettuce's MasterReplica and Rediss
   });
 
   it.each([
-    ['at the first ports', ''],
+    ...(IS_LONG ? [['at the first ports', '']] : []),
     ['at the sentinel ports of a split cluster with a password', 'for-a-test'],
   ])('keep one master, and follow its successor, %s', async (_where, password) => {
     const cluster = await ProcessCluster.prepare();

@@ -1,8 +1,10 @@
 /** Redis' clients, unmodified, go over all keys of a split cluster of three real nodes with cluster ports. */
+
 import { Redis } from 'ioredis';
 import { createClientPool } from 'redis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startBalancer } from '../../jobs/balancer.ts';
+import { IS_LONG } from '../../long.ts';
 import { makeAuthority } from '../certificates.ts';
 import { ProcessCluster } from '../cluster.ts';
 import { NODE_COUNTERS } from './node_clients.mjs';
@@ -16,7 +18,7 @@ const STEADY = ['--election-timeout-ms', '3000'];
 
 beforeAll(buildOtherCounters, 600_000);
 
-describe.each(['plain', 'TLS and a password'])('%s', (mode) => {
+describe.each(['plain', ...(IS_LONG ? ['TLS and a password'] : [])])('%s', (mode) => {
   const isSecure = mode !== 'plain';
   const endings: (() => unknown)[] = [];
   let cluster: ProcessCluster;

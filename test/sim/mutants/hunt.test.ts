@@ -1,7 +1,9 @@
 /** These bugs need only a few seeds. `npm run mutants` and the long run hunt all of them. */
+
 import { expect, it } from 'vitest';
 import { MUTANTS } from '../../../sim/mutants/index.ts';
 import { type Hunt, huntMutant } from '../../../sim/mutants/runner.ts';
+import { IS_LONG } from '../../long.ts';
 
 function hunt(name: string, trials: 'all' | 'none'): Promise<Hunt> {
   const mutant = MUTANTS.find((one) => one.name === name);
@@ -13,9 +15,10 @@ it('a hunt finds early-acknowledgement', async () => {
   expect(await hunt('early-acknowledgement', 'all')).toMatchObject({ found: true });
 });
 
-it.each([
-  ['configuration-lost-with-restart', 'invariant'],
-  ['reads-of-a-follower-unasked', expect.stringMatching(/^(linearizability|oracle|feed|service)$/)],
-])('the general world finds %s without profiles and trials', async (name, check) => {
-  expect(await hunt(name, 'none')).toMatchObject({ found: true, check });
-});
+if (IS_LONG)
+  it.each([
+    ['configuration-lost-with-restart', 'invariant'],
+    ['reads-of-a-follower-unasked', expect.stringMatching(/^(linearizability|oracle|feed|service)$/)],
+  ])('the general world finds %s without profiles and trials', async (name, check) => {
+    expect(await hunt(name, 'none')).toMatchObject({ found: true, check });
+  });

@@ -9,6 +9,7 @@ import {
   verdictOf,
 } from '../../../sim/mutants/generated/verdict.ts';
 import { Hunter, type HuntLimits } from '../../../sim/mutants/runner.ts';
+import { IS_LONG } from '../../long.ts';
 
 function mutantOf(file: string, after: string): GeneratedMutant {
   const found = generateMutants(file, readSource(file)).find((mutant) => mutant.after === after);
@@ -51,21 +52,22 @@ describe('a generated bug', () => {
     expect(ends).toEqual([['no majority', 'simulator', 1], ...survivors]);
   });
 
-  it('is found by a test that reaches it, when the simulator does not', async () => {
-    const tree = new TestTree();
-    onTestFinished(() => tree.remove());
-    const after = 'if (!(addresses.some((other) => isSameAddress(other, value)))) {';
-    const mutant = mutantOf('src/base/address.ts', after);
-    const left = await judgeAlone(mutant, LIMITS);
-    expect(needsTestRun(left)).toBe(true);
+  if (IS_LONG)
+    it('is found by a test that reaches it, when the simulator does not', async () => {
+      const tree = new TestTree();
+      onTestFinished(() => tree.remove());
+      const after = 'if (!(addresses.some((other) => isSameAddress(other, value)))) {';
+      const mutant = mutantOf('src/base/address.ts', after);
+      const left = await judgeAlone(mutant, LIMITS);
+      expect(needsTestRun(left)).toBe(true);
 
-    const test = { test: 'test/base/address.test.ts', ms: 1000 };
-    const judge = (reach: readonly TestReach[]) => judgeByTests(mutant, left, { tree, reach, seconds: 30 });
-    const passing = [{ ...test, reached: {} }];
-    expect(await judge(passing)).toMatchObject({ killedBy: null, tests: 0 });
-    const reaching = [{ ...test, reached: { [mutant.file]: [mutant.region] } }];
-    const verdict = await judge(reaching);
-    expect(verdict).toMatchObject({ killedBy: 'tests', tests: 1 });
-    expect(verdict.check).toMatch(/^test\/base\/address\.test\.ts: /);
-  });
+      const test = { test: 'test/base/address.test.ts', ms: 1000 };
+      const judge = (reach: readonly TestReach[]) => judgeByTests(mutant, left, { tree, reach, seconds: 30 });
+      const passing = [{ ...test, reached: {} }];
+      expect(await judge(passing)).toMatchObject({ killedBy: null, tests: 0 });
+      const reaching = [{ ...test, reached: { [mutant.file]: [mutant.region] } }];
+      const verdict = await judge(reaching);
+      expect(verdict).toMatchObject({ killedBy: 'tests', tests: 1 });
+      expect(verdict.check).toMatch(/^test\/base\/address\.test\.ts: /);
+    });
 });

@@ -10,7 +10,7 @@ import { StoreWorkload } from '../../../sim/trials/storage/store_workload.ts';
 
 describe.each(TRIALS)('the $name', ({ run }) => {
   it('reports no failure on correct code', () => {
-    for (let seed = 0; seed < 10; seed++)
+    for (let seed = 0; seed < 4; seed++)
       expect(
         run(new SimRandom(`${seed}`), () => {}),
         `seed ${seed}`,

@@ -10,15 +10,14 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import type { Client } from '../../src/client/client.ts';
 import { run as runGo, toolchain } from '../drivers/go.ts';
 import { canRun } from '../drivers/toolchain.ts';
-import { IS_LONG, runs } from '../long.ts';
 import { eventually, type ProcessCluster } from '../process/cluster.ts';
 import { inOneTerm, startWatched } from '../process/steady_term.ts';
 import { urlOf } from './failover_run.ts';
 import { nodeLibraries } from './node_libraries.ts';
 
-/** docs/redis.md promises this many. Such a case takes minutes, so only the long run has it. */
+/** docs/redis.md promises this many. */
 const MANY_JOBS = 200_000;
-const JOBS = runs(3000);
+const JOBS = 9000;
 const BATCH = 2000;
 /** Copies job KEYS[2] to the ids from ARGV[2] to ARGV[3] under the prefix ARGV[1], and adds them to the collection KEYS[1]. */
 const CLONE = `
@@ -122,10 +121,9 @@ async function expectTrimmed(name: string, state: 'completed' | 'failed', count:
 }
 
 describe('BullMQ', () => {
-  if (IS_LONG)
-    it('trims completed jobs through a follower', async () => {
-      await expectTrimmed('forwarded', 'completed', MANY_JOBS, await portOf('follower'));
-    });
+  it('trims completed jobs through a follower', async () => {
+    await expectTrimmed('forwarded', 'completed', MANY_JOBS, await portOf('follower'));
+  });
 
   it('trims failed jobs at the leader', async () => {
     await expectTrimmed('failing', 'failed', JOBS, await portOf('leader'));
@@ -141,7 +139,7 @@ describe('BullMQ', () => {
   });
 
   it('cleans without a limit', async () => {
-    const count = IS_LONG ? MANY_JOBS : JOBS;
+    const count = MANY_JOBS;
     const { queue, has } = await grow('cleaned', 'completed', count, await portOf('follower'));
     await besideOthers('cleaned:other', async () => expect(await queue.clean(0, 0)).toHaveLength(count + 1));
     expect([await queue.getCompletedCount(), await has(count)]).toEqual([0, false]);
