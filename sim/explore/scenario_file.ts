@@ -72,6 +72,7 @@ function checkSetup({
   tiny = [],
   maybes = {},
   revision = 0,
+  lastIndex = 0,
   events = '',
 }: Setup): void {
   expect(
@@ -98,12 +99,13 @@ function checkSetup({
       `\`setup.maybes\`: ${name} is not a rare path with a chance`,
     );
   expect(isCount(revision), '`setup.revision` is not a whole number');
+  expect(isCount(lastIndex), '`setup.lastIndex` is not a whole number');
   expect(typeof events === 'string', '`setup.events` is not a text');
 }
 
 function checkStep(step: Step): void {
   expect(typeof step === 'object' && step !== null, 'it is not an object');
-  if ('send' in step || 'say' in step || 'act' in step)
+  if ('send' in step || 'say' in step || 'ask' in step || 'act' in step)
     expect(CLIENT_NAME.test(step.client), '`client` is not a name such as a@1 or a@proxy');
   if ('send' in step) {
     expect(Array.isArray(step.send), '`send` is not a list');
@@ -116,6 +118,8 @@ function checkStep(step: Step): void {
       for (const words of commandsIn(request.action)) parse(words);
     }
   } else if ('say' in step) parseTalk(step.say);
+  else if ('ask' in step)
+    expect(Array.isArray(step.ask) && step.ask.every(isCommand), '`ask` is not a list of lists of words');
   else if ('act' in step)
     expect(CLIENT_ACTS.includes(step.act), `\`act\` is not one of ${CLIENT_ACTS.join(', ')}`);
   else if ('waitMs' in step) expect(isCount(step.waitMs), '`waitMs` is not a whole number');
@@ -130,13 +134,17 @@ function checkStep(step: Step): void {
   else if ('until' in step) expect(typeof step.until === 'string', '`until` is not a text');
   else
     expect(
-      'heal' in step || 'serve' in step,
-      'it has none of send, say, act, waitMs, fault, mishap, pass, until, serve and heal',
+      'heal' in step || 'serve' in step || 'restore' in step,
+      'it has none of send, say, ask, act, waitMs, fault, mishap, pass, until, serve, restore and heal',
     );
 }
 
 function expect(holds: boolean, otherwise: string): void {
   if (!holds) throw new Error(otherwise);
+}
+
+function isCommand(words: unknown): boolean {
+  return Array.isArray(words) && words.length > 0 && words.every((word) => typeof word === 'string');
 }
 
 function isCount(value: unknown): boolean {

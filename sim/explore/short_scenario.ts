@@ -3,6 +3,7 @@
  * neither times nor random numbers, and any part of it is a scenario too. A step that does not fit, such as a command that
  * its client cannot send, does nothing. Latencies and torn sectors come from `noise`.
  */
+import { describe } from '../model/reply.ts';
 import { describeRequest, type Request } from '../model/request.ts';
 import type { Words } from '../model/syntax.ts';
 import { describeFault, type FaultAction } from '../world/faults/faults.ts';
@@ -23,6 +24,8 @@ export interface Setup {
   readonly events?: string;
   /** The earlier peer revision that the nodes have until the first `heal`. */
   readonly revision?: number;
+  /** The log begins after this index, as if the cluster were old. */
+  readonly lastIndex?: number;
   /** Names of `SETTINGS`. */
   readonly settings?: readonly string[];
   /** The sizes whose names begin like this are tiny (`src/base/sizes.ts`). */
@@ -56,6 +59,8 @@ export type Step =
   | { readonly client: string; readonly send: readonly Request[]; readonly overlapUs?: number }
   /** A command that is about the connection or the cluster, or a tool's work: see `talks`. */
   | { readonly client: string; readonly say: Words }
+  /** One pipeline of any commands, on a new connection. A plain node judges it instead of the oracle: see `checks/plain_replies.ts`. */
+  | { readonly client: string; readonly ask: readonly Words[] }
   | { readonly client: string; readonly act: (typeof CLIENT_ACTS)[number] }
   | { readonly waitMs: number }
   | { readonly fault: FaultAction }
@@ -67,6 +72,8 @@ export type Step =
   | { readonly until: string }
   /** The faults last. If a majority is left, it must finish its work and serve: see `checks/majority.ts`. */
   | { readonly serve: true }
+  /** Heals, and replaces the cluster with one that is restored from its backup. */
+  | { readonly restore: true }
   /** Ends all faults, and waits until the cluster has recovered. */
   | { readonly heal: true };
 
@@ -89,6 +96,8 @@ export function describeStep(step: Step): string {
     return `${step.client} sends ${step.send.map(describeRequest).join('\n    and ')}${overlap}`;
   }
   if ('say' in step) return `${step.client} says ${step.say.join(' ')}`;
+  if ('ask' in step) return `${step.client} asks ${step.ask.map(describe).join('\n    and ')}`;
+  if ('restore' in step) return 'the cluster is restored from a backup';
   if ('act' in step) return `${step.client}: ${step.act}`;
   if ('waitMs' in step) return `${step.waitMs} ms pass`;
   if ('fault' in step) return describeFault(step.fault);

@@ -161,6 +161,7 @@ export class Lifecycle implements NodeControl {
         memtableBytes: tuning.memtableBytes,
         blockBytes: tuning.blockBytes,
         largeValueBytes: tuning.largeValueBytes ?? DEFAULTS.largeValueBytes,
+        ...(tuning.residentBytes !== undefined && { residentBytes: tuning.residentBytes }),
         mergeAtTables: tuning.mergeAtTables,
         tableBytes: tuning.memtableBytes,
         levelBytes: 2 * tuning.memtableBytes,

@@ -89,6 +89,8 @@ export interface Tuning {
   readonly clockSettlingMs: number;
   /** Default: that of production. */
   readonly largeValueBytes?: number;
+  /** Default: that of production. */
+  readonly residentBytes?: number;
   /** Default: levelled. */
   readonly compaction?: 'levelled' | 'size-tiered';
   /** Replicas compare their digests after this many entries. Default: 8. */

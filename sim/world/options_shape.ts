@@ -33,12 +33,17 @@ export function optionsProblem(options: WorldOptions): string | null {
   const { clients = 0, drivers = 0 } = options.audit ?? {};
   const { aimEveryMs = 0, outagePermille = 0 } = options.faults;
   const { compaction = 'levelled', digestWindowEntries = 1, largeValueBytes = 1 } = options.tuning;
-  const optional = { compaction, digestWindowEntries, largeValueBytes };
+  const { residentBytes = 0 } = options.tuning;
+  const optional = { compaction, digestWindowEntries, largeValueBytes, residentBytes };
   return (
     problemIn({ ...options }, PLAIN, 'options') ??
     problemIn({ clients, drivers }, { clients: 0, drivers: 0 }, 'options.audit') ??
     problemIn({ aimEveryMs, outagePermille }, { aimEveryMs: 0, outagePermille: 0 }, 'options.faults') ??
-    problemIn(optional, { compaction: '', digestWindowEntries: 0, largeValueBytes: 0 }, 'options.tuning')
+    problemIn(
+      optional,
+      { compaction: '', digestWindowEntries: 0, largeValueBytes: 0, residentBytes: 0 },
+      'options.tuning',
+    )
   );
 }
 

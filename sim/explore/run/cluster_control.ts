@@ -11,6 +11,7 @@ import { unfinishedWork } from '../../world/shards/shard_checks.ts';
 import type { World } from '../../world/world.ts';
 import { watchWarnings } from '../checks/at_rest.ts';
 import { blocks } from '../checks/waiting_calls.ts';
+import { beginAfter, restoreFromBackup } from './data_directories.ts';
 import type { Harness } from './harness.ts';
 import { Mishaps } from './mishaps.ts';
 import { HARMLESS_MAYBES, nodeOptionsOf, settingsOf } from './settings.ts';
@@ -51,11 +52,12 @@ export class ClusterControl {
 
   start(): void {
     const [state, world] = [this.#state, this.#world];
-    const { nodes, splits = [], revision, maybes = {} } = state.setup;
+    const { nodes, splits = [], revision, maybes = {}, lastIndex } = state.setup;
     const settings = settingsOf(state.setup);
     world.invariants.areValuesUnique = false;
     world.isStorm = false;
     world.network.setFaults({ bitFlipPerMillion: 0 });
+    if (lastIndex !== undefined) beginAfter(state, lastIndex);
     for (const machine of world.machines.slice(0, nodes)) world.lifecycle.boot(machine);
     this.awaitRest();
     if (world.leader() !== 1) this.#command('MEMBER TRANSFER 1');
@@ -121,6 +123,16 @@ export class ClusterControl {
       if (this.#harness.driverCalls.size === 0) state.onRecovered();
     }
     world.isStorm = true;
+  }
+
+  /** Does nothing if the members may change, or a fault has lasting effects. */
+  restore(): void {
+    const state = this.#state;
+    this.recover();
+    if (!state.isCalm || this.#world.options.spares > 0) return;
+    state.onFault('crash');
+    restoreFromBackup(state);
+    this.recover();
   }
 
   awaitRest(): void {

@@ -1,7 +1,8 @@
 /** The TypeScript driver's engine as a client of a short scenario. It sends the requests of a step side by side. */
 
+import type { Kind } from '../../../src/client/driver/engine/requests.ts';
 import { SubscriptionStream } from '../../../src/client/driver/engine/subscription_stream.ts';
-import { bytesOf, textOf } from '../../model/reply.ts';
+import { bytesOf, ErrorReply, type Reply, textOf } from '../../model/reply.ts';
 import { commandsIn, hasTrait, isWords, type Request, waitMsOf } from '../../model/request.ts';
 import type { Words } from '../../model/syntax.ts';
 import { parse } from '../../model/table.ts';
@@ -59,6 +60,34 @@ export class DriverClient {
       return call;
     });
     return () => calls.find((call) => driverCalls.has(call));
+  }
+
+  /** A driver has no connection of its own, and its JSON numbers are no texts. */
+  static takes(commands: readonly Words[]): boolean {
+    return !commands.flat().some((word) => /^(MULTI|WATCH|JSON\.NUM\w+)$/i.test(word));
+  }
+
+  /** Sends any commands, one after the other. `SELECT` chooses the bucket. Null if a reply is missing. */
+  ask(commands: readonly Words[]): Reply[] | null {
+    if (!this.#connect()) return null;
+    const { state } = this.#harness;
+    const replies: Reply[] = [];
+    let database = 0;
+    for (const action of commands) {
+      if (action[0].toUpperCase() === 'SELECT') {
+        database = Number(action[1]);
+        replies.push('OK');
+        continue;
+      }
+      const [sent, count] = [genericCallOf({ database, action }), replies.length];
+      this.#driver.callWith<Kind, Reply>(
+        sent,
+        (outcome) => (outcome.ok ? sent.replyOf(outcome.value) : new ErrorReply(outcome.error.message)),
+        (reply) => replies.push(reply),
+      );
+      if (!state.runUntil(TIMEOUT_MS_MAX + 1, () => replies.length > count)) return null;
+    }
+    return replies;
   }
 
   /** A driver's only talks are subscriptions. They begin anew after a gap. */

@@ -78,6 +78,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   'capped-log': {
     tuning: { segmentBytes: 4096, snapshots: { ...DEFAULT_SNAPSHOT_LIMITS, logBytesMax: 8192 } },
   },
+  'no-resident-set': { tuning: { residentBytes: 0 } },
   scrubbing: { tuning: { scrubBytesPerSecond: 100_000 } },
   leases: { tuning: { clockDriftPpmMax: 0, clockSettlingMs: 0 } },
   'narrow-flow': {

@@ -9,6 +9,7 @@
 import { toError } from '../../../src/base/errors.ts';
 import { setWitness } from '../../../src/base/witness.ts';
 import { DATABASES } from '../../model/command.ts';
+import type { Reply } from '../../model/reply.ts';
 import type { Words } from '../../model/syntax.ts';
 import { checkRecords } from '../../world/audit/records.ts';
 import { readsOfAll } from '../../world/oracle/reads_of_all.ts';
@@ -20,6 +21,7 @@ import { World } from '../../world/world.ts';
 import { leftoverOf, vectorHolderOf } from '../checks/at_rest.ts';
 import { KeyEvents } from '../checks/key_events.ts';
 import { checkMajorityServes } from '../checks/majority.ts';
+import { PlainReplies, plainScenarioOf, type Transcript } from '../checks/plain_replies.ts';
 import { blocks } from '../checks/waiting_calls.ts';
 import { type CLIENT_ACTS, entranceOf, type ShortScenario, type Step } from '../short_scenario.ts';
 import { say } from '../talks/all.ts';
@@ -55,6 +57,7 @@ export interface Played {
   readonly result: RunResult;
   /** For each step, the number of its packets and syncs. */
   readonly points: readonly number[];
+  readonly transcript: Transcript;
 }
 
 export type Player = (start: Omit<ShortScenario, 'steps'>, source: StepSource) => Played;
@@ -72,21 +75,29 @@ export function scriptOf({ noise, setup }: Omit<ShortScenario, 'steps'>): Scenar
 }
 
 export function playShortScenario(scenario: ShortScenario, world?: World): Played {
-  return playSteps(scenario, () => scenario.steps, world);
+  const plainScenario = plainScenarioOf(scenario);
+  const plain = plainScenario && playSteps(plainScenario, () => plainScenario.steps);
+  return playSteps(scenario, () => scenario.steps, world, plain);
 }
 
-/** @param world Made from `scriptOf`. */
+/**
+ * @param world Made from `scriptOf`.
+ * @param plain The run of the same `ask` steps on a plain node.
+ */
 export function playSteps(
   { noise, setup }: Omit<ShortScenario, 'steps'>,
   source: StepSource,
   world = new World(SHORT_SEED, scriptOf({ noise, setup }), null),
+  plain: Played | null = null,
 ): Played {
   const [steps, points]: [Step[], number[]] = [[], []];
   const state = new RunState(world, setup);
+  const plainReplies = new PlainReplies(state, plain?.transcript ?? null);
+  if (plain?.result.failure) world.fail('plain node', plain.result.failure.message);
   world.enter(() => {
     setWitness(state.oracle.commitOrder);
     try {
-      const run = new ShortRun(state);
+      const run = new ShortRun(state, plainReplies);
       for (const step of source(run.harness)) {
         if (world.failed) return;
         steps.push(step);
@@ -98,7 +109,12 @@ export function playSteps(
     }
   });
   world.otherOperations = state.oracle.checked;
-  return { scenario: { noise, setup, steps }, result: world.result(), points };
+  return {
+    scenario: { noise, setup, steps },
+    result: world.result(),
+    points,
+    transcript: plainReplies.transcript,
+  };
 }
 
 class ShortRun {
@@ -108,11 +124,13 @@ class ShortRun {
   readonly #events: KeyEvents;
   readonly #clients = new Map<string, RespClient | DriverClient>();
   readonly #stopLooking: () => void;
+  readonly #plainReplies: PlainReplies;
 
-  constructor(state: RunState) {
+  constructor(state: RunState, plainReplies: PlainReplies) {
     const harness = new Harness(state);
     const safety = new ShardSafety(state.world);
     this.#state = state;
+    this.#plainReplies = plainReplies;
     this.harness = harness;
     this.#events = new KeyEvents(state, harness.deliveries);
     this.#control = new ClusterControl(harness);
@@ -135,6 +153,8 @@ class ShortRun {
     else if ('until' in step) this.#awaitMark(step.until);
     else if ('serve' in step) checkMajorityServes(this.harness);
     else if ('heal' in step) this.#control.recover();
+    else if ('restore' in step) this.#control.restore();
+    else if ('ask' in step) this.#plainReplies.check(step.client, step.ask, this.#ask(step.client, step.ask));
     else if (!this.harness.admits(step.client)) return 0;
     else if ('send' in step) this.#send(step);
     else if ('say' in step) this.#say(step.client, step.say);
@@ -208,6 +228,17 @@ class ShortRun {
       return oldest === undefined || blocks(oldest);
     });
     state.runUntil(BLOCKED_MS, () => unanswered() === undefined);
+  }
+
+  /** Null if some replies are missing. Node 1 stands in for a way that cannot take the commands. */
+  #ask(name: string, commands: readonly Words[]): Reply[] | null {
+    const isDriver = entranceOf(name).way === 'driver';
+    const client = isDriver && DriverClient.takes(commands) ? this.#clientOf(name) : null;
+    if (client instanceof DriverClient) return client.ask(commands);
+    const line = this.harness.lineOf(isDriver || !this.harness.admits(name) ? 'a@1' : name);
+    const replies = line.ask([['ERRORS', 'CODES'], ...commands]);
+    line.leave();
+    return replies?.slice(1) ?? null;
   }
 
   #say(name: string, words: Words): void {
@@ -288,6 +319,8 @@ class ShortRun {
   }
 
   #readAll(): void {
+    // The model has not seen the writes of `ask` steps.
+    if (this.#plainReplies.transcript.length > 0) return;
     const { world, oracle } = this.#state;
     const requests = readsOfAll(oracle);
     for (let attempt = 1; !world.failed; attempt++) {

@@ -6,10 +6,22 @@ import { SETTINGS } from '../run/settings.ts';
 import { playShortScenario } from '../run/short_run.ts';
 import type { ShortScenario, Step } from '../short_scenario.ts';
 
-const OPTIONAL = ['settings', 'tiny', 'maybes', 'events', 'revision', 'spares', 'splits'] as const;
+const OPTIONAL = [
+  'settings',
+  'tiny',
+  'maybes',
+  'events',
+  'revision',
+  'spares',
+  'splits',
+  'lastIndex',
+] as const;
 
 export function eventCountOf({ steps }: ShortScenario): number {
-  return steps.reduce((sum, step) => sum + ('send' in step ? step.send.length : 1), 0);
+  return steps.reduce(
+    (sum, step) => sum + ('send' in step ? step.send.length : 'ask' in step ? step.ask.length : 1),
+    0,
+  );
 }
 
 export function shrinkShortScenario(
@@ -33,6 +45,14 @@ export function shrinkShortScenario(
       (kept) => ({
         steps: reducer.best.steps.map((step) =>
           'send' in step ? { ...step, send: step.send.filter((one) => kept.includes(one)) } : step,
+        ),
+      }),
+    );
+    await reducer.minimize(
+      ({ steps }) => steps.flatMap((step) => ('ask' in step ? step.ask : [])),
+      (kept) => ({
+        steps: reducer.best.steps.map((step) =>
+          'ask' in step ? { ...step, ask: step.ask.filter((one) => kept.includes(one)) } : step,
         ),
       }),
     );

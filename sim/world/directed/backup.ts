@@ -16,13 +16,12 @@ import { nodeSecrets } from '../../../src/io/node/secrets.ts';
 import { decodeWrite } from '../../../src/kv/operations/write_codec.ts';
 import { EntryKind } from '../../../src/log/entry.ts';
 import { readState } from '../../../src/lsm/store_files.ts';
-import type { NodeOptions } from '../../../src/server/node/node.ts';
-import { clusterChecksum } from '../../../src/server/peers/founders.ts';
 import { verify } from '../../../src/tools/inspect/verify.ts';
 import { fetchBackup } from '../../../src/tools/live_backup/fetch_backup.ts';
 import { restoreNode } from '../../../src/tools/live_backup/restore_node.ts';
 import type { Machine } from '../machine.ts';
 import { PORT } from '../members.ts';
+import { copyToOtherDisk, restoredNodeOptions } from '../restored.ts';
 import type { Caller } from './caller.ts';
 import type { DirectedRun } from './directed_run.ts';
 
@@ -261,23 +260,5 @@ class BackupTest {
       state.set('last', life);
       if (life === 'first') this.#run.crash(...this.#new);
     }
-  }
-}
-
-/** The options with which `envelopedb node` or `envelopedb server` starts a restored directory. */
-function restoredNodeOptions({ disk, host }: Machine): Partial<NodeOptions> {
-  const listen = { host, port: PORT };
-  if (!disk.files().includes('/data/identity.json'))
-    return { id: 1, members: [listen], listen, identity: 0, cluster: clusterChecksum([listen]) };
-  const { node: id, cluster, identity } = JSON.parse(fromUtf8(disk.readRaw('/data/identity.json')));
-  return { id, cluster, identity, members: [], listen };
-}
-
-function copyToOtherDisk({ disk: from }: Machine, directory: string, to: Disk): void {
-  for (const path of from.files().filter((one) => one.startsWith(`${directory}/`))) {
-    to.makeDirectory(path.slice(0, path.lastIndexOf('/')));
-    const file = to.create(path);
-    file.append(from.readRaw(path));
-    file.close();
   }
 }

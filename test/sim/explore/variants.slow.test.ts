@@ -1,0 +1,45 @@
+import { expect, it } from 'vitest';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { playShortScenario } from '../../../sim/explore/run/short_run.ts';
+import { drawSteadyPipelines } from '../../../sim/explore/variants/steady_pipelines.ts';
+import { scenarioOfVariant, VARIANTS } from '../../../sim/explore/variants/variants.ts';
+import { FAMILIES } from '../../../sim/model/table.ts';
+import { runs } from '../../long.ts';
+import { expectSameInVariants } from './same_in_variants.ts';
+
+const PIPELINES = 30;
+const WITH_KEYS = FAMILIES.filter(({ type }) => type !== null);
+const variantNamed = (name: string) => VARIANTS.filter((one) => one.name === name)[0];
+
+// Each family meets a few variants, and each variant a few families.
+it.each(
+  WITH_KEYS.map((family, at) => ({ name: family.name, family, at })),
+)('commands of the family $name get the replies of a plain node in other variants', ({
+  name,
+  family,
+  at,
+}) => {
+  for (let seed = 0; seed < runs(1); seed++) {
+    const pipelines = drawSteadyPipelines(family, new SimRandom(`${name} ${seed}`), PIPELINES);
+    const variants = VARIANTS.filter((_one, place) => (place + at + seed) % 5 === 0);
+    expectSameInVariants(pipelines, variants);
+  }
+});
+
+it.each([
+  ['a raft snapshot', 'a snapshot is installed'],
+  ['a split midway', 'a shard is forked from its parent'],
+])("the variant '%s' reaches its mark", (name, mark) => {
+  const pipelines = ['a', 'b', 'c', 'd'].map((key) => [['SET', key, 'v']]);
+  const { result } = playShortScenario(scenarioOfVariant(variantNamed(name), pipelines));
+  expect(result).toMatchObject({ failure: null, marks: expect.arrayContaining([mark]) });
+});
+
+it.each([
+  ['indices near 2^32', /got 42949672\d\d\na plain node answers \d$/],
+  ['a restore', /got \d+\na plain node answers \d$/],
+])("a revision shows the variant '%s', and fails the comparison", (name, message) => {
+  const pipelines = [[['SET', 'a', 'v']], [['SET', 'b', 'v', 'REV']]];
+  const { failure } = playShortScenario(scenarioOfVariant(variantNamed(name), pipelines)).result;
+  expect(failure).toEqual({ check: 'equivalence', message: expect.stringMatching(message) });
+});
