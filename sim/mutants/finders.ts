@@ -45,6 +45,12 @@ export const FINDERS: Readonly<Record<string, string>> = {
     snapshot-without-configuration stale-log-vote superseded-is-refused transfer-never-given-up
     truncation-without-conflict unchecked-previous-entry unconfirmed-read unsynced-acknowledgement
     unsynced-own-copy`,
+  'corpus 1': `
+    decided-twice`,
+  'corpus 19': `
+    proxy-delivers-both-copies`,
+  'corpus 65': `
+    parsed-document-keeps-spelling trim-spares-middle-spans`,
   'damage trial': `
     damaged-copy-counted damaged-identity-forgotten damaged-middle-cut discard-and-lead-on discard-never
     discard-on-one-word durable-survives-truncation entries-over-a-find fence-keeps-the-term
@@ -105,6 +111,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'reads trial': `
     heartbeat-for-a-proof minimum-revision-ignored proof-dated-by-its-answer proof-not-applied
     read-before-applied reads-of-a-run-without-those-before`,
+  'recoveries 6': `
+    request-ids-restart`,
   'repair trial': `
     block-border-skipped bloom-false-negative copy-overwritten-backwards current-before-manifest
     current-not-synced deepest-level-first file-left-open half-covered-table-deleted hint-too-new
