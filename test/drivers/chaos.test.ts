@@ -80,7 +80,7 @@ describe.skipIf(programs.length === 0)('the drivers together', () => {
     );
   });
 
-  it('count exactly, miss no change and share a lock, while nodes are killed, paused and replaced', async () => {
+  it('count exactly, miss no change and share a lock, while nodes are killed and paused, and in the long run replaced', async () => {
     onTestFailed(() => console.error(cluster.log.replace(/^.* leader-(known|lost) .*\n/gm, '')));
     const workload = new Workload(await Promise.all(programs.map(connect)));
     await workload.start();
@@ -102,19 +102,21 @@ describe.skipIf(programs.length === 0)('the drivers together', () => {
     await healed(paused);
     await workload.progress('after the pause');
 
-    const [via, , old] = cluster.ports;
-    const [joined] = await freePorts(1);
-    cluster.join(joined, via);
-    await eventually(
-      'a new voter',
-      HEAL_MS,
-      async () => (await cluster.info(via))?.get('voters') === '1 2 3 4' || null,
-    );
-    expect(await cluster.member(via, 'drain', '3')).toContain('node 3 has no replicas');
-    expect(await cluster.member(via, 'remove', '3')).toContain('node 3 has left the group');
-    await workload.progress('while a removed node still runs');
-    await cluster.end(old, 'SIGKILL');
-    await workload.progress('after the replacement');
+    if (IS_LONG) {
+      const [via, , old] = cluster.ports;
+      const [joined] = await freePorts(1);
+      cluster.join(joined, via);
+      await eventually(
+        'a new voter',
+        HEAL_MS,
+        async () => (await cluster.info(via))?.get('voters') === '1 2 3 4' || null,
+      );
+      expect(await cluster.member(via, 'drain', '3')).toContain('node 3 has no replicas');
+      expect(await cluster.member(via, 'remove', '3')).toContain('node 3 has left the group');
+      await workload.progress('while a removed node still runs');
+      await cluster.end(old, 'SIGKILL');
+      await workload.progress('after the replacement');
+    }
 
     await workload.stop();
     await workload.check();

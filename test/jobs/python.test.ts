@@ -62,15 +62,16 @@ describe.skipIf(!canRun('Celery and RQ', missingPython(10)))('in Python', () => 
       expect(features).toEqual(['results', 'retries', 'dependencies', 'delays', 'commands']);
     });
 
-    it('Celery runs each task once through the proxy, while nodes are killed', async () => {
-      await expectEachJobOnce(
-        'Celery',
-        cluster(),
-        200,
-        (url) => celery('produce', url),
-        copies((url) => celery('serve', url)),
-      );
-    });
+    if (IS_LONG)
+      it('Celery runs each task once through the proxy, while nodes are killed', async () => {
+        await expectEachJobOnce(
+          'Celery',
+          cluster(),
+          200,
+          (url) => celery('produce', url),
+          copies((url) => celery('serve', url)),
+        );
+      });
 
     if (IS_LONG)
       it('RQ runs each job once through the proxy, while nodes are killed', async () => {

@@ -112,26 +112,27 @@ beforeAll(() => {
 afterAll(() => rmSync(root, { recursive: true }));
 
 describe('the package with install scripts blocked', () => {
-  it.skipIf(spawnSync('git', ['--version']).status !== 0)(
-    'runs from a git URL',
-    async () => {
-      run(repository, 'git', 'init', '--quiet', '--initial-branch=main');
-      run(repository, 'git', 'add', '.');
-      const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost'];
-      run(repository, 'git', ...author, 'commit', '--quiet', '--message=All');
-      const project = install('git', `git+file://${repository}`);
-      expect(run(project, 'node', 'program.js')).toBe('100 1\n');
-      expect(run(project, 'node', 'program.js')).toBe('100 1\n');
-      expect(run(project, 'node_modules/.bin/envelopedb', '--version')).toMatch(/^\d+\.\d+\.\d+\n$/);
-      const simulate = "import('envelopedb/sim').then(({ runSeed }) => console.log(typeof runSeed))";
-      expect(run(project, 'node', '--eval', simulate)).toBe('function\n');
-      expect(run(project, 'node_modules/.bin/envelopedb', 'sim', '--help')).toContain('npx envelopedb sim');
-      expectFewPackages(project);
-      expectReadmeToRun(project);
-      await expectDriverToRun(project);
-    },
-    300_000,
-  );
+  if (IS_LONG)
+    it.skipIf(spawnSync('git', ['--version']).status !== 0)(
+      'runs from a git URL',
+      async () => {
+        run(repository, 'git', 'init', '--quiet', '--initial-branch=main');
+        run(repository, 'git', 'add', '.');
+        const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost'];
+        run(repository, 'git', ...author, 'commit', '--quiet', '--message=All');
+        const project = install('git', `git+file://${repository}`);
+        expect(run(project, 'node', 'program.js')).toBe('100 1\n');
+        expect(run(project, 'node', 'program.js')).toBe('100 1\n');
+        expect(run(project, 'node_modules/.bin/envelopedb', '--version')).toMatch(/^\d+\.\d+\.\d+\n$/);
+        const simulate = "import('envelopedb/sim').then(({ runSeed }) => console.log(typeof runSeed))";
+        expect(run(project, 'node', '--eval', simulate)).toBe('function\n');
+        expect(run(project, 'node_modules/.bin/envelopedb', 'sim', '--help')).toContain('npx envelopedb sim');
+        expectFewPackages(project);
+        expectReadmeToRun(project);
+        await expectDriverToRun(project);
+      },
+      300_000,
+    );
 
   it('runs from a folder whose dependencies are installed, and follows its sources', () => {
     symlinkSync(join(ROOT, 'node_modules'), join(repository, 'node_modules'));

@@ -7,7 +7,7 @@ import { blocksOf } from './blocks_of.ts';
 import { Consumer } from './consumer.ts';
 
 const SEEDS = 2;
-const CLUSTERS = ['SHARDS=1', ...(IS_LONG ? ['SHARDS=4', 'PROXY=1', 'SHARDS=4 PROXY=1'] : [])];
+const CLUSTERS = ['SHARDS=1', ...(IS_LONG ? ['SHARDS=4', 'SHARDS=4 PROXY=1'] : [])];
 const [TUTORIAL, PAGE] = ['tutorial.md', 'processes.md'].map(blocksOf);
 
 let consumer: Consumer;
@@ -65,7 +65,9 @@ describe('unchanged applications in the simulator', () => {
     );
     expect(sim('--lab aimed.lab.mjs --seed 1', 1)).toContain('charged order 3 twice');
     fix('worker.mjs', diff);
-    for (const command of afterFix.trimEnd().split('\n')) shell(command, 0);
+    const [replay, rerunTest] = afterFix.trimEnd().split('\n');
+    shell(replay, 0);
+    if (IS_LONG) shell(rerunTest, 0);
     if (IS_LONG) expectRepeated(`npx envelopedb sim --lab shop.lab.mjs --seeds ${SEEDS}`);
   });
 

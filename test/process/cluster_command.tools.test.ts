@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runCli } from '../cli/run_cli.ts';
 import { UNBUNDLED_PROGRAM } from '../loader.ts';
+import { IS_LONG } from '../long.ts';
 import { eventually } from './cluster.ts';
 import { freeRange, isFree } from './ports.ts';
 
@@ -125,7 +126,7 @@ describe('the nodes of a cluster exit', () => {
   });
 
   // npm passes SIGTERM to a shell that may not forward it, and npm cannot forward SIGKILL.
-  it.runIf(NPM).each(['SIGTERM', 'SIGKILL'] as const)(
+  it.runIf(NPM).each(IS_LONG ? (['SIGTERM', 'SIGKILL'] as const) : (['SIGTERM'] as const))(
     'when npm start gets a %s (left out where there is no npm)',
     async (signal) => {
       const child = await serve('npm', ['start', '--']);

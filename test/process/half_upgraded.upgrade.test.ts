@@ -3,6 +3,7 @@
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { release } from '../earlier.ts';
+import { IS_LONG } from '../long.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { ProxyProcess } from './proxy_process.ts';
 import { expectRollingUpgrade } from './rolling_upgrade.ts';
@@ -117,6 +118,7 @@ describe.skipIf(!FIRST_RELEASE.isBuilt)('a cluster with one node of version 0.1.
   });
 });
 
-it.skipIf(!FIRST_RELEASE.isBuilt)('a rolling upgrade from 0.1.0 fails no operation', () =>
-  expectRollingUpgrade(EARLIER_PROGRAM),
-);
+if (IS_LONG)
+  it.skipIf(!FIRST_RELEASE.isBuilt)('a rolling upgrade from 0.1.0 fails no operation', () =>
+    expectRollingUpgrade(EARLIER_PROGRAM),
+  );

@@ -124,22 +124,23 @@ if (IS_LONG)
     await expectAllKeys(cluster, third[3]);
   });
 
-it('the last node of a cluster is repaired, and serves all shards alone', async () => {
-  const old = await prepare(3);
-  for (const each of old.ports) old.start(each);
-  await operate(old, old.ports[0], 'SHARD SPLIT INTO 4', 'MSET a 1 b 2 c 3 d 4');
-  await Promise.all(old.ports.map((port) => old.end(port, 'SIGTERM')));
-  const alone = await prepare(1);
-  const [port] = alone.ports;
-  const [from, to] = [`${old.directory}/node-${old.ports[0]}`, `${alone.directory}/node-${port}`];
-  expect(await old.run('repair', from, '--as', 'server', '--to', to)).toContain('nothing is lost');
-  alone.start(port);
-  await operate(alone, port, 'RENAME a e');
-  expect(await alone.run('export', '-', '--node', at(port))).toContain('{"key":"e","value":"1"}');
-  expect(await alone.run('backup', '--from', at(port), `${alone.directory}/backup`)).toContain(
-    'complete with 4 shards',
-  );
-});
+if (IS_LONG)
+  it('the last node of a cluster is repaired, and serves all shards alone', async () => {
+    const old = await prepare(3);
+    for (const each of old.ports) old.start(each);
+    await operate(old, old.ports[0], 'SHARD SPLIT INTO 4', 'MSET a 1 b 2 c 3 d 4');
+    await Promise.all(old.ports.map((port) => old.end(port, 'SIGTERM')));
+    const alone = await prepare(1);
+    const [port] = alone.ports;
+    const [from, to] = [`${old.directory}/node-${old.ports[0]}`, `${alone.directory}/node-${port}`];
+    expect(await old.run('repair', from, '--as', 'server', '--to', to)).toContain('nothing is lost');
+    alone.start(port);
+    await operate(alone, port, 'RENAME a e');
+    expect(await alone.run('export', '-', '--node', at(port))).toContain('{"key":"e","value":"1"}');
+    expect(await alone.run('backup', '--from', at(port), `${alone.directory}/backup`)).toContain(
+      'complete with 4 shards',
+    );
+  });
 
 it('a backup fetches shards from other nodes with its login and TLS, and a restore keeps the users', async () => {
   const authority = await makeAuthority();

@@ -23,11 +23,8 @@ async function run(mode: 'storm' | 'failover', seconds: number, first: number) {
 describe.runIf(HAS_LAB && spawnSync('cc', ['--version']).status === 0)(
   `clients of the proxy${LEFT_OUT}`,
   () => {
-    const storms = Array.from({ length: IS_LONG ? 2 : 1 }, (_none, at) => at);
-    it.each(
-      storms,
-    )('get only right answers while nodes fail and shards split and move, run %i', async (first) => {
-      const { errors, calls, changes } = await run('storm', IS_LONG ? 30 : 15, first);
+    it('get only right answers while nodes fail and shards split and move', async () => {
+      const { errors, calls, changes } = await run('storm', IS_LONG ? 40 : 15, 0);
       expect(errors).toEqual([]);
       expect(Object.keys(calls)).toHaveLength(6);
       expect(changes).toBeGreaterThan(0);

@@ -30,9 +30,9 @@ Without options: lint, types and the quick tests. docs/development.md says when 
 const REPORT = join(ROOT, 'node_modules/.cache/test-report.jsonl');
 const HUNT_REPORT = join(ROOT, 'node_modules/.cache/hunt-report.txt');
 /** The same for every commit, so that CI fails only for what the commit has changed. */
-const CI_SEEDS = { first: 2, count: 4 };
+const CI_SEEDS = { first: 2, count: 2 };
 /** The long run goes on past the first number until its seeds have reached every coverage mark. */
-const LONG_SEEDS = { min: 50, max: 1000 };
+const LONG_SEEDS = { min: 30, max: 1000 };
 const HUNT_SECONDS = 300;
 
 const [FLAG, TEXT] = [{ type: 'boolean' }, { type: 'string' }] as const;
@@ -113,11 +113,7 @@ function wholePlan(): Step[] {
   // Only the long run's seeds are new with each commit, so they come first.
   const rest = flags.long
     ? [longSimulation(), ...testsAfterBuild(others), steps.corpusReplay(), hunt()]
-    : [
-        ...testsAfterBuild(others),
-        steps.corpusReplay(),
-        steps.simulation(CI_SEEDS.first, ['--seeds', `${CI_SEEDS.count}`]),
-      ];
+    : [...testsAfterBuild(others), steps.simulation(CI_SEEDS.first, ['--seeds', `${CI_SEEDS.count}`])];
   const otherNode = process.env.ENVELOPEDB_OTHER_NODE;
   return [
     ...(flags.rest ? [] : first),

@@ -7,6 +7,7 @@ import { describeRun } from '../../sim/cli/run.ts';
 import { formatSummary } from '../../sim/cli/summary.ts';
 import type { RunResult } from '../../sim/world/result.ts';
 import { runSeed } from '../../sim/world/run.ts';
+import { IS_LONG } from '../long.ts';
 
 const OPTIONS = {
   first: 1,
@@ -79,23 +80,24 @@ describe('a campaign', () => {
     expect(Object.keys(summary.marks)).toEqual(marks);
   });
 
-  it('lists the branches that it never ran, and the features that never met', async () => {
-    const summary = await new Campaign({ ...OPTIONS, seeds: 2, trials: 'none', coverage: true }).run();
-    const source = readFileSync('src/kv/state_machine.ts', 'utf8').split('\n');
-    const unreached = summary.unreachedLines?.['src/kv/state_machine.ts']
-      .map((line) => source[line - 1])
-      .join('\n');
-    expect(unreached).toContain('inheritJournal(');
-    expect(unreached).not.toContain('applyNothing(');
-    expect(formatSummary(summary)).toMatch(/never run: src\/kv\/shard\/split.ts, from lines \d+/);
-    const [one, other] = ['1', '2'].map(
-      (seed) => runSeed(seed, { stormMs: 200, trials: 'none' }).features?.[0] ?? [],
-    );
-    const [onlyInOne] = one.filter((feature) => !other.includes(feature));
-    expect(summary.featuresNeverMet?.[onlyInOne]).toEqual(
-      other.filter((feature) => !one.includes(feature)).sort(),
-    );
-  });
+  if (IS_LONG)
+    it('lists the branches that it never ran, and the features that never met', async () => {
+      const summary = await new Campaign({ ...OPTIONS, seeds: 2, trials: 'none', coverage: true }).run();
+      const source = readFileSync('src/kv/state_machine.ts', 'utf8').split('\n');
+      const unreached = summary.unreachedLines?.['src/kv/state_machine.ts']
+        .map((line) => source[line - 1])
+        .join('\n');
+      expect(unreached).toContain('inheritJournal(');
+      expect(unreached).not.toContain('applyNothing(');
+      expect(formatSummary(summary)).toMatch(/never run: src\/kv\/shard\/split.ts, from lines \d+/);
+      const [one, other] = ['1', '2'].map(
+        (seed) => runSeed(seed, { stormMs: 200, trials: 'none' }).features?.[0] ?? [],
+      );
+      const [onlyInOne] = one.filter((feature) => !other.includes(feature));
+      expect(summary.featuresNeverMet?.[onlyInOne]).toEqual(
+        other.filter((feature) => !one.includes(feature)).sort(),
+      );
+    });
 
   it('reports progress after a seed once the reporting interval has passed', async () => {
     const shown: string[] = [];

@@ -138,15 +138,16 @@ describe('planted bugs', () => {
     );
   });
 
-  it('can be enabled in a single run, which can then be shrunk', () => {
-    const out = join(directory, 'small.json');
-    const shrunk = sim('shrink', EXAMPLE, ...UNASKED, '--seconds', '1', '--out', out);
-    expect(shrunk.stdout).toContain(
-      `replay: npm run sim -- replay ${out} --mutant reads-of-a-follower-unasked`,
-    );
-    expect(sim('replay', out, ...UNASKED).status).toBe(1);
-    expect(sim('replay', out).status).toBe(0);
-  });
+  if (IS_LONG)
+    it('can be enabled in a single run, which can then be shrunk', () => {
+      const out = join(directory, 'small.json');
+      const shrunk = sim('shrink', EXAMPLE, ...UNASKED, '--seconds', '1', '--out', out);
+      expect(shrunk.stdout).toContain(
+        `replay: npm run sim -- replay ${out} --mutant reads-of-a-follower-unasked`,
+      );
+      expect(sim('replay', out, ...UNASKED).status).toBe(1);
+      expect(sim('replay', out).status).toBe(0);
+    });
 
   it('produce the output shown in docs/simulation.md', () => {
     const page = readFileSync('docs/simulation.md', 'utf8');

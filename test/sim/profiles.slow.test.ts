@@ -72,7 +72,14 @@ const SEEDS_MAX = 80;
 /** A storm and a directed profile. The long run replays all. */
 const REPLAYED = ['membership', 'divergence'];
 
-describe.each(PROFILES)('the profile $name', ({ name, stormMs, direct }) => {
+/** One seed of it costs as much as a dozen other profiles. */
+const DEAR = 'flood';
+
+describe.each(PROFILES.filter(({ name }) => IS_LONG || name !== DEAR))('the profile $name', ({
+  name,
+  stormMs,
+  direct,
+}) => {
   let first: ReturnType<typeof recordSeed>;
   beforeAll(() => {
     first = recordSeed(`1/${name}`, 20_000);

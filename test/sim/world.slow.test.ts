@@ -3,13 +3,14 @@ import { transformSync } from 'esbuild';
 import { describe, expect, it } from 'vitest';
 import { MUTANTS } from '../../sim/mutants/index.ts';
 import { runSeed } from '../../sim/world/run.ts';
+import { IS_LONG } from '../long.ts';
 
 const STORM_MS = 5000;
 
 describe('the simulated world', () => {
   it('runs a seed the same way twice, event by event', () => {
     for (const [seed, trials] of [
-      ['2', 'all'],
+      ['2', IS_LONG ? 'all' : 'none'],
       ['3', 'none'],
       ['any text is a seed', 'none'],
     ] as const) {

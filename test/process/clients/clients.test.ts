@@ -1,6 +1,5 @@
 /** Redis' clients, unmodified, against three real nodes. All talk to the leader or a proxy, and the leader is killed in the middle. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { IS_LONG } from '../../long.ts';
 import { makeAuthority } from '../certificates.ts';
 import { ProcessCluster } from '../cluster.ts';
 import { ProxyProcess } from '../proxy_process.ts';
@@ -17,7 +16,7 @@ const LOGIN = { username: 'app', password: 'for-a-test' };
 beforeAll(buildOtherClients, 600_000);
 
 /** The first mode is a plain cluster too, apart from its login. */
-const MODES = ['TLS and a password', 'four shards', 'through the proxy', ...(IS_LONG ? ['plain'] : [])];
+const MODES = ['TLS and a password', 'four shards', 'through the proxy'];
 
 describe.each(MODES)('%s', (mode) => {
   const isProxied = mode === 'through the proxy';

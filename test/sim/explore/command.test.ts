@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { writeCorpus } from '../../../sim/explore/corpus_file.ts';
 import { encodeShortScenario, parseShortScenario } from '../../../sim/explore/scenario_file.ts';
+import { IS_LONG } from '../../long.ts';
 import { say, scenarioOf, send } from './steps.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'envelopedb-explore-'));
@@ -23,14 +24,15 @@ function sim(...args: string[]) {
   return spawnSync(process.execPath, ['--import', 'tsx', 'sim/main.ts', ...args], { encoding: 'utf8' });
 }
 
-it('a corpus below the gate fails, and the unreached places are named', () => {
-  const { status, stdout } = sim('explore', '--minutes', '0', '--jobs', '1', '--corpus', file);
-  expect(stdout).toMatch(/^src\/proxy\/round\.ts: \d+ at lines \d+/m);
-  expect(stdout).toMatch(/^FAILED: proxy [1-7]\d\.\d % is below the gate of 85 %/m);
-  expect(stdout).toMatch(/^1 scenarios: 1 held, 0 failed\n$/m);
-  expect(status).toBe(1);
-  expect(readFileSync(file, 'utf8')).toBe(TEXT);
-});
+if (IS_LONG)
+  it('a corpus below the gate fails, and the unreached places are named', () => {
+    const { status, stdout } = sim('explore', '--minutes', '0', '--jobs', '1', '--corpus', file);
+    expect(stdout).toMatch(/^src\/proxy\/round\.ts: \d+ at lines \d+/m);
+    expect(stdout).toMatch(/^FAILED: proxy [1-7]\d\.\d % is below the gate of 85 %/m);
+    expect(stdout).toMatch(/^1 scenarios: 1 held, 0 failed\n$/m);
+    expect(status).toBe(1);
+    expect(readFileSync(file, 'utf8')).toBe(TEXT);
+  });
 
 it('a corpus with a bad line is refused, with its number', () => {
   const bad = join(folder, 'bad.jsonl');

@@ -1,9 +1,15 @@
 import { expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
+import { linesOfCorpus } from '../../../sim/explore/corpus_file.ts';
 import { playShortScenario } from '../../../sim/explore/run/short_run.ts';
-import { encodeShortScenario, parseShortScenario } from '../../../sim/explore/scenario_file.ts';
+import {
+  decodeShortScenario,
+  encodeShortScenario,
+  parseShortScenario,
+} from '../../../sim/explore/scenario_file.ts';
 import { everyMishap, playMutation, playNew } from '../../../sim/explore/search/mutate.ts';
 import { MISHAPS } from '../../../sim/explore/short_scenario.ts';
+import { IS_LONG } from '../../long.ts';
 import { scenarioOf, send } from './steps.ts';
 
 it.each([
@@ -27,3 +33,13 @@ it('a write through a follower survives each mishap at each of its packets and s
   expect(results.map(({ failure }) => failure)).toEqual(Array(played.points[1] * MISHAPS.length).fill(null));
   expect(new Set(results.map(({ hash }) => hash)).size).toBeGreaterThan(results.length / 2);
 });
+
+// The long run replays it while it counts branches.
+if (!IS_LONG)
+  it('every scenario of the corpus holds', () => {
+    const failures = linesOfCorpus().flatMap((line, at) => {
+      const { failure } = playShortScenario(decodeShortScenario(line)).result;
+      return failure === null ? [] : { line: at + 1, ...failure };
+    });
+    expect(failures, '`npm run sim -- explore --minutes 0` saves these scenarios').toEqual([]);
+  });

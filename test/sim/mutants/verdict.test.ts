@@ -33,24 +33,25 @@ describe('a generated bug', () => {
     expect(verdict).toMatchObject({ mutant: mutant.name, killedBy: 'simulator' });
   });
 
-  it('has the same verdict among others as alone, also in a constant or beside a bug of its function', async () => {
-    const quorum = 'src/raft/quorum.ts';
-    const bugs = [
-      mutantOf('src/base/address.ts', 'if (!(addresses.some((other) => isSameAddress(other, value)))) {'),
-      { name: 'harmless', what: '', file: quorum, find: 'voters / 2', replace: 'voters * 0.5' },
-      { name: 'no majority', what: '', file: quorum, find: '/ 2) + 1', replace: '/ 2) + 9' },
-      mutantOf('src/codec/bytes.ts', 'const CALL_BYTES_MIN = 15;'),
-    ];
-    const hunter = new Hunter(bugs);
-    onTestFinished(() => hunter.end());
-    const ends: [string, string | null, number][] = [];
-    await hunter.huntTogether(bugs, { ...LIMITS, seeds: 3, jobs: 2 }, (mutant, end) => {
-      const { killedBy, seeds } = verdictOf(mutant, end);
-      ends.push([mutant.name, killedBy, seeds]);
+  if (IS_LONG)
+    it('has the same verdict among others as alone, also in a constant or beside a bug of its function', async () => {
+      const quorum = 'src/raft/quorum.ts';
+      const bugs = [
+        mutantOf('src/base/address.ts', 'if (!(addresses.some((other) => isSameAddress(other, value)))) {'),
+        { name: 'harmless', what: '', file: quorum, find: 'voters / 2', replace: 'voters * 0.5' },
+        { name: 'no majority', what: '', file: quorum, find: '/ 2) + 1', replace: '/ 2) + 9' },
+        mutantOf('src/codec/bytes.ts', 'const CALL_BYTES_MIN = 15;'),
+      ];
+      const hunter = new Hunter(bugs);
+      onTestFinished(() => hunter.end());
+      const ends: [string, string | null, number][] = [];
+      await hunter.huntTogether(bugs, { ...LIMITS, seeds: 3, jobs: 2 }, (mutant, end) => {
+        const { killedBy, seeds } = verdictOf(mutant, end);
+        ends.push([mutant.name, killedBy, seeds]);
+      });
+      const survivors = [0, 1, 3].map((at) => [bugs[at].name, null, 3]);
+      expect(ends).toEqual([['no majority', 'simulator', 1], ...survivors]);
     });
-    const survivors = [0, 1, 3].map((at) => [bugs[at].name, null, 3]);
-    expect(ends).toEqual([['no majority', 'simulator', 1], ...survivors]);
-  });
 
   if (IS_LONG)
     it('is found by a test that reaches it, when the simulator does not', async () => {

@@ -4,6 +4,7 @@ import { type RecordedRun, recordRun } from '../../../sim/report/record_run.ts';
 import { formatTranscript } from '../../../sim/report/transcript.ts';
 import type { WorldOptions } from '../../../sim/world/options.ts';
 import { recordSeed, runScenario, runSeed } from '../../../sim/world/run.ts';
+import { IS_LONG } from '../../long.ts';
 
 const STORM_MS = 4000;
 const SEEDS = ['1', '7', '12', 'a talk'];
@@ -118,12 +119,13 @@ describe('Recorder', () => {
   });
 });
 
-it('a run with shards shows its clients, and names the shard of each message', () => {
-  const scenario = { ...recordSeed('1/collection-shards', 20_000).scenario, stormMs: 3000 };
-  const transcript = formatTranscript(recordRun(scenario, RECORDING).record);
-  for (const shown of [/client 5 +request/, /shard 0: term \d+, .*txn-prepare \S+/, /shard-split at 0/])
-    expect(shown.test(transcript), `${shown}`).toBe(true);
-});
+if (IS_LONG)
+  it('a run with shards shows its clients, and names the shard of each message', () => {
+    const scenario = { ...recordSeed('1/collection-shards', 20_000).scenario, stormMs: 3000 };
+    const transcript = formatTranscript(recordRun(scenario, RECORDING).record);
+    for (const shown of [/client 5 +request/, /shard 0: term \d+, .*txn-prepare \S+/, /shard-split at 0/])
+      expect(shown.test(transcript), `${shown}`).toBe(true);
+  });
 
 it('a run with drivers shows their frames, and the lanes of their writes', () => {
   const scenario = { ...recordSeed('9/drivers', 20_000).scenario, stormMs: 2000 };

@@ -6,6 +6,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { bundle } from '../../../sim/cli/compile.ts';
 import { MUTANTS } from '../../../sim/mutants/index.ts';
 import { insertBugSwitches } from '../../../sim/mutants/switches.ts';
+import { IS_LONG } from '../../long.ts';
 import type * as Program from './program.ts';
 
 const SEEDS_MAX = 200;
@@ -19,7 +20,7 @@ const BUGS = [
   ['embedded trial', 'buffered-never-synced'],
   ['copy trial', 'copy-lets-go-of-the-log'],
   ['core trial', 'round-outlives-its-quorum'],
-  ['vectors', 'vector-checkpoint-orphaned'],
+  ...(IS_LONG ? [['vectors', 'vector-checkpoint-orphaned'] as const] : []),
 ] as const;
 
 const numbers = new Map<string, number>(BUGS.map(([, bug], at) => [bug, at + 1]));

@@ -5,7 +5,6 @@ import { closeSync, mkdirSync, openSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { expect, it, onTestFailed, onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/client.ts';
-import { IS_LONG } from '../long.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
 const DISK_BYTES = 16 << 20;
@@ -85,7 +84,7 @@ function takeEveryByte(path: string): void {
   closeSync(file);
 }
 
-it.skipIf(!mayMount).each(IS_LONG ? [1, 4] : [4])(
+it.skipIf(!mayMount).each([1, 4])(
   `full disks take deletions, and then writes again, with %i shards${left}`,
   async (shards) => {
     const cluster = await ProcessCluster.prepare();
