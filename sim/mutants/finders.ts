@@ -14,21 +14,19 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'catch-up profile': `
     log-ahead-of-the-snapshot`,
   'collection-shards profile': `
-    borrowed-key-stays round-forgets-its-lanes commit-reported-as-abort parent-serves-reads
-    own-drop-by-old-rules sleeps-on-a-restarted-leader
-    read-across-ignores-locks round-touches-unlocked-keys
-    unconfirmed-decision-forgotten repeat-without-its-lane own-lane-shared
-    frozen-coordinator-awaited frozen-coordinator-keeps-locks commit-learned-beyond-match`,
+    round-forgets-its-lanes commit-reported-as-abort parent-serves-reads own-drop-by-old-rules
+    sleeps-on-a-restarted-leader read-across-ignores-locks round-touches-unlocked-keys
+    unconfirmed-decision-forgotten repeat-without-its-lane own-lane-shared frozen-coordinator-awaited
+    frozen-coordinator-keeps-locks commit-learned-beyond-match`,
   'collections profile': `
-    recall-forgets-predictions lost-batch-never-recalled recalled-batch-sent-again
-    adopted-writes-unjournaled
-    message-before-its-writes messages-reversed remote-waiter-never-woken`,
+    lost-batch-never-recalled adopted-writes-unjournaled message-before-its-writes messages-reversed
+    remote-waiter-never-woken`,
   'command trial': `
     handle-passes-draft handle-of-neighbour digest-depends-on-residency saved-node-changed
     append-forgets-its-expiry counted-only-where-asked counter-forgets-its-expiry damage-is-absence
-    expiry-rounded-down failed-command-passed-over feed-passes-over-the-rest getex-only-prolongs
-    guard-ignored json-array-closed later-than-never members-outlive-their-key msetnx-looks-at-the-first
-    old-score-stays transaction-reads-the-past value-digest-without-tail`,
+    expiry-rounded-down failed-command-passed-over feed-passes-over-the-rest getex-only-prolongs guard-ignored
+    json-array-closed later-than-never members-outlive-their-key msetnx-looks-at-the-first old-score-stays
+    transaction-reads-the-past value-digest-without-tail`,
   'copy trial': `
     buffered-never-synced copied-table-not-synced copy-forgets-the-log copy-lets-go-of-the-log
     copy-told-before-its-name salvage-loses-value-silently`,
@@ -40,22 +38,45 @@ export const FINDERS: Readonly<Record<string, string>> = {
     learners-removed-along lease-from-the-answer lease-reads-overtake lease-survives-transfer lease-too-long
     not-sticky number-given-twice offer-matched-by-index old-heartbeat-promises old-term-commit
     probe-never-repeated promoted-along read-before-own-commit read-requests-restart read-round-reused
-    reads-of-a-follower-unasked removed-leader-counts-itself restart-forgets-promise
-    round-outlives-its-quorum second-vote small-majority snapshot-keeps-wrong-suffix
-    snapshot-without-configuration stale-log-vote superseded-is-refused transfer-never-given-up
-    truncation-without-conflict unchecked-previous-entry unconfirmed-read unsynced-acknowledgement
-    unsynced-own-copy`,
+    reads-of-a-follower-unasked removed-leader-counts-itself restart-forgets-promise round-outlives-its-quorum
+    second-vote small-majority snapshot-keeps-wrong-suffix snapshot-without-configuration stale-log-vote
+    superseded-is-refused transfer-never-given-up truncation-without-conflict unchecked-previous-entry
+    unconfirmed-read unsynced-acknowledgement unsynced-own-copy`,
   'corpus 1': `
     decided-twice`,
+  'corpus 3': `
+    script-events-lost rule-unchecked-in-feed`,
+  'corpus 10': `
+    answered-key-untracked`,
+  'corpus 15': `
+    recalled-batch-sent-again`,
+  'corpus 17': `
+    round-scans-locked-shards-only`,
+  'corpus 18': `
+    recall-forgets-predictions`,
   'corpus 19': `
     proxy-delivers-both-copies`,
+  'corpus 20': `
+    discard-keeps-watches`,
+  'corpus 22': `
+    borrowed-key-stays`,
+  'corpus 27': `
+    round-forgets-earlier-scripts`,
+  'corpus 28': `
+    vector-centre-depends-on-timing`,
+  'corpus 33': `
+    vector-estimate-ignores-removal`,
+  'corpus 35': `
+    leader-with-a-time-of-its-own`,
+  'corpus 47': `
+    vector-expired-key-found`,
   'corpus 65': `
     parsed-document-keeps-spelling trim-spares-middle-spans`,
   'damage trial': `
     damaged-copy-counted damaged-identity-forgotten damaged-middle-cut discard-and-lead-on discard-never
-    discard-on-one-word durable-survives-truncation entries-over-a-find fence-keeps-the-term
-    fenced-candidate fenced-vote forgotten-for-never-had log-payload-unchecked mended-before-durable
-    segment-name-not-synced suffix-behind-a-gap-believed`,
+    discard-on-one-word durable-survives-truncation entries-over-a-find fence-keeps-the-term fenced-candidate
+    fenced-vote forgotten-for-never-had log-payload-unchecked mended-before-durable segment-name-not-synced
+    suffix-behind-a-gap-believed`,
   'dial trial': `
     repeated-in-another-session repeated-under-another-number`,
   'divergence profile': `
@@ -65,9 +86,9 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'driver-shards profile': `
     lane-dropped-across-shards lanes-lost-in-split scan-past-a-lock session-commits-again`,
   'drivers profile': `
-    driver-forgets-lost-attempt driver-frees-lane-early driver-renews-session-in-doubt
-    driver-renumbers-retry driver-restarts-scan driver-resumes-feed-at-now expired-session-settles-write
-    lane-answer-ignored driver-wait-outside-its-lane`,
+    driver-forgets-lost-attempt driver-frees-lane-early driver-renews-session-in-doubt driver-renumbers-retry
+    driver-restarts-scan driver-resumes-feed-at-now expired-session-settles-write lane-answer-ignored
+    driver-wait-outside-its-lane`,
   'embedded trial': `
     expired-counts-for-the-limit seek-leaves-the-range snapshot-expires-by-now`,
   'install trial': `
@@ -79,8 +100,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     ahead-of-the-file failed-sync-ignored log-tail-not-cut replaced-from-the-first sync-covers-later-appends
     synced-again-alone tail-trusted-as-read`,
   'login profile': `
-    any-proof-will-do flushall-drops-users users-not-flushed users-trusted-for-ever
-    users-unasked-after-start`,
+    any-proof-will-do flushall-drops-users users-not-flushed users-trusted-for-ever users-unasked-after-start`,
   'long-work profile': `
     long-entry-in-one-turn long-read-in-one-turn short-answers-cost-nothing`,
   'lost-disk profile': `
@@ -90,17 +110,14 @@ export const FINDERS: Readonly<Record<string, string>> = {
     configuration-not-in-the-store earlier-ids-of-a-new-life leaving-members-unlisted newcomers-unheard
     no-links-to-new-members removal-told-while-joint`,
   'one-node profile': `
-    carried-writes-not-repeated
-    expired-field-is-read relay-outside-its-lane
-    proxy-drops-watches round-keeps-a-stopped-script round-scans-locked-shards-only
-    answered-prefix-resumed intent-kept-only-by-leader own-write-of-another-entry
+    carried-writes-not-repeated expired-field-is-read relay-outside-its-lane proxy-drops-watches
+    round-keeps-a-stopped-script answered-prefix-resumed intent-kept-only-by-leader own-write-of-another-entry
     aborted-script-publishes aborted-transaction-publishes acknowledgement-unsaved
-    change-of-member-clears-expiry copy-shares-members discard-keeps-watches
-    element-popped-twice entry-delivered-twice inner-count-unsaved long-member-stays merged-node-stays
-    moved-collection-lasts newest-waiter-first read-past-a-lock repeated-exec-publishes-again
-    rule-unchecked-in-else rule-unchecked-in-feed rule-unchecked-in-script scan-shows-both-halves
-    script-scans-hidden-keys separator-too-short unknown-write-unfenced waiter-never-woken
-    watch-of-the-first-key`,
+    change-of-member-clears-expiry copy-shares-members element-popped-twice entry-delivered-twice
+    inner-count-unsaved long-member-stays merged-node-stays moved-collection-lasts newest-waiter-first
+    read-past-a-lock repeated-exec-publishes-again rule-unchecked-in-else rule-unchecked-in-script
+    scan-shows-both-halves script-scans-hidden-keys separator-too-short unknown-write-unfenced
+    waiter-never-woken watch-of-the-first-key`,
   'paused-leader profile': `
     another-window-compared old-leader-awaited`,
   'pipelines profile': `
@@ -108,6 +125,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
     predicted-expiry-uncommitted reading-script-before-commit reading-script-unconfirmed rest-of-a-run-lost
     rider-at-an-old-time rider-misses-own-write rider-of-a-lost-write rider-of-an-unknown-write
     runs-overtake-each-other script-misses-pending-writes`,
+  'proxy profile': `
+    proxy-publishes-beside-writes`,
   'reads trial': `
     heartbeat-for-a-proof minimum-revision-ignored proof-dated-by-its-answer proof-not-applied
     read-before-applied reads-of-a-run-without-those-before`,
@@ -116,16 +135,13 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'repair trial': `
     block-border-skipped bloom-false-negative copy-overwritten-backwards current-before-manifest
     current-not-synced deepest-level-first file-left-open half-covered-table-deleted hint-too-new
-    iterator-old-memtable-first jump-over-later-writes manifest-edit-not-synced memtable-clue-ties
-    mended-away mended-range-keeps-the-past mended-run-too-new merge-keeps-old
-    node-cache-keeps-abandoned-write old-memtable-first old-table-first overlap-forgotten
-    range-tombstone-dropped-early reference-copied-during-repair reference-read-as-value
-    refused-iterator-holds-tables snapshot-ignored-by-compaction snapshot-too-new suspended-entry-is-read
-    table-name-not-synced table-not-synced tombstone-dropped-early value-keeps-old-head
-    value-table-removed-by-narrow-repair value-table-unsynced versions-torn-apart`,
-  'proxy profile': `
-    answered-key-untracked script-events-lost
-    proxy-publishes-beside-writes round-forgets-earlier-scripts`,
+    iterator-old-memtable-first jump-over-later-writes manifest-edit-not-synced memtable-clue-ties mended-away
+    mended-range-keeps-the-past mended-run-too-new merge-keeps-old node-cache-keeps-abandoned-write
+    old-memtable-first old-table-first overlap-forgotten range-tombstone-dropped-early
+    reference-copied-during-repair reference-read-as-value refused-iterator-holds-tables
+    snapshot-ignored-by-compaction snapshot-too-new suspended-entry-is-read table-name-not-synced
+    table-not-synced tombstone-dropped-early value-keeps-old-head value-table-removed-by-narrow-repair
+    value-table-unsynced versions-torn-apart`,
   'retries profile': `
     proposed-write-waits-on uncertain-pop-repeated wait-begins-anew wait-used-up-by-work
     write-outlives-its-client`,
@@ -133,9 +149,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
     goodbye-counts-too-few goodbye-for-earlier-connections goodbye-unheard lost-write-repeated
     returned-forgotten-at-stop returned-run-repeated write-of-the-old-leader-repeated`,
   'scripts profile': `
-    lost-script-adopted
-    effects-after-conflict effects-of-failed-script long-script-holds-the-loop script-cursor-goes-back
-    unknown-outcome-invites-retry writes-starve-long-script`,
+    lost-script-adopted effects-after-conflict effects-of-failed-script long-script-holds-the-loop
+    script-cursor-goes-back unknown-outcome-invites-retry writes-starve-long-script`,
   'shards profile': `
     abandoned-intent-stays border-slot-in-both-halves decision-forgotten-early gone-client-takes-element
     members-left-by-a-split missed-split-stays-missing scan-misses-a-new-shard split-before-fork
@@ -150,14 +165,14 @@ export const FINDERS: Readonly<Record<string, string>> = {
     resident-changes-under-snapshot resident-changes-under-flush resident-evicted-unwritten
     resident-outgrows-its-place resident-survives-delete resident-survives-put resident-survives-rollback
     resident-survives-drop resident-survives-snapshot write-back-ends-early write-back-under-last-index
-    handle-of-earlier-epoch handle-shows-suspended-entry handle-write-lost
-    backwards-to-an-older-version below-ignores-runs covered-table-ignores-snapshots empty-range-found-late
-    empty-range-hides-past empty-range-hides-put expired-ahead-of-tables expired-dropped-uncovered
-    expired-table-alone expiry-ignores-snapshots flush-covers-too-much hint-over-a-version
-    iterator-ends-with-block lookup-trusts-restarts memtable-cut-keeps-border memtable-used-under-iterator
-    mixed-up-waiters obsolete-table-removed-early overlap-moves-down packed-block-too-long
-    range-tombstone-hides-its-entry range-tombstone-lost-at-border value-collected-under-snapshot
-    value-tables-joined-under-last-id value-versions-all-kept view-kept`,
+    handle-of-earlier-epoch handle-shows-suspended-entry handle-write-lost backwards-to-an-older-version
+    below-ignores-runs covered-table-ignores-snapshots empty-range-found-late empty-range-hides-past
+    empty-range-hides-put expired-ahead-of-tables expired-dropped-uncovered expired-table-alone
+    expiry-ignores-snapshots flush-covers-too-much hint-over-a-version iterator-ends-with-block
+    lookup-trusts-restarts memtable-cut-keeps-border memtable-used-under-iterator mixed-up-waiters
+    obsolete-table-removed-early overlap-moves-down packed-block-too-long range-tombstone-hides-its-entry
+    range-tombstone-lost-at-border value-collected-under-snapshot value-tables-joined-under-last-id
+    value-versions-all-kept view-kept`,
   'table-repair profile': `
     failed-entry-skipped mended-as-of-another-entry writes-behind-a-refused-one`,
   'time trial': `
@@ -165,24 +180,21 @@ export const FINDERS: Readonly<Record<string, string>> = {
     erase-clears-all-expiries expired-is-there expiry-by-own-clock feed-from-before-the-start
     feed-refused-at-the-oldest feed-without-deletes half-an-entry-digested persisted-anyway
     prune-takes-live-entries repetition-carried-out session-window-one-too-wide sweep-of-the-rewritten
-    window-begun-in-its-middle
-    read-ignores-changes read-ignores-deletes read-ignores-expiry`,
+    window-begun-in-its-middle read-ignores-changes read-ignores-deletes read-ignores-expiry`,
   'vectors profile': `
-    vector-arena-never-released vector-centre-depends-on-timing vector-checkpoint-of-old-generation
-    vector-checkpoint-orphaned vector-checkpoint-unchecked vector-checkpoint-unsynced
-    vector-checkpoint-while-building vector-estimate-ignores-removal vector-expired-key-found
+    vector-arena-never-released vector-checkpoint-of-old-generation vector-checkpoint-orphaned
+    vector-checkpoint-unchecked vector-checkpoint-unsynced vector-checkpoint-while-building
     vector-failed-index-stays-down vector-failed-survey-not-repeated vector-flushed-key-found
     vector-graph-depends-on-threads vector-graph-depends-on-timing vector-index-behind-snapshot
-    vector-overwritten-set-stays vector-range-not-erased vector-removed-element-found
-    vector-search-keeps-pin vector-search-repeats-element vector-search-skips-backlog
-    vector-search-wrong-direction`,
+    vector-overwritten-set-stays vector-range-not-erased vector-removed-element-found vector-search-keeps-pin
+    vector-search-repeats-element vector-search-skips-backlog vector-search-wrong-direction`,
   'vote trial': `
     directory-name-not-synced failed-vote-sync-ignored named-before-durable one-vote-copy-enough
     vote-never-synced votes-written-together`,
   world: `
     compaction-beyond-tables damage-stops-a-node elections-outrun-slow-disks heartbeats-too-often
-    hung-leader-stays leader-with-a-time-of-its-own new-files-not-metered other-disks-taken-for-fast
-    sick-node-campaigns suspended-entry-is-digested`,
+    hung-leader-stays new-files-not-metered other-disks-taken-for-fast sick-node-campaigns
+    suspended-entry-is-digested`,
 };
 
 /** A hunt of some minutes does not find these, so `npm run test:long` does not hunt them. */
