@@ -10,7 +10,7 @@ import type { RunState } from '../run/state.ts';
 import { entranceOf, type ShortScenario } from '../short_scenario.ts';
 
 /** For each `ask` step, the replies to its commands. */
-export type Transcript = readonly (readonly Reply[])[];
+export type StepReplies = readonly (readonly Reply[])[];
 
 /** Null if the scenario has no `ask` step. */
 export function plainScenarioOf({ steps }: ShortScenario): ShortScenario | null {
@@ -20,12 +20,12 @@ export function plainScenarioOf({ steps }: ShortScenario): ShortScenario | null 
 
 export class PlainReplies {
   /** Those of this run. */
-  readonly transcript: (readonly Reply[])[] = [];
+  readonly stepReplies: (readonly Reply[])[] = [];
   readonly #state: RunState;
   /** Null in the plain run itself, and once a fault has made a command fail: the data may differ from then on. */
-  #plain: Transcript | null;
+  #plain: StepReplies | null;
 
-  constructor(state: RunState, plain: Transcript | null) {
+  constructor(state: RunState, plain: StepReplies | null) {
     this.#state = state;
     this.#plain = plain;
   }
@@ -38,8 +38,8 @@ export class PlainReplies {
     if (replies === null && isCalm)
       world.fail('equivalence', `no fault explains that ${client} has no answer`);
     if (replies === null || (!isCalm && replies.some(hasFailed))) this.#plain = null;
-    const plain = this.#plain?.[this.transcript.length];
-    this.transcript.push(replies ?? []);
+    const plain = this.#plain?.[this.stepReplies.length];
+    this.stepReplies.push(replies ?? []);
     if (plain === undefined || replies === null) return;
     const textOf = entranceOf(client).way === 'driver' ? describeLeaves : describe;
     const at = plain.findIndex((reply, place) => textOf(reply) !== textOf(replies[place]));

@@ -21,7 +21,7 @@ import { World } from '../../world/world.ts';
 import { leftoverOf, vectorHolderOf } from '../checks/at_rest.ts';
 import { KeyEvents } from '../checks/key_events.ts';
 import { checkMajorityServes } from '../checks/majority.ts';
-import { PlainReplies, plainScenarioOf, type Transcript } from '../checks/plain_replies.ts';
+import { PlainReplies, plainScenarioOf, type StepReplies } from '../checks/plain_replies.ts';
 import { blocks } from '../checks/waiting_calls.ts';
 import { type CLIENT_ACTS, entranceOf, type ShortScenario, type Step } from '../short_scenario.ts';
 import { say } from '../talks/all.ts';
@@ -57,7 +57,7 @@ export interface Played {
   readonly result: RunResult;
   /** For each step, the number of its packets and syncs. */
   readonly points: readonly number[];
-  readonly transcript: Transcript;
+  readonly stepReplies: StepReplies;
 }
 
 export type Player = (start: Omit<ShortScenario, 'steps'>, source: StepSource) => Played;
@@ -92,7 +92,7 @@ export function playSteps(
 ): Played {
   const [steps, points]: [Step[], number[]] = [[], []];
   const state = new RunState(world, setup);
-  const plainReplies = new PlainReplies(state, plain?.transcript ?? null);
+  const plainReplies = new PlainReplies(state, plain?.stepReplies ?? null);
   if (plain?.result.failure) world.fail('plain node', plain.result.failure.message);
   world.enter(() => {
     setWitness(state.oracle.commitOrder);
@@ -113,7 +113,7 @@ export function playSteps(
     scenario: { noise, setup, steps },
     result: world.result(),
     points,
-    transcript: plainReplies.transcript,
+    stepReplies: plainReplies.stepReplies,
   };
 }
 
@@ -320,7 +320,7 @@ class ShortRun {
 
   #readAll(): void {
     // The model has not seen the writes of `ask` steps.
-    if (this.#plainReplies.transcript.length > 0) return;
+    if (this.#plainReplies.stepReplies.length > 0) return;
     const { world, oracle } = this.#state;
     const requests = readsOfAll(oracle);
     for (let attempt = 1; !world.failed; attempt++) {
