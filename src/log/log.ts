@@ -255,6 +255,7 @@ export class Log {
     this.#lifecycle = 'closing';
     this.#builder.refusal ??= () => new EnvelopeError('LOG_CLOSED', 'the log is closed');
     this.#markerTimer?.cancel();
+    this.#segments.close();
     this.#tail.retryNow();
     this.#continueClosing();
   }

@@ -5,7 +5,7 @@
 import { DiskError, toError } from '../base/errors.ts';
 import { sometimes } from '../base/rare.ts';
 import { isShortage } from '../base/shortage.ts';
-import type { Clock } from '../io/clock.ts';
+import type { Clock, Timer } from '../io/clock.ts';
 import type { DirectorySync } from '../io/directory_sync.ts';
 import type { Disk } from '../io/disk.ts';
 import type { Logger } from '../io/logger.ts';
@@ -34,6 +34,7 @@ export class SegmentList {
   readonly #ends: number[];
   #bytes: number;
   #isRemoving = false;
+  #retry: Timer | null = null;
 
   constructor(options: SegmentListOptions, first: number, ends: number[]) {
     this.#options = options;
@@ -91,11 +92,16 @@ export class SegmentList {
     }
   }
 
+  /** A removal that waits for space is repeated when the log is next opened. */
+  close(): void {
+    this.#retry?.cancel();
+  }
+
   /** Makes a removal durable before the next one starts. */
   #sync(path: string): void {
-    const { names, clock, onFailure } = this.#options;
+    const { names, onFailure } = this.#options;
     names.sync((error) => {
-      if (isShortage(error)) clock.after(RETRY_MS, () => this.#removeAgain(path));
+      if (isShortage(error)) this.#planRetry(path);
       else if (error !== null) onFailure(error);
       else {
         this.#isRemoving = false;
@@ -104,16 +110,20 @@ export class SegmentList {
     });
   }
 
+  #planRetry(path: string): void {
+    const { clock, firstNeeded } = this.#options;
+    if (firstNeeded() !== null) this.#retry = clock.after(RETRY_MS, () => this.#removeAgain(path));
+  }
+
   /** Deletes the file again. A sync that ran out of space may have lost the deletion, which a crash would then undo. */
   #removeAgain(path: string): void {
-    const { disk, clock, onFailure, firstNeeded } = this.#options;
-    // No segment may be removed any more. The deletion is repeated when the log is next opened.
+    const { disk, onFailure, firstNeeded } = this.#options;
     if (firstNeeded() === null) return;
     try {
       repeatRemoval(disk, path);
       this.#sync(path);
     } catch (error) {
-      if (isShortage(error)) clock.after(RETRY_MS, () => this.#removeAgain(path));
+      if (isShortage(error)) this.#planRetry(path);
       else onFailure(toError(error));
     }
   }

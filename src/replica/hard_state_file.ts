@@ -15,7 +15,7 @@ import { assertKnownMark } from '../base/peer_revision.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { isShortage } from '../base/shortage.ts';
 import { crc32 } from '../codec/crc32.ts';
-import type { Clock } from '../io/clock.ts';
+import type { Clock, Timer } from '../io/clock.ts';
 import type { AppendFile, Disk } from '../io/disk.ts';
 import { replaceFile } from '../io/replace_file.ts';
 import type { GroupId } from '../log/entry.ts';
@@ -74,6 +74,7 @@ export class HardStateFile {
   /** For each file, the end offset of the last durable record. */
   readonly #ends: number[];
   #isClosed = false;
+  #retry: Timer | null = null;
   /** The newest state queued after the running save, and its callbacks. */
   #next: { state: HardState; done: SaveCallback[] } | null = null;
   #saving: HardState | null = null;
@@ -200,6 +201,7 @@ export class HardStateFile {
 
   close(): void {
     this.#isClosed = true;
+    this.#retry?.cancel();
     for (const file of this.#files) file.close();
   }
 
@@ -250,7 +252,7 @@ export class HardStateFile {
     const { clock } = this.#options;
     if (isShortage(error) && clock !== undefined && !this.#isClosed) {
       rarely('there is no space for a vote');
-      clock.after(RETRY_MS, () => this.#writeAgain(copy, record, done));
+      this.#retry = clock.after(RETRY_MS, () => this.#writeAgain(copy, record, done));
       return;
     }
     this.#failure = error;
@@ -259,7 +261,6 @@ export class HardStateFile {
 
   /** Reopens the file at its last durable offset and rewrites the record, which a failed sync may have dropped. */
   #writeAgain(copy: number, record: Uint8Array, done: SaveCallback[]): void {
-    if (this.#isClosed) return;
     try {
       const { path } = this.#files[copy];
       const file = this.#options.disk.openAppend(path, this.#ends[copy]);

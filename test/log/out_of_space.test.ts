@@ -122,4 +122,20 @@ describe('a log', () => {
     expect(machine.disk.list(DIRECTORY)[0]).toBe('000004.log');
     expect(machine.open().group(1).lastIndex).toBe(5);
   });
+
+  it.each(['has failed', 'is running'])('leaves no timer when it closes while such a sync %s', (state) => {
+    const machine = new Machine({ segmentBytes: 256 });
+    const log = machine.open();
+    for (let index = 1; index <= 5; index++) {
+      append(log, index);
+      machine.settle();
+    }
+    machine.disk.failFrom('syncDirectory', 0, 'ENOSPC');
+    log.group(1).compact(4);
+    if (state === 'has failed') machine.finish();
+    else while (machine.disk.list(DIRECTORY)[0] === '000001.log') expect(machine.step()).toBe(true);
+    log.close(() => {});
+    machine.finish();
+    expect(machine.clock.runTimer()).toBe(false);
+  });
 });

@@ -199,3 +199,13 @@ describe('term and vote', () => {
     }
   });
 });
+
+it('a vote that waits for space leaves no timer when its file is closed', () => {
+  const machine = new Machine('full');
+  const file = machine.open();
+  machine.disk.fill(0);
+  file.save({ term: 1, vote: 1 }, () => {});
+  while (machine.process.holdings.timers === 0) expect(machine.scheduler.step()).toBe(true);
+  file.close();
+  expect(machine.process.holdings.timers).toBe(0);
+});
