@@ -2,7 +2,7 @@
 
 import { addTo } from '../../../base/add_to.ts';
 import { assert } from '../../../base/assert.ts';
-import { sometimes } from '../../../base/rare.ts';
+import { rarely, sometimes } from '../../../base/rare.ts';
 import { SLOTS, slotOf } from '../../../codec/slots.ts';
 import type { CommandTarget } from '../../../kv/evaluation/evaluation.ts';
 import { type Action, NEW_SESSION } from '../../../kv/evaluation/locked_shard.ts';
@@ -191,7 +191,7 @@ export class LockedShards implements CommandTarget {
         const locked = this.#of(keysOf(part)[0].key);
         const result = yield* this.#call(locked, part);
         if (isError(result)) {
-          if (written.length > 0) sometimes('a script undoes a part of a command');
+          if (written.length > 0) rarely('a script undoes a part of a command');
           for (const earlier of written.reverse()) yield* earlier.access({ action: 'undo' });
           return result;
         }
