@@ -21,6 +21,8 @@ export function plainScenarioOf({ steps }: ShortScenario): ShortScenario | null 
 export class PlainReplies {
   /** Those of this run. */
   readonly stepReplies: (readonly Reply[])[] = [];
+  /** How many of them were compared. */
+  compared = 0;
   readonly #state: RunState;
   /** Null in the plain run itself, and once a fault has made a command fail: the data may differ from then on. */
   #plain: StepReplies | null;
@@ -41,6 +43,7 @@ export class PlainReplies {
     const plain = this.#plain?.[this.stepReplies.length];
     this.stepReplies.push(replies ?? []);
     if (plain === undefined || replies === null) return;
+    this.compared++;
     const textOf = entranceOf(client).way === 'driver' ? describeLeaves : describe;
     const at = plain.findIndex((reply, place) => textOf(reply) !== textOf(replies[place]));
     if (at < 0) return;
@@ -52,5 +55,6 @@ export class PlainReplies {
 /** A driver's replies are nested as in RESP3, and its errors have codes instead of prefixes. */
 function describeLeaves(reply: Reply): string {
   if (Array.isArray(reply)) return reply.map(describeLeaves).join();
-  return reply instanceof ErrorReply ? 'an error' : describe(reply);
+  if (!(reply instanceof ErrorReply)) return describe(reply);
+  return reply.text.startsWith('WRONGTYPE') ? 'a wrong type' : 'another error';
 }

@@ -2,11 +2,11 @@
 
 import type { Kind } from '../../../src/client/driver/engine/requests.ts';
 import { SubscriptionStream } from '../../../src/client/driver/engine/subscription_stream.ts';
-import { bytesOf, ErrorReply, type Reply, textOf } from '../../model/reply.ts';
+import { bytesOf, type Reply, textOf } from '../../model/reply.ts';
 import { commandsIn, hasTrait, isWords, type Request, waitMsOf } from '../../model/request.ts';
 import type { Words } from '../../model/syntax.ts';
 import { parse } from '../../model/table.ts';
-import { genericCallOf, sendThrough } from '../../world/audit/driver_caller.ts';
+import { genericCallOf, replyOfError, sendThrough } from '../../world/audit/driver_caller.ts';
 import { COLLECTION_VERBS } from '../../world/audit/driver_collections.ts';
 import { editingCallOf, type TypedCall, typedCallOf } from '../../world/audit/typed_calls.ts';
 import { hangUp } from '../../world/drivers/outages.ts';
@@ -80,12 +80,18 @@ export class DriverClient {
         continue;
       }
       const [sent, count] = [genericCallOf({ database, action }), replies.length];
-      this.#driver.callWith<Kind, Reply>(
+      let hasEnded = false;
+      this.#driver.callWith<Kind, Reply[]>(
         sent,
-        (outcome) => (outcome.ok ? sent.replyOf(outcome.value) : new ErrorReply(outcome.error.message)),
-        (reply) => replies.push(reply),
+        (outcome) =>
+          outcome.ok ? [sent.replyOf(outcome.value)] : [replyOfError(outcome.error) ?? []].flat(),
+        (ending) => {
+          if (Array.isArray(ending)) replies.push(...ending);
+          hasEnded = true;
+        },
       );
-      if (!state.runUntil(TIMEOUT_MS_MAX + 1, () => replies.length > count)) return null;
+      state.runUntil(TIMEOUT_MS_MAX + 1, () => hasEnded);
+      if (replies.length === count) return null;
     }
     return replies;
   }

@@ -58,6 +58,8 @@ export interface Played {
   /** For each step, the number of its packets and syncs. */
   readonly points: readonly number[];
   readonly stepReplies: StepReplies;
+  /** The `ask` steps that were compared with a plain node. That ends when a fault has made a command fail. */
+  readonly comparedSteps: number;
 }
 
 export type Player = (start: Omit<ShortScenario, 'steps'>, source: StepSource) => Played;
@@ -114,6 +116,7 @@ export function playSteps(
     result: world.result(),
     points,
     stepReplies: plainReplies.stepReplies,
+    comparedSteps: plainReplies.compared,
   };
 }
 

@@ -2,10 +2,13 @@
 
 import type { SimRandom } from '../../env/random.ts';
 import { Reducer, type ShrinkOptions, type Shrunk } from '../../world/reducer.ts';
+import { plainScenarioOf } from '../checks/plain_replies.ts';
 import { SETTINGS } from '../run/settings.ts';
 import { playShortScenario } from '../run/short_run.ts';
 import type { ShortScenario, Step } from '../short_scenario.ts';
 
+/** More than the second to which `TTL` rounds. */
+const SLOWED_MS = 1100;
 const OPTIONAL = [
   'settings',
   'tiny',
@@ -29,7 +32,12 @@ export function shrinkShortScenario(
   options: ShrinkOptions<ShortScenario>,
 ): Promise<Shrunk<ShortScenario> | null> {
   const reducer = new Reducer(scenario, options, {
-    run: (one) => playShortScenario(one).result,
+    run: (one) => {
+      const { result } = playShortScenario(one);
+      return result.failure?.check === 'equivalence' && dependsOnTime(one)
+        ? { ...result, failure: null }
+        : result;
+    },
     eventCount: eventCountOf,
     size: (one) => JSON.stringify(one).length,
   });
@@ -64,6 +72,13 @@ export function shrinkShortScenario(
         (kept) => ({ setup: { ...reducer.best.setup, [field]: kept } }),
       );
   });
+}
+
+/** Without some of its commands, a scenario may differ from a plain node only because it reads a time to live. */
+function dependsOnTime(scenario: ShortScenario): boolean {
+  const plain = plainScenarioOf(scenario);
+  const slowed = plain && { ...plain, steps: plain.steps.flatMap((step) => [{ waitMs: SLOWED_MS }, step]) };
+  return slowed !== null && playShortScenario(slowed).result.failure !== null;
 }
 
 /**

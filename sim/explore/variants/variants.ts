@@ -5,6 +5,7 @@
 
 import { SLOTS } from '../../../src/codec/slots.ts';
 import type { Words } from '../../model/syntax.ts';
+import { tryToParse } from '../../model/table.ts';
 import { slotOfKey } from '../../world/oracle/timeline.ts';
 import { restart } from '../recoveries/fault_steps.ts';
 import type { Setup, ShortScenario, Step } from '../short_scenario.ts';
@@ -36,7 +37,11 @@ export const VARIANTS: readonly Variant[] = [
   { name: 'no resident set', setup: { nodes: 1, settings: ['no-resident-set'] } },
   { name: 'tiny sizes', setup: { nodes: 1, settings: ['small-files'], tiny: [''] } },
   { name: 'a split', setup: { nodes: 1, splits: [5000, 11_000] } },
-  { name: 'a split midway', setup: { nodes: 1, splits: [] }, around: midway(splitAt(8000)) },
+  {
+    name: 'a split midway',
+    setup: { nodes: 1, splits: [] },
+    around: midway(splitAt(8000), { until: 'a shard is forked from its parent' }),
+  },
   { name: 'the first and last slot', setup: (pipelines) => ({ nodes: 1, splits: bordersOf(pipelines) }) },
   { name: 'the proxy', setup: { nodes: 1 }, client: 'a@proxy' },
   { name: 'a driver', setup: { nodes: 1 }, client: 'a@driver' },
@@ -55,7 +60,7 @@ export const VARIANTS: readonly Variant[] = [
       { heal: true },
       command(1, 'MEMBER TRANSFER 3'),
       { waitMs: FLUSH_MS },
-      ...second,
+      ...second.map((step) => ({ ...step, client: 'a@3' })),
     ],
   },
   { name: 'a restore', setup: { nodes: 1 }, around: midway({ restore: true }) },
@@ -85,12 +90,16 @@ function splitAt(slot: number): Step {
   return { fault: { kind: 'command', node: 1, text: `SHARD SPLIT AT ${slot}` } };
 }
 
-/** The most frequent first arguments are keys. The slot of each becomes a shard of its own. */
+/** The slots of the most frequent keys become shards of their own. */
 function bordersOf(pipelines: readonly Pipeline[]): number[] {
   const counts = new Map<string, number>();
-  for (const [verb, key] of pipelines.flat())
-    if (key !== undefined && verb !== 'SELECT') counts.set(key, (counts.get(key) ?? 0) + 1);
+  for (const key of pipelines.flat().flatMap(keysOf)) counts.set(key, (counts.get(key) ?? 0) + 1);
   const slots = [...counts].sort(([, one], [, other]) => other - one).map(([key]) => slotOfKey(key));
   const borders = slots.slice(0, BORDER_KEYS).flatMap((slot) => [slot, slot + 1]);
   return [...new Set(borders)].filter((slot) => slot > 0 && slot < SLOTS);
+}
+
+/** A command that the model does not know is taken to begin with its key. */
+function keysOf(words: Words): readonly string[] {
+  return tryToParse(words)?.keys ?? (/^(SELECT|TXN|EVAL|FCALL)/i.test(words[0]) ? [] : words.slice(1, 2));
 }

@@ -57,8 +57,8 @@ export function sendThrough(
     // A driver cannot repeat PUBLISH, and the node may not know what an earlier attempt did.
     if (code === 'UNKNOWN_OUTCOME' || (code in PREFIXES && code !== 'SCRIPT' && mayHaveApplied))
       return 'unknown';
-    if (!(code in PREFIXES)) return driver.endingOf(outcome);
-    const reply = new ErrorReply(message.startsWith('NOSCRIPT') ? message : `${PREFIXES[code]} ${message}`);
+    const reply = replyOfError(error);
+    if (reply === null) return driver.endingOf(outcome);
     return outcomeOf(audit, call, reply) === 'answered' ? { reply } : 'refused';
   };
   driver.callWith<Kind, { reply: Reply }>(sent, endingOf, (ending) => {
@@ -67,6 +67,13 @@ export function sendThrough(
     done(typeof ending === 'object' ? ending.reply : undefined);
   });
   return call;
+}
+
+/** Null if the error is not a command's answer. */
+export function replyOfError(error: Error): ErrorReply | null {
+  if (!(error instanceof DriverError && error.code in PREFIXES)) return null;
+  const { code, message } = error;
+  return new ErrorReply(message.startsWith('NOSCRIPT') ? message : `${PREFIXES[code]} ${message}`);
 }
 
 export function genericCallOf(request: Request, waitMs = 0): TypedCall {

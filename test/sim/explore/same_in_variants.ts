@@ -8,12 +8,18 @@ import { type Pipeline, scenarioOfVariant, VARIANTS } from '../../../sim/explore
 
 /** The pipelines must get the replies of a plain node in each variant. A failing scenario is saved, to be shrunk. */
 export function expectSameInVariants(pipelines: readonly Pipeline[], variants = VARIANTS): void {
+  expect(pipelines.length, 'some variants act between two pipelines').toBeGreaterThan(1);
   for (const variant of variants) {
     const scenario = scenarioOfVariant(variant, pipelines);
-    const { failure } = playShortScenario(scenario).result;
-    if (failure === null) continue;
+    const { result, comparedSteps } = playShortScenario(scenario);
+    const asked = scenario.steps.filter((step) => 'ask' in step).length;
+    if (result.failure === null && comparedSteps === asked) continue;
+    const { check, message } = result.failure ?? {
+      check: 'service',
+      message: `ask step ${comparedSteps + 1} has failed`,
+    };
     const file = join(mkdtempSync(join(tmpdir(), 'envelopedb-variant-')), 'scenario.json');
     writeFileSync(file, encodeShortScenario(scenario));
-    expect.fail(`${variant.name}: ${failure.check}: ${failure.message}\nnpm run sim -- shrink ${file}`);
+    expect.fail(`${variant.name}: ${check}: ${message}\nnpm run sim -- shrink ${file}`);
   }
 }

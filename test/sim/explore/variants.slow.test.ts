@@ -1,17 +1,19 @@
 import { expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { playShortScenario } from '../../../sim/explore/run/short_run.ts';
+import { shrinkShortScenario } from '../../../sim/explore/search/smaller.ts';
 import { drawSteadyPipelines } from '../../../sim/explore/variants/steady_pipelines.ts';
 import { scenarioOfVariant, VARIANTS } from '../../../sim/explore/variants/variants.ts';
 import { FAMILIES } from '../../../sim/model/table.ts';
-import { runs } from '../../long.ts';
+import { IS_LONG } from '../../long.ts';
 import { expectSameInVariants } from './same_in_variants.ts';
 
 const PIPELINES = 30;
+const TURNS = 5;
 const WITH_KEYS = FAMILIES.filter(({ type }) => type !== null);
 const variantNamed = (name: string) => VARIANTS.filter((one) => one.name === name)[0];
 
-// Each family meets a few variants, and each variant a few families.
+// Each family meets a few variants, and each variant a few families. In the long run, all meet.
 it.each(
   WITH_KEYS.map((family, at) => ({ name: family.name, family, at })),
 )('commands of the family $name get the replies of a plain node in other variants', ({
@@ -19,9 +21,9 @@ it.each(
   family,
   at,
 }) => {
-  for (let seed = 0; seed < runs(1); seed++) {
+  for (let seed = 0; seed < (IS_LONG ? TURNS : 1); seed++) {
     const pipelines = drawSteadyPipelines(family, new SimRandom(`${name} ${seed}`), PIPELINES);
-    const variants = VARIANTS.filter((_one, place) => (place + at + seed) % 5 === 0);
+    const variants = VARIANTS.filter((_one, place) => (place + at + seed) % TURNS === 0);
     expectSameInVariants(pipelines, variants);
   }
 });
@@ -42,4 +44,25 @@ it.each([
   const pipelines = [[['SET', 'a', 'v']], [['SET', 'b', 'v', 'REV']]];
   const { failure } = playShortScenario(scenarioOfVariant(variantNamed(name), pipelines)).result;
   expect(failure).toEqual({ check: 'equivalence', message: expect.stringMatching(message) });
+});
+
+it('a failure does not shrink to a reply that depends on time', async () => {
+  const lasting = [
+    ['SET', 'k', 'v', 'PXAT', '4000000000000'],
+    ['PERSIST', 'k'],
+    ['PTTL', 'k'],
+  ];
+  const scenario = scenarioOfVariant(variantNamed('indices near 2^32'), [
+    lasting,
+    [['SET', 'b', 'v', 'REV']],
+  ]);
+  const options = {
+    check: 'equivalence',
+    runsMax: 100,
+    noises: 1,
+    isOver: () => false,
+    onProgress: () => {},
+  };
+  const shrunk = await shrinkShortScenario(scenario, options);
+  expect(shrunk?.scenario.steps).toEqual([{ client: 'a@1', ask: [['SET', 'b', 'v', 'REV']] }]);
 });
