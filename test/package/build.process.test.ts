@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { IS_LONG } from '../long.ts';
 import { buildOnce, Consumer, ROOT } from './consumer.ts';
 import { DRIVER_EXAMPLES, FIRST_EXAMPLE_PRINTS, withNode } from './driver_examples.ts';
 
@@ -105,12 +106,13 @@ describe('the installed package', () => {
       status: 2,
       output: expect.stringContaining('needs a clone'),
     });
-    expect(consumer.shell('npx envelopedb sim --first 2 --seeds 1 --no-trials --storm-ms 500')).toMatchObject(
-      {
-        status: 0,
-      },
-    );
   });
+
+  if (IS_LONG)
+    it('runs a campaign of seeds', () => {
+      const line = 'npx envelopedb sim --first 2 --seeds 1 --no-trials --storm-ms 500';
+      expect(consumer.shell(line)).toMatchObject({ status: 0 });
+    });
 
   it('checks histories as docs/histories.md says', () => {
     const page = readFileSync(join(ROOT, 'docs/histories.md'), 'utf8');
@@ -152,7 +154,7 @@ describe('the installed package', () => {
         await db.close();
       }, (error) => console.log(error.code, error.message));`;
     const steps = program("{ background: 'steps', tuning: { memtableBytes: 16384 } }");
-    for (const format of ['esm', 'cjs'] as const) {
+    for (const format of IS_LONG ? (['esm', 'cjs'] as const) : (['cjs'] as const)) {
       expect(consumer.runBundled('thread', program('{}'), { format })).toMatch(
         /^UNSUPPORTED run_writer_thread\.js is missing, .* envelopedb is external, or .* background: 'steps'/,
       );

@@ -31,7 +31,6 @@ function expectSession(block: string, status: number): void {
   expect(ran.status).toBe(status);
 }
 
-// The tutorial takes the same steps in every run of this suite.
 if (IS_LONG)
   it('finds, shrinks, draws and fixes the bug of docs/bank.md', () => {
     const [install, bank, lab, campaign, shrink, draw, test, runTest, fix, afterFix] = blocksOf('bank.md');

@@ -45,31 +45,37 @@ describe('unchanged applications in the simulator', () => {
 
   afterAll(() => consumer.remove());
 
-  it('finds, shrinks, draws and fixes the double charge', () => {
-    const [campaign, shrink, draw, , runTest, diff, afterFix] = TUTORIAL.slice(5);
-    const commandOf = (block: string): string => block.slice('$ '.length, block.indexOf('\n'));
-    const commands = /^replay: .*\nshrink: .*/m.exec(campaign)?.[0];
+  const [campaign, shrink, draw, , runTest, diff, afterFix] = TUTORIAL.slice(5);
+  const commandOf = (block: string): string => block.slice('$ '.length, block.indexOf('\n'));
+  const commands = /^replay: .*\nshrink: .*/m.exec(campaign)?.[0];
+
+  it('finds the double charge', () => {
     expect(shell(commandOf(campaign), 1)).toContain(commands);
-    expect(shell(commandOf(shrink), 0)).toMatch(
-      /^1 step on 1 node.*worker1 crashes.*charged order \d+ twice/ms,
-    );
-    shell(draw, 1);
-    for (const shown of ['evalsha', 'POST /charges/', '"kind":"output"'])
-      expect(read('shop.html')).toContain(shown);
-    const failed = shell(runTest, 1);
-    for (const shown of [commands, 'replay failure-1.json --lab shop.lab.mjs'])
-      expect(failed).toContain(shown);
-    writeFileSync(
-      consumer.pathOf('aimed.lab.mjs'),
-      read('shop.lab.mjs').replace(/faults: \{.*/, `faults: {}, ${PAGE.at(-1)}`),
-    );
-    expect(sim('--lab aimed.lab.mjs --seed 1', 1)).toContain('charged order 3 twice');
-    fix('worker.mjs', diff);
-    const [replay, rerunTest] = afterFix.trimEnd().split('\n');
-    shell(replay, 0);
-    if (IS_LONG) shell(rerunTest, 0);
-    if (IS_LONG) expectRepeated(`npx envelopedb sim --lab shop.lab.mjs --seeds ${SEEDS}`);
   });
+
+  // `lab_pages.lab.test.ts` shrinks a cheaper lab in every run of this suite.
+  if (IS_LONG)
+    it('shrinks, draws and fixes the double charge', () => {
+      expect(shell(commandOf(shrink), 0)).toMatch(
+        /^1 step on 1 node.*worker1 crashes.*charged order \d+ twice/ms,
+      );
+      shell(draw, 1);
+      for (const shown of ['evalsha', 'POST /charges/', '"kind":"output"'])
+        expect(read('shop.html')).toContain(shown);
+      const failed = shell(runTest, 1);
+      for (const shown of [commands, 'replay failure-1.json --lab shop.lab.mjs'])
+        expect(failed).toContain(shown);
+      writeFileSync(
+        consumer.pathOf('aimed.lab.mjs'),
+        read('shop.lab.mjs').replace(/faults: \{.*/, `faults: {}, ${PAGE.at(-1)}`),
+      );
+      expect(sim('--lab aimed.lab.mjs --seed 1', 1)).toContain('charged order 3 twice');
+      fix('worker.mjs', diff);
+      const [replay, rerunTest] = afterFix.trimEnd().split('\n');
+      shell(replay, 0);
+      shell(rerunTest, 0);
+      expectRepeated(`npx envelopedb sim --lab shop.lab.mjs --seeds ${SEEDS}`);
+    });
 
   if (IS_LONG)
     it.each([

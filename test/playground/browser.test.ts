@@ -109,9 +109,9 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
   });
 
   it.each([
-    ['election', 'Node 1 leads in term 2'],
     ...(IS_LONG
       ? [
+          ['election', 'Node 1 leads in term 2'],
           ['partition', 'Node 3 reaches nodes 1, 2 again'],
           ['torn-log', 'torn bytes off its log'],
           ['bit-rot', 'Node 2 repairs its table from node 3'],

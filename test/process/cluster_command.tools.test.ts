@@ -95,7 +95,7 @@ describe('the nodes of a cluster exit', () => {
   }
 
   it('when the command that started them is killed', async () => {
-    const child = await serve(process.execPath, ['scripts/run.mjs', 'src/cli/main.ts', 'cluster']);
+    const child = await serve(process.execPath, [...UNBUNDLED_PROGRAM, 'cluster']);
     child.kill('SIGKILL');
     await expectEnd();
   });

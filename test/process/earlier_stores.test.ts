@@ -34,6 +34,7 @@ import { HELD as SHARED_ROUNDS } from '../fixtures/with_shared_rounds.ts';
 import { HELD as SPANNING_SCRIPTS } from '../fixtures/with_spanning_scripts.ts';
 import { HELD } from '../fixtures/with_users.ts';
 import { HELD as VECTORS } from '../fixtures/with_vectors.ts';
+import { IS_LONG } from '../long.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
 const FIXTURES = fileURLToPath(new URL('../fixtures', import.meta.url));
@@ -212,7 +213,7 @@ describe('a store written by commit 86155f7', () => {
     };
     const running = await prepareWith('86155f7', 'with-everything');
     const client = await start(running);
-    await expectRights(client);
+    if (IS_LONG) await expectRights(client);
     await expectRights(await rewrite(running, client));
   });
 });

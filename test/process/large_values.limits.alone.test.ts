@@ -1,11 +1,12 @@
 /** Four clients write and read values of the largest size. `steady_term.ts` sets up the cluster. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
+import { IS_LONG } from '../long.ts';
 import type { ProcessCluster } from './cluster.ts';
 import { inOneTerm, startWatched } from './steady_term.ts';
 
 const CLIENTS = [0, 1, 2, 3];
-const ROUNDS = 2;
+const ROUNDS = IS_LONG ? 2 : 1;
 
 let cluster: ProcessCluster;
 

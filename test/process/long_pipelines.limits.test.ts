@@ -61,22 +61,23 @@ describe.each(['a node', 'the proxy'])('%s', (name) => {
     expect(await other.get('value')).toHaveLength(100_000);
   });
 
-  it('slows such a pipeline down if its client reads meanwhile', async () => {
-    await clientAt(server().port).set('value', 'v'.repeat(100_000));
-    const socket = connect(server().port, HOST);
-    onTestFinished(() => void socket.destroy());
-    const gets = Buffer.from('*2\r\n$3\r\nGET\r\n$5\r\nvalue\r\n'.repeat(50_000));
-    for (let count = 0; count < 200; count++) socket.write(gets);
-    let left = 50_000_000;
-    for await (const bytes of socket) {
-      expect(bytes.includes('overloaded')).toBe(false);
-      left -= bytes.length;
-      if (left < 0) break;
-      // The consumer takes 10 MB a second.
-      await sleep(bytes.length / 10_000);
-    }
-    expect(left).toBeLessThan(0);
-  });
+  if (IS_LONG || name === 'a node')
+    it('slows such a pipeline down if its client reads meanwhile', async () => {
+      await clientAt(server().port).set('value', 'v'.repeat(100_000));
+      const socket = connect(server().port, HOST);
+      onTestFinished(() => void socket.destroy());
+      const gets = Buffer.from('*2\r\n$3\r\nGET\r\n$5\r\nvalue\r\n'.repeat(50_000));
+      for (let count = 0; count < 200; count++) socket.write(gets);
+      let left = 50_000_000;
+      for await (const bytes of socket) {
+        expect(bytes.includes('overloaded')).toBe(false);
+        left -= bytes.length;
+        if (left < 0) break;
+        // The consumer takes 10 MB a second.
+        await sleep(bytes.length / 10_000);
+      }
+      expect(left).toBeLessThan(0);
+    });
 
   it('answers an MGET of 30 MB between writes', async () => {
     const client = clientAt(server().port);

@@ -1,6 +1,7 @@
 /** No script within the limits stops a node from sending heartbeats. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.ts';
+import { IS_LONG } from '../long.ts';
 import type { ProcessCluster } from './cluster.ts';
 import { FEW_STEPS, inOneTerm, startWatched } from './steady_term.ts';
 
@@ -68,10 +69,9 @@ it('no election happens during a transaction with scans and FLUSHDB', async () =
 });
 
 // The second scan also passes the records that the first clean-up left.
-it.each([
-  'first',
-  'second',
-])('a script deletes 100,000 keys in one entry without an election, the %s time', async () => {
+it.each(
+  IS_LONG ? ['first', 'second'] : ['first'],
+)('a script deletes 100,000 keys in one entry without an election, the %s time', async () => {
   const cleanUp = `local keys = redis.call('KEYS', ARGV[1])
     for _, key in ipairs(keys) do redis.call('DEL', key) end
     return #keys`;

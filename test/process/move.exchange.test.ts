@@ -17,6 +17,7 @@ import {
 } from '../exchange/real_redis.ts';
 import { until } from '../jobs/failover_run.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
+import { IS_LONG } from '../long.ts';
 import { makeAuthority } from './certificates.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import {
@@ -181,24 +182,25 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     expect(await ask('LIST', 'BUCKETS')).toBe('db5 default');
   });
 
-  it('keeps a retried XADD from adding its entry again after the move', async () => {
-    const redis = await RealRedis.start();
-    const sends = [
-      ['XADD', 'orders', 'IDMP', '1', 'before', '*', 'f', 'v'],
-      ['XADD', 'orders', 'MAXLEN', '~', '9', 'IDMP', '1', '2', '*', 'f', 'v'],
-      ['XADD', 'orders', 'IDMPAUTO', '2', '*', 'f', 'v'],
-    ];
-    const ids = [await redis.text(...sends[0])];
-    const follower = startFollower(flagsFor(redis.url));
-    await until(() => expect(follower.errors).toContain('following'));
-    for (const words of sends.slice(1)) ids.push(await redis.text(...words));
-    // The node refuses this id, but gets the entry.
-    await redis.text('XADD', 'orders', 'IDMP', '1', 'x'.repeat(2000), '*', 'f', 'v');
-    await caughtUp(cluster, redis);
-    for (const [at, words] of sends.entries()) expect(await ask(...words)).toBe(ids[at]);
-    expect(await ask('XLEN', 'orders')).toBe('4');
-    await follower.kill();
-  });
+  if (IS_LONG)
+    it('keeps a retried XADD from adding its entry again after the move', async () => {
+      const redis = await RealRedis.start();
+      const sends = [
+        ['XADD', 'orders', 'IDMP', '1', 'before', '*', 'f', 'v'],
+        ['XADD', 'orders', 'MAXLEN', '~', '9', 'IDMP', '1', '2', '*', 'f', 'v'],
+        ['XADD', 'orders', 'IDMPAUTO', '2', '*', 'f', 'v'],
+      ];
+      const ids = [await redis.text(...sends[0])];
+      const follower = startFollower(flagsFor(redis.url));
+      await until(() => expect(follower.errors).toContain('following'));
+      for (const words of sends.slice(1)) ids.push(await redis.text(...words));
+      // The node refuses this id, but gets the entry.
+      await redis.text('XADD', 'orders', 'IDMP', '1', 'x'.repeat(2000), '*', 'f', 'v');
+      await caughtUp(cluster, redis);
+      for (const [at, words] of sends.entries()) expect(await ask(...words)).toBe(ids[at]);
+      expect(await ask('XLEN', 'orders')).toBe('4');
+      await follower.kill();
+    });
 
   it('copies everything again if Redis has lost its place, and at the finish what it could not follow', async () => {
     const redis = await RealRedis.start({ config: ['repl-diskless-sync no'] });
@@ -370,21 +372,22 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     expect(answers).toEqual(['1', '1', '1']);
   });
 
-  it('finishes after the node of the URL has died, at the replica that replaces it', async () => {
-    const [master, replica] = await startRedisCluster(1, 1);
-    await replica.text('CLUSTER', 'REPLICATE', await master.text('CLUSTER', 'MYID'));
-    await until(async () => expect(await replica.text('ROLE')).toContain(' connected '));
-    await master.text('INCR', 'counter');
-    await until(async () => expect(await master.text('CLUSTER', 'SLOTS')).toContain(` ${replica.port} `));
-    const finisher = startFollower([...flagsFor(master.url), '--timeout', '10'], '--finish');
-    await until(() => expect(finisher.errors).toContain('pause the writers now'));
-    await until(async () => expect(await replica.text('DBSIZE')).toBe('1'));
-    await master.kill();
-    await replica.text('CLUSTER', 'FAILOVER', 'TAKEOVER');
-    await until(() => replica.text('INCR', 'counter'));
-    finisher.send('');
-    expect([await finisher.exitCode, await ask('GET', 'counter')]).toEqual([0, '2']);
-  });
+  if (IS_LONG)
+    it('finishes after the node of the URL has died, at the replica that replaces it', async () => {
+      const [master, replica] = await startRedisCluster(1, 1);
+      await replica.text('CLUSTER', 'REPLICATE', await master.text('CLUSTER', 'MYID'));
+      await until(async () => expect(await replica.text('ROLE')).toContain(' connected '));
+      await master.text('INCR', 'counter');
+      await until(async () => expect(await master.text('CLUSTER', 'SLOTS')).toContain(` ${replica.port} `));
+      const finisher = startFollower([...flagsFor(master.url), '--timeout', '10'], '--finish');
+      await until(() => expect(finisher.errors).toContain('pause the writers now'));
+      await until(async () => expect(await replica.text('DBSIZE')).toBe('1'));
+      await master.kill();
+      await replica.text('CLUSTER', 'FAILOVER', 'TAKEOVER');
+      await until(() => replica.text('INCR', 'counter'));
+      finisher.send('');
+      expect([await finisher.exitCode, await ask('GET', 'counter')]).toEqual([0, '2']);
+    });
 
   it('does not finish at a former master that has kept its link', async () => {
     const { replica, sentinel, failOver } = await startSentinel();
@@ -396,20 +399,21 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     expect([await finisher.exitCode, await ask('GET', 'late')]).toEqual([0, '1']);
   });
 
-  it("follows a Sentinel's master through its failover", async () => {
-    const { master, replica, sentinel, failOver } = await startSentinel();
-    const follower = startFollower(flagsFor(sentinel.url));
-    await master.text('INCR', 'counter');
-    await until(() => expect(follower.errors).toContain('following'));
-    await failOver();
-    await master.kill();
-    await replica.text('INCR', 'counter');
-    await caughtUp(cluster, replica);
-    await expectFinishWithoutRepair(
-      startFollower([...flagsFor(sentinel.url), '--from-master', 'main'], '--finish'),
-    );
-    expect(await ask('GET', 'counter')).toBe('2');
-  });
+  if (IS_LONG)
+    it("follows a Sentinel's master through its failover", async () => {
+      const { master, replica, sentinel, failOver } = await startSentinel();
+      const follower = startFollower(flagsFor(sentinel.url));
+      await master.text('INCR', 'counter');
+      await until(() => expect(follower.errors).toContain('following'));
+      await failOver();
+      await master.kill();
+      await replica.text('INCR', 'counter');
+      await caughtUp(cluster, replica);
+      await expectFinishWithoutRepair(
+        startFollower([...flagsFor(sentinel.url), '--from-master', 'main'], '--finish'),
+      );
+      expect(await ask('GET', 'counter')).toBe('2');
+    });
 
   it('says what to do if PSYNC is forbidden, and never follows into a bucket that has keys', async () => {
     const redis = await RealRedis.start({ config: ['rename-command PSYNC ""'] });

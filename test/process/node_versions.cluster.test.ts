@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { UNBUNDLED_PROGRAM } from '../loader.ts';
+import { IS_LONG } from '../long.ts';
 import { HAS_NODE_RELEASES, nodeRelease } from '../node_release.ts';
 import { ProcessCluster } from './cluster.ts';
 
@@ -20,7 +21,7 @@ it.runIf(HAS_NODE_RELEASES).each([
   // The oldest that `engines` allows.
   '20.15.0',
   // It lacks `zlib.crc32`.
-  '22.1.0',
+  ...(IS_LONG ? ['22.1.0'] : []),
 ])('Node %s serves, and writes files that this one reads', async (version) => {
   await expectToServe(await nodeRelease(version));
 });

@@ -3,6 +3,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Client, ClientError } from '../../src/client/client.ts';
 import { lastRelease } from '../earlier.ts';
+import { IS_LONG } from '../long.ts';
 import { ProcessCluster } from './cluster.ts';
 import { expectRollingUpgrade } from './rolling_upgrade.ts';
 
@@ -82,8 +83,9 @@ describe('a rolling restart', () => {
     expect(told).toBeGreaterThan(3);
   });
 
-  it('fails no operation of a client that goes on to the next node', () =>
-    expectRollingUpgrade(ProcessCluster.program));
+  if (IS_LONG)
+    it('fails no operation of a client that goes on to the next node', () =>
+      expectRollingUpgrade(ProcessCluster.program));
 
   it.skipIf(!EARLIER.isBuilt)('fails none when it brings in this version after the last release', () =>
     expectRollingUpgrade(EARLIER.program),

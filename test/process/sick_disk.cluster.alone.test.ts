@@ -147,7 +147,7 @@ describe.runIf(canPreload)('a hung or slow disk', () => {
 
   it.each([
     ['syncs take 400 ms', 'sync', '', 400],
-    ['flushes hang', 'sync', '/table-', HANGS],
+    ...(IS_LONG ? [['flushes hang', 'sync', '/table-', HANGS] as const] : []),
     ['writes block the process for 170 ms', 'write', '', 170],
   ] as const)('makes the leader transfer leadership when its %s', async (_what, call, part, ms) => {
     await start(3, ['--memtable-bytes', '64KiB']);
@@ -229,19 +229,20 @@ describe.runIf(canPreload)('a hung or slow disk', () => {
     }
   });
 
-  it('makes a single server refuse writes at once, answer reads, and resume', async () => {
-    await start(1);
-    const [port] = cluster.ports;
-    const client = await connect(port);
-    await client.set('a', '1');
-    sicken(port, 'sync', '', HANGS);
-    await soon(async () => expect(await get(port, '/readyz')).toBe('503 disk hung\n'));
-    expect(await ask(client, 'SET', 'a', '2')).toMatch(/^ERR the disk of the leader hangs/);
-    expect(await ask(client, 'GET', 'a')).toBe('1');
-    heal(port);
-    await soon(async () => expect(await ask(client, 'SET', 'b', '1')).toBe('OK'));
-    expect(await ask(client, 'GET', 'a')).toBe('1');
-  });
+  if (IS_LONG)
+    it('makes a single server refuse writes at once, answer reads, and resume', async () => {
+      await start(1);
+      const [port] = cluster.ports;
+      const client = await connect(port);
+      await client.set('a', '1');
+      sicken(port, 'sync', '', HANGS);
+      await soon(async () => expect(await get(port, '/readyz')).toBe('503 disk hung\n'));
+      expect(await ask(client, 'SET', 'a', '2')).toMatch(/^ERR the disk of the leader hangs/);
+      expect(await ask(client, 'GET', 'a')).toBe('1');
+      heal(port);
+      await soon(async () => expect(await ask(client, 'SET', 'b', '1')).toBe('OK'));
+      expect(await ask(client, 'GET', 'a')).toBe('1');
+    });
 
   if (IS_LONG)
     it('causes no leader change when every sync takes 2 s on all nodes, and a dead leader is still replaced', async () => {

@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { UNBUNDLED_PROGRAM } from '../loader.ts';
+import { IS_LONG } from '../long.ts';
 import { ProcessCluster } from './cluster.ts';
 import { freeRange, isFree } from './ports.ts';
 
@@ -70,8 +71,12 @@ const nodeOf = (): string[] => ['node', '--peers', `127.0.0.1:${port}`];
 describe('a signal causes a clean shutdown', () => {
   it.each([
     ['node', 'SIGTERM'],
-    ['server', 'SIGINT'],
-    ['cluster', 'SIGTERM'],
+    ...(IS_LONG
+      ? [
+          ['server', 'SIGINT'],
+          ['cluster', 'SIGTERM'],
+        ]
+      : []),
   ])('while %s loads its modules, and --clear removes nothing', async (command, signal) => {
     const vote = `${place.directory}/${command === 'server' ? '' : `node-${port}`}/vote-a`;
     mkdirSync(`${place.directory}/node-${port}`);
@@ -96,7 +101,7 @@ describe('a signal causes a clean shutdown', () => {
     client.close();
     first.child.kill('SIGKILL');
     await once(first.child, 'exit');
-    for (const file of ['vote-a', '.log', 'CURRENT']) {
+    for (const file of IS_LONG ? ['vote-a', '.log', 'CURRENT'] : ['.log']) {
       const onOpen = `const { openSync } = fs; let isSent = false;
         fs.openSync = (path, ...rest) => {
           if (!isSent && String(path).endsWith('${file}')) isSent = process.kill(process.pid, 'SIGTERM');

@@ -8,7 +8,7 @@ import { ProxyRig } from './rig.ts';
 const ACCOUNTS = Array.from({ length: 12 }, (_none, at) => `account:${at}`);
 const MOVE = "redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2]) return redis.call('INCR', KEYS[3])";
 /** The lowest ids coordinate, so their loss matters most. */
-const FAILING_NODES = IS_LONG ? 5 : 2;
+const FAILING_NODES = IS_LONG ? 5 : 1;
 const STEP_MS = 10;
 const WAIT_MS_MAX = 1500;
 /** An election timeout, and the steps by which two followers keep apart. */

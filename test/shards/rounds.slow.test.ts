@@ -1,6 +1,7 @@
 /** What commands across shards cost and lock, and what becomes of them when their coordinator is lost. */
 import { describe, expect, it, vi } from 'vitest';
 import { PeerRevision } from '../../src/base/peer_revision.ts';
+import { IS_LONG } from '../long.ts';
 import { keyIn, type ShardClient, ShardRig } from './rig.ts';
 
 const [A, B, C] = [0, 1, 2].map((shard) => keyIn(shard, 3));
@@ -140,7 +141,7 @@ describe('a script across shards', () => {
     expect(rig.client().ask(`GET ${A}`)).toBe('40');
   });
 
-  it.each([1, 2])('that scans for ever is ended by SCRIPT KILL at node %i', (id) => {
+  it.each(IS_LONG ? [1, 2] : [2])('that scans for ever is ended by SCRIPT KILL at node %i', (id) => {
     const rig = start();
     const [client, writer] = [rig.client(1), rig.client(3)];
     // Slices take no simulated time by themselves.

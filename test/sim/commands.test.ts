@@ -101,16 +101,17 @@ describe('one seed on the command line', () => {
     expect([once.status, twice.status]).toEqual([0, 0]);
   });
 
-  it('writes a history that can be checked separately, even an incorrect history', () => {
-    const history = join(directory, 'history.jsonl');
-    const right = sim('--seed', '7/table-repair', '--history', history);
-    expect(right.status).toBe(0);
-    const checked = sim('check', history, '--order', 'program');
-    expect(checked.stdout).toContain('linearizable');
-    expect(checked.status).toBe(0);
-    expect(sim('replay', EXAMPLE, ...UNASKED, '--history', history).status).toBe(1);
-    expect(sim('check', history, '--order', 'program').status).toBe(1);
-  });
+  if (IS_LONG)
+    it('writes a history that can be checked separately, even an incorrect history', () => {
+      const history = join(directory, 'history.jsonl');
+      const right = sim('--seed', '7/table-repair', '--history', history);
+      expect(right.status).toBe(0);
+      const checked = sim('check', history, '--order', 'program');
+      expect(checked.stdout).toContain('linearizable');
+      expect(checked.status).toBe(0);
+      expect(sim('replay', EXAMPLE, ...UNASKED, '--history', history).status).toBe(1);
+      expect(sim('check', history, '--order', 'program').status).toBe(1);
+    });
 });
 
 describe('files that a command reads', () => {

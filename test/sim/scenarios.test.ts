@@ -46,9 +46,13 @@ function replay(file: string, bug: string) {
 
 describe('a saved scenario fails with its planted bug', () => {
   it.each([
-    ['reads_of_a_follower_ask_the_leader', 'reads-of-a-follower-unasked', 'linearizability'],
     ['overtaken_writes_stay_refused', 'writes-behind-a-refused-one', 'wrong answer'],
-    ['unknown_write_overtaken_by_its_connection', 'unknown-write-unfenced', 'wrong answer'],
+    ...(IS_LONG
+      ? [
+          ['reads_of_a_follower_ask_the_leader', 'reads-of-a-follower-unasked', 'linearizability'],
+          ['unknown_write_overtaken_by_its_connection', 'unknown-write-unfenced', 'wrong answer'],
+        ]
+      : []),
   ])('%s with %s', (file, bug, check) => {
     const { status, stdout } = replay(`${SCENARIOS}/${file}.json`, bug);
     expect(stdout).toContain(`FAILED: ${check}`);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { type Database, open, type Vectors } from '../../src/index.ts';
-import { runs } from '../long.ts';
+import { IS_LONG } from '../long.ts';
 import { type Distribution, drawDistribution, drawVectors, PLAIN } from './distributions.ts';
 import { score } from './samples.ts';
 
@@ -99,7 +99,7 @@ describe('recall is at least 0.95, and rises with effort,', () => {
 const EARLY_OUTLIERS = [298, 390];
 
 it.each([
-  ...new Set([...Array.from({ length: runs(12) }, (_none, at) => at + 1), ...EARLY_OUTLIERS]),
+  ...new Set([...Array.from({ length: IS_LONG ? 36 : 6 }, (_none, at) => at + 1), ...EARLY_OUTLIERS]),
 ])('recall is at least 0.95 on the distribution of seed %i', async (seed) => {
   const shape = drawDistribution(seed);
   const data = drawVectors(shape, seed, SIZE, QUERIES);

@@ -22,6 +22,7 @@ import { DEFAULT_SCRIPT_LIMITS } from '../../../src/kv/transactions/script_limit
 import { cancel } from '../../../src/kv/work.ts';
 import { Store } from '../../../src/lsm/store.ts';
 import { lastRelease } from '../../earlier.ts';
+import { IS_LONG } from '../../long.ts';
 import { checksumOf, Rig } from '../../lsm/rig.ts';
 import { drawRead, mixedLog } from './mixed_log.ts';
 
@@ -147,7 +148,7 @@ describe('a log over all kinds', () => {
   });
 
   it.each(
-    BUDGETS,
+    IS_LONG ? BUDGETS : BUDGETS.slice(1),
   )('gives the same with %i resident bytes, amid reads, flushes and rollbacks', (residentBytes) => {
     const random = new SimRandom(`disturbances ${residentBytes}`);
     const replica = new Replica({ residentBytes });
@@ -168,7 +169,7 @@ describe('a log over all kinds', () => {
   });
 
   it.each(
-    BUDGETS.slice(1),
+    BUDGETS.slice(IS_LONG ? 1 : 2),
   )('gives the same on a leader with %i resident bytes that adopts writes', (residentBytes) => {
     const leader = new Replica({ residentBytes });
     const predicted: EntryToApply[] = [];

@@ -1,5 +1,6 @@
 /** A command that may return fewer items returns what fits into an answer, and the next one continues there. */
 import { beforeAll, describe, expect, it } from 'vitest';
+import { IS_LONG } from '../../long.ts';
 import { keyIn, type ShardClient, ShardRig } from '../../shards/rig.ts';
 
 const MIB = 1024 * 1024;
@@ -62,10 +63,14 @@ describe('a backlog', () => {
 
 it.each([
   ['RPUSH c', 'LPOP c 30'],
-  ['RPUSH c', 'BLMPOP 1 1 c LEFT COUNT 30'],
   ['ZADD c #', 'ZPOPMIN c 30'],
-  ['ZADD c #', 'ZMPOP 1 c MIN COUNT 30'],
   ['SADD c', 'SPOP c 30'],
+  ...(IS_LONG
+    ? [
+        ['RPUSH c', 'BLMPOP 1 1 c LEFT COUNT 30'],
+        ['ZADD c #', 'ZMPOP 1 c MIN COUNT 30'],
+      ]
+    : []),
 ])('after %s, %s takes what fits and leaves the rest', (add, pop) => {
   for (const number of NUMBERS) client.ask([...add.replace('#', `${number}`).split(' '), long(number)]);
   const [first, second] = [read(pop), read(pop)];

@@ -34,10 +34,11 @@ it('a write through a follower survives each mishap at each of its packets and s
   expect(new Set(results.map(({ hash }) => hash)).size).toBeGreaterThan(results.length / 2);
 });
 
-// The long run replays it while it counts branches.
+// The corpus is ranked by new branches for their time. The long run replays all of it while it counts them.
 if (!IS_LONG)
-  it('every scenario of the corpus holds', () => {
-    const failures = linesOfCorpus().flatMap((line, at) => {
+  it('the better half of the corpus holds', () => {
+    const lines = linesOfCorpus();
+    const failures = lines.slice(0, lines.length / 2).flatMap((line, at) => {
       const { failure } = playShortScenario(decodeShortScenario(line)).result;
       return failure === null ? [] : { line: at + 1, ...failure };
     });

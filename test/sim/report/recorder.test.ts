@@ -7,7 +7,7 @@ import { recordSeed, runScenario, runSeed } from '../../../sim/world/run.ts';
 import { IS_LONG } from '../../long.ts';
 
 const STORM_MS = 4000;
-const SEEDS = ['1', '7', '12', 'a talk'];
+const SEEDS = IS_LONG ? ['1', '7', '12', 'a talk'] : ['7', '12'];
 const RECORDING = {
   stormMs: STORM_MS,
   replay: 'npm run sim -- --seed S',
@@ -29,7 +29,7 @@ function recordOf(seed: string): RunRecord {
 
 describe('Recorder', () => {
   it('does not change the run: hash and statistics are the same with and without it', () => {
-    for (const seed of ['7', 'a talk']) {
+    for (const seed of IS_LONG ? ['7', 'a talk'] : ['7']) {
       expect(runOf(seed).result).toEqual(runSeed(seed, { stormMs: STORM_MS, trials: 'none' }));
     }
   });
@@ -127,9 +127,10 @@ if (IS_LONG)
       expect(shown.test(transcript), `${shown}`).toBe(true);
   });
 
-it('a run with drivers shows their frames, and the lanes of their writes', () => {
-  const scenario = { ...recordSeed('9/drivers', 20_000).scenario, stormMs: 2000 };
-  const transcript = formatTranscript(recordRun(scenario, RECORDING).record);
-  for (const shown of [/#1 hello/, /#\d+ NO_SESSION/, /#\d+ put \S+ .* as \d+ in lane \d+/])
-    expect(shown.test(transcript), `${shown}`).toBe(true);
-});
+if (IS_LONG)
+  it('a run with drivers shows their frames, and the lanes of their writes', () => {
+    const scenario = { ...recordSeed('9/drivers', 20_000).scenario, stormMs: 2000 };
+    const transcript = formatTranscript(recordRun(scenario, RECORDING).record);
+    for (const shown of [/#1 hello/, /#\d+ NO_SESSION/, /#\d+ put \S+ .* as \d+ in lane \d+/])
+      expect(shown.test(transcript), `${shown}`).toBe(true);
+  });
