@@ -22,3 +22,15 @@ it.each([
   expect(client.acknowledged).toBeGreaterThan(0);
   expect(client.problem).toEqual(problem);
 });
+
+it('a counting client has a write acknowledged in every third step at least', () => {
+  const rig = new ShardRig(1, { listen: { host: 'node1', port: PORT } });
+  const network = rig.network.attach(new SimProcess('counter', rig.scheduler), 'counter');
+  const client = new CountingClient('k', network, new SimRandom('counter'));
+  const counts = Array.from({ length: 300 }, () => {
+    client.step(rig.scheduler.nowUs / 1000, ['node1']);
+    rig.run(20);
+    return client.acknowledged;
+  });
+  expect(counts.filter((count, at) => count === counts[at + 3])).toEqual([]);
+});

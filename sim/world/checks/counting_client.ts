@@ -9,6 +9,8 @@ import { LineClient } from '../clients/line_client.ts';
 
 const PATIENCE_MS = 1200;
 const READ_PERMILLE = 300;
+/** Only writes show that a node serves, so they must not pause for long. */
+const READS_IN_A_ROW_MAX = 2;
 
 export class CountingClient {
   readonly key: string;
@@ -26,7 +28,7 @@ export class CountingClient {
   /** The key's value, unless an unanswered write has taken effect. */
   #current = 0;
   readonly #open = new Set<number>();
-  #isReading = false;
+  #readsInARow = 0;
   #askedAtMs = 0;
   /** When the last acknowledged write was sent. */
   #writeAskedAtMs = 0;
@@ -43,7 +45,7 @@ export class CountingClient {
     // Skip the first reply, which answers the connection's USE command.
     const [answer] = this.#client?.answers.splice(1).map(answerOfReply) ?? [];
     if (answer !== undefined && !isRefusal(answer)) {
-      if (this.#isReading) this.#onRead(Number(answer));
+      if (this.#readsInARow > 0) this.#onRead(Number(answer));
       else this.#onWritten(answer, nowMs);
       this.#ask(nowMs);
     } else if (
@@ -88,8 +90,9 @@ export class CountingClient {
 
   #ask(nowMs: number): void {
     this.#askedAtMs = nowMs;
-    this.#isReading = this.#random.chance(READ_PERMILLE);
-    if (!this.#isReading) this.#open.add(++this.#asked);
-    this.#client?.send(this.#isReading ? `GET ${this.key}\r\n` : `SET ${this.key} ${this.#asked}\r\n`);
+    const isRead = this.#random.chance(READ_PERMILLE) && this.#readsInARow < READS_IN_A_ROW_MAX;
+    this.#readsInARow = isRead ? this.#readsInARow + 1 : 0;
+    if (!isRead) this.#open.add(++this.#asked);
+    this.#client?.send(isRead ? `GET ${this.key}\r\n` : `SET ${this.key} ${this.#asked}\r\n`);
   }
 }
