@@ -8,7 +8,7 @@
  */
 
 import { toError } from '../../../base/errors.ts';
-import { sometimes } from '../../../base/rare.ts';
+import { rarely } from '../../../base/rare.ts';
 import { hasKey } from '../../../codec/slots.ts';
 import type { Clock, Timer } from '../../../io/clock.ts';
 import { keysOf } from '../../../kv/operations/operation.ts';
@@ -308,7 +308,7 @@ export class WaitingLines {
     const nowMs = clock.monotonicMs();
     for (const place of this.#called) {
       if (place.attemptIndex !== null || nowMs < place.calledAtMs + CALL_MS) continue;
-      sometimes('a called client does not come in time');
+      rarely('a called client does not come in time');
       // A slow attempt stays called, so that it is not called twice, but it holds up nobody.
       if (place.isComing) place.attemptIndex = this.#options.hosted.log.lastIndex;
       else {
