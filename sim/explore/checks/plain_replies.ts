@@ -56,5 +56,5 @@ export class PlainReplies {
 function describeLeaves(reply: Reply): string {
   if (Array.isArray(reply)) return reply.map(describeLeaves).join();
   if (!(reply instanceof ErrorReply)) return describe(reply);
-  return reply.text.startsWith('WRONGTYPE') ? 'a wrong type' : 'another error';
+  return reply.text.includes('WRONGTYPE') ? 'a wrong type' : 'another error';
 }
