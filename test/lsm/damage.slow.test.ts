@@ -9,7 +9,7 @@ const KEYS = Array.from({ length: 24 }, (_none, n) => `key${String(n * 7).padSta
 /** A machine with one table that holds every key. */
 function machineWithTable(): { rig: Rig; table: string } {
   const rig = new Rig('damage');
-  const store = rig.open({ ...TINY, memtableBytes: 1 << 20 });
+  const store = rig.open({ ...TINY, memtableBytes: 1 << 14 });
   store.beginEntry(1);
   for (const key of KEYS) put(store, key, `value of ${key}`);
   store.beginEntry(2);

@@ -14,7 +14,8 @@ import { contents, get, put, Rig } from './rig.ts';
 /** Long runs damage every byte, others every seventh. */
 const STRIDE = IS_LONG ? 1 : 7;
 const OPTIONS: Partial<StoreOptions> = {
-  memtableBytes: 1 << 20,
+  // V8 does not count shared buffers, so thousands of large memtables would leave no room for a fork.
+  memtableBytes: 1 << 14,
   blockBytes: 120,
   restartInterval: 3,
   tableBytes: 250,
