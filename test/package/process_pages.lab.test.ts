@@ -89,9 +89,11 @@ describe('unchanged applications in the simulator', () => {
       expectRepeated(`npx envelopedb sim --lab ${name}.lab.mjs --first ${first} --seeds ${SEEDS}`);
     });
 
-  it.each(CLUSTERS)('runs BullMQ, node-redis and our driver with %s, alike in two processes', (cluster) => {
+  it.each(CLUSTERS)('runs BullMQ, node-redis and our driver with %s', (cluster) => {
     const seeds = `--first ${1 + CLUSTERS.indexOf(cluster)} --seeds 1 --storm-ms ${IS_LONG ? 8000 : 3000}`;
-    expectRepeated(`${cluster} npx envelopedb sim --lab libraries.lab.mjs ${seeds}`);
+    const line = `${cluster} npx envelopedb sim --lab libraries.lab.mjs ${seeds}`;
+    if (IS_LONG) expectRepeated(line);
+    else shell(line, 0);
   });
 
   it('holds for the API of the manual', () => {

@@ -7,6 +7,7 @@ import { restore as restoreHere } from '../../src/cli/live_backup.ts';
 import { OnceClient, open } from '../../src/index.ts';
 import { startCli } from '../cli/run_cli.ts';
 import { PROGRAM } from '../loader.ts';
+import { IS_LONG } from '../long.ts';
 import { ProcessCluster } from './cluster.ts';
 
 const clusters: ProcessCluster[] = [];
@@ -75,41 +76,44 @@ it('restores a backup taken under load at other addresses, with exactly the stat
   expect([wrong?.get('leader'), wrong?.get('cluster') === right?.get('cluster')]).toEqual(['none', false]);
 });
 
-it('a backup respects its rate limit, resumes, fetches only new data, and works through a pipe', async () => {
-  const server = await ProcessCluster.prepare(['--table-bytes', '100kB'], 1);
-  clusters.push(server);
-  const { directory, ports } = server;
-  server.start(ports[0]);
-  await server.allAnswer();
-  const client = await server.connect(ports[0]);
-  await Promise.all(Array.from({ length: 400 }, (_none, n) => client.set(`k${n}`, 'v'.repeat(10_240))));
-  await client.command('MERGE');
-  client.close();
-  const backup = ['backup', '--from', at(ports[0])];
-  const slow = startCli([...backup, `${directory}/a`, '--bytes-per-second', '200kB']);
-  await vi.waitFor(
-    () => expect(readdirSync(`${directory}/a.partial/tables`).length).toBeGreaterThan(3),
-    30_000,
-  );
-  slow.kill('SIGKILL');
-  await once(slow, 'exit');
-  expect(existsSync(`${directory}/a`)).toBe(false);
-  expect(await server.run(...backup, `${directory}/a`)).toMatch(/4\.0 MiB; ([12]\.\d|3\.[0-8]) MiB fetched/);
-  const piped = spawnSync(process.execPath, [...PROGRAM, ...backup, '-', '--base', `${directory}/a`], {
-    maxBuffer: 2 ** 24,
-  });
-  expect(String(piped.stderr)).toContain('0 bytes fetched');
+if (IS_LONG)
+  it('a backup respects its rate limit, resumes, fetches only new data, and works through a pipe', async () => {
+    const server = await ProcessCluster.prepare(['--table-bytes', '100kB'], 1);
+    clusters.push(server);
+    const { directory, ports } = server;
+    server.start(ports[0]);
+    await server.allAnswer();
+    const client = await server.connect(ports[0]);
+    await Promise.all(Array.from({ length: 400 }, (_none, n) => client.set(`k${n}`, 'v'.repeat(10_240))));
+    await client.command('MERGE');
+    client.close();
+    const backup = ['backup', '--from', at(ports[0])];
+    const slow = startCli([...backup, `${directory}/a`, '--bytes-per-second', '200kB']);
+    await vi.waitFor(
+      () => expect(readdirSync(`${directory}/a.partial/tables`).length).toBeGreaterThan(3),
+      30_000,
+    );
+    slow.kill('SIGKILL');
+    await once(slow, 'exit');
+    expect(existsSync(`${directory}/a`)).toBe(false);
+    expect(await server.run(...backup, `${directory}/a`)).toMatch(
+      /4\.0 MiB; ([12]\.\d|3\.[0-8]) MiB fetched/,
+    );
+    const piped = spawnSync(process.execPath, [...PROGRAM, ...backup, '-', '--base', `${directory}/a`], {
+      maxBuffer: 2 ** 24,
+    });
+    expect(String(piped.stderr)).toContain('0 bytes fetched');
 
-  const restore = (input: Buffer) =>
-    spawnSync(process.execPath, [...PROGRAM, 'restore', '-', `${directory}/store`], { input }).status;
-  expect([piped.stdout.subarray(0, 2 ** 21), readFileSync('README.md'), piped.stdout].map(restore)).toEqual([
-    1, 1, 0,
-  ]);
-  const db = await open(`${directory}/store`);
-  expect(db.bucket('default').get('k399')).toHaveLength(10_240);
-  await db.close();
-  expect(readdirSync(directory).sort()).toEqual(['a', `node-${ports[0]}`, 'store']);
-});
+    const restore = (input: Buffer) =>
+      spawnSync(process.execPath, [...PROGRAM, 'restore', '-', `${directory}/store`], { input }).status;
+    expect([piped.stdout.subarray(0, 2 ** 21), readFileSync('README.md'), piped.stdout].map(restore)).toEqual(
+      [1, 1, 0],
+    );
+    const db = await open(`${directory}/store`);
+    expect(db.bucket('default').get('k399')).toHaveLength(10_240);
+    await db.close();
+    expect(readdirSync(directory).sort()).toEqual(['a', `node-${ports[0]}`, 'store']);
+  });
 
 it('backups that differ in only one value restore to different clusters', async () => {
   const place = await ProcessCluster.prepare();

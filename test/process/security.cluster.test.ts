@@ -4,6 +4,7 @@ import { connect } from 'node:tls';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Client, type ConnectOptions } from '../../src/client/client.ts';
 import { OnceClient } from '../../src/client/once_client.ts';
+import { IS_LONG } from '../long.ts';
 import { type Authority, days, makeAuthority } from './certificates.ts';
 import { ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
@@ -147,74 +148,76 @@ describe('a node', () => {
   });
 });
 
-describe('a cluster', () => {
-  it('enables mutual TLS and a secret node by node under load, and then accepts only nodes that have both', async () => {
-    const { flags, tls } = await authority.issue();
-    const secret = ['--cluster-secret-file', authority.file('secret', 'sixteen characters and more\n')];
-    cluster = await ProcessCluster.start();
-    await cluster.allAnswer();
-    await cluster.lock('root', 'his');
-    const writer = new OnceClient({
-      addresses: cluster.ports.map((port) => ({ host, port })),
-      ...cluster.access,
-    });
-    let [count, isWriting] = [0, true];
-    const writing = (async () => {
-      while (isWriting) expect(await writer.write('INCR', 'n')).toEqual({ type: 'integer', value: ++count });
-    })();
-    for (const stage of ['accept', 'send', 'require']) {
-      cluster.options = [
-        ...flags,
-        ...secret,
-        '--tls-clients',
-        'accept',
-        '--tls-peers',
-        stage,
-        '--cluster-secret-mode',
-        stage,
-      ];
-      for (const port of cluster.ports) {
-        await cluster.end(port, 'SIGTERM');
-        const before = count;
-        cluster.start(port);
-        await vi.waitFor(
-          async () =>
-            expect(Number(await ask(port, { ...cluster.access, tls }, 'READ STALE GET n'))).toBeGreaterThan(
-              before,
-            ),
-          20_000,
-        );
+if (IS_LONG)
+  describe('a cluster', () => {
+    it('enables mutual TLS and a secret node by node under load, and then accepts only nodes that have both', async () => {
+      const { flags, tls } = await authority.issue();
+      const secret = ['--cluster-secret-file', authority.file('secret', 'sixteen characters and more\n')];
+      cluster = await ProcessCluster.start();
+      await cluster.allAnswer();
+      await cluster.lock('root', 'his');
+      const writer = new OnceClient({
+        addresses: cluster.ports.map((port) => ({ host, port })),
+        ...cluster.access,
+      });
+      let [count, isWriting] = [0, true];
+      const writing = (async () => {
+        while (isWriting)
+          expect(await writer.write('INCR', 'n')).toEqual({ type: 'integer', value: ++count });
+      })();
+      for (const stage of ['accept', 'send', 'require']) {
+        cluster.options = [
+          ...flags,
+          ...secret,
+          '--tls-clients',
+          'accept',
+          '--tls-peers',
+          stage,
+          '--cluster-secret-mode',
+          stage,
+        ];
+        for (const port of cluster.ports) {
+          await cluster.end(port, 'SIGTERM');
+          const before = count;
+          cluster.start(port);
+          await vi.waitFor(
+            async () =>
+              expect(Number(await ask(port, { ...cluster.access, tls }, 'READ STALE GET n'))).toBeGreaterThan(
+                before,
+              ),
+            20_000,
+          );
+        }
       }
-    }
-    isWriting = false;
-    await writing;
-    await writer.close();
-    expect(cluster.log).not.toContain('access-denied');
+      isWriting = false;
+      await writing;
+      await writer.close();
+      expect(cluster.log).not.toContain('access-denied');
 
-    const [first, , third] = cluster.ports;
-    const login = ['--user', 'root', '--password-file', authority.file('password', 'his')];
-    const [joiner] = await freePorts(1);
-    cluster.join(joiner, first, ...login);
-    await logged('voters="1 2 3 4" outgoing=""');
-    expect(await cluster.member(first, 'list', '--tls-ca', authority.caFile)).toContain('NOAUTH');
-    expect(await cluster.member(first, 'list', '--tls-ca', authority.caFile, ...login)).toContain(
-      `${joiner} voter`,
-    );
+      const [first, , third] = cluster.ports;
+      const login = ['--user', 'root', '--password-file', authority.file('password', 'his')];
+      const [joiner] = await freePorts(1);
+      cluster.join(joiner, first, ...login);
+      await logged('voters="1 2 3 4" outgoing=""');
+      expect(await cluster.member(first, 'list', '--tls-ca', authority.caFile)).toContain('NOAUTH');
+      expect(await cluster.member(first, 'list', '--tls-ca', authority.caFile, ...login)).toContain(
+        `${joiner} voter`,
+      );
 
-    const ofClient = [
-      ...(await authority.issue('ann')).flags,
-      '--tls-peer-name',
-      'ann,envelopedb-node',
-      ...secret,
-    ];
-    for (const [options, why] of [
-      [ofClient, "has shown no node's certificate"],
-      [flags, 'has not proved the cluster secret'],
-    ] as const) {
-      await cluster.end(third, 'SIGKILL');
-      cluster.options = options;
-      cluster.start(third);
-      await logged(why);
-    }
+      const ofClient = [
+        ...(await authority.issue('ann')).flags,
+        '--tls-peer-name',
+        'ann,envelopedb-node',
+        ...secret,
+      ];
+      for (const [options, why] of [
+        [ofClient, "has shown no node's certificate"],
+        [flags, 'has not proved the cluster secret'],
+      ] as const) {
+        await cluster.end(third, 'SIGKILL');
+        cluster.options = options;
+        cluster.start(third);
+        await logged(why);
+      }
+    });
   });
-});

@@ -142,34 +142,35 @@ if (IS_LONG)
     );
   });
 
-it('a backup fetches shards from other nodes with its login and TLS, and a restore keeps the users', async () => {
-  const authority = await makeAuthority();
-  onTestFinished(authority.remove);
-  const { flags } = await authority.issue();
-  const [old, fresh] = [await prepare(2), await prepare(1)];
-  old.options = fresh.options = flags;
-  old.access = { tls: { ca: authority.ca } };
-  for (const each of old.ports) old.start(each);
-  await operate(old, old.ports[0], 'SHARD SET REPLICAS 1', 'SHARD SPLIT INTO 4', 'MSET a 1 b 2 c 3 d 4');
-  await old.lock('admin', 'secret');
-  const tls = ['--tls-ca', authority.caFile];
-  const login = [...tls, '--user', 'admin', '--password-file', authority.file('password', 'secret')];
-  const backup = `${old.directory}/backup`;
-  expect(await old.run('backup', '--from', at(old.ports[0]), backup, ...tls)).toContain('NOAUTH');
-  // A node deletes a removed replica about an election timeout after the cluster has settled.
-  await eventually('two shards that the first node must fetch', 40_000, async () =>
-    (await old.info(old.ports[0]))?.get('shards_hosted') === '2' ? true : null,
-  );
-  expect(await old.run('backup', '--from', at(old.ports[0]), backup, ...login)).toContain(
-    'complete with 4 shards',
-  );
+if (IS_LONG)
+  it('a backup fetches shards from other nodes with its login and TLS, and a restore keeps the users', async () => {
+    const authority = await makeAuthority();
+    onTestFinished(authority.remove);
+    const { flags } = await authority.issue();
+    const [old, fresh] = [await prepare(2), await prepare(1)];
+    old.options = fresh.options = flags;
+    old.access = { tls: { ca: authority.ca } };
+    for (const each of old.ports) old.start(each);
+    await operate(old, old.ports[0], 'SHARD SET REPLICAS 1', 'SHARD SPLIT INTO 4', 'MSET a 1 b 2 c 3 d 4');
+    await old.lock('admin', 'secret');
+    const tls = ['--tls-ca', authority.caFile];
+    const login = [...tls, '--user', 'admin', '--password-file', authority.file('password', 'secret')];
+    const backup = `${old.directory}/backup`;
+    expect(await old.run('backup', '--from', at(old.ports[0]), backup, ...tls)).toContain('NOAUTH');
+    // A node deletes a removed replica about an election timeout after the cluster has settled.
+    await eventually('two shards that the first node must fetch', 40_000, async () =>
+      (await old.info(old.ports[0]))?.get('shards_hosted') === '2' ? true : null,
+    );
+    expect(await old.run('backup', '--from', at(old.ports[0]), backup, ...login)).toContain(
+      'complete with 4 shards',
+    );
 
-  const [port] = fresh.ports;
-  await fresh.run('restore', backup, fresh.directory, '--peers', at(port));
-  fresh.access = old.access;
-  fresh.start(port);
-  await operate(fresh, port);
-  const exported = await fresh.run('export', '-', '--node', at(port), ...login);
-  expect(exported.match(/"value":"\d"/g)).toHaveLength(4);
-  expect(await fresh.run('export', '-', '--node', at(port), ...tls)).toContain('NOAUTH');
-});
+    const [port] = fresh.ports;
+    await fresh.run('restore', backup, fresh.directory, '--peers', at(port));
+    fresh.access = old.access;
+    fresh.start(port);
+    await operate(fresh, port);
+    const exported = await fresh.run('export', '-', '--node', at(port), ...login);
+    expect(exported.match(/"value":"\d"/g)).toHaveLength(4);
+    expect(await fresh.run('export', '-', '--node', at(port), ...tls)).toContain('NOAUTH');
+  });

@@ -12,6 +12,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { type Database, open } from '../../src/index.ts';
 import { LOADER } from '../loader.ts';
+import { IS_LONG } from '../long.ts';
 import { eventually } from './cluster.ts';
 import { freePorts } from './ports.ts';
 
@@ -123,23 +124,24 @@ describe.skipIf(!isolated)('in two containers', () => {
     await store.close();
   });
 
-  it('without koffi, the first store stops writing once the second has taken over the directory', async () => {
-    const first = start('container', HOLDER, root, 'without-koffi');
-    expect(await first.hear('')).toBe('open');
-    first.say('a');
-    expect(await first.hear('')).toBe('written');
-    const second = start('container', HOLDER, root, 'without-koffi');
-    expect(await second.hear('')).toBe('open');
-    first.say('b');
-    expect(await first.hear('')).toContain('another process has taken the directory');
-    second.say('c');
-    expect(await second.hear('')).toBe('written');
-    await first.kill();
-    await second.kill();
-    const store = await openOnceFree();
-    expect(['a', 'b', 'c'].map((key) => store.bucket().get(key))).toEqual(['kept', undefined, 'kept']);
-    await store.close();
-  });
+  if (IS_LONG)
+    it('without koffi, the first store stops writing once the second has taken over the directory', async () => {
+      const first = start('container', HOLDER, root, 'without-koffi');
+      expect(await first.hear('')).toBe('open');
+      first.say('a');
+      expect(await first.hear('')).toBe('written');
+      const second = start('container', HOLDER, root, 'without-koffi');
+      expect(await second.hear('')).toBe('open');
+      first.say('b');
+      expect(await first.hear('')).toContain('another process has taken the directory');
+      second.say('c');
+      expect(await second.hear('')).toBe('written');
+      await first.kill();
+      await second.kill();
+      const store = await openOnceFree();
+      expect(['a', 'b', 'c'].map((key) => store.bucket().get(key))).toEqual(['kept', undefined, 'kept']);
+      await store.close();
+    });
 });
 
 it('a killed process leaves no lock behind, even if its child process survives', async () => {

@@ -31,8 +31,17 @@ function seedsWith(hasSpares: boolean, howMany: number): readonly string[] {
 const [SEED] = seedsWith(false, 1);
 const [SEED_WITH_SPARES] = seedsWith(true, 1);
 
+const storms = new Map<string, readonly TimedFault[]>();
+
 /** Returns the faults of a three-node run with only this fault mix. The run must pass its checks. */
 function storm(faults: Partial<FaultMix>, seed = SEED): readonly TimedFault[] {
+  const key = JSON.stringify([faults, seed]);
+  const strokes = storms.get(key) ?? runStorm(faults, seed);
+  storms.set(key, strokes);
+  return strokes;
+}
+
+function runStorm(faults: Partial<FaultMix>, seed: string): readonly TimedFault[] {
   const world = new World(seed, null, null);
   const { options } = world;
   const quiet: WorldOptions = {

@@ -8,6 +8,7 @@ import type { Lab } from '../../../sim/lab/lab.ts';
 import { recordLab } from '../../../sim/lab/record_lab.ts';
 import { settingsOf } from '../../../sim/lab/settings.ts';
 import { formatTranscript } from '../../../sim/report/transcript.ts';
+import { IS_LONG } from '../../long.ts';
 import { played, program, written } from './programs.ts';
 
 const STAYS = 'setInterval(() => {}, 3_600_000);';
@@ -138,33 +139,34 @@ describe('a process', () => {
     );
   });
 
-  it('leaves no memory behind in 1,000 restarts', async () => {
-    setFlagsFromString('--expose-gc');
-    const collect = runInNewContext('gc');
-    const app =
-      program(`${SERVER} ${STAYS} import { AsyncLocalStorage } from 'node:async_hooks'; import dc from 'node:diagnostics_channel';
+  if (IS_LONG)
+    it('leaves no memory behind in 1,000 restarts', async () => {
+      setFlagsFromString('--expose-gc');
+      const collect = runInNewContext('gc');
+      const app =
+        program(`${SERVER} ${STAYS} import { AsyncLocalStorage } from 'node:async_hooks'; import dc from 'node:diagnostics_channel';
       globalThis.ballast = Array(20_000).fill(0.5); dc.subscribe('a', () => {}); new AsyncLocalStorage().enterWith(ballast);
       import net from 'node:net'; net.connect(81, 'web').on('data', () => ballast);
       fetch('http://localhost/silent');  await fetch('http://localhost'); await fetch('http://web'); console.log('up');`);
-    // This server never writes, so it keeps the connections of clients that died without a word.
-    const web = program(
-      `${SERVER} import net from 'node:net'; net.createServer((socket) => socket.on('error', () => {})).listen(81);`,
-    );
-    const bytes: number[] = [];
-    const { failure } = await played({
-      processes: { web, app },
-      stormMs: 100_000,
-      async disturb({ printed, crash }) {
-        for (let life = 1; life <= 1200; life++) {
-          crash((await printed('up')).host, 1);
-          if (life % 1000 === 200) bytes.push(collect() ?? process.memoryUsage().heapUsed);
-        }
-      },
+      // This server never writes, so it keeps the connections of clients that died without a word.
+      const web = program(
+        `${SERVER} import net from 'node:net'; net.createServer((socket) => socket.on('error', () => {})).listen(81);`,
+      );
+      const bytes: number[] = [];
+      const { failure } = await played({
+        processes: { web, app },
+        stormMs: 100_000,
+        async disturb({ printed, crash }) {
+          for (let life = 1; life <= 1200; life++) {
+            crash((await printed('up')).host, 1);
+            if (life % 1000 === 200) bytes.push(collect() ?? process.memoryUsage().heapUsed);
+          }
+        },
+      });
+      expect(failure).toBeNull();
+      // The ballast of all lives is 160 MB.
+      expect(bytes[1] - bytes[0]).toBeLessThan(8_000_000);
     });
-    expect(failure).toBeNull();
-    // The ballast of all lives is 160 MB.
-    expect(bytes[1] - bytes[0]).toBeLessThan(8_000_000);
-  });
 });
 
 describe('what is not simulated', () => {
