@@ -5,8 +5,11 @@
 import { type Changes, WINDOW_HOURS } from './changes.ts';
 import { PATHS_OF_ALL, TIERS, type Tier, tierOf } from './tiers.ts';
 
-/** The share follows the hour of the last commit. A day has no multiple of this, so daily runs get all shares too. */
-export const SHARES = 11;
+/**
+ * The share follows the hour of the last commit. A day has no multiple of this, so daily runs get all shares too.
+ * Larger shares would have several files that each build another language's packages, which takes minutes on a new machine.
+ */
+export const SHARES = 23;
 
 export interface SelectionOptions {
   /** Null chooses every file. */
