@@ -7,8 +7,9 @@ import { parseArgs } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { CORPUS_FILE, isCompressed, linesOfCorpus, writeCorpus } from '../explore/corpus_file.ts';
 import { parseShortScenario } from '../explore/scenario_file.ts';
+import { SCENES_FOLDER, sceneFileNames } from '../explore/scene_files.ts';
 import { instrumentSources } from '../explore/search/counting_program.ts';
-import type { Explored, ExploreOrder } from '../explore/search/explore_worker.ts';
+import type { Explored, ExploreOrder, SceneOrder, SceneReach } from '../explore/search/explore_worker.ts';
 import { Explorer, type Play } from '../explore/search/explorer.ts';
 import { CASES_OF_A_PLACE, type Place } from '../explore/search/instrument.ts';
 import { describePlaces, describeShares, type Reach, reachOf, worthsOf } from '../explore/search/reach.ts';
@@ -19,7 +20,7 @@ import { bundle } from './compile.ts';
 import { FailedScenarios } from './failed_scenarios.ts';
 import { ProgressLine } from './progress_line.ts';
 
-const WORKER = 'sim/explore/search/explore_worker.ts';
+const WORKER = `${SCENES_FOLDER}/workers/explore.ts`;
 const GATE_PERCENT = 85;
 const SAVE_EVERY_MS = 60_000;
 /** Thousands of function calls. It bounds the time of a replay. */
@@ -28,12 +29,13 @@ const CORPUS_COST_MAX = 400_000;
 const HELP = `Usage: ${SIM} explore [options]
 
 Replays the corpus of short scenarios, then makes new ones and keeps those that reach new branches and cases of src.
+The branches that test/scenes reaches count towards the gate too, except with --corpus.
 
   --minutes M      how long to explore; 0 only replays, and changes no file   (default 10)
   --corpus FILE    another corpus; a missing file is an empty one             (default sim/explore/corpus.jsonl.gz)
   --failures DIR   where failing scenarios are saved                          (default failures)
   --gate P         the percent of each folder's branches that must be reached (default ${GATE_PERCENT})
-  --unreached FILE write the places that the corpus does not reach
+  --unreached FILE write the places that are not reached
   --seed S         any text                                                   (default: the time)
   --jobs J         threads                                                    (default: cores)
 
@@ -72,6 +74,7 @@ export async function exploreCommand(args: readonly string[]): Promise<number> {
     await run.replay(lines);
     // Saving would drop the very scenarios that have found a bug.
     if (minutes > 0 && run.failures.count === 0) await run.explore(minutes, file);
+    if (values.corpus === undefined) await run.playScenes();
   } finally {
     run.end();
   }
@@ -85,7 +88,7 @@ export async function exploreCommand(args: readonly string[]): Promise<number> {
       `${describePlaces(one.unreached)}FAILED: ${describeShares([one])} is below the gate of ${gate} %; the unreached places are above\n`,
     );
   process.stdout.write(run.summary());
-  return run.failures.count === 0 && low.length === 0 ? 0 : 1;
+  return run.failures.count + run.failedScenes === 0 && low.length === 0 ? 0 : 1;
 }
 
 function readCorpus(file: string): string {
@@ -100,6 +103,9 @@ function readCorpus(file: string): string {
 
 class Exploration {
   readonly failures: FailedScenarios;
+  failedScenes = 0;
+  /** The cases that scenes have reached. The explorer does not know them, so it still tries to reach them amid faults. */
+  readonly #sceneHits = new Set<number>();
   readonly #places: readonly Place[];
   readonly #program: string;
   readonly #explorer: Explorer;
@@ -151,8 +157,37 @@ class Exploration {
     this.#save(file);
   }
 
+  async playScenes(): Promise<void> {
+    const files = sceneFileNames();
+    const playFiles = async (): Promise<void> => {
+      const thread = new HuntThread<SceneOrder, SceneReach>(this.#program);
+      try {
+        for (let file = files.shift(); file !== undefined; file = files.shift())
+          await this.#playFile(file, thread);
+      } finally {
+        thread.end();
+      }
+    };
+    await Promise.all(this.#threads.map(playFiles));
+  }
+
+  async #playFile(file: string, thread: HuntThread<SceneOrder, SceneReach>): Promise<void> {
+    for (let at = 0; ; at++) {
+      const scene = await thread.run({ file, at });
+      if (scene === null) return;
+      for (const hit of scene.hits) this.#sceneHits.add(hit);
+      this.#progress.show(() => `scenes of ${file}: ${describeShares(this.reach())}`);
+      if (scene.failure === null) continue;
+      this.failedScenes++;
+      this.#progress.end();
+      process.stdout.write(`FAILED: ${file}: ${scene.title}: ${scene.failure.message}\n`);
+    }
+  }
+
   reach(): Reach[] {
-    return reachOf(this.#places, (place) => this.#explorer.corpus.reaches(CASES_OF_A_PLACE * place));
+    const isReached = (one: number): boolean =>
+      this.#explorer.corpus.reaches(one) || this.#sceneHits.has(one);
+    return reachOf(this.#places, (place) => isReached(CASES_OF_A_PLACE * place));
   }
 
   summary(): string {

@@ -2,7 +2,7 @@
 
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { partsWithShortOnes } from '../explore/hunt_parts.ts';
+import { partsWithShortOnes, sceneParts } from '../explore/hunt_parts.ts';
 import { drawFunctions } from '../mutants/blind_draw.ts';
 import { findMutant, readMutants } from '../mutants/find.ts';
 import { finderOf } from '../mutants/finders.ts';
@@ -19,7 +19,7 @@ import { ProgressLine } from './progress_line.ts';
 
 const HELP = `Usage: npm run mutants -- [NAME ...] [options]
 
-Plants known bugs, and runs the corpus and then seeds until one fails. Without names: all of them.
+Plants known bugs, and runs the corpus, the scenes and then seeds until one fails. Without names: all of them.
 The part that is known to find a bug goes first (sim/mutants/finders.ts), and all parts then get the same limits again.
 Bugs share the runs of their part, and pool their time there. One counts as found only when it fails alone.
 
@@ -29,7 +29,7 @@ Bugs share the runs of their part, and pool their time there. One counts as foun
   --seconds S      time per bug, at most                   (default 60)
   --storm-ms MS    as in a run                             (default 20000)
   --no-trials      only the general world, without short scenarios, profiles and trials
-  --only WORD      only the parts whose names have this word, such as recoveries, corpus or trial
+  --only WORD      only the parts whose names have this word, such as recoveries, corpus, trial or scenes
   --jobs J         bugs hunted at a time                   (default: cores)
   --shrink S       make the schedule of each run that failed small, for S seconds  (default: do not)
   --json           the scoreboard as JSON
@@ -38,7 +38,7 @@ To measure the simulator with bugs that it was not built for:
 
   --functions N    print so many random functions for a reviewer to write bugs into; --draw says which
   --needing-faults only the bugs that their file marks with needsFault
-  --blind          give each bug exactly the runs that take --seconds of processor time without a bug
+  --blind          give each bug exactly the runs that take --seconds of processor time without a bug, and no scene
 
 With --generated, bugs that nobody thought of: small changes drawn from the sources. What the simulator does not find is
 left to the tests that reach the place, for the same time again. In the simulator they run together and pool their time.
@@ -183,7 +183,7 @@ async function huntKnownFirst(
 }
 
 function checkOnly(word: string): void {
-  const parts = [...partsWithShortOnes(1), ...PROFILES.map(({ name }) => `${name} profile`)];
+  const parts = [...partsWithShortOnes(1), ...sceneParts(), ...PROFILES.map(({ name }) => `${name} profile`)];
   if (!parts.some((part) => part.includes(word)))
     throw new UsageError(`--only: no part of a seed has '${word}' in its name`);
 }

@@ -72,17 +72,12 @@ function worldLines(summary: CampaignSummary): string[] {
 }
 
 function coverageLines({ unreachedLines = {}, featuresNeverMet = {} }: CampaignSummary): string[] {
-  // A directed profile meets nothing, so it would be named in every row.
-  const isDirected = (feature: string): boolean => feature.endsWith(' profile');
-  const rows = Object.entries(featuresNeverMet).map(([feature, others]) =>
-    isDirected(feature)
-      ? [feature, 'any other feature']
-      : [feature, others.filter((one) => !isDirected(one)).join(', ')],
-  );
   return [
     ...Object.entries(unreachedLines).map(
       ([file, lines]) => `  never run: ${file}, from lines ${lines.join(' ')}`,
     ),
-    ...rows.flatMap(([feature, others]) => (others === '' ? [] : [`  ${feature} never met ${others}`])),
+    ...Object.entries(featuresNeverMet).flatMap(([feature, others]) =>
+      others.length === 0 ? [] : `  ${feature} never met ${others.join(', ')}`,
+    ),
   ];
 }

@@ -1,11 +1,12 @@
 /** Short scenarios as parts of a bug hunt: the corpus, and with each seed some interrupted recoveries and new scenarios. They get no feedback from the bug's place. */
 
 import { SimRandom } from '../env/random.ts';
-import { DIRECTED_PARTS, partsOf } from '../world/parts.ts';
+import { partsOf, TRIAL_PARTS } from '../world/parts.ts';
 import { linesOfCorpus } from './corpus_file.ts';
 import { playAnyRecovery } from './recoveries/play_recovery.ts';
 import { type Played, playShortScenario } from './run/short_run.ts';
 import { decodeShortScenario } from './scenario_file.ts';
+import { sceneFileNames } from './scene_files.ts';
 import { playMutation, playNew } from './search/mutate.ts';
 import type { ShortScenario } from './short_scenario.ts';
 
@@ -16,6 +17,9 @@ const RECOVERY_PARTS_OF_A_SEED = 8;
 const RECOVERIES_AT_ONCE = 6;
 const PART = /^(corpus|short scenarios|recoveries) (\d+)$/;
 
+/** With a file's name after it, this names the part that plays its scenes. */
+export const SCENES = 'scenes of ';
+
 let lines: readonly string[] | undefined;
 
 function corpus(): readonly string[] {
@@ -23,7 +27,7 @@ function corpus(): readonly string[] {
   return lines;
 }
 
-/** All parts of a seed, in the order of a blind hunt. Directed profiles and trials find more in their time than the corpus's last third. */
+/** All parts of a seed, in the order of a blind hunt. Trials find more in their time than the corpus's last third. */
 export function partsWithShortOnes(seed: number): string[] {
   const named = (name: string, length: number): string[] =>
     Array.from({ length }, (_none, at) => `${name} ${at + 1}`);
@@ -35,11 +39,15 @@ export function partsWithShortOnes(seed: number): string[] {
     ...new Set([
       ...recoveries,
       ...replayed.slice(0, (2 * replayed.length) / 3),
-      ...DIRECTED_PARTS,
+      ...TRIAL_PARTS,
       ...replayed,
       ...own,
     ]),
   ];
+}
+
+export function sceneParts(): string[] {
+  return sceneFileNames().map((file) => SCENES + file);
 }
 
 export function isShortPart(part: string): boolean {

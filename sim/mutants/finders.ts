@@ -3,13 +3,13 @@
  * or that its part misses, is hunted in all parts.
  */
 export const FINDERS: Readonly<Record<string, string>> = {
-  'access profile': `
+  'scenes of clients/changing_rights': `
     rule-unchecked-at-exec rule-unchecked-in-multi session-of-another-user`,
-  'backup profile': `
+  'backup trial': `
     backup-at-applied-index backup-holds-for-ever backup-holds-no-tables backup-of-a-lagging-node
     backup-piece-unchecked backup-table-unsynced backup-trusts-sizes backup-without-flush
     restore-keeps-members`,
-  'bulk profile': `
+  'scenes of replication/bulk': `
     page-backwards-repeats`,
   'catch-up profile': `
     log-ahead-of-the-snapshot`,
@@ -79,9 +79,9 @@ export const FINDERS: Readonly<Record<string, string>> = {
     suffix-behind-a-gap-believed`,
   'dial trial': `
     repeated-in-another-session repeated-under-another-number`,
-  'divergence profile': `
+  'divergence trial': `
     odd-one-forgotten odd-state-shown`,
-  'drift profile': `
+  'drift trial': `
     deletes-not-digested keys-not-digested odd-by-one-vote`,
   'driver-shards profile': `
     lane-dropped-across-shards lanes-lost-in-split scan-past-a-lock session-commits-again`,
@@ -94,16 +94,16 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'install trial': `
     applied-while-installing chunk-border-twice feed-passes-over-a-snapshot snapshot-not-synced
     snapshot-replaced-before-its-entry snapshot-replaced-too-early`,
-  'limits profile': `
+  'scenes of clients/limits': `
     committed-bytes-still-count long-values-taken refused-clients-count`,
   'log trial': `
     ahead-of-the-file failed-sync-ignored log-tail-not-cut replaced-from-the-first sync-covers-later-appends
     synced-again-alone tail-trusted-as-read`,
-  'login profile': `
+  'scenes of operations/login': `
     any-proof-will-do flushall-drops-users users-not-flushed users-trusted-for-ever users-unasked-after-start`,
-  'long-work profile': `
+  'scenes of replication/long_work': `
     long-entry-in-one-turn long-read-in-one-turn short-answers-cost-nothing`,
-  'lost-disk profile': `
+  'lost-disk trial': `
     apply-before-durable identities-in-memory lost-disk-not-noticed timer-left unsynced-vote
     votes-made-beside-a-log`,
   'membership profile': `
@@ -120,7 +120,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     waiter-never-woken watch-of-the-first-key`,
   'paused-leader profile': `
     another-window-compared old-leader-awaited`,
-  'pipelines profile': `
+  'scenes of replication/pipelines': `
     answers-out-of-order forecast-adopts-nothing leader-leaves-again-and-again pipeline-pays-per-write
     predicted-expiry-uncommitted reading-script-before-commit reading-script-unconfirmed rest-of-a-run-lost
     rider-at-an-old-time rider-misses-own-write rider-of-a-lost-write rider-of-an-unknown-write
@@ -142,20 +142,20 @@ export const FINDERS: Readonly<Record<string, string>> = {
     snapshot-ignored-by-compaction snapshot-too-new suspended-entry-is-read table-name-not-synced
     table-not-synced tombstone-dropped-early value-keeps-old-head value-table-removed-by-narrow-repair
     value-table-unsynced versions-torn-apart`,
-  'retries profile': `
+  'scenes of replication/retries': `
     proposed-write-waits-on uncertain-pop-repeated wait-begins-anew wait-used-up-by-work
     write-outlives-its-client`,
   'router trial': `
     goodbye-counts-too-few goodbye-for-earlier-connections goodbye-unheard lost-write-repeated
     returned-forgotten-at-stop returned-run-repeated write-of-the-old-leader-repeated`,
-  'scripts profile': `
+  'scenes of clients/scripts': `
     lost-script-adopted effects-after-conflict effects-of-failed-script long-script-holds-the-loop
     script-cursor-goes-back unknown-outcome-invites-retry writes-starve-long-script`,
   'shards profile': `
     abandoned-intent-stays border-slot-in-both-halves decision-forgotten-early gone-client-takes-element
     members-left-by-a-split missed-split-stays-missing scan-misses-a-new-shard split-before-fork
     split-under-an-intent stale-map-trusted`,
-  'slow-link profile': `
+  'scenes of replication/slow_link': `
     chunks-pile-up heartbeats-behind-bulk long-entries-repeated pings-behind-bulk`,
   'steady time trial': `
     time-jumps-with-the-clock time-waits-for-the-clock`,

@@ -1,7 +1,8 @@
 /** The worker thread of a bug hunt. It runs parts of seeds with some bugs switched on, and shrinks failing worlds. */
 
 import { parentPort } from 'node:worker_threads';
-import { isShortPart, runShortPart } from '../explore/hunt_parts.ts';
+import { isShortPart, runShortPart, SCENES } from '../explore/hunt_parts.ts';
+import type { SceneFiles } from '../explore/scene_files.ts';
 import { runPart } from '../world/parts.ts';
 import { recordSeed } from '../world/run.ts';
 import { eventCount } from '../world/scenario.ts';
@@ -41,18 +42,22 @@ const { $bugs = new Uint8Array(), $entered = new Uint8Array() } = globalThis as 
   $bugs?: Uint8Array;
   $entered?: Uint8Array;
 };
-const enteredAtLoad = takeEntered();
 
-parentPort?.on('message', async (order: HuntOrder) => {
-  const { seed, stormMs, bugs, shrinkSeconds } = order;
-  $bugs.fill(0);
-  for (const bug of bugs) $bugs[bug] = 1;
-  const check = shrinkSeconds === null ? checkOf(order) : '';
-  const shrunk = shrinkSeconds === null ? null : await shrink(seed, stormMs, shrinkSeconds);
-  parentPort?.postMessage({ check, shrunk, entered: takeEntered(), enteredAtLoad } satisfies HuntAnswer);
-});
+export function serveHunt(files: SceneFiles): void {
+  const enteredAtLoad = takeEntered();
+  parentPort?.on('message', async (order: HuntOrder) => {
+    const { seed, stormMs, bugs, shrinkSeconds } = order;
+    $bugs.fill(0);
+    for (const bug of bugs) $bugs[bug] = 1;
+    const check = shrinkSeconds === null ? checkOf(order, files) : '';
+    const shrunk = shrinkSeconds === null ? null : await shrink(seed, stormMs, shrinkSeconds);
+    parentPort?.postMessage({ check, shrunk, entered: takeEntered(), enteredAtLoad } satisfies HuntAnswer);
+  });
+}
 
-function checkOf({ seed, part, stormMs }: HuntOrder): string {
+function checkOf({ seed, part, stormMs }: HuntOrder, files: SceneFiles): string {
+  if (part.startsWith(SCENES))
+    return files[part.slice(SCENES.length)].every(({ play }) => play(Number(seed)) === null) ? '' : part;
   if (!isShortPart(part)) return runPart(seed, part, stormMs);
   const failure = runShortPart(seed, part)?.result.failure;
   return failure ? `${failure.check} in ${part}` : '';

@@ -11,7 +11,8 @@
 
 import { toError } from '../../src/base/errors.ts';
 import { bundle, planting, readSource, type SourceChange } from '../cli/compile.ts';
-import { isShortPart, partsWithShortOnes } from '../explore/hunt_parts.ts';
+import { isShortPart, partsWithShortOnes, sceneParts } from '../explore/hunt_parts.ts';
+import { SCENES_FOLDER } from '../explore/scene_files.ts';
 import { plantIn } from '../model_check/planting.ts';
 import { GENERAL_WORLD, partsOf } from '../world/parts.ts';
 import { isTrialOrProfileFailure } from '../world/result.ts';
@@ -21,7 +22,7 @@ import { runInParallel } from './in_parallel.ts';
 import type { Mutant } from './mutant.ts';
 import { hiddenMutants, insertBugSwitches, switchGlobals } from './switches.ts';
 
-const WORKER = 'sim/mutants/hunt_worker.ts';
+const WORKER = `${SCENES_FOLDER}/workers/hunt.ts`;
 /** Roughly the share of bugs that fail in the second part that enters them. */
 const SECOND_PART_RISK = 0.1;
 /** Each set of bugs without switches needs a program and a thread of its own. Only so many wait for reuse. */
@@ -36,7 +37,7 @@ export interface HuntLimits {
   readonly stormMs: number;
   /** `none` runs only each seed's general cluster simulation, without its profiles and component trials. */
   readonly trials: 'all' | 'none';
-  /** Replays the corpus with the first seed, and adds interrupted recoveries and new short scenarios to each. */
+  /** Replays the corpus and the scenes with the first seed, and adds interrupted recoveries and new short scenarios to each. */
   readonly hasShortScenarios?: boolean;
   /** Ends after the parts that take `seconds` of processor time without a bug. So skipping those that miss a bug's function gains it no time. */
   readonly isBlind?: boolean;
@@ -218,7 +219,15 @@ export class Hunter {
         : limits.hasShortScenarios
           ? partsWithShortOnes(seed)
           : partsOf(String(seed));
-    const names = all.filter((name) => name.includes(limits.only ?? ''));
+    // Scenes vary little with their seed. A blind hunt measures the simulator, so it has none.
+    const hasScenes =
+      limits.trials === 'all' &&
+      limits.hasShortScenarios &&
+      !limits.isBlind &&
+      (seed === 1 || limits.part !== undefined);
+    const names = [...all, ...(hasScenes ? sceneParts() : [])].filter((name) =>
+      name.includes(limits.only ?? ''),
+    );
     if (limits.part !== undefined || (this.#mutants.length < SURVEYED_BUGS_MIN && !limits.isBlind))
       return names
         .filter((name) => name === (limits.part ?? name))

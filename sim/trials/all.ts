@@ -4,6 +4,10 @@ import { toError } from '../../src/base/errors.ts';
 import { setRareProbe } from '../../src/base/rare.ts';
 import type { SimRandom } from '../env/random.ts';
 import { tryDialling } from './client/dial_trial.ts';
+import { tryBackups } from './cluster/backup_trial.ts';
+import { tryDivergence } from './cluster/divergence_trial.ts';
+import { tryDrift } from './cluster/drift_trial.ts';
+import { tryLostDisk } from './cluster/lost_disk_trial.ts';
 import { tryCopy } from './embedded/copy_trial.ts';
 import { tryEmbedded } from './embedded/embedded_trial.ts';
 import { tryCores } from './raft/core_trial.ts';
@@ -36,6 +40,10 @@ export const TRIALS: readonly Trial[] = [
   { name: 'time trial', run: tryTime },
   { name: 'command trial', run: tryCommands },
   { name: 'dial trial', run: tryDialling },
+  { name: 'divergence trial', run: tryDivergence },
+  { name: 'drift trial', run: tryDrift },
+  { name: 'lost-disk trial', run: tryLostDisk },
+  { name: 'backup trial', run: tryBackups },
 ];
 
 /** Runs the trials in order and returns the first failure, or null. */

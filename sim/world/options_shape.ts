@@ -1,6 +1,6 @@
 /** Validates the options of a saved scenario, except the counts of machines and clients. */
 import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING, PLAIN_WORKLOAD, type WorldOptions } from './options.ts';
-import { PROFILES } from './profiles/all.ts';
+import { PROFILES, RETIRED_PROFILES } from './profiles/all.ts';
 
 const PROFILE_NAMES = PROFILES.map(({ name }) => name);
 const PLAIN = {
@@ -24,7 +24,7 @@ const OPTIONAL: ReadonlySet<string> = new Set(['logBytesMax', 'appendEntriesMax'
 
 /** Describes the first invalid field, or returns null. */
 export function optionsProblem(options: WorldOptions): string | null {
-  if (options.profile !== undefined && !PROFILE_NAMES.includes(options.profile))
+  if (options.profile !== undefined && ![...PROFILE_NAMES, ...RETIRED_PROFILES].includes(options.profile))
     return `\`options.profile\` is not one of ${PROFILE_NAMES.join(', ')}`;
   for (const [name, permille] of Object.entries(options.maybes)) {
     if (!isCount(permille)) return `\`options.maybes.${name}\` is not a whole number`;

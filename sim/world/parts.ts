@@ -2,21 +2,17 @@
 
 import { SimRandom } from '../env/random.ts';
 import { runTrials, TRIALS } from '../trials/all.ts';
-import { DIRECTED_PROFILES } from './directed/all.ts';
 import { drawProfiles } from './profiles/all.ts';
 import { runSeed } from './run.ts';
 
 export const GENERAL_WORLD = 'world';
 const PROFILE = ' profile';
-export const DIRECTED_PARTS = [
-  ...DIRECTED_PROFILES.map(({ name }) => name + PROFILE),
-  ...TRIALS.map(({ name }) => name),
-];
+export const TRIAL_PARTS = TRIALS.map(({ name }) => name);
 
-/** The names of the parts, such as `world`, `backup profile` and `log trial`. */
+/** The names of the parts, such as `world`, `shards profile` and `log trial`. */
 export function partsOf(seed: string): string[] {
   const profiles = drawProfiles(new SimRandom(seed)).map(({ name }) => name + PROFILE);
-  return [GENERAL_WORLD, ...profiles, ...TRIALS.map(({ name }) => name)];
+  return [GENERAL_WORLD, ...profiles, ...TRIAL_PARTS];
 }
 
 /** Runs one part exactly as the whole seed would. Returns the name of the check that failed, or ''. */

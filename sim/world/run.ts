@@ -1,10 +1,8 @@
 /** Runs a seed or a scenario: the storm, the later phases (`phases.ts`), and then the seed's profiles and trials. */
-import { toError } from '../../src/base/errors.ts';
 import { runTrials } from '../trials/all.ts';
 import { startAudit } from './audit/profiles.ts';
 import { checkIdleActivity } from './checks/rest.ts';
 import { replayExplorers } from './clients/explorer_replay.ts';
-import { DirectedRun } from './directed/directed_run.ts';
 import type { FaultAction } from './faults/faults.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { featuresOf } from './features.ts';
@@ -42,9 +40,7 @@ export function recordSeed(
 export function runWorld(world: World, stormMs: number, trials: RunOptions['trials'] = 'all'): RunResult {
   const profile = PROFILES.find(({ name }) => name === world.options.profile);
   world.stormMs = world.script?.stormMs ?? profile?.stormMs ?? stormMs;
-  world.enter(() =>
-    profile?.direct === undefined ? runPhases(world, profile) : runDirected(world, profile),
-  );
+  world.enter(() => runPhases(world, profile));
   if (trials === 'all' && world.script === null && profile === undefined) runExtras(world);
   return world.result();
 }
@@ -65,20 +61,6 @@ function runPhases(world: World, profile: Profile | undefined): void {
   if (!world.failed && profile === undefined && world.phases.mustServe) checkIdleActivity(world);
   if (!world.failed) world.phases.shutDown();
   if (!world.failed) world.phases.checkFiles();
-}
-
-function runDirected(world: World, profile: Profile): void {
-  const run = new DirectedRun(world);
-  // It takes only its own steps, so it meets no other feature.
-  world.features.push([`the ${profile.name} profile`]);
-  try {
-    profile.direct?.(run);
-    world.isStorm = false;
-    if (!world.failed) world.phases.shutDown();
-    if (!world.failed) run.afterShutdown();
-  } catch (error) {
-    world.fail(profile.name, toError(error).stack ?? String(error));
-  }
 }
 
 /** Runs the seed's profiles and trials, until one fails. */

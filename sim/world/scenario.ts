@@ -34,6 +34,11 @@ export interface Scenario {
   readonly batches: readonly Batch<ClientRequest>[];
 }
 
+/** For a world whose faults and requests come from elsewhere. */
+export function scenarioWithoutEvents(seed: string, options: WorldOptions, noise = 0): Scenario {
+  return { format: SCENARIO_FORMAT, seed, noise, options, stormMs: 0, strokes: [], batches: [] };
+}
+
 /** Counts faults and requests. */
 export function eventCount(scenario: Scenario): number {
   let requests = 0;

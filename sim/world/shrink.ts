@@ -9,7 +9,6 @@ import {
   type Tuning,
   type WorldOptions,
 } from './options.ts';
-import { isDirected } from './profiles/all.ts';
 import { Reducer, type ShrinkOptions, type Shrunk } from './reducer.ts';
 import type { RunResult } from './result.ts';
 import { runScenario } from './run.ts';
@@ -29,8 +28,7 @@ export function shrinkScenario(
   const search = new Reducer(scenario, options, { run, eventCount, size, untilFailure });
   const steps = [shortenStorm, dropClients, dropFaults, dropRequests, dropNodes, simplifyOptions, pairUp];
   return search.run(async () => {
-    // Each step of a directed profile depends on the earlier ones, so none can be dropped.
-    if (!isDirected(scenario.options)) for (const step of steps) await step(search);
+    for (const step of steps) await step(search);
   });
 }
 

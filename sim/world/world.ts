@@ -31,7 +31,7 @@ import { Members, PORT } from './members.ts';
 import { Operator } from './operator.ts';
 import type { WorldOptions } from './options.ts';
 import { Phases } from './phases.ts';
-import { isDirected, profileOfSeed } from './profiles/all.ts';
+import { profileOfSeed } from './profiles/all.ts';
 import type { Failure, RunResult } from './result.ts';
 import { type ClientRequest, SCENARIO_FORMAT, type Scenario } from './scenario.ts';
 import type { WorldState } from './state.ts';
@@ -284,8 +284,8 @@ export class World implements WorldState {
       seed: this.seed,
       noise: this.script?.noise ?? 0,
       options: this.options,
-      stormMs: isDirected(this.options) ? 0 : this.stormMs || stormMs,
-      strokes: isDirected(this.options) ? [] : this.#faults,
+      stormMs: this.stormMs || stormMs,
+      strokes: this.#faults,
       batches: this.#batches,
     };
   }

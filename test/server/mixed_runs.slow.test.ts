@@ -1,4 +1,4 @@
-/** Pipelines that mix reads, writes, transactions and scripts, on simulated nodes. `sim/world/directed/pipelines.ts` adds faults. */
+/** Pipelines that mix reads, writes, transactions and scripts, on simulated nodes. `test/scenes/replication/pipelines.ts` adds faults. */
 import { describe, expect, it } from 'vitest';
 import { format } from '../../sim/world/clients/dialect.ts';
 import { ServerRig, type TestClient } from './rig.ts';

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { PROFILES } from '../../sim/world/profiles/all.ts';
 import { recordSeed, runScenario, runSeed } from '../../sim/world/run.ts';
@@ -19,20 +20,6 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
   'paused-leader': ['a link doubts its peer', 'a write is lost with its leader'],
   'catch-up': ['a snapshot is installed'],
   flood: ['a write waits for credit', 'a connection waits for a permit'],
-  divergence: [
-    'a replica has diverged',
-    'the leader has diverged',
-    'a diverged replica is rebuilt',
-    'a diverged node restarts',
-    'replicas have done the same in a window',
-  ],
-  'lost-disk': ['a node without its data directory is refused', 'the identity of a member is written down'],
-  retries: [
-    'a batch is dropped since its client has given up',
-    'a proposed write is given up for lack of a leader',
-  ],
-  'long-work': ['an entry is suspended'],
-  'slow-link': ['a message takes the express link', 'a follower is offered a snapshot'],
   shards: [
     'a shard is forked from its parent',
     'a node creates an empty replica of a shard',
@@ -52,8 +39,8 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
   'collection-shards': ['a tick deletes keys of another shard', 'a request waits for a lock'],
 };
 const SEEDS_MAX = 80;
-/** A storm and a directed profile. The long run replays all. */
-const REPLAYED = ['membership', 'divergence'];
+/** The long run replays all. */
+const REPLAYED = 'membership';
 
 /** One seed of it costs as much as a dozen other profiles. */
 const DEAR = 'flood';
@@ -61,7 +48,6 @@ const DEAR = 'flood';
 describe.each(PROFILES.filter(({ name }) => IS_LONG || name !== DEAR))('the profile $name', ({
   name,
   stormMs,
-  direct,
 }) => {
   let first: ReturnType<typeof recordSeed>;
   beforeAll(() => {
@@ -83,13 +69,17 @@ describe.each(PROFILES.filter(({ name }) => IS_LONG || name !== DEAR))('the prof
       expect([...missing]).toEqual([]);
     });
 
-  if (IS_LONG || REPLAYED.includes(name))
+  if (IS_LONG || name === REPLAYED)
     it('can be saved as a scenario and replayed from it', () => {
       const scenario = parseScenario(encodeScenario(first.scenario));
       expect(scenario).toMatchObject({ stormMs, options: { profile: name } });
-      // Only a directed run replays event by event: a storm's requests are sent from the scenario.
-      expect(runScenario(scenario)).toMatchObject(direct === undefined ? { failure: null } : first.result);
+      expect(runScenario(scenario).failure).toBeNull();
     });
+});
+
+it('a scenario of release 1.1.0 whose profile is retired still replays', () => {
+  const text = readFileSync(new URL('../fixtures/scenario_of_3580d459.json', import.meta.url), 'utf8');
+  expect(runScenario(parseScenario(text))).toMatchObject({ seed: '1/backup', failure: null });
 });
 
 it('a scenario with an unknown profile is refused', () => {

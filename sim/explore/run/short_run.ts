@@ -15,7 +15,7 @@ import { checkRecords } from '../../world/audit/records.ts';
 import { readsOfAll } from '../../world/oracle/reads_of_all.ts';
 import { repeat } from '../../world/profiles/profile.ts';
 import type { RunResult } from '../../world/result.ts';
-import { SCENARIO_FORMAT, type Scenario } from '../../world/scenario.ts';
+import { type Scenario, scenarioWithoutEvents } from '../../world/scenario.ts';
 import { ShardSafety } from '../../world/shards/shard_checks.ts';
 import { World } from '../../world/world.ts';
 import { leftoverOf, vectorHolderOf } from '../checks/at_rest.ts';
@@ -65,15 +65,7 @@ export interface Played {
 export type Player = (start: Omit<ShortScenario, 'steps'>, source: StepSource) => Played;
 
 export function scriptOf({ noise, setup }: Omit<ShortScenario, 'steps'>): Scenario {
-  return {
-    format: SCENARIO_FORMAT,
-    seed: SHORT_SEED,
-    noise,
-    options: worldOptionsOf(setup),
-    stormMs: 0,
-    strokes: [],
-    batches: [],
-  };
+  return scenarioWithoutEvents(SHORT_SEED, worldOptionsOf(setup), noise);
 }
 
 export function playShortScenario(scenario: ShortScenario, world?: World): Played {

@@ -11,8 +11,8 @@ import { playAnyRecovery } from '../recoveries/play_recovery.ts';
 import type { Harness } from '../run/harness.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import { decodeShortScenario, encodeShortScenario } from '../scenario_file.ts';
+import type { SceneFiles } from '../scene_files.ts';
 import type { Step } from '../short_scenario.ts';
-import { LONG_TOPICS, parseTalk } from '../talks/all.ts';
 import type { Run } from './corpus.ts';
 import type { Speed } from './draw_setup.ts';
 import { formsOfCommand, formsOfTalk } from './forms.ts';
@@ -34,6 +34,15 @@ export interface Explored extends Run {
   /** Before each step and after the last: how many of `hits` it had reached, and its cost so far. */
   readonly readings: readonly { readonly hits: number; readonly cost: number }[];
 }
+
+/** Plays one scene of a file. */
+export interface SceneOrder {
+  readonly file: string;
+  readonly at: number;
+}
+
+/** Null past the file's last scene. */
+export type SceneReach = (Pick<Explored, 'hits' | 'failure'> & { readonly title: string }) | null;
 
 const { $hits, $calls } = globalThis as unknown as { $hits: Int32Array; $calls: Uint32Array };
 /** The cases that ran while the program loaded count for every scenario. */
@@ -77,13 +86,19 @@ function explore(order: ExploreOrder): Explored {
   };
 }
 
+function reachOf(files: SceneFiles, { file, at }: SceneOrder): SceneReach {
+  const scene = files[file].at(at);
+  if (scene === undefined) return null;
+  const hits: number[] = [];
+  $hits.set(atLoad);
+  const failure = scene.play(1);
+  collect(new Int32Array($hits.length), hits);
+  return { title: scene.title, hits: Uint32Array.from(hits), failure };
+}
+
 function watchForms(harness: Harness): void {
   harness.onTalked = (words) => {
-    if ($calls[0] - callsBeforeStep > IDLE_TALK_CALLS)
-      noteForms(
-        formsOfTalk(words),
-        LONG_TOPICS.includes(parseTalk(words).row.topic) ? 'longTalkForm' : 'talkForm',
-      );
+    if ($calls[0] - callsBeforeStep > IDLE_TALK_CALLS) noteForms(formsOfTalk(words), 'talkForm');
   };
   harness.state.oracle.onChecked = ({ request: { action } }, reply) => {
     if (isWords(action)) noteForms(formsOfCommand(action, reply), 'commandForm');
@@ -137,4 +152,8 @@ function obey(order: ExploreOrder, play: Player): Played {
   return playMutation(parent, decodeShortScenario(order.other), random, play);
 }
 
-parentPort?.on('message', (order: ExploreOrder) => parentPort?.postMessage(explore(order)));
+export function serveExplorer(files: SceneFiles): void {
+  parentPort?.on('message', (order: ExploreOrder | SceneOrder) =>
+    parentPort?.postMessage('file' in order ? reachOf(files, order) : explore(order)),
+  );
+}

@@ -22,7 +22,7 @@ export interface Place {
 export const CASES_OF_A_PLACE = 32;
 
 /** Hash tables for the forms of requests (`forms.ts`) follow the places of the sources. Each takes `FORM_PLACES` places. */
-export const FORM_TABLES = ['commandForm', 'talkForm', 'longTalkForm'] as const;
+export const FORM_TABLES = ['commandForm', 'talkForm'] as const;
 export const FORM_PLACES = 2048;
 
 const ORDERINGS = new Set(['<', '<=', '>', '>=']);

@@ -3,7 +3,7 @@
 import type { SimRandom } from '../../env/random.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import { MISHAPS, type Setup, type ShortScenario, type Step } from '../short_scenario.ts';
-import { preferredSetupOf, TALKS, TOPICS } from '../talks/all.ts';
+import { preferredSetupOf, TALKS } from '../talks/all.ts';
 import { drawLostCall } from './draw_faults.ts';
 import { drawSetup, type Speed } from './draw_setup.ts';
 import { rewrapped } from './rewrap.ts';
@@ -129,11 +129,7 @@ export function playTalks(random: SimRandom, play: Player = playSteps, rows = TA
     const draws = new StepDraws(harness, random, 'fast');
     yield* draws.steps(random.pick([0, 0, 3, 8]));
     yield* draws.saying(first);
-    for (
-      let left = random.pick(TOPICS.includes(first.topic) ? [3, 12] : [0, 2]);
-      left > 0 && !harness.state.isDisturbed;
-      left--
-    )
+    for (let left = random.pick([3, 12]); left > 0 && !harness.state.isDisturbed; left--)
       yield* draws.saying(random.pick(alike));
   });
 }

@@ -19,7 +19,6 @@ const WORTH = {
   checkBranch: 200,
   commandForm: 30,
   talkForm: 200,
-  longTalkForm: 4000,
   other: 12,
 };
 

@@ -21,7 +21,7 @@ import type { Line } from '../run/line.ts';
 import { readsFromNow } from '../run/sendable.ts';
 import { hasSetting } from '../run/settings.ts';
 import { CLIENT_ACTS, entranceOf, type Setup, type Step } from '../short_scenario.ts';
-import { type ListedTalk, LONG_TOPICS, parseTalk, TALKS, TOPICS } from '../talks/all.ts';
+import { type ListedTalk, parseTalk, TALKS, TOPICS } from '../talks/all.ts';
 import { SUBSCRIPTIONS } from '../talks/clients/subscriptions.ts';
 import { TRACKING } from '../talks/clients/tracking.ts';
 import { COPIES } from '../talks/exchange/copies.ts';
@@ -98,7 +98,6 @@ export class StepDraws {
       [150, () => this.#retry()],
       [state.setup.splits ? 500 : 150, () => this.#crowd()],
       [150, () => [{ client: random.pick(this.#clients), act: random.pick(CLIENT_ACTS) }]],
-      [30, () => this.#say(random.pick(LONG_TOPICS))],
       [faultPermille, () => drawFault(state, random)],
       [faultPermille / 3, () => this.#outage()],
       [state.setup.spares ? 1000 : 150 + faultPermille / 3, () => drawOperation(state, random)],

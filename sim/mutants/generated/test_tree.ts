@@ -22,8 +22,8 @@ import { ROOT } from '../../root.ts';
 import { MEMORY_BYTES_MAX } from '../hunt_thread.ts';
 import type { Mutant } from '../mutant.ts';
 
-/** Test folders to skip. The package and process tests take too long, and the simulator has already run. */
-const LEFT_OUT = new Set(['architecture', 'fixtures', 'package', 'process', 'sim']);
+/** Test folders to skip. The package and process tests take too long, and the simulator and the scenes have already run. */
+const LEFT_OUT = new Set(['architecture', 'fixtures', 'package', 'process', 'scenes', 'sim']);
 const COPIED = ['docs', 'entry', 'scripts', 'sim', 'src', 'test', 'package.json', 'tsconfig.json'];
 const RUN_MS_MAX = 3_600_000;
 /** Tests count as hung after this time plus a multiple of their normal duration. */

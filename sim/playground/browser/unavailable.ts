@@ -8,13 +8,13 @@ export function unavailable(): never {
 }
 
 export const PROFILES = [];
+export const RETIRED_PROFILES = [];
 
 export {
   unavailable as createRequire,
   unavailable as describeRequest,
   unavailable as dirname,
   unavailable as drawProfiles,
-  unavailable as isDirected,
   unavailable as profileOfSeed,
   unavailable as readFileSync,
   unavailable as runTrials,

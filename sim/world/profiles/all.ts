@@ -2,8 +2,6 @@
 
 import type { SimRandom } from '../../env/random.ts';
 import { AUDITED_PROFILES } from '../audit/profiles.ts';
-import { DIRECTED_PROFILES } from '../directed/all.ts';
-import type { WorldOptions } from '../options.ts';
 import { CATCH_UP } from './catch_up.ts';
 import { FLOOD } from './flood.ts';
 import { MEMBERSHIP } from './membership.ts';
@@ -18,7 +16,6 @@ export const PROFILES: readonly Profile[] = [
   CATCH_UP,
   FLOOD,
   ...AUDITED_PROFILES,
-  ...DIRECTED_PROFILES,
 ];
 
 /** The profiles that a seed runs after its general world. */
@@ -30,7 +27,8 @@ export function profileOfSeed(seed: string): Profile | undefined {
   return PROFILES.find(({ name }) => seed.endsWith(`/${name}`));
 }
 
-/** True if a directed profile runs this world. Its steps and options cannot be changed. */
-export function isDirected({ profile }: WorldOptions): boolean {
-  return DIRECTED_PROFILES.some(({ name }) => name === profile);
-}
+/** Scenarios of earlier releases may name these. They replay in the general world. */
+export const RETIRED_PROFILES: readonly string[] =
+  'access backup bulk divergence drift limits login long-work lost-disk operator pipelines retries scripts slow-link'.split(
+    ' ',
+  );

@@ -1,7 +1,6 @@
-/** A profile aims the world at one subject, through its options and perhaps an extra client. */
+/** A profile is a named set of drawn options, which aims the world at one subject. Some add a client of their own. */
 
 import type { SimRandom } from '../../env/random.ts';
-import type { DirectedRun } from '../directed/directed_run.ts';
 import {
   type FaultMix,
   NO_FAULTS,
@@ -22,8 +21,6 @@ export interface Profile {
   options(general: WorldOptions, random: SimRandom): WorldOptions;
   /** Starts the profile's own clients before the storm. Scenarios do not list their requests, which follow from the seed. */
   start?(world: WorldState): Actor;
-  /** Runs in place of all phases but the shutdown. Scenarios do not list its faults and requests, which follow from the seed. */
-  direct?(run: DirectedRun): void;
 }
 
 export interface Actor {

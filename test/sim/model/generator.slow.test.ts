@@ -24,7 +24,7 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
   'the listeners of changes send it': /^(FCALL|FUNCTION LOAD)$/,
   'a talk sends it: it is about functions': /^(FCALL_RO|FUNCTION )/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
-  'a directed profile sends it':
+  'a scene or a trial sends it':
     /^(ACL|BACKUP|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG|WAIT|GROUP|TIME|COMMAND )/,
 };
 

@@ -1,15 +1,11 @@
-/** The cluster's true state, and the faults that talks inject into it. */
+/** The cluster's true state. */
 
 import { shardOfGroup } from '../../../../src/kv/shard/shard_group.ts';
-import { type FaultAction, isFault } from '../../../world/faults/faults.ts';
 import { slotOfKey } from '../../../world/oracle/timeline.ts';
 import { INTERRUPTED, type Talk } from '../talk.ts';
 
 /** A change reaches the other nodes within a heartbeat. */
 export const SPREAD_MS = 200;
-
-/** The keys `b`, `c` and `a` lie in these three shards, in that order. */
-export const THREE_SHARDS = [5000, 12_000];
 
 export interface LedShard {
   readonly first: number;
@@ -44,9 +40,4 @@ export function leaderOfKey(t: Talk, key: string): number | undefined {
 
 export function wallMsOf({ state }: Talk): number {
   return state.world.machine(1).clock.wallMs();
-}
-
-export function inject({ state }: Talk, fault: FaultAction): void {
-  if (isFault(fault)) state.onFault(fault.kind, 'node' in fault ? [fault.node] : []);
-  state.world.inject(fault);
 }

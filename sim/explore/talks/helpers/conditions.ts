@@ -1,4 +1,4 @@
-/** A talk may occur in any scenario, so it first asks what else is at work. Each condition includes the one before. */
+/** A talk may occur in any scenario, so it first asks what else is at work. */
 
 import { settingsOf } from '../../run/settings.ts';
 import type { Talk } from '../talk.ts';
@@ -8,12 +8,8 @@ export function isQuiet({ state, harness }: Talk): boolean {
   return !state.isDisturbed && !state.isArmed && harness.isIdle;
 }
 
-/** No setting runs an actor in the background. */
-export function isExclusive(t: Talk): boolean {
-  return isQuiet(t) && !settingsOf(t.state.setup).some(({ actor }) => actor);
-}
-
-/** Not even a reader or the proxy adds to a node's counts. */
+/** No setting runs an actor, and not even a reader or the proxy adds to a node's counts. */
 export function isAlone(t: Talk): boolean {
-  return isExclusive(t) && !t.state.hasFollowers && t.harness.proxy === null;
+  const hasActor = settingsOf(t.state.setup).some(({ actor }) => actor);
+  return isQuiet(t) && !hasActor && !t.state.hasFollowers && t.harness.proxy === null;
 }
