@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { count } from '../sim/cli/arguments.ts';
-import { format } from '../sim/world/clients/dialect.ts';
+import { format } from '../sim/database/world/clients/dialect.ts';
 import { DataSet } from './data_set.ts';
 import { type EtcdLoad, loadEtcd, startEtcd } from './etcd.ts';
 import { frame } from './floor/frames.ts';

@@ -2,8 +2,8 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { count } from '../sim/cli/arguments.ts';
+import { format } from '../sim/database/world/clients/dialect.ts';
 import { median } from '../sim/percentile.ts';
-import { format } from '../sim/world/clients/dialect.ts';
 import type { LoadReport } from '../test/drivers/toolchain.ts';
 import { usableToolchains } from '../test/drivers/toolchains.ts';
 import { ProcessCluster } from '../test/process/cluster.ts';

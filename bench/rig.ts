@@ -9,10 +9,10 @@ import { Worker } from 'node:worker_threads';
 import { count, UsageError } from '../sim/cli/arguments.ts';
 import { bundle, planting } from '../sim/cli/compile.ts';
 import type { WorkerAnswer, WorkerOrder } from '../sim/cli/worker.ts';
-import { findMutant } from '../sim/mutants/find.ts';
-import { MUTANTS } from '../sim/mutants/index.ts';
-import type { Mutant } from '../sim/mutants/mutant.ts';
-import { Hunter, type Hunt as MutantHunt } from '../sim/mutants/runner.ts';
+import { findMutant } from '../sim/database/mutants/find.ts';
+import { MUTANTS } from '../sim/database/mutants/index.ts';
+import type { Mutant } from '../sim/database/mutants/mutant.ts';
+import { Hunter, type Hunt as MutantHunt } from '../sim/database/mutants/runner.ts';
 import { ROOT } from '../sim/root.ts';
 import { formatTable } from './table.ts';
 

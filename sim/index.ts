@@ -27,6 +27,8 @@ export {
 export type { Order } from './check/problem.ts';
 export { HistoryStream, type StreamVerdict } from './check/stream.ts';
 export type { PartOptions as StreamOptions } from './check/stream_part.ts';
+export type { RunResult } from './database/world/result.ts';
+export { runScenario, runSeed } from './database/world/run.ts';
 export { SimClock } from './env/clock.ts';
 export { SimDisk, type SimDiskOptions } from './env/disk.ts';
 export { SimNetwork, type SimNetworkOptions } from './env/network.ts';
@@ -54,5 +56,3 @@ export type {
 export { playLab } from './lab/play_lab.ts';
 export { type LabOptions, type LabResult, runLab } from './lab/run_lab.ts';
 export { type LabTestOptions, testLab } from './lab/test_lab.ts';
-export type { RunResult } from './world/result.ts';
-export { runScenario, runSeed } from './world/run.ts';

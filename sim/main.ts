@@ -42,7 +42,7 @@ function mutantIn(all: string[]): string | undefined {
 }
 
 async function runPlanted(name: string): Promise<void> {
-  const { findMutant } = await import('./mutants/find.ts');
+  const { findMutant } = await import('./database/mutants/find.ts');
   try {
     run(await bundle(ENTRY, planting(findMutant(name))));
   } catch (error) {

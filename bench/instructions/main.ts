@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { count, UsageError } from '../../sim/cli/arguments.ts';
-import { runInParallel } from '../../sim/mutants/in_parallel.ts';
+import { runInParallel } from '../../sim/database/mutants/in_parallel.ts';
 import { BUILT_INDEX } from '../built.ts';
 import { formatTable } from '../table.ts';
 import { type Count, countInstructions } from './count.ts';

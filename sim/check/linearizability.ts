@@ -2,7 +2,7 @@
  * Checks a `History` for linearizability by translating it for `check_calls.ts`.
  *
  * An expiring value may vanish once, at any time after its earliest expiry. That is modelled as a conditional delete of
- * unknown outcome. `sim/world/checks/expiry.ts` checks that it does vanish in time.
+ * unknown outcome. `sim/database/world/checks/expiry.ts` checks that it does vanish in time.
  *
  * One client's operations on one key take effect in the order of their calls, even in a pipeline. The server promises that,
  * and it keeps the search small.

@@ -3,10 +3,15 @@
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
+import { FeaturePairs } from '../database/world/features.ts';
+import {
+  type Failure,
+  isTrialOrProfileFailure,
+  type RunOptions,
+  type RunResult,
+} from '../database/world/result.ts';
 import { Trace } from '../env/trace.ts';
 import { IS_BUILT, ROOT, SIM } from '../root.ts';
-import { FeaturePairs } from '../world/features.ts';
-import { type Failure, isTrialOrProfileFailure, type RunOptions, type RunResult } from '../world/result.ts';
 import { quoted } from './arguments.ts';
 import { type Block, Branches, countingWorker } from './branches.ts';
 import { compiled, THREAD_OPTIONS } from './compile.ts';

@@ -1,6 +1,6 @@
 /** `npm run sim -- model --commit`: model checking of the commit over several shards. */
 import { parseArgs } from 'node:util';
-import { checkCommit } from '../model_check/commit.ts';
+import { checkCommit } from '../database/model_check/commit.ts';
 import { count } from './arguments.ts';
 
 export const COMMIT_HELP = `The commit over several shards, in place of the consensus core

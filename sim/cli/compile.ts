@@ -5,9 +5,9 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join, relative, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { plantIn } from '../model_check/planting.ts';
-import { stateOf } from '../mutants/generated/cache.ts';
-import type { Mutant } from '../mutants/mutant.ts';
+import { plantIn } from '../database/model_check/planting.ts';
+import { stateOf } from '../database/mutants/generated/cache.ts';
+import type { Mutant } from '../database/mutants/mutant.ts';
 import { ROOT } from '../root.ts';
 
 /** Rewrites sources while they are bundled. */
@@ -90,7 +90,7 @@ export async function bundle(
 /** The path of the entry point's cached bundle. It is rebuilt when the sources have changed. */
 export async function compiled(entry: string): Promise<string> {
   const folder = join(ROOT, 'node_modules', '.cache', 'envelopedb-sim', basename(entry, '.ts'));
-  const path = join(folder, `${stateOf(['src', 'sim', 'sim/mutants'])}.cjs`);
+  const path = join(folder, `${stateOf(['src', 'sim', 'sim/database/mutants'])}.cjs`);
   if (existsSync(path)) return path;
   mkdirSync(folder, { recursive: true });
   const earlier = readdirSync(folder);

@@ -5,15 +5,26 @@ import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { gunzipSync } from 'node:zlib';
-import { CORPUS_FILE, isCompressed, linesOfCorpus, writeCorpus } from '../explore/corpus_file.ts';
-import { parseShortScenario } from '../explore/scenario_file.ts';
-import { SCENES_FOLDER, sceneFileNames } from '../explore/scene_files.ts';
-import { instrumentSources } from '../explore/search/counting_program.ts';
-import type { Explored, ExploreOrder, SceneOrder, SceneReach } from '../explore/search/explore_worker.ts';
-import { Explorer, type Play } from '../explore/search/explorer.ts';
-import { CASES_OF_A_PLACE, type Place } from '../explore/search/instrument.ts';
-import { describePlaces, describeShares, type Reach, reachOf, worthsOf } from '../explore/search/reach.ts';
-import { HuntThread, ThreadFailure } from '../mutants/hunt_thread.ts';
+import { CORPUS_FILE, isCompressed, linesOfCorpus, writeCorpus } from '../database/explore/corpus_file.ts';
+import { parseShortScenario } from '../database/explore/scenario_file.ts';
+import { SCENES_FOLDER, sceneFileNames } from '../database/explore/scene_files.ts';
+import { instrumentSources } from '../database/explore/search/counting_program.ts';
+import type {
+  Explored,
+  ExploreOrder,
+  SceneOrder,
+  SceneReach,
+} from '../database/explore/search/explore_worker.ts';
+import { Explorer, type Play } from '../database/explore/search/explorer.ts';
+import { CASES_OF_A_PLACE, type Place } from '../database/explore/search/instrument.ts';
+import {
+  describePlaces,
+  describeShares,
+  type Reach,
+  reachOf,
+  worthsOf,
+} from '../database/explore/search/reach.ts';
+import { HuntThread, ThreadFailure } from '../database/mutants/hunt_thread.ts';
 import { SIM } from '../root.ts';
 import { count, expectWritable, readBytes, readInput, UsageError } from './arguments.ts';
 import { bundle } from './compile.ts';
@@ -32,7 +43,7 @@ Replays the corpus of short scenarios, then makes new ones and keeps those that 
 The branches that test/scenes reaches count towards the gate too, except with --corpus.
 
   --minutes M      how long to explore; 0 only replays, and changes no file   (default 10)
-  --corpus FILE    another corpus; a missing file is an empty one             (default sim/explore/corpus.jsonl.gz)
+  --corpus FILE    another corpus; a missing file is an empty one             (default sim/database/explore/corpus.jsonl.gz)
   --failures DIR   where failing scenarios are saved                          (default failures)
   --gate P         the percent of each folder's branches that must be reached (default ${GATE_PERCENT})
   --unreached FILE write the places that are not reached

@@ -3,8 +3,8 @@
 import { createHash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Failure } from '../database/world/result.ts';
 import { SIM } from '../root.ts';
-import type { Failure } from '../world/result.ts';
 import { quoted } from './arguments.ts';
 import type { ProgressLine } from './progress_line.ts';
 

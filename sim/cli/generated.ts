@@ -1,15 +1,20 @@
 /** `npm run mutants -- --generated N`: plants randomly generated bugs, and reports those that survive. */
 
-import { cachePath } from '../mutants/generated/cache.ts';
-import { drawFromSources, findGenerated, isEquivalent } from '../mutants/generated/candidates.ts';
-import type { GeneratedMutant } from '../mutants/generated/generate.ts';
-import { testReach } from '../mutants/generated/reach.ts';
-import { formatScoreboard, formatVerdict } from '../mutants/generated/scoreboard.ts';
-import { TestTree } from '../mutants/generated/test_tree.ts';
-import { judgeByTests, needsTestRun, type Verdict, verdictOf } from '../mutants/generated/verdict.ts';
-import { VerdictFile } from '../mutants/generated/verdict_file.ts';
-import { runInParallel } from '../mutants/in_parallel.ts';
-import { Hunter, type HuntLimits } from '../mutants/runner.ts';
+import { cachePath } from '../database/mutants/generated/cache.ts';
+import { drawFromSources, findGenerated, isEquivalent } from '../database/mutants/generated/candidates.ts';
+import type { GeneratedMutant } from '../database/mutants/generated/generate.ts';
+import { testReach } from '../database/mutants/generated/reach.ts';
+import { formatScoreboard, formatVerdict } from '../database/mutants/generated/scoreboard.ts';
+import { TestTree } from '../database/mutants/generated/test_tree.ts';
+import {
+  judgeByTests,
+  needsTestRun,
+  type Verdict,
+  verdictOf,
+} from '../database/mutants/generated/verdict.ts';
+import { VerdictFile } from '../database/mutants/generated/verdict_file.ts';
+import { runInParallel } from '../database/mutants/in_parallel.ts';
+import { Hunter, type HuntLimits } from '../database/mutants/runner.ts';
 import { ProgressLine } from './progress_line.ts';
 
 export interface GeneratedOptions {

@@ -2,11 +2,11 @@
 
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { BOUND_MAX, type Bounds, DEFAULT_BOUNDS, KINDS } from '../model_check/bounds.ts';
-import { Model } from '../model_check/model.ts';
-import type { Persistence } from '../model_check/model_node.ts';
-import { RAFT_MUTANTS } from '../model_check/mutants.ts';
-import { loadOpenedRaft } from '../model_check/opened_raft.ts';
+import { BOUND_MAX, type Bounds, DEFAULT_BOUNDS, KINDS } from '../database/model_check/bounds.ts';
+import { Model } from '../database/model_check/model.ts';
+import type { Persistence } from '../database/model_check/model_node.ts';
+import { RAFT_MUTANTS } from '../database/model_check/mutants.ts';
+import { loadOpenedRaft } from '../database/model_check/opened_raft.ts';
 import {
   describeNodes,
   describePath,
@@ -15,19 +15,19 @@ import {
   type SavedStep,
   saveStep,
   shorten,
-} from '../model_check/path.ts';
-import { type PlannedSearch, PORTFOLIO, type Setup } from '../model_check/portfolio.ts';
-import { PropertyViolation } from '../model_check/properties.ts';
+} from '../database/model_check/path.ts';
+import { type PlannedSearch, PORTFOLIO, type Setup } from '../database/model_check/portfolio.ts';
+import { PropertyViolation } from '../database/model_check/properties.ts';
 import {
   formatPath,
   PERSISTENCES,
   parsePath,
   type SavedPath,
   SETUP_RANGES,
-} from '../model_check/saved_path.ts';
-import { type Progress, type SearchResult, type Strategy, search } from '../model_check/search.ts';
-import { begin, STARTS, type StartingPoint } from '../model_check/start.ts';
-import type { Mutant } from '../mutants/mutant.ts';
+} from '../database/model_check/saved_path.ts';
+import { type Progress, type SearchResult, type Strategy, search } from '../database/model_check/search.ts';
+import { begin, STARTS, type StartingPoint } from '../database/model_check/start.ts';
+import type { Mutant } from '../database/mutants/mutant.ts';
 import { count, expectWritable, readInput, refuse, UsageError } from './arguments.ts';
 import { COMMIT_HELP, commitModelCommand } from './commit_model.ts';
 import { ProgressLine } from './progress_line.ts';

@@ -2,17 +2,23 @@
 
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { partsWithShortOnes, sceneParts } from '../explore/hunt_parts.ts';
-import { drawFunctions } from '../mutants/blind_draw.ts';
-import { findMutant, readMutants } from '../mutants/find.ts';
-import { finderOf } from '../mutants/finders.ts';
-import { fileOfName } from '../mutants/generated/generate.ts';
-import { runInParallel } from '../mutants/in_parallel.ts';
-import { MUTANTS } from '../mutants/index.ts';
-import type { Mutant } from '../mutants/mutant.ts';
-import { compatibleSets, type Hunt, Hunter, type HuntLimits, MutantDoesNotRun } from '../mutants/runner.ts';
+import { partsWithShortOnes, sceneParts } from '../database/explore/hunt_parts.ts';
+import { drawFunctions } from '../database/mutants/blind_draw.ts';
+import { findMutant, readMutants } from '../database/mutants/find.ts';
+import { finderOf } from '../database/mutants/finders.ts';
+import { fileOfName } from '../database/mutants/generated/generate.ts';
+import { runInParallel } from '../database/mutants/in_parallel.ts';
+import { MUTANTS } from '../database/mutants/index.ts';
+import type { Mutant } from '../database/mutants/mutant.ts';
+import {
+  compatibleSets,
+  type Hunt,
+  Hunter,
+  type HuntLimits,
+  MutantDoesNotRun,
+} from '../database/mutants/runner.ts';
+import { PROFILES } from '../database/world/profiles/all.ts';
 import { median } from '../percentile.ts';
-import { PROFILES } from '../world/profiles/all.ts';
 import { count, refuse, UsageError } from './arguments.ts';
 import { generatedCommand } from './generated.ts';
 import { ProgressLine } from './progress_line.ts';
@@ -20,7 +26,7 @@ import { ProgressLine } from './progress_line.ts';
 const HELP = `Usage: npm run mutants -- [NAME ...] [options]
 
 Plants known bugs, and runs the corpus, the scenes and then seeds until one fails. Without names: all of them.
-The part that is known to find a bug goes first (sim/mutants/finders.ts), and all parts then get the same limits again.
+The part that is known to find a bug goes first (sim/database/mutants/finders.ts), and all parts then get the same limits again.
 Bugs share the runs of their part, and pool their time there. One counts as found only when it fails alone.
 
   --list           print the names, one a line

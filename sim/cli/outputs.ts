@@ -1,10 +1,10 @@
 /** `--report FILE`, `--transcript FILE` and `--history FILE`: records a run and writes it to files. */
 import { writeFileSync } from 'node:fs';
+import type { RunResult } from '../database/world/result.ts';
 import { readCommit } from '../report/commit.ts';
 import { renderReport } from '../report/render.ts';
 import { formatOutput, formatTranscript } from '../report/transcript.ts';
 import { SIM } from '../root.ts';
-import type { RunResult } from '../world/result.ts';
 import { expectWritable } from './arguments.ts';
 import type { Subject } from './subject.ts';
 

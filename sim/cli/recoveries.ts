@@ -2,19 +2,19 @@
 
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
+import { INTERRUPTIONS } from '../database/explore/recoveries/interruptions.ts';
+import { RECOVERIES } from '../database/explore/recoveries/recoveries.ts';
+import type { RecoveryAnswer, RecoveryOrder } from '../database/explore/recoveries/recovery_worker.ts';
+import { HuntThread, ThreadFailure } from '../database/mutants/hunt_thread.ts';
+import { runInParallel } from '../database/mutants/in_parallel.ts';
 import { SimRandom } from '../env/random.ts';
-import { INTERRUPTIONS } from '../explore/recoveries/interruptions.ts';
-import { RECOVERIES } from '../explore/recoveries/recoveries.ts';
-import type { RecoveryAnswer, RecoveryOrder } from '../explore/recoveries/recovery_worker.ts';
-import { HuntThread, ThreadFailure } from '../mutants/hunt_thread.ts';
-import { runInParallel } from '../mutants/in_parallel.ts';
 import { SIM } from '../root.ts';
 import { count, UsageError } from './arguments.ts';
 import { bundle } from './compile.ts';
 import { FailedScenarios } from './failed_scenarios.ts';
 import { ProgressLine } from './progress_line.ts';
 
-const WORKER = 'sim/explore/recoveries/recovery_worker.ts';
+const WORKER = 'sim/database/explore/recoveries/recovery_worker.ts';
 const NAMES = RECOVERIES.map(({ name }) => name);
 const NAME_WIDTH = Math.max(...NAMES.map(({ length }) => length));
 

@@ -1,8 +1,8 @@
 /** `npm run sim -- [run]`: runs one seed, or a campaign of many. */
 
 import { parseArgs } from 'node:util';
+import type { RunResult } from '../database/world/result.ts';
 import { IS_BUILT, SIM } from '../root.ts';
-import type { RunResult } from '../world/result.ts';
 import { count, quoted, refuse, UsageError } from './arguments.ts';
 import { Campaign } from './campaign.ts';
 import { Comparison } from './comparison.ts';

@@ -2,8 +2,8 @@
 
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { isTrialOrProfileFailure } from '../database/world/result.ts';
 import { SIM } from '../root.ts';
-import { isTrialOrProfileFailure } from '../world/result.ts';
 import { count, expectWritable, quoted, UsageError } from './arguments.ts';
 import { counted } from './counted.ts';
 import { ProgressLine } from './progress_line.ts';

@@ -3,10 +3,20 @@
 import { dirname, relative, resolve } from 'node:path';
 import { formatHistory } from '../check/history_file.ts';
 import { toCalls } from '../check/linearizability.ts';
-import { playShortScenario, SHORT_SEED, scriptOf } from '../explore/run/short_run.ts';
-import { encodeShortScenario, isShortScenario, parseShortScenario } from '../explore/scenario_file.ts';
-import { eventCountOf, shrinkShortScenario } from '../explore/search/smaller.ts';
-import { describeShortScenario, type ShortScenario } from '../explore/short_scenario.ts';
+import { playShortScenario, SHORT_SEED, scriptOf } from '../database/explore/run/short_run.ts';
+import {
+  encodeShortScenario,
+  isShortScenario,
+  parseShortScenario,
+} from '../database/explore/scenario_file.ts';
+import { eventCountOf, shrinkShortScenario } from '../database/explore/search/smaller.ts';
+import { describeShortScenario, type ShortScenario } from '../database/explore/short_scenario.ts';
+import type { ShrinkOptions, Shrunk } from '../database/world/reducer.ts';
+import type { RunResult } from '../database/world/result.ts';
+import { recordSeed, runScenario, runSeed } from '../database/world/run.ts';
+import * as worldScenario from '../database/world/scenario.ts';
+import { shrinkScenario } from '../database/world/shrink.ts';
+import { World } from '../database/world/world.ts';
 import { loadLab } from '../lab/load.ts';
 import { play } from '../lab/play.ts';
 import { recordLab } from '../lab/record_lab.ts';
@@ -16,12 +26,6 @@ import { shrinkLab } from '../lab/shrink.ts';
 import type { RunRecord } from '../report/record.ts';
 import { type RecordOptions, recordRun } from '../report/record_run.ts';
 import { IS_BUILT } from '../root.ts';
-import type { ShrinkOptions, Shrunk } from '../world/reducer.ts';
-import type { RunResult } from '../world/result.ts';
-import { recordSeed, runScenario, runSeed } from '../world/run.ts';
-import * as worldScenario from '../world/scenario.ts';
-import { shrinkScenario } from '../world/shrink.ts';
-import { World } from '../world/world.ts';
 import { quoted, readInput, UsageError } from './arguments.ts';
 import { counted } from './counted.ts';
 

@@ -1,13 +1,13 @@
 /** The worker thread of a campaign. It runs the seeds or scenarios that it receives. */
 
 import { parentPort } from 'node:worker_threads';
+import type { RunOptions, RunResult } from '../database/world/result.ts';
+import { runSeed } from '../database/world/run.ts';
 import type { LabSource } from '../lab/lab.ts';
 import { loadLab } from '../lab/load.ts';
 import { play } from '../lab/play.ts';
 import { parseScenario } from '../lab/scenario.ts';
 import { settingsOf } from '../lab/settings.ts';
-import type { RunOptions, RunResult } from '../world/result.ts';
-import { runSeed } from '../world/run.ts';
 import { readInput } from './arguments.ts';
 
 export interface SeedOrder {

@@ -1,6 +1,8 @@
 /** The hosts of a lab, and the faults that strike them. A fault that does not fit, such as a crash of a dead process, does nothing. */
 
 import { KEEP_ALIVE_MS } from '../../src/io/node/connection.ts';
+import type { FaultAction } from '../database/world/faults/faults.ts';
+import { damageFile } from '../database/world/faults/inject.ts';
 import { SimClock } from '../env/clock.ts';
 import { SimDisk } from '../env/disk.ts';
 import { SimNetwork } from '../env/network.ts';
@@ -9,8 +11,6 @@ import { SimRandom } from '../env/random.ts';
 import { Scheduler } from '../env/scheduler.ts';
 import { Trace } from '../env/trace.ts';
 import type { Recorder } from '../report/recorder.ts';
-import type { FaultAction } from '../world/faults/faults.ts';
-import { damageFile } from '../world/faults/inject.ts';
 import type { LabEnvironment } from './lab.ts';
 import { Names } from './names.ts';
 import { DRAFT } from './saved_state.ts';

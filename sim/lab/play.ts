@@ -6,8 +6,8 @@
  * processes needs more of Node's own order: see `turns.ts`.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { RunResult } from '../database/world/result.ts';
 import type { Recorder } from '../report/recorder.ts';
-import type { RunResult } from '../world/result.ts';
 import { describeError } from './errors.ts';
 import { LabError } from './expect.ts';
 import { Guard } from './guard.ts';

@@ -1,5 +1,5 @@
 /** The public form of `play`. Its types must not reach the lab's insides, which name libraries that users do not have. */
-import type { RunResult } from '../world/result.ts';
+import type { RunResult } from '../database/world/result.ts';
 import { expectSeed } from './expect.ts';
 import type { LabSource } from './lab.ts';
 import { play } from './play.ts';

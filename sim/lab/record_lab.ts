@@ -1,9 +1,9 @@
 /** Runs a lab, and records the run for a report. */
 import { assert } from '../../src/base/assert.ts';
+import type { RunResult } from '../database/world/result.ts';
 import type { RunRecord } from '../report/record.ts';
 import type { RecordOptions } from '../report/record_run.ts';
 import { Recorder } from '../report/recorder.ts';
-import type { RunResult } from '../world/result.ts';
 import { strictJson } from './json.ts';
 import type { LabSource } from './lab.ts';
 import { play } from './play.ts';

@@ -1,5 +1,5 @@
 /** Shrinks a lab's failing scenario: fewer faults, operations, clients and nodes, in less time. */
-import { Reducer, type ShrinkOptions, type Shrunk } from '../world/reducer.ts';
+import { Reducer, type ShrinkOptions, type Shrunk } from '../database/world/reducer.ts';
 import type { LabSource } from './lab.ts';
 import { play } from './play.ts';
 import { byTime, eventCount, type LabFault, type LabScenario, US_PER_MS } from './scenario.ts';

@@ -8,10 +8,10 @@
 import type { Node } from '../../src/server/node/node.ts';
 import { describeModelOp } from '../check/describe_model_op.ts';
 import { checkModel, type Model, type ModelCall } from '../check/own_model.ts';
+import type { Failure } from '../database/world/result.ts';
 import type { TraceProbe } from '../env/probes.ts';
 import { SimCrash } from '../env/process.ts';
 import type { Recorder } from '../report/recorder.ts';
-import type { Failure } from '../world/result.ts';
 import { connectTo, split, startNode, startProxy } from './cluster.ts';
 import { clientContext, disturbContext, machineContext, type Topology } from './contexts.ts';
 import { describeError, outcomeOfError, placesIn } from './errors.ts';

@@ -5,8 +5,8 @@ import { type ClientReply, ReplyReader } from '../../src/client/reply_reader.ts'
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import type { Connection, Network } from '../../src/io/network.ts';
 import type { Operation } from '../check/history.ts';
-import { isRefused } from '../world/clients/refusals.ts';
-import type { World } from '../world/world.ts';
+import { isRefused } from '../database/world/clients/refusals.ts';
+import type { World } from '../database/world/world.ts';
 import type { Checker } from './checker.ts';
 import { effectsOf } from './command_effects.ts';
 

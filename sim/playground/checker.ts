@@ -6,7 +6,7 @@
  */
 import { History, type Operation } from '../check/history.ts';
 import { checkWithin } from '../check/linearizability.ts';
-import type { Failure } from '../world/result.ts';
+import type { Failure } from '../database/world/result.ts';
 import { seconds } from './seconds.ts';
 import { VISITOR } from './world_options.ts';
 

@@ -3,14 +3,14 @@
  * An action that does not fit, such as killing a node that is down, does nothing.
  */
 import type { Configuration } from '../../src/raft/configuration.ts';
+import { hostOf, type Route } from '../database/world/faults/faults.ts';
+import type { Machine } from '../database/world/machine.ts';
+import { addressOf, identityOf } from '../database/world/members.ts';
+import { repeat } from '../database/world/profiles/profile.ts';
+import { SCENARIO_FORMAT } from '../database/world/scenario.ts';
+import { ShardSafety } from '../database/world/shards/shard_checks.ts';
+import { World } from '../database/world/world.ts';
 import { Recorder } from '../report/recorder.ts';
-import { hostOf, type Route } from '../world/faults/faults.ts';
-import type { Machine } from '../world/machine.ts';
-import { addressOf, identityOf } from '../world/members.ts';
-import { repeat } from '../world/profiles/profile.ts';
-import { SCENARIO_FORMAT } from '../world/scenario.ts';
-import { ShardSafety } from '../world/shards/shard_checks.ts';
-import { World } from '../world/world.ts';
 import type { Action } from './actions.ts';
 import { Checker } from './checker.ts';
 import { Journal } from './journal.ts';

@@ -2,8 +2,8 @@
 import { shardOfGroup } from '../../src/kv/shard/shard_group.ts';
 import type { HostedGroup } from '../../src/server/cluster/groups/hosted_group.ts';
 import type { Node } from '../../src/server/node/node.ts';
+import type { World } from '../database/world/world.ts';
 import { fileKindOf } from '../env/disk.ts';
-import type { World } from '../world/world.ts';
 
 export interface EntryView {
   readonly index: number;

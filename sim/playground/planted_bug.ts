@@ -1,7 +1,7 @@
 /** Compiles the playground's bug into a program, behind the switch that `bug_switch.ts` sets. */
 import { planting, type SourceChange } from '../cli/compile.ts';
-import { findMutant } from '../mutants/find.ts';
-import { insertBugSwitches, switchGlobals } from '../mutants/switches.ts';
+import { findMutant } from '../database/mutants/find.ts';
+import { insertBugSwitches, switchGlobals } from '../database/mutants/switches.ts';
 import { PLANTED_BUG } from './stories.ts';
 
 const MUTANT = findMutant(PLANTED_BUG);

@@ -4,7 +4,7 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { escapeText } from '../../src/display/escape.ts';
 import { formatReply } from '../../src/display/format_reply.ts';
 import { splitLine } from '../../src/display/split_line.ts';
-import type { World } from '../world/world.ts';
+import type { World } from '../database/world/world.ts';
 import { Caller, type Outcome } from './caller.ts';
 import type { Checker } from './checker.ts';
 import { effectsOf } from './command_effects.ts';

@@ -7,9 +7,9 @@
  */
 import { toError } from '../../src/base/errors.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
+import { repeat } from '../database/world/profiles/profile.ts';
+import type { Failure } from '../database/world/result.ts';
 import type { Lane, RunRecord } from '../report/record.ts';
-import { repeat } from '../world/profiles/profile.ts';
-import type { Failure } from '../world/result.ts';
 import type { Action, TimedAction } from './actions.ts';
 import { switchBug } from './bug_switch.ts';
 import { Cluster } from './cluster.ts';

@@ -1,6 +1,6 @@
 /** A client that keeps the cluster busy: it writes and reads three keys, one request at a time. */
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { World } from '../world/world.ts';
+import type { World } from '../database/world/world.ts';
 import { Caller } from './caller.ts';
 import type { Checker } from './checker.ts';
 

@@ -8,7 +8,7 @@ import {
   PLAIN_TUNING,
   PLAIN_WORKLOAD,
   type WorldOptions,
-} from '../world/options.ts';
+} from '../database/world/options.ts';
 import { FOUNDERS, NODES_MAX } from './limits.ts';
 
 export const LATENCY_US = { min: 22_000, max: 26_000 };

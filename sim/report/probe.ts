@@ -3,8 +3,8 @@
  * trace, so that a run is the same with and without it.
  */
 import type { Operation } from '../check/history.ts';
+import type { FaultAction } from '../database/world/faults/faults.ts';
 import type { NetworkProbe, TraceProbe } from '../env/probes.ts';
-import type { FaultAction } from '../world/faults/faults.ts';
 
 /** The part of a node that the report shows. */
 export interface ObservedNode {

@@ -3,10 +3,15 @@
  * differ: their clients normally pause so that old history can be discarded, but not while recording.
  */
 import type { Operation } from '../check/history.ts';
-import { type Failure, isTrialOrProfileFailure, type RunOptions, type RunResult } from '../world/result.ts';
-import { runWorld } from '../world/run.ts';
-import type { Scenario } from '../world/scenario.ts';
-import { World } from '../world/world.ts';
+import {
+  type Failure,
+  isTrialOrProfileFailure,
+  type RunOptions,
+  type RunResult,
+} from '../database/world/result.ts';
+import { runWorld } from '../database/world/run.ts';
+import type { Scenario } from '../database/world/scenario.ts';
+import { World } from '../database/world/world.ts';
 import type { RunRecord } from './record.ts';
 import { Recorder } from './recorder.ts';
 

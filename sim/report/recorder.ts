@@ -1,6 +1,6 @@
 /** A `Probe` that builds the record of a run. It works on copies and never influences the world. */
 import type { Operation } from '../check/history.ts';
-import { describeFault, type FaultAction } from '../world/faults/faults.ts';
+import { describeFault, type FaultAction } from '../database/world/faults/faults.ts';
 import { DiskLog } from './disk_log.ts';
 import { MessageLog } from './message_log.ts';
 import { NodeLog } from './node_log.ts';

@@ -1,7 +1,7 @@
 /** The state machine against a model of plain maps. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Answer, answerOfResult } from '../../sim/spec/answer.ts';
+import { type Answer, answerOfResult } from '../../sim/database/spec/answer.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { ReferenceModel } from './model.ts';
 import '../../src/kinds/index.ts';

@@ -5,7 +5,7 @@
  * An expired key stays in the map and reads skip it. The model has no sweep and no encoding.
  */
 
-import { type Answer, integerAnswer, isRefusal, refused, undoneBy } from '../../sim/spec/answer.ts';
+import { type Answer, integerAnswer, isRefusal, refused, undoneBy } from '../../sim/database/spec/answer.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { isOnceWrite } from '../../src/kv/operations/operation.ts';
 import type {

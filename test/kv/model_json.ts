@@ -2,7 +2,7 @@
  * The model of the JSON commands, written from docs/commands.md. It parses and rewrites the whole document. So it is right
  * only for documents without spaces whose nested numbers JavaScript holds exactly.
  */
-import { refused } from '../../sim/spec/answer.ts';
+import { refused } from '../../sim/database/spec/answer.ts';
 
 type Step = string | number;
 type Json = string | number | boolean | null | Json[] | { [name: string]: Json };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { ModelCursor } from '../../sim/database/trials/storage/store_repair.ts';
 import { SimRandom } from '../../sim/env/random.ts';
-import { ModelCursor } from '../../sim/trials/storage/store_repair.ts';
 import { CorruptionError } from '../../src/base/errors.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { StateDigest } from '../../src/kv/state_digest.ts';

@@ -1,9 +1,9 @@
 /** Replaces a key range with another replica's records, while the store keeps taking writes. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { Contents } from '../../sim/database/trials/storage/ordered_model.ts';
+import { ModelCursor } from '../../sim/database/trials/storage/store_repair.ts';
+import { tryRepairs } from '../../sim/database/trials/storage/store_trial.ts';
 import { SimRandom } from '../../sim/env/random.ts';
-import type { Contents } from '../../sim/trials/storage/ordered_model.ts';
-import { ModelCursor } from '../../sim/trials/storage/store_repair.ts';
-import { tryRepairs } from '../../sim/trials/storage/store_trial.ts';
 import { CorruptionError } from '../../src/base/errors.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { ManifestWriter } from '../../src/lsm/manifest.ts';

@@ -1,6 +1,6 @@
 /** The budget that stores share for their resident records, and the write-back of those records before a flush. */
 import { describe, expect, it } from 'vitest';
-import { DecodedBytes } from '../../sim/trials/storage/decoded_bytes.ts';
+import { DecodedBytes } from '../../sim/database/trials/storage/decoded_bytes.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { ResidentBudget } from '../../src/lsm/resident_budget.ts';
 import type { Store } from '../../src/lsm/store.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import { answerOfReply } from '../../sim/spec/answer.ts';
+import { answerOfReply } from '../../sim/database/spec/answer.ts';
 import type { Client } from '../../src/client/client.ts';
 import type { ClientReply } from '../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { answerOfReply } from '../../sim/spec/answer.ts';
+import { answerOfReply } from '../../sim/database/spec/answer.ts';
 import { BucketLink } from '../../src/tools/exchange/bucket_link.ts';
 import { formatRedis } from '../../src/tools/exchange/redis_format.ts';
 import { exportBucket, importBucket } from '../../src/tools/exchange/transfer.ts';

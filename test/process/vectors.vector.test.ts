@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { answerOfReply } from '../../sim/spec/answer.ts';
+import { answerOfReply } from '../../sim/database/spec/answer.ts';
 import { bytesOf } from '../../src/vector/floats.ts';
 import { clustered, nearest } from '../vector/samples.ts';
 import { ProcessCluster } from './cluster.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { answerOfReply } from '../../sim/spec/answer.ts';
+import { answerOfReply } from '../../sim/database/spec/answer.ts';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { errorReply, NO_LIST, OK, type Reply, replyOf } from '../../src/protocol/reply.ts';

@@ -1,6 +1,6 @@
 /** The proxy answers as a node does. */
 import { expect, it } from 'vitest';
-import { encode } from '../../sim/world/audit/wire.ts';
+import { encode } from '../../sim/database/world/audit/wire.ts';
 import { keyIn } from '../shards/rig.ts';
 import { ProxyRig } from './rig.ts';
 

@@ -1,6 +1,6 @@
 /** A request across shards takes effect once, also if its repeat arrives while a node still has the first copy. */
 import { describe, expect, it } from 'vitest';
-import { encode } from '../../sim/world/audit/wire.ts';
+import { encode } from '../../sim/database/world/audit/wire.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Evaluated, ScriptLane } from '../../src/kv/requests/request.ts';
 import type { Result } from '../../src/kv/requests/result.ts';

@@ -7,7 +7,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { format } from '../../sim/world/clients/dialect.ts';
+import { format } from '../../sim/database/world/clients/dialect.ts';
 import { IN_PLACE_SOURCE_BYTES } from '../../src/script/interpreter.ts';
 import { ServerRig } from '../server/rig.ts';
 import { replay, scriptSections } from './script_table.ts';

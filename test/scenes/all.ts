@@ -1,5 +1,5 @@
 /** All files of scenes. `rigs/scene.ts` says what a scene is. */
-import type { SceneFiles } from '../../sim/explore/scene_files.ts';
+import type { SceneFiles } from '../../sim/database/explore/scene_files.ts';
 import { SCENES as administration } from './clients/administration.ts';
 import { SCENES as changingRights } from './clients/changing_rights.ts';
 import { SCENES as driverCalls } from './clients/driver_calls.ts';

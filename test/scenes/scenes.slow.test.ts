@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { sceneFileNames } from '../../sim/explore/scene_files.ts';
+import { sceneFileNames } from '../../sim/database/explore/scene_files.ts';
 import { runs } from '../long.ts';
 import { SCENE_FILES } from './all.ts';
 

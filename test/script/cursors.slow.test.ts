@@ -1,6 +1,6 @@
 /** Cursors of SCAN in scripts, which run at the leader wherever the client is connected. */
 import { describe, expect, it } from 'vitest';
-import { format } from '../../sim/world/clients/dialect.ts';
+import { format } from '../../sim/database/world/clients/dialect.ts';
 import { ServerRig, type TestClient } from '../server/rig.ts';
 
 const KEYS = ['user:1', 'user:18', 'user:19', `user:2${'0'.repeat(200)}`, 'user:3'];

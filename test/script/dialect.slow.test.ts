@@ -1,6 +1,6 @@
 /** Scripts that rely on Lua 5.3 keep working. Each reply here is the one that they got when all scripts ran in it. */
 import { expect, it } from 'vitest';
-import { format } from '../../sim/world/clients/dialect.ts';
+import { format } from '../../sim/database/world/clients/dialect.ts';
 import { type LuaRunner, SAME_THREAD } from '../../src/script/lua_runner.ts';
 import { oneLine } from '../redis/transcript.ts';
 import { ServerRig } from '../server/rig.ts';

@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import { describe, expect, it } from 'vitest';
-import { format } from '../../sim/world/clients/dialect.ts';
+import { format } from '../../sim/database/world/clients/dialect.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { DEFAULT_SCRIPT_LIMITS } from '../../src/kv/transactions/script_limits.ts';
 import { ScriptCache } from '../../src/script/script_cache.ts';

@@ -1,6 +1,6 @@
 /** Scripts that span many turns. The nodes are simulated, the thread is real. */
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { format } from '../../sim/world/clients/dialect.ts';
+import { format } from '../../sim/database/world/clients/dialect.ts';
 import { setRareProbe } from '../../src/base/rare.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Work } from '../../src/kv/work.ts';

@@ -1,7 +1,7 @@
 /** A MULTI block and a forwarded run hold the source of a script once, however often they call it. */
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
-import { format } from '../../sim/world/clients/dialect.ts';
+import { format } from '../../sim/database/world/clients/dialect.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { withOwnSources, withSharedSources } from '../../src/kv/operations/shared_sources.ts';
 import type { Script } from '../../src/kv/requests/request.ts';

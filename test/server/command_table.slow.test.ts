@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { Draft } from '../../sim/database/model/database.ts';
+import { Generator } from '../../sim/database/model/generator.ts';
+import { bytesOf, textOf } from '../../sim/database/model/reply.ts';
+import { commandsIn } from '../../sim/database/model/request.ts';
+import { FAMILIES } from '../../sim/database/model/table.ts';
 import { SimRandom } from '../../sim/env/random.ts';
-import { Draft } from '../../sim/model/database.ts';
-import { Generator } from '../../sim/model/generator.ts';
-import { bytesOf, textOf } from '../../sim/model/reply.ts';
-import { commandsIn } from '../../sim/model/request.ts';
-import { FAMILIES } from '../../sim/model/table.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { isPoint, isWrite, keysOf } from '../../src/kv/operations/operation.ts';
 import { ask } from '../../src/protocol/command.ts';

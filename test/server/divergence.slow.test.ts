@@ -1,6 +1,6 @@
 /** One node's state diverges, through a write to its store that bypasses the state machine. */
 import { describe, expect, it } from 'vitest';
-import { compareReplicas } from '../../sim/world/checks/replica_equality.ts';
+import { compareReplicas } from '../../sim/database/world/checks/replica_equality.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { writeFrame } from '../../src/codec/frame.ts';
 import type { LogFields, Logger } from '../../src/io/logger.ts';

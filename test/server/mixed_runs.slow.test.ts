@@ -1,6 +1,6 @@
 /** Pipelines that mix reads, writes, transactions and scripts, on simulated nodes. `test/scenes/replication/pipelines.ts` adds faults. */
 import { describe, expect, it } from 'vitest';
-import { format } from '../../sim/world/clients/dialect.ts';
+import { format } from '../../sim/database/world/clients/dialect.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
 const MIB = 1024 * 1024;

@@ -1,7 +1,7 @@
 /** The rules that a shard's state machine keeps by itself, whatever its callers do. */
 
 import { describe, expect, it } from 'vitest';
-import { checkCommit } from '../../sim/model_check/commit.ts';
+import { checkCommit } from '../../sim/database/model_check/commit.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { formatPosition, indexIn, parsePosition } from '../../src/kv/requests/position.ts';
 import type { Write } from '../../src/kv/requests/request.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { History, type Operation } from '../../sim/check/history.ts';
-import { AcknowledgedWrites, refusedButCommitted } from '../../sim/world/checks/acknowledgements.ts';
+import { AcknowledgedWrites, refusedButCommitted } from '../../sim/database/world/checks/acknowledgements.ts';
 
 function set(value: string): Operation {
   return new History().invoke(1, '0/k', 'set', value, 0);

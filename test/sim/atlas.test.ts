@@ -1,9 +1,9 @@
 /** Tests the atlas, which decides what disk damage a run may inject and which node failures that damage explains. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { Atlas, type AtlasMode, costOf } from '../../sim/database/world/faults/atlas.ts';
 import type { Injury, InjuryKind } from '../../sim/env/disk/injury.ts';
 import { SimRandom } from '../../sim/env/random.ts';
-import { Atlas, type AtlasMode, costOf } from '../../sim/world/faults/atlas.ts';
 import { CorruptionError, DiskError } from '../../src/base/errors.ts';
 
 const SEGMENTS = ['/data/log/000001.log', '/data/log/000002.log', '/data/log/spare.tmp'];

@@ -5,8 +5,8 @@ import { Campaign, type CampaignSummary } from '../../sim/cli/campaign.ts';
 import { ProgressLine } from '../../sim/cli/progress_line.ts';
 import { describeRun } from '../../sim/cli/run.ts';
 import { formatSummary } from '../../sim/cli/summary.ts';
-import type { RunResult } from '../../sim/world/result.ts';
-import { runSeed } from '../../sim/world/run.ts';
+import type { RunResult } from '../../sim/database/world/result.ts';
+import { runSeed } from '../../sim/database/world/run.ts';
 import { IS_LONG } from '../long.ts';
 
 const OPTIONS = {

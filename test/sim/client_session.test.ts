@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { History } from '../../sim/check/history.ts';
-import { ClientSession, type OnceWrite } from '../../sim/world/clients/client_session.ts';
+import { ClientSession, type OnceWrite } from '../../sim/database/world/clients/client_session.ts';
 
 const IDLE_MS = 1000;
 const US_PER_MS = 1000;

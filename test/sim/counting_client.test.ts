@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import { CountingClient } from '../../sim/database/world/checks/counting_client.ts';
+import { PORT } from '../../sim/database/world/members.ts';
 import { SimProcess } from '../../sim/env/process.ts';
 import { SimRandom } from '../../sim/env/random.ts';
-import { CountingClient } from '../../sim/world/checks/counting_client.ts';
-import { PORT } from '../../sim/world/members.ts';
 import { ShardRig } from '../shards/rig.ts';
 
 it.each([

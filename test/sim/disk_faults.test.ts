@@ -1,10 +1,15 @@
 /** Which machines disk faults may hit, and how scenarios save those faults. */
 import { describe, expect, it } from 'vitest';
-import type { DiskFaultAction } from '../../sim/world/faults/disk_faults.ts';
-import type { TimedFault } from '../../sim/world/faults/faults.ts';
-import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING } from '../../sim/world/options.ts';
-import { recordSeed, runScenario } from '../../sim/world/run.ts';
-import { describeScenario, encodeScenario, parseScenario, type Scenario } from '../../sim/world/scenario.ts';
+import type { DiskFaultAction } from '../../sim/database/world/faults/disk_faults.ts';
+import type { TimedFault } from '../../sim/database/world/faults/faults.ts';
+import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING } from '../../sim/database/world/options.ts';
+import { recordSeed, runScenario } from '../../sim/database/world/run.ts';
+import {
+  describeScenario,
+  encodeScenario,
+  parseScenario,
+  type Scenario,
+} from '../../sim/database/world/scenario.ts';
 
 const STORM_MS = 3000;
 const plain: Scenario = withoutFaults(recordSeed('disks', STORM_MS, 'none').scenario);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Expiry, History, type Operation } from '../../sim/check/history.ts';
 import { checkLinearizability } from '../../sim/check/linearizability.ts';
-import { findOverdue } from '../../sim/world/checks/expiry.ts';
+import { findOverdue } from '../../sim/database/world/checks/expiry.ts';
 
 const KEY = '0/k';
 const AT_ONCE = 10;

@@ -1,13 +1,13 @@
 /** The immediate effect of each fault on a world. */
 import { describe, expect, it, vi } from 'vitest';
-import type { DiskFaultAction } from '../../sim/world/faults/disk_faults.ts';
-import type { FaultAction } from '../../sim/world/faults/faults.ts';
-import type { Machine } from '../../sim/world/machine.ts';
-import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING } from '../../sim/world/options.ts';
-import { recordSeed, runWorld } from '../../sim/world/run.ts';
-import type { Scenario } from '../../sim/world/scenario.ts';
-import { Tellers } from '../../sim/world/shards/tellers.ts';
-import { World } from '../../sim/world/world.ts';
+import type { DiskFaultAction } from '../../sim/database/world/faults/disk_faults.ts';
+import type { FaultAction } from '../../sim/database/world/faults/faults.ts';
+import type { Machine } from '../../sim/database/world/machine.ts';
+import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING } from '../../sim/database/world/options.ts';
+import { recordSeed, runWorld } from '../../sim/database/world/run.ts';
+import type { Scenario } from '../../sim/database/world/scenario.ts';
+import { Tellers } from '../../sim/database/world/shards/tellers.ts';
+import { World } from '../../sim/database/world/world.ts';
 import { DEFAULT_FLOW } from '../../src/raft/flow.ts';
 
 const STORM_MS = 3000;

@@ -1,10 +1,10 @@
 /** A long run's history is checked and discarded while the run continues. */
 import { describe, expect, it } from 'vitest';
 import { History } from '../../sim/check/history.ts';
-import { HistoryWatch } from '../../sim/world/checks/history_watch.ts';
-import { Invariants } from '../../sim/world/checks/invariants.ts';
-import { runWorld } from '../../sim/world/run.ts';
-import { World } from '../../sim/world/world.ts';
+import { HistoryWatch } from '../../sim/database/world/checks/history_watch.ts';
+import { Invariants } from '../../sim/database/world/checks/invariants.ts';
+import { runWorld } from '../../sim/database/world/run.ts';
+import { World } from '../../sim/database/world/world.ts';
 
 const { workload } = new World('3', null, null).options;
 const US_PER_S = 1_000_000;

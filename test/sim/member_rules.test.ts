@@ -1,6 +1,6 @@
 /** Tests the rules for valid configuration changes, and for how MEMBER LIST reports a configuration. */
 import { describe, expect, it } from 'vitest';
-import { isListOf, wrongConfiguration } from '../../sim/world/checks/member_rules.ts';
+import { isListOf, wrongConfiguration } from '../../sim/database/world/checks/member_rules.ts';
 import { type Configuration, configurationOf } from '../../src/raft/configuration.ts';
 
 function group(

@@ -1,12 +1,12 @@
 /** Membership changes in the world: which ones the atlas allows, and how scenarios replay them. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { drawOptions } from '../../sim/database/world/draw_options.ts';
+import { Atlas } from '../../sim/database/world/faults/atlas.ts';
+import { recordSeed, runScenario } from '../../sim/database/world/run.ts';
+import { encodeScenario, parseScenario, type Scenario } from '../../sim/database/world/scenario.ts';
+import { withoutNode } from '../../sim/database/world/shrink.ts';
 import { SimRandom } from '../../sim/env/random.ts';
-import { drawOptions } from '../../sim/world/draw_options.ts';
-import { Atlas } from '../../sim/world/faults/atlas.ts';
-import { recordSeed, runScenario } from '../../sim/world/run.ts';
-import { encodeScenario, parseScenario, type Scenario } from '../../sim/world/scenario.ts';
-import { withoutNode } from '../../sim/world/shrink.ts';
 import { runs } from '../long.ts';
 
 const STORM_MS = 6000;

@@ -2,8 +2,8 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, vi } from 'vitest';
-import { runWorld } from '../../sim/world/run.ts';
-import { World } from '../../sim/world/world.ts';
+import { runWorld } from '../../sim/database/world/run.ts';
+import { World } from '../../sim/database/world/world.ts';
 
 const STORM_MS = 500;
 const SEEDS = ['1', '2', '3/table-repair', '4/vectors'];

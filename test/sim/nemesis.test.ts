@@ -1,18 +1,18 @@
 /** Runs each class of faults alone, and checks its actions and their rate. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../sim/env/random.ts';
-import { drawOptions } from '../../sim/world/draw_options.ts';
-import type { FaultAction, TimedFault } from '../../sim/world/faults/faults.ts';
+import { drawOptions } from '../../sim/database/world/draw_options.ts';
+import type { FaultAction, TimedFault } from '../../sim/database/world/faults/faults.ts';
 import {
   type FaultMix,
   NO_FAULTS,
   PLAIN_SURROUNDINGS,
   PLAIN_TUNING,
   type WorldOptions,
-} from '../../sim/world/options.ts';
-import { runWorld } from '../../sim/world/run.ts';
-import { World } from '../../sim/world/world.ts';
+} from '../../sim/database/world/options.ts';
+import { runWorld } from '../../sim/database/world/run.ts';
+import { World } from '../../sim/database/world/world.ts';
+import { SimRandom } from '../../sim/env/random.ts';
 
 const STORM_MS = 8000;
 const EVERY_MS = 200;

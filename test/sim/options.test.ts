@@ -1,12 +1,12 @@
 // Sizes are declared when their modules load.
-import { AUDITED_PROFILES } from '../../sim/world/audit/profiles.ts';
+import { AUDITED_PROFILES } from '../../sim/database/world/audit/profiles.ts';
 import '../../src/server/node/node.ts';
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { drawOptions } from '../../sim/database/world/draw_options.ts';
+import { NO_FAULTS, type WorldOptions } from '../../sim/database/world/options.ts';
+import { optionsProblem } from '../../sim/database/world/options_shape.ts';
 import { SimRandom } from '../../sim/env/random.ts';
-import { drawOptions } from '../../sim/world/draw_options.ts';
-import { NO_FAULTS, type WorldOptions } from '../../sim/world/options.ts';
-import { optionsProblem } from '../../sim/world/options_shape.ts';
 
 /** The number of seeds in a short campaign. */
 const SEEDS = 1500;

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { PROFILES } from '../../sim/world/profiles/all.ts';
-import { recordSeed, runScenario, runSeed } from '../../sim/world/run.ts';
-import { encodeScenario, parseScenario } from '../../sim/world/scenario.ts';
+import { PROFILES } from '../../sim/database/world/profiles/all.ts';
+import { recordSeed, runScenario, runSeed } from '../../sim/database/world/run.ts';
+import { encodeScenario, parseScenario } from '../../sim/database/world/scenario.ts';
 import { IS_LONG } from '../long.ts';
 
 /** The coverage marks that each profile exists to reach. Those that need many seeds are left to the long run's campaign. */

@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { playShortScenario } from '../../sim/explore/run/short_run.ts';
-import { isShortScenario, parseShortScenario } from '../../sim/explore/scenario_file.ts';
-import { runScenario } from '../../sim/world/run.ts';
-import { parseScenario } from '../../sim/world/scenario.ts';
+import { playShortScenario } from '../../sim/database/explore/run/short_run.ts';
+import { isShortScenario, parseShortScenario } from '../../sim/database/explore/scenario_file.ts';
+import { runScenario } from '../../sim/database/world/run.ts';
+import { parseScenario } from '../../sim/database/world/scenario.ts';
 
 const SCENARIOS = fileURLToPath(new URL('scenarios', import.meta.url));
 

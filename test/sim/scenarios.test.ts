@@ -5,12 +5,17 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import type { FaultAction, TimedFault } from '../../sim/database/world/faults/faults.ts';
+import { recordSeed, runScenario, runWorld } from '../../sim/database/world/run.ts';
+import {
+  describeScenario,
+  encodeScenario,
+  eventCount,
+  parseScenario,
+} from '../../sim/database/world/scenario.ts';
+import { withoutNode } from '../../sim/database/world/shrink.ts';
+import { World } from '../../sim/database/world/world.ts';
 import { ROOT } from '../../sim/root.ts';
-import type { FaultAction, TimedFault } from '../../sim/world/faults/faults.ts';
-import { recordSeed, runScenario, runWorld } from '../../sim/world/run.ts';
-import { describeScenario, encodeScenario, eventCount, parseScenario } from '../../sim/world/scenario.ts';
-import { withoutNode } from '../../sim/world/shrink.ts';
-import { World } from '../../sim/world/world.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { IS_LONG, runs } from '../long.ts';
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { OperatorCommand } from '../../sim/world/faults/faults.ts';
-import type { RunResult } from '../../sim/world/result.ts';
-import { recordSeed } from '../../sim/world/run.ts';
-import { eventCount, type Scenario } from '../../sim/world/scenario.ts';
-import { shrinkScenario, withoutNode } from '../../sim/world/shrink.ts';
+import type { OperatorCommand } from '../../sim/database/world/faults/faults.ts';
+import type { RunResult } from '../../sim/database/world/result.ts';
+import { recordSeed } from '../../sim/database/world/run.ts';
+import { eventCount, type Scenario } from '../../sim/database/world/scenario.ts';
+import { shrinkScenario, withoutNode } from '../../sim/database/world/shrink.ts';
 
 const { scenario, result } = recordSeed('7', 3000, 'none');
 

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { transformSync } from 'esbuild';
 import { describe, expect, it } from 'vitest';
-import { MUTANTS } from '../../sim/mutants/index.ts';
-import { runSeed } from '../../sim/world/run.ts';
+import { MUTANTS } from '../../sim/database/mutants/index.ts';
+import { runSeed } from '../../sim/database/world/run.ts';
 import { IS_LONG } from '../long.ts';
 
 const STORM_MS = 5000;

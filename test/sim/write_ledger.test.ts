@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { WriteLedger } from '../../sim/world/checks/write_ledger.ts';
+import { WriteLedger } from '../../sim/database/world/checks/write_ledger.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 
 it.each([

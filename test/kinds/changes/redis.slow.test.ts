@@ -2,13 +2,13 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { describe, expect, it } from 'vitest';
+import { Draft, type Records } from '../../../sim/database/model/database.ts';
+import { execute } from '../../../sim/database/model/execute.ts';
+import { Generator } from '../../../sim/database/model/generator.ts';
+import { commandsIn } from '../../../sim/database/model/request.ts';
+import { FAMILIES, parse } from '../../../sim/database/model/table.ts';
+import { encode } from '../../../sim/database/world/audit/wire.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { Draft, type Records } from '../../../sim/model/database.ts';
-import { execute } from '../../../sim/model/execute.ts';
-import { Generator } from '../../../sim/model/generator.ts';
-import { commandsIn } from '../../../sim/model/request.ts';
-import { FAMILIES, parse } from '../../../sim/model/table.ts';
-import { encode } from '../../../sim/world/audit/wire.ts';
 import { ServerRig } from '../../server/rig.ts';
 import { compareWithRedis, HAS_REDIS_8, type Parsed, parseReplies, useRedis } from '../beside_redis.ts';
 

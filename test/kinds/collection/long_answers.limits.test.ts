@@ -1,6 +1,6 @@
 /** Answers that are sent in pieces from one pinned state. */
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { format } from '../../../sim/world/clients/dialect.ts';
+import { format } from '../../../sim/database/world/clients/dialect.ts';
 import { setRareProbe } from '../../../src/base/rare.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { concatBytes, fromUtf8, utf8 } from '../../../src/codec/bytes.ts';

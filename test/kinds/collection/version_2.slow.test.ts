@@ -2,7 +2,7 @@
 
 import { Readable } from 'node:stream';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { format } from '../../../sim/world/clients/dialect.ts';
+import { format } from '../../../sim/database/world/clients/dialect.ts';
 import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import { STREAM_EXCHANGE } from '../../../src/kinds/stream/exchange.ts';

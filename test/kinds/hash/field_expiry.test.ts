@@ -1,6 +1,6 @@
 /** Fields that expire while time passes. `test/kinds/hash/expiry_redis` has the answers of the commands. */
 import { expect, it } from 'vitest';
-import { problemOfRecords } from '../../../sim/world/audit/records.ts';
+import { problemOfRecords } from '../../../sim/database/world/audit/records.ts';
 import { keyIn, ShardRig } from '../../shards/rig.ts';
 
 const names = (count: number) => Array.from({ length: count }, (_none, at) => `f${at}`);

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { describe, expect, it } from 'vitest';
+import { format } from '../../../sim/database/world/clients/dialect.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { format } from '../../../sim/world/clients/dialect.ts';
 import { runs } from '../../long.ts';
 import { ShardRig } from '../../shards/rig.ts';
 import { HAS_REDIS_8, type Parsed, parseReplies, sorted, useRedis } from '../beside_redis.ts';

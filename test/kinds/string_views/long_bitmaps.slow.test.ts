@@ -1,6 +1,6 @@
 /** Bitmaps that are stored in chunks: their limits and costs, and the commands that know only strings. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { problemOfRecords } from '../../../sim/world/audit/records.ts';
+import { problemOfRecords } from '../../../sim/database/world/audit/records.ts';
 import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';

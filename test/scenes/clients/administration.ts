@@ -1,10 +1,10 @@
 /** Settings, users, libraries and connections take every valid change whole, and nothing of an invalid one. */
 
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { fieldsOf, type Talk, textLike, withFields } from '../../../sim/explore/talks/talk.ts';
-import { ANY_ERROR } from '../../../sim/model/execute.ts';
-import { type Expected, Refusal } from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { fieldsOf, type Talk, textLike, withFields } from '../../../sim/database/explore/talks/talk.ts';
+import { ANY_ERROR } from '../../../sim/database/model/execute.ts';
+import { type Expected, Refusal } from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
 import { ANYTHING, type Case, expectStrictly, query } from '../rigs/cases.ts';
 import { send } from '../rigs/pipelines.ts';
 import {

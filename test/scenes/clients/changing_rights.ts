@@ -3,18 +3,18 @@
  * denied, and ACL LOG must count them. The audited world checks the answers of users, but never changes their rules.
  */
 
-import { DATABASES } from '../../../sim/model/command.ts';
-import { Draft, TIMELESS } from '../../../sim/model/database.ts';
-import { isAllowed } from '../../../sim/model/execute.ts';
-import { Generator } from '../../../sim/model/generator.ts';
-import { isWords } from '../../../sim/model/request.ts';
-import { drawRules, Rights } from '../../../sim/model/rights.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
-import { FAMILIES } from '../../../sim/model/table.ts';
-import { type Answer, describeAnswer, refused } from '../../../sim/spec/answer.ts';
-import type { Caller } from '../../../sim/trials/cluster/caller.ts';
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
-import type { Machine } from '../../../sim/world/machine.ts';
+import { DATABASES } from '../../../sim/database/model/command.ts';
+import { Draft, TIMELESS } from '../../../sim/database/model/database.ts';
+import { isAllowed } from '../../../sim/database/model/execute.ts';
+import { Generator } from '../../../sim/database/model/generator.ts';
+import { isWords } from '../../../sim/database/model/request.ts';
+import { drawRules, Rights } from '../../../sim/database/model/rights.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
+import { FAMILIES } from '../../../sim/database/model/table.ts';
+import { type Answer, describeAnswer, refused } from '../../../sim/database/spec/answer.ts';
+import type { Caller } from '../../../sim/database/trials/cluster/caller.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import type { Machine } from '../../../sim/database/world/machine.ts';
 import { clusterScene } from '../rigs/scene.ts';
 
 const STEPS = 40;

@@ -1,10 +1,10 @@
 /** What a node answers to the single requests of a driver or a proxy (docs/protocol.md, and the schema). */
 
 import { createHash } from 'node:crypto';
-import { VALUE_BYTES } from '../../../sim/explore/run/settings.ts';
-import { wordsOf } from '../../../sim/explore/talks/helpers/commands.ts';
-import { between, fieldsOf, satisfying, textLike } from '../../../sim/explore/talks/talk.ts';
-import { bytesOf, matches, Refusal } from '../../../sim/model/reply.ts';
+import { VALUE_BYTES } from '../../../sim/database/explore/run/settings.ts';
+import { wordsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import { between, fieldsOf, satisfying, textLike } from '../../../sim/database/explore/talks/talk.ts';
+import { bytesOf, matches, Refusal } from '../../../sim/database/model/reply.ts';
 import type { GuardInit, OperationInit } from '../../../src/client/driver/engine/requests.ts';
 import { DEFAULT_LIMITS } from '../../../src/protocol/command.ts';
 import { Comparison, ReadLevel } from '../../../src/wire/envelopedb_pb.ts';

@@ -1,7 +1,7 @@
 /** The requests of a driver that last: streams with their credit, waits, the queue of a lock, and the map (docs/protocol.md). */
 
-import { between, satisfying, textLike } from '../../../sim/explore/talks/talk.ts';
-import { bytesOf, type Expected, Refusal, type Reply } from '../../../sim/model/reply.ts';
+import { between, satisfying, textLike } from '../../../sim/database/explore/talks/talk.ts';
+import { bytesOf, type Expected, Refusal, type Reply } from '../../../sim/database/model/reply.ts';
 import { ANY_LIST } from '../rigs/cases.ts';
 import {
   type Body,

@@ -1,9 +1,9 @@
 /** A node keeps backups, cursors, answers and memory for a client while they are in use, and frees them at the manual's limits. */
 
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { between, fieldsOf, type Talk, withFields } from '../../../sim/explore/talks/talk.ts';
-import { ANY_ERROR, DENIED } from '../../../sim/model/execute.ts';
-import { bytesOf, Refusal, type Reply } from '../../../sim/model/reply.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { between, fieldsOf, type Talk, withFields } from '../../../sim/database/explore/talks/talk.ts';
+import { ANY_ERROR, DENIED } from '../../../sim/database/model/execute.ts';
+import { bytesOf, Refusal, type Reply } from '../../../sim/database/model/reply.ts';
 import { decodeAnswer, type Offer } from '../../../src/embedded/backup/table_transfer.ts';
 import { ANYTHING, expectStrictly, query } from '../rigs/cases.ts';
 import { inject } from '../rigs/cluster.ts';

@@ -6,9 +6,9 @@
  * Once the load ends, nothing is refused.
  */
 
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import type { LineClient } from '../../../sim/database/world/clients/line_client.ts';
 import type { SimRandom } from '../../../sim/env/random.ts';
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
-import type { LineClient } from '../../../sim/world/clients/line_client.ts';
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { clusterScene } from '../rigs/scene.ts';
 

@@ -1,10 +1,10 @@
 /** Exactly what several subscribers and caches hear, and when they are closed (docs/types/pubsub.md and notifications.md, docs/proxy.md). */
 
-import { CLIENT_LINK } from '../../../sim/explore/run/state.ts';
-import { ANY_ERROR, DENIED } from '../../../sim/model/execute.ts';
-import { inAnyOrder, Refusal, type Reply } from '../../../sim/model/reply.ts';
-import { PROXY_HOST } from '../../../sim/world/audit/sim_proxy.ts';
-import { routesBetween } from '../../../sim/world/faults/faults.ts';
+import { CLIENT_LINK } from '../../../sim/database/explore/run/state.ts';
+import { ANY_ERROR, DENIED } from '../../../sim/database/model/execute.ts';
+import { inAnyOrder, Refusal, type Reply } from '../../../sim/database/model/reply.ts';
+import { PROXY_HOST } from '../../../sim/database/world/audit/sim_proxy.ts';
+import { routesBetween } from '../../../sim/database/world/faults/faults.ts';
 import { DriverLine, PING, subscription } from '../rigs/driver_line.ts';
 import type { Place, Scene } from '../rigs/scene.ts';
 import { numbered } from '../rigs/tables.ts';

@@ -1,6 +1,6 @@
 /** The proxy keeps a connection's state itself. A pipeline that changes this state gets the same replies as at a node (docs/proxy.md). */
 
-import { ErrorReply, type Expected, Refusal, type Reply } from '../../../sim/model/reply.ts';
+import { ErrorReply, type Expected, Refusal, type Reply } from '../../../sim/database/model/reply.ts';
 import { BUCKET, RespLine, type Visit, visit } from '../rigs/visit.ts';
 
 /** The SHA-1 of the script `return`. */

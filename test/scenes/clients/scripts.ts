@@ -6,12 +6,12 @@
  * Then the scene checks WATCH with a script, SCAN cursors shared by scripts and plain commands, and Lua's libraries.
  */
 
+import { describeAnswer, refused } from '../../../sim/database/spec/answer.ts';
+import { drawLuaCalls, FAILING_SCRIPTS } from '../../../sim/database/spec/lua.ts';
+import type { Caller } from '../../../sim/database/trials/cluster/caller.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import { drawMaybes } from '../../../sim/database/trials/cluster/cluster_run.ts';
 import type { SimRandom } from '../../../sim/env/random.ts';
-import { describeAnswer, refused } from '../../../sim/spec/answer.ts';
-import { drawLuaCalls, FAILING_SCRIPTS } from '../../../sim/spec/lua.ts';
-import type { Caller } from '../../../sim/trials/cluster/caller.ts';
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
-import { drawMaybes } from '../../../sim/trials/cluster/cluster_run.ts';
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
 import { type LuaRunner, SAME_THREAD } from '../../../src/script/lua_runner.ts';
 import { clusterScene } from '../rigs/scene.ts';

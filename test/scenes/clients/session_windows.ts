@@ -1,7 +1,7 @@
 /** A session answers each number of its window once, in any order, and lasts as long as it is used. */
 
-import type { Talk } from '../../../sim/explore/talks/talk.ts';
-import { type Expected, Refusal } from '../../../sim/model/reply.ts';
+import type { Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { type Expected, Refusal } from '../../../sim/database/model/reply.ts';
 import { expectLast, lastReply } from '../rigs/cases.ts';
 import { THREE_SHARDS } from '../rigs/cluster.ts';
 import { scene } from '../rigs/scene.ts';

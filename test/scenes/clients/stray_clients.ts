@@ -3,8 +3,8 @@
  * be disconnected if documented, and write nothing. Other clients probe each limit at its value and one above.
  */
 
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
-import type { Machine } from '../../../sim/world/machine.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import type { Machine } from '../../../sim/database/world/machine.ts';
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { clusterScene } from '../rigs/scene.ts';
 

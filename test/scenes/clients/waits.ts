@@ -1,10 +1,10 @@
 /** A command that waits is answered when it is due and no sooner, in its turn, and with the answer that names the cause. */
 
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { type Talk, withFields } from '../../../sim/explore/talks/talk.ts';
-import { ANY_ERROR } from '../../../sim/model/execute.ts';
-import { type Expected, Refusal } from '../../../sim/model/reply.ts';
-import { routesBetween } from '../../../sim/world/faults/faults.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { type Talk, withFields } from '../../../sim/database/explore/talks/talk.ts';
+import { ANY_ERROR } from '../../../sim/database/model/execute.ts';
+import { type Expected, Refusal } from '../../../sim/database/model/reply.ts';
+import { routesBetween } from '../../../sim/database/world/faults/faults.ts';
 import { ANY_LIST, ANYTHING, expectStrictly, NO_ERROR, query } from '../rigs/cases.ts';
 import { inject } from '../rigs/cluster.ts';
 import { send } from '../rigs/pipelines.ts';

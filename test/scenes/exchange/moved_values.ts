@@ -3,7 +3,7 @@
  * an RDB file and an export, also while a client changes them (`docs/import_export.md`).
  */
 
-import { wallMsOf } from '../../../sim/explore/talks/helpers/cluster.ts';
+import { wallMsOf } from '../../../sim/database/explore/talks/helpers/cluster.ts';
 import {
   type Exported,
   exchangeOf,
@@ -12,21 +12,21 @@ import {
   partsOfFile,
   runExport,
   textsOf,
-} from '../../../sim/explore/talks/helpers/exchange.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { between, satisfying, type Talk, withFields } from '../../../sim/explore/talks/talk.ts';
-import { stringOf } from '../../../sim/model/commands/payloads.ts';
+} from '../../../sim/database/explore/talks/helpers/exchange.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { between, satisfying, type Talk, withFields } from '../../../sim/database/explore/talks/talk.ts';
+import { stringOf } from '../../../sim/database/model/commands/payloads.ts';
 import {
   type Group,
   ID_MAX,
   type Id,
   SEQUENCES,
   type Stream,
-} from '../../../sim/model/commands/stream_content.ts';
-import { TimedFields, type Value } from '../../../sim/model/database.ts';
-import { compactString } from '../../../sim/model/rdb/packing.ts';
-import { isSoundDump } from '../../../sim/model/rdb/stream_check.ts';
-import { payloadOf, rdbFileOf, rdbValuesOf } from '../../../sim/model/rdb/values.ts';
+} from '../../../sim/database/model/commands/stream_content.ts';
+import { TimedFields, type Value } from '../../../sim/database/model/database.ts';
+import { compactString } from '../../../sim/database/model/rdb/packing.ts';
+import { isSoundDump } from '../../../sim/database/model/rdb/stream_check.ts';
+import { payloadOf, rdbFileOf, rdbValuesOf } from '../../../sim/database/model/rdb/values.ts';
 import {
   bytesOf,
   ErrorReply,
@@ -34,8 +34,8 @@ import {
   inAnyOrder,
   type Reply,
   textOf,
-} from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
+} from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
 import { isDisputed } from '../../../src/kinds/rdb/encode.ts';
 import { VALUE_WRITERS } from '../../../src/kinds/rdb/value_writers.ts';
 import { type Case, expectAll } from '../rigs/cases.ts';

@@ -3,11 +3,11 @@
  * names each loss and keeps the rest (`docs/move_from_redis.md`). RESTORE refuses the whole value (`docs/types/dump.md`).
  */
 
-import { partsOfFile, textsOf } from '../../../sim/explore/talks/helpers/exchange.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { between, type Talk, withFields } from '../../../sim/explore/talks/talk.ts';
-import { lengthOf, sealed, stringOf } from '../../../sim/model/commands/payloads.ts';
-import { ANY_ERROR } from '../../../sim/model/execute.ts';
+import { partsOfFile, textsOf } from '../../../sim/database/explore/talks/helpers/exchange.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { between, type Talk, withFields } from '../../../sim/database/explore/talks/talk.ts';
+import { lengthOf, sealed, stringOf } from '../../../sim/database/model/commands/payloads.ts';
+import { ANY_ERROR } from '../../../sim/database/model/execute.ts';
 import {
   bigEndian,
   compactString,
@@ -18,10 +18,17 @@ import {
   longLengthOf,
   ziplist,
   zipmap,
-} from '../../../sim/model/rdb/packing.ts';
-import { counted, moduleIdOf } from '../../../sim/model/rdb/values.ts';
-import { bytesOf, ErrorReply, type Expected, groupsOf, Refusal, textOf } from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
+} from '../../../sim/database/model/rdb/packing.ts';
+import { counted, moduleIdOf } from '../../../sim/database/model/rdb/values.ts';
+import {
+  bytesOf,
+  ErrorReply,
+  type Expected,
+  groupsOf,
+  Refusal,
+  textOf,
+} from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
 import { librariesOfPayload, payloadOfLibraries } from '../../../src/kinds/rdb/payload.ts';
 import { RdbError } from '../../../src/kinds/rdb/rdb_input.ts';
 import { isRdb } from '../../../src/kinds/rdb/read_rdb.ts';

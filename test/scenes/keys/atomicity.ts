@@ -1,11 +1,11 @@
 /** Scripts and transactions take effect once or not at all, in one shard or several: on a thread, at a limit, and before an upgrade. */
 
 import { createHash } from 'node:crypto';
-import { commandsOf } from '../../../sim/explore/talks/helpers/commands.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { fieldsOf, type Talk } from '../../../sim/explore/talks/talk.ts';
-import { Refusal } from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
+import { commandsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { fieldsOf, type Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { Refusal } from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
 import type { ScriptLimits } from '../../../src/kv/transactions/script_limits.ts';
 import { expectLast, lastReply } from '../rigs/cases.ts';
 import { THREE_SHARDS } from '../rigs/cluster.ts';

@@ -1,11 +1,11 @@
 /** JSON that the model does not draw: odd spellings, names and numbers, the corners of paths, and the limits (`docs/types/json.md`). */
 
 import { isDeepStrictEqual } from 'node:util';
-import { hasSetting } from '../../../sim/explore/run/settings.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { satisfying, type Talk } from '../../../sim/explore/talks/talk.ts';
-import { ANY_ERROR } from '../../../sim/model/execute.ts';
-import { type Expected, type Matcher, Refusal } from '../../../sim/model/reply.ts';
+import { hasSetting } from '../../../sim/database/explore/run/settings.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { satisfying, type Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { ANY_ERROR } from '../../../sim/database/model/execute.ts';
+import { type Expected, type Matcher, Refusal } from '../../../sim/database/model/reply.ts';
 import { comparableText, faultInRedis, isContainer, isJson } from '../../../src/kinds/json/whole_texts.ts';
 import { ANY_LIST, ANYTHING, type Case, expectAll } from '../rigs/cases.ts';
 import { type Place, type Scene, scene } from '../rigs/scene.ts';

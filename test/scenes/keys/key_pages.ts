@@ -1,9 +1,9 @@
 /** Lists buckets and keys whose names begin with each other or have extreme bytes, over several pages (`docs/commands.md`). */
 
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import type { Talk } from '../../../sim/explore/talks/talk.ts';
-import { ANY_ERROR } from '../../../sim/model/execute.ts';
-import { groupsOf, type Reply } from '../../../sim/model/reply.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import type { Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { ANY_ERROR } from '../../../sim/database/model/execute.ts';
+import { groupsOf, type Reply } from '../../../sim/database/model/reply.ts';
 import { type Case, expectAll } from '../rigs/cases.ts';
 import { type Check, type Place, type Scene, scene } from '../rigs/scene.ts';
 import { inOwnBucket } from '../rigs/scratch.ts';

@@ -1,9 +1,15 @@
 /** Keys that are long, alike or many, as patterns, transactions, feeds and the sweep see them. */
 
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { between, type Talk } from '../../../sim/explore/talks/talk.ts';
-import { ErrorReply, type Expected, inAnyOrder, Refusal, type Reply } from '../../../sim/model/reply.ts';
-import { slotOfKey } from '../../../sim/world/oracle/timeline.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { between, type Talk } from '../../../sim/database/explore/talks/talk.ts';
+import {
+  ErrorReply,
+  type Expected,
+  inAnyOrder,
+  Refusal,
+  type Reply,
+} from '../../../sim/database/model/reply.ts';
+import { slotOfKey } from '../../../sim/database/world/oracle/timeline.ts';
 import { expectLast, lastReply } from '../rigs/cases.ts';
 import { THREE_SHARDS } from '../rigs/cluster.ts';
 import { callsOf, scriptOf, transactionOf } from '../rigs/pipelines.ts';

@@ -3,9 +3,9 @@
  * delete and name a damaged one, or leave one whose reads agree with each other. The records lie in memory, apart from the cluster.
  */
 
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import type { Talk } from '../../../sim/explore/talks/talk.ts';
-import { bytesOf, groupsOf, textOf } from '../../../sim/model/reply.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import type { Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { bytesOf, groupsOf, textOf } from '../../../sim/database/model/reply.ts';
 import { assert } from '../../../src/base/assert.ts';
 import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { repairCollections } from '../../../src/kinds/repair_collections.ts';

@@ -3,18 +3,18 @@
  * write, and soon restores the state. Its commands have edge values, and options in any order, repeated, or spoiled.
  */
 
+import { commandsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import type { Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { COMMON_SLOTS, type Draws } from '../../../sim/database/model/command.ts';
+import { TRANSFERS } from '../../../sim/database/model/commands/keys.ts';
+import { membersOf } from '../../../sim/database/model/commands/members.ts';
+import type { Stored } from '../../../sim/database/model/database.ts';
+import { ANY_ERROR } from '../../../sim/database/model/execute.ts';
+import { Refusal, shapeOf, UNPARSABLE } from '../../../sim/database/model/reply.ts';
+import { reworded } from '../../../sim/database/model/reworded.ts';
+import { KEY_SLOTS, type Words } from '../../../sim/database/model/syntax.ts';
+import { parse, type Row, TABLE, tryToParse } from '../../../sim/database/model/table.ts';
 import type { SimRandom } from '../../../sim/env/random.ts';
-import { commandsOf } from '../../../sim/explore/talks/helpers/commands.ts';
-import type { Talk } from '../../../sim/explore/talks/talk.ts';
-import { COMMON_SLOTS, type Draws } from '../../../sim/model/command.ts';
-import { TRANSFERS } from '../../../sim/model/commands/keys.ts';
-import { membersOf } from '../../../sim/model/commands/members.ts';
-import type { Stored } from '../../../sim/model/database.ts';
-import { ANY_ERROR } from '../../../sim/model/execute.ts';
-import { Refusal, shapeOf, UNPARSABLE } from '../../../sim/model/reply.ts';
-import { reworded } from '../../../sim/model/reworded.ts';
-import { KEY_SLOTS, type Words } from '../../../sim/model/syntax.ts';
-import { parse, type Row, TABLE, tryToParse } from '../../../sim/model/table.ts';
 import { type Mirror, type Plan, withMirror } from '../rigs/mirror.ts';
 import { scene } from '../rigs/scene.ts';
 import { LARGE_STATES, STATES, type State, TIME_SLOTS } from '../rigs/sweep_states.ts';

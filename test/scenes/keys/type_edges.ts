@@ -1,14 +1,14 @@
 /** What the data types promise at sizes, limits and words that neither drawn commands nor sweeps reach. */
 
-import { VALUE_BYTES } from '../../../sim/explore/run/settings.ts';
-import { commandsOf } from '../../../sim/explore/talks/helpers/commands.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { between, withFields } from '../../../sim/explore/talks/talk.ts';
-import { membersOf } from '../../../sim/model/commands/members.ts';
-import { denseSketch, sketchWith } from '../../../sim/model/commands/sketch_bytes.ts';
-import { estimate, REGISTERS } from '../../../sim/model/commands/sketches.ts';
-import { littleEndian } from '../../../sim/model/rdb/packing.ts';
-import { groupsOf, inAnyOrder, type Reply } from '../../../sim/model/reply.ts';
+import { VALUE_BYTES } from '../../../sim/database/explore/run/settings.ts';
+import { commandsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { between, withFields } from '../../../sim/database/explore/talks/talk.ts';
+import { membersOf } from '../../../sim/database/model/commands/members.ts';
+import { denseSketch, sketchWith } from '../../../sim/database/model/commands/sketch_bytes.ts';
+import { estimate, REGISTERS } from '../../../sim/database/model/commands/sketches.ts';
+import { littleEndian } from '../../../sim/database/model/rdb/packing.ts';
+import { groupsOf, inAnyOrder, type Reply } from '../../../sim/database/model/reply.ts';
 import { FAR_MS, HOUR_MS, type Mirror, withMirror } from '../rigs/mirror.ts';
 import { scene } from '../rigs/scene.ts';
 import { STATES } from '../rigs/sweep_states.ts';

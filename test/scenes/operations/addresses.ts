@@ -1,9 +1,9 @@
 /** Sends MEMBER ADD with addresses as operators type them. Each must be refused with its cause. */
 
-import { describeAnswer } from '../../../sim/spec/answer.ts';
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
-import type { Machine } from '../../../sim/world/machine.ts';
-import { PORT } from '../../../sim/world/members.ts';
+import { describeAnswer } from '../../../sim/database/spec/answer.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import type { Machine } from '../../../sim/database/world/machine.ts';
+import { PORT } from '../../../sim/database/world/members.ts';
 import { atLeaderAndFollower } from '../rigs/scene.ts';
 
 /** Invalid addresses, with the part of the error that names the cause. */

@@ -1,9 +1,9 @@
 /** Which writes may use the reserve of a full disk, by the table in docs/troubleshooting.md. */
 
-import { commandsOf, type Pipeline } from '../../../sim/explore/talks/helpers/commands.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import type { Talk } from '../../../sim/explore/talks/talk.ts';
-import { Refusal } from '../../../sim/model/reply.ts';
+import { commandsOf, type Pipeline } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import type { Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { Refusal } from '../../../sim/database/model/reply.ts';
 import { expectLast, lastReply, NO_ERROR } from '../rigs/cases.ts';
 import { callsOf, scriptOf, transactionOf } from '../rigs/pipelines.ts';
 import { scene } from '../rigs/scene.ts';

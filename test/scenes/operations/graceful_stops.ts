@@ -3,10 +3,10 @@
  * before their connections end, no write gets an unknown outcome, and clients elsewhere notice nothing.
  */
 
-import { SCRATCH, type Talk } from '../../../sim/explore/talks/talk.ts';
-import { describe, ErrorReply, matches, Refusal, type Reply } from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
-import type { Machine } from '../../../sim/world/machine.ts';
+import { SCRATCH, type Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { describe, ErrorReply, matches, Refusal, type Reply } from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
+import type { Machine } from '../../../sim/database/world/machine.ts';
 import { type Place, type Scene, scene } from '../rigs/scene.ts';
 
 const STOPPING = new Refusal('the node is stopping');

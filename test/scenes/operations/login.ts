@@ -3,10 +3,10 @@
  * It must admit no unauthorized client, even after restarting alone. A node without the secret gets no data.
  */
 
-import { type Answer, describeAnswer, isRefusal, refused } from '../../../sim/spec/answer.ts';
-import { type Caller, CLOSED } from '../../../sim/trials/cluster/caller.ts';
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
-import type { Machine } from '../../../sim/world/machine.ts';
+import { type Answer, describeAnswer, isRefusal, refused } from '../../../sim/database/spec/answer.ts';
+import { type Caller, CLOSED } from '../../../sim/database/trials/cluster/caller.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import type { Machine } from '../../../sim/database/world/machine.ts';
 import type { SecurityOptions } from '../../../src/server/options/security.ts';
 import { clusterScene } from '../rigs/scene.ts';
 import { FAILURE_MS } from './passwords.ts';

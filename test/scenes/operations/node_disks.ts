@@ -1,8 +1,8 @@
 /** What a node does and reports when its disk is full or sick, or its directory is unfit (docs/troubleshooting.md). */
 
-import { between, textLike } from '../../../sim/explore/talks/talk.ts';
-import { Refusal } from '../../../sim/model/reply.ts';
-import { DATA } from '../../../sim/world/lifecycle.ts';
+import { between, textLike } from '../../../sim/database/explore/talks/talk.ts';
+import { Refusal } from '../../../sim/database/model/reply.ts';
+import { DATA } from '../../../sim/database/world/lifecycle.ts';
 import type { Case } from '../rigs/cases.ts';
 import { type Installation, installing } from '../rigs/installation.ts';
 

@@ -1,10 +1,10 @@
 /** Whom each port of a node admits, and where it sends clients (docs/security.md, and "Sentinel" in docs/redis.md). */
 
-import { PORTS } from '../../../sim/explore/run/settings.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { ANY_COUNT, between, textLike, withFields } from '../../../sim/explore/talks/talk.ts';
-import { ANY_ERROR } from '../../../sim/model/execute.ts';
-import { inAnyOrder, Refusal } from '../../../sim/model/reply.ts';
+import { PORTS } from '../../../sim/database/explore/run/settings.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { ANY_COUNT, between, textLike, withFields } from '../../../sim/database/explore/talks/talk.ts';
+import { ANY_ERROR } from '../../../sim/database/model/execute.ts';
+import { inAnyOrder, Refusal } from '../../../sim/database/model/reply.ts';
 import type { Case } from '../rigs/cases.ts';
 import { type Installation, installing } from '../rigs/installation.ts';
 

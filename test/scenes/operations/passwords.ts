@@ -1,9 +1,9 @@
 /** Changes a user's passwords by every kind of rule, and tries to log in after each change (docs/security.md). */
 
 import { createHash } from 'node:crypto';
-import { refused } from '../../../sim/spec/answer.ts';
-import type { Caller } from '../../../sim/trials/cluster/caller.ts';
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
+import { refused } from '../../../sim/database/spec/answer.ts';
+import type { Caller } from '../../../sim/database/trials/cluster/caller.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
 import { clusterScene } from '../rigs/scene.ts';
 
 export const FAILURE_MS = 250;

@@ -1,7 +1,7 @@
 /** Nodes name each problem between them while it lasts, with its cause, and log its end (docs/troubleshooting.md, "Events"). */
 
-import { between, textLike } from '../../../sim/explore/talks/talk.ts';
-import { Refusal } from '../../../sim/model/reply.ts';
+import { between, textLike } from '../../../sim/database/explore/talks/talk.ts';
+import { Refusal } from '../../../sim/database/model/reply.ts';
 import type { Stage } from '../../../src/server/options/security.ts';
 import { addressOf, type Installation, installing, type Options } from '../rigs/installation.ts';
 

@@ -1,9 +1,9 @@
 /** An operator asks for splits and moves. Once SHARD STATUS says that they are done, the shards must be as asked. */
 
-import { shardsOf } from '../../../sim/explore/talks/helpers/cluster.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { between, type Talk, textLike, withFields } from '../../../sim/explore/talks/talk.ts';
-import { inAnyOrder, matches, Refusal } from '../../../sim/model/reply.ts';
+import { shardsOf } from '../../../sim/database/explore/talks/helpers/cluster.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { between, type Talk, textLike, withFields } from '../../../sim/database/explore/talks/talk.ts';
+import { inAnyOrder, matches, Refusal } from '../../../sim/database/model/reply.ts';
 import { SLOTS } from '../../../src/codec/slots.ts';
 import { meetScriptLimits, moveToThread } from '../keys/atomicity.ts';
 import { changesSince, feedPosition } from '../keys/key_space.ts';

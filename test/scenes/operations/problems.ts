@@ -5,11 +5,11 @@
  * Finally all nodes stop gracefully while clients wait on feeds. Every client must get a reply, and nothing may leak.
  */
 
+import { type Answer, answerOfReply } from '../../../sim/database/spec/answer.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import type { Machine } from '../../../sim/database/world/machine.ts';
+import { PORT } from '../../../sim/database/world/members.ts';
 import { SimProcess } from '../../../sim/env/process.ts';
-import { type Answer, answerOfReply } from '../../../sim/spec/answer.ts';
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
-import type { Machine } from '../../../sim/world/machine.ts';
-import { PORT } from '../../../sim/world/members.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { storeKey } from '../../../src/kv/records/key_space.ts';
 import { encodeStored, NEVER } from '../../../src/kv/records/stored_value.ts';

@@ -1,7 +1,7 @@
 /** The steps of docs/operations.md, "Upgrade", and what each node reports and refuses between them. */
 
-import { textLike } from '../../../sim/explore/talks/talk.ts';
-import { Refusal } from '../../../sim/model/reply.ts';
+import { textLike } from '../../../sim/database/explore/talks/talk.ts';
+import { Refusal } from '../../../sim/database/model/reply.ts';
 import { PEER_REVISION, UNMARKED_REVISION } from '../../../src/base/peer_revision.ts';
 import type { Case } from '../rigs/cases.ts';
 import { type Installation, installing, type Options } from '../rigs/installation.ts';

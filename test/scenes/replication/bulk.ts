@@ -4,11 +4,11 @@
  * both directions.
  */
 
+import { type Answer, answerOfResult, isRefusal } from '../../../sim/database/spec/answer.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import { compareReplicas } from '../../../sim/database/world/checks/replica_equality.ts';
+import type { Machine } from '../../../sim/database/world/machine.ts';
 import type { SimRandom } from '../../../sim/env/random.ts';
-import { type Answer, answerOfResult, isRefusal } from '../../../sim/spec/answer.ts';
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
-import { compareReplicas } from '../../../sim/world/checks/replica_equality.ts';
-import type { Machine } from '../../../sim/world/machine.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Request } from '../../../src/kv/requests/request.ts';
 import { clusterScene } from '../rigs/scene.ts';

@@ -1,9 +1,9 @@
 /** Drills in which a leader is lost: the writes in flight, the cluster's time, and the service while that node stays away. */
 
-import { leaderOfKey } from '../../../sim/explore/talks/helpers/cluster.ts';
-import { between } from '../../../sim/explore/talks/talk.ts';
-import { describe, type Expected, matches, type Reply } from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
+import { leaderOfKey } from '../../../sim/database/explore/talks/helpers/cluster.ts';
+import { between } from '../../../sim/database/explore/talks/talk.ts';
+import { describe, type Expected, matches, type Reply } from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
 import { type Drill, drill, NODES, othersThan } from '../rigs/drill.ts';
 import { send } from '../rigs/pipelines.ts';
 

@@ -3,7 +3,7 @@
  * The fetch must go on after each, and must end although its source stays down. No read may show anything wrong meanwhile.
  */
 
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
 import type { Replica } from '../../../src/replica/replica.ts';
 import { type Drill, drill, NODES, othersThan, PATIENCE_MS, RETRY_MS } from '../rigs/drill.ts';
 import { send } from '../rigs/pipelines.ts';

@@ -3,8 +3,8 @@
  * keep its term, and every node must keep answering short reads. No read may see part of a long write.
  */
 
-import { answerOfReply, describeAnswer } from '../../../sim/spec/answer.ts';
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
+import { answerOfReply, describeAnswer } from '../../../sim/database/spec/answer.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
 import { clusterScene } from '../rigs/scene.ts';
 
 /** The simulated CPU time per record: twice what `src/kv/slices.ts` assumes. */

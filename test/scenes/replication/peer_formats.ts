@@ -4,7 +4,7 @@
  */
 
 import { inspect, isDeepStrictEqual } from 'node:util';
-import type { Talk } from '../../../sim/explore/talks/talk.ts';
+import type { Talk } from '../../../sim/database/explore/talks/talk.ts';
 import { concatBytes } from '../../../src/codec/bytes.ts';
 import { packIntoSharedBuffer } from '../../../src/codec/message_pack.ts';
 import { unpack } from '../../../src/codec/message_pack_reader.ts';

@@ -1,10 +1,10 @@
 /** The entries in a log: WATCH must see those that are not applied yet, and the applied ones must not fill the disk. */
 
+import { commandsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { SCRATCH, type Talk } from '../../../sim/database/explore/talks/talk.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
 import { fileKindOf } from '../../../sim/env/disk/file_kind.ts';
-import { commandsOf } from '../../../sim/explore/talks/helpers/commands.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { SCRATCH, type Talk } from '../../../sim/explore/talks/talk.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
 import { NO_ERROR } from '../rigs/cases.ts';
 import { PATIENCE_MS } from '../rigs/drill.ts';
 import { send } from '../rigs/pipelines.ts';

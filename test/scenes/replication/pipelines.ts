@@ -4,11 +4,11 @@
  * saw writes that never commit, or miss those of the next leader.
  */
 
+import { type Answer, describeAnswer, isRefusal } from '../../../sim/database/spec/answer.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import { CLUSTER_TUNING } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import type { Machine } from '../../../sim/database/world/machine.ts';
 import type { SimRandom } from '../../../sim/env/random.ts';
-import { type Answer, describeAnswer, isRefusal } from '../../../sim/spec/answer.ts';
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
-import { CLUSTER_TUNING } from '../../../sim/trials/cluster/cluster_run.ts';
-import type { Machine } from '../../../sim/world/machine.ts';
 import { FIRST_GROUP } from '../../../src/server/options/node_options.ts';
 import { clusterScene } from '../rigs/scene.ts';
 

@@ -3,7 +3,7 @@
  * disconnected client's writes never take effect later. A long pipeline, sent as by `nc -N`, survives a failover.
  */
 
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { DEFAULT_TIMEOUTS } from '../../../src/server/options/node_options.ts';
 import type { Scene } from '../rigs/scene.ts';

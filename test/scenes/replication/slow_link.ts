@@ -4,8 +4,8 @@
  * may take much longer than the bandwidth requires.
  */
 
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
-import type { Machine } from '../../../sim/world/machine.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import type { Machine } from '../../../sim/database/world/machine.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Request } from '../../../src/kv/requests/request.ts';
 import type { Result } from '../../../src/kv/requests/result.ts';

@@ -1,7 +1,7 @@
 /** A node's reports agree to the last figure with what its only clients have done (docs/monitoring.md). */
 
-import { wallMsOf } from '../../../sim/explore/talks/helpers/cluster.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
+import { wallMsOf } from '../../../sim/database/explore/talks/helpers/cluster.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
 import {
   ANY_COUNT,
   between,
@@ -9,10 +9,10 @@ import {
   type Talk,
   textLike,
   withFields,
-} from '../../../sim/explore/talks/talk.ts';
-import { ANY_ERROR, DENIED } from '../../../sim/model/execute.ts';
-import { bytesOf, type Expected, groupsOf, Refusal, type Reply } from '../../../sim/model/reply.ts';
-import { encode } from '../../../sim/world/audit/wire.ts';
+} from '../../../sim/database/explore/talks/talk.ts';
+import { ANY_ERROR, DENIED } from '../../../sim/database/model/execute.ts';
+import { bytesOf, type Expected, groupsOf, Refusal, type Reply } from '../../../sim/database/model/reply.ts';
+import { encode } from '../../../sim/database/world/audit/wire.ts';
 import { ANYTHING, expectStrictly, query } from '../rigs/cases.ts';
 import { inject } from '../rigs/cluster.ts';
 import { send } from '../rigs/pipelines.ts';

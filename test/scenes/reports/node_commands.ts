@@ -1,10 +1,10 @@
 /** Checks the commands that a node answers by itself (docs/redis.md), and that each command's help matches its arity. */
 
-import { type Answer, describeAnswer } from '../../../sim/spec/answer.ts';
-import { CLOSED } from '../../../sim/trials/cluster/caller.ts';
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
-import type { Machine } from '../../../sim/world/machine.ts';
-import { PORT } from '../../../sim/world/members.ts';
+import { type Answer, describeAnswer } from '../../../sim/database/spec/answer.ts';
+import { CLOSED } from '../../../sim/database/trials/cluster/caller.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import type { Machine } from '../../../sim/database/world/machine.ts';
+import { PORT } from '../../../sim/database/world/members.ts';
 import { COMMAND_TABLE } from '../../../src/server/features/command_table.ts';
 import { atLeaderAndFollower, clusterScene } from '../rigs/scene.ts';
 

@@ -1,8 +1,8 @@
 /** Sends known commands to a node, and compares INFO's counters, the latency histogram and the slow log with them. */
 
-import { type Answer, describeAnswer, refused } from '../../../sim/spec/answer.ts';
-import type { ClusterRun } from '../../../sim/trials/cluster/cluster_run.ts';
-import type { Machine } from '../../../sim/world/machine.ts';
+import { type Answer, describeAnswer, refused } from '../../../sim/database/spec/answer.ts';
+import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
+import type { Machine } from '../../../sim/database/world/machine.ts';
 import { atLeaderAndFollower } from '../rigs/scene.ts';
 
 export const SCENES = atLeaderAndFollower('INFO and the slow log count known commands', checkStatistics);

@@ -5,10 +5,10 @@ import {
   commandsOf,
   type Pipeline,
   wordsOf,
-} from '../../../sim/explore/talks/helpers/commands.ts';
-import { INTERRUPTED, satisfying, type Talk } from '../../../sim/explore/talks/talk.ts';
-import { ErrorReply, type Expected, Refusal, type Reply } from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
+} from '../../../sim/database/explore/talks/helpers/commands.ts';
+import { INTERRUPTED, satisfying, type Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { ErrorReply, type Expected, Refusal, type Reply } from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
 
 export type Case = readonly [command: Command, expected: Expected];
 

@@ -1,7 +1,7 @@
 /** Shapes the cluster of a scene, and harms it. */
 
-import type { Talk } from '../../../sim/explore/talks/talk.ts';
-import { type FaultAction, isFault } from '../../../sim/world/faults/faults.ts';
+import type { Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { type FaultAction, isFault } from '../../../sim/database/world/faults/faults.ts';
 
 /** The keys `b`, `c` and `a` lie in these three shards, in that order. */
 export const THREE_SHARDS = [5000, 12_000];

@@ -3,13 +3,13 @@
  * since healing would hide a recovery that waits for the wrong node.
  */
 
-import type { Line } from '../../../sim/explore/run/line.ts';
-import { INTERRUPTED, SCRATCH, type Talk } from '../../../sim/explore/talks/talk.ts';
-import { describe, ErrorReply, type Expected, type Reply } from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
-import { outcomeOfError } from '../../../sim/world/audit/outcome.ts';
-import type { FaultAction, Route } from '../../../sim/world/faults/faults.ts';
-import type { World } from '../../../sim/world/world.ts';
+import type { Line } from '../../../sim/database/explore/run/line.ts';
+import { INTERRUPTED, SCRATCH, type Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { describe, ErrorReply, type Expected, type Reply } from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
+import { outcomeOfError } from '../../../sim/database/world/audit/outcome.ts';
+import type { FaultAction, Route } from '../../../sim/database/world/faults/faults.ts';
+import type { World } from '../../../sim/database/world/world.ts';
 import type { Replica } from '../../../src/replica/replica.ts';
 import { inject } from './cluster.ts';
 import { send } from './pipelines.ts';

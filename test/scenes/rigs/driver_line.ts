@@ -1,10 +1,17 @@
 /** A visit's connection in the driver protocol. No engine hides an error from it, repeats its calls or gives credit for it. */
 
+import { type Command, wordsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import { between } from '../../../sim/database/explore/talks/talk.ts';
+import {
+  bytesOf,
+  ErrorReply,
+  type Expected,
+  Refusal,
+  type Reply,
+  textOf,
+} from '../../../sim/database/model/reply.ts';
+import { encode } from '../../../sim/database/world/audit/wire.ts';
 import type { Endpoint } from '../../../sim/env/network/endpoint.ts';
-import { type Command, wordsOf } from '../../../sim/explore/talks/helpers/commands.ts';
-import { between } from '../../../sim/explore/talks/talk.ts';
-import { bytesOf, ErrorReply, type Expected, Refusal, type Reply, textOf } from '../../../sim/model/reply.ts';
-import { encode } from '../../../sim/world/audit/wire.ts';
 import type { Fields, OperationInit } from '../../../src/client/driver/engine/requests.ts';
 import {
   ChangeType,

@@ -3,6 +3,23 @@
  * wrong ones, which the checks of a simulated world would not accept. So it has its own time and network.
  */
 
+import { RespReader } from '../../../sim/database/explore/run/resp_reader.ts';
+import { type Command, wordsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import {
+  fieldsOf,
+  INTERRUPTED,
+  type Talk,
+  textLike,
+  withFields,
+} from '../../../sim/database/explore/talks/talk.ts';
+import { bytesOf, type Expected, matches, type Reply } from '../../../sim/database/model/reply.ts';
+import { encode } from '../../../sim/database/world/audit/wire.ts';
+import { hostOf } from '../../../sim/database/world/faults/faults.ts';
+import { DATA } from '../../../sim/database/world/lifecycle.ts';
+import { type Machine, makeMachine } from '../../../sim/database/world/machine.ts';
+import { PORT } from '../../../sim/database/world/members.ts';
+import { PLAIN_SURROUNDINGS } from '../../../sim/database/world/options.ts';
 import type { Endpoint } from '../../../sim/env/network/endpoint.ts';
 import { SimNetwork } from '../../../sim/env/network.ts';
 import { SimProcess } from '../../../sim/env/process.ts';
@@ -10,17 +27,6 @@ import type { SimRandom } from '../../../sim/env/random.ts';
 import { Scheduler } from '../../../sim/env/scheduler.ts';
 import { simSecrets } from '../../../sim/env/secrets.ts';
 import { Trace } from '../../../sim/env/trace.ts';
-import { RespReader } from '../../../sim/explore/run/resp_reader.ts';
-import { type Command, wordsOf } from '../../../sim/explore/talks/helpers/commands.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { fieldsOf, INTERRUPTED, type Talk, textLike, withFields } from '../../../sim/explore/talks/talk.ts';
-import { bytesOf, type Expected, matches, type Reply } from '../../../sim/model/reply.ts';
-import { encode } from '../../../sim/world/audit/wire.ts';
-import { hostOf } from '../../../sim/world/faults/faults.ts';
-import { DATA } from '../../../sim/world/lifecycle.ts';
-import { type Machine, makeMachine } from '../../../sim/world/machine.ts';
-import { PORT } from '../../../sim/world/members.ts';
-import { PLAIN_SURROUNDINGS } from '../../../sim/world/options.ts';
 import { setRareProbe } from '../../../src/base/rare.ts';
 import { setWitness } from '../../../src/base/witness.ts';
 import type { LogFields } from '../../../src/io/logger.ts';

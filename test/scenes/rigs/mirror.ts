@@ -5,14 +5,21 @@
  * an answer that depends on the clock may be off by the time that has passed.
  */
 
-import { commandsOf } from '../../../sim/explore/talks/helpers/commands.ts';
-import { ANY_COUNT, SCRATCH, type Talk } from '../../../sim/explore/talks/talk.ts';
-import { sketchWith } from '../../../sim/model/commands/sketch_bytes.ts';
-import { Draft, nameOf, type Stored, TIMELESS } from '../../../sim/model/database.ts';
-import { execute } from '../../../sim/model/execute.ts';
-import { describe, type Expected, Matcher, matches, Refusal, type Reply } from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
-import { dumpOf, parse } from '../../../sim/model/table.ts';
+import { commandsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import { ANY_COUNT, SCRATCH, type Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { sketchWith } from '../../../sim/database/model/commands/sketch_bytes.ts';
+import { Draft, nameOf, type Stored, TIMELESS } from '../../../sim/database/model/database.ts';
+import { execute } from '../../../sim/database/model/execute.ts';
+import {
+  describe,
+  type Expected,
+  Matcher,
+  matches,
+  Refusal,
+  type Reply,
+} from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
+import { dumpOf, parse } from '../../../sim/database/model/table.ts';
 
 export const HOUR_MS = 3_600_000;
 /** Times from here on were given absolutely, and must come back exactly. */

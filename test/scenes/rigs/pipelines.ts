@@ -1,14 +1,14 @@
 /** Short ways to send pipelines, and to write transactions and scripts. */
 
-import type { Line } from '../../../sim/explore/run/line.ts';
+import type { Line } from '../../../sim/database/explore/run/line.ts';
 import {
   type Command,
   commandsOf,
   type Pipeline,
   wordsOf,
-} from '../../../sim/explore/talks/helpers/commands.ts';
-import type { Reply } from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
+} from '../../../sim/database/explore/talks/helpers/commands.ts';
+import type { Reply } from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
 
 /** Does not wait. The result grows as the replies arrive. */
 export function send(line: Line, ...commands: readonly Command[]): Reply[] {

@@ -3,19 +3,19 @@
  * new cluster. Scenes do not import Vitest, so that hunts of planted bugs and the explorer's count of branches can play them too.
  */
 
-import { playSteps } from '../../../sim/explore/run/short_run.ts';
-import type { Scene } from '../../../sim/explore/scene_files.ts';
-import type { Setup } from '../../../sim/explore/short_scenario.ts';
-import { Talk } from '../../../sim/explore/talks/talk.ts';
-import { Arguments } from '../../../sim/model/syntax.ts';
+import { playSteps } from '../../../sim/database/explore/run/short_run.ts';
+import type { Scene } from '../../../sim/database/explore/scene_files.ts';
+import type { Setup } from '../../../sim/database/explore/short_scenario.ts';
+import { Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { Arguments } from '../../../sim/database/model/syntax.ts';
 import {
   type Changes,
   CLUSTER_TUNING,
   type ClusterRun,
   runOnCluster,
-} from '../../../sim/trials/cluster/cluster_run.ts';
-import type { Machine } from '../../../sim/world/machine.ts';
-import type { Failure } from '../../../sim/world/result.ts';
+} from '../../../sim/database/trials/cluster/cluster_run.ts';
+import type { Machine } from '../../../sim/database/world/machine.ts';
+import type { Failure } from '../../../sim/database/world/result.ts';
 import { DEFAULT_TIMING } from '../../../src/raft/core.ts';
 import { DEFAULT_TIMEOUTS } from '../../../src/server/options/node_options.ts';
 

@@ -1,8 +1,8 @@
 /** A **solo** is a scene whose counts and times are exact. Its clients use an empty database, and no other is connected. */
 
-import type { Command } from '../../../sim/explore/talks/helpers/commands.ts';
-import type { Talk } from '../../../sim/explore/talks/talk.ts';
-import { type Expected, matches, type Reply } from '../../../sim/model/reply.ts';
+import type { Command } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import type { Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { type Expected, matches, type Reply } from '../../../sim/database/model/reply.ts';
 import { expectStrictly } from './cases.ts';
 import { send } from './pipelines.ts';
 import { type Check, type Place, type Scene, scene } from './scene.ts';

@@ -1,8 +1,8 @@
 /** The states that sweeps start from, and the words at the edges of each family's slots. */
 
-import type { Slots } from '../../../sim/model/command.ts';
-import { STREAMS } from '../../../sim/model/commands/streams.ts';
-import { EDGE_INTEGERS } from '../../../sim/model/edges.ts';
+import type { Slots } from '../../../sim/database/model/command.ts';
+import { STREAMS } from '../../../sim/database/model/commands/streams.ts';
+import { EDGE_INTEGERS } from '../../../sim/database/model/edges.ts';
 import { FAR_MS, HOUR_MS } from './mirror.ts';
 import { series } from './tables.ts';
 

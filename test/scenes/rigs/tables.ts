@@ -1,7 +1,7 @@
 /** Builds the lists and tables that scenes send and expect. */
 
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { textOf } from '../../../sim/model/reply.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { textOf } from '../../../sim/database/model/reply.ts';
 
 export function numbered(prefix: string, count: number): string[] {
   return times(count, (at) => `${prefix}${at}`);

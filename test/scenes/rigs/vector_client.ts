@@ -1,13 +1,19 @@
 /** A client of the scenes about vectors, and its model of one vector set or one index over JSON values. */
 
+import { SPREAD_MS } from '../../../sim/database/explore/talks/helpers/cluster.ts';
+import { type Command, wordsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { fieldsOf, satisfying, type Talk, withFields } from '../../../sim/database/explore/talks/talk.ts';
+import { about, scoreOf, type Vector } from '../../../sim/database/model/commands/vector_search.ts';
+import {
+  type Expected,
+  groupsOf,
+  type Matcher,
+  matches,
+  type Reply,
+} from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { SPREAD_MS } from '../../../sim/explore/talks/helpers/cluster.ts';
-import { type Command, wordsOf } from '../../../sim/explore/talks/helpers/commands.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { fieldsOf, satisfying, type Talk, withFields } from '../../../sim/explore/talks/talk.ts';
-import { about, scoreOf, type Vector } from '../../../sim/model/commands/vector_search.ts';
-import { type Expected, groupsOf, type Matcher, matches, type Reply } from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
 import { type Case, expectAll } from './cases.ts';
 import type { Check } from './scene.ts';
 import { numbers } from './tables.ts';

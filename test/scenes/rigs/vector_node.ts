@@ -1,5 +1,13 @@
 /** A node beside the world, with its own time and disk. A scene may stall its vector workers, damage it and restart it. */
 
+import { RespReader } from '../../../sim/database/explore/run/resp_reader.ts';
+import { bytesOf, type Reply } from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
+import { WORKER_FAILURE } from '../../../sim/database/world/audit/sim_workers.ts';
+import { encode } from '../../../sim/database/world/audit/wire.ts';
+import { unobserved } from '../../../sim/database/world/checks/power_cut.ts';
+import { DATA } from '../../../sim/database/world/lifecycle.ts';
+import { PORT } from '../../../sim/database/world/members.ts';
 import { SimClock } from '../../../sim/env/clock.ts';
 import { SimDisk } from '../../../sim/env/disk.ts';
 import { SimNetwork } from '../../../sim/env/network.ts';
@@ -7,14 +15,6 @@ import { SimProcess } from '../../../sim/env/process.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { Scheduler } from '../../../sim/env/scheduler.ts';
 import { Trace } from '../../../sim/env/trace.ts';
-import { RespReader } from '../../../sim/explore/run/resp_reader.ts';
-import { bytesOf, type Reply } from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
-import { WORKER_FAILURE } from '../../../sim/world/audit/sim_workers.ts';
-import { encode } from '../../../sim/world/audit/wire.ts';
-import { unobserved } from '../../../sim/world/checks/power_cut.ts';
-import { DATA } from '../../../sim/world/lifecycle.ts';
-import { PORT } from '../../../sim/world/members.ts';
 import type { LogFields } from '../../../src/io/logger.ts';
 import { Node } from '../../../src/server/node/node.ts';
 import { CLIENT_BYTES_MIN, memoryPlan } from '../../../src/server/options/memory_plan.ts';

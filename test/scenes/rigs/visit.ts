@@ -1,16 +1,16 @@
 /** A **visit** is a scene with a bucket, a user, channels and raw connections of its own. It knows exactly what each must receive. */
 
+import { RespReader } from '../../../sim/database/explore/run/resp_reader.ts';
+import { PORTS } from '../../../sim/database/explore/run/settings.ts';
+import type { Entrance } from '../../../sim/database/explore/short_scenario.ts';
+import { SPREAD_MS } from '../../../sim/database/explore/talks/helpers/cluster.ts';
+import { type Command, wordsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import { Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { bytesOf, type Expected, type Reply } from '../../../sim/database/model/reply.ts';
+import { PROXY_HOST } from '../../../sim/database/world/audit/sim_proxy.ts';
+import { encode } from '../../../sim/database/world/audit/wire.ts';
+import { hostOf } from '../../../sim/database/world/faults/faults.ts';
 import type { Endpoint } from '../../../sim/env/network/endpoint.ts';
-import { RespReader } from '../../../sim/explore/run/resp_reader.ts';
-import { PORTS } from '../../../sim/explore/run/settings.ts';
-import type { Entrance } from '../../../sim/explore/short_scenario.ts';
-import { SPREAD_MS } from '../../../sim/explore/talks/helpers/cluster.ts';
-import { type Command, wordsOf } from '../../../sim/explore/talks/helpers/commands.ts';
-import { Talk } from '../../../sim/explore/talks/talk.ts';
-import { bytesOf, type Expected, type Reply } from '../../../sim/model/reply.ts';
-import { PROXY_HOST } from '../../../sim/world/audit/sim_proxy.ts';
-import { encode } from '../../../sim/world/audit/wire.ts';
-import { hostOf } from '../../../sim/world/faults/faults.ts';
 import type { ConnectionHandler } from '../../../src/io/network.ts';
 import { type Case, expectAll } from './cases.ts';
 import { type Place, type Scene, scene } from './scene.ts';

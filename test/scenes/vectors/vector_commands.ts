@@ -1,18 +1,24 @@
 /** Tables of vector commands with uncommon arguments: limits, spellings, filters, projections, and the records of an export. */
 
-import { wordsOf } from '../../../sim/explore/talks/helpers/commands.ts';
+import { wordsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
 import {
   type Exported,
   objectOfLine,
   readReplyOf,
   runExport,
   textsOf,
-} from '../../../sim/explore/talks/helpers/exchange.ts';
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { between, SCRATCH, satisfying, textLike, withFields } from '../../../sim/explore/talks/talk.ts';
-import { about } from '../../../sim/model/commands/vector_search.ts';
-import { bytesOf, type Reply, textOf } from '../../../sim/model/reply.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
+} from '../../../sim/database/explore/talks/helpers/exchange.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import {
+  between,
+  SCRATCH,
+  satisfying,
+  textLike,
+  withFields,
+} from '../../../sim/database/explore/talks/talk.ts';
+import { about } from '../../../sim/database/model/commands/vector_search.ts';
+import { bytesOf, type Reply, textOf } from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
 import { toError } from '../../../src/base/errors.ts';
 import { importCommand } from '../../../src/kinds/vector_set/exchange_records.ts';
 import { exportSet } from '../../../src/kinds/vector_set/export.ts';

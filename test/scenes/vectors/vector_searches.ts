@@ -1,6 +1,6 @@
 /** Searches agree with a model all through the life of a set or an index: while its index lags, at rest, and across rebuilds. */
 
-import { between, withFields } from '../../../sim/explore/talks/talk.ts';
+import { between, withFields } from '../../../sim/database/explore/talks/talk.ts';
 import type { Case } from '../rigs/cases.ts';
 import { scene } from '../rigs/scene.ts';
 import { numbers } from '../rigs/tables.ts';

@@ -1,11 +1,11 @@
 /** What an operator may expect of vector indexes (docs/vectors.md): restarts, slow and failing workers, reports, splits and repair. */
 
-import { times } from '../../../sim/explore/talks/helpers/lists.ts';
-import { between, fieldsOf, textLike, withFields } from '../../../sim/explore/talks/talk.ts';
-import { about } from '../../../sim/model/commands/vector_search.ts';
-import { bytesOf, textOf } from '../../../sim/model/reply.ts';
-import { problemOfRecords } from '../../../sim/world/audit/records.ts';
-import { CHECKPOINT } from '../../../sim/world/audit/vector_checks.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
+import { between, fieldsOf, textLike, withFields } from '../../../sim/database/explore/talks/talk.ts';
+import { about } from '../../../sim/database/model/commands/vector_search.ts';
+import { bytesOf, textOf } from '../../../sim/database/model/reply.ts';
+import { problemOfRecords } from '../../../sim/database/world/audit/records.ts';
+import { CHECKPOINT } from '../../../sim/database/world/audit/vector_checks.ts';
 import { headerKey, liveKey, nameKey } from '../../../src/kinds/vector_set/records.ts';
 import { repairVectorSets } from '../../../src/kinds/vector_set/repair.ts';
 import { lastIdKey, ownerKey } from '../../../src/kv/records/collections.ts';

@@ -1,5 +1,5 @@
 /** The program of the explorer's threads. */
-import { serveExplorer } from '../../../sim/explore/search/explore_worker.ts';
+import { serveExplorer } from '../../../sim/database/explore/search/explore_worker.ts';
 import { SCENE_FILES } from '../all.ts';
 
 serveExplorer(SCENE_FILES);

@@ -5,8 +5,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { writeCorpus } from '../../../sim/explore/corpus_file.ts';
-import { encodeShortScenario, parseShortScenario } from '../../../sim/explore/scenario_file.ts';
+import { writeCorpus } from '../../../sim/database/explore/corpus_file.ts';
+import { encodeShortScenario, parseShortScenario } from '../../../sim/database/explore/scenario_file.ts';
 import { IS_LONG } from '../../long.ts';
 import { say, scenarioOf, send } from './steps.ts';
 

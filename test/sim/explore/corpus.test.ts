@@ -1,8 +1,8 @@
 import { statSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { CORPUS_FILE } from '../../../sim/explore/corpus_file.ts';
-import { Corpus, type Run } from '../../../sim/explore/search/corpus.ts';
+import { CORPUS_FILE } from '../../../sim/database/explore/corpus_file.ts';
+import { Corpus, type Run } from '../../../sim/database/explore/search/corpus.ts';
 
 const run = (cost: number, ...cases: number[]): Run => ({ cost, hits: Uint32Array.from(cases) });
 const corpusOf = (worth: number) => new Corpus(new Uint16Array(12).fill(worth));

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { compareSequence } from '../../../sim/explore/checks/deliveries.ts';
+import { compareSequence } from '../../../sim/database/explore/checks/deliveries.ts';
 
 // A capital letter is a message that must arrive, and a small one a message that may.
 it.each([

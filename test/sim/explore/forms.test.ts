@@ -1,11 +1,11 @@
 /** Forms tell requests apart that take the same branches. */
 
 import { expect, it } from 'vitest';
-import { linesOfCorpus } from '../../../sim/explore/corpus_file.ts';
-import { decodeShortScenario } from '../../../sim/explore/scenario_file.ts';
-import { formsOfCommand, formsOfTalk } from '../../../sim/explore/search/forms.ts';
-import { TALKS } from '../../../sim/explore/talks/all.ts';
-import type { Reply } from '../../../sim/model/reply.ts';
+import { linesOfCorpus } from '../../../sim/database/explore/corpus_file.ts';
+import { decodeShortScenario } from '../../../sim/database/explore/scenario_file.ts';
+import { formsOfCommand, formsOfTalk } from '../../../sim/database/explore/search/forms.ts';
+import { TALKS } from '../../../sim/database/explore/talks/all.ts';
+import type { Reply } from '../../../sim/database/model/reply.ts';
 
 const formsOf = (command: string, reply: Reply = 1) => formsOfCommand(command.split(' '), reply);
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { hitGlobals, instrument, type Place } from '../../../sim/explore/search/instrument.ts';
-import { describePlaces, describeShares, reachOf } from '../../../sim/explore/search/reach.ts';
+import { hitGlobals, instrument, type Place } from '../../../sim/database/explore/search/instrument.ts';
+import { describePlaces, describeShares, reachOf } from '../../../sim/database/explore/search/reach.ts';
 
 /** Calls the source's `f`, and returns its result, the kinds of the branches and borders that have run, and its cases. */
 function call(source: string, argument: unknown): [unknown, string, number[]] {

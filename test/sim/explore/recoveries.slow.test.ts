@@ -1,12 +1,12 @@
 /** A sample of what `npm run sim -- recoveries` does in full. */
 import { expect, it } from 'vitest';
+import { SERVED_MARK } from '../../../sim/database/explore/checks/majority.ts';
+import { INTERRUPTIONS } from '../../../sim/database/explore/recoveries/interruptions.ts';
+import { interruptRecovery, surveyRecovery } from '../../../sim/database/explore/recoveries/play_recovery.ts';
+import { RECOVERIES } from '../../../sim/database/explore/recoveries/recoveries.ts';
+import { playShortScenario } from '../../../sim/database/explore/run/short_run.ts';
+import { encodeShortScenario, parseShortScenario } from '../../../sim/database/explore/scenario_file.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { SERVED_MARK } from '../../../sim/explore/checks/majority.ts';
-import { INTERRUPTIONS } from '../../../sim/explore/recoveries/interruptions.ts';
-import { interruptRecovery, surveyRecovery } from '../../../sim/explore/recoveries/play_recovery.ts';
-import { RECOVERIES } from '../../../sim/explore/recoveries/recoveries.ts';
-import { playShortScenario } from '../../../sim/explore/run/short_run.ts';
-import { encodeShortScenario, parseShortScenario } from '../../../sim/explore/scenario_file.ts';
 import { runs } from '../../long.ts';
 
 const SAMPLE = runs(2);

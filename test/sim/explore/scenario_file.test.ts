@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { linesOfCorpus } from '../../../sim/explore/corpus_file.ts';
-import { encodeShortScenario, parseShortScenario } from '../../../sim/explore/scenario_file.ts';
+import { linesOfCorpus } from '../../../sim/database/explore/corpus_file.ts';
+import { encodeShortScenario, parseShortScenario } from '../../../sim/database/explore/scenario_file.ts';
 import { EnvelopeError } from '../../../src/base/errors.ts';
 import { say, scenarioOf, send } from './steps.ts';
 

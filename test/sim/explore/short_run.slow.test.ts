@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/env/random.ts';
-import { linesOfCorpus } from '../../../sim/explore/corpus_file.ts';
-import { playShortScenario } from '../../../sim/explore/run/short_run.ts';
+import { linesOfCorpus } from '../../../sim/database/explore/corpus_file.ts';
+import { playShortScenario } from '../../../sim/database/explore/run/short_run.ts';
 import {
   decodeShortScenario,
   encodeShortScenario,
   parseShortScenario,
-} from '../../../sim/explore/scenario_file.ts';
-import { everyMishap, playMutation, playNew } from '../../../sim/explore/search/mutate.ts';
-import { MISHAPS } from '../../../sim/explore/short_scenario.ts';
+} from '../../../sim/database/explore/scenario_file.ts';
+import { everyMishap, playMutation, playNew } from '../../../sim/database/explore/search/mutate.ts';
+import { MISHAPS } from '../../../sim/database/explore/short_scenario.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
 import { IS_LONG } from '../../long.ts';
 import { scenarioOf, send } from './steps.ts';
 

@@ -1,5 +1,5 @@
-import type { Setup, ShortScenario, Step } from '../../../sim/explore/short_scenario.ts';
-import { DATABASES } from '../../../sim/model/command.ts';
+import type { Setup, ShortScenario, Step } from '../../../sim/database/explore/short_scenario.ts';
+import { DATABASES } from '../../../sim/database/model/command.ts';
 
 export function send(client: string, ...commands: string[]): Step {
   return { client, send: commands.map((text) => ({ database: DATABASES[0], action: text.split(' ') })) };

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
+import { playShortScenario } from '../../../sim/database/explore/run/short_run.ts';
+import { shrinkShortScenario } from '../../../sim/database/explore/search/smaller.ts';
+import { drawSteadyPipelines } from '../../../sim/database/explore/variants/steady_pipelines.ts';
+import { scenarioOfVariant, VARIANTS } from '../../../sim/database/explore/variants/variants.ts';
+import { FAMILIES } from '../../../sim/database/model/table.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { playShortScenario } from '../../../sim/explore/run/short_run.ts';
-import { shrinkShortScenario } from '../../../sim/explore/search/smaller.ts';
-import { drawSteadyPipelines } from '../../../sim/explore/variants/steady_pipelines.ts';
-import { scenarioOfVariant, VARIANTS } from '../../../sim/explore/variants/variants.ts';
-import { FAMILIES } from '../../../sim/model/table.ts';
 import { IS_LONG } from '../../long.ts';
 import { expectSameInVariants } from './same_in_variants.ts';
 

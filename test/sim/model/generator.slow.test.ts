@@ -1,14 +1,14 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { CommandDraws } from '../../../sim/database/model/command_draws.ts';
+import { Draft, type Records } from '../../../sim/database/model/database.ts';
+import { execute } from '../../../sim/database/model/execute.ts';
+import { Generator } from '../../../sim/database/model/generator.ts';
+import { commandsIn, type Request, wireOf } from '../../../sim/database/model/request.ts';
+import { Syntax } from '../../../sim/database/model/syntax.ts';
+import { TABLE } from '../../../sim/database/model/table.ts';
+import { AuditedWorkload } from '../../../sim/database/world/audit/workload.ts';
+import { World } from '../../../sim/database/world/world.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { CommandDraws } from '../../../sim/model/command_draws.ts';
-import { Draft, type Records } from '../../../sim/model/database.ts';
-import { execute } from '../../../sim/model/execute.ts';
-import { Generator } from '../../../sim/model/generator.ts';
-import { commandsIn, type Request, wireOf } from '../../../sim/model/request.ts';
-import { Syntax } from '../../../sim/model/syntax.ts';
-import { TABLE } from '../../../sim/model/table.ts';
-import { AuditedWorkload } from '../../../sim/world/audit/workload.ts';
-import { World } from '../../../sim/world/world.ts';
 import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { COMMAND_TABLE } from '../../../src/server/features/command_table.ts';
 

@@ -1,9 +1,9 @@
 /** Plays the cluster's part by hand: `execute` stands for a log entry. The planted bugs test the oracle against the real one. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ErrorReply, type Reply } from '../../../sim/model/reply.ts';
-import type { Action } from '../../../sim/model/request.ts';
-import { type Call, Connection } from '../../../sim/world/oracle/call.ts';
-import { Oracle } from '../../../sim/world/oracle/oracle.ts';
+import { ErrorReply, type Reply } from '../../../sim/database/model/reply.ts';
+import type { Action } from '../../../sim/database/model/request.ts';
+import { type Call, Connection } from '../../../sim/database/world/oracle/call.ts';
+import { Oracle } from '../../../sim/database/world/oracle/oracle.ts';
 
 let oracle: Oracle;
 let failure: string | null;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { FAMILIES } from '../../../sim/model/table.ts';
+import { FAMILIES } from '../../../sim/database/model/table.ts';
 import { HAS_REDIS_8, useRedis } from '../../kinds/beside_redis.ts';
 import { runs } from '../../long.ts';
 import { differenceFromRedis } from './redis_judge.ts';

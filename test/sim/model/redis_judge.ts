@@ -5,13 +5,12 @@
  * All commands go in one MULTI, in which Redis' clock stands still. The model then repeats them at that very time.
  */
 import { connect } from 'node:net';
-import { SimRandom } from '../../../sim/env/random.ts';
-import { RespReader } from '../../../sim/explore/run/resp_reader.ts';
-import { DATABASES, type Family } from '../../../sim/model/command.ts';
-import { membersOf } from '../../../sim/model/commands/members.ts';
-import { Draft, nameOf, type Records, type Stored } from '../../../sim/model/database.ts';
-import { execute } from '../../../sim/model/execute.ts';
-import { Generator } from '../../../sim/model/generator.ts';
+import { RespReader } from '../../../sim/database/explore/run/resp_reader.ts';
+import { DATABASES, type Family } from '../../../sim/database/model/command.ts';
+import { membersOf } from '../../../sim/database/model/commands/members.ts';
+import { Draft, nameOf, type Records, type Stored } from '../../../sim/database/model/database.ts';
+import { execute } from '../../../sim/database/model/execute.ts';
+import { Generator } from '../../../sim/database/model/generator.ts';
 import {
   bytesOf,
   describe,
@@ -22,11 +21,12 @@ import {
   matches,
   Refusal,
   type Reply,
-} from '../../../sim/model/reply.ts';
-import { commandsIn } from '../../../sim/model/request.ts';
-import type { Words } from '../../../sim/model/syntax.ts';
-import { parse } from '../../../sim/model/table.ts';
-import { encode } from '../../../sim/world/audit/wire.ts';
+} from '../../../sim/database/model/reply.ts';
+import { commandsIn } from '../../../sim/database/model/request.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
+import { parse } from '../../../sim/database/model/table.ts';
+import { encode } from '../../../sim/database/world/audit/wire.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
 
 type Test = (text: string, stored: Stored | undefined) => boolean;
 

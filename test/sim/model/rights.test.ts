@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
+import { Draft } from '../../../sim/database/model/database.ts';
+import { isAllowed } from '../../../sim/database/model/execute.ts';
+import { Generator } from '../../../sim/database/model/generator.ts';
+import { commandsIn } from '../../../sim/database/model/request.ts';
+import { loginOf, Rights } from '../../../sim/database/model/rights.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { Draft } from '../../../sim/model/database.ts';
-import { isAllowed } from '../../../sim/model/execute.ts';
-import { Generator } from '../../../sim/model/generator.ts';
-import { commandsIn } from '../../../sim/model/request.ts';
-import { loginOf, Rights } from '../../../sim/model/rights.ts';
 import { runs } from '../../long.ts';
 import { ShardRig } from '../../shards/rig.ts';
 

@@ -1,7 +1,7 @@
 /** Commands that leave a value as it was. Some still count as writes, which WATCH and the feed show. */
 import { expect, it } from 'vitest';
-import { Draft, TIMELESS } from '../../../sim/model/database.ts';
-import { execute } from '../../../sim/model/execute.ts';
+import { Draft, TIMELESS } from '../../../sim/database/model/database.ts';
+import { execute } from '../../../sim/database/model/execute.ts';
 
 const VALUE = ['SET k a'];
 const ONE_ID = ['XADD k 1-1 f v', 'XCFGSET k IDMP-MAXSIZE 1', 'XIDMPRECORD k p a 1-2'];

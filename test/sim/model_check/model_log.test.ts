@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ModelLog } from '../../../sim/model_check/model_log.ts';
+import { ModelLog } from '../../../sim/database/model_check/model_log.ts';
 import { EntryKind } from '../../../src/log/entry.ts';
 
 function append(log: ModelLog, ...entries: readonly (readonly [index: number, term: number])[]): void {

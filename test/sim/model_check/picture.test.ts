@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { pictureOf } from '../../../sim/model_check/picture.ts';
+import { pictureOf } from '../../../sim/database/model_check/picture.ts';
 
 const now = { nowMs: 100, timeMemoryMs: 3 };
 

@@ -1,9 +1,9 @@
 /** Models for tests. */
-import type { Bounds } from '../../../sim/model_check/bounds.ts';
-import { Model } from '../../../sim/model_check/model.ts';
-import type { Persistence } from '../../../sim/model_check/model_node.ts';
-import { RAFT_MUTANTS } from '../../../sim/model_check/mutants.ts';
-import { loadOpenedRaft } from '../../../sim/model_check/opened_raft.ts';
+import type { Bounds } from '../../../sim/database/model_check/bounds.ts';
+import { Model } from '../../../sim/database/model_check/model.ts';
+import type { Persistence } from '../../../sim/database/model_check/model_node.ts';
+import { RAFT_MUTANTS } from '../../../sim/database/model_check/mutants.ts';
+import { loadOpenedRaft } from '../../../sim/database/model_check/opened_raft.ts';
 
 export const NOTHING: Bounds = {
   entries: 0,

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { Model } from '../../../sim/model_check/model.ts';
-import { describePath, play, saveStep, shorten } from '../../../sim/model_check/path.ts';
-import { type SearchResult, type Strategy, search } from '../../../sim/model_check/search.ts';
-import { begin, type Start } from '../../../sim/model_check/start.ts';
+import type { Model } from '../../../sim/database/model_check/model.ts';
+import { describePath, play, saveStep, shorten } from '../../../sim/database/model_check/path.ts';
+import { type SearchResult, type Strategy, search } from '../../../sim/database/model_check/search.ts';
+import { begin, type Start } from '../../../sim/database/model_check/start.ts';
 import { makeModel } from './rig.ts';
 
 function run(model: Model, start: Start, strategy: Strategy = 'breadth', depth = 100): SearchResult {

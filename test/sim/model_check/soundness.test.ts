@@ -1,10 +1,10 @@
 /** Checks on random walks through the model that states which the search treats as equal behave alike. */
 import { describe, expect, it } from 'vitest';
+import { Fingerprinter } from '../../../sim/database/model_check/fingerprints.ts';
+import type { GlobalState, Model, Step } from '../../../sim/database/model_check/model.ts';
+import { type Input, ModelNode } from '../../../sim/database/model_check/model_node.ts';
+import { loadOpenedRaft } from '../../../sim/database/model_check/opened_raft.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { Fingerprinter } from '../../../sim/model_check/fingerprints.ts';
-import type { GlobalState, Model, Step } from '../../../sim/model_check/model.ts';
-import { type Input, ModelNode } from '../../../sim/model_check/model_node.ts';
-import { loadOpenedRaft } from '../../../sim/model_check/opened_raft.ts';
 import { makeModel } from './rig.ts';
 
 const BOUNDS = {

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { readSource } from '../../../sim/cli/compile.ts';
-import { plantIn } from '../../../sim/model_check/planting.ts';
-import { drawMutants } from '../../../sim/mutants/generated/draw.ts';
+import { plantIn } from '../../../sim/database/model_check/planting.ts';
+import { drawMutants } from '../../../sim/database/mutants/generated/draw.ts';
 import {
   fileOfName,
   type GeneratedMutant,
   generateMutants,
-} from '../../../sim/mutants/generated/generate.ts';
+} from '../../../sim/database/mutants/generated/generate.ts';
 
 const FILES = [
   'src/raft/quorum.ts',

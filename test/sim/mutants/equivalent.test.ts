@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { EQUIVALENT } from '../../../sim/mutants/equivalent.ts';
-import { outdated } from '../../../sim/mutants/generated/candidates.ts';
+import { EQUIVALENT } from '../../../sim/database/mutants/equivalent.ts';
+import { outdated } from '../../../sim/database/mutants/generated/candidates.ts';
 
 it('every mutant listed as equivalent still applies to the sources', () => {
   expect(outdated(EQUIVALENT)).toEqual([]);

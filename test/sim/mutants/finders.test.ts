@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { readSource } from '../../../sim/cli/compile.ts';
-import { partsWithShortOnes, sceneParts } from '../../../sim/explore/hunt_parts.ts';
-import { blindBugs } from '../../../sim/mutants/blind_draw.ts';
-import { FINDERS, finderOf } from '../../../sim/mutants/finders.ts';
-import { MUTANTS } from '../../../sim/mutants/index.ts';
+import { partsWithShortOnes, sceneParts } from '../../../sim/database/explore/hunt_parts.ts';
+import { blindBugs } from '../../../sim/database/mutants/blind_draw.ts';
+import { FINDERS, finderOf } from '../../../sim/database/mutants/finders.ts';
+import { MUTANTS } from '../../../sim/database/mutants/index.ts';
 
 it('the list of finders names only bugs and parts that exist', () => {
   const parts = new Set([

@@ -1,8 +1,8 @@
 /** These bugs need only a few seeds. `npm run mutants` and the long run hunt all of them. */
 
 import { expect, it } from 'vitest';
-import { MUTANTS } from '../../../sim/mutants/index.ts';
-import { type Hunt, huntMutant } from '../../../sim/mutants/runner.ts';
+import { MUTANTS } from '../../../sim/database/mutants/index.ts';
+import { type Hunt, huntMutant } from '../../../sim/database/mutants/runner.ts';
 import { IS_LONG } from '../../long.ts';
 
 function hunt(name: string, trials: 'all' | 'none'): Promise<Hunt> {

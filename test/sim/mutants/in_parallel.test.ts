@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { runInParallel } from '../../../sim/mutants/in_parallel.ts';
+import { runInParallel } from '../../../sim/database/mutants/in_parallel.ts';
 
 it('a failed job stops the others after their current item, and its error comes last', async () => {
   const ended: number[] = [];

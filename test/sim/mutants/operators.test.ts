@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { changesOf, type Operator } from '../../../sim/mutants/generated/operators.ts';
-import { parseSource } from '../../../sim/mutants/generated/syntax.ts';
+import { changesOf, type Operator } from '../../../sim/database/mutants/generated/operators.ts';
+import { parseSource } from '../../../sim/database/mutants/generated/syntax.ts';
 
 /** Returns every text that a single mutation makes of the source. */
 function changed(text: string, operator?: Operator): string[] {

@@ -6,8 +6,8 @@ import {
   instrument,
   regionAt,
   regionsOf,
-} from '../../../sim/mutants/generated/regions.ts';
-import { parseSource } from '../../../sim/mutants/generated/syntax.ts';
+} from '../../../sim/database/mutants/generated/regions.ts';
+import { parseSource } from '../../../sim/database/mutants/generated/syntax.ts';
 
 const TEXT = `
 function sign(n: number): string {

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { readSource } from '../../../sim/cli/compile.ts';
-import { generateMutants } from '../../../sim/mutants/generated/generate.ts';
-import { formatScoreboard } from '../../../sim/mutants/generated/scoreboard.ts';
-import type { Verdict } from '../../../sim/mutants/generated/verdict.ts';
+import { generateMutants } from '../../../sim/database/mutants/generated/generate.ts';
+import { formatScoreboard } from '../../../sim/database/mutants/generated/scoreboard.ts';
+import type { Verdict } from '../../../sim/database/mutants/generated/verdict.ts';
 
 const FILE = 'src/raft/quorum.ts';
 

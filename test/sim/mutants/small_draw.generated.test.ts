@@ -1,8 +1,8 @@
 /** Checks that the simulator still finds generated bugs. `npm run mutants -- --generated N` hunts any number. */
 import { expect, it, onTestFinished } from 'vitest';
-import { drawFromSources } from '../../../sim/mutants/generated/candidates.ts';
-import { verdictOf } from '../../../sim/mutants/generated/verdict.ts';
-import { Hunter } from '../../../sim/mutants/runner.ts';
+import { drawFromSources } from '../../../sim/database/mutants/generated/candidates.ts';
+import { verdictOf } from '../../../sim/database/mutants/generated/verdict.ts';
+import { Hunter } from '../../../sim/database/mutants/runner.ts';
 import { IS_LONG } from '../../long.ts';
 import { PROGRESS } from '../../runner/run_steps.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Mutant } from '../../../sim/mutants/mutant.ts';
-import { hiddenMutants, insertBugSwitches } from '../../../sim/mutants/switches.ts';
+import type { Mutant } from '../../../sim/database/mutants/mutant.ts';
+import { hiddenMutants, insertBugSwitches } from '../../../sim/database/mutants/switches.ts';
 
 const SOURCE = `const FIRST = 1;
 class Counter {

@@ -1,14 +1,14 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { readSource } from '../../../sim/cli/compile.ts';
-import { type GeneratedMutant, generateMutants } from '../../../sim/mutants/generated/generate.ts';
-import { type TestReach, TestTree } from '../../../sim/mutants/generated/test_tree.ts';
+import { type GeneratedMutant, generateMutants } from '../../../sim/database/mutants/generated/generate.ts';
+import { type TestReach, TestTree } from '../../../sim/database/mutants/generated/test_tree.ts';
 import {
   judgeByTests,
   needsTestRun,
   type Verdict,
   verdictOf,
-} from '../../../sim/mutants/generated/verdict.ts';
-import { Hunter, type HuntLimits } from '../../../sim/mutants/runner.ts';
+} from '../../../sim/database/mutants/generated/verdict.ts';
+import { Hunter, type HuntLimits } from '../../../sim/database/mutants/runner.ts';
 import { IS_LONG } from '../../long.ts';
 
 function mutantOf(file: string, after: string): GeneratedMutant {

@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import type { Verdict } from '../../../sim/mutants/generated/verdict.ts';
-import { VerdictFile } from '../../../sim/mutants/generated/verdict_file.ts';
+import type { Verdict } from '../../../sim/database/mutants/generated/verdict.ts';
+import { VerdictFile } from '../../../sim/database/mutants/generated/verdict_file.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'envelopedb-verdicts-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import type { WorldOptions } from '../../../sim/database/world/options.ts';
+import { recordSeed, runScenario, runSeed } from '../../../sim/database/world/run.ts';
 import type { RunRecord } from '../../../sim/report/record.ts';
 import { type RecordedRun, recordRun } from '../../../sim/report/record_run.ts';
 import { formatTranscript } from '../../../sim/report/transcript.ts';
-import type { WorldOptions } from '../../../sim/world/options.ts';
-import { recordSeed, runScenario, runSeed } from '../../../sim/world/run.ts';
 import { IS_LONG } from '../../long.ts';
 
 const STORM_MS = 4000;

@@ -1,5 +1,6 @@
 /** A small fixed run record for tests of the reports. */
 
+import { drawOptions } from '../../../sim/database/world/draw_options.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
 import {
   type MessageRecord,
@@ -7,7 +8,6 @@ import {
   RECORD_FORMAT,
   type RunRecord,
 } from '../../../sim/report/record.ts';
-import { drawOptions } from '../../../sim/world/draw_options.ts';
 
 export const APPEND: MessageRecord = {
   from: 1,

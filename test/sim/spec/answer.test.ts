@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
-import { REFUSALS } from '../../../sim/spec/answer.ts';
+import { REFUSALS } from '../../../sim/database/spec/answer.ts';
 
 const SOURCES = fileURLToPath(new URL('../../../src', import.meta.url));
 

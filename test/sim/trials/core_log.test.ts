@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CoreLog } from '../../../sim/trials/raft/core_log.ts';
+import { CoreLog } from '../../../sim/database/trials/raft/core_log.ts';
 import { type Entry, EntryKind } from '../../../src/log/entry.ts';
 
 function entry(index: number, term: number): Entry {

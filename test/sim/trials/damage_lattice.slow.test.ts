@@ -1,13 +1,13 @@
 /** Every way in which the copies of three entries on five nodes can be intact, damaged, missing or out of reach. */
 import { describe, expect, it } from 'vitest';
-import { SimRandom } from '../../../sim/env/random.ts';
 import {
   expectedOf,
   type NodeState,
   nodeStates,
   type Outcome,
   tryLattice,
-} from '../../../sim/trials/raft/damage_lattice.ts';
+} from '../../../sim/database/trials/raft/damage_lattice.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
 import { IS_LONG, limitMs } from '../../long.ts';
 
 const NODES = 5;

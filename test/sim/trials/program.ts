@@ -1,7 +1,8 @@
 /** The program that `rare_bugs.test.ts` bundles together with planted bugs. */
+
+import { TRIALS } from '../../../sim/database/trials/all.ts';
+import { runSeed as runWorld } from '../../../sim/database/world/run.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { TRIALS } from '../../../sim/trials/all.ts';
-import { runSeed as runWorld } from '../../../sim/world/run.ts';
 
 /** Runs one trial or profile as a campaign does for this seed, and returns its failure or null. */
 export function runSeed(name: string, seed: number): string | null {

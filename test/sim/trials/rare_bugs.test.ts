@@ -4,8 +4,8 @@ import { createRequire } from 'node:module';
 import { compileFunction } from 'node:vm';
 import { beforeAll, expect, it } from 'vitest';
 import { bundle } from '../../../sim/cli/compile.ts';
-import { MUTANTS } from '../../../sim/mutants/index.ts';
-import { insertBugSwitches } from '../../../sim/mutants/switches.ts';
+import { MUTANTS } from '../../../sim/database/mutants/index.ts';
+import { insertBugSwitches } from '../../../sim/database/mutants/switches.ts';
 import { IS_LONG } from '../../long.ts';
 import type * as Program from './program.ts';
 

@@ -1,12 +1,12 @@
 /** The trials must raise no false alarm. `rare_bugs.test.ts` and `npm run mutants` show that they find bugs. */
 import { describe, expect, it, vi } from 'vitest';
+import { TRIALS } from '../../../sim/database/trials/all.ts';
+import { WriteHistory } from '../../../sim/database/trials/storage/ordered_model.ts';
+import { DIRECTORY, StoreClient } from '../../../sim/database/trials/storage/store_client.ts';
+import { StoreMachine } from '../../../sim/database/trials/storage/store_machine.ts';
+import { installSnapshot } from '../../../sim/database/trials/storage/store_repair.ts';
+import { StoreWorkload } from '../../../sim/database/trials/storage/store_workload.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { TRIALS } from '../../../sim/trials/all.ts';
-import { WriteHistory } from '../../../sim/trials/storage/ordered_model.ts';
-import { DIRECTORY, StoreClient } from '../../../sim/trials/storage/store_client.ts';
-import { StoreMachine } from '../../../sim/trials/storage/store_machine.ts';
-import { installSnapshot } from '../../../sim/trials/storage/store_repair.ts';
-import { StoreWorkload } from '../../../sim/trials/storage/store_workload.ts';
 
 describe.each(TRIALS)('the $name', ({ run }) => {
   it('reports no failure on correct code', () => {

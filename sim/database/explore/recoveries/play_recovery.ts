@@ -1,0 +1,107 @@
+/**
+ * Plays a recovery as a short scenario. A **survey** lets it run to its end, and lists its **points**: its packets and syncs.
+ * The same seed then gives the same run up to any point, where a second event interrupts it. The running nodes must finish the
+ * recovery and serve before the faults heal, since healing would hide a wait for the wrong node.
+ */
+
+import { SimRandom } from '../../../env/random.ts';
+import type { World } from '../../world/world.ts';
+import { SERVED_MARK, unfinishedRecovery } from '../checks/majority.ts';
+import type { Harness } from '../run/harness.ts';
+import { type Played, type Player, playSteps } from '../run/short_run.ts';
+import type { Point } from '../run/state.ts';
+import type { Setup, Step } from '../short_scenario.ts';
+import { INTERRUPTIONS, type Interruption, type Scene } from './interruptions.ts';
+import { RECOVERIES, type Recovery } from './recoveries.ts';
+import { Repeats } from './repeats.ts';
+import { Traffic } from './traffic.ts';
+
+const RECOVERY_MS = 20_000;
+/** The last syncs and messages of a recovery follow the moment at which it looks finished. */
+const AFTERMATH_MS = 10;
+const OPTIONAL_SETTINGS = ['leases', 'power-cuts'];
+
+export interface Survey extends Played {
+  /** The numbers of its points, from 1. Repeats and the packets of clients are numbered too, but left out. */
+  readonly pointNumbers: readonly number[];
+}
+
+export function surveyRecovery(recovery: Recovery, seed: string): Survey {
+  const pointNumbers: number[] = [];
+  const played = playRecovery(recovery, seed, playSteps, function* ({ harness: { state } }) {
+    const { world, marks } = state;
+    const missingMark = (): string | undefined => recovery.marks.find((mark) => !marks.has(mark));
+    const repeats = new Repeats();
+    let count = 0;
+    state.onPoint = (point) => {
+      count++;
+      if (point !== null && repeats.add(point) === 'new') pointNumbers.push(count);
+    };
+    const endUs = state.nowUs + 1000 * RECOVERY_MS;
+    while (state.nowUs < endUs && (missingMark() ?? unfinishedRecovery(world)) !== null) yield { pass: 1 };
+    // If it is merely unfinished, the step `serve` says so.
+    if (missingMark() !== undefined)
+      world.fail('survey', `the steps of ${recovery.name} do not reach the mark '${missingMark()}'`);
+    yield { waitMs: AFTERMATH_MS };
+    state.onPoint = () => {};
+  });
+  return { ...played, pointNumbers };
+}
+
+export function interruptRecovery(
+  recovery: Recovery,
+  seed: string,
+  pointNumber: number,
+  { mishap, steps }: Interruption,
+  play: Player = playSteps,
+): Played {
+  return playRecovery(recovery, seed, play, function* ({ harness: { state }, traffic }) {
+    const points: (Point | null)[] = [];
+    state.onPoint = (point) => points.push(point);
+    if (mishap !== undefined) yield { mishap, after: pointNumber - 1 };
+    yield { pass: pointNumber };
+    state.onPoint = () => {};
+    yield* steps({ traffic, ...nodesOf(points.at(pointNumber - 1) ?? null, state.world) });
+  });
+}
+
+/** Needs no survey, so the second event may come after the recovery has ended. */
+export function playAnyRecovery(random: SimRandom, play: Player = playSteps): Played {
+  const pointNumber = random.between(1, random.pick([20, 60, 200]));
+  const seed = `${random.below(1e9)}`;
+  return interruptRecovery(random.pick(RECOVERIES), seed, pointNumber, random.pick(INTERRUPTIONS), play);
+}
+
+function playRecovery(
+  recovery: Recovery,
+  seed: string,
+  play: Player,
+  during: (run: { harness: Harness; traffic: Traffic }) => Iterable<Step>,
+): Played {
+  const random = new SimRandom(`${seed}/${recovery.name}`);
+  return play({ noise: random.below(1e6), setup: drawSetup(recovery, random) }, function* (harness) {
+    const traffic = new Traffic(harness, random);
+    yield* traffic.answered([1, 2]);
+    for (const step of recovery.cause(traffic, harness.state.world, random)) {
+      harness.state.marks.clear();
+      yield step;
+    }
+    yield* during({ harness, traffic });
+    yield* traffic.inFlight();
+    harness.state.world.marks.delete(SERVED_MARK);
+    yield { serve: true };
+  });
+}
+
+function drawSetup({ setups }: Recovery, random: SimRandom): Setup {
+  const setup = random.pick(setups);
+  const optional = OPTIONAL_SETTINGS.filter(() => random.chance(500));
+  return { ...setup, settings: [...(setup.settings ?? []), ...optional, 'blackout'] };
+}
+
+function nodesOf(point: Point | null, world: World): Omit<Scene, 'traffic'> {
+  const running = world.inService().flatMap(({ id, process }) => (process.alive ? id : []));
+  const candidates = [world.leader() ?? [], running, 1, 2].flat();
+  const node = point?.node ?? candidates[0];
+  return { world, node, peer: point?.packet?.sender ?? candidates.filter((id) => id !== node)[0] };
+}

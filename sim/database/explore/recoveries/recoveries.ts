@@ -1,0 +1,195 @@
+/**
+ * A **recovery** is work that the cluster does by itself after a fault or an operator's command. Each row has the steps that set
+ * one off. It states no expected answer: the oracle and the world's checks judge it.
+ */
+
+import type { SimRandom } from '../../../env/random.ts';
+import type { FaultAction, OperatorCommand } from '../../world/faults/faults.ts';
+import type { World } from '../../world/world.ts';
+import type { Setup, Step } from '../short_scenario.ts';
+import { isolation, restart } from './fault_steps.ts';
+import type { Traffic } from './traffic.ts';
+
+export interface Recovery {
+  readonly name: string;
+  /** A seed picks one. Node 1 leads at first. */
+  readonly setups: readonly Setup[];
+  /** The recovery begins with the last of these steps. */
+  readonly cause: (traffic: Traffic, world: World, random: SimRandom) => Iterable<Step>;
+  /** The coverage marks that prove that it has happened. They count from the last step of its cause on. */
+  readonly marks: readonly string[];
+}
+
+/** Enough for an election. */
+const ELECTION_MS = 900;
+const FLUSH_MS = 30;
+const BALANCER_WAITS = 50;
+const BALANCER_WAIT_MS = 200;
+const SPLIT = [8000];
+
+const fault = (action: FaultAction): Step => ({ fault: action });
+const command = (node: number, text: OperatorCommand): Step => fault({ kind: 'command', node, text });
+const flush = (nodes: readonly number[]): Step[] => [
+  ...nodes.map((node) => command(node, 'FLUSH')),
+  { waitMs: FLUSH_MS },
+];
+
+export const RECOVERIES: readonly Recovery[] = [
+  {
+    name: 'start',
+    setups: [{ nodes: 3, settings: ['small-files'] }],
+    marks: [],
+    *cause(traffic) {
+      yield* traffic.fill();
+      yield* traffic.inFlight();
+      yield* restart('crash', [1, 2, 3]);
+    },
+  },
+  {
+    name: 'election',
+    setups: [{ nodes: 5 }],
+    marks: ['a follower loses the connection to its leader'],
+    *cause(traffic) {
+      yield* traffic.inFlight();
+      yield fault({ kind: 'kill', node: 1 });
+    },
+  },
+  {
+    name: 'handover',
+    setups: [{ nodes: 5 }],
+    marks: ['a leader that stops has handed over'],
+    *cause(traffic) {
+      yield* traffic.inFlight();
+      yield fault({ kind: 'stop', node: 1 });
+    },
+  },
+  {
+    name: 'log-tail',
+    setups: [{ nodes: 3 }, { nodes: 3, settings: ['small-segments'] }],
+    marks: ['a conflicting suffix is replaced'],
+    *cause(traffic, world) {
+      const { cut, join } = isolation(world, 1);
+      yield* cut;
+      yield* traffic.inFlight([1]);
+      yield* traffic.inFlight([1]);
+      yield { waitMs: ELECTION_MS };
+      yield* traffic.answered([2]);
+      yield* join;
+    },
+  },
+  {
+    name: 'snapshot',
+    setups: [{ nodes: 3, settings: ['short-log'] }],
+    marks: ['a snapshot is installed'],
+    *cause(traffic) {
+      yield fault({ kind: 'crash', node: 3 });
+      yield* traffic.fill([1, 2]);
+      yield* flush([1, 2]);
+      // A replica compacts its log in its next turn.
+      yield* traffic.answered([1]);
+      yield fault({ kind: 'boot', node: 3 });
+    },
+  },
+  {
+    name: 'table-repair',
+    setups: [{ nodes: 3, settings: ['short-log'] }],
+    marks: ['a damaged table is repaired'],
+    *cause(traffic, { atlas }) {
+      const [node] = atlas.minority;
+      yield* traffic.fill();
+      yield* flush([node]);
+      yield fault({ kind: 'damage', node, how: 'rot', file: 'table', which: 999, where: 300 });
+      yield* traffic.readAll(node);
+    },
+  },
+  {
+    name: 'log-repair',
+    setups: [{ nodes: 3, settings: ['small-segments'] }],
+    marks: ['a damaged entry is refetched'],
+    *cause(traffic, { atlas }) {
+      const [node] = atlas.minority;
+      yield* traffic.fill();
+      yield* traffic.fill();
+      yield fault({ kind: 'damage', node, how: 'rot', file: 'log', which: 0, where: 500 });
+      yield* restart('crash', [node]);
+    },
+  },
+  {
+    name: 'split',
+    setups: [
+      { nodes: 3, splits: [] },
+      { nodes: 3, splits: SPLIT },
+    ],
+    marks: ['a shard is forked from its parent'],
+    *cause(traffic, _world, random) {
+      yield* traffic.acrossShards(2);
+      yield command(1, `SHARD SPLIT AT ${random.between(9000, 15_000)}`);
+    },
+  },
+  {
+    name: 'move',
+    setups: [{ nodes: 5, splits: SPLIT }],
+    marks: ['a node creates an empty replica of a shard', 'a node removes its replica of a shard'],
+    *cause(traffic, { machines }, random) {
+      const ids = machines.map(({ id }) => id);
+      const hostsOf = (shard: number): number[] =>
+        ids.filter((id) => machines[id - 1].node?.internals.shards.map.all[shard].hosted);
+      // After the split, the balancer removes two of each shard's five replicas.
+      for (let left = BALANCER_WAITS; left > 0 && [0, 1].some((shard) => hostsOf(shard).length > 3); left--)
+        yield { waitMs: BALANCER_WAIT_MS };
+      yield { serve: true };
+      yield* traffic.acrossShards(2);
+      const [from, to] = [hostsOf(0), ids.filter((id) => !hostsOf(0).includes(id))];
+      yield command(1, `SHARD MOVE 0 ${random.pick(from)} ${random.pick(to)}`);
+    },
+  },
+  {
+    name: 'new-member',
+    setups: [{ nodes: 3, spares: 1 }],
+    marks: ['a learner has caught up and is promoted'],
+    *cause(traffic) {
+      yield* traffic.inFlight();
+      yield fault({ kind: 'member', node: 2, change: 'add', subject: 4 });
+      yield fault({ kind: 'boot', node: 4 });
+    },
+  },
+  {
+    name: 'removed-leader',
+    setups: [{ nodes: 3, spares: 1 }],
+    marks: ['a leader leaves its group'],
+    *cause(traffic) {
+      yield fault({ kind: 'member', node: 2, change: 'add', subject: 4 });
+      yield fault({ kind: 'boot', node: 4 });
+      yield { until: 'a learner has caught up and is promoted' };
+      yield { serve: true };
+      yield* traffic.inFlight();
+      yield fault({ kind: 'member', node: 2, change: 'remove', subject: 1 });
+    },
+  },
+  {
+    name: 'upgrade',
+    setups: [15, 19].map((revision) => ({ nodes: 3, revision })),
+    marks: ['a node finishes an upgrade'],
+    *cause(traffic, _world, random) {
+      const last = random.between(1, 3);
+      for (const node of [1, 2, 3].filter((other) => other !== last)) {
+        yield* restart('kill', [node]);
+        yield { serve: true };
+      }
+      yield* traffic.inFlight();
+      yield* restart('kill', [last]);
+    },
+  },
+  {
+    name: 'transaction',
+    setups: [{ nodes: 3, splits: SPLIT }],
+    marks: ['a shard asks about an abandoned transaction'],
+    *cause(traffic, _world, random) {
+      const coordinator = random.between(1, 3);
+      yield* traffic.acrossShards(coordinator);
+      yield { until: 'a coordinator has prepared all shards' };
+      yield* restart('crash', [coordinator]);
+      yield { until: 'a shard asks about an abandoned transaction' };
+    },
+  },
+];

@@ -1,0 +1,113 @@
+/** Counts the packets and syncs of a run, and hits a chosen one with a fault. */
+
+import type { Channel } from '../../../env/network/channel.ts';
+import type { Link } from '../../../env/network/link.ts';
+import { nodeOf } from '../../world/faults/faults.ts';
+import type { Mishap, Step } from '../short_scenario.ts';
+import { CLIENT_LINK, type Point, type RunState } from './state.ts';
+
+/** Long enough for an election. */
+const LATE_US = 900_000;
+/** Several round trips and syncs, and less than a heartbeat. */
+const SLOW_US = 30_000;
+const RESTART_US = 2000;
+const CALL_ROUTE = /(proxy|driver)>node|^node\d>.*(proxy|driver)/;
+const SYNC = /^(node\d) sync(-directory)?$/;
+
+export class Mishaps {
+  /** The packets and syncs so far. */
+  points = 0;
+  readonly #state: RunState;
+  readonly #armed = new Map<number, Mishap>();
+  /** The packets so far between nodes and the proxy or a driver. */
+  #calls = 0;
+  readonly #armedCalls = new Map<number, Mishap>();
+  readonly #silenced: Link[] = [];
+
+  constructor(state: RunState) {
+    const { network, trace } = state.world;
+    const { probe } = trace;
+    this.#state = state;
+    network.onPacket = (link, channel) => {
+      const aimed = CALL_ROUTE.test(channel.route) ? this.#armedCalls.get(this.#calls++) : undefined;
+      if (aimed === undefined)
+        this.#onPoint(pointOf(channel), (mishap) => this.#hitPacket(mishap, link, channel));
+      else this.#hitPacket(aimed, link, channel);
+    };
+    trace.probe = {
+      onEvent: (label, name, a, b) => {
+        probe?.onEvent(label, name, a, b);
+        const host = label[0] === 'n' ? SYNC.exec(label)?.[1] : undefined;
+        if (host !== undefined)
+          this.#onPoint({ node: nodeOf(host), packet: null }, (mishap) => this.#hitSync(mishap, host));
+      },
+    };
+  }
+
+  arm({ mishap, after, among }: Extract<Step, { mishap: Mishap }>): void {
+    this.#state.isArmed = true;
+    if (among === 'calls') this.#armedCalls.set(this.#calls + after, mishap);
+    else this.#armed.set(this.points + after, mishap);
+  }
+
+  /** The ends of a silent connection give up now, as TCP does in the end. */
+  heal(): void {
+    this.#state.isArmed = false;
+    this.#armed.clear();
+    this.#armedCalls.clear();
+    for (const link of this.#silenced.splice(0)) link.reset();
+  }
+
+  #onPoint(point: Point | null, hit: (mishap: Mishap) => void): void {
+    this.#state.onPoint(point);
+    const mishap = this.#armed.get(this.points++);
+    if (mishap !== undefined) hit(mishap);
+  }
+
+  #hitPacket(mishap: Mishap, link: Link, channel: Channel): void {
+    const [from, to] = channel.route.split('>');
+    const host = mishap === 'sender crashes' ? from : to;
+    if (from.startsWith('node') && to.startsWith('node'))
+      this.#state.onFault(mishap, (mishap.includes(' ') ? [host] : [from, to]).map(nodeOf));
+    else this.#state.onFault(CLIENT_LINK, [], mishap);
+    if (mishap === 'fin') link.hangUp();
+    else if (mishap === 'late' || mishap === 'slow') {
+      channel.block();
+      this.#state.world.scheduler.after(mishap === 'late' ? LATE_US : SLOW_US, () => channel.unblock());
+    } else if (mishap === 'silence') {
+      for (const one of link.channels) one.cut();
+      this.#silenced.push(link);
+    } else if (mishap === 'reset' || !host.startsWith('node')) link.reset();
+    else this.#hitNode(mishap, nodeOf(host));
+  }
+
+  /** The node is inside its call of the disk, so the fault waits for that to return. */
+  #hitSync(mishap: Mishap, host: string): void {
+    const { world } = this.#state;
+    if (mishap === 'fin' || mishap === 'reset') return;
+    this.#state.onFault(mishap, [nodeOf(host)]);
+    const { disk } = world.machine(nodeOf(host));
+    if (mishap === 'slow') disk.delayNextSync(SLOW_US);
+    else if (mishap === 'late' || mishap === 'silence') {
+      disk.setSickness({ of: 'any', delayUs: Number.POSITIVE_INFINITY });
+      if (mishap === 'late') world.scheduler.after(LATE_US, () => disk.setSickness(null));
+    } else if (mishap === 'sender crashes')
+      world.scheduler.soon(() => world.inject({ kind: 'kill', node: nodeOf(host) }));
+    else world.scheduler.soon(() => this.#hitNode(mishap, nodeOf(host)));
+  }
+
+  #hitNode(mishap: Mishap, node: number): void {
+    const { world } = this.#state;
+    world.inject({ kind: mishap === 'receiver pauses' ? 'pause' : 'crash', node });
+    if (mishap === 'receiver pauses')
+      world.scheduler.after(LATE_US, () => world.inject({ kind: 'resume', node }));
+    if (mishap === 'receiver restarts')
+      world.scheduler.after(RESTART_US, () => world.inject({ kind: 'boot', node }));
+  }
+}
+
+function pointOf({ route, dueBytes }: Channel): Point | null {
+  const [from, to] = route.split('>');
+  if (!from.startsWith('node') || !to.startsWith('node')) return null;
+  return { node: nodeOf(to), packet: { sender: nodeOf(from), bytes: dueBytes } };
+}

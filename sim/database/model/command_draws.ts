@@ -1,0 +1,227 @@
+/**
+ * Draws the commands of one request. Each is executed on the request's draft, so that the next is drawn for its result: it names
+ * members and revisions that exist, and seldom just fails.
+ */
+import { assert } from '../../../src/base/assert.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { COMMON_SLOTS, type Draws, type Trait } from './command.ts';
+import { Database, type Draft, type Stored } from './database.ts';
+import { execute, isAllowed } from './execute.ts';
+import { Episodes, hasAny, type Mix, TAG } from './mix.ts';
+import { type Expected, Refusal, shapeOf, UNPARSABLE } from './reply.ts';
+import { keysIn } from './request.ts';
+import { Rights } from './rights.ts';
+import { KEY_SLOTS, type WordSource, type Words } from './syntax.ts';
+import { FAMILIES, parse, type Row } from './table.ts';
+
+/** What a series of requests shares. */
+export class Series {
+  readonly mix: Mix;
+  readonly random: SimRandom;
+  readonly episodes: Episodes;
+  /** How often each row has had each shape of answer. */
+  readonly shapes = new Map<Row, Map<string, number>>();
+  /** By family and slot. */
+  readonly lastWords = new Map<string, string>();
+  /** The last unique number. One series has the even ones, and the other the odd ones. */
+  count: number;
+
+  constructor(mix: Mix, random: SimRandom, count: 0 | 1) {
+    this.mix = mix;
+    this.random = random;
+    this.episodes = new Episodes(mix, random);
+    this.count = count;
+  }
+}
+
+export interface Terms {
+  readonly database: number;
+  /** Those of the client's user. */
+  readonly rules?: Words | undefined;
+  /** The rows to draw from. Default: those of the episode. */
+  readonly rows?: readonly Row[] | undefined;
+}
+
+interface Candidate {
+  readonly words: Words;
+  /** The record of its last key, before it ran. */
+  readonly before: Stored | undefined;
+  readonly answer: Expected;
+  readonly changes: Draft['changes'];
+}
+
+/** A family's name and a slot. */
+const TAKES_ANY_BYTES =
+  /^(.* anyMember|string text|.*hash content|list element|stream (field|value)|vector member)$/;
+const EDGE_PERMILLE = 200;
+const ECHO_PERMILLE = 120;
+const CANDIDATES_MAX = 3;
+const FOREIGN_KEY_PERMILLE = 40;
+const REDRAW_PERMILLE = 750;
+const REDRAW_IDLE_PERMILLE = 600;
+
+export class CommandDraws implements Draws, WordSource {
+  readonly random: SimRandom;
+  readonly membersMax: number;
+  /** The writes so far. The commands of one request often repeat, on the same few keys. */
+  readonly repeated: Row[] = [];
+  db: Database;
+  /** Commands name only keys that share a slot. */
+  hasOneSlot = false;
+  readonly #series: Series;
+  readonly #terms: Terms;
+  readonly #repeatPermille: number;
+  #family = FAMILIES[0];
+  #key = '';
+  #onlyKey: string | null = null;
+
+  constructor(series: Series, draft: Draft, terms: Terms) {
+    this.#series = series;
+    this.#terms = terms;
+    this.random = series.random;
+    this.membersMax = series.mix.membersMax;
+    this.db = new Database(draft, terms.database);
+    this.#repeatPermille = series.random.pick([100, 250, 600]);
+  }
+
+  get stored(): Stored | undefined {
+    return this.db.find(this.#key);
+  }
+
+  get nowMs(): number {
+    return this.db.nowMs(this.#key);
+  }
+
+  unique(): number {
+    this.#series.count += 2;
+    return this.#series.count;
+  }
+
+  repeats(): number {
+    return this.random.between(1, this.random.pick([1, 3, this.#series.mix.repeatsMax]));
+  }
+
+  word(slot: string): string {
+    if (KEY_SLOTS.has(slot)) return this.#drawKey(slot);
+    const { edgeWords } = this.#series.mix;
+    if (
+      edgeWords.length > 0 &&
+      TAKES_ANY_BYTES.test(`${this.#family.name} ${slot}`) &&
+      this.random.chance(EDGE_PERMILLE)
+    )
+      return this.random.pick(edgeWords);
+    if (edgeWords.length === 0) return this.#usualWord(slot);
+    // Equal bounds, a value that is there already, or a member that one command names twice.
+    const [{ lastWords }, name] = [this.#series, `${this.#family.name} ${slot}`];
+    const word = (this.random.chance(ECHO_PERMILLE) && lastWords.get(name)) || this.#usualWord(slot);
+    lastWords.set(name, word);
+    return word;
+  }
+
+  #usualWord(slot: string): string {
+    const draw = this.#family.slots[slot] ?? COMMON_SLOTS[slot];
+    if (draw !== undefined) return draw(this);
+    assert(slot === 'value', 'a slot can be drawn', { slot, family: this.#family.name });
+    return `v${this.unique()}${'_'.repeat(this.random.pick(this.#series.mix.paddings))}`;
+  }
+
+  command(without: readonly Trait[]): Words {
+    const { random } = this;
+    for (;;) {
+      const isRepeat = this.repeated.length > 0 && random.chance(this.#repeatPermille);
+      const among = isRepeat ? this.repeated : this.#terms.rows;
+      const row = among === undefined ? this.#series.episodes.row() : random.pick(among);
+      if (hasAny(row, without)) continue;
+      const { words, before, answer, changes } = this.#unusual(row);
+      // The words may fit an earlier row of the same verb.
+      if (answer === UNPARSABLE || hasAny(parse(words).row, without)) continue;
+      if (!isAllowed(words, Rights.of(this.#terms.rules))) {
+        if (random.chance(REDRAW_PERMILLE)) continue;
+        return words;
+      }
+      this.db.draft.changes = changes;
+      if (words[0] === 'SELECT') this.db = new Database(this.db.draft, Number(words[1]));
+      if (answer instanceof Refusal) {
+        if (answer.phrase === 'WRONGTYPE' && random.chance(200)) return ['DEL', ...keysIn(words)];
+        if (random.chance(REDRAW_PERMILLE)) continue;
+        return words;
+      }
+      // Most random writes would change nothing, such as the removal of a member that is not there.
+      const isIdle = row.access === 'write' && row.family.type !== null && this.stored === before;
+      if (isIdle && random.chance(REDRAW_IDLE_PERMILLE)) continue;
+      if (row.access === 'write') this.repeated.push(row);
+      return words;
+    }
+  }
+
+  /** A command of one of these rows that names no other key, whatever its answer. */
+  commandOn(key: string, rows: readonly Row[], without: readonly Trait[]): Candidate {
+    this.#onlyKey = key;
+    for (;;) {
+      const candidate = this.#candidate(this.random.pick(rows));
+      if (candidate.answer === UNPARSABLE || hasAny(parse(candidate.words).row, without)) continue;
+      this.db.draft.changes = candidate.changes;
+      this.#onlyKey = null;
+      return candidate;
+    }
+  }
+
+  /** Up to so many commands of the row on one key, none of which fails. */
+  bulk(row: Row, count: number): Words[] {
+    this.#family = row.family;
+    const key = this.#drawKey('key');
+    const all = Array.from({ length: count }, () => this.commandOn(key, [row], []));
+    return all.flatMap(({ words, answer }) => (answer instanceof Refusal ? [] : [words]));
+  }
+
+  /**
+   * Draws the row a few times, until its answer has a shape that it has seldom had. So a rare case, such as a page that is not the
+   * last, comes up whenever the state allows it.
+   */
+  #unusual(row: Row): Candidate {
+    const counts = this.#series.shapes.get(row) ?? new Map<string, number>();
+    this.#series.shapes.set(row, counts);
+    for (let left = CANDIDATES_MAX; ; left--) {
+      const candidate = this.#candidate(row);
+      const shape = shapeOf(candidate.answer);
+      const count = counts.get(shape) ?? 0;
+      const isUsual = count > Math.min(...counts.values()) || counts.size === 1;
+      if ((isUsual || candidate.answer instanceof Refusal) && left > 1) continue;
+      counts.set(shape, count + 1);
+      return candidate;
+    }
+  }
+
+  /** The draft stays as it was. */
+  #candidate(row: Row): Candidate {
+    const { draft, number: database } = this.db;
+    this.#family = row.family;
+    this.#key = '';
+    const words = row.grammar.draw(this);
+    const [before, earlier] = [this.stored, draft.changes];
+    draft.changes = new Map(earlier);
+    const answer = execute({ database, action: words }, draft, 'one');
+    const { changes } = draft;
+    draft.changes = earlier;
+    return { words, before, answer, changes };
+  }
+
+  #drawKey(slot: string): string {
+    this.#key = this.#onlyKey ?? this.#anyKey(slot);
+    return this.#key;
+  }
+
+  #anyKey(slot: string): string {
+    const { random, mix, episodes } = this.#series;
+    const families = [...mix.keys.keys()];
+    const open = slot === 'anyKey' ? families : families.filter(({ isIsolated }) => !isIsolated);
+    // A command without keys of its own stays with the family of its first key.
+    const own = slot !== 'anyKey' && mix.keys.has(this.#family) ? this.#family : undefined;
+    const usual = own ?? open.find((family) => mix.keys.get(family)?.includes(this.#key));
+    const isForeign = usual === undefined || (!usual.isIsolated && random.chance(FOREIGN_KEY_PERMILLE));
+    const keys = mix.keys.get(isForeign ? random.pick(open) : usual) ?? [];
+    return random.pick(
+      episodes.keysAmong(this.hasOneSlot ? keys.filter((key) => key.startsWith(TAG)) : keys),
+    );
+  }
+}

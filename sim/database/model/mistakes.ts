@@ -1,0 +1,110 @@
+/** Commands that Redis' manual or ours refuses, whatever the keys hold. They are written as in `syntax.ts`, and `K` and `L` are missing keys. */
+
+import type { SimRandom } from '../../env/random.ts';
+import { sealed, stringOf } from './commands/payloads.ts';
+import { KEY_SLOTS, Syntax, type Words } from './syntax.ts';
+import { parse } from './table.ts';
+
+const SLOTS: Readonly<Record<string, readonly string[]>> = {
+  /** No number. */
+  x: ['x', '', '1 ', '1,5', 'nan', '--1'],
+  /** No integer of 64 bits. */
+  i: ['x', '', '1.5', '9223372036854775808'],
+  /** No count from 0, and none from 1. */
+  n: ['x', '-1', '1.5'],
+  p: ['x', '-1', '0'],
+  id: ['x', '1-x', '1-2-3', '', '18446744073709551616-0', '1-18446744073709551616'],
+  json: [
+    '',
+    '{',
+    '[1,]',
+    '{"a"}',
+    '{"a":1,}',
+    'tru',
+    '01',
+    '1.',
+    '1e',
+    '"\\x"',
+    '"\\u12"',
+    '"a',
+    '"\n"',
+    '1 2',
+    '"\xff"',
+    `${'['.repeat(513)}${']'.repeat(513)}`,
+  ],
+  path: [
+    '$[',
+    '$.',
+    '$[1',
+    '$[a]',
+    '$[1:2:0]',
+    '$[?(@.a',
+    '$[?(@==)]',
+    '$[?(@=~1)]',
+    '$[?(@=~"(")]',
+    '$[?(@=~"(a{99}){99}")]',
+    '$.a]',
+    '$.\xff',
+    `$[?${'!'.repeat(40)}@]`,
+  ],
+  lua: ['.a >', '(', '.a == "'],
+  long: ['k'.repeat(65_537)],
+  ranged: ['*'.repeat(2) + 'a'.repeat(1100)],
+  payload: [sealed(`\0${stringOf('v')}\x09\0`)],
+  spaced: ['a b', '\n'],
+};
+
+const MISTAKES = `
+SET K V (NX XX|EX 9 PX 9|KEEPTTL EX 9|EX 9 KEEPTTL|GET REV|NX IFEQ A|IFREV n|IFEQ|EX|WHAT|(EX|PX|EXAT|PXAT) p|EX 9223372036854775807)
+(SETEX K p V|PSETEX K p V|SETX K NX V|SETX K WHAT VALUE V|MSET K V L|MSETNX K V L|MSET K V long V|GETEX K (EX p|PERSIST EX 9|EX|WHAT))
+(INCRBY K i|DECRBY K i|INCRBYFLOAT K (x|INF)|GETRANGE K (0 i|i 0)|SETRANGE K (n|536870912) V|LCS K L (LEN IDX|WHAT|MINMATCHLEN i))
+(EXPIRE K (9 NX GT|9 GT LT|9 WHAT|i|9223372036854775807)|COPY K (K|L DB n|L DB 16|L WHAT)|MOVE K (n|16)|MEMORY USAGE K (WHAT|SAMPLES x))
+(SCAN (x|0 COUNT p|0 WHAT 1|0 MATCH|0 MATCH ranged)|KEYS ranged|RANGE - + (LIMIT p|LIMIT 10001|WHAT)|FLUSHDB WHAT|FLUSHALL WHAT|DROP WHAT B|DROP BUCKET spaced|USE spaced|LIST WHAT)
+(FEED (x|$ LIMIT p|$ WAIT n|$ WAIT 60001|$ WHAT|$ PREFIX|99999999)|(HSCAN|SSCAN|ZSCAN) K (x|0 COUNT p|0 WHAT|0 MATCH ranged))
+(SETBIT K (n 1|4294967296 1|0 2)|GETBIT K n|BITCOUNT K (0|0 i|0 1 WHAT)|BITPOS K (2|x|1 i|1 0 i|1 0 1 WHAT)|BITOP (WHAT K L|NOT K L L))
+(BITFIELD K [GET I8 0|SET I8 0 1] (GET (U64|I65|I0|Z8) 0|GET I8 n|GET I8|SET I8 0 i|OVERFLOW WHAT|WHAT)|BITFIELD_RO K [GET I8 0] (SET|INCRBY) I8 0 1)
+(HSET K F V G|HINCRBY K F i|HINCRBYFLOAT K F (x|INF)|HRANDFIELD K (i|1 WHAT|-9223372036854775808))
+(HEXPIRE K (n FIELDS 1 F|9 WHAT FIELDS 1 F|9 FIELDS (p|2) F|9 NX XX FIELDS 1 F|99999999999999999 FIELDS 1 F)|HTTL K (WHAT 1|FIELDS 2) F)
+(HGETEX K (EX n|EX 9 PX 9|WHAT) FIELDS 1 F|HSETEX K (FNX FXX|EX n|EX 9 KEEPTTL|WHAT) FIELDS 1 F V|HSETEX K FIELDS 2 F V)
+(LPOP K n|LRANGE K 0 i|LTRIM K i 0|LREM K i V|LINSERT K WHAT A B|LMOVE K L (LEFT WHAT|WHAT LEFT)|LPOS K V (RANK (0|i)|COUNT n|MAXLEN n|WHAT 1|RANK))
+(LMPOP (p K LEFT|2 K LEFT|1 K WHAT|1 K LEFT COUNT p|1 K LEFT WHAT 1)|BLPOP K (x|-1)|BLMOVE K L LEFT LEFT (x|-1)|BLMPOP (x|-1) 1 K LEFT)
+(SPOP K n|SRANDMEMBER K i|(SINTERCARD|ZINTERCARD) (p K|2 K|1 K LIMIT n|1 K WHAT 1)|SORT K (LIMIT 0 i|LIMIT 0|BY|WHAT)|SORT_RO K STORE L)
+(ZADD K ([1 N] x M|NX XX 1 M|NX GT 1 M|GT LT 1 M|INCR 1 M 2 N|1 M 2|NX CH)|ZINCRBY K x M|ZPOPMIN K n|ZMPOP 1 K WHAT|ZRANK K M WHAT|ZRANDMEMBER K (i|1 WHAT))
+(ZRANGE K (0 i|0 1 LIMIT 0 1|0 Z BYSCORE|A B BYLEX|- + BYLEX WITHSCORES|0 1 BYSCORE LIMIT 0 i|0 1 WHAT)|ZCOUNT K Z 1|ZLEXCOUNT K - Z|ZRANGESTORE L K 0 1 WITHSCORES)
+(ZUNION (p K|2 K|1 K WEIGHTS x|2 K L WEIGHTS 1|1 K AGGREGATE WHAT)|ZDIFF 1 K WEIGHTS 1|ZUNIONSTORE L 1 K WITHSCORES)
+(GEOADD K ([1 1 N] (181 0|-181 0|0 86|0 -86|x 0) M|0 0 M 1|NX XX 0 0 M)|GEODIST K A B WHAT|GEORADIUS K (0 0 (x|-1) M|0 0 1 WHAT|200 0 1 M|0 0 1 M WITHDIST STORE L)|GEORADIUS_RO K 0 0 1 M STORE L)
+GEOSEARCH K (FROMLONLAT 0 0 (BYBOX (-1 1 M|1 x M|1 1 WHAT)|ASC WITHDIST WITHHASH|BYRADIUS 1 M (ANY|COUNT p|BYBOX 1 1 M|FROMMEMBER A|WHAT))|BYRADIUS 1 M ASC WITHDIST)
+(XADD K (id F V|0-0 F V|* F V G|MAXLEN n * F V|MINID id * F V|MAXLEN 1 LIMIT 1 * F V|MAXLEN ~ 1 LIMIT n * F V|MAXLEN 1 MINID 1 * F V)|XTRIM K (WHAT 1|MAXLEN n|LIMIT 1))
+(XRANGE K (id +|- id|- + COUNT i|- + WHAT 1)|XSETID K (id|1 ENTRIESADDED n|1 MAXDELETEDID (id|2)|1 WHAT 1)|XINFO STREAM K (WHAT|FULL COUNT i|FULL WHAT 1))
+(XREAD (COUNT i STREAMS K 0|BLOCK n STREAMS K 0|STREAMS K (id|>|L 0)|NOACK STREAMS K 0|GROUP G C STREAMS K 0|COUNT 1 WHAT)|XREADGROUP (GROUP G C STREAMS K ($|+|id)|COUNT 1 NOACK STREAMS K >))
+(XGROUP (CREATE K G (id MKSTREAM|0 MKSTREAM WHAT|0 MKSTREAM ENTRIESREAD (i|-2))|SETID K G id|SETCONSUMER K G C x 0)|XPENDING K G (- +|IDLE i - + 1|id + 1|- + i))
+(XCLAIM K G C (i 1|0 1 (IDLE i|TIME i|RETRYCOUNT i|LASTID id|WHAT))|XAUTOCLAIM K G C (i 0|0 id|0 0 COUNT p|0 0 WHAT))
+(JSON.SET K $ json|JSET K $ json|JSON.MSET [L $ 1] K $ json)
+(JSON.GET K path|JSON.MGET K path|JSON.DEL K path|JSON.GET K (INDENT|FORMAT STRINGS|long))
+(JSON.SET K $ 1 (WHAT|NX XX|FPHA|FPHA WHAT|FORMAT BSON)|JSON.MERGE K $ 1 (NX|FORMAT)|JSON.MSET K $ 1 L|JSON.ARRPOP K ($ x|$ 1 2|FORMAT WHAT $|FORMAT EXPAND .)|JSON.ARRINDEX K $ 1 x)
+VADD K (VALUES (p 1|2 1 x|3 1) E|FP32 ABC E|WHAT 1 E|REDUCE p VALUES 2 1 1 E|VALUES 1 1 E (WHAT|M p|EF p|METRIC WHAT|M|SETATTR))
+(VSIM K (VALUES 1 1 (COUNT p|EF p|EPSILON x|FILTER-EF n|WHAT)|WHAT 1)|VRANGE K (A +|- + i)|VRANDMEMBER K i|VEMB K E WHAT|VINFO K (WHAT|RECALL EF p)|VPROJECT K p)
+(VINDEX CREATE Z (PATH V DIM p|PATH V PREFIX P|DIM 3 PREFIX P|PATH V DIM 3 WHAT|ON spaced PATH V DIM 3)|VSEARCH Z (K p VECTOR 1|K 1|VECTOR x))
+RESTORE K (0 P|n payload|0 payload (WHAT|IDLETIME n|FREQ (n|256)|IDLETIME 1 FREQ 1))
+(CLIENT (SETNAME spaced|SETINFO WHAT V|KILL (ID p|TYPE WHAT|MAXAGE p|WHAT 1|ID 1 ID|NOWHERE:1)|LIST (WHAT|TYPE WHAT|ID x)|UNBLOCK (x|1 WHAT)|NO-EVICT WHAT)|HELLO (x|4|2 WHAT|2 SETNAME spaced))
+CLIENT (TRACKING (WHAT|ON (WHAT|PREFIX A|BCAST OPTIN|OPTIN OPTOUT|REDIRECT (x|99999)))|CACHING WHAT)
+(CONFIG SET (WHAT 1|PORT 1|MAXCLIENTS p|LOGLEVEL WHAT|TIMEOUT 0 PORT|TIMEOUT 0 NOTIFY-KEYSPACE-EVENTS A|NOTIFY-KEYSPACE-EVENTS ?)|SLOWLOG GET (x|-2)|TRAFFIC (KEYS|BIGKEYS) p|LATENCY GRAPH WHAT)
+(WAIT (n 0|0 n)|WAITAOF (2 0 0|0 n 0)|CLUSTER REPLICAS WHAT|SENTINEL (WHAT|FAILOVER M)|GROUP (p|77)|SCRIPT (FLUSH WHAT|LOAD lua)|EVAL (lua 0|V n|V 2 K))
+(ACL (CAT WHAT|GENPASS p|LOG n|SETUSER (spaced|U WHAT)|DRYRUN NOBODY GET K)|FUNCTION (LOAD [WHAT] V|RESTORE P [WHAT]|FLUSH WHAT|LIST (WHAT|LIBRARYNAME ranged))|FCALL WHAT 0)
+(SHARD (SPLIT (AT (p|16384)|INTO (p|1|1025)|WHAT 1|x)|SET (WHAT 1|REPLICAS (p|9)|DEAD-MS n)|MOVE (x 1 2|0 9 1|0 1 9))|MEMBER (DRAIN (9|1 WHAT)|CANSTOP (p|9)|TRANSFER 9|PROMOTE 9|REMOVE x|ADD NOWHERE))
+BACKUP (OPEN WHAT|HOLD x|LOCK x|(READ|DIGEST) (1 0 1|x 0 1))
+(MERGE ALL|QUIT NOW|SELECT 16|SESSION (BEGIN|DO 1 1 GET K|OPEN PX p)|READ (STALE SET K V|SOON GET K)|EXEC|DISCARD|(SUBSCRIBE|PUBSUB NUMSUB) long|PUBLISH long M)
+TXN (GET K|IF (EXISTS K OR EXISTS L|VALUE K < V|REV K = -1) THEN 3 SET K V|IF THEN 2 GET K|THEN (0|3) GET K|THEN 3 SET K V (1 MULTI|2 KEYS *|ELSE 2 GET K ELSE 2 GET K))`
+  .trim()
+  .split('\n')
+  .map((line) => new Syntax(line));
+
+export function drawMistake(random: SimRandom): Words {
+  return random.pick(MISTAKES).draw({ random, word: (slot) => random.pick(SLOTS[slot]), repeats: () => 1 });
+}
+
+/** The command with one of its keys made too long, or null if it names none. */
+export function withLongKey(words: Words, random: SimRandom): Words | null {
+  const places = parse(words).args.list.flatMap(({ slot }, at) => (KEY_SLOTS.has(slot) ? at : []));
+  return places.length === 0 ? null : words.with(random.pick(places), SLOTS.long[0]);
+}

@@ -1,0 +1,320 @@
+/**
+ * Checks the commit over several shards in every order of events, within bounds. The coordinator, the shards' state machines
+ * and their recovery are the production code; each shard's Raft group is replaced by one step per request.
+ *
+ * A step delivers a request, refuses it, or lets it time out: it then takes effect later, or never. A coordinator may die,
+ * and a shard may ask about any intent at any moment, however young. When nothing is left to do, the history must be strictly
+ * serializable, and no lock or decision may remain. Coordinators are generators and cannot be copied, so each state is reached
+ * by replaying its path.
+ */
+import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
+import '../../../src/kinds/index.ts';
+import { SLOTS, slotOf } from '../../../src/codec/slots.ts';
+import { NO_JOURNAL } from '../../../src/kv/journal.ts';
+import { LOCKED } from '../../../src/kv/operations/footprint.ts';
+import type { Cells } from '../../../src/kv/records/key_value_store.ts';
+import { bytesOf, countOf } from '../../../src/kv/requests/division.ts';
+import { DEFAULT_BUCKET, type Point, type Write } from '../../../src/kv/requests/request.ts';
+import { errorResult, type Result } from '../../../src/kv/requests/result.ts';
+import { StateMachine } from '../../../src/kv/state_machine.ts';
+import { Draft } from '../../../src/kv/transactions/draft.ts';
+import { inquire } from '../../../src/server/cluster/placement/shard_upkeep.ts';
+import type { Shard } from '../../../src/server/cluster/shards/shard.ts';
+import { ShardCalls, type Task } from '../../../src/server/cluster/shards/shard_calls.ts';
+import { ShardMap } from '../../../src/server/cluster/shards/shard_map.ts';
+import { CrossShard, repeatDecision } from '../../../src/server/cluster/transactions/cross_shard.ts';
+import type { NodeOptions } from '../../../src/server/options/node_options.ts';
+import { type AppendTransaction, checkAppends, WORD_END } from '../../check/append_history.ts';
+
+export interface CommitBounds {
+  readonly transactions: number;
+  /** Requests that are refused or time out, and coordinators that die. */
+  readonly faults: number;
+  /** Inquiries about intents whose coordinator may be alive. */
+  readonly suspicions: number;
+}
+
+export interface CommitResult {
+  readonly states: number;
+  /** The states in which nothing was left to do, by the number of transactions that had taken effect. */
+  readonly endings: readonly number[];
+  readonly violation: { readonly what: string; readonly path: readonly string[] } | null;
+}
+
+interface Letter {
+  readonly sender: string;
+  readonly shard: Shard;
+  readonly write: Write;
+  /** Null once the sender has given up on it. */
+  done: ((results: Result[]) => void) | null;
+}
+
+type Step = readonly [name: string, take: () => void];
+
+/** One key in each of two shards. */
+const KEYS = ['a', 'b'].toSorted((a, b) => slotOf(utf8(a)) - slotOf(utf8(b)));
+const ATTEMPTS = 2;
+const NOTHING_STORED = {
+  peek: () => null,
+  iterator: () => ({
+    next: () => false,
+    nextWithin: () => 'end',
+    records: 0,
+    seek: () => {},
+    close: () => {},
+  }),
+} as unknown as Cells;
+
+export function checkCommit(bounds: CommitBounds): CommitResult {
+  const seen = new Set<string>();
+  const endings = Array<number>(bounds.transactions + 1).fill(0);
+  const paths: number[][] = [[]];
+  for (let path = paths.pop(); path !== undefined; path = paths.pop()) {
+    const model = new CommitModel(bounds);
+    const names = path.map((choice) => model.take(model.steps()[choice]));
+    // Follows the first step in place, which saves a replay.
+    for (; seen.size < seen.add(model.fingerprint).size; path = [...path, 0]) {
+      const steps = model.steps();
+      const what = model.problem(steps.length === 0);
+      if (what !== null) return { states: seen.size, endings, violation: { what, path: names } };
+      if (steps.length === 0) endings[model.values[0].split(WORD_END).length - 1]++;
+      if (steps.length === 0) break;
+      for (let choice = 1; choice < steps.length; choice++) paths.push([...path, choice]);
+      names.push(model.take(steps[0]));
+    }
+  }
+  return { states: seen.size, endings, violation: null };
+}
+
+class CommitModel {
+  readonly #machines = new Map<Shard, StateMachine>();
+  readonly #map: ShardMap;
+  readonly #history: AppendTransaction[] = [];
+  #letters: Letter[] = [];
+  /** What each coordinator and each recovery has been answered, which decides its state. */
+  readonly #heard = new Map<string, string[]>();
+  readonly #alive = new Set<string>();
+  #sender = '';
+  #faultsLeft: number;
+  #suspicionsLeft: number;
+
+  constructor({ transactions, faults, suspicions }: CommitBounds) {
+    [this.#faultsLeft, this.#suspicionsLeft] = [faults, suspicions];
+    this.#map = new ShardMap((first, end) => {
+      const route = ([write]: Write[], done: Letter['done']): void => {
+        this.#letters.push({ sender: this.#sender, shard, write, done });
+      };
+      const shard = { first, end, epoch: 0, router: { route } } as unknown as Shard;
+      return shard;
+    });
+    this.#map.learn(slotOf(utf8(KEYS[1])));
+    for (const shard of this.#map.all) {
+      this.#machines.set(shard, new StateMachine(new Draft(NOTHING_STORED), NO_JOURNAL));
+      this.#apply(shard, { type: 'shard-adopt', first: shard.first });
+      if (shard.end < SLOTS) this.#apply(shard, { type: 'shard-split', at: shard.end });
+    }
+    for (let id = 1; id <= transactions; id++) this.#begin(id);
+  }
+
+  get values(): string[] {
+    return KEYS.map((key, at) => {
+      const machine = this.#machineOf(this.#map.all[at]).fork();
+      // Looks past any lock.
+      const value = machine.attempt(Number.MAX_SAFE_INTEGER, 0, {
+        type: 'get',
+        bucket: DEFAULT_BUCKET,
+        key: utf8(key),
+      });
+      return fromUtf8(bytesOf(value as Result) ?? new Uint8Array(0));
+    });
+  }
+
+  get fingerprint(): string {
+    const shards = [...this.#machines].map(([{ epoch }, { shard }]) => [
+      epoch,
+      shard?.epoch,
+      [...(shard?.intents.keys() ?? [])],
+      [...(shard?.decisions.keys() ?? [])],
+    ]);
+    const letters = this.#letters.map((letter) => `${describe(letter)} ${letter.done === null}`).sort();
+    const heard = [...this.#heard].map(([sender, answers]) => `${sender} ${answers.toSorted()}`).sort();
+    return JSON.stringify([
+      this.values,
+      shards,
+      letters,
+      heard,
+      [...this.#alive],
+      this.#faultsLeft,
+      this.#suspicionsLeft,
+    ]);
+  }
+
+  take([name, step]: Step): string {
+    step();
+    return name;
+  }
+
+  steps(): Step[] {
+    const steps: Step[] = this.#letters.flatMap((letter) => this.#stepsOf(letter));
+    const isStuck = steps.length === 0;
+    if (this.#faultsLeft > 0) {
+      for (const letter of this.#letters.filter(({ done }) => done !== null)) {
+        steps.push([`refuse ${describe(letter)}`, () => this.#fail(letter, 'unavailable')]);
+        steps.push([`time out ${describe(letter)}`, () => this.#fail(letter, 'unknown')]);
+      }
+      for (const sender of this.#alive)
+        if (this.#letters.some((letter) => letter.sender === sender && letter.done !== null))
+          steps.push([`${sender} dies`, () => this.#kill(sender)]);
+    }
+    // Recovery is free once nothing else can happen.
+    if (isStuck || this.#suspicionsLeft > 0) steps.push(...this.#recoveries(isStuck ? 0 : 1));
+    return steps;
+  }
+
+  problem(isOver: boolean): string | null {
+    const open = [...this.#machines.values()].flatMap(({ shard }) => [...(shard?.intents.keys() ?? [])]);
+    const isWaiting = (txn: string): boolean =>
+      this.#letters.some(
+        ({ write, done }) => write.type === 'txn-prepare' && write.txn === txn && done !== null,
+      );
+    if (open.length > 0 && open.every(isWaiting) && this.#letters.every((letter) => this.#isParked(letter)))
+      return 'a deadlock';
+    if (!isOver) return null;
+    if (this.#letters.length > 0) return 'a request waits for ever';
+    const { values } = this;
+    return checkAppends(this.#history, new Map(KEYS.map((key, at) => [key, values[at]])));
+  }
+
+  /** Reads both keys, and appends to both. */
+  #begin(id: number): void {
+    const [name, word] = [`transaction ${id}`, `${id}${WORD_END}`];
+    const recorded: AppendTransaction = {
+      name,
+      startUs: 0,
+      endUs: 1,
+      outcome: 'unknown',
+      appends: KEYS.map((key) => ({ key, word })),
+      reads: [],
+    };
+    this.#history.push(recorded);
+    const places = KEYS.map((key) => ({ bucket: DEFAULT_BUCKET, key: utf8(key) }));
+    const success = [
+      ...places.map((place): Point => ({ type: 'get', ...place })),
+      ...places.map((place): Point => ({ type: 'append', ...place, value: utf8(word) })),
+    ];
+    let readings = 0;
+    // The coordinator reads the clock once at its start and once after each failed attempt.
+    const clock = { monotonicMs: () => (readings++ < ATTEMPTS ? 0 : Number.POSITIVE_INFINITY) };
+    const options = { id, clock, random: { below: () => 0 } } as unknown as NodeOptions;
+    const calls = this.#callsOf(name);
+    const task = new CrossShard(options, this.#map, calls).execute(
+      { type: 'transaction', guards: [], success, failure: [] },
+      null,
+      { waitingSinceMs: 0, hasGivenUp: false },
+    );
+    this.#alive.add(name);
+    calls.start(task, (result) => {
+      if (result.type === 'error' && result.code !== 'unknown') recorded.outcome = 'refused';
+      if (result.type !== 'transaction') return;
+      recorded.outcome = 'done';
+      for (const [at, key] of KEYS.entries()) {
+        recorded.reads.push({ key, value: fromUtf8(bytesOf(result.results[at]) ?? new Uint8Array(0)) });
+        recorded.appends[at].length = countOf(result.results[KEYS.length + at]);
+      }
+    });
+  }
+
+  #callsOf(sender: string): ShardCalls {
+    this.#sender = sender;
+    return new ShardCalls(undefined as never, (error) => {
+      throw error;
+    });
+  }
+
+  #recoveries(cost: number): Step[] {
+    const steps: Step[] = [];
+    for (const [shard, { shard: state }] of this.#machines) {
+      const add = (name: string, task: () => Task<void>): void => {
+        if (this.#letters.some(({ sender, done }) => sender === name && done !== null)) return;
+        steps.push([
+          name,
+          () => {
+            this.#suspicionsLeft -= cost;
+            this.#heard.delete(name);
+            this.#callsOf(name).start(task(), () => this.#heard.delete(name));
+          },
+        ]);
+      };
+      for (const [txn, { home, epoch }] of state?.intents ?? [])
+        add(`shard ${shard.first} asks about ${txn}`, () =>
+          inquire(shard, this.#map.ofSlot(home), txn, epoch),
+        );
+      for (const [txn, decision] of state?.decisions ?? [])
+        add(`shard ${shard.first} repeats ${txn}`, () => repeatDecision(txn, decision, this.#map, shard));
+    }
+    return steps;
+  }
+
+  #isParked({ shard, write, done }: Letter): boolean {
+    return (
+      done !== null &&
+      write.type === 'txn-prepare' &&
+      write.waits &&
+      this.#machineOf(shard).shardRefusal(write) === LOCKED
+    );
+  }
+
+  #stepsOf(letter: Letter): Step[] {
+    if (this.#isParked(letter)) return [];
+    const deliver = (): void => {
+      const result = this.#apply(letter.shard, letter.write);
+      this.#letters = this.#letters.filter((other) => other !== letter);
+      this.#answer(letter, result === LOCKED ? { type: 'nothing' } : result);
+    };
+    const lose = (): void => {
+      this.#letters = this.#letters.filter((other) => other !== letter);
+    };
+    const delivery: Step = [`deliver ${describe(letter)}`, deliver];
+    return letter.done === null ? [delivery, [`lose ${describe(letter)}`, lose]] : [delivery];
+  }
+
+  #fail(letter: Letter, code: 'unavailable' | 'unknown'): void {
+    this.#faultsLeft--;
+    if (code === 'unavailable') this.#letters = this.#letters.filter((other) => other !== letter);
+    this.#answer(letter, errorResult(code, code));
+  }
+
+  #kill(sender: string): void {
+    this.#faultsLeft--;
+    this.#alive.delete(sender);
+    for (const letter of this.#letters) if (letter.sender === sender) letter.done = null;
+  }
+
+  #answer(letter: Letter, result: Result): void {
+    const { sender, done } = letter;
+    if (done === null) return;
+    letter.done = null;
+    this.#heard.set(sender, [
+      ...(this.#heard.get(sender) ?? []),
+      `${describe(letter)} ${JSON.stringify(result)}`,
+    ]);
+    this.#sender = sender;
+    done([result]);
+  }
+
+  #apply(shard: Shard, write: Write): Result {
+    const machine = this.#machineOf(shard);
+    return machine.applyWrite(machine.appliedIndex + 1, { timeMs: 0, write }, 'wanted') as Result;
+  }
+
+  #machineOf(shard: Shard): StateMachine {
+    return this.#machines.get(shard) as StateMachine;
+  }
+}
+
+function describe({ sender, shard, write }: Letter): string {
+  const details = ['txn', 'epoch', 'commits'].flatMap((name) =>
+    name in write ? [`${name} ${write[name as keyof Write]}`] : [],
+  );
+  return `${write.type} (${details.join(', ')}) of ${sender} to shard ${shard.first}`;
+}

@@ -1,0 +1,68 @@
+/** The trials that a seed runs in addition to its world. */
+
+import { toError } from '../../../src/base/errors.ts';
+import { setRareProbe } from '../../../src/base/rare.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { tryDialling } from './client/dial_trial.ts';
+import { tryBackups } from './cluster/backup_trial.ts';
+import { tryDivergence } from './cluster/divergence_trial.ts';
+import { tryDrift } from './cluster/drift_trial.ts';
+import { tryLostDisk } from './cluster/lost_disk_trial.ts';
+import { tryCopy } from './embedded/copy_trial.ts';
+import { tryEmbedded } from './embedded/embedded_trial.ts';
+import { tryCores } from './raft/core_trial.ts';
+import { tryDamage } from './raft/damage_trial.ts';
+import { tryInstalls } from './raft/install_trial.ts';
+import { tryReads } from './raft/reads_trial.ts';
+import { tryRouters } from './raft/router_trial.ts';
+import { tryCommands, tryTime } from './storage/command_trial.ts';
+import { tryDirectories } from './storage/directory_trial.ts';
+import { tryLog } from './storage/log_trial.ts';
+import { trySteadyTime } from './storage/steady_trial.ts';
+import { tryRepairs, tryStore } from './storage/store_trial.ts';
+import { tryVotes } from './storage/vote_trial.ts';
+import type { Mark, Trial } from './trial.ts';
+
+export const TRIALS: readonly Trial[] = [
+  { name: 'steady time trial', run: trySteadyTime },
+  { name: 'log trial', run: tryLog },
+  { name: 'vote trial', run: tryVotes },
+  { name: 'directory trial', run: tryDirectories },
+  { name: 'store trial', run: tryStore },
+  { name: 'repair trial', run: tryRepairs },
+  { name: 'core trial', run: tryCores },
+  { name: 'router trial', run: tryRouters },
+  { name: 'damage trial', run: tryDamage },
+  { name: 'install trial', run: tryInstalls },
+  { name: 'reads trial', run: tryReads },
+  { name: 'copy trial', run: tryCopy },
+  { name: 'embedded trial', run: tryEmbedded },
+  { name: 'time trial', run: tryTime },
+  { name: 'command trial', run: tryCommands },
+  { name: 'dial trial', run: tryDialling },
+  { name: 'divergence trial', run: tryDivergence },
+  { name: 'drift trial', run: tryDrift },
+  { name: 'lost-disk trial', run: tryLostDisk },
+  { name: 'backup trial', run: tryBackups },
+];
+
+/** Runs the trials in order and returns the first failure, or null. */
+export function runTrials(
+  random: SimRandom,
+  mark: Mark,
+  trials = TRIALS,
+): { readonly name: string; readonly problem: string } | null {
+  for (const { name, run } of trials) {
+    setRareProbe({ sometimes: mark, maybe: () => false });
+    try {
+      const problem = run(random.fork(name), mark);
+      if (problem !== null) return { name, problem };
+    } catch (error) {
+      // An exception fails this seed, not the whole campaign.
+      return { name, problem: toError(error).stack ?? String(error) };
+    } finally {
+      setRareProbe(null);
+    }
+  }
+  return null;
+}

@@ -1,0 +1,227 @@
+/**
+ * The audited world, and the profiles that weight it. Clients and drivers send the generator's requests under the general faults,
+ * perhaps while an operator splits and moves shards. Blocked clients, subscribers and a feed reader run beside them.
+ */
+import { UNMARKED_REVISION } from '../../../../src/base/peer_revision.ts';
+import { DEFAULT_FLOW } from '../../../../src/raft/flow.ts';
+import type { SimRandom } from '../../../env/random.ts';
+import { DOCUMENTS } from '../../model/commands/documents.ts';
+import { VECTORS } from '../../model/commands/vectors.ts';
+import { Drivers } from '../drivers/drivers.ts';
+import { OnceWriters } from '../drivers/once_writers.ts';
+import { type AuditOptions, NO_FAULTS, type WorldOptions } from '../options.ts';
+import { type Actor, allOf, type Profile, quietWorld, thinned } from '../profiles/profile.ts';
+import { ShardedCluster } from '../shards/sharded_cluster.ts';
+import type { WorldState } from '../state.ts';
+import { Backups } from './backups.ts';
+import { callThrough } from './driver_caller.ts';
+import { startCollectionCallers } from './driver_collections.ts';
+import { startRepairs } from './repairs.ts';
+import { startRepeatedScripts } from './repeated_scripts.ts';
+import { startUpgrade } from './upgrade.ts';
+import { VectorIndexes } from './vector_indexes.ts';
+import { AuditedWorkload } from './workload.ts';
+
+interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
+  readonly nodes: readonly number[];
+  readonly clients: number;
+  readonly splitPermille: number;
+  readonly driversPermille: number;
+  /** The share of runs in which the drivers use collections and subscribe. It applies to those without an upgrade. */
+  readonly driverCollectionsPermille: number;
+  readonly proxyPermille: number;
+  /** The share of runs with the general world's slow machines and long outages. They have little time with leaders. */
+  readonly harshPermille: number;
+  /** The share of runs without tiny memtables, chunks and slices, which cost most of the time. */
+  readonly leanPermille: number;
+  readonly subjects?: readonly string[];
+}
+
+const USUAL = {
+  nodes: [3, 3, 3, 4],
+  clients: 5,
+  splitPermille: 1000,
+  driversPermille: 250,
+  driverCollectionsPermille: 0,
+  proxyPermille: 250,
+  harshPermille: 0,
+  leanPermille: 750,
+};
+const DRIVEN = { stormMs: 4000, clients: 2, driversPermille: 1000, driverCollectionsPermille: 600 };
+const WEIGHTS: readonly Weights[] = [
+  { ...USUAL, name: 'one-node', permille: 1000, stormMs: 3000, nodes: [1], splitPermille: 600 },
+  { ...USUAL, name: 'collections', permille: 350, stormMs: 4000, splitPermille: 0 },
+  { ...USUAL, name: 'collection-shards', permille: 600, stormMs: 4000 },
+  { ...USUAL, ...DRIVEN, name: 'driver-shards', permille: 300 },
+  { ...USUAL, name: 'proxy', permille: 200, stormMs: 4000, splitPermille: 500, proxyPermille: 1000 },
+  { ...USUAL, name: 'shards', permille: 150, stormMs: 8000, nodes: [3, 4, 4, 5, 7], harshPermille: 300 },
+  { ...USUAL, ...DRIVEN, name: 'drivers', permille: 250, splitPermille: 0, harshPermille: 200 },
+  {
+    ...USUAL,
+    name: 'vectors',
+    permille: 250,
+    stormMs: 2000,
+    nodes: [3],
+    splitPermille: 200,
+    leanPermille: 500,
+    subjects: ['vector', 'document', 'keys', 'scans'],
+  },
+  // No seed draws these: they keep the names of earlier profiles valid.
+  { ...USUAL, name: 'commands', permille: 0, stormMs: 600, nodes: [1], splitPermille: 0 },
+  { ...USUAL, name: 'stale-reads', permille: 0, stormMs: 600, splitPermille: 0 },
+  { ...USUAL, ...DRIVEN, name: 'client-library', permille: 0, stormMs: 600, splitPermille: 0 },
+];
+const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, diskLostEveryMs: 0 };
+/** The longest interval that a node allows for this timeout, because heartbeats dominate a run with shards. */
+const TIMING = { heartbeatMs: 45, electionTimeoutMs: 180 };
+const DRIVER_COUNT = 2;
+const HASTY_PERMILLE = 250;
+const HASTY_ANSWER_MS = 60;
+/** With these sizes tiny, a short run builds deep trees, and cuts bitmaps into chunks. */
+const TINY_COLLECTIONS = ['tree-node-bytes', 'plain-bitmap-bytes', 'bitmap-chunk-bytes'];
+const BACKUPS_PERMILLE = 150;
+const REPAIRS_PERMILLE = 300;
+const REPEATED_SCRIPTS_PERMILLE = 400;
+const UPGRADE_PERMILLE = 100;
+/** Drivers need revision 9, and collections 11. */
+const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14, 15, 16, 16, 18, 17];
+
+export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
+  name: weights.name,
+  permille: weights.permille,
+  stormMs: weights.stormMs,
+  options: (general, random) => optionsOf(weights, general, random),
+  // A scenario from before the oracle has no `audit`, and does not list its requests.
+  start: (world) => startAudit(world, world.options.audit ?? auditOf(weights, world.random.fork('audit'))),
+}));
+
+function auditOf(weights: Weights, random: SimRandom): AuditOptions {
+  const [from, atMs] = [random.pick(EARLIER_REVISIONS), random.between(1, weights.stormMs / 2)];
+  const upgrade = { from, atMs, isHeld: from >= UNMARKED_REVISION && atMs % 2 === 0 };
+  const audit: AuditOptions = {
+    clients: weights.clients,
+    isSplit: random.chance(weights.splitPermille),
+    drivers: random.chance(weights.driversPermille) ? DRIVER_COUNT : 0,
+    userPermille: random.pick([0, 0, 300, 600]),
+    hasProxy: random.fork('proxy').chance(weights.proxyPermille),
+    hasBackups: random.chance(BACKUPS_PERMILLE),
+    hasRepairs: random.fork('repairs').chance(REPAIRS_PERMILLE),
+    ...(weights.subjects ? { subjects: weights.subjects } : random.chance(UPGRADE_PERMILLE) && { upgrade }),
+  };
+  const hasCollections = random.fork('driver collections').chance(weights.driverCollectionsPermille);
+  const hasScripts = audit.isSplit && random.fork('repeated scripts').chance(REPEATED_SCRIPTS_PERMILLE);
+  if (audit.upgrade !== undefined) return audit;
+  return {
+    ...audit,
+    ...(hasCollections && { hasDriverCollections: true }),
+    ...(hasScripts && { hasRepeatedScripts: true }),
+  };
+}
+
+function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): WorldOptions {
+  const audit = auditOf(weights, random);
+  const nodes = random.pick(weights.nodes);
+  // The atlas damages a minority of all nodes. That is a minority of each shard only if it is one node.
+  const mayDamage = nodes <= 4 && random.chance(300);
+  const isHarsh = random.chance(weights.harshPermille);
+  const isLean = random.chance(weights.leanPermille);
+  const isHasty = !isHarsh && random.chance(HASTY_PERMILLE);
+  const { timing, tuning, surroundings } = isHarsh ? general : quietWorld(general);
+  const faults = isHarsh
+    ? general.faults
+    : { ...thinned(general.faults, random, 1), sickDiskEveryMs: 0, crashAtMarkPermille: 0 };
+  const maybes = isHarsh
+    ? general.maybes
+    : {
+        ...(isLean ? rarer(general.maybes) : general.maybes),
+        'spurious-refusal': random.pick([0, 0, 10]),
+        'unasked-transfer': random.pick([0, 0, 2]),
+      };
+  return {
+    ...general,
+    audit,
+    nodes,
+    spares: mayDamage || !audit.isSplit || nodes === 1 ? 0 : random.below(nodes > 4 ? 3 : 2),
+    clients: 0,
+    timing: isHarsh ? timing : TIMING,
+    tuning: {
+      ...tuning,
+      ...(isLean && {
+        memtableBytes: 1 << 16,
+        segmentBytes: 1 << 18,
+        blockBytes: 1 << 10,
+        stepBytes: 1 << 14,
+        flow: DEFAULT_FLOW,
+      }),
+      ...(isLean && { snapshots: { ...tuning.snapshots, chunkBytes: 1 << 14 } }),
+      // A write that is given up early is still on its way when its connection goes on.
+      ...(isHasty && { answerMs: HASTY_ANSWER_MS }),
+      clockDriftPpmMax: general.tuning.clockDriftPpmMax,
+    },
+    surroundings: { ...surroundings, ownership: general.surroundings.ownership },
+    faults: {
+      ...(random.chance(nodes === 1 ? 500 : 250) ? NO_FAULTS : faults),
+      aimEveryMs: random.pick([0, 400, 800, 800, 1500]),
+      outagePermille: isHarsh ? 1000 : 200,
+      memberChangeEveryMs: 0,
+      ...(isHasty && { slowDiskEveryMs: Math.ceil(1500 / nodes) }),
+      ...(audit.upgrade && { upgradeEveryMs: random.between(500, 2000) }),
+      ...(!mayDamage && NO_DAMAGE),
+    },
+    damage: 'recoverable',
+    powerCutPermille: isHarsh ? general.powerCutPermille : 0,
+    maybes: {
+      ...maybes,
+      'slow-coordinator': random.pick([0, 20, 80]),
+      'unreached-shard': random.pick([0, 20, 100, 500]),
+      'late-call': random.pick([0, 0, 10, 40]),
+      'slow-sweep': random.pick([0, 1000]),
+      'late-finish': random.pick([0, 500]),
+      'prompt-forget': random.pick([0, 500]),
+      'slow-scan': random.pick([0, 0, 500]),
+      'lone-round': random.fork('lone rounds').pick([0, 500, 1000]),
+      'lost-coordinator': random.fork('lost coordinators').pick([0, 50, 300]),
+    },
+    tinySizes: [...new Set([...general.tinySizes, ...(random.chance(700) ? TINY_COLLECTIONS : [])])],
+  };
+}
+
+function rarer(maybes: WorldOptions['maybes']): WorldOptions['maybes'] {
+  return Object.fromEntries(
+    Object.entries(maybes).map(([name, permille]) => [name, Math.ceil(permille / 20)]),
+  );
+}
+
+export function startAudit(world: WorldState, options: AuditOptions): Actor {
+  const workload = new AuditedWorkload(world, options);
+  const { audit } = workload;
+  const drivers = new Drivers(world, world.options.clients + options.clients + 1, options, (driver) => {
+    const thinkMsMax = driver.random.pick([20, 100]);
+    for (let count = driver.random.between(2, 6); count > 0; count--)
+      driver.loop(thinkMsMax, (next) => (audit.isQuiet() ? next() : callThrough(driver, audit, next)));
+    if (options.hasRepeatedScripts) startRepeatedScripts(driver, audit);
+    if (!options.hasDriverCollections) return;
+    startCollectionCallers(driver, audit);
+    workload.messages.subscribeThrough(driver);
+  });
+  const cluster = options.isSplit ? [new ShardedCluster(world, audit.generator.keys)] : [];
+  const upgrade = options.upgrade ? [startUpgrade(world, audit.oracle, options.upgrade)] : [];
+  const backups = options.hasBackups ? [new Backups(audit)] : [];
+  // The searched clients scan and drop the bucket that these use.
+  const writers = options.drivers > 0 && world.options.clients === 0 ? [new OnceWriters(world)] : [];
+  const hasVectors = audit.generator.families.some(
+    (name) => name === VECTORS.name || name === DOCUMENTS.name,
+  );
+  const indexes = hasVectors ? [new VectorIndexes(world)] : [];
+  return allOf(world, [
+    ...upgrade,
+    drivers,
+    ...writers,
+    ...cluster,
+    ...backups,
+    ...(options.hasRepairs ? [startRepairs(audit)] : []),
+    ...indexes,
+    workload,
+    ...indexes.map(({ pins }) => pins),
+  ]);
+}

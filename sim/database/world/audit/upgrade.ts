@@ -1,0 +1,68 @@
+/**
+ * The nodes begin at an earlier peer revision. From a drawn time on, a node that starts is upgraded, and the calm upgrades the
+ * rest. No leader may propose an entry that a member does not know. A held upgrade also lets nodes go back, which fails at
+ * their start if they were marked, and the calm finishes it.
+ */
+import { peerRevisionNeeded } from '../../../../src/kv/operations/operation.ts';
+import { PEER_REVISION } from '../../../../src/server/peers/peer_protocol.ts';
+import type { UpgradeOptions } from '../options.ts';
+import type { Oracle } from '../oracle/oracle.ts';
+import type { Actor } from '../profiles/profile.ts';
+import type { WorldState } from '../state.ts';
+
+const FINISH_RETRY_US = 100_000;
+
+export function startUpgrade(
+  world: WorldState,
+  oracle: Oracle,
+  { from, atMs, isHeld = false }: UpgradeOptions,
+): Actor {
+  const earlier = new Set<number>();
+  let isCalm = false;
+  let starts = 0;
+  oracle.isBeforeUpgrade = true;
+  world.lifecycle.hooks.options = ({ id }) => {
+    const goesBack = isHeld && ++starts % 3 === 0;
+    const isEarlier = !isCalm && (goesBack || world.scheduler.nowUs < 1000 * atMs);
+    if (isEarlier) earlier.add(id);
+    else earlier.delete(id);
+    return isEarlier ? { peerRevision: from } : { holdRevision: isHeld ? from : 0 };
+  };
+  const finishUpgrade = (): void => {
+    const leader = world.inService().find(({ node }) => node?.replica.isLeader)?.node;
+    if (leader?.internals.peers.commonRevision() === PEER_REVISION) return;
+    leader?.internals.peers.upgrade.finish();
+    world.scheduler.after(FINISH_RETRY_US, finishUpgrade);
+  };
+  oracle.commitOrder.onProposal = (write) => {
+    if (isHeld && !isCalm && peerRevisionNeeded(write) > from)
+      world.fail('upgrade', `${write.type} was proposed while peer revision ${from} is held`);
+    // A spare may start before the leader knows of it.
+    const member = [...earlier].find(
+      (id) => id <= world.options.nodes && world.members.committed.voters.includes(id),
+    );
+    if (member !== undefined && peerRevisionNeeded(write) > from)
+      world.fail('upgrade', `${write.type} was proposed while node ${member} has peer revision ${from}`);
+  };
+  return {
+    features: ['upgrades'],
+    finish() {
+      oracle.isBeforeUpgrade = false;
+      const behind = world
+        .inService()
+        .find(({ node }) => node?.internals.peers.commonRevision() !== PEER_REVISION);
+      // A member that is lost for good is never upgraded.
+      if (
+        behind !== undefined &&
+        earlier.size === 0 &&
+        world.machines.every(({ id }) => !world.atlas.isInjured(id))
+      )
+        world.fail('upgrade', `all nodes are upgraded, but node ${behind.id} does not know it`);
+    },
+    onCalm() {
+      isCalm = true;
+      for (const id of earlier) if (world.machine(id).process.alive) world.lifecycle.kill(world.machine(id));
+      if (isHeld) finishUpgrade();
+    },
+  };
+}

@@ -1,0 +1,208 @@
+/**
+ * The audited workload: clients that send the generator's requests, and the oracle that checks their answers. After the faults,
+ * and again after the blackout, every key is read whole, and those answers are checked like any other.
+ */
+
+import { knows, PeerRevision } from '../../../../src/base/peer_revision.ts';
+import { setWitness } from '../../../../src/base/witness.ts';
+import { DATABASES, type Trait } from '../../model/command.ts';
+import { CHANNELS } from '../../model/commands/messages.ts';
+import { Generator } from '../../model/generator.ts';
+import type { Request } from '../../model/request.ts';
+import { FAMILIES } from '../../model/table.ts';
+import type { AuditOptions, WorldOptions } from '../options.ts';
+import { Oracle } from '../oracle/oracle.ts';
+import { readsOfAll } from '../oracle/reads_of_all.ts';
+import { type Actor, repeat } from '../profiles/profile.ts';
+import type { WorldState } from '../state.ts';
+import { type Audit, AuditedClient } from './audited_client.ts';
+import { ChangeListeners } from './change_listeners.ts';
+import { CursorReader } from './cursor_reader.ts';
+import { FeedReader } from './feed_reader.ts';
+import { LAST_MESSAGE, Messages } from './messages.ts';
+import { checkRecords } from './records.ts';
+import { PROXY_HOST, SimProxy } from './sim_proxy.ts';
+import { UnknownOutcomes } from './unknown_outcomes.ts';
+import { Waiters } from './waiters.ts';
+import { advanceUntil } from './wire.ts';
+
+const REQUEST_MS = 4;
+/** Subscribers, feeds, cursors and waiters take a step once in so many times `requestMs`, and at most every 100 ms. */
+const FOLLOWER_REQUESTS = 10;
+const FOLLOWER_MS_MIN = 100;
+const SLOW_HEARTBEAT_MS = 50;
+const IDLE_SPELL_PERMILLE = 300;
+const LISTENERS_PERMILLE = 250;
+const BUSY_EVENTS_MAX = 25_000;
+/** Before these peer revisions, some commands of a family are refused, or mean something else than in the model. */
+export const MODELLED_FROM: Readonly<Record<string, number>> = {
+  vector: 10,
+  stream: 12,
+  'json-path': 17,
+  'timed-hash': 16,
+  geo: 16,
+};
+const ATTEMPTS_MAX = 20;
+const PATIENCE_MS = 20_000;
+
+export class AuditedWorkload implements Actor {
+  readonly audit: Audit;
+  readonly messages: Messages;
+  readonly #clients: readonly AuditedClient[];
+  readonly #reader: AuditedClient;
+  readonly #followers: readonly (FeedReader | CursorReader)[];
+  /** Null on slow machines, where its time bounds do not hold. */
+  readonly #waiters: Waiters | null;
+  /** Null in most runs, since writes take another path while they send events. */
+  readonly #listeners: ChangeListeners | null;
+  readonly #stopStorm: readonly (() => void)[];
+
+  constructor(world: WorldState, audited: AuditOptions) {
+    const { clients, drivers, isSplit, upgrade, requestMs = REQUEST_MS, userPermille = 0 } = audited;
+    const { options, scheduler } = world;
+    const others = options.clients + (options.explorers ?? 0);
+    const oracle = new Oracle({
+      nowUs: () => scheduler.nowUs,
+      onFlushedAll: () => {
+        world.flushedAtUs = scheduler.nowUs;
+      },
+      fail: (message) => world.fail('oracle', message),
+      ageFactor: ageFactorOf(options),
+    });
+    const without: Trait[] = isSplit ? ['unsplit'] : [];
+    if (upgrade !== undefined) without.push('newest');
+    // A proxy may still execute a command in the calm, when others write.
+    if (others + drivers > 0 || audited.hasProxy) without.push('flushes-all');
+    const generator = new Generator({
+      random: world.random.fork('generator'),
+      latest: oracle.latest,
+      without,
+      laterVerbs:
+        upgrade && !knows(upgrade.from, PeerRevision.Payloads) ? ['DUMP', 'RESTORE', 'RESTORE-ASKING'] : [],
+      subjects: audited.subjects,
+      families: FAMILIES.filter(
+        ({ name }) => (upgrade?.from ?? Number.POSITIVE_INFINITY) >= (MODELLED_FROM[name] ?? 0),
+      ),
+    });
+    const isQuiet = quietTimes(world);
+    this.audit = {
+      isQuiet,
+      world,
+      oracle,
+      generator,
+      keys: generator.keys,
+      // A proxy needs all nodes upgraded.
+      proxy: audited.hasProxy && upgrade === undefined ? new SimProxy(world) : null,
+      unknownOutcomes: new UnknownOutcomes(world),
+      blocked: new Map(),
+      options: { requestMs, userPermille },
+    };
+    setWitness(oracle.commitOrder);
+    this.#clients = Array.from(
+      { length: clients },
+      (_none, at) => new AuditedClient(this.audit, others + at + 1, at === 1 ? 'chaser' : 'client'),
+    );
+    this.#reader = new AuditedClient(this.audit, 0, 'reader');
+    this.messages = new Messages(this.audit);
+    this.#followers = [new FeedReader(this.audit), new CursorReader(this.audit)];
+    this.#waiters = options.timing.heartbeatMs < SLOW_HEARTBEAT_MS ? new Waiters(world) : null;
+    const hasListeners =
+      this.#waiters !== null && world.random.fork('has listeners').chance(LISTENERS_PERMILLE);
+    this.#listeners = hasListeners ? new ChangeListeners(world) : null;
+    this.#stopStorm = [
+      repeat(world, Math.max(1, requestMs / 2), (nowMs) => {
+        this.audit.unknownOutcomes.look();
+        if (!isQuiet()) for (const client of this.#clients) client.step(nowMs);
+      }),
+      repeat(world, Math.max(FOLLOWER_MS_MIN, FOLLOWER_REQUESTS * requestMs), () => {
+        if (isQuiet()) return;
+        for (const follower of this.#followers) follower.step();
+        // Earlier revisions promise subscribers and blocked clients less.
+        if (upgrade !== undefined) return;
+        this.messages.step();
+        this.#waiters?.step();
+        this.#listeners?.step();
+      }),
+    ];
+  }
+
+  get features(): string[] {
+    return this.audit.generator.families.map((name) => `${name} commands`);
+  }
+
+  get operations(): number {
+    return this.audit.oracle.checked;
+  }
+
+  onCalm(): void {
+    for (const stop of this.#stopStorm) stop();
+    this.audit.proxy?.onCalm();
+    for (const client of [...this.#clients, ...this.#followers]) client.leave();
+  }
+
+  finish(): void {
+    const { world, proxy } = this.audit;
+    this.#readAll();
+    if (!world.failed) this.#waiters?.check();
+    if (!world.failed) this.#listeners?.check();
+    if (!world.failed) this.#checkDelivery();
+    this.messages.finish();
+    if (!world.failed) proxy?.finish();
+  }
+
+  afterBlackout(): void {
+    this.#readAll();
+    if (!this.audit.world.failed) checkRecords(this.audit.world);
+  }
+
+  /** Without faults, a message reaches the subscribers of all nodes. */
+  #checkDelivery(): void {
+    const { world } = this.audit;
+    const hosts = [...world.inService().map(({ host }) => host), ...(this.audit.proxy ? [PROXY_HOST] : [])];
+    const subscribers = hosts.map((host) => this.messages.subscribe(host));
+    advanceUntil(world, PATIENCE_MS, () =>
+      subscribers.every(({ firstSerial, line }) => firstSerial !== null || line.isClosed),
+    );
+    this.#askUntilAnswered([{ database: DATABASES[0], action: ['PUBLISH', CHANNELS[0], LAST_MESSAGE] }]);
+    // A node that has just started may close its first subscribers.
+    const missing = (): number =>
+      subscribers.filter(({ line, received }) => received.size === 0 && !line.isClosed).length;
+    if (!advanceUntil(world, PATIENCE_MS, () => missing() === 0))
+      world.fail('messages', `in the calm, ${missing()} nodes have not delivered a message`);
+  }
+
+  #readAll(): void {
+    this.#askUntilAnswered(readsOfAll(this.audit.oracle));
+  }
+
+  #askUntilAnswered(requests: readonly Request[]): void {
+    const { world } = this.audit;
+    let left = requests;
+    for (let attempt = 1; left.length > 0 && !world.failed; attempt++) {
+      const machines = world.inService();
+      const calls = this.#reader.ask(machines[attempt % machines.length].id, left);
+      advanceUntil(world, PATIENCE_MS, () => this.#reader.isIdle);
+      this.#reader.leave();
+      const open = calls.filter(({ end }) => end === null);
+      left = open.map(({ request }) => request);
+      if (left.length === 0) return;
+      if (attempt === ATTEMPTS_MAX) world.fail('liveness', `the calm has no answer to ${open[0]}`);
+      world.advance(world.options.timing.electionTimeoutMs);
+    }
+  }
+}
+
+/** Idle shards fall asleep, and faults must meet them then too. Many short runs find more than one that is very busy. */
+function quietTimes({ random, scheduler, trace, options }: WorldState): () => boolean {
+  const spells = random.fork('idle spell');
+  const fromMs = spells.chance(IDLE_SPELL_PERMILLE) ? spells.between(1500, 3000) : Number.POSITIVE_INFINITY;
+  const untilMs = fromMs + spells.pick([1200, 5000]);
+  const eventsMax = options.profile === undefined ? Number.POSITIVE_INFINITY : BUSY_EVENTS_MAX;
+  return () =>
+    (scheduler.nowUs >= 1000 * fromMs && scheduler.nowUs < 1000 * untilMs) || trace.count > eventsMax;
+}
+
+function ageFactorOf({ faults, surroundings }: WorldOptions): number {
+  const mayStop = faults.driftEveryMs + faults.freezeEveryMs + faults.frozenLeaderEveryMs > 0;
+  return mayStop ? Number.POSITIVE_INFINITY : 1 + (3 * surroundings.clockDriftPpm) / 1e6;
+}

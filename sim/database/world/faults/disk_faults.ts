@@ -1,0 +1,92 @@
+/**
+ * Disk faults as plain data. An operation's fault is armed and fires later, or never; damage happens at once. A fault that
+ * the atlas forbids does nothing.
+ */
+import type { Seen } from '../../../env/disk/armed.ts';
+import type { FileKind } from '../../../env/disk/file_kind.ts';
+
+export type DiskFaultAction =
+  /** An upcoming `operation` on a file of this kind fails with EIO. `after` says which: 1 is the next one. */
+  | {
+      readonly kind: 'disk-error';
+      readonly node: number;
+      readonly operation: 'read' | 'write' | 'sync';
+      readonly file: FileKind | 'any';
+      readonly after: number;
+      /** Says when the data lost by a failed sync disappears from reads. */
+      readonly seen: Seen;
+    }
+  /** An upcoming append to a file of this kind succeeds, but is misdirected or lost. `after` 1 is the next one. */
+  | {
+      readonly kind: 'stray-write';
+      readonly node: number;
+      readonly file: FileKind | 'any';
+      readonly after: number;
+      readonly goes: 'nowhere' | 'same-file' | 'other-file';
+      readonly seen: Seen;
+    }
+  /** The disk has only `leftBytes` of free space. */
+  | { readonly kind: 'disk-full'; readonly node: number; readonly leftBytes: number }
+  /** The machine runs out of this resource. */
+  | { readonly kind: 'disk-short'; readonly node: number; readonly of: 'space-at-sync' | 'descriptors' }
+  | { readonly kind: 'disk-free'; readonly node: number }
+  /** Damages a file of this kind. `which` picks the file and `where` the offset, both in thousandths. */
+  | {
+      readonly kind: 'damage';
+      readonly node: number;
+      readonly how: 'rot' | 'lost-write' | 'overwritten' | 'bad-sector' | 'lost-name';
+      readonly file: FileKind;
+      readonly which: number;
+      readonly where: number;
+    }
+  /** The disk loses all its contents. */
+  | { readonly kind: 'disk-lost'; readonly node: number };
+
+export function isDiskFault(fault: { readonly kind: string }): fault is DiskFaultAction {
+  return (DISK_FAULTS as readonly string[]).includes(fault.kind);
+}
+
+const DISK_FAULTS = [
+  'disk-error',
+  'stray-write',
+  'disk-full',
+  'disk-short',
+  'disk-free',
+  'damage',
+  'disk-lost',
+] as const satisfies readonly DiskFaultAction['kind'][];
+
+export function describeDiskFault(fault: DiskFaultAction): string {
+  const node = `node ${fault.node}`;
+  switch (fault.kind) {
+    case 'disk-error':
+      return `on ${node} the ${nth(fault.after)} ${fault.operation} of ${fileOf(fault.file)} from now fails`;
+    case 'stray-write': {
+      const goes = { nowhere: 'is lost', 'same-file': 'goes astray', 'other-file': 'goes astray' }[
+        fault.goes
+      ];
+      return `on ${node} the ${nth(fault.after)} write to ${fileOf(fault.file)} from now ${goes}`;
+    }
+    case 'disk-full':
+      return `the disk of ${node} has ${fault.leftBytes} bytes left`;
+    case 'disk-short':
+      return fault.of === 'descriptors' ? `${node} can open no files` : `syncs of ${node} find no space`;
+    case 'disk-free':
+      return `the disk of ${node} has space again`;
+    case 'damage':
+      return `${fault.how} in ${fileOf(fault.file)} of ${node}`;
+    case 'disk-lost':
+      return `${node} loses its disk`;
+  }
+}
+
+function fileOf(kind: FileKind | 'any'): string {
+  return kind === 'any' ? 'any file' : `a file of the kind '${kind}'`;
+}
+
+function nth(count: number): string {
+  if (count === 1) return 'next';
+  const tens = count % 100;
+  const ending = tens > 10 && tens < 14 ? 'th' : (['th', 'st', 'nd', 'rd'][count % 10] ?? 'th');
+  return `${count}${ending}`;
+}

@@ -1,0 +1,290 @@
+/** The options of a world, and their fault-free default values. `draw_options.ts` draws the options from a seed. */
+
+import { SETTLING_MS } from '../../../src/kv/expiry/steady_time.ts';
+import { TIME_MS_MAX } from '../../../src/kv/requests/request.ts';
+import type { RaftTiming } from '../../../src/raft/core.ts';
+import { DEFAULT_FLOW, type FlowLimits } from '../../../src/raft/flow.ts';
+import { DEFAULT_SNAPSHOT_LIMITS, type SnapshotLimits } from '../../../src/replica/transfer/snapshots.ts';
+import type { Workload } from './clients/workload.ts';
+import type { AtlasMode } from './faults/atlas.ts';
+
+/** Plain data, so that a scenario can hold it. */
+export interface WorldOptions {
+  /** The name of the world's profile. Absent in the general world. */
+  readonly profile?: string;
+  /** The number of founding members. */
+  readonly nodes: number;
+  /** Machines that an operator may add to the group. */
+  readonly spares: number;
+  readonly clients: number;
+  /** Only in the scenarios of earlier versions; see `explorer_replay.ts`. */
+  readonly explorers?: number;
+  /** The number of further clients that a report draws. */
+  readonly profileClients?: number;
+  /** The clients whose answers the oracle checks. */
+  readonly audit?: AuditOptions;
+  readonly timing: RaftTiming;
+  readonly tuning: Tuning;
+  readonly surroundings: Surroundings;
+  readonly faults: FaultMix;
+  readonly workload: Workload;
+  /** Says whether damage is confined to a minority. If not, the cluster may never recover. */
+  readonly damage: AtlasMode;
+  /** The chance of a power-cut check after a node votes, wins an election or starts. */
+  readonly powerCutPermille: number;
+  /** The chance, in thousandths, of each rare path; see `src/base/rare.ts`. */
+  readonly maybes: Readonly<Record<string, number>>;
+  /** Names of the sizes that are tiny, see `src/base/sizes.ts`. */
+  readonly tinySizes: readonly string[];
+}
+
+export interface AuditOptions {
+  readonly clients: number;
+  readonly drivers: number;
+  /** An operator splits and moves shards. */
+  readonly isSplit: boolean;
+  /** A client sends at most one request in this time, on average. Default: 4. */
+  readonly requestMs?: number;
+  /** The share of clients that are users with limited rights. */
+  readonly userPermille?: number;
+  /** Some clients and subscribers connect to a proxy. */
+  readonly hasProxy?: boolean;
+  /** The drivers also use collections, wait for elements and subscribe. */
+  readonly hasDriverCollections?: boolean;
+  /** The drivers also send scripts whose repeats meet them. */
+  readonly hasRepeatedScripts?: boolean;
+  readonly hasBackups?: boolean;
+  readonly hasRepairs?: boolean;
+  /** See `GeneratorOptions`. */
+  readonly subjects?: readonly string[];
+  readonly upgrade?: UpgradeOptions;
+}
+
+export interface UpgradeOptions {
+  /** The peer revision at which the nodes begin. */
+  readonly from: number;
+  /** A node that starts after this time is upgraded. */
+  readonly atMs: number;
+  /** The upgrade is held until the calm, and every third start goes back. */
+  readonly isHeld?: boolean;
+}
+
+export interface Tuning {
+  readonly segmentBytes: number;
+  readonly cacheBytes: number;
+  readonly memtableBytes: number;
+  readonly blockBytes: number;
+  readonly mergeAtTables: number;
+  readonly immutableMemtablesMax: number;
+  readonly stepBytes: number;
+  readonly scrubBytesPerSecond: number;
+  /** See `RouterTimeouts`. */
+  readonly noLeaderMs: number;
+  readonly answerMs: number;
+  readonly flow: FlowLimits;
+  readonly snapshots: SnapshotLimits;
+  /** The clock drift that nodes may assume. Null disables leases. */
+  readonly clockDriftPpmMax: number | null;
+  /** See `NodeOptions`. */
+  readonly clockSettlingMs: number;
+  /** Default: that of production. */
+  readonly largeValueBytes?: number;
+  /** Default: that of production. */
+  readonly residentBytes?: number;
+  /** Default: levelled. */
+  readonly compaction?: 'levelled' | 'size-tiered';
+  /** Replicas compare their digests after this many entries. Default: 8. */
+  readonly digestWindowEntries?: number;
+}
+
+/** The constant properties of the machines and the network. */
+export interface Surroundings {
+  readonly networkDelayMsMax: number;
+  readonly longTailPermille: number;
+  /** The share of packets between nodes that get a bit flipped. */
+  readonly bitFlipPerMillion: number;
+  readonly fragmentPermille: number;
+  readonly syncMsMax: number;
+  /** The share of syncs that take up to half a second. */
+  readonly slowSyncPermille: number;
+  readonly clockDriftPpm: number;
+  /** Says whether the nodes' wall clocks agree, apart from drift. */
+  readonly wallClocks: 'together' | 'apart';
+  /** `watched` detects buffer misuse: file views are overwritten after their event, and sent buffers must not change. */
+  readonly ownership: 'watched' | 'trusted';
+}
+
+/** The mean time between faults of each class, in simulated milliseconds. 0 disables a class. */
+export interface FaultMix {
+  readonly crashEveryMs: number;
+  /** A node crashes several times in a row, each time soon after it is back. */
+  readonly restartStormEveryMs: number;
+  /** All nodes crash at once. */
+  readonly blackoutEveryMs: number;
+  readonly crashInsideEveryMs: number;
+  /** The nodes restart gracefully, one after another. */
+  readonly upgradeEveryMs: number;
+  readonly pauseEveryMs: number;
+  readonly slowCpuEveryMs: number;
+  readonly partitionEveryMs: number;
+  readonly oneWayEveryMs: number;
+  /** Links between single pairs of nodes are cut. */
+  readonly partialEveryMs: number;
+  readonly flappingEveryMs: number;
+  readonly resetEveryMs: number;
+  readonly slowNetworkEveryMs: number;
+  readonly slowDiskEveryMs: number;
+  /** One disk hangs or crawls, or all crawl. The calm then ends with the episodes of `sick_disks.ts`. */
+  readonly sickDiskEveryMs: number;
+  readonly driftEveryMs: number;
+  readonly wallJumpEveryMs: number;
+  readonly freezeEveryMs: number;
+  /** The leader is isolated and its clock stops, so it cannot notice that it was replaced. */
+  readonly frozenLeaderEveryMs: number;
+  readonly commandEveryMs: number;
+  /** An operator adds a spare to the group, or removes a member. */
+  readonly memberChangeEveryMs: number;
+  /** A read or a write of a disk fails, once. */
+  readonly diskErrorEveryMs: number;
+  readonly diskFullEveryMs: number;
+  /** A sync fails and its data is never written, even if later syncs succeed. */
+  readonly failedSyncEveryMs: number;
+  /** This fault and the next three damage durable data, on nodes that the atlas allows. */
+  readonly damageEveryMs: number;
+  /** Damages only tables, which a node repairs by itself. */
+  readonly tableRotEveryMs: number;
+  readonly strayWriteEveryMs: number;
+  readonly diskLostEveryMs: number;
+  /** The share of elections after which some node crashes briefly. */
+  readonly crashAtElectionPermille: number;
+  /** The share of votes after which the voter crashes before its sync and restarts at once. */
+  readonly crashAtVotePermille: number;
+  /** The share of new leaders that crash before replicating much, and return about an election later. */
+  readonly crashNewLeaderPermille: number;
+  /** The chance that a node crashes just after reaching a coverage mark. */
+  readonly crashAtMarkPermille: number;
+  /** The share of new leaders that are isolated with a minority, while the previous group is reconnected. */
+  readonly carouselPermille: number;
+  /** The share of starts that crash during recovery. */
+  readonly crashAtBootPermille: number;
+  /** A fault waits for a node to reach one coverage mark, and hits it there: between two steps of a protocol. */
+  readonly aimEveryMs?: number;
+  /** Outages last this share of their usual time, for worlds with short timeouts. Default: 1000. */
+  readonly outagePermille?: number;
+}
+
+export const NO_FAULTS: FaultMix = {
+  crashEveryMs: 0,
+  restartStormEveryMs: 0,
+  blackoutEveryMs: 0,
+  crashInsideEveryMs: 0,
+  upgradeEveryMs: 0,
+  pauseEveryMs: 0,
+  slowCpuEveryMs: 0,
+  partitionEveryMs: 0,
+  oneWayEveryMs: 0,
+  partialEveryMs: 0,
+  flappingEveryMs: 0,
+  resetEveryMs: 0,
+  slowNetworkEveryMs: 0,
+  slowDiskEveryMs: 0,
+  sickDiskEveryMs: 0,
+  driftEveryMs: 0,
+  wallJumpEveryMs: 0,
+  freezeEveryMs: 0,
+  frozenLeaderEveryMs: 0,
+  commandEveryMs: 0,
+  memberChangeEveryMs: 0,
+  diskErrorEveryMs: 0,
+  diskFullEveryMs: 0,
+  failedSyncEveryMs: 0,
+  damageEveryMs: 0,
+  tableRotEveryMs: 0,
+  strayWriteEveryMs: 0,
+  diskLostEveryMs: 0,
+  crashAtElectionPermille: 0,
+  crashAtVotePermille: 0,
+  crashNewLeaderPermille: 0,
+  crashAtMarkPermille: 0,
+  carouselPermille: 0,
+  crashAtBootPermille: 0,
+};
+
+/** The baseline tuning, with nothing unusual. The shrinker moves a failing run's options towards it. */
+export const PLAIN_TUNING: Tuning = {
+  segmentBytes: 1 << 18,
+  cacheBytes: 1 << 18,
+  memtableBytes: 1 << 16,
+  blockBytes: 1 << 12,
+  mergeAtTables: 4,
+  immutableMemtablesMax: 2,
+  stepBytes: 1 << 14,
+  scrubBytesPerSecond: 0,
+  noLeaderMs: 3000,
+  answerMs: 10_000,
+  flow: DEFAULT_FLOW,
+  snapshots: DEFAULT_SNAPSHOT_LIMITS,
+  clockDriftPpmMax: null,
+  clockSettlingMs: SETTLING_MS,
+};
+
+export const PLAIN_SURROUNDINGS: Surroundings = {
+  networkDelayMsMax: 1,
+  longTailPermille: 0,
+  bitFlipPerMillion: 0,
+  fragmentPermille: 0,
+  syncMsMax: 1,
+  slowSyncPermille: 0,
+  clockDriftPpm: 0,
+  wallClocks: 'apart',
+  ownership: 'trusted',
+};
+
+export const PLAIN_WORKLOAD: Workload = {
+  buckets: 1,
+  keysPerBucket: 1,
+  hotPermille: 0,
+  setPermille: 500,
+  deletePermille: 0,
+  existsPermille: 0,
+  casPermille: 0,
+  getsetPermille: 0,
+  appendPermille: 0,
+  manyPermille: 0,
+  transactionPermille: 0,
+  scanPermille: 0,
+  dropPermille: 0,
+  ttlPermille: 0,
+  ttlMsMax: 1000,
+  incrementPermille: 0,
+  jsonPermille: 0,
+  valueBytesMin: 0,
+  valueBytesMax: 16,
+  pipelineMax: 1,
+  pipelinePermille: 0,
+  readRunPermille: 0,
+  thinkMsMax: 100,
+  burstMsMax: 1000,
+  silenceMsMax: 0,
+  patienceMs: 5000,
+  reconnectMsMax: 200,
+  sessionPermille: 0,
+  sessionIdleMs: TIME_MS_MAX,
+  respPermille: 0,
+};
+
+/** Fills in plain values for options that an older scenario lacks. */
+export function completeOptions(options: WorldOptions): WorldOptions {
+  return {
+    ...options,
+    tuning: { ...PLAIN_TUNING, ...options.tuning },
+    surroundings: { ...PLAIN_SURROUNDINGS, ...options.surroundings },
+    faults: { ...NO_FAULTS, ...options.faults },
+    workload: { ...PLAIN_WORKLOAD, ...options.workload },
+    damage: options.damage ?? 'recoverable',
+    spares: options.spares ?? 0,
+    powerCutPermille: options.powerCutPermille ?? 0,
+    maybes: options.maybes ?? {},
+    tinySizes: options.tinySizes ?? [],
+  };
+}

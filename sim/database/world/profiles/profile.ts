@@ -1,0 +1,108 @@
+/** A profile is a named set of drawn options, which aims the world at one subject. Some add a client of their own. */
+
+import type { SimRandom } from '../../../env/random.ts';
+import {
+  type FaultMix,
+  NO_FAULTS,
+  PLAIN_SURROUNDINGS,
+  PLAIN_TUNING,
+  PLAIN_WORKLOAD,
+  type WorldOptions,
+} from '../options.ts';
+import type { WorldState } from '../state.ts';
+
+export interface Profile {
+  /** The seed `7/name` runs this profile alone. */
+  readonly name: string;
+  /** The share of seeds that run it. */
+  readonly permille: number;
+  readonly stormMs: number;
+  /** @param general The options that the seed would give a general world. */
+  options(general: WorldOptions, random: SimRandom): WorldOptions;
+  /** Starts the profile's own clients before the storm. Scenarios do not list their requests, which follow from the seed. */
+  start?(world: WorldState): Actor;
+}
+
+export interface Actor {
+  /** The answers that it has checked by itself. */
+  readonly operations?: number;
+  /** What its clients use, such as the families of their commands. */
+  readonly features?: readonly string[];
+  /** Called when the storm ends. */
+  onCalm(): void;
+  /** Called once the cluster has recovered. Makes the last checks and closes the actor's connections. */
+  finish?(): void;
+  /** Called once the nodes are back from the blackout. */
+  afterBlackout?(): void;
+}
+
+/** The actors take their turns in this order, until a check fails. */
+export function allOf(world: WorldState, actors: readonly Actor[]): Actor {
+  const each = (turn: 'onCalm' | 'finish' | 'afterBlackout') => (): void => {
+    for (const actor of actors) if (!world.failed) actor[turn]?.();
+  };
+  return {
+    get operations() {
+      return actors.reduce((sum, { operations = 0 }) => sum + operations, 0);
+    },
+    features: actors.flatMap(({ features = [] }) => features),
+    onCalm: each('onCalm'),
+    finish: each('finish'),
+    afterBlackout: each('afterBlackout'),
+  };
+}
+
+/** Keeps about half of the kinds of faults. They come `rarity` times less often, and at events a third as often. */
+export function thinned(faults: FaultMix, random: SimRandom, rarity = 3): FaultMix {
+  const thin = ([name, value]: [string, number]): [string, number] => {
+    if (random.chance(500)) return [name, 0];
+    return [name, name.endsWith('EveryMs') ? rarity * value : Math.floor(value / 3)];
+  };
+  return { ...faults, ...Object.fromEntries(Object.entries(faults).map(thin)) };
+}
+
+/** Calls `step` at an interval, until the returned function is called. */
+export function repeat(
+  { scheduler }: WorldState,
+  everyMs: number,
+  step: (nowMs: number) => void,
+): () => void {
+  let isStopped = false;
+  const next = (): void => {
+    if (isStopped) return;
+    step(scheduler.nowUs / 1000);
+    scheduler.after(everyMs * 1000, next);
+  };
+  scheduler.after(everyMs * 1000, next);
+  return () => {
+    isStopped = true;
+  };
+}
+
+/** Plans faults for a time in the storm. A replay skips this, because its scenario already lists them. */
+export function planFaults(world: WorldState, atMs: number, inject: () => void): void {
+  if (!world.isScripted) world.scheduler.at(atMs * 1000, inject);
+}
+
+/** Three fast nodes, one slow client and no faults. Keeps the drawn tuning, rare paths and tiny sizes. */
+export function quietWorld({ audit: _audit, ...general }: WorldOptions): WorldOptions {
+  return {
+    ...general,
+    nodes: 3,
+    spares: 0,
+    clients: 1,
+    timing: { heartbeatMs: 30, electionTimeoutMs: 180 },
+    tuning: {
+      ...general.tuning,
+      noLeaderMs: 600,
+      answerMs: 1000,
+      clockDriftPpmMax: null,
+      clockSettlingMs: PLAIN_TUNING.clockSettlingMs,
+    },
+    surroundings: { ...PLAIN_SURROUNDINGS, fragmentPermille: 50 },
+    faults: NO_FAULTS,
+    workload: { ...PLAIN_WORKLOAD, thinkMsMax: 400, patienceMs: 1200 },
+    damage: 'recoverable',
+    powerCutPermille: 0,
+  };
+}
