@@ -82,7 +82,14 @@ export class SimNetwork implements LinkOwner {
     }
   }
 
+  /** Packets sent from now on take `us` longer, in one direction only. */
+  delay(fromHost: string, toHost: string, us: number): void {
+    this.#weather.delaysUs.set(`${fromHost}>${toHost}`, us);
+  }
+
+  /** Ends all blocks and delays. Packets in flight keep their delay. */
   healAll(): void {
+    this.#weather.delaysUs.clear();
     for (const route of [...this.#blocked]) {
       const [fromHost, toHost] = route.split('>');
       this.unblock(fromHost, toHost);

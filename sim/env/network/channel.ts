@@ -89,7 +89,8 @@ export class Channel {
 
   send(piece: Piece): void {
     if (this.#isCut) return;
-    const arrivalUs = this.#weather.transmit(this.route, piece.bytes.length) + this.#weather.drawLatencyUs();
+    const sentUs = this.#weather.transmit(this.route, piece.bytes.length);
+    const arrivalUs = sentUs + this.#weather.drawLatencyUs() + this.#weather.delayUsOf(this.route);
     if (arrivalUs > this.#lastArrivalUs) this.#lastArrivalUs = arrivalUs;
     piece.arrivesAtUs = this.#lastArrivalUs;
     this.outstandingBytes += piece.bytes.length;

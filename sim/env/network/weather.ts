@@ -14,6 +14,8 @@ export class Weather {
   readonly trace: Trace;
   probe: NetworkProbe | null = null;
   faults: NetworkFaults;
+  /** The extra latency of each slow route. */
+  readonly delaysUs = new Map<string, number>();
   readonly #random: SimRandom;
   readonly #pairs = new Map<string, PairWeather>();
   /** The time at which each route finishes sending its queued bytes. */
@@ -78,6 +80,10 @@ export class PairWeather {
   /** See `Weather.transmit`. */
   transmit(route: string, bytes: number): number {
     return this.#weather.transmit(route, bytes);
+  }
+
+  delayUsOf(route: string): number {
+    return this.#weather.delaysUs.get(route) ?? 0;
   }
 
   drawLatencyUs(): number {

@@ -21,6 +21,7 @@ import { World } from '../../world/world.ts';
 import { leftoverOf, vectorHolderOf } from '../checks/at_rest.ts';
 import { KeyEvents } from '../checks/key_events.ts';
 import { checkMajorityServes } from '../checks/majority.ts';
+import { checkMatchIndices } from '../checks/match_indices.ts';
 import { PlainReplies, plainScenarioOf, type StepReplies } from '../checks/plain_replies.ts';
 import { blocks } from '../checks/waiting_calls.ts';
 import { type CLIENT_ACTS, entranceOf, type ShortScenario, type Step } from '../short_scenario.ts';
@@ -133,6 +134,7 @@ class ShortRun {
     this.#stopLooking = repeat(state.world, LOOK_MS, () => {
       harness.waiting.look();
       harness.unknownOutcomes.look();
+      checkMatchIndices(state.world);
       if (state.hasMasters) safety.check();
     });
   }

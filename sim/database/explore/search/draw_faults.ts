@@ -10,7 +10,12 @@ import {
   drawStrayWrite,
   drawTableRot,
 } from '../../world/faults/disk_nemesis.ts';
-import type { FaultAction, OperatorCommand, Route } from '../../world/faults/faults.ts';
+import {
+  type FaultAction,
+  type OperatorCommand,
+  type Route,
+  routesBetween,
+} from '../../world/faults/faults.ts';
 import type { World } from '../../world/world.ts';
 import type { RunState } from '../run/state.ts';
 import { MISHAPS, type Step } from '../short_scenario.ts';
@@ -47,6 +52,13 @@ const FAULTS: readonly Draw[] = [
     };
   },
   (random, node, world) => ({ kind: 'reset', node, peer: anyNode(random, world) }),
+  (random, node, { machines }) => {
+    const others = machines.flatMap(({ id }) => (id === node ? [] : id));
+    if (others.length === 0) return [];
+    const both = routesBetween(node, [random.pick(others)]);
+    const routes = random.pick([both, [random.pick(both)]]);
+    return { kind: 'slow-link', routes, ms: random.pick([20, 150, 600]) };
+  },
   (random, node) => ({ kind: 'crash-inside', node, operation: random.between(1, 20) }),
   (random, node) =>
     random.pick<FaultAction>([

@@ -22,6 +22,7 @@ const FIELDS: Readonly<Record<FaultAction['kind'], Readonly<Record<string, Field
   join: { routes: 'routes' },
   reset: { node: 'node', peer: 'node' },
   'slow-network': { longTailPermille: 'count' },
+  'slow-link': { routes: 'routes', ms: 'positive' },
   'slow-group': { group: 'positive', ms: 'positive' },
   drift: { node: 'node', ppm: 'drift' },
   'wall-jump': { node: 'node', ms: 'integer' },

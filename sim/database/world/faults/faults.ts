@@ -24,6 +24,8 @@ export type FaultAction =
   | { readonly kind: 'reset'; readonly node: number; readonly peer: number }
   /** Sets the share of packets with a long delay, on all routes. */
   | { readonly kind: 'slow-network'; readonly longTailPermille: number }
+  /** Each packet sent on these routes takes `ms` longer, until the faults heal. */
+  | { readonly kind: 'slow-link'; readonly routes: readonly Route[]; readonly ms: number }
   /** The Raft messages of one group wait for that long. */
   | { readonly kind: 'slow-group'; readonly group: number; readonly ms: number }
   | { readonly kind: 'drift'; readonly node: number; readonly ppm: number }
@@ -120,6 +122,8 @@ export function describeFault(fault: FaultAction): string {
       return `connections between node ${fault.node} and node ${fault.peer} break`;
     case 'slow-network':
       return `of a thousand pieces on the network ${fault.longTailPermille} take a long time`;
+    case 'slow-link':
+      return `packets take ${fault.ms} ms longer: ${describeRoutes(fault.routes)}`;
     case 'slow-group':
       return `the messages of group ${fault.group} wait for ${fault.ms} ms`;
     case 'drift':

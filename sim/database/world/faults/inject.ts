@@ -22,6 +22,9 @@ export function applyFault(world: WorldState, fault: FaultAction): void {
     case 'slow-network':
       world.network.setFaults({ longTailPermille: fault.longTailPermille });
       return;
+    case 'slow-link':
+      for (const [from, to] of fault.routes) world.network.delay(hostOf(from), hostOf(to), 1000 * fault.ms);
+      return;
     case 'slow-group':
       slowGroup(world, fault.group, fault.ms);
       return;
@@ -36,7 +39,7 @@ function applyToMachine(
   machine: Machine,
   fault: Exclude<
     FaultAction,
-    DiskFaultAction | { kind: 'cut' | 'join' | 'reset' | 'slow-network' | 'slow-group' }
+    DiskFaultAction | { kind: 'cut' | 'join' | 'reset' | 'slow-network' | 'slow-link' | 'slow-group' }
   >,
 ): void {
   const { process, clock, disk } = machine;
