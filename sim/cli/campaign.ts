@@ -30,7 +30,7 @@ export interface CampaignOptions {
   readonly seconds: number | null;
   /** Null for the lab's own length. */
   readonly stormMs: number | null;
-  /** Whether seeds also run the trials, which test single components. With `none` they run only whole clusters. */
+  /** Whether seeds also run their profiles and the trials. With `none` they run only the general world. */
   readonly trials: NonNullable<RunOptions['trials']>;
   /** Worker threads. Null means one per core. */
   readonly jobs: number | null;

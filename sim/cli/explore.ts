@@ -2,7 +2,7 @@
 
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { CORPUS_FILE, isCompressed, linesOfCorpus, writeCorpus } from '../database/explore/corpus_file.ts';
@@ -40,7 +40,7 @@ const CORPUS_COST_MAX = 400_000;
 const HELP = `Usage: ${SIM} explore [options]
 
 Replays the corpus of short scenarios, then makes new ones and keeps those that reach new branches and cases of src.
-The branches that test/scenes reaches count towards the gate too, except with --corpus.
+The branches that test/scenes reaches count towards the gate too, except with another corpus.
 
   --minutes M      how long to explore; 0 only replays, and changes no file   (default 10)
   --corpus FILE    another corpus; a missing file is an empty one             (default sim/database/explore/corpus.jsonl.gz)
@@ -85,7 +85,7 @@ export async function exploreCommand(args: readonly string[]): Promise<number> {
     await run.replay(lines);
     // Saving would drop the very scenarios that have found a bug.
     if (minutes > 0 && run.failures.count === 0) await run.explore(minutes, file);
-    if (values.corpus === undefined) await run.playScenes();
+    if (resolve(file) === CORPUS_FILE) await run.playScenes();
   } finally {
     run.end();
   }
@@ -184,7 +184,9 @@ class Exploration {
 
   async #playFile(file: string, thread: HuntThread<SceneOrder, SceneReach>): Promise<void> {
     for (let at = 0; ; at++) {
-      const scene = await thread.run({ file, at });
+      const scene = await thread.run({ file, at }).catch((cause) => {
+        throw new Error(`scene ${at + 1} of ${file} does not end: ${cause}`, { cause });
+      });
       if (scene === null) return;
       for (const hit of scene.hits) this.#sceneHits.add(hit);
       this.#progress.show(() => `scenes of ${file}: ${describeShares(this.reach())}`);

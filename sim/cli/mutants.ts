@@ -34,7 +34,7 @@ Bugs share the runs of their part, and pool their time there. One counts as foun
   --seeds N        seeds per bug, at most                  (default 500)
   --seconds S      time per bug, at most                   (default 60)
   --storm-ms MS    as in a run                             (default 20000)
-  --no-trials      only the general world, without short scenarios, profiles and trials
+  --no-trials      only the general world, without short scenarios, scenes, profiles and trials
   --only WORD      only the parts whose names have this word, such as recoveries, corpus, trial or scenes
   --jobs J         bugs hunted at a time                   (default: cores)
   --shrink S       make the schedule of each run that failed small, for S seconds  (default: do not)

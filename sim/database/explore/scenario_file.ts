@@ -45,6 +45,11 @@ export function decodeShortScenario(text: string): ShortScenario {
   return { ...scenario, steps: scenario.steps.filter((step) => !isRetired(step)) };
 }
 
+/** For a text that `parseShortScenario` has accepted. */
+export function hasRetiredTalks(text: string): boolean {
+  return expanded(text).steps.some(isRetired);
+}
+
 function isRetired(step: Step): boolean {
   return 'say' in step && RETIRED_TALK.test(step.say[0]);
 }

@@ -2,7 +2,7 @@
 
 import { parentPort } from 'node:worker_threads';
 import { isShortPart, runShortPart, SCENES } from '../explore/hunt_parts.ts';
-import type { SceneFiles } from '../explore/scene_files.ts';
+import type { Scene, SceneFiles } from '../explore/scene_files.ts';
 import { runPart } from '../world/parts.ts';
 import { recordSeed } from '../world/run.ts';
 import { eventCount } from '../world/scenario.ts';
@@ -57,10 +57,17 @@ export function serveHunt(files: SceneFiles): void {
 
 function checkOf({ seed, part, stormMs }: HuntOrder, files: SceneFiles): string {
   if (part.startsWith(SCENES))
-    return files[part.slice(SCENES.length)].every(({ play }) => play(Number(seed)) === null) ? '' : part;
+    return files[part.slice(SCENES.length)].every((scene) => holds(scene, Number(seed))) ? '' : part;
   if (!isShortPart(part)) return runPart(seed, part, stormMs);
   const failure = runShortPart(seed, part)?.result.failure;
   return failure ? `${failure.check} in ${part}` : '';
+}
+
+/** A hunt's first seed plays the scene's seeds of CI, and each later one as many more. */
+function holds({ seeds, play }: Scene, huntSeed: number): boolean {
+  for (let seed = (huntSeed - 1) * seeds + 1; seed <= huntSeed * seeds; seed++)
+    if (play(seed) !== null) return false;
+  return true;
 }
 
 function takeEntered(): number[] {

@@ -219,12 +219,12 @@ export class Hunter {
         : limits.hasShortScenarios
           ? partsWithShortOnes(seed)
           : partsOf(String(seed));
-    // Scenes vary little with their seed. A blind hunt measures the simulator, so it has none.
+    // Scenes are dear, so they come once unless they are asked for. A blind hunt measures the simulator, so it has none.
     const hasScenes =
       limits.trials === 'all' &&
       limits.hasShortScenarios &&
       !limits.isBlind &&
-      (seed === 1 || limits.part !== undefined);
+      (seed === 1 || (limits.part ?? limits.only) !== undefined);
     const names = [...all, ...(hasScenes ? sceneParts() : [])].filter((name) =>
       name.includes(limits.only ?? ''),
     );

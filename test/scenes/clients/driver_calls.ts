@@ -94,6 +94,12 @@ export const SCENES = [
   visit('a repeated call has one answer and one effect across shards', (v) => repeat(v, 'arrived'), NARROW),
   visit('each call of a burst gets its own answer', (v) => burst(v, [5, 33])),
   visit('each call of a burst gets its own answer when runs are short', (v) => burst(v, [3, 7]), NARROW),
+  visit("a follower checks a driver's greeting", greet, { nodes: 3 }),
+  visit(
+    'a call that is repeated at another node has one answer and one effect',
+    (v) => repeat(v, 'arrived'),
+    { nodes: 3 },
+  ),
 ];
 
 function greet(v: Visit): void {
@@ -428,7 +434,7 @@ function relayState(v: Visit): void {
   v.expect('1', ['GET', 'k']);
 }
 
-/** Each call comes again at another node, and has one answer and one effect. */
+/** Each call comes again on another connection, and has one answer and one effect. */
 function repeat(v: Visit, firstAttempt: 'arrived' | 'lost'): void {
   const [first, second, listener] = [
     new DriverLine(v, RELAYING, v.line.entrance),

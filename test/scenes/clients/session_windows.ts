@@ -55,7 +55,9 @@ export const SCENES = [
     'a session answers each number of its window once, and lasts while it is used',
     inOwnBucket(useSession),
   ),
-  scene('a session does so on shards too', inOwnBucket(useSession), { splits: THREE_SHARDS }),
+  scene('a session on shards answers each number once, and lasts while it is used', inOwnBucket(useSession), {
+    splits: THREE_SHARDS,
+  }),
   scene('a session repeats each kind of answer of a write across shards', inOwnBucket(useAcrossShards), {
     splits: THREE_SHARDS,
   }),

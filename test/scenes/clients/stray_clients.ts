@@ -109,8 +109,10 @@ function start(run: ClusterRun): Machine {
 /** The node logs HTTP requests at most once a minute. */
 function meetStrays(run: ClusterRun): void {
   let logged = 0;
-  run.hooks.onLog = (_machine, event) => {
+  const { onLog } = run.hooks;
+  run.hooks.onLog = (machine, event, fields) => {
     if (event === 'http-refused') logged++;
+    onLog(machine, event, fields);
   };
   const machine = start(run);
   expectOutcomes(run, machine, STRAYS);

@@ -81,6 +81,9 @@ export const SCENES = [
   scene('RESTORE takes a payload that stays packed whole or not at all', inScratchDatabase(restoreValues), {
     tiny: ['parsed-payload', 'payload-'],
   }),
+  scene('RESTORE through the proxy takes a payload whole or not at all', inScratchDatabase(restoreValues), {
+    client: 'a@proxy',
+  }),
 ];
 
 function documentOf(hex: string): string {

@@ -52,6 +52,10 @@ export const SCENES = [
   }),
   paging('a page ends at 1 MiB, whether one shard fills it or several', listLongValues, SPLIT),
   paging('RANDOMKEY can draw every key', drawKeys, { tiny: ['random-key'] }),
+  paging('RANDOMKEY can draw every key through the proxy', drawKeys, {
+    client: 'a@proxy',
+    tiny: ['random-key'],
+  }),
 ];
 
 function paging(title: string, check: Check, place?: Place): Scene {

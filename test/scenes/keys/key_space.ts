@@ -36,6 +36,10 @@ export const SCENES = [
   scene('a feed is whole or refused when old changes are forgotten', inOwnBucket(floodFeed), {
     splits: [NARROW_SLOTS],
   }),
+  scene("a transaction's scans show its own writes across shards", inOwnBucket(scanOwnWrites), {
+    splits: THREE_SHARDS,
+  }),
+  scene('the feed of shards reports each expired key', inOwnBucket(expireMany), { splits: THREE_SHARDS }),
 ];
 
 export function feedPosition(t: Talk): Reply {

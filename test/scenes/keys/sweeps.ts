@@ -92,6 +92,13 @@ export const SCENES = [
       { splits: [8192] },
     ),
   ),
+  ...['timed-hash', 'sketch'].map((name) =>
+    scene(
+      `the commands on the state ${name} answer as the model does through the proxy`,
+      (t) => sweep(t, STATES[name], 'once'),
+      { client: 'a@proxy', tiny: TINY },
+    ),
+  ),
 ];
 
 function sweep(first: Talk, state: State, depth: 'once' | 'thorough'): void {

@@ -18,10 +18,20 @@ const FLUSH_MS = 500;
 const NO_AUTH = refused('NOAUTH');
 
 export const SCENES = [
-  clusterScene('a node that has missed a change of users admits nobody wrongly', logIn, { seeds: 6 }),
+  clusterScene(
+    'a node without the secret gets no data, and a disabled user stays out',
+    (run) => logIn(run, {}, ['SETUSER', 'ann', 'off']),
+    { seeds: 2 },
+  ),
+  clusterScene(
+    'a node with a wrong secret gets no data, and a deleted user stays out',
+    (run) => logIn(run, { clusterSecret: { secret: 'a guess', stage: 'send' } }, ['DELUSER', 'ann']),
+    { seeds: 2 },
+  ),
 ];
 
-function logIn(run: ClusterRun): void {
+/** @param revocation The arguments of the ACL command that a node misses. */
+function logIn(run: ClusterRun, wrongSecurity: SecurityOptions, revocation: readonly string[]): void {
   const { random } = run;
   let security = SECRET;
   run.hooks.options = () => ({ security });
@@ -39,28 +49,25 @@ function logIn(run: ClusterRun): void {
   admin.expect(['AUTH', 'default', 'anything'], 'OK');
   admin.expect(['ACL', 'SETUSER', 'default', random.pick(['off', '>unknown'])], 'OK');
   admin.expect(['PING'], NO_AUTH);
-  const askedAtMs = run.nowMs;
-  admin.expect(
-    ['AUTH', ...random.pick([['root', 'old'], ['root', 'hers'], ['nobody', 'new'], ['new']])],
-    refused('WRONGPASS'),
-  );
-  if (run.nowMs - askedAtMs < FAILURE_MS) throw new Error('a wrong password is answered at once');
+  for (const wrong of [['root', 'old'], ['root', 'hers'], ['nobody', 'new'], ['new']]) {
+    const askedAtMs = run.nowMs;
+    admin.expect(['AUTH', ...wrong], refused('WRONGPASS'));
+    if (run.nowMs - askedAtMs < FAILURE_MS) throw new Error('a wrong password is answered at once');
+  }
   admin.expect(['AUTH', 'root', 'new'], 'OK');
   admin.expect(['FLUSHALL'], 'OK');
   admin.expect(['SET', 'k', 'kept'], 'OK');
 
-  if (random.chance(500)) {
-    security = random.pick([{}, { clusterSecret: { secret: 'a guess', stage: 'send' } } as const]);
-    start(late);
-    run.advance(FLUSH_MS);
-    // The node without the secret must be dropped, leaving the administrator's connection and two from the second node.
-    run.waitFor(
-      'the end of a peer without the secret',
-      () => first.node?.status().connections === 3 && late.node?.replica.raft.term === 0,
-    );
-    run.crash(late);
-    security = SECRET;
-  }
+  security = wrongSecurity;
+  start(late);
+  run.advance(FLUSH_MS);
+  // The node without the secret must be dropped, leaving the administrator's connection and two from the second node.
+  run.waitFor(
+    'the end of a peer without the secret',
+    () => first.node?.status().connections === 3 && late.node?.replica.raft.term === 0,
+  );
+  run.crash(late);
+  security = SECRET;
 
   /** Sends commands while the node's users are out of date, then reconnects the node. All must be refused. */
   const slipIn = (callers: readonly Caller[]): void => {
@@ -80,24 +87,15 @@ function logIn(run: ClusterRun): void {
   start(late);
   slipIn([late, late, late, late].map(call));
 
-  if (random.chance(400) && late !== run.leader) {
-    const anns = [late, late, late, late].map(call);
-    for (const ann of anns) ann.expect(['AUTH', 'ann', 'hers'], 'OK');
-    run.cutOff(late);
-    admin.expect(
-      [
-        'ACL',
-        ...random.pick([
-          ['DELUSER', 'ann'],
-          ['SETUSER', 'ann', 'off'],
-        ]),
-      ],
-      (reported) => (reported === 1 ? 1 : 'OK'),
-    );
-    run.advance(CHANGE_MS);
-    slipIn(anns);
-    anns[0].expect(['PING'], CLOSED);
-  }
+  admin.expect(['MEMBER', 'TRANSFER', `${first.id}`], 'OK');
+  run.settle();
+  const anns = [late, late, late, late].map(call);
+  for (const ann of anns) ann.expect(['AUTH', 'ann', 'hers'], 'OK');
+  run.cutOff(late);
+  admin.expect(['ACL', ...revocation], (reported) => (reported === 1 ? 1 : 'OK'));
+  run.advance(CHANGE_MS);
+  slipIn(anns);
+  anns[0].expect(['PING'], CLOSED);
   admin.expect(['GET', 'k'], 'kept');
   run.advance(FLUSH_MS);
   run.crash(...run.machines);

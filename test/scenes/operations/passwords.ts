@@ -64,8 +64,8 @@ function changePasswords(run: ClusterRun): void {
       }
     }
     admin.expect(['ACL', 'SETUSER', 'bob', ...rules], 'OK');
-    const [mistake, error] = random.pick(MISTAKES);
-    admin.expectError(['ACL', 'SETUSER', 'bob', 'off', mistake], error);
+    for (const [mistake, error] of MISTAKES)
+      admin.expectError(['ACL', 'SETUSER', 'bob', 'off', mistake], error);
     run.settle();
     const tried = random.pick(PASSWORDS);
     run.call(machine).expect(['AUTH', 'bob', tried], (passwords?.has(tried) ?? true) ? 'OK' : WRONG);

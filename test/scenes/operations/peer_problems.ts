@@ -31,7 +31,7 @@ const MISTAKES: Readonly<Record<string, readonly [Options, RegExp, RegExp]>> = {
 export const SCENES = [
   installing('a node reports an absent or hanging peer while that lasts, ever less often', 3, absentPeers),
   ...Object.keys(MISTAKES).map((mistake) =>
-    installing(`both nodes name the cause when one has the wrong ${mistake}`, 2, (site) =>
+    installing(`both nodes name the cause of a wrong option: ${mistake}`, 2, (site) =>
       mistakenPeer(site, mistake),
     ),
   ),

@@ -1,8 +1,6 @@
 /**
- * Checks INFO, MEMBER LIST, FLUSH and MERGE over the wire. After a few writes, a machine crashes or is cut off, a replica
- * diverges, or a non-member starts. The affected nodes must report a problem while it lasts, and no longer.
- *
- * Finally all nodes stop gracefully while clients wait on feeds. Every client must get a reply, and nothing may leak.
+ * What an operator sees in INFO and MEMBER LIST. The affected nodes must report a problem while it lasts, and no longer. Each scene
+ * ends with a graceful stop of all nodes while clients wait on feeds: every client must get a reply, and nothing may leak.
  */
 
 import { type Answer, answerOfReply } from '../../../sim/database/spec/answer.ts';
@@ -29,10 +27,10 @@ const STEP_MS = 500;
 type Info = ReadonlyMap<string, string>;
 
 export const SCENES = [
-  operating('a node whose address is taken stops, and starts once it is free', (operator) =>
-    operator.meetSquatter(),
+  clusterScene('a new node whose address is taken stops, and starts once it is free', meetSquatter),
+  operating('FLUSH writes all that a node has applied, also before a MERGE', (operator) =>
+    operator.maintain(),
   ),
-  operating('FLUSH writes all that a node has applied', (operator) => operator.maintain(), 2),
   operating('the others report a crashed node while it is down', (operator) => operator.harm('crash'), 2),
   operating('both sides report a cut while it lasts', (operator) => operator.harm('cut'), 2),
   operating('a replica that has diverged is reported and rebuilt', (operator) => operator.diverge()),
@@ -45,6 +43,22 @@ function operating(title: string, task: (operator: Operator) => void, seeds = 1)
   // Infrequent heartbeats make the long waits cheap to simulate.
   const changes = () => ({ spares: 1, timing: { heartbeatMs: 200, electionTimeoutMs: 1000 } });
   return clusterScene(title, (run) => new Operator(run).perform(task), { seeds, changes });
+}
+
+/** Another process listens at the node's address, so the node must stop. */
+function meetSquatter(run: ClusterRun): void {
+  const { world, hooks } = run;
+  const machine = run.random.pick(run.machines);
+  const squatter = world.network.attach(new SimProcess('squatter', world.scheduler), machine.host);
+  const fail = (error: Error): void => world.fail('operator', error.message);
+  const listener = squatter.listen(world.addresses[machine.id - 1], (peer) => peer.destroy(), fail);
+  const { onStop } = hooks;
+  hooks.onStop = (_machine, error) => error.message.includes('EADDRINUSE') || fail(error);
+  run.boot(machine);
+  run.waitFor('a node that stops for lack of its address', () => !machine.process.alive, ANSWER_MS);
+  listener.close();
+  hooks.onStop = onStop;
+  run.start();
 }
 
 class Operator {
@@ -68,23 +82,6 @@ class Operator {
 
   get #members(): readonly Machine[] {
     return this.#run.machines.slice(0, NODES);
-  }
-
-  /** Another process listens at the node's address, so the node must stop. */
-  meetSquatter(): void {
-    const { world, hooks } = this.#run;
-    const machine = this.#run.random.pick(this.#members);
-    this.#run.crash(machine);
-    const squatter = world.network.attach(new SimProcess('squatter', world.scheduler), machine.host);
-    const fail = (error: Error): void => world.fail('operator', error.message);
-    const listener = squatter.listen(world.addresses[machine.id - 1], (peer) => peer.destroy(), fail);
-    const { onStop } = hooks;
-    hooks.onStop = (_machine, error) => error.message.includes('EADDRINUSE') || fail(error);
-    this.#run.boot(machine);
-    this.#run.waitFor('a node that stops for lack of its address', () => !machine.process.alive, ANSWER_MS);
-    listener.close();
-    hooks.onStop = onStop;
-    this.#run.start();
   }
 
   /** Writes enough entries to complete a digest window. */
@@ -153,7 +150,7 @@ class Operator {
   maintain(): void {
     const machine = this.#run.random.pick(this.#members);
     const { applied_index: applied } = Object.fromEntries(this.#infoOf(machine));
-    this.#expectOk(machine, this.#run.random.pick([['FLUSH'], ['FLUSH', 'MERGE']]));
+    this.#expectOk(machine, ['FLUSH', 'MERGE']);
     const flushed = this.#infoOf(machine).get('flushed_index');
     if (flushed !== applied)
       throw new Error(`node ${machine.id} has flushed up to ${flushed}, and applied ${applied}`);
@@ -210,10 +207,10 @@ class Operator {
     this.#write();
     process.run(() => {
       const index = node?.store.appliedIndex ?? 0;
-      node?.store.put(storeKey('default', utf8('k0')), encodeStored(utf8('5000'), index, NEVER));
+      node?.store.put(storeKey('default', utf8('spoiled')), encodeStored(utf8('5000'), index, NEVER));
     });
     this.#expectOk(victim, ['SET k1 1']);
-    this.#ask(victim, ['INCR k0']);
+    this.#ask(victim, ['INCR spoiled']);
     this.#diverged = [victim.id, leader?.id ?? 0];
     this.#write();
     for (const machine of this.#members) {
@@ -221,6 +218,8 @@ class Operator {
     }
     this.#write();
     this.#expectHealthy(`after node ${victim.id} has gone wrong`);
+    const rebuilt = this.#members.map((machine) => this.#ask(machine, ['READ STALE GET spoiled'])[0]);
+    if (rebuilt.some((value) => value !== '1')) throw new Error(`the replicas hold ${rebuilt}, and not 1`);
   }
 
   /** Starts a non-member, then adds and removes it. */

@@ -92,9 +92,7 @@ export const SCENES = [
   drill('clients get their answers when the leader dies before it has replicated', (d) =>
     loseAnswers(d, 'unreplicated'),
   ),
-  drill('clients get their answers when all who applied their writes restart', (d) =>
-    loseAnswers(d, 'forgotten'),
-  ),
+  drill('no write runs twice when all nodes that applied it restart', (d) => loseAnswers(d, 'forgotten')),
   drill('no write runs twice when its entry has left the log', (d) => loseAnswers(d, 'forgotten'), SHORT_LOG),
   drill(
     'clients get their answers when a snapshot replaces the entries of a deposed leader',
@@ -105,9 +103,13 @@ export const SCENES = [
     settings: ['leases'],
   }),
   ...Object.keys(OUTAGES).map((outage) =>
-    drill(`the other nodes serve every shard when its leader is ${outage}`, (d) => outlive(d, outage), {
-      splits: [8000],
-    }),
+    drill(
+      `the other nodes serve every shard despite a ${outage} ${/hung|full/.test(outage) ? 'disk of a leader' : 'leader'}`,
+      (d) => outlive(d, outage),
+      {
+        splits: [8000],
+      },
+    ),
   ),
 ];
 

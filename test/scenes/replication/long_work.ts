@@ -17,7 +17,11 @@ const POLL_MS = 4;
 const ANSWER_MS = 5000;
 const SHORT_READ_MS = 150;
 
-export const SCENES = [clusterScene('long commands cost no term, and hold up no short read', sendLongWork)];
+export const SCENES = [
+  clusterScene('long commands cost no term, and hold up no short read', sendLongWork, {
+    marks: ['an entry is suspended'],
+  }),
+];
 
 function sendLongWork(run: ClusterRun): void {
   run.hooks.options = () => ({

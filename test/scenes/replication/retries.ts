@@ -6,7 +6,7 @@
 import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { DEFAULT_TIMEOUTS } from '../../../src/server/options/node_options.ts';
-import type { Scene } from '../rigs/scene.ts';
+import type { ClusterSceneOptions, Scene } from '../rigs/scene.ts';
 import { clusterScene, productionTimes } from '../rigs/scene.ts';
 
 /** How long a client waits for a reply: the default read timeout of the Jedis client for Redis. */
@@ -17,13 +17,26 @@ const COMMANDS = ['INCR n', 'INCR n', 'GET x', 'SET x 1', 'PING', 'DBSIZE', 'REA
 const LONG_PIPELINE_PAIRS = 60;
 
 export const SCENES = [
-  retrying('a pipeline without a leader is answered before its client gives up', sendWithoutLeader, 6),
-  retrying('the write of a client that has left never takes effect later', leaveWhileWaiting, 2),
-  retrying('a long pipeline survives a failover', failOverInPipeline, 2),
-  retrying('a pop whose answer is lost is not repeated', loseAnswerOfPop, 1),
+  // After 6000 ms the node's list of users is out of date, so it needs a leader to refresh it first.
+  ...[0, LEADERLESS_MS / 2, 6000].map((ms) =>
+    retrying(
+      `a pipeline that comes ${ms} ms after a cut is answered before its client gives up`,
+      (run) => sendWithoutLeader(run, ms),
+      { seeds: 3 },
+    ),
+  ),
+  retrying('a leader that is cut off gives up the write that it has proposed', giveUpProposed, {
+    marks: ['a proposed write is given up for lack of a leader'],
+  }),
+  retrying('the write of a client that has left never takes effect later', leaveWhileWaiting, {
+    seeds: 2,
+    marks: ['a batch is dropped since its client has given up'],
+  }),
+  retrying('a long pipeline survives a failover', failOverInPipeline, { seeds: 2 }),
+  retrying('a pop whose answer is lost is not repeated', loseAnswerOfPop),
 ];
 
-function retrying(title: string, task: (run: ClusterRun) => void, seeds: number): Scene {
+function retrying(title: string, task: (run: ClusterRun) => void, options: ClusterSceneOptions = {}): Scene {
   const play = (run: ClusterRun): void => {
     run.world.network.setFaults({ destroyResetPermille: 1000, stallResetPermille: 0 });
     run.hooks.options = ({ id }) => ({ identity: id });
@@ -31,17 +44,16 @@ function retrying(title: string, task: (run: ClusterRun) => void, seeds: number)
     recover(run);
     task(run);
   };
-  return clusterScene(title, play, { seeds, changes: productionTimes });
+  return clusterScene(title, play, { ...options, changes: productionTimes });
 }
 
 /** Commands arrive in two parts. Each part is answered in time, and only writes of unknown outcome may take effect. */
-function sendWithoutLeader(run: ClusterRun): void {
+function sendWithoutLeader(run: ClusterRun, afterMs: number): void {
   const { random } = run;
   const machine = random.pick(run.machines);
   run.call(machine).expect(['SET', 'n', '0'], 'OK');
   run.cutOff(machine);
-  // After 6000 ms the node's list of users is out of date, so it needs a leader to refresh it first.
-  run.advance(random.pick([0, 0, random.between(0, LEADERLESS_MS), 6000]));
+  run.advance(afterMs);
   const draw = (): string[] => Array.from({ length: random.between(3, 8) }, () => random.pick(COMMANDS));
   const [first, second] = [draw(), draw()];
   const commands = [...first, ...second];
@@ -59,6 +71,16 @@ function sendWithoutLeader(run: ClusterRun): void {
   const unknown = commands.filter((line, at) => line === 'INCR n' && isUnknown(client.answers[at])).length;
   const executed = Number(run.call(machine).ask('INCRBY', 'n', '0'));
   if (!(executed <= unknown)) throw new Error(`${executed} writes took effect, of ${unknown} that may have`);
+}
+
+function giveUpProposed(run: ClusterRun): void {
+  const leader = run.settle();
+  run.cutOff(leader);
+  const { answers } = run.connect(leader, 'INCR n\n');
+  run.waitFor('a reply without a leader', () => answers.length > 0, PATIENCE_MS);
+  if (!isUnknown(answers[0]))
+    throw new Error(`a write without a majority is answered ${JSON.stringify(answers[0])}`);
+  recover(run);
 }
 
 /** A client disconnects while its write waits for a leader. The write must not take effect when a leader returns. */

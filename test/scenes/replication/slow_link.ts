@@ -9,6 +9,7 @@ import type { Machine } from '../../../sim/database/world/machine.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Request } from '../../../src/kv/requests/request.ts';
 import type { Result } from '../../../src/kv/requests/result.ts';
+import type { SnapshotLimits } from '../../../src/replica/transfer/snapshots.ts';
 import { FIRST_GROUP } from '../../../src/server/options/node_options.ts';
 import { clusterScene, productionTimes } from '../rigs/scene.ts';
 
@@ -20,16 +21,20 @@ const WINDOW_BYTES = 16 * 1024;
 const SLACK_MS = 2000;
 
 export const SCENES = [
-  clusterScene('large values on a slow link cost no term or connection', sendOverSlowLink, {
-    seeds: 2,
+  clusterScene('large values on a slow link cost no term or connection', (run) => sendOverSlowLink(run, {}), {
     changes: productionTimes,
+    marks: ['a message takes the express link'],
   }),
+  clusterScene(
+    'a raft snapshot on a slow link costs no term or connection',
+    (run) => sendOverSlowLink(run, { logTailEntries: 0, logBytesMax: 1 }),
+    { changes: productionTimes, marks: ['a follower is offered a snapshot'] },
+  ),
 ];
 
-function sendOverSlowLink(run: ClusterRun): void {
+function sendOverSlowLink(run: ClusterRun, snapshots: Partial<SnapshotLimits>): void {
   const { world, hooks } = run;
   world.network.setFaults({ bytesPerMs: BYTES_PER_MS, windowBytes: WINDOW_BYTES, crashResetPermille: 1000 });
-  const snapshots = run.random.pick([{}, { logTailEntries: 0, logBytesMax: 1 }]);
   hooks.options = ({ id }) => ({ identity: id, timeouts: { noLeaderMs: 1700, answerMs: 60_000 }, snapshots });
   const leader = run.start();
   run.advance(SLACK_MS);

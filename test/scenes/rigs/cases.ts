@@ -6,7 +6,7 @@ import {
   type Pipeline,
   wordsOf,
 } from '../../../sim/database/explore/talks/helpers/commands.ts';
-import { INTERRUPTED, satisfying, type Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { satisfying, type Talk } from '../../../sim/database/explore/talks/talk.ts';
 import { ErrorReply, type Expected, Refusal, type Reply } from '../../../sim/database/model/reply.ts';
 import type { Words } from '../../../sim/database/model/syntax.ts';
 
@@ -16,7 +16,7 @@ export const ANYTHING = satisfying('anything', () => true);
 export const ANY_LIST = satisfying('a list', Array.isArray);
 export const NO_ERROR = satisfying('no error', (reply) => !(reply instanceof ErrorReply));
 
-/** @param askAll Sends the pipeline. By default it uses the talk's connection. */
+/** @param askAll Sends the pipeline. By default it uses the scene's connection. */
 export function expectAll(
   t: Talk,
   cases: readonly Case[],
@@ -50,10 +50,9 @@ export function refused(phrase: string, ...commands: readonly Command[]): Case[]
 export type PipelineCase = readonly [Pipeline, Expected];
 
 /** Unlike `Talk.ask`, it also returns the errors that faults could cause. */
-export function lastReply({ line }: Talk, commands: Pipeline): Reply {
-  const reply = line.ask(commandsOf(commands))?.at(-1);
-  if (reply === undefined) throw INTERRUPTED;
-  return reply;
+export function lastReply(t: Talk, commands: Pipeline): Reply {
+  const reply = t.line.ask(commandsOf(commands))?.at(-1);
+  return reply === undefined ? t.fail(`got no answer to ${commandsOf(commands).at(-1)?.[0]}`) : reply;
 }
 
 /** Sends the pipelines one after another. */

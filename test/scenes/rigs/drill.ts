@@ -4,7 +4,7 @@
  */
 
 import type { Line } from '../../../sim/database/explore/run/line.ts';
-import { INTERRUPTED, SCRATCH, type Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { SCRATCH, type Talk } from '../../../sim/database/explore/talks/talk.ts';
 import { describe, ErrorReply, type Expected, type Reply } from '../../../sim/database/model/reply.ts';
 import type { Words } from '../../../sim/database/model/syntax.ts';
 import { outcomeOfError } from '../../../sim/database/world/audit/outcome.ts';
@@ -61,8 +61,7 @@ export class Drill {
   replica(id: number): Replica {
     const machine = this.world.machine(id);
     this.until(`node ${id} runs`, () => machine.node !== null);
-    if (machine.node === null) throw INTERRUPTED;
-    return machine.node.replica;
+    return machine.node?.replica ?? this.t.fail(`node ${id} has stopped`);
   }
 
   leader(): number {

@@ -42,9 +42,11 @@ export const productionTimes: Changes = () => ({
   tuning: { ...CLUSTER_TUNING, ...DEFAULT_TIMEOUTS },
 });
 
-interface ClusterSceneOptions {
+export interface ClusterSceneOptions {
   readonly seeds?: number;
   readonly changes?: Changes;
+  /** The coverage marks that show that the scene has reached its subject. */
+  readonly marks?: readonly string[];
 }
 
 /** Makes one scene at the leader and one at a follower. */
@@ -64,7 +66,14 @@ export function atLeaderAndFollower(
 export function clusterScene(
   title: string,
   task: (run: ClusterRun) => void,
-  { seeds = 1, changes }: ClusterSceneOptions = {},
+  { seeds = 1, changes, marks = [] }: ClusterSceneOptions = {},
 ): Scene {
-  return { title, seeds, play: (seed) => runOnCluster(`${seed}`, task, changes).failure };
+  const play = (seed: number): Failure | null => {
+    const result = runOnCluster(`${seed}`, task, changes);
+    const missed = marks.find((mark) => !result.marks.includes(mark));
+    return (
+      result.failure ?? (missed === undefined ? null : { check: 'marks', message: `not reached: ${missed}` })
+    );
+  };
+  return { title, seeds, play };
 }

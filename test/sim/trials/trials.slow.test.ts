@@ -7,8 +7,19 @@ import { StoreMachine } from '../../../sim/database/trials/storage/store_machine
 import { installSnapshot } from '../../../sim/database/trials/storage/store_repair.ts';
 import { StoreWorkload } from '../../../sim/database/trials/storage/store_workload.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
+import { IS_LONG } from '../../long.ts';
 
-describe.each(TRIALS)('the $name', ({ run }) => {
+/** The rare coverage marks that these trials exist to reach. A campaign requires the others. */
+const MARKS: Readonly<Record<string, readonly string[]>> = {
+  'divergence trial': ['the leader has diverged', 'a diverged node restarts'],
+  'lost-disk trial': [
+    'a node without its data directory is refused',
+    'the identity of a member is written down',
+  ],
+};
+const SEEDS_MAX = 80;
+
+describe.each(TRIALS)('the $name', ({ name, run }) => {
   it('reports no failure on correct code', () => {
     for (let seed = 0; seed < 4; seed++)
       expect(
@@ -16,6 +27,14 @@ describe.each(TRIALS)('the $name', ({ run }) => {
         `seed ${seed}`,
       ).toBeNull();
   });
+
+  if (IS_LONG && name in MARKS)
+    it('reaches its coverage marks', () => {
+      const missing = new Set(MARKS[name]);
+      for (let seed = 1; missing.size > 0 && seed <= SEEDS_MAX; seed++)
+        expect(run(new SimRandom(`${seed}`), (mark) => missing.delete(mark))).toBeNull();
+      expect([...missing]).toEqual([]);
+    });
 });
 
 it.each([

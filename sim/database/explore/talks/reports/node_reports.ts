@@ -285,7 +285,7 @@ function hotKeys(first: Talk): void {
   t.askAll(Array(HOT_READS).fill(['GET', 'hot']));
   const hot = [`db${SCRATCH}`, 'hot', between(1, 100 * HOT_READS), 0];
   const [top, all] = t.askAll(commandsOf('TRAFFIC KEYS 1; TRAFFIC KEYS 1000')) as Reply[][][];
-  // A long talk may have made its own keys hotter. The two rates of a key are rounded separately.
+  // Earlier steps may have made other keys hotter. The two rates of a key are rounded separately.
   const rates = all.map(([, , reads, writes]) => Number(reads) + Number(writes));
   t.compare(
     all.filter(([, key]) => key === 'hot'),
