@@ -74,6 +74,7 @@ export class Maintenance {
       termAt: (index) => log.termAt(index),
       firstIndex: () => log.firstIndex,
       isSound: () => !this.snapshots.isInstalling && !this.tableRepair.mustRebuild,
+      isPeer: (node) => this.#peers().includes(node) || options.raft.followers.has(node),
       chunkBytes: limits.chunkBytes,
       idleMs: RANGE_IDLE_MS,
     });

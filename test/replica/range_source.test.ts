@@ -26,6 +26,7 @@ class Bench {
       termAt: () => 7,
       firstIndex: () => this.firstIndex,
       isSound: () => true,
+      isPeer: () => true,
       chunkBytes: 30,
       idleMs: IDLE_MS,
     });

@@ -30,6 +30,8 @@ export interface RangeSourceOptions {
   readonly firstIndex: () => Index;
   /** Whether this replica's state may be served. */
   readonly isSound: () => boolean;
+  /** False for a node that has left the group. It hears no answer, so it would have a snapshot held for it for ever. */
+  readonly isPeer: (node: NodeId) => boolean;
   readonly chunkBytes: number;
   /** A peer's snapshot is released after this long without a request. */
   readonly idleMs: number;
@@ -80,9 +82,9 @@ export class RangeSource {
 
   /** @throws DiskError when tables can't be read. */
   answer(from: NodeId, fetch: RangeFetch): RangeChunk {
-    const { store, clock, chunkBytes, isSound } = this.#options;
+    const { store, clock, chunkBytes, isSound, isPeer } = this.#options;
     const { request, low, end, number, after } = fetch;
-    if (!isSound()) return refusal(request);
+    if (!isSound() || !isPeer(from)) return refusal(request);
     if (number === 0) this.#hold(from, fetch);
     const held = this.#held.get(from);
     if (held === undefined || held.request !== request) return refusal(request);

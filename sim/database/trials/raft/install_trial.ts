@@ -223,6 +223,7 @@ class InstallTrial {
       clock,
       termAt: () => TERM,
       isSound: () => true,
+      isPeer: () => true,
       chunkBytes: this.#chunkBytes,
       idleMs: 1000,
     });
