@@ -1,8 +1,9 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CommandDraws } from '../../../sim/database/model/command_draws.ts';
-import { Draft, type Records } from '../../../sim/database/model/database.ts';
+import { Draft, type Records, TIMELESS } from '../../../sim/database/model/database.ts';
 import { execute } from '../../../sim/database/model/execute.ts';
 import { Generator } from '../../../sim/database/model/generator.ts';
+import { UNPARSABLE } from '../../../sim/database/model/reply.ts';
 import { commandsIn, type Request, wireOf } from '../../../sim/database/model/request.ts';
 import { Syntax } from '../../../sim/database/model/syntax.ts';
 import { TABLE } from '../../../sim/database/model/table.ts';
@@ -57,6 +58,12 @@ describe('the generator', () => {
     const verbs = COMMAND_TABLE.all.flatMap((one) => one.subcommands?.all ?? [one]).map(({ verb }) => verb);
     const isExcused = (verb: string) => Object.values(EXCUSED).some((pattern) => pattern.test(verb));
     expect(verbs.filter((verb) => sent.has(verb) === isExcused(verb))).toEqual([]);
+  });
+
+  it('sends no XSETID that the parser refuses', () => {
+    const draft = new Draft(new Map(), TIMELESS);
+    const action = 'XSETID absent 0-1 MAXDELETEDID 1-0'.split(' ');
+    expect(execute({ database: 1, action }, draft, 'one')).toBe(UNPARSABLE);
   });
 
   it('sends every option that the model has', () => {

@@ -1,6 +1,7 @@
 /** Streams: the words that are drawn for them, and the commands for their entries. `stream_groups.ts` has those for groups. */
 import { type Draws, type Family, type Run, read, type Slots, write } from '../command.ts';
 import type { Database } from '../database.ts';
+import { UNPARSABLE } from '../reply.ts';
 import type { Arguments, Words } from '../syntax.ts';
 import {
   COUNTER_MAX,
@@ -129,6 +130,7 @@ export const STREAMS: Family = {
     write(
       'XSETID key (id [ENTRIESADDED counter]|id:highId [ENTRIESADDED counter] MAXDELETEDID lowId)',
       (args, db) => {
+        if (idOf(args.one('id')) < idOf(args.optional('lowId') ?? '0')) throw UNPARSABLE;
         existingStream(db, args.one('key'));
         return edit(db, args.one('key'), (stream) => {
           stream.lastId = idOf(args.one('id'));

@@ -149,7 +149,7 @@ export class Oracle implements EntryListener {
       return call.start;
     }
     // A blocking command that found nothing may have its answer from an earlier entry than the last.
-    if (executed !== null && (executed.hasChanged || matches(executed.answer, reply))) {
+    if (executed !== null && (call.hasTakenEffect || matches(executed.answer, reply))) {
       if (!matches(executed.answer, reply)) this.#failAnswer(call, reply, [executed.answer]);
       else if (executed.position <= Math.max(...floors.values()))
         this.#fail(call, 'took effect before an earlier command of its connection');
