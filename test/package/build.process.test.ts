@@ -1,7 +1,7 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { IS_LONG } from '../long.ts';
@@ -48,13 +48,21 @@ describe('the built package', () => {
 
 describe('the installed package', () => {
   let consumer: Consumer;
+  /** The tests' sources by file name. The compiler takes seconds to start, so it checks them all at the end. */
+  const typed: Record<string, string> = {};
 
   beforeAll(() => {
     consumer = new Consumer();
     consumer.install('@types/node');
   });
 
-  afterAll(() => consumer.remove());
+  afterAll(() => {
+    try {
+      if (Object.keys(typed).length > 0) consumer.check(typed);
+    } finally {
+      consumer.remove();
+    }
+  }, 120_000);
 
   it('opens a store without the Level packages', () => {
     const printed = consumer.run(
@@ -117,7 +125,7 @@ describe('the installed package', () => {
   it('checks histories as docs/histories.md says', () => {
     const page = readFileSync(join(ROOT, 'docs/histories.md'), 'utf8');
     const example = /```ts\n(.*?)```/s.exec(page)?.[1] ?? '';
-    consumer.check({ 'history.ts': example });
+    typed['history.ts'] = example;
     const { code } = transformSync(example, { loader: 'ts', format: 'esm', target: 'node20' });
     const told = code.replace(/^stream\.finish\(\)\.type;/m, 'console.log(stream.finish().type);');
     expect(consumer.run('history.js', told)).toBe('linearizable\n');
@@ -174,21 +182,19 @@ describe('the installed package', () => {
     expect(examples.length).toBeGreaterThan(1);
     // A new user tries the first example on any version of Node, so it must run without transpiling.
     expect(consumer.run('first.mjs', examples[0][1])).toBe('{ score: 100 }\n');
-    const sources: Record<string, string> = {};
     for (const [at, [, text]] of examples.entries()) {
       // An example that continues an earlier one needs an open store.
       const opening = text.includes('open(') ? '' : "await using db = await open('./data');\n";
       const imports = text.includes('import ') ? '' : "import { open } from 'envelopedb';\n";
       const source = text.includes('import ') ? text : `${imports}${opening}${text}`;
-      sources[`example${at}.ts`] = `${source}\nexport {};\n`;
+      typed[`${basename(page, '.md')}_${at}.ts`] = `${source}\nexport {};\n`;
       const { code } = transformSync(source, { loader: 'ts', format: 'esm', target: 'node20' });
       consumer.run(`example${at}.js`, code);
     }
-    consumer.check(sources);
   });
 
   it('runs the examples of docs/vectors.md, with word counts standing in for the embedding model', () => {
-    const [first, typed] = [
+    const [first, films] = [
       ...readFileSync(join(ROOT, 'docs/vectors.md'), 'utf8').matchAll(/```[jt]s\n(.*?)```/gs),
     ].map(([, text]) => text);
     expect(first.trim().split('\n').length).toBeLessThanOrEqual(20);
@@ -202,10 +208,8 @@ describe('the installed package', () => {
     expect(consumer.run('search.mjs', first.replace(/import { pipeline.*/, model))).toMatch(
       /^1.00 log.md#1 /,
     );
-    expect(consumer.run('films.mjs', transformSync(typed, { loader: 'ts' }).code)).toBe('alien 5\n');
-    consumer.check({
-      'films.ts': `${typed}// @ts-expect-error\nawait films.add({ id: 'x', vector: [1, 0] });`,
-    });
+    expect(consumer.run('films.mjs', transformSync(films, { loader: 'ts' }).code)).toBe('alien 5\n');
+    typed['films.ts'] = `${films}// @ts-expect-error\nawait films.add({ id: 'x', vector: [1, 0] });`;
   });
 
   it("runs the examples of the driver's README against a node", async () => {
@@ -213,7 +217,7 @@ describe('the installed package', () => {
       "import { connect, DriverError } from 'envelopedb/client';\nawait using db = await connect('envelopedb://localhost:9001');\n";
     const [first, ...later] = DRIVER_EXAMPLES;
     const sources = later.map((text, at) => [`driver${at}.ts`, opening + text] as const);
-    consumer.check({ 'driver.ts': first, ...Object.fromEntries(sources) });
+    Object.assign(typed, { 'first_driver.ts': first }, Object.fromEntries(sources));
     await withNode((aimed) => {
       expect(consumer.run('driver.mjs', aimed(first))).toBe(FIRST_EXAMPLE_PRINTS);
       for (const [, source] of sources) {
@@ -249,7 +253,7 @@ describe('the installed package', () => {
       // @ts-expect-error
       await db.compact({ signal: 5 });
       export { bytes };`;
-    consumer.check({ 'node.ts': withNode });
+    typed['node.ts'] = withNode;
   });
 
   it('has types that reject wrong arguments to its entry points', () => {

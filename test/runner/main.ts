@@ -106,14 +106,16 @@ function wholePlan(): Step[] {
     (file) => !quick.includes(file),
   );
   const first = [
-    steps.program('lint', ['node_modules/@biomejs/biome/bin/biome', 'check', '.']),
-    steps.program('types', ['node_modules/typescript/bin/tsc', '--noEmit']),
+    steps.together(
+      steps.program('lint', ['node_modules/@biomejs/biome/bin/biome', 'check', '.']),
+      steps.program('types', ['node_modules/typescript/bin/tsc', '--noEmit']),
+    ),
     steps.tests('quick tests', quick, REPORT),
   ];
   // Only the long run's seeds are new with each commit, so they come first.
   const rest = flags.long
-    ? [longSimulation(), ...testsAfterBuild(others), steps.corpusReplay(), hunt()]
-    : [...testsAfterBuild(others), steps.simulation(CI_SEEDS.first, ['--seeds', `${CI_SEEDS.count}`])];
+    ? [longSimulation(), build(), steps.tests('tests', others, REPORT), steps.corpusReplay(), hunt()]
+    : [steps.together(build(), ciSimulation()), steps.tests('tests', others, REPORT)];
   const otherNode = process.env.ENVELOPEDB_OTHER_NODE;
   return [
     ...(flags.rest ? [] : first),
@@ -123,11 +125,16 @@ function wholePlan(): Step[] {
 }
 
 function planOf(tiers: readonly string[]): Step[] {
-  return testsAfterBuild(testFiles(ROOT).filter((file) => tiers.includes(tierOf(file))));
+  const files = testFiles(ROOT).filter((file) => tiers.includes(tierOf(file)));
+  return [build(), steps.tests('tests', files, REPORT)];
 }
 
-function testsAfterBuild(files: readonly string[]): Step[] {
-  return [steps.preparation('build', 'test/build.ts'), steps.tests('tests', files, REPORT)];
+function build(): Step {
+  return steps.preparation('build', 'test/build.ts');
+}
+
+function ciSimulation(): Step {
+  return steps.simulation(CI_SEEDS.first, ['--seeds', `${CI_SEEDS.count}`, '--jobs', '1']);
 }
 
 function longSimulation(): Step {

@@ -14,6 +14,19 @@ export function preparation(name: string, file: string): Step {
   return { ...program(name, [...process.execArgv, file]), isPreparation: true };
 }
 
+/** For two steps that each keep one core busy. */
+export function together(first: Step, second: Step): Step {
+  return {
+    ...first,
+    name: `${first.name}, and ${second.name}`,
+    check: async (run) => {
+      const [one, other] = await Promise.all([first.check(run), second.check(run)]);
+      const failures = [one, other].flatMap((count) => count.failures ?? []);
+      return { passed: one.passed + other.passed, failed: one.failed + other.failed, failures };
+    },
+  };
+}
+
 /** @param report The file to which `reporter.ts` appends. */
 export function tests(name: string, files: readonly string[], report: string): Step {
   return {

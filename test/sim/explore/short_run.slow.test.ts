@@ -25,22 +25,27 @@ it.each([
   }
 });
 
-it('a write through a follower survives each mishap at each of its packets and syncs', () => {
-  const played = playShortScenario(scenarioOf({ nodes: 3 }, send('a@2', 'INCR n'), send('a@2', 'INCR n')));
-  const results = Array.from(everyMishap(played, 1), (one) => playShortScenario(one).result);
-  // Client to follower to leader to a majority, two syncs, and back.
-  expect(played.points[1]).toBeGreaterThanOrEqual(8);
-  expect(results.map(({ failure }) => failure)).toEqual(Array(played.points[1] * MISHAPS.length).fill(null));
-  expect(new Set(results.map(({ hash }) => hash)).size).toBeGreaterThan(results.length / 2);
-});
+// CI has a sample of the interrupted recoveries instead.
+if (IS_LONG)
+  it('a write through a follower survives each mishap at each of its packets and syncs', () => {
+    const played = playShortScenario(scenarioOf({ nodes: 3 }, send('a@2', 'INCR n'), send('a@2', 'INCR n')));
+    const results = Array.from(everyMishap(played, 1), (one) => playShortScenario(one).result);
+    // Client to follower to leader to a majority, two syncs, and back.
+    expect(played.points[1]).toBeGreaterThanOrEqual(8);
+    expect(results.map(({ failure }) => failure)).toEqual(
+      Array(played.points[1] * MISHAPS.length).fill(null),
+    );
+    expect(new Set(results.map(({ hash }) => hash)).size).toBeGreaterThan(results.length / 2);
+  });
 
 // The corpus is ranked by new branches for their time. The long run replays all of it while it counts them.
 if (!IS_LONG)
-  it('the better half of the corpus holds', () => {
-    const lines = linesOfCorpus();
-    const failures = lines.slice(0, lines.length / 2).flatMap((line, at) => {
-      const { failure } = playShortScenario(decodeShortScenario(line)).result;
-      return failure === null ? [] : { line: at + 1, ...failure };
-    });
+  it('the best hundred of the corpus hold', () => {
+    const failures = linesOfCorpus()
+      .slice(0, 100)
+      .flatMap((line, at) => {
+        const { failure } = playShortScenario(decodeShortScenario(line)).result;
+        return failure === null ? [] : { line: at + 1, ...failure };
+      });
     expect(failures, '`npm run sim -- explore --minutes 0` saves these scenarios').toEqual([]);
   });
