@@ -74,7 +74,7 @@ export class Line {
   readonly #calls = new Map<number, Call>();
   #commands = 0;
   #unsent = '';
-  #isHalfClosed = false;
+  isHalfClosed = false;
   #hasSeenError = false;
   /** That of the process at the other end, once it has answered. */
   #generation = 0;
@@ -144,7 +144,7 @@ export class Line {
   /** What it has sent must still be answered, up to a command that blocks. */
   halfClose(): void {
     this.mayClose = true;
-    this.#isHalfClosed = true;
+    this.isHalfClosed = true;
     this.endpoint.endSending();
   }
 
@@ -158,7 +158,7 @@ export class Line {
   #onClose(): void {
     const lostTarget = this.cache?.tracking.target.hearsInvalidations === false;
     const isOwed =
-      this.#isHalfClosed &&
+      this.isHalfClosed &&
       this.oldestCall !== undefined &&
       !this.order.pipeline.some(blocks) &&
       !blocks(this.oldestCall);

@@ -11,6 +11,7 @@ import { type Outcome, outcomeOf } from '../../world/audit/outcome.ts';
 import { spell } from '../../world/audit/wire.ts';
 import type { Call } from '../../world/oracle/call.ts';
 import { slotOfKey } from '../../world/oracle/timeline.ts';
+import { blocks } from '../checks/waiting_calls.ts';
 import type { Harness } from './harness.ts';
 import type { Line } from './line.ts';
 import type { Sendable } from './sendable.ts';
@@ -197,6 +198,9 @@ export class RespClient {
     const [, slot] = /^MOVED (\d+) node\d:\d+$/.exec(reply.text) ?? [];
     const keys = declaredKeysIn(call.request.action);
     if (slot && line.followsMoved && state.hasMasters && keys.every((key) => slotOfKey(key) === Number(slot)))
+      return 'refused';
+    // A client that was killed looks the same, and must not take an element.
+    if (line.isHalfClosed && blocks(call) && reply.text.includes('needs an open connection'))
       return 'refused';
     const outcome = outcomeOf(state, call, reply);
     if (outcome !== 'answered' && state.isCalm && !/NOSCRIPT|CROSSSLOT|no backup is open/.test(reply.text))
