@@ -180,7 +180,7 @@ export class RedisProxy implements ProxyParts {
   onClosed(client: ProxyClient): void {
     const session = this.#sessions.get(client)?.session;
     this.#sessions.delete(client);
-    if (session !== undefined) this.memory.update(session);
+    if (session !== undefined) this.memory.remove(session);
   }
 
   #accept(connection: Connection, listener: Listener): void {

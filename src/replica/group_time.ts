@@ -7,7 +7,7 @@
  * keys.
  */
 import { maybe, rarely, sometimes } from '../base/rare.ts';
-import type { Clock } from '../io/clock.ts';
+import type { Clock, Timer } from '../io/clock.ts';
 import type { Logger } from '../io/logger.ts';
 import { ClockAlarm } from '../kv/expiry/clock_alarm.ts';
 import { SteadyTime } from '../kv/expiry/steady_time.ts';
@@ -76,7 +76,7 @@ export class GroupTime {
   #vainTicks = 0;
   /** The last tick could not sweep all that was due. */
   #isSweepUnfinished = false;
-  #isIndexingPaused = false;
+  #indexingPause: Timer | null = null;
 
   /** The end of the shard's slots, and when this leader first saw it. */
   #slots = { end: 0, sinceMs: 0 };
@@ -143,7 +143,7 @@ export class GroupTime {
       return;
     }
     if (maybe('slow-sweep')) return;
-    if (stateMachine.isIndexing && !this.#isIndexingPaused) {
+    if (stateMachine.isIndexing && this.#indexingPause === null) {
       this.#tickForIndex();
       return;
     }
@@ -162,6 +162,10 @@ export class GroupTime {
     this.tick(() => {});
   }
 
+  stop(): void {
+    this.#indexingPause?.cancel();
+  }
+
   #onTicked(): void {
     const { expiredKeys, hasBacklog } = this.#options.stateMachine;
     this.#vainTicks = expiredKeys === this.#expiredKeys ? this.#vainTicks + 1 : 0;
@@ -172,14 +176,14 @@ export class GroupTime {
   #tickForIndex(): void {
     const { clock, planTurn, backfillPace } = this.#options;
     const resume = (): void => {
-      this.#isIndexingPaused = false;
+      this.#indexingPause = null;
       planTurn();
     };
     const proposedAtMs = clock.monotonicMs();
     this.tick(() => {
       const pauseMs = backfillPace?.pauseMs(proposedAtMs, clock.monotonicMs()) ?? 0;
-      this.#isIndexingPaused = pauseMs > 0;
-      if (this.#isIndexingPaused) clock.after(pauseMs, resume);
+      this.#indexingPause?.cancel();
+      this.#indexingPause = pauseMs > 0 ? clock.after(pauseMs, resume) : null;
     });
   }
 }

@@ -459,6 +459,7 @@ export class Replica {
     this.#recent.stop();
     this.#administrator.stop();
     this.#reads.stop();
+    this.#time.stop();
   }
 
   #planTurn(): void {

@@ -105,7 +105,7 @@ export class Clients {
   /** Call it when the connection has closed, and the session holds no more memory. */
   remove(client: ClientState, session: ClientSession): void {
     this.sessions.delete(client);
-    this.memory.update(session);
+    this.memory.remove(session);
     this.#options.events.clientGone(client);
     this.connections.delete(client.connection);
   }

@@ -5,7 +5,7 @@
  * quarters it is **full**: long replies to reads are refused, and idle connections that hold much memory are closed. The reply to
  * a write cannot be refused, so above the whole budget the largest connections are closed.
  */
-import type { Clock } from '../../io/clock.ts';
+import type { Clock, Timer } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
 import type { Connection } from '../../io/network.ts';
 import { isWrite } from '../../kv/operations/operation.ts';
@@ -47,8 +47,8 @@ export class ClientMemory {
   #bytes = 0;
   #reviewAtMs = 0;
   #logAtMs = 0;
-  /** For each long pipeline, its connection's `sentBytes` when the last pause began. */
-  readonly #pauses = new WeakMap<MemoryHolder, { readonly sentBytes: number; isOver: boolean }>();
+  /** For each long pipeline, its connection's `sentBytes` when the last pause began, and the timer while it lasts. */
+  readonly #pauses = new WeakMap<MemoryHolder, { readonly sentBytes: number; timer: Timer | null }>();
   readonly #writes: WriteAdmission;
   readonly #budget: { readonly clientBytesMax: number };
   readonly #holders: () => Iterable<MemoryHolder>;
@@ -112,6 +112,12 @@ export class ClientMemory {
     if (this.isFull) this.review();
   }
 
+  /** Call it when the connection has closed. */
+  remove(holder: MemoryHolder): void {
+    this.#pauses.get(holder)?.timer?.cancel();
+    this.update(holder);
+  }
+
   /**
    * For a client that goes on sending while it leaves its replies unread. It may read nothing before it has sent all, so it
    * waits only as long as it is seen to read. Otherwise it is closed once memory is full.
@@ -125,14 +131,13 @@ export class ClientMemory {
     this.count(holder);
     if (this.#bytes < SPARE_SHARE * this.bytesMax) return 'read';
     const [last, { sentBytes = 0 }] = [this.#pauses.get(holder), client.connection];
-    if (last?.isOver === false) return 'pause';
+    if (last !== undefined && last.timer !== null) return 'pause';
     if (last?.sentBytes !== sentBytes) {
-      const pause = { sentBytes, isOver: false };
-      this.#pauses.set(holder, pause);
-      this.#seams.clock.after(PROGRESS_MS, () => {
-        pause.isOver = true;
+      const timer = this.#seams.clock.after(PROGRESS_MS, () => {
+        this.#pauses.set(holder, { sentBytes, timer: null });
         askAgain();
       });
+      this.#pauses.set(holder, { sentBytes, timer });
       return 'pause';
     }
     if (!this.isFull || this.recount() < FULL_SHARE * this.bytesMax) return 'read';

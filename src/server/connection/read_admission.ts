@@ -9,7 +9,7 @@
  * A connection is refused only if it has waited past its deadline and there is still no room, or there is no room even to wait.
  */
 import { sometimes } from '../../base/rare.ts';
-import type { Clock } from '../../io/clock.ts';
+import type { Clock, Timer } from '../../io/clock.ts';
 import { BULK_BYTES } from './write_admission.ts';
 
 /** Each connection may use this much even while memory is full. */
@@ -67,8 +67,9 @@ export class ReadAdmission<R extends Reader> {
   readonly #memory: Pressure<R>;
   readonly #clock: Clock;
   readonly #waitMs: number;
-  #isTicking = false;
-  #isReviewPlanned = false;
+  /** Both end with the last place, so that a node or proxy whose clients have left holds no timer. */
+  #tickTimer: Timer | null = null;
+  #reviewTimer: Timer | null = null;
 
   /** @param waitMs How long a connection waits for its permit. */
   constructor(memory: Pressure<R>, clock: Clock, waitMs: number) {
@@ -176,15 +177,21 @@ export class ReadAdmission<R extends Reader> {
     this.executingBytes -= place.executingBytes;
     this.#permits.delete(reader);
     this.#waiting.delete(reader);
-    this.#planReview();
+    if (this.#permits.size + this.#waiting.size > 0) {
+      this.#planReview();
+      return;
+    }
+    this.#tickTimer?.cancel();
+    this.#reviewTimer?.cancel();
+    this.#tickTimer = null;
+    this.#reviewTimer = null;
   }
 
   #planReview(): void {
-    if (this.#isReviewPlanned || this.#paused === 0) return;
-    this.#isReviewPlanned = true;
+    if (this.#reviewTimer !== null || this.#paused === 0) return;
     // After a timer the sockets are read, so each new permit shows its memory before the next is given.
-    this.#clock.after(0, () => {
-      this.#isReviewPlanned = false;
+    this.#reviewTimer = this.#clock.after(0, () => {
+      this.#reviewTimer = null;
       this.#review();
     });
   }
@@ -205,13 +212,12 @@ export class ReadAdmission<R extends Reader> {
   }
 
   #planTick(): void {
-    if (this.#isTicking || this.#permits.size + this.#waiting.size === 0) return;
-    this.#isTicking = true;
-    this.#clock.after(TICK_MS, this.#onTick);
+    if (this.#tickTimer !== null || this.#permits.size + this.#waiting.size === 0) return;
+    this.#tickTimer = this.#clock.after(TICK_MS, this.#onTick);
   }
 
   readonly #onTick = (): void => {
-    this.#isTicking = false;
+    this.#tickTimer = null;
     if (this.#paused > 0) this.#memory.review();
     for (const [reader, place] of this.#memory.isFull ? [] : this.#permits)
       if (!place.isPaused && !reader.isBusy && ++place.silentTicks > SILENT_TICKS_MAX) this.#remove(reader);

@@ -86,6 +86,7 @@ export const SCRIPTS = feature({
     },
     'script|kill': killScript,
   },
+  on: { stop: ({ scriptChecks }) => scriptChecks.stop() },
   info: ({ scripts, shards, clients }) => ({
     Memory: { number_of_cached_scripts: scripts.size },
     Stats: {

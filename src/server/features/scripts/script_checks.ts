@@ -4,7 +4,7 @@
  */
 import { toError } from '../../../base/errors.ts';
 import { Queue } from '../../../base/queue.ts';
-import type { Clock } from '../../../io/clock.ts';
+import type { Clock, Timer } from '../../../io/clock.ts';
 import { TooLongInPlace } from '../../../kv/evaluation/evaluation.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Work } from '../../../kv/work.ts';
@@ -30,11 +30,16 @@ const EVALUATING = { stepsMax: 1_000_000, memoryBytesMax: 32 * 1024 * 1024 };
 export class ScriptChecks {
   readonly #options: ScriptChecksOptions;
   readonly #waiting = new Queue<Work<void>>();
+  #timer: Timer | null = null;
   #turnBytes = 0;
   #isLoaded = false;
 
   constructor(options: ScriptChecksOptions) {
     this.#options = options;
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
   }
 
   /** Calls `done` later with the compile error, or with null. */
@@ -100,7 +105,7 @@ export class ScriptChecks {
         const next = work.next();
         if (next.done === true) this.#waiting.shift();
         else if (next.value === 'wait') {
-          clock.after(WAIT_MS, this.#proceed);
+          this.#timer = clock.after(WAIT_MS, this.#proceed);
           return;
         }
       }
