@@ -178,8 +178,9 @@ function streamBody(stream: Stream, version: number, string: Stringer): string {
   const groupOf = ([name, { lastId, entriesRead, pending, consumers }]: readonly [string, Group]): string =>
     [
       string(name) + id(lastId) + since(2, longLengthOf(entriesRead ?? -1)),
+      // Only the last format could name the entries that XNACK has released, and these payloads leave that list empty.
       counted(
-        pending,
+        [...pending].filter(([, { consumer }]) => consumer !== null),
         ([own, { deliveredAtMs, deliveries }]) =>
           bigEndian(own, 16) + littleEndian(deliveredAtMs, 8) + longLengthOf(deliveries),
       ),

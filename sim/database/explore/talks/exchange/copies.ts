@@ -112,12 +112,13 @@ function readsOf(t: Talk, stored: Stored): readonly Words[] {
   ];
 }
 
-/** Pending ids whose entries were deleted are not copied, nor are idempotency ids. The model's own payloads have default settings. */
+/** Pending ids whose entries were deleted are not copied, nor are idempotency ids. The model's own payloads have default settings, and no released entries. */
 function copiedOf(t: Talk, stored: Stored): Stored {
   if (stored.type !== 'stream') return stored;
   const { idempotency = UNUSED, ...content } = structuredClone(stored.content);
   for (const { pending } of content.groups.values())
-    for (const id of pending.keys()) if (!content.entries.has(id)) pending.delete(id);
+    for (const [id, { consumer }] of pending)
+      if (!content.entries.has(id) || (consumer === null && t.args.has('form'))) pending.delete(id);
   const isDefault = idempotency.seconds === UNUSED.seconds && idempotency.idsMax === UNUSED.idsMax;
   if (isDefault || t.args.has('form')) return { ...stored, content };
   return { ...stored, content: { ...content, idempotency: { ...idempotency, messages: [] } } };
