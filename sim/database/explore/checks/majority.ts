@@ -34,7 +34,7 @@ export function checkMajorityServes(harness: Harness): void {
   const isPromised = (): boolean => isMajorityLeft(state);
   state.settle(PATIENCE_MS, () => {
     const isWhole = isPromised() && hubs(world).length === connected(world).length;
-    const message = isWhole ? unfinishedRecovery(world) : null;
+    const message = isWhole ? (unfinishedRecovery(world) ?? staleProblem(world)) : null;
     // A pop that waits on several shards begins one transaction after another.
     if (message === null || (message.includes('transaction') && harness.waitingCalls.some(blocks)))
       return null;
@@ -92,6 +92,17 @@ export function unfinishedRecovery(world: World): string | null {
   }
   const splitting = machines.find(({ node }) => node?.internals.shards.settings.current.splits.length);
   return splitting === undefined ? null : `node ${splitting.id} has a pending split`;
+}
+
+/** Once exactly the members run and reach each other, none may report a problem. */
+function staleProblem(world: World): string | null {
+  const running = world.machines.filter(({ process }) => process.alive);
+  const isComplete =
+    hubs(world).length === running.length && running.length === world.members.committed.members.length;
+  const reporting = isComplete ? running.find(({ node }) => node?.status().problems !== 0) : undefined;
+  return reporting === undefined
+    ? null
+    : `node ${reporting.id} reports ${reporting.node?.status().problem_1}`;
 }
 
 function isMajorityLeft({ world, setup, openFaults, hasTrueClocks }: RunState): boolean {

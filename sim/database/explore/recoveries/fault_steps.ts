@@ -4,6 +4,15 @@ import { routesBetween } from '../../world/faults/faults.ts';
 import type { World } from '../../world/world.ts';
 import type { Step } from '../short_scenario.ts';
 
+const FLUSH_MS = 30;
+
+export function flush(nodes: readonly number[]): Step[] {
+  return [
+    ...nodes.map((node): Step => ({ fault: { kind: 'command', node, text: 'FLUSH' } })),
+    { waitMs: FLUSH_MS },
+  ];
+}
+
 export function restart(kind: 'crash' | 'kill', nodes: readonly number[]): Step[] {
   return ([kind, 'boot'] as const).flatMap((each) => nodes.map((node) => ({ fault: { kind: each, node } })));
 }

@@ -3,10 +3,10 @@
 import { routesBetween } from '../../world/faults/faults.ts';
 import type { World } from '../../world/world.ts';
 import type { Mishap, Step } from '../short_scenario.ts';
-import { isolation, restart } from './fault_steps.ts';
+import { flush, isolation, restart } from './fault_steps.ts';
 import type { Traffic } from './traffic.ts';
 
-export interface Scene {
+export interface Moment {
   readonly world: World;
   readonly traffic: Traffic;
   /** The node that has got the packet or begun the sync. */
@@ -19,11 +19,13 @@ export interface Interruption {
   readonly name: string;
   /** Hits the packet or sync itself. */
   readonly mishap?: Mishap;
-  readonly steps: (scene: Scene) => Iterable<Step>;
+  readonly steps: (moment: Moment) => Iterable<Step>;
 }
 
 /** Enough for an election. */
 const ISOLATED_MS = 900;
+/** Enough for the other nodes to apply what is in flight. */
+const COMMIT_MS = 20;
 
 export const INTERRUPTIONS: readonly Interruption[] = [
   { name: 'crash', steps: ({ node }) => [{ fault: { kind: 'crash', node } }] },
@@ -62,4 +64,17 @@ export const INTERRUPTIONS: readonly Interruption[] = [
   },
   { name: 'broken-connection', steps: ({ node, peer }) => [{ fault: { kind: 'reset', node, peer } }] },
   { name: 'overtaken', mishap: 'slow', steps: ({ traffic }) => traffic.inFlight() },
+  { name: 'stop', mishap: 'slow', steps: ({ node }) => [{ fault: { kind: 'stop', node } }] },
+  {
+    name: 'others-forget',
+    *steps({ world, node }) {
+      const others = world.inService().flatMap(({ id, process }) => (id !== node && process.alive ? id : []));
+      const { cut, join } = isolation(world, node);
+      yield* cut;
+      yield { waitMs: COMMIT_MS };
+      yield* flush(others);
+      yield* restart('kill', others);
+      yield* join;
+    },
+  },
 ];

@@ -11,7 +11,7 @@ import type { Harness } from '../run/harness.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import type { Point } from '../run/state.ts';
 import type { Setup, Step } from '../short_scenario.ts';
-import { INTERRUPTIONS, type Interruption, type Scene } from './interruptions.ts';
+import { INTERRUPTIONS, type Interruption, type Moment } from './interruptions.ts';
 import { RECOVERIES, type Recovery } from './recoveries.ts';
 import { Repeats } from './repeats.ts';
 import { Traffic } from './traffic.ts';
@@ -99,7 +99,7 @@ function drawSetup({ setups }: Recovery, random: SimRandom): Setup {
   return { ...setup, settings: [...(setup.settings ?? []), ...optional, 'blackout'] };
 }
 
-function nodesOf(point: Point | null, world: World): Omit<Scene, 'traffic'> {
+function nodesOf(point: Point | null, world: World): Omit<Moment, 'traffic'> {
   const running = world.inService().flatMap(({ id, process }) => (process.alive ? id : []));
   const candidates = [world.leader() ?? [], running, 1, 2].flat();
   const node = point?.node ?? candidates[0];

@@ -4,10 +4,11 @@
  */
 
 import type { SimRandom } from '../../../env/random.ts';
-import type { FaultAction, OperatorCommand } from '../../world/faults/faults.ts';
+import { type FaultAction, type OperatorCommand, routesBetween } from '../../world/faults/faults.ts';
+import type { Machine } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
 import type { Setup, Step } from '../short_scenario.ts';
-import { isolation, restart } from './fault_steps.ts';
+import { flush, isolation, restart } from './fault_steps.ts';
 import type { Traffic } from './traffic.ts';
 
 export interface Recovery {
@@ -22,17 +23,31 @@ export interface Recovery {
 
 /** Enough for an election. */
 const ELECTION_MS = 900;
-const FLUSH_MS = 30;
+/** Longer than a node waits before it reports a peer. */
+const REPORT_MS = 5500;
+/** Enough for a node to tell the others about the shards that it leads. */
+const PULSE_MS = 150;
 const BALANCER_WAITS = 50;
 const BALANCER_WAIT_MS = 200;
 const SPLIT = [8000];
 
 const fault = (action: FaultAction): Step => ({ fault: action });
 const command = (node: number, text: OperatorCommand): Step => fault({ kind: 'command', node, text });
-const flush = (nodes: readonly number[]): Step[] => [
-  ...nodes.map((node) => command(node, 'FLUSH')),
-  { waitMs: FLUSH_MS },
-];
+
+function hostsOf({ machines }: World, shard: number): Machine[] {
+  return machines.filter(({ node }) => node?.internals.shards.map.all[shard].hosted);
+}
+
+/** After the split of five nodes, the balancer removes two of each shard's replicas. */
+function* awaitBalance(world: World): Iterable<Step> {
+  for (
+    let left = BALANCER_WAITS;
+    left > 0 && [0, 1].some((shard) => hostsOf(world, shard).length > 3);
+    left--
+  )
+    yield { waitMs: BALANCER_WAIT_MS };
+  yield { serve: true };
+}
 
 export const RECOVERIES: readonly Recovery[] = [
   {
@@ -79,7 +94,12 @@ export const RECOVERIES: readonly Recovery[] = [
   },
   {
     name: 'snapshot',
-    setups: [{ nodes: 3, settings: ['short-log'] }],
+    // The index takes one, three or five bytes.
+    setups: [{}, {}, { lastIndex: 2 ** 14 }, { lastIndex: 2 ** 32 }].map((age) => ({
+      nodes: 3,
+      settings: ['short-log'],
+      ...age,
+    })),
     marks: ['a snapshot is installed'],
     *cause(traffic) {
       yield fault({ kind: 'crash', node: 3 });
@@ -130,17 +150,12 @@ export const RECOVERIES: readonly Recovery[] = [
     name: 'move',
     setups: [{ nodes: 5, splits: SPLIT }],
     marks: ['a node creates an empty replica of a shard', 'a node removes its replica of a shard'],
-    *cause(traffic, { machines }, random) {
-      const ids = machines.map(({ id }) => id);
-      const hostsOf = (shard: number): number[] =>
-        ids.filter((id) => machines[id - 1].node?.internals.shards.map.all[shard].hosted);
-      // After the split, the balancer removes two of each shard's five replicas.
-      for (let left = BALANCER_WAITS; left > 0 && [0, 1].some((shard) => hostsOf(shard).length > 3); left--)
-        yield { waitMs: BALANCER_WAIT_MS };
-      yield { serve: true };
+    *cause(traffic, world, random) {
+      yield* awaitBalance(world);
       yield* traffic.acrossShards(2);
-      const [from, to] = [hostsOf(0), ids.filter((id) => !hostsOf(0).includes(id))];
-      yield command(1, `SHARD MOVE 0 ${random.pick(from)} ${random.pick(to)}`);
+      const from = hostsOf(world, 0);
+      const to = world.machines.filter((machine) => !from.includes(machine));
+      yield command(1, `SHARD MOVE 0 ${random.pick(from).id} ${random.pick(to).id}`);
     },
   },
   {
@@ -190,6 +205,36 @@ export const RECOVERIES: readonly Recovery[] = [
       yield { until: 'a coordinator has prepared all shards' };
       yield* restart('crash', [coordinator]);
       yield { until: 'a shard asks about an abandoned transaction' };
+    },
+  },
+  {
+    name: 'shard-election',
+    setups: [{ nodes: 5, splits: SPLIT }],
+    marks: [],
+    *cause(traffic, world) {
+      yield* awaitBalance(world);
+      const hosts = hostsOf(world, 0);
+      const leader =
+        hosts.find(({ node }) => node?.internals.shards.map.all[0].hosted?.replica.isLeader) ?? hosts[0];
+      const followers = hosts.flatMap(({ id }) => (id === leader.id ? [] : id));
+      // The nodes without a replica hear of entries that will be lost.
+      const routes = routesBetween(leader.id, followers);
+      yield fault({ kind: 'cut', routes });
+      for (let left = 3; left > 0; left--) yield* traffic.inFlight([leader.id]);
+      yield { waitMs: PULSE_MS };
+      yield fault({ kind: 'kill', node: leader.id });
+      yield fault({ kind: 'join', routes });
+    },
+  },
+  {
+    name: 'dead-member',
+    setups: [{ nodes: 3, spares: 1 }],
+    marks: ['a joint configuration is entered'],
+    *cause(traffic) {
+      yield fault({ kind: 'crash', node: 3 });
+      yield { waitMs: REPORT_MS };
+      yield* traffic.inFlight();
+      yield fault({ kind: 'member', node: 2, change: 'remove', subject: 3 });
     },
   },
 ];
