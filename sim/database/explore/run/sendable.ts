@@ -15,7 +15,7 @@ import { parse } from '../../model/table.ts';
 import { MODELLED_FROM } from '../../world/audit/workload.ts';
 import type { Entrance } from '../short_scenario.ts';
 import type { Harness } from './harness.ts';
-import { hasSetting } from './settings.ts';
+import { hasSetting, VALUE_BYTES } from './settings.ts';
 import type { RunState } from './state.ts';
 
 export interface Sendable {
@@ -74,10 +74,13 @@ export function withLastIds({ oracle }: RunState, request: Request): Request {
 }
 
 function isModelled({ setup, oracle }: RunState, action: Action): boolean {
+  const words = commandsIn(action).flat();
+  // The model knows no limit on a transaction. That of these nodes is about twice this.
+  if (words.reduce((bytes, { length }) => bytes + length, 0) > VALUE_BYTES) return false;
   if (setup.splits !== undefined && hasTrait(action, 'unsplit')) return false;
   if (hasSetting(setup, 'locks') && hasTrait(action, 'flushes-all')) return false;
   const revision = (oracle.isBeforeUpgrade && setup.revision) || Number.POSITIVE_INFINITY;
-  return commandsIn(action).every((words) => revision >= (MODELLED_FROM[parse(words).row.family.name] ?? 0));
+  return commandsIn(action).every((one) => revision >= (MODELLED_FROM[parse(one).row.family.name] ?? 0));
 }
 
 export function mapCommands(action: Action, change: (words: Words) => Words): Action {
