@@ -14,6 +14,9 @@ import { Rights } from './rights.ts';
 import { KEY_SLOTS, type WordSource, type Words } from './syntax.ts';
 import { FAMILIES, parse, type Row } from './table.ts';
 
+/** Far more than any draw needs. It turns a hang into an error with its cause. */
+const DRAWS_MAX = 10_000;
+
 /** What a series of requests shares. */
 export class Series {
   readonly mix: Mix;
@@ -127,7 +130,8 @@ export class CommandDraws implements Draws, WordSource {
 
   command(without: readonly Trait[]): Words {
     const { random } = this;
-    for (;;) {
+    for (let left = DRAWS_MAX; ; left--) {
+      if (left === 0) throw new Error(`no command without ${without.join(', ')} can be drawn`);
       const isRepeat = this.repeated.length > 0 && random.chance(this.#repeatPermille);
       const among = isRepeat ? this.repeated : this.#terms.rows;
       const row = among === undefined ? this.#series.episodes.row() : random.pick(among);
@@ -157,7 +161,8 @@ export class CommandDraws implements Draws, WordSource {
   /** A command of one of these rows that names no other key, whatever its answer. */
   commandOn(key: string, rows: readonly Row[], without: readonly Trait[]): Candidate {
     this.#onlyKey = key;
-    for (;;) {
+    for (let left = DRAWS_MAX; ; left--) {
+      if (left === 0) throw new Error(`no command like ${rows[0].syntax} can be drawn for ${key}`);
       const candidate = this.#candidate(this.random.pick(rows));
       if (candidate.answer === UNPARSABLE || hasAny(parse(candidate.words).row, without)) continue;
       this.db.draft.changes = candidate.changes;
