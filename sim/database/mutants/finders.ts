@@ -3,14 +3,10 @@
  * or that its part misses, is hunted in all parts.
  */
 export const FINDERS: Readonly<Record<string, string>> = {
-  'scenes of clients/changing_rights': `
-    rule-unchecked-at-exec rule-unchecked-in-multi session-of-another-user`,
   'backup trial': `
     backup-at-applied-index backup-holds-for-ever backup-holds-no-tables backup-of-a-lagging-node
     backup-piece-unchecked backup-table-unsynced backup-trusts-sizes backup-without-flush
     restore-keeps-members`,
-  'scenes of replication/bulk': `
-    page-backwards-repeats`,
   'catch-up profile': `
     log-ahead-of-the-snapshot`,
   'collection-shards profile': `
@@ -42,36 +38,26 @@ export const FINDERS: Readonly<Record<string, string>> = {
     second-vote small-majority snapshot-keeps-wrong-suffix snapshot-without-configuration stale-log-vote
     superseded-is-refused transfer-never-given-up truncation-without-conflict unchecked-previous-entry
     unconfirmed-read unsynced-acknowledgement unsynced-own-copy`,
-  'corpus 1': `
-    decided-twice`,
   'corpus 3': `
-    script-events-lost rule-unchecked-in-feed`,
+    trim-spares-middle-spans`,
   'corpus 10': `
-    answered-key-untracked`,
-  'corpus 15': `
-    recalled-batch-sent-again`,
-  'corpus 17': `
     round-scans-locked-shards-only`,
   'corpus 18': `
-    recall-forgets-predictions`,
-  'corpus 19': `
-    proxy-delivers-both-copies`,
-  'corpus 20': `
-    discard-keeps-watches`,
-  'corpus 22': `
-    borrowed-key-stays`,
-  'corpus 27': `
-    round-forgets-earlier-scripts`,
-  'corpus 28': `
-    vector-centre-depends-on-timing`,
-  'corpus 33': `
-    vector-estimate-ignores-removal`,
-  'corpus 35': `
-    leader-with-a-time-of-its-own`,
-  'corpus 47': `
+    request-ids-restart`,
+  'corpus 29': `
     vector-expired-key-found`,
-  'corpus 65': `
-    parsed-document-keeps-spelling trim-spares-middle-spans`,
+  'corpus 30': `
+    discard-keeps-watches`,
+  'corpus 45': `
+    decided-twice borrowed-key-stays round-forgets-earlier-scripts`,
+  'corpus 46': `
+    recall-forgets-predictions`,
+  'corpus 47': `
+    rule-unchecked-in-feed`,
+  'corpus 48': `
+    vector-estimate-ignores-removal`,
+  'corpus 50': `
+    answered-key-untracked`,
   'damage trial': `
     damaged-copy-counted damaged-identity-forgotten damaged-middle-cut discard-and-lead-on discard-never
     discard-on-one-word durable-survives-truncation entries-over-a-find fence-keeps-the-term fenced-candidate
@@ -94,15 +80,9 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'install trial': `
     applied-while-installing chunk-border-twice feed-passes-over-a-snapshot snapshot-not-synced
     snapshot-replaced-before-its-entry snapshot-replaced-too-early`,
-  'scenes of clients/limits': `
-    committed-bytes-still-count long-values-taken refused-clients-count`,
   'log trial': `
     ahead-of-the-file failed-sync-ignored log-tail-not-cut replaced-from-the-first sync-covers-later-appends
     synced-again-alone tail-trusted-as-read`,
-  'scenes of operations/login': `
-    any-proof-will-do flushall-drops-users users-not-flushed users-trusted-for-ever users-unasked-after-start`,
-  'scenes of replication/long_work': `
-    long-entry-in-one-turn long-read-in-one-turn short-answers-cost-nothing`,
   'lost-disk trial': `
     apply-before-durable identities-in-memory lost-disk-not-noticed timer-left unsynced-vote
     votes-made-beside-a-log`,
@@ -120,18 +100,11 @@ export const FINDERS: Readonly<Record<string, string>> = {
     waiter-never-woken watch-of-the-first-key`,
   'paused-leader profile': `
     another-window-compared old-leader-awaited`,
-  'scenes of replication/pipelines': `
-    answers-out-of-order forecast-adopts-nothing leader-leaves-again-and-again pipeline-pays-per-write
-    predicted-expiry-uncommitted reading-script-before-commit reading-script-unconfirmed rest-of-a-run-lost
-    rider-at-an-old-time rider-misses-own-write rider-of-a-lost-write rider-of-an-unknown-write
-    runs-overtake-each-other script-misses-pending-writes`,
   'proxy profile': `
     proxy-publishes-beside-writes`,
   'reads trial': `
     heartbeat-for-a-proof minimum-revision-ignored proof-dated-by-its-answer proof-not-applied
     read-before-applied reads-of-a-run-without-those-before`,
-  'recoveries 6': `
-    request-ids-restart`,
   'repair trial': `
     block-border-skipped bloom-false-negative copy-overwritten-backwards current-before-manifest
     current-not-synced deepest-level-first file-left-open half-covered-table-deleted hint-too-new
@@ -142,21 +115,48 @@ export const FINDERS: Readonly<Record<string, string>> = {
     snapshot-ignored-by-compaction snapshot-too-new suspended-entry-is-read table-name-not-synced
     table-not-synced tombstone-dropped-early value-keeps-old-head value-table-removed-by-narrow-repair
     value-table-unsynced versions-torn-apart`,
-  'scenes of replication/retries': `
-    proposed-write-waits-on uncertain-pop-repeated wait-begins-anew wait-used-up-by-work
-    write-outlives-its-client`,
   'router trial': `
     goodbye-counts-too-few goodbye-for-earlier-connections goodbye-unheard lost-write-repeated
     returned-forgotten-at-stop returned-run-repeated write-of-the-old-leader-repeated`,
+  'scenes of clients/changing_rights': `
+    rule-unchecked-at-exec rule-unchecked-in-multi session-of-another-user`,
+  'scenes of clients/limits': `
+    committed-bytes-still-count long-values-taken refused-clients-count`,
   'scenes of clients/scripts': `
     lost-script-adopted effects-after-conflict effects-of-failed-script long-script-holds-the-loop
     script-cursor-goes-back unknown-outcome-invites-retry writes-starve-long-script`,
+  'scenes of keys/json_texts': `
+    parsed-document-keeps-spelling`,
+  'scenes of operations/login': `
+    any-proof-will-do flushall-drops-users users-not-flushed users-trusted-for-ever users-unasked-after-start`,
+  'scenes of replication/bulk': `
+    page-backwards-repeats`,
+  'scenes of replication/failovers': `
+    leader-with-a-time-of-its-own`,
+  'scenes of replication/long_work': `
+    long-entry-in-one-turn long-read-in-one-turn short-answers-cost-nothing`,
+  'scenes of replication/pipelines': `
+    answers-out-of-order forecast-adopts-nothing leader-leaves-again-and-again pipeline-pays-per-write
+    predicted-expiry-uncommitted reading-script-before-commit reading-script-unconfirmed rest-of-a-run-lost
+    rider-at-an-old-time rider-misses-own-write rider-of-a-lost-write rider-of-an-unknown-write
+    runs-overtake-each-other script-misses-pending-writes`,
+  'scenes of replication/retries': `
+    proposed-write-waits-on uncertain-pop-repeated wait-begins-anew wait-used-up-by-work
+    write-outlives-its-client`,
+  'scenes of replication/slow_link': `
+    chunks-pile-up heartbeats-behind-bulk long-entries-repeated pings-behind-bulk`,
+  'scenes of vectors/vector_upkeep': `
+    vector-centre-depends-on-timing`,
   'shards profile': `
     abandoned-intent-stays border-slot-in-both-halves decision-forgotten-early gone-client-takes-element
     members-left-by-a-split missed-split-stays-missing scan-misses-a-new-shard split-before-fork
     split-under-an-intent stale-map-trusted`,
-  'scenes of replication/slow_link': `
-    chunks-pile-up heartbeats-behind-bulk long-entries-repeated pings-behind-bulk`,
+  'short scenarios 9': `
+    recalled-batch-sent-again`,
+  'short scenarios 12': `
+    script-events-lost`,
+  'short scenarios 16': `
+    proxy-delivers-both-copies`,
   'steady time trial': `
     time-jumps-with-the-clock time-waits-for-the-clock`,
   'store trial': `
