@@ -12,10 +12,10 @@ import { SimRandom } from '../../../sim/env/random.ts';
 import { IS_LONG } from '../../long.ts';
 import { scenarioOf, send } from './steps.ts';
 
-it.each([
-  'fast',
-  'full',
-] as const)('a %s scenario and its mutation hold, and their files replay the same runs', (speed) => {
+// In CI, the corpus and the recoveries stand in for a full scenario.
+it.each(
+  IS_LONG ? (['fast', 'full'] as const) : (['fast'] as const),
+)('a %s scenario and its mutation hold, and their files replay the same runs', (speed) => {
   const random = new SimRandom(speed);
   const drawn = playNew(random, speed);
   for (const { scenario, result } of [drawn, playMutation(drawn.scenario, drawn.scenario, random)]) {
