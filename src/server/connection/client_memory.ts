@@ -112,7 +112,7 @@ export class ClientMemory {
     if (this.isFull) this.review();
   }
 
-  /** Call it when the connection has closed. */
+  /** Call it when the connection has closed. Its pause would otherwise outlive a stop. */
   remove(holder: MemoryHolder): void {
     this.#pauses.get(holder)?.timer?.cancel();
     this.update(holder);

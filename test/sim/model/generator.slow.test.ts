@@ -60,7 +60,7 @@ describe('the generator', () => {
     expect(verbs.filter((verb) => sent.has(verb) === isExcused(verb))).toEqual([]);
   });
 
-  it('sends no XSETID that the parser refuses', () => {
+  it('learns from the model that the parser refuses an XSETID below its MAXDELETEDID', () => {
     const draft = new Draft(new Map(), TIMELESS);
     const action = 'XSETID absent 0-1 MAXDELETEDID 1-0'.split(' ');
     expect(execute({ database: 1, action }, draft, 'one')).toBe(UNPARSABLE);

@@ -1,7 +1,7 @@
 /**
  * While faults last, the nodes that still run and reach each other must do without the others, if they are a majority of every
  * group. Without a request they elect, catch up, repair, split, change members and resolve transactions.
- * Then each of them serves. A move or an upgrade may wait for a node that is away.
+ * Then each of them serves, and a complete cluster stops reporting problems. A move or an upgrade may wait for a node that is away.
  */
 
 import { isJoint, memberOf } from '../../../../src/raft/configuration.ts';
