@@ -10,7 +10,7 @@ import { Stage } from './support/stage.ts';
 // Many cases mostly wait, for an expiry or a silent connection.
 vi.setConfig({ maxConcurrency: 16 });
 
-const agents = await selectedAgents();
+const programs = await selectedAgents();
 const cases = readCases();
 const stage = new Stage();
 
@@ -20,36 +20,35 @@ function targetsOf({ on }: Case, turn: number): readonly Target[] {
   return on.filter((target) => target !== (turn % 2 === 0 ? 'plain' : 'tls'));
 }
 
-describe.skipIf(agents.length === 0)('the agent', () => {
-  beforeAll(() => stage.start());
-  afterAll(() => stage.stop());
+/** The agents' cases share one queue, so that one agent's waits leave no core idle. */
+const runs = cases.flatMap((one, at) =>
+  programs.flatMap(([name], turn) => targetsOf(one, turn + at).map((target) => ({ name, one, target }))),
+);
 
-  for (const [turn, [name, program]] of agents.entries()) {
-    const runs = cases.flatMap((one, at) => targetsOf(one, turn + at).map((target) => ({ one, target })));
-    describe(name, () => {
-      let agent: Agent;
-      beforeAll(() => {
-        agent = new Agent(name, program);
-      });
-      afterAll(() => agent.stop());
+describe.skipIf(programs.length === 0)('the agent', () => {
+  const agents: Record<string, Agent> = {};
+  beforeAll(async () => {
+    await stage.start();
+    for (const [name, program] of programs) agents[name] = new Agent(name, program);
+  });
+  afterAll(() => Promise.all(Object.values(agents).map((agent) => agent.stop())).finally(() => stage.stop()));
 
-      it('ends its last line before it leaves a node that is too old', async ({ onTestFinished }) => {
-        const old = createServer().listen(0, '127.0.0.1');
-        onTestFinished(() => void old.close());
-        await once(old, 'listening');
-        const url = `envelopedb://127.0.0.1:${(old.address() as AddressInfo).port}`;
-        const answer = agent.send({ op: 'connect', client: 'old', url });
-        const [socket] = await once(old, 'connection');
-        await once(socket, 'readable');
-        socket.write('-ERR unknown command\r\n');
-        expect(Buffer.concat(await socket.toArray()).at(-1)).toBe(0x0a);
-        expect((await answer).error?.code).toBe('PROTOCOL');
-      });
-
-      for (const { one, target } of runs.filter(({ one }) => one.alone !== true))
-        it.concurrent(`${one.name} (${target})`, () => stage.play(one, target, agent));
-      for (const { one, target } of runs.filter(({ one }) => one.alone === true))
-        it(`${one.name} (${target})`, () => stage.play(one, target, agent));
+  for (const [name] of programs)
+    it(`${name} ends its last line before it leaves a node that is too old`, async ({ onTestFinished }) => {
+      const old = createServer().listen(0, '127.0.0.1');
+      onTestFinished(() => void old.close());
+      await once(old, 'listening');
+      const url = `envelopedb://127.0.0.1:${(old.address() as AddressInfo).port}`;
+      const answer = agents[name].send({ op: 'connect', client: 'old', url });
+      const [socket] = await once(old, 'connection');
+      await once(socket, 'readable');
+      socket.write('-ERR unknown command\r\n');
+      expect(Buffer.concat(await socket.toArray()).at(-1)).toBe(0x0a);
+      expect((await answer).error?.code).toBe('PROTOCOL');
     });
-  }
+
+  for (const { name, one, target } of runs.filter(({ one }) => one.alone !== true))
+    it.concurrent(`${name} > ${one.name} (${target})`, () => stage.play(one, target, agents[name]));
+  for (const { name, one, target } of runs.filter(({ one }) => one.alone === true))
+    it(`${name} > ${one.name} (${target})`, () => stage.play(one, target, agents[name]));
 });

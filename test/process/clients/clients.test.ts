@@ -74,7 +74,7 @@ describe.each(MODES)('%s', (mode) => {
     beforeAll(async () => {
       await cluster.end(port, 'SIGKILL');
     });
-    it.each(NAMES.filter((name) => FINDS_NODES.test(name)))('%s follows the new leader', goesOn);
+    it.concurrent.each(NAMES.filter((name) => FINDS_NODES.test(name)))('%s follows the new leader', goesOn);
     it.each(isProxied ? NAMES : [])('%s notices nothing', async (name) => {
       expect(await jobs.get(name)?.()).toBe(3);
     });
@@ -85,6 +85,6 @@ describe.each(MODES)('%s', (mode) => {
       cluster.start(port);
       await cluster.allAnswer();
     });
-    it.each(NAMES.filter((name) => !FINDS_NODES.test(name)))('%s continues', goesOn);
+    it.concurrent.each(NAMES.filter((name) => !FINDS_NODES.test(name)))('%s continues', goesOn);
   });
 });

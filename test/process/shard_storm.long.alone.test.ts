@@ -5,7 +5,6 @@ import { promisify } from 'node:util';
 import { describe, expect, it, onTestFailed } from 'vitest';
 import { HAS_LAB, LEFT_OUT } from '../deploy/lab.ts';
 import { LOADER } from '../loader.ts';
-import { IS_LONG } from '../long.ts';
 
 const MAIN = fileURLToPath(new URL('storm/main.ts', import.meta.url));
 /** The end of the first process in a namespace of process ids ends all others. */
@@ -24,18 +23,17 @@ describe.runIf(HAS_LAB && spawnSync('cc', ['--version']).status === 0)(
   `clients of the proxy${LEFT_OUT}`,
   () => {
     it('get only right answers while nodes fail and shards split and move', async () => {
-      const { errors, calls, changes } = await run('storm', IS_LONG ? 40 : 15, 0);
+      const { errors, calls, changes } = await run('storm', 40, 0);
       expect(errors).toEqual([]);
       expect(Object.keys(calls)).toHaveLength(6);
       expect(changes).toBeGreaterThan(0);
     });
 
     // `test/proxy/across_shards.test.ts` checks this bound on simulated time, which a busy machine cannot upset.
-    if (IS_LONG)
-      it('wait less than two seconds when any one node is killed or frozen', async () => {
-        const { errors, waits } = await run('failover', 80, 0);
-        expect(errors).toEqual([]);
-        expect(waits.filter(({ ms }: { ms: number }) => ms >= 2000)).toEqual([]);
-      });
+    it('wait less than two seconds when any one node is killed or frozen', async () => {
+      const { errors, waits } = await run('failover', 80, 0);
+      expect(errors).toEqual([]);
+      expect(waits.filter(({ ms }: { ms: number }) => ms >= 2000)).toEqual([]);
+    });
   },
 );
