@@ -9,7 +9,7 @@ import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { Entry, GroupId } from '../../log/entry.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import type { NodeId } from '../../raft/message.ts';
-import { isMajority } from '../../raft/quorum.ts';
+import { isMajority, isQuorum } from '../../raft/quorum.ts';
 import type { TimedMessage } from '../../replica/message_codec.ts';
 import type { ShardHooks } from '../../replica/replica_options.ts';
 import { WriteAdmission } from '../connection/write_admission.ts';
@@ -255,9 +255,14 @@ export class Shards implements ShardContext {
     if (shard.hosted === null) return;
     const { replica } = shard.hosted;
     const { leader } = replica.raft;
+    const isHeard = (id: NodeId): boolean =>
+      id === this.options.id || nowMs - this.peers.watch.heardAtMs(id) < electionTimeoutMs;
     if (replica.isAsleep && !replica.isLeader && leader !== null) {
-      if (nowMs - this.peers.watch.heardAtMs(leader) >= electionTimeoutMs) replica.review();
+      if (!isHeard(leader)) replica.review();
     } else this.#replicas.fitJournal(shard);
+    // A leader without a majority must wake up to step down. Otherwise it would take writes that it cannot commit.
+    if (replica.isAsleep && replica.isLeader && !isQuorum(replica.raft.configuration, isHeard))
+      replica.review();
     // A frozen leader closes no connection. With random timeouts and a split vote, its shards would wait up to four times as long.
     const silentMs =
       leader === null || replica.isLeader || replica.isAsleep ? 0 : this.peers.watch.silentMs(leader);
