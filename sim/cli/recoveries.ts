@@ -2,6 +2,7 @@
 
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
+import { CONDITIONS } from '../database/explore/recoveries/conditions.ts';
 import { INTERRUPTIONS } from '../database/explore/recoveries/interruptions.ts';
 import { RECOVERIES } from '../database/explore/recoveries/recoveries.ts';
 import type { RecoveryAnswer, RecoveryOrder } from '../database/explore/recoveries/recovery_worker.ts';
@@ -16,6 +17,7 @@ import { ProgressLine } from './progress_line.ts';
 
 const WORKER = 'sim/database/explore/recoveries/recovery_worker.ts';
 const NAMES = RECOVERIES.map(({ name }) => name);
+const CONDITION_NAMES = CONDITIONS.map(({ name }) => name);
 const NAME_WIDTH = Math.max(...NAMES.map(({ length }) => length));
 
 const HELP = `Usage: ${SIM} recoveries [NAME ...] [options]
@@ -24,8 +26,10 @@ Sets off each recovery, and interrupts it at each of its packets and syncs with 
 
   recoveries     ${NAMES.join(', ')}
   second events  ${INTERRUPTIONS.map(({ name }) => name).join(', ')}
+  conditions     ${CONDITION_NAMES.join(', ')}
 
   --seed S         any text; it draws the clients' requests and the latencies   (default 1)
+  --under LIST     these conditions hold in every run, with commas between them (default: none)
   --sample N       only so many interruptions of each recovery, drawn by the seed
   --failures DIR   where failing scenarios are saved                            (default failures)
   --jobs J         threads                                                      (default: cores)
@@ -34,7 +38,14 @@ Exit code: 0 when every check held, 1 when one did not, 2 for wrong usage.
 `;
 
 const TEXT = { type: 'string' } as const;
-const OPTIONS = { seed: TEXT, sample: TEXT, failures: TEXT, jobs: TEXT, help: { type: 'boolean' } } as const;
+const OPTIONS = {
+  seed: TEXT,
+  under: TEXT,
+  sample: TEXT,
+  failures: TEXT,
+  jobs: TEXT,
+  help: { type: 'boolean' },
+} as const;
 
 export async function recoveriesCommand(args: readonly string[]): Promise<number> {
   const { values, positionals } = parseArgs({ args: [...args], allowPositionals: true, options: OPTIONS });
@@ -44,8 +55,13 @@ export async function recoveriesCommand(args: readonly string[]): Promise<number
   }
   const unknown = positionals.find((name) => !NAMES.includes(name));
   if (unknown !== undefined) throw new UsageError(`no recovery '${unknown}'; there are ${NAMES.join(', ')}`);
+  const conditions = values.under?.split(',').map((name) => name.trim()) ?? [];
+  const wrong = conditions.find((name) => !CONDITION_NAMES.includes(name));
+  if (wrong !== undefined)
+    throw new UsageError(`no condition '${wrong}'; there are ${CONDITION_NAMES.join(', ')}`);
   const options = {
     seed: values.seed ?? '1',
+    conditions,
     sample: count(values.sample, 'sample', Number.POSITIVE_INFINITY),
     failures: values.failures ?? 'failures',
     jobs: count(values.jobs, 'jobs', availableParallelism(), 1),
@@ -63,6 +79,7 @@ export async function recoveriesCommand(args: readonly string[]): Promise<number
 
 interface SweepOptions {
   readonly seed: string;
+  readonly conditions: readonly string[];
   readonly sample: number;
   readonly failures: string;
   readonly jobs: number;
@@ -90,16 +107,16 @@ class Sweep {
 
   /** Prints one line at the end. */
   async interrupt(name: string): Promise<void> {
-    const { seed, sample, jobs } = this.#options;
+    const { seed, conditions, sample, jobs } = this.#options;
     const [recovery, startedAtMs, failedBefore] = [NAMES.indexOf(name), performance.now(), this.failed];
-    const { pointNumbers = [] } = (await this.#run({ recovery, seed, second: null })) ?? {};
+    const { pointNumbers = [] } = (await this.#run({ recovery, seed, conditions, second: null })) ?? {};
     const all = pointNumbers.flatMap((pointNumber) =>
       INTERRUPTIONS.map((_one, interruption) => ({ pointNumber, interruption })),
     );
     const chosen = sample < all.length ? drawSome([...all], sample, new SimRandom(`${seed}/${name}`)) : all;
     let [done, served] = [0, 0];
     await runInParallel(chosen, jobs, async (second) => {
-      if ((await this.#run({ recovery, seed, second }))?.isServed) served++;
+      if ((await this.#run({ recovery, seed, conditions, second }))?.isServed) served++;
       done++;
       this.#progress.show(() => `${name}: ${done} of ${chosen.length} interruptions`);
     });

@@ -3,8 +3,9 @@
 import { SimRandom } from '../../env/random.ts';
 import { partsOf, TRIAL_PARTS } from '../world/parts.ts';
 import { linesOfCorpus } from './corpus_file.ts';
-import { playAnyRecovery } from './recoveries/play_recovery.ts';
-import { type Played, playShortScenario } from './run/short_run.ts';
+import { playDrawnRecovery } from './recoveries/play_recovery.ts';
+import { RECOVERIES } from './recoveries/recoveries.ts';
+import { type Played, playShortScenario, playSteps } from './run/short_run.ts';
 import { decodeShortScenario } from './scenario_file.ts';
 import { sceneFileNames } from './scene_files.ts';
 import { playMutation, playNew } from './search/mutate.ts';
@@ -13,7 +14,8 @@ import type { ShortScenario } from './short_scenario.ts';
 /** Small parts let a hunt skip more of those that never enter the bug's function. */
 const REPLAYED_AT_ONCE = 8;
 const PARTS_OF_A_SEED = 16;
-const RECOVERY_PARTS_OF_A_SEED = 8;
+/** Each part has one recovery, and they take turns. */
+const RECOVERY_PARTS_OF_A_SEED = 2 * RECOVERIES.length;
 const RECOVERIES_AT_ONCE = 6;
 const PART = /^(corpus|short scenarios|recoveries) (\d+)$/;
 
@@ -27,21 +29,21 @@ function corpus(): readonly string[] {
   return lines;
 }
 
-/** All parts of a seed, in the order of a blind hunt. Trials find more in their time than the corpus's last third. */
+/** All parts of a seed, in the order of a blind hunt: those that find the most in their time come first. */
 export function partsWithShortOnes(seed: number): string[] {
   const named = (name: string, length: number): string[] =>
     Array.from({ length }, (_none, at) => `${name} ${at + 1}`);
-  const own = [...named('short scenarios', PARTS_OF_A_SEED), ...partsOf(String(seed))];
   const recoveries = named('recoveries', RECOVERY_PARTS_OF_A_SEED);
-  if (seed > 1) return [...recoveries, ...own];
-  const replayed = named('corpus', Math.ceil(corpus().length / REPLAYED_AT_ONCE));
+  const replayed = named('corpus', seed === 1 ? Math.ceil(corpus().length / REPLAYED_AT_ONCE) : 0);
   return [
     ...new Set([
-      ...recoveries,
-      ...replayed.slice(0, (2 * replayed.length) / 3),
       ...TRIAL_PARTS,
+      ...recoveries.slice(0, RECOVERIES.length),
+      ...replayed.slice(0, replayed.length / 3),
+      ...recoveries,
       ...replayed,
-      ...own,
+      ...named('short scenarios', PARTS_OF_A_SEED),
+      ...partsOf(String(seed)),
     ]),
   ];
 }
@@ -69,8 +71,9 @@ function* runsOf(seed: string, part: string): Iterable<Played> {
     return;
   }
   if (name === 'recoveries') {
+    const recovery = RECOVERIES[(Number(number) - 1) % RECOVERIES.length];
     for (let at = 0; at < RECOVERIES_AT_ONCE; at++)
-      yield playAnyRecovery(new SimRandom(`${seed}/${part}/${at}`));
+      yield playDrawnRecovery(new SimRandom(`${seed}/${part}/${at}`), playSteps, recovery);
     return;
   }
   for (const [at, way] of (

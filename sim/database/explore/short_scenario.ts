@@ -38,12 +38,14 @@ export const CLIENT_ACTS = ['leave', 'half-close', 'stall', 'read'] as const;
 
 /**
  * At a sync, the disk is the receiver, and a fault of a connection does nothing. `late` lasts long enough for an election. `slow`
- * lasts only long enough for later packets and syncs to overtake this one.
+ * lasts only long enough for later packets and syncs to overtake this one. With `late fin` the connection's client sees it break
+ * at once, and the packet still arrives, long after the client has repeated it.
  */
 export const MISHAPS = [
   'late',
   'slow',
   'fin',
+  'late fin',
   'reset',
   'silence',
   'sender crashes',

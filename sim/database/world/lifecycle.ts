@@ -84,9 +84,16 @@ export class Lifecycle implements NodeControl {
   stopInOrder(machine: Machine): void {
     const { node, process } = machine;
     if (node === null || !process.alive || process.paused) return;
+    const isRepeated = node.isStopped;
     process.run(() =>
       node.stop((error) => {
         if (error !== null) this.onNodeError(machine, 'stop', 'did not stop in order', error);
+        const { timers, files } = process.holdings;
+        if (timers + files > 0 && machine.node === node && !isRepeated)
+          this.#world.fail(
+            'leak',
+            `node ${machine.id} says that it has stopped and holds ${timers} timers and ${files} files`,
+          );
         // The process must not exit inside its own callback.
         this.#world.scheduler.soon(
           process.guard(() => this.#world.scheduler.soon(() => this.#exit(machine, node))),

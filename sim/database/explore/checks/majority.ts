@@ -1,6 +1,6 @@
 /**
  * While faults last, the nodes that still run and reach each other must do without the others, if they are a majority of every
- * group. Without a request they elect, catch up, repair, split, change members and resolve transactions.
+ * group. Without a request they elect, learn each shard's leader, catch up, repair, split, change members and resolve transactions.
  * Then each of them serves, and a complete cluster stops reporting problems. A move or an upgrade may wait for a node that is away.
  */
 
@@ -21,7 +21,8 @@ const PATIENCE_MS = 20_000;
 const RETRY_MS = 200;
 const REPLICAS_MIN = 3;
 /** The world's state shows which nodes these faults have left. After any other, nothing is checked. */
-const PLAIN_FAULTS = /^(crash|kill|stop|boot|cut|join|reset|slow|damage|member|setup)$/;
+const PLAIN_FAULTS =
+  /^(crash|kill|stop|boot|cut|join|reset|slow|slow-group|damage|member|setup|wall-jump|client link)$/;
 /** A shard of a few slots may have none of these. */
 const KEYS = Array.from({ length: 64 }, (_none, at) => `served${at}`);
 /** A run has this mark if a node was due to serve, and did. */
@@ -34,7 +35,7 @@ export function checkMajorityServes(harness: Harness): void {
   const isPromised = (): boolean => isMajorityLeft(state);
   state.settle(PATIENCE_MS, () => {
     const isWhole = isPromised() && hubs(world).length === connected(world).length;
-    const message = isWhole ? (unfinishedRecovery(world) ?? staleProblem(world)) : null;
+    const message = isWhole ? (unfinishedRecovery(world) ?? staleProblem(state)) : null;
     // A pop that waits on several shards begins one transaction after another.
     if (message === null || (message.includes('transaction') && harness.waitingCalls.some(blocks)))
       return null;
@@ -90,25 +91,34 @@ export function unfinishedRecovery(world: World): string | null {
     const { shard } = hosted.stateMachine;
     if (shard?.intents.size || shard?.decisions.size) return `${name} has an open transaction`;
   }
+  for (const { id, node } of machines)
+    for (const shard of node?.internals.shards.map.all ?? []) {
+      const leaders = replicas.filter(
+        ({ group, hosted }) => group === shard.group && hosted.replica.isLeader,
+      );
+      if (leaders.length === 1 && shard.leader !== leaders[0].id)
+        return `node ${id} does not know that node ${leaders[0].id} leads shard ${shard.first}`;
+    }
   const splitting = machines.find(({ node }) => node?.internals.shards.settings.current.splits.length);
   return splitting === undefined ? null : `node ${splitting.id} has a pending split`;
 }
 
-/** Once exactly the members run and reach each other, none may report a problem. */
-function staleProblem(world: World): string | null {
+/** Once exactly the members run and reach each other, none may report a problem, unless its clock is wrong. */
+function staleProblem({ world, hasTrueClocks }: RunState): string | null {
   const running = world.machines.filter(({ process }) => process.alive);
   const isComplete =
     hubs(world).length === running.length && running.length === world.members.committed.members.length;
-  const reporting = isComplete ? running.find(({ node }) => node?.status().problems !== 0) : undefined;
+  const reporting =
+    isComplete && hasTrueClocks ? running.find(({ node }) => node?.status().problems !== 0) : undefined;
   return reporting === undefined
     ? null
     : `node ${reporting.id} reports ${reporting.node?.status().problem_1}`;
 }
 
-function isMajorityLeft({ world, setup, openFaults, hasTrueClocks }: RunState): boolean {
+function isMajorityLeft({ world, setup, openFaults, hasSteadyClocks }: RunState): boolean {
   const { atlas, members } = world;
   const machines = connected(world);
-  if (!hasTrueClocks || settingsOf(setup).some(({ disturbs }) => disturbs)) return false;
+  if (!hasSteadyClocks || settingsOf(setup).some(({ disturbs }) => disturbs)) return false;
   if (![...openFaults].every((kind) => PLAIN_FAULTS.test(kind))) return false;
   if (machines.some(({ id }) => atlas.isDamaged(id) && !atlas.isRepairable(id))) return false;
   // The only other copy of a damaged entry may lie on a node that is away.

@@ -67,11 +67,14 @@ export const INTERRUPTIONS: readonly Interruption[] = [
   { name: 'stop', mishap: 'slow', steps: ({ node }) => [{ fault: { kind: 'stop', node } }] },
   {
     name: 'others-forget',
-    *steps({ world, node }) {
+    *steps({ world, traffic, node }) {
       const others = world.inService().flatMap(({ id, process }) => (id !== node && process.alive ? id : []));
       const { cut, join } = isolation(world, node);
-      yield* cut;
+      // Its last requests arrive, and their answers do not.
+      yield { fault: { kind: 'cut', routes: others.map((other) => [other, node]) } };
+      yield* traffic.inFlight([node]);
       yield { waitMs: COMMIT_MS };
+      yield* cut;
       yield* flush(others);
       yield* restart('kill', others);
       yield* join;

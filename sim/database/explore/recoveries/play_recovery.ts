@@ -11,6 +11,7 @@ import type { Harness } from '../run/harness.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import type { Point } from '../run/state.ts';
 import type { Setup, Step } from '../short_scenario.ts';
+import { CONDITIONS, type Condition } from './conditions.ts';
 import { INTERRUPTIONS, type Interruption, type Moment } from './interruptions.ts';
 import { RECOVERIES, type Recovery } from './recoveries.ts';
 import { Repeats } from './repeats.ts';
@@ -19,6 +20,8 @@ import { Traffic } from './traffic.ts';
 const RECOVERY_MS = 20_000;
 /** The last syncs and messages of a recovery follow the moment at which it looks finished. */
 const AFTERMATH_MS = 10;
+/** A second event may hide what the recovery leaves behind. */
+const UNINTERRUPTED_PERMILLE = 200;
 const OPTIONAL_SETTINGS = ['leases', 'power-cuts'];
 
 export interface Survey extends Played {
@@ -26,9 +29,17 @@ export interface Survey extends Played {
   readonly pointNumbers: readonly number[];
 }
 
-export function surveyRecovery(recovery: Recovery, seed: string): Survey {
+/** Decides a run up to its second event. */
+export interface Occasion {
+  readonly recovery: Recovery;
+  readonly seed: string;
+  readonly conditions?: readonly Condition[];
+}
+
+export function surveyRecovery(occasion: Occasion): Survey {
+  const { recovery, conditions = [] } = occasion;
   const pointNumbers: number[] = [];
-  const played = playRecovery(recovery, seed, playSteps, function* ({ harness: { state } }) {
+  const played = playRecovery(occasion, playSteps, function* ({ harness: { state } }) {
     const { world, marks } = state;
     const missingMark = (): string | undefined => recovery.marks.find((mark) => !marks.has(mark));
     const repeats = new Repeats();
@@ -39,8 +50,8 @@ export function surveyRecovery(recovery: Recovery, seed: string): Survey {
     };
     const endUs = state.nowUs + 1000 * RECOVERY_MS;
     while (state.nowUs < endUs && (missingMark() ?? unfinishedRecovery(world)) !== null) yield { pass: 1 };
-    // If it is merely unfinished, the step `serve` says so.
-    if (missingMark() !== undefined)
+    // If it is merely unfinished, the step `serve` says so. A condition may lead the cluster another way.
+    if (missingMark() !== undefined && conditions.length === 0)
       world.fail('survey', `the steps of ${recovery.name} do not reach the mark '${missingMark()}'`);
     yield { waitMs: AFTERMATH_MS };
     state.onPoint = () => {};
@@ -49,13 +60,12 @@ export function surveyRecovery(recovery: Recovery, seed: string): Survey {
 }
 
 export function interruptRecovery(
-  recovery: Recovery,
-  seed: string,
+  occasion: Occasion,
   pointNumber: number,
   { mishap, steps }: Interruption,
   play: Player = playSteps,
 ): Played {
-  return playRecovery(recovery, seed, play, function* ({ harness: { state }, traffic }) {
+  return playRecovery(occasion, play, function* ({ harness: { state }, traffic }) {
     const points: (Point | null)[] = [];
     state.onPoint = (point) => points.push(point);
     if (mishap !== undefined) yield { mishap, after: pointNumber - 1 };
@@ -65,29 +75,42 @@ export function interruptRecovery(
   });
 }
 
-/** Needs no survey, so the second event may come after the recovery has ended. */
-export function playAnyRecovery(random: SimRandom, play: Player = playSteps): Played {
+/** Draws the conditions and the second event. It needs no survey, so that event may come after the recovery has ended. */
+export function playDrawnRecovery(
+  random: SimRandom,
+  play: Player = playSteps,
+  recovery = random.pick(RECOVERIES),
+): Played {
   const pointNumber = random.between(1, random.pick([20, 60, 200]));
-  const seed = `${random.below(1e9)}`;
-  return interruptRecovery(random.pick(RECOVERIES), seed, pointNumber, random.pick(INTERRUPTIONS), play);
+  const conditions = CONDITIONS.filter(({ permille }) => random.chance(permille));
+  const occasion = { recovery, seed: `${random.below(1e9)}`, conditions };
+  return random.chance(UNINTERRUPTED_PERMILLE)
+    ? playRecovery(occasion, play, () => [])
+    : interruptRecovery(occasion, pointNumber, random.pick(INTERRUPTIONS), play);
 }
 
 function playRecovery(
-  recovery: Recovery,
-  seed: string,
+  { recovery, seed, conditions = [] }: Occasion,
   play: Player,
   during: (run: { harness: Harness; traffic: Traffic }) => Iterable<Step>,
 ): Played {
   const random = new SimRandom(`${seed}/${recovery.name}`);
-  return play({ noise: random.below(1e6), setup: drawSetup(recovery, random) }, function* (harness) {
+  const noise = random.below(1e6);
+  const setup = conditions.reduce(
+    (drawn, condition) => condition.setup?.(drawn, random) ?? drawn,
+    drawSetup(recovery, random),
+  );
+  return play({ noise, setup }, function* (harness) {
     const traffic = new Traffic(harness, random);
     yield* traffic.answered([1, 2]);
+    for (const { steps } of conditions) yield* steps?.(traffic, harness.state.world, random) ?? [];
     for (const step of recovery.cause(traffic, harness.state.world, random)) {
       harness.state.marks.clear();
       yield step;
     }
     yield* during({ harness, traffic });
-    yield* traffic.inFlight();
+    // Requests meet the recovery's end, but they would also hide a forgotten timer or report.
+    if (random.chance(500)) yield* traffic.inFlight();
     harness.state.world.marks.delete(SERVED_MARK);
     yield { serve: true };
   });

@@ -3,10 +3,12 @@
  * one off. It states no expected answer: the oracle and the world's checks judge it.
  */
 
+import { groupOfShard } from '../../../../src/kv/shard/shard_group.ts';
 import type { SimRandom } from '../../../env/random.ts';
-import { type FaultAction, type OperatorCommand, routesBetween } from '../../world/faults/faults.ts';
+import type { FaultAction, OperatorCommand } from '../../world/faults/faults.ts';
 import type { Machine } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
+import { drawLostCall } from '../search/draw_faults.ts';
 import type { Setup, Step } from '../short_scenario.ts';
 import { flush, isolation, restart } from './fault_steps.ts';
 import type { Traffic } from './traffic.ts';
@@ -27,6 +29,10 @@ const ELECTION_MS = 900;
 const REPORT_MS = 5500;
 /** Enough for a node to tell the others about the shards that it leads. */
 const PULSE_MS = 150;
+/** Enough for an idle shard to fall asleep. */
+const SLEEP_MS = 1000;
+/** Longer than a request waits for a leader. */
+const REFUSAL_MS = 1200;
 const BALANCER_WAITS = 50;
 const BALANCER_WAIT_MS = 200;
 const SPLIT = [8000];
@@ -183,7 +189,7 @@ export const RECOVERIES: readonly Recovery[] = [
   },
   {
     name: 'upgrade',
-    setups: [15, 19].map((revision) => ({ nodes: 3, revision })),
+    setups: [13, 15, 19].map((revision) => ({ nodes: 3, revision })),
     marks: ['a node finishes an upgrade'],
     *cause(traffic, _world, random) {
       const last = random.between(1, 3);
@@ -216,14 +222,11 @@ export const RECOVERIES: readonly Recovery[] = [
       const hosts = hostsOf(world, 0);
       const leader =
         hosts.find(({ node }) => node?.internals.shards.map.all[0].hosted?.replica.isLeader) ?? hosts[0];
-      const followers = hosts.flatMap(({ id }) => (id === leader.id ? [] : id));
-      // The nodes without a replica hear of entries that will be lost.
-      const routes = routesBetween(leader.id, followers);
-      yield fault({ kind: 'cut', routes });
-      for (let left = 3; left > 0; left--) yield* traffic.inFlight([leader.id]);
+      // All nodes hear of entries that will be lost.
+      yield fault({ kind: 'slow-group', group: groupOfShard(0), ms: PULSE_MS + 50 });
+      for (let left = 3; left > 0; left--) yield* traffic.inFlight([leader.id, leader.id]);
       yield { waitMs: PULSE_MS };
       yield fault({ kind: 'kill', node: leader.id });
-      yield fault({ kind: 'join', routes });
     },
   },
   {
@@ -235,6 +238,66 @@ export const RECOVERIES: readonly Recovery[] = [
       yield { waitMs: REPORT_MS };
       yield* traffic.inFlight();
       yield fault({ kind: 'member', node: 2, change: 'remove', subject: 3 });
+    },
+  },
+  {
+    name: 'leader-restart',
+    setups: [{ nodes: 3 }],
+    marks: [],
+    *cause(traffic, _world, random) {
+      yield* traffic.inFlight();
+      yield* restart(random.pick(['crash', 'kill']), [1]);
+    },
+  },
+  {
+    name: 'lost-majority',
+    setups: [{ nodes: 3 }, { nodes: 3, splits: SPLIT }],
+    marks: [],
+    *cause(traffic, world, random) {
+      const survivor = random.between(1, 3);
+      const others = [1, 2, 3].filter((node) => node !== survivor);
+      const [cut, join] = (['cut', 'join'] as const).map((way) =>
+        others.flatMap((node) => isolation(world, node)[way]),
+      );
+      const [crash, boot] = (['crash', 'boot'] as const).map((kind) =>
+        others.map((node) => fault({ kind, node })),
+      );
+      const [leaving, returning] = random.pick([
+        [cut, join],
+        [crash, boot],
+      ]);
+      const isIdle = world.options.audit?.isSplit && random.chance(600);
+      yield* isIdle ? [{ waitMs: SLEEP_MS }] : traffic.answered(['proxy']);
+      yield* leaving;
+      if (!isIdle) yield* traffic.inFlight(['proxy', 'proxy', 1, 2, 3]);
+      if (random.chance(300)) yield* restart('kill', [survivor]);
+      yield { waitMs: REPORT_MS };
+      yield* traffic.inFlight();
+      yield { waitMs: REFUSAL_MS };
+      yield* returning;
+    },
+  },
+  {
+    name: 'late-founder',
+    setups: [{}, { revision: 15 }, { revision: 19, settings: ['held'] }].map(({ settings = [], ...age }) => ({
+      nodes: 3,
+      settings: [...settings, 'late-founder'],
+      ...age,
+    })),
+    marks: [],
+    *cause(traffic) {
+      yield* traffic.inFlight();
+      yield fault({ kind: 'boot', node: 3 });
+    },
+  },
+  {
+    name: 'lost-call',
+    setups: [{ nodes: 3 }, { nodes: 3, splits: SPLIT }, { nodes: 3, splits: [...SPLIT, 12_000] }],
+    marks: [],
+    *cause(traffic, _world, random) {
+      yield* traffic.lostCalls();
+      yield drawLostCall(random);
+      yield* traffic.inFlight(['proxy']);
     },
   },
 ];

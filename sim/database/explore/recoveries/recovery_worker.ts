@@ -5,6 +5,7 @@ import type { Failure } from '../../world/result.ts';
 import { SERVED_MARK } from '../checks/majority.ts';
 import type { Played } from '../run/short_run.ts';
 import { encodeShortScenario } from '../scenario_file.ts';
+import { CONDITIONS } from './conditions.ts';
 import { INTERRUPTIONS } from './interruptions.ts';
 import { interruptRecovery, surveyRecovery } from './play_recovery.ts';
 import { RECOVERIES } from './recoveries.ts';
@@ -13,6 +14,8 @@ import { RECOVERIES } from './recoveries.ts';
 export interface RecoveryOrder {
   readonly recovery: number;
   readonly seed: string;
+  /** Their names. */
+  readonly conditions: readonly string[];
   /** Null for the survey. */
   readonly second: { readonly pointNumber: number; readonly interruption: number } | null;
 }
@@ -26,17 +29,17 @@ export interface RecoveryAnswer {
   readonly failure: (Failure & { readonly text: string }) | null;
 }
 
-function obey({ recovery, seed, second }: RecoveryOrder): RecoveryAnswer {
+function obey({ recovery, seed, conditions, second }: RecoveryOrder): RecoveryAnswer {
+  const occasion = {
+    recovery: RECOVERIES[recovery],
+    seed,
+    conditions: CONDITIONS.filter(({ name }) => conditions.includes(name)),
+  };
   if (second === null) {
-    const survey = surveyRecovery(RECOVERIES[recovery], seed);
+    const survey = surveyRecovery(occasion);
     return { pointNumbers: survey.pointNumbers, ...outcomeOf(survey) };
   }
-  const played = interruptRecovery(
-    RECOVERIES[recovery],
-    seed,
-    second.pointNumber,
-    INTERRUPTIONS[second.interruption],
-  );
+  const played = interruptRecovery(occasion, second.pointNumber, INTERRUPTIONS[second.interruption]);
   return { pointNumbers: [], ...outcomeOf(played) };
 }
 

@@ -2,20 +2,34 @@
 
 import type { SimRandom } from '../../../env/random.ts';
 import { DATABASES } from '../../model/command.ts';
-import type { Request } from '../../model/request.ts';
+import { CHANNELS } from '../../model/commands/messages.ts';
+import type { Action, Request } from '../../model/request.ts';
 import type { Words } from '../../model/syntax.ts';
 import { readsOfAll } from '../../world/oracle/reads_of_all.ts';
 import type { Harness } from '../run/harness.ts';
+import { drawLostCall } from '../search/draw_faults.ts';
+import { rewrapped } from '../search/rewrap.ts';
 import { StepDraws } from '../search/step_draws.ts';
 import type { Step } from '../short_scenario.ts';
 
 const FILLED_KEYS = 6;
 const KEY_BYTES = [0, 0, 300];
 const VALUE_BYTES = [0, 600, 600, 1200];
+const SOON_MS = 10;
+const LATER_MS = [50, 400, 2000];
+const PLAIN_PERMILLE = 350;
+const LOST_CALLS = 16;
 /** About one round trip. */
 const OVERLAP_US = 1500;
 /** One for each half of the slots. */
 const TAGS = ['{a}', '{b}'];
+
+/** On a new key, each has another type of answer, and would not give it twice. */
+const TELLING_WRITES: readonly ((key: string) => Words)[] = [
+  (key) => ['GETSET', key, 'v'],
+  (key) => ['SET', key, 'v', 'NX'],
+  (key) => ['INCR', key],
+];
 
 export class Traffic {
   readonly #harness: Harness;
@@ -30,12 +44,12 @@ export class Traffic {
   }
 
   /** A pipeline for each node, one after the other. */
-  *answered(nodes = this.#runningNodes()): Iterable<Step> {
+  *answered(nodes: readonly (number | 'proxy')[] = this.#runningNodes()): Iterable<Step> {
     for (const node of nodes) yield this.#pipeline(node);
   }
 
   /** A pipeline for each node, and by default one through the proxy or a driver. The next step does not wait for the answers. */
-  *inFlight(nodes?: readonly number[]): Iterable<Step> {
+  *inFlight(nodes?: readonly (number | 'proxy')[]): Iterable<Step> {
     const random = this.#random;
     const ways = nodes ?? [random.pick(['proxy', 'driver']), ...this.#runningNodes()];
     for (const way of ways) yield { ...this.#pipeline(way), overlapUs: random.below(OVERLAP_US) };
@@ -51,9 +65,44 @@ export class Traffic {
     }
   }
 
+  /** Leaves one cursor open. */
+  *openScan(): Iterable<Step> {
+    yield* this.fill([1]);
+    yield { client: `scanner@${this.#random.pick(this.#runningNodes())}`, say: ['SCAN', 'ONCE'] };
+  }
+
+  /** Reads some keys at the moment of their expiry. Others expire amid the recovery. */
+  *expiringKeys(): Iterable<Step> {
+    const random = this.#random;
+    const client = `timer@${random.pick(this.#runningNodes())}`;
+    for (const ms of [SOON_MS, SOON_MS, SOON_MS, ...LATER_MS]) {
+      const key = `${random.pick(TAGS)}timed${++this.#count}`;
+      yield { client, send: [requestOf(['SET', key, 'v', 'PX', `${ms}`])] };
+      if (ms !== SOON_MS) continue;
+      const read = requestOf(['GET', key]);
+      yield { waitMs: ms };
+      yield { client, send: [random.chance(750) ? rewrapped(read, random) : read] };
+    }
+  }
+
+  /** The proxy or a driver must repeat every other call. */
+  *lostCalls(): Iterable<Step> {
+    const random = this.#random;
+    const client = `c@${random.pick(['proxy', 'proxy', 'proxy', 'driver'])}`;
+    const tellingCall = (): Request[] => {
+      const key = `${random.pick(TAGS)}once${++this.#count}`;
+      if (random.chance(500)) return [rewrapped(requestOf({ multi: this.#appends() }), random)];
+      return [requestOf(random.pick(TELLING_WRITES)(key))];
+    };
+    for (let left = LOST_CALLS; left > 0; left--) {
+      yield { client, send: tellingCall() };
+      yield drawLostCall(random);
+      yield { client, send: random.chance(700) ? tellingCall() : this.#draws.requests(client) };
+    }
+  }
+
   *acrossShards(node: number): Iterable<Step> {
-    const multi = TAGS.map((tag) => ['APPEND', `${tag}count`, `${++this.#count},`]);
-    yield { client: `spanner@${node}`, send: [{ database: DATABASES[0], action: { multi } }], overlapUs: 0 };
+    yield { client: `spanner@${node}`, send: [requestOf({ multi: this.#appends() })], overlapUs: 0 };
   }
 
   /** The node reads all keys from its own replicas. */
@@ -67,7 +116,15 @@ export class Traffic {
     const client = `${this.#random.pick(['b', 'c'])}${++this.#count}@${way}`;
     const key = `${this.#random.pick(TAGS)}count`;
     const first = [requestOf(['APPEND', key, `${this.#count},`]), requestOf(['GET', key])];
-    return { client, send: [...first, ...this.#draws.requests(client)] };
+    // A plain pipeline travels as one batch, which a drawn one seldom does.
+    const drawn = this.#random.chance(PLAIN_PERMILLE) ? [] : this.#draws.requests(client);
+    const isAnnounced = way !== 'driver' && !drawn.some(({ action }) => 'watch' in action);
+    const last = isAnnounced && this.#random.chance(500) ? [requestOf(['PUBLISH', CHANNELS[0], key])] : [];
+    return { client, send: [...first, ...drawn, ...last] };
+  }
+
+  #appends(): Words[] {
+    return TAGS.map((tag) => ['APPEND', `${tag}count`, `${++this.#count},`]);
   }
 
   #runningNodes(): readonly number[] {
@@ -75,6 +132,6 @@ export class Traffic {
   }
 }
 
-function requestOf(action: Words): Request {
+function requestOf(action: Action): Request {
   return { database: DATABASES[0], action };
 }

@@ -11,11 +11,12 @@ import { type Actor, allOf } from '../../world/profiles/profile.ts';
 import { unfinishedWork } from '../../world/shards/shard_checks.ts';
 import type { World } from '../../world/world.ts';
 import { watchWarnings } from '../checks/at_rest.ts';
+import { unfinishedRecovery } from '../checks/majority.ts';
 import { blocks } from '../checks/waiting_calls.ts';
 import { beginAfter, restoreFromBackup } from './data_directories.ts';
 import type { Harness } from './harness.ts';
 import { Mishaps } from './mishaps.ts';
-import { HARMLESS_MAYBES, nodeOptionsOf, settingsOf } from './settings.ts';
+import { HARMLESS_MAYBES, hasSetting, nodeOptionsOf, settingsOf } from './settings.ts';
 import type { RunState } from './state.ts';
 
 export const RECOVERY_MS = 40_000;
@@ -59,14 +60,18 @@ export class ClusterControl {
     world.isStorm = false;
     world.network.setFaults({ bitFlipPerMillion: 0 });
     if (lastIndex !== undefined) beginAfter(state, lastIndex);
-    for (const machine of world.machines.slice(0, nodes)) world.lifecycle.boot(machine);
-    this.awaitRest();
+    const isLate = hasSetting(state.setup, 'late-founder') && nodes >= REPLICAS_MAX && splits.length === 0;
+    if (isLate) world.machine(nodes).process.crash();
+    for (const machine of world.machines.slice(0, nodes - Number(isLate))) world.lifecycle.boot(machine);
+    const awaitStart = (): void =>
+      isLate ? void state.runUntil(RECOVERY_MS, () => unfinishedRecovery(world) === null) : this.awaitRest();
+    awaitStart();
     if (world.leader() !== 1) this.#command('MEMBER TRANSFER 1');
     state.runUntil(RECOVERY_MS, () => world.leader() === 1);
     if (state.eventFlags !== '') this.#command(`CONFIG SET notify-keyspace-events ${state.eventFlags}`);
     if (splits.length > 0 && nodes > REPLICAS_MAX) this.#command(`SHARD SET REPLICAS ${REPLICAS_MAX}`);
     for (const slot of splits) this.#command(`SHARD SPLIT AT ${slot}`);
-    this.awaitRest();
+    awaitStart();
     // The balancer goes on to spread leaders and replicas.
     state.isRearranged = splits.length > 0 && nodes > REPLICAS_MAX;
     world.isStorm = true;
@@ -77,6 +82,7 @@ export class ClusterControl {
       settings.some(({ disturbs }) => disturbs) ||
       Object.keys(maybes).some((name) => !HARMLESS_MAYBES.includes(name));
     if (isRough || revision !== undefined) state.onFault('setup');
+    if (isLate) state.onFault('crash', [nodes]);
   }
 
   inject(fault: FaultAction): void {

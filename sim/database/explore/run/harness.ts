@@ -5,6 +5,7 @@ import { UnknownOutcomes } from '../../world/audit/unknown_outcomes.ts';
 import type { Call } from '../../world/oracle/call.ts';
 import type { Failure } from '../../world/result.ts';
 import { Deliveries } from '../checks/deliveries.ts';
+import { Refusals } from '../checks/refusals.ts';
 import { WaitingCalls } from '../checks/waiting_calls.ts';
 import { entranceOf } from '../short_scenario.ts';
 import { Line } from './line.ts';
@@ -19,6 +20,7 @@ export class Harness {
   readonly deliveries: Deliveries;
   readonly waiting: WaitingCalls;
   readonly unknownOutcomes: UnknownOutcomes;
+  readonly refusals: Refusals;
   /** The calls of drivers that have not ended. */
   readonly driverCalls = new Set<Call>();
   /** It starts with its first client. */
@@ -33,6 +35,7 @@ export class Harness {
     this.state = state;
     this.deliveries = new Deliveries(state);
     this.unknownOutcomes = new UnknownOutcomes(state.world);
+    this.refusals = new Refusals(state);
     this.waiting = new WaitingCalls(state, () => this.waitingCalls);
     state.oracle.onBegin = (call) => this.deliveries.onCall(call);
   }

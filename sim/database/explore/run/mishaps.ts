@@ -68,12 +68,13 @@ export class Mishaps {
     const [from, to] = channel.route.split('>');
     const host = mishap === 'sender crashes' ? from : to;
     if (from.startsWith('node') && to.startsWith('node'))
-      this.#state.onFault(mishap, (mishap.includes(' ') ? [host] : [from, to]).map(nodeOf));
+      this.#state.onFault(mishap, (/^(sender|receiver)/.test(mishap) ? [host] : [from, to]).map(nodeOf));
     else this.#state.onFault(CLIENT_LINK, [], mishap);
     if (mishap === 'fin') link.hangUp();
-    else if (mishap === 'late' || mishap === 'slow') {
+    else if (mishap === 'late' || mishap === 'slow' || mishap === 'late fin') {
+      if (mishap === 'late fin') link.hangUp();
       channel.block();
-      this.#state.world.scheduler.after(mishap === 'late' ? LATE_US : SLOW_US, () => channel.unblock());
+      this.#state.world.scheduler.after(mishap === 'slow' ? SLOW_US : LATE_US, () => channel.unblock());
     } else if (mishap === 'silence') {
       for (const one of link.channels) one.cut();
       this.#silenced.push(link);
@@ -84,7 +85,7 @@ export class Mishaps {
   /** The node is inside its call of the disk, so the fault waits for that to return. */
   #hitSync(mishap: Mishap, host: string): void {
     const { world } = this.#state;
-    if (mishap === 'fin' || mishap === 'reset') return;
+    if (mishap.endsWith('fin') || mishap === 'reset') return;
     this.#state.onFault(mishap, [nodeOf(host)]);
     const { disk } = world.machine(nodeOf(host));
     if (mishap === 'slow') disk.delayNextSync(SLOW_US);

@@ -171,9 +171,10 @@ export class RespClient {
 
   /** Returns the answer, unless the cluster has failed the call. */
   #take(line: Line, call: Call, reply: Reply): Reply | undefined {
-    const { state, waiting } = this.#harness;
+    const { state, waiting, refusals } = this.#harness;
     const { oracle } = state;
     const outcome = this.#outcomeOf(line, call, reply);
+    refusals.onReply(line, call, reply, outcome);
     const write = this.#open.get(call);
     if (outcome === 'unknown' && write !== undefined) write.line = null;
     else this.#open.delete(call);

@@ -99,6 +99,8 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   'power-cuts': { isDear: true },
   /** After the last step all machines lose power, and all keys are read again. */
   blackout: {},
+  /** Of three or more founders, the last has yet to start for the first time. */
+  'late-founder': {},
   /** The upgrade from `Setup.revision` is held. */
   held: {},
   /** A feed and a scan go on after each pipeline. */

@@ -19,10 +19,13 @@ import { type Scenario, scenarioWithoutEvents } from '../../world/scenario.ts';
 import { ShardSafety } from '../../world/shards/shard_checks.ts';
 import { World } from '../../world/world.ts';
 import { leftoverOf, vectorHolderOf } from '../checks/at_rest.ts';
+import { ClusterTime } from '../checks/cluster_time.ts';
 import { KeyEvents } from '../checks/key_events.ts';
 import { checkMajorityServes } from '../checks/majority.ts';
 import { checkMatchIndices } from '../checks/match_indices.ts';
+import { Minorities } from '../checks/minority.ts';
 import { PlainReplies, plainScenarioOf, type StepReplies } from '../checks/plain_replies.ts';
+import { SharedCursors } from '../checks/shared_cursors.ts';
 import { blocks } from '../checks/waiting_calls.ts';
 import { type CLIENT_ACTS, entranceOf, type ShortScenario, type Step } from '../short_scenario.ts';
 import { say } from '../talks/all.ts';
@@ -118,6 +121,7 @@ class ShortRun {
   readonly #state: RunState;
   readonly #control: ClusterControl;
   readonly #events: KeyEvents;
+  readonly #cursors: SharedCursors;
   readonly #clients = new Map<string, RespClient | DriverClient>();
   readonly #stopLooking: () => void;
   readonly #plainReplies: PlainReplies;
@@ -130,10 +134,12 @@ class ShortRun {
     this.harness = harness;
     this.#events = new KeyEvents(state, harness.deliveries);
     this.#control = new ClusterControl(harness);
+    this.#cursors = new SharedCursors(state.world);
     this.#control.start();
+    const watches = [new Minorities(state), new ClusterTime(state)];
     this.#stopLooking = repeat(state.world, LOOK_MS, () => {
-      harness.waiting.look();
-      harness.unknownOutcomes.look();
+      for (const watch of [harness.waiting, harness.unknownOutcomes, harness.refusals, ...watches])
+        watch.look();
       checkMatchIndices(state.world);
       if (state.hasMasters) safety.check();
     });
@@ -174,6 +180,7 @@ class ShortRun {
       () => actors.onCalm(),
       () => this.#lieQuiet(),
       () => this.#control.awaitRest(),
+      () => this.#state.settle(RECOVERY_MS, () => this.#cursors.missing()),
       () => this.#readAll(),
       () => actors.finish?.(),
       () => this.harness.proxy?.finish(),

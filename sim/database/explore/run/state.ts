@@ -21,7 +21,7 @@ const CLIENTS_HOST = 'clients';
 export const CLIENT_LINK = 'client link';
 
 /** These end by themselves within a second. */
-const BRIEF_FAULTS = /^(late|slow|fin|reset|receiver restarts|receiver pauses)$/;
+const BRIEF_FAULTS = /^(late|slow|fin|late fin|reset|receiver restarts|receiver pauses)$/;
 /** Each fault may cost a call a second or two. */
 const FAULTS_OF_A_CALL_MAX = 3;
 /** Longer than the timeouts of the proxy and a driver, so an older fault cannot have delayed a call that ends now. */
@@ -102,7 +102,12 @@ export class RunState implements Audited {
   }
 
   get hasTrueClocks(): boolean {
-    return !['drift', 'freeze', 'wall-jump'].some((kind) => this.pastFaults.has(kind));
+    return this.hasSteadyClocks && !this.pastFaults.has('wall-jump');
+  }
+
+  /** The monotonic clocks, by which all timeouts go, are true. */
+  get hasSteadyClocks(): boolean {
+    return !this.pastFaults.has('drift') && !this.pastFaults.has('freeze');
   }
 
   /** Whether several nodes may lead shards, so that each cluster port has only a share of the keys. */

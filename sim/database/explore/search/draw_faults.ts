@@ -133,10 +133,10 @@ export function drawFault({ world }: RunState, random: SimRandom): Step[] {
   return stepsOf(random.pick(FAULTS), world, random);
 }
 
-/** Mostly, the next request of the proxy or a driver arrives, and its answer does not. */
+/** Mostly, the next request of the proxy or a driver arrives, and its answer does not. Or it arrives after its retry. */
 export function drawLostCall(random: SimRandom): Step {
-  const mishap = random.pick(['fin', 'fin', 'reset', 'reset', 'reset', 'late'] as const);
-  return { mishap, after: random.pick([0, 1, 1, 1, 2, 3, 5]), among: 'calls' };
+  const mishap = random.pick(['fin', 'reset', 'reset', 'late', 'late fin', 'late fin'] as const);
+  return { mishap, after: mishap === 'late fin' ? 0 : random.pick([0, 1, 1, 1, 2, 3, 5]), among: 'calls' };
 }
 
 /** The steps before a node goes away, and those that bring it back with something to fetch. */

@@ -16,10 +16,15 @@ import type { Result } from '../../../../src/kv/requests/result.ts';
 import type { Node } from '../../../../src/server/node/node.ts';
 import { describeReplicas, haveConverged } from '../../world/checks/replica_equality.ts';
 import type { Machine } from '../../world/machine.ts';
+import type { Trial } from '../trial.ts';
 import { type ClusterRun, clusterTrial, drawMaybes } from './cluster_run.ts';
 
+const TRIALS = 4;
 const US_PER_MS = 1000;
 const STORM_MS = 1400;
+const ABSENCE_PERMILLE = 500;
+/** Longer than a node asks the others for their digests. */
+const ABSENCE_MS = 6000;
 const ROUNDS_MAX = 30;
 /** Ends a run in which a node waits forever for its next rebuild. */
 const RUN_MS_MAX = 1_200_000;
@@ -50,7 +55,15 @@ interface Key {
   isAsked: boolean;
 }
 
-export const tryDivergence = clusterTrial(
+export const tryDivergence: Trial['run'] = (random, mark) => {
+  for (let trial = 0; trial < TRIALS; trial++) {
+    const problem = tryOnce(trial === 0 ? random : random.fork(`trial ${trial}`), mark);
+    if (problem !== null) return problem;
+  }
+  return null;
+};
+
+const tryOnce = clusterTrial(
   (run) => {
     const trial = new DivergenceTrial(run);
     trial.run();
@@ -71,6 +84,8 @@ class DivergenceTrial {
   readonly #victims: readonly Machine[];
   /** The victims, and the nodes that received corrupted state from them. */
   readonly #harmed: Set<Machine>;
+  /** A healthy machine that starts only long after the storm, so that the others may lack the votes for a verdict. */
+  readonly #absent: Machine | null;
   readonly #crashPermille: number;
   readonly #keys: Key[] = [];
   /** Keys with an unknown value. They are still written, because only a write reveals their corruption. */
@@ -104,12 +119,13 @@ class DivergenceTrial {
     const first = random.below(machines.length);
     this.#victims = [...machines, ...machines].slice(first, first + random.between(1, machines.length >> 1));
     this.#harmed = new Set(this.#victims);
+    this.#absent = random.chance(ABSENCE_PERMILLE) ? (machines.at(first - 1) ?? null) : null;
     this.#crashPermille = random.pick([0, 0, 5, 20]);
     for (let keys = random.pick([2, 6, 20]); keys > 0; keys--) this.#keys.push(this.#newKey());
   }
 
   run(): void {
-    for (const machine of this.#run.machines) this.#boot(machine);
+    for (const machine of this.#run.machines) if (machine !== this.#absent) this.#boot(machine);
     while (this.#run.nowMs < STORM_MS) {
       this.#run.advance(STEP_MS);
       if (this.#isMajorityCorrupt) return;
@@ -117,6 +133,7 @@ class DivergenceTrial {
       this.#fault();
     }
     for (const corruption of this.#corruption) corruption.isDue = false;
+    if (this.#absent !== null) this.#run.advance(ABSENCE_MS);
     for (let round = 0; !haveConverged(this.#run.machines); round += this.#isWaiting ? 0 : 1) {
       if (round === ROUNDS_MAX || this.#run.nowMs > RUN_MS_MAX)
         throw new Error(`${ROUNDS_MAX} rounds into the calm: ${describeReplicas(this.#run.machines)}`);
@@ -216,7 +233,7 @@ class DivergenceTrial {
     if (random.chance(20)) random.pick(this.#run.machines).node?.replica.transferLeadership(null);
     if (random.chance(this.#crashPermille)) this.#crash(random.pick(this.#run.machines));
     for (const machine of this.#run.machines) {
-      if (!machine.process.alive && random.chance(60)) this.#boot(machine);
+      if (!machine.process.alive && machine !== this.#absent && random.chance(60)) this.#boot(machine);
     }
   }
 
@@ -234,7 +251,9 @@ class DivergenceTrial {
   #ask(): void {
     const random = this.#run.random;
     for (let asks = random.between(0, ASKS_MAX); asks > 0; asks--) {
-      this.#send(random.pick(this.#keys), random.pick(['get', 'get', 'add', 'add', 'add', 'set']));
+      // A SET would remove the corruption before the absent machine is back.
+      const last = this.#absent === null ? 'set' : 'add';
+      this.#send(random.pick(this.#keys), random.pick(['get', 'get', 'add', 'add', 'add', last]));
     }
     for (const machine of this.#victims) if (this.#corruptionOf(machine).hidden !== null) this.#peek(machine);
   }

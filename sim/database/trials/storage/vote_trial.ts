@@ -4,12 +4,13 @@
  * corrupt copy nothing may be lost. With two, the start must either be refused or lose nothing.
  */
 import { CorruptionError, DiskError } from '../../../../src/base/errors.ts';
+import { PEER_REVISION, UNMARKED_REVISION } from '../../../../src/base/peer_revision.ts';
 import type { HardState } from '../../../../src/raft/output.ts';
 import { HardStateFile } from '../../../../src/replica/hard_state_file.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import { StoreMachine } from './store_machine.ts';
 
-const TRIALS = 20;
+const TRIALS = 60;
 const LIVES_MAX = 6;
 const SAVES_MAX = 2;
 const FAILED_SYNC_PERMILLE = 200;
@@ -17,6 +18,16 @@ const FAILED_START_PERMILLE = 100;
 const NODES = 5;
 const SYNC_US = { min: 100, max: 3000 };
 const COPIES = ['/data/vote-a', '/data/vote-b'] as const;
+const OTHER_FIELD_PERMILLE = 400;
+
+type Saved = (error: Error | null) => void;
+
+const OTHER_FIELDS: readonly ((file: HardStateFile, done: Saved) => void)[] = [
+  (file, done) =>
+    file.mark === 0 ? file.saveCommonRevision(UNMARKED_REVISION, done) : file.saveMark(PEER_REVISION, done),
+  (file, done) => file.saveHold(UNMARKED_REVISION, done),
+  (file, done) => file.saveMark(PEER_REVISION, done),
+];
 
 export function tryVotes(random: SimRandom): string | null {
   for (let trial = 0; trial < TRIALS; trial++) {
@@ -30,6 +41,8 @@ class VoteTrial {
   readonly #random: SimRandom;
   readonly #machine: StoreMachine;
   #term = 0;
+  /** The newest state whose save has succeeded. */
+  #saved: HardState = { term: 0, vote: null };
   #savesInFlight = 0;
   /** The process stopped during a save or after a failed one, so one of the two stored copies may be torn. */
   #isInterrupted = false;
@@ -49,7 +62,7 @@ class VoteTrial {
       if (isOlder(file.initial, durable))
         return `${show(durable)} was durable; a start finds ${show(file.initial)}`;
       this.#live(file);
-      ({ durable } = file);
+      durable = isOlder(file.durable, this.#saved) ? this.#saved : file.durable;
       this.#end();
     }
     return this.#checkDamaged(durable);
@@ -82,15 +95,26 @@ class VoteTrial {
     for (let saves = random.between(0, SAVES_MAX); saves > 0 && !this.#saveHasFailed; saves--) {
       this.#term++;
       const vote = random.chance(300) ? null : random.between(1, NODES);
-      this.#savesInFlight++;
-      this.#machine.process.run(() =>
-        file.save({ term: this.#term, vote }, (error) => {
-          this.#savesInFlight--;
-          if (error !== null) this.#saveHasFailed = true;
-        }),
-      );
-      this.#machine.scheduler.runUntil(this.#machine.scheduler.nowUs + random.below(2 * SYNC_US.max));
+      const state = { term: this.#term, vote };
+      this.#save((done) => file.save(state, done), state);
+      // The file's other fields change at any moment.
+      if (random.chance(OTHER_FIELD_PERMILLE) && !this.#saveHasFailed)
+        this.#save((done) => random.pick(OTHER_FIELDS)(file, done), state);
     }
+  }
+
+  /** @param state Is durable once the save has succeeded. */
+  #save(begin: (done: Saved) => void, state: HardState): void {
+    const { process, scheduler } = this.#machine;
+    this.#savesInFlight++;
+    process.run(() =>
+      begin((error) => {
+        this.#savesInFlight--;
+        if (error !== null) this.#saveHasFailed = true;
+        else if (isOlder(this.#saved, state)) this.#saved = state;
+      }),
+    );
+    scheduler.runUntil(scheduler.nowUs + this.#random.below(2 * SYNC_US.max));
   }
 
   #end(): void {

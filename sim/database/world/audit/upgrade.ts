@@ -1,10 +1,11 @@
 /**
  * The nodes begin at an earlier peer revision. From a drawn time on, a node that starts is upgraded, and the calm upgrades the
- * rest. No leader may propose an entry that a member does not know. A held upgrade also lets nodes go back, which fails at
+ * rest. No node may use a revision, and no leader propose an entry, that a member does not know. A held upgrade also lets nodes go back, which fails at
  * their start if they were marked, and the calm finishes it.
  */
 import { peerRevisionNeeded } from '../../../../src/kv/operations/operation.ts';
 import { PEER_REVISION } from '../../../../src/server/peers/peer_protocol.ts';
+import { isFounding } from '../../../../src/server/peers/upgrade.ts';
 import type { UpgradeOptions } from '../options.ts';
 import type { Oracle } from '../oracle/oracle.ts';
 import type { Actor } from '../profiles/profile.ts';
@@ -28,6 +29,23 @@ export function startUpgrade(
     else earlier.delete(id);
     return isEarlier ? { peerRevision: from } : { holdRevision: isHeld ? from : 0 };
   };
+  const earlierFounder = (): number | undefined =>
+    // A spare may start before the leader knows of it.
+    [...earlier].find((id) => id <= world.options.nodes && world.members.committed.voters.includes(id));
+  const checkRevisions = (): void => {
+    const member = earlierFounder();
+    for (const { id, node } of member === undefined ? [] : world.machines) {
+      if (node === null || isFounding(node.internals.peers.upgrade)) continue;
+      const used = Math.max(node.hardState.mark, node.internals.peers.commonRevision());
+      if (used > from)
+        world.fail('upgrade', `node ${id} uses peer revision ${used}, while node ${member} has ${from}`);
+    }
+  };
+  const { onOpen } = world.lifecycle.hooks;
+  world.lifecycle.hooks.onOpen = (machine, node) => {
+    onOpen(machine, node);
+    checkRevisions();
+  };
   const finishUpgrade = (): void => {
     const leader = world.inService().find(({ node }) => node?.replica.isLeader)?.node;
     if (leader?.internals.peers.commonRevision() === PEER_REVISION) return;
@@ -37,10 +55,8 @@ export function startUpgrade(
   oracle.commitOrder.onProposal = (write) => {
     if (isHeld && !isCalm && peerRevisionNeeded(write) > from)
       world.fail('upgrade', `${write.type} was proposed while peer revision ${from} is held`);
-    // A spare may start before the leader knows of it.
-    const member = [...earlier].find(
-      (id) => id <= world.options.nodes && world.members.committed.voters.includes(id),
-    );
+    checkRevisions();
+    const member = earlierFounder();
     if (member !== undefined && peerRevisionNeeded(write) > from)
       world.fail('upgrade', `${write.type} was proposed while node ${member} has peer revision ${from}`);
   };

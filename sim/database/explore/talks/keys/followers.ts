@@ -1,5 +1,6 @@
 /** Readers that come back between the other steps: one follows the feed, and one scans in short pages. */
 
+import { DATABASES } from '../../../model/command.ts';
 import { CursorReader } from '../../../world/audit/cursor_reader.ts';
 import { FeedReader } from '../../../world/audit/feed_reader.ts';
 import type { Harness } from '../../run/harness.ts';
@@ -28,5 +29,7 @@ export const FOLLOWERS: Topic = {
       (args.has('FEED') ? harness.once(feedReader) : harness.once(cursorReader)).step();
       state.world.advance(PAGE_MS);
     }),
+    // Its cursor stays open.
+    talk('SCAN ONCE', (t) => t.aside(DATABASES[0]).ask(['SCAN', '0', 'COUNT', '1'])),
   ],
 };
