@@ -19,6 +19,17 @@ export interface Condition {
 const HOUR_MS = 3_600_000;
 /** Above the time at which a node calls its disk slow. */
 const CRAWL_MS = 200;
+/** They make no request fail, and cost little. */
+const QUIET_SETTINGS = [
+  'small-files',
+  'short-log',
+  'no-resident-set',
+  'scrubbing',
+  'fragments',
+  'zones',
+  'secret',
+  'followers',
+];
 
 const withSetting =
   (name: string) =>
@@ -40,6 +51,15 @@ export const CONDITIONS: readonly Condition[] = [
       { fault: { kind: 'disk-crawls', node: random.between(1, options.nodes), of: 'any', syncMs: CRAWL_MS } },
     ],
   },
+  {
+    name: 'settings',
+    permille: 300,
+    setup: (setup, random) =>
+      QUIET_SETTINGS.filter(() => random.chance(300)).reduce(
+        (drawn, name) => withSetting(name)(drawn),
+        setup,
+      ),
+  },
   { name: 'tiny-sizes', permille: 250, setup: (setup) => ({ ...setup, tiny: [''] }) },
   {
     name: 'rare-paths',
@@ -54,6 +74,7 @@ export const CONDITIONS: readonly Condition[] = [
     permille: 350,
     steps: () => [{ client: 'admin@1', say: ['ACL', 'SETUSER', 'ann', 'ON', 'NOPASS'] }],
   },
+  { name: 'busy-clients', permille: 250, steps: (traffic) => traffic.activities() },
   { name: 'open-scan', permille: 350, steps: (traffic) => traffic.openScan() },
   { name: 'expiring-keys', permille: 250, steps: (traffic) => traffic.expiringKeys() },
   {

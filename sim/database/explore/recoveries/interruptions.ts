@@ -27,6 +27,15 @@ const ISOLATED_MS = 900;
 /** Enough for the other nodes to apply what is in flight. */
 const COMMIT_MS = 20;
 
+/** For drawn runs, in which it need not be the same at each point. */
+export const ANY_FAULT: Interruption = {
+  name: 'any-fault',
+  *steps({ traffic }) {
+    yield* traffic.anyFault();
+    yield* traffic.inFlight();
+  },
+};
+
 export const INTERRUPTIONS: readonly Interruption[] = [
   { name: 'crash', steps: ({ node }) => [{ fault: { kind: 'crash', node } }] },
   { name: 'peer-crash', steps: ({ peer }) => [{ fault: { kind: 'crash', node: peer } }] },

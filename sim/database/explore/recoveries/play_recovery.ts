@@ -12,7 +12,7 @@ import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import type { Point } from '../run/state.ts';
 import type { Setup, Step } from '../short_scenario.ts';
 import { CONDITIONS, type Condition } from './conditions.ts';
-import { INTERRUPTIONS, type Interruption, type Moment } from './interruptions.ts';
+import { ANY_FAULT, INTERRUPTIONS, type Interruption, type Moment } from './interruptions.ts';
 import { RECOVERIES, type Recovery } from './recoveries.ts';
 import { Repeats } from './repeats.ts';
 import { Traffic } from './traffic.ts';
@@ -86,7 +86,7 @@ export function playDrawnRecovery(
   const occasion = { recovery, seed: `${random.below(1e9)}`, conditions };
   return random.chance(UNINTERRUPTED_PERMILLE)
     ? playRecovery(occasion, play, () => [])
-    : interruptRecovery(occasion, pointNumber, random.pick(INTERRUPTIONS), play);
+    : interruptRecovery(occasion, pointNumber, random.pick([...INTERRUPTIONS, ANY_FAULT, ANY_FAULT]), play);
 }
 
 function playRecovery(

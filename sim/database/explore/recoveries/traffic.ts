@@ -7,7 +7,7 @@ import type { Action, Request } from '../../model/request.ts';
 import type { Words } from '../../model/syntax.ts';
 import { readsOfAll } from '../../world/oracle/reads_of_all.ts';
 import type { Harness } from '../run/harness.ts';
-import { drawLostCall } from '../search/draw_faults.ts';
+import { drawFault, drawLostCall } from '../search/draw_faults.ts';
 import { rewrapped } from '../search/rewrap.ts';
 import { StepDraws } from '../search/step_draws.ts';
 import type { Step } from '../short_scenario.ts';
@@ -18,6 +18,7 @@ const VALUE_BYTES = [0, 600, 600, 1200];
 const SOON_MS = 10;
 const LATER_MS = [50, 400, 2000];
 const PLAIN_PERMILLE = 350;
+const ACTIVITIES = 10;
 const LOST_CALLS = 16;
 /** About one round trip. */
 const OVERLAP_US = 1500;
@@ -63,6 +64,17 @@ export class Traffic {
       const value = '_'.repeat(random.pick(VALUE_BYTES));
       yield { client: `filler@${random.pick(nodes)}`, send: [requestOf(['SET', key, value])] };
     }
+  }
+
+  /** May leave clients behind that block, subscribe, cache or watch. */
+  *activities(): Iterable<Step> {
+    yield* this.#draws.opening();
+    yield* this.#draws.steps(ACTIVITIES);
+  }
+
+  /** Any fault that the explorer draws. */
+  anyFault(): Step[] {
+    return drawFault(this.#harness.state, this.#random);
   }
 
   /** Leaves one cursor open. */
