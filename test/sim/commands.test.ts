@@ -186,6 +186,7 @@ describe('the command line', () => {
       ['--seed', '7', '--report', directory],
       ['check', directory],
       ['toString'],
+      ['recoveries', '--under', 'rain'],
     ]) {
       const { status, stderr } = sim(...args);
       expect(status).toBe(2);

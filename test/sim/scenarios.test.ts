@@ -55,6 +55,7 @@ describe('a saved scenario fails with its planted bug', () => {
     ...(IS_LONG
       ? [
           ['reads_of_a_follower_ask_the_leader', 'reads-of-a-follower-unasked', 'linearizability'],
+          ['sleeping_leader_without_a_majority_steps_down', 'sleeping-leader-never-woken', 'minority'],
           ['unknown_write_overtaken_by_its_connection', 'unknown-write-unfenced', 'wrong answer'],
         ]
       : []),

@@ -119,6 +119,13 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replace: 'if (report?.leader === -from) this.#take',
   },
   {
+    name: 'sleeping-leader-never-woken',
+    what: 'a sleeping leader that hears no majority leads until its links time out',
+    file: 'src/server/cluster/shards.ts',
+    find: 'replica.isAsleep && replica.isLeader && !isQuorum(',
+    replace: 'replica.isAsleep && replica.isAlone && !isQuorum(',
+  },
+  {
     name: 'intent-kept-only-by-leader',
     what: 'a replica that answers nobody forgets the writes of a prepared transaction',
     file: 'src/kv/shard/intents.ts',
