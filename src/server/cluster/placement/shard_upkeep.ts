@@ -26,6 +26,8 @@ const SLEEP_REVIEWS = 200;
 const DAMAGE_REVIEWS = 10;
 /** The home repeats a decision after this many election timeouts, in case the coordinator has died. */
 const DECISION_TIMEOUTS = 2;
+/** A follower asks about a transaction this many election timeouts after its leader, which may not reach the home's leader. */
+const FOLLOWER_TIMEOUTS = 10;
 /** A shard that is about to split flushes above this share of a memtable, so that the split's own flush is short. */
 const BEFORE_SPLIT_SHARE = 1 / 32;
 /** The memtables' budget is checked whenever they have grown by this share of one memtable. */
@@ -33,7 +35,7 @@ const BUDGET_CHECK_SHARE = 1 / 256;
 
 export class ShardUpkeep {
   readonly #shards: ShardContext;
-  /** When each open transaction of a shard that this node leads is next looked into. Infinite while that is in progress. */
+  /** When each open transaction of this node's replicas is next looked into. Infinite while that is in progress. */
   #dueAtMs = new Map<string, number>();
   /** The replicas with a flush or a tick of this class in progress. */
   readonly #busy = new WeakSet<HostedGroup>();
@@ -55,7 +57,8 @@ export class ShardUpkeep {
       shard.reviewWaiting();
       if (hosted.replica.isAsleep && needsTurn(hosted, ++shard.reviews)) hosted.replica.review();
       this.#unpinLog(hosted);
-      if (state !== null && shard.isLeader) this.#resolve(shard, state, dueAtMs, nowMs);
+      if (state !== null && (shard.isLeader || shard.servesReads))
+        this.#resolve(shard, state, dueAtMs, nowMs);
     }
     if (all.length > 0) this.#unpinLog(this.#shards.first);
     const inTurn = all[this.#pulses++ % all.length];
@@ -120,7 +123,8 @@ export class ShardUpkeep {
       const planned = known.get(name) ?? Number.MAX_VALUE;
       const dueAtMs = planned === Number.POSITIVE_INFINITY ? planned : Math.min(planned, nowMs + afterMs);
       this.#dueAtMs.set(name, nowMs < dueAtMs ? dueAtMs : Number.POSITIVE_INFINITY);
-      if (nowMs >= dueAtMs) calls.start(task(), () => this.#dueAtMs.set(name, 0));
+      if (nowMs >= dueAtMs)
+        calls.start(task(), () => this.#dueAtMs.set(name, shard.isLeader ? 0 : Number.MAX_VALUE));
     };
     for (const [txn, { home, epoch, patienceMs }] of intents) {
       const coordinator = coordinatorOf(txn);
@@ -132,10 +136,12 @@ export class ShardUpkeep {
         (peers.isUp(coordinator)
           ? peers.watch.silentMs(coordinator) >= electionTimeoutMs
           : !peers.watch.isSending(coordinator, electionTimeoutMs));
-      whenDue(txn, isLost ? 0 : patienceMs, () => inquire(shard, map.learn(home), txn, epoch));
+      const followerMs = patienceMs + FOLLOWER_TIMEOUTS * electionTimeoutMs;
+      const leaderMs = isLost ? 0 : patienceMs;
+      whenDue(txn, shard.isLeader ? leaderMs : followerMs, () => inquire(shard, map.learn(home), txn, epoch));
     }
     const decisionMs = DECISION_TIMEOUTS * electionTimeoutMs;
-    for (const [txn, decision] of decisions)
+    for (const [txn, decision] of shard.isLeader ? decisions : [])
       whenDue(txn, decisionMs, () => repeatDecision(txn, decision, map, shard));
   }
 
