@@ -1,5 +1,5 @@
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
-import type { Network } from '../../../src/io/network.ts';
+import type { Connection, Network } from '../../../src/io/network.ts';
 import { SimClock } from '../../env/clock.ts';
 import { SimProcess } from '../../env/process.ts';
 import type { WorldState } from './state.ts';
@@ -10,12 +10,17 @@ export class Operator {
   readonly #world: WorldState;
   readonly #network: Network;
   readonly #clock: SimClock;
+  readonly #unanswered = new Set<Connection>();
 
   constructor(world: WorldState) {
     const process = new SimProcess('operator', world.scheduler);
     this.#world = world;
     this.#network = world.network.attach(process, 'operator');
     this.#clock = new SimClock(world.scheduler, process, { offsetMs: 0, driftPpm: 0 });
+  }
+
+  get isWaiting(): boolean {
+    return this.#unanswered.size > 0;
   }
 
   send(node: number, text: string, onAnswer = this.#expectSimple(text)): void {
@@ -27,12 +32,17 @@ export class Operator {
       onData: (bytes) => {
         answer += fromUtf8(bytes);
         if (!isCompleteReply(answer)) return;
-        connection.destroy();
+        end();
         onAnswer(answer);
       },
       onClose: () => {},
     });
-    this.#clock.after(COMMAND_PATIENCE_MS, () => connection.destroy());
+    const end = (): void => {
+      this.#unanswered.delete(connection);
+      connection.destroy();
+    };
+    this.#unanswered.add(connection);
+    this.#clock.after(COMMAND_PATIENCE_MS, end);
   }
 
   #expectSimple(text: string): (answer: string) => void {

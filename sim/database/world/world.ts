@@ -182,6 +182,11 @@ export class World implements WorldState {
     return this.script !== null;
   }
 
+  /** A command of the operator has no answer yet. */
+  get isOperating(): boolean {
+    return this.#operator.isWaiting;
+  }
+
   get failed(): boolean {
     return this.#failure !== null;
   }

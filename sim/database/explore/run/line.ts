@@ -135,7 +135,13 @@ export class Line {
     const answers: Reply[][] = [];
     this.add({ commands, replies, onReplies: (all) => answers.push(all) });
     this.flush();
-    if (!this.#state.runUntil(ANSWER_MS, () => answers.length > 0 || this.isClosed) && this.#state.isCalm)
+    if (
+      !this.#state.runUntil(
+        ANSWER_MS + COMMAND_MS * commands.length,
+        () => answers.length > 0 || this.isClosed,
+      ) &&
+      this.#state.isCalm
+    )
       world.fail('waiting', `${this.label} has no answer to ${describe(commands)}`);
     if (answers.length === 0) this.leave();
     return answers[0] ?? null;
@@ -240,3 +246,5 @@ export class Line {
 }
 
 const ANSWER_MS = 3500;
+/** With tiny sizes, each command of a pipeline may need a commit of its own. */
+const COMMAND_MS = 10;

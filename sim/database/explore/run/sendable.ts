@@ -79,6 +79,9 @@ function isModelled({ setup, oracle }: RunState, action: Action): boolean {
   if (words.reduce((bytes, { length }) => bytes + length, 0) > VALUE_BYTES) return false;
   if (setup.splits !== undefined && hasTrait(action, 'unsplit')) return false;
   if (hasSetting(setup, 'locks') && hasTrait(action, 'flushes-all')) return false;
+  // Only a marked store refuses a backup tool that states no revision.
+  const isUnmarked = setup.revision !== undefined || setup.lastIndex !== undefined;
+  if (isUnmarked && 'inert' in action && action.inert.some(([verb]) => verb === 'BACKUP')) return false;
   const revision = (oracle.isBeforeUpgrade && setup.revision) || Number.POSITIVE_INFINITY;
   return commandsIn(action).every((one) => revision >= (MODELLED_FROM[parse(one).row.family.name] ?? 0));
 }

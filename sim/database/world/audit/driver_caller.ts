@@ -52,7 +52,9 @@ export function sendThrough(
     const { error } = outcome;
     if (!(error instanceof DriverError)) throw error;
     const { code, message, mayHaveApplied } = error;
-    if (code === 'UNKNOWN_OUTCOME' && hasScript(request.action) && !call.isBeforeUpgrade)
+    // A store that a tool has made may be from before scripts had lanes.
+    const hasLanes = !call.isBeforeUpgrade && audit.world.machines.every(({ isChecked }) => isChecked);
+    if (code === 'UNKNOWN_OUTCOME' && hasScript(request.action) && hasLanes)
       audit.world.fail('unknown outcome', `a driver has not repeated ${call}: ${message}`);
     // A driver cannot repeat PUBLISH, and the node may not know what an earlier attempt did.
     if (code === 'UNKNOWN_OUTCOME' || (code in PREFIXES && code !== 'SCRIPT' && mayHaveApplied))

@@ -8,8 +8,10 @@ export function isQuiet({ state, harness }: Talk): boolean {
   return !state.isDisturbed && !state.isArmed && harness.isIdle;
 }
 
-/** No setting runs an actor, and not even a reader or the proxy adds to a node's counts. */
+/** No setting runs an actor, and not even a reader, the proxy or the operator adds to a node's counts. */
 export function isAlone(t: Talk): boolean {
   const hasActor = settingsOf(t.state.setup).some(({ actor }) => actor);
-  return isQuiet(t) && !hasActor && !t.state.hasFollowers && t.harness.proxy === null;
+  return (
+    isQuiet(t) && !hasActor && !t.state.hasFollowers && t.harness.proxy === null && !t.state.world.isOperating
+  );
 }
