@@ -4,6 +4,7 @@ import { ProcessCluster } from '../test/process/cluster.ts';
 import { benchApp } from './app.ts';
 import { BUILT_MAIN, buildPackage } from './built.ts';
 import { benchCluster } from './cluster.ts';
+import { benchCosts } from './costs/main.ts';
 import { benchCounts } from './counts.ts';
 import { benchDocuments } from './documents.ts';
 import { benchDrivers } from './drivers.ts';
@@ -30,6 +31,7 @@ const BENCHES: Readonly<
 > = {
   engine: { what: 'the embedded store against classic-level and lmdb', run: benchEngine },
   cluster: { what: 'SET and GET on a 3-node cluster, against etcd, Redis and the floor', run: benchCluster },
+  costs: { what: 'the processor time of every command and of some loads, against Redis', run: benchCosts },
   app: { what: 'one shared ioredis connection with mixed commands, against Redis', run: benchApp },
   types: { what: "Redis' collections, blocking and BullMQ, beside Redis", run: benchTypes },
   documents: { what: 'one field of a JSON document of 500 kB, against one of 1 kB', run: benchDocuments },

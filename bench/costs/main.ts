@@ -1,0 +1,104 @@
+/**
+ * `npm run bench -- costs`: finds cliffs. It runs a shape of every command on one server and on a Redis that syncs always, at two
+ * sizes, and ranks them by the ratio of processor time.
+ */
+
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { count } from '../../sim/cli/arguments.ts';
+import { ProgressLine } from '../../sim/cli/progress_line.ts';
+import { ProcessCluster } from '../../test/process/cluster.ts';
+import { isInstalled, type Server, startRedis } from '../servers.ts';
+import { LOADS } from './loads.ts';
+import type { Cost } from './meter.ts';
+import { type Comparison, plotCosts, reportCosts } from './report.ts';
+import { ShapeRunner } from './shape_runner.ts';
+import { SHAPES } from './shapes.ts';
+
+const USAGE = `Usage: npm run bench -- costs [options]
+
+Needs Linux. Without redis-server on the PATH it prints no ratios.
+
+  --only PATTERN     the shapes and loads whose names match it
+  --sizes S,L        the members of a collection; there are 11 times as many strings   (default 100,10000)
+  --shards N         split the server first
+  --ms MS            of each shape, after as much warm-up                              (default 400)
+  --against DIR      run the program of this built checkout instead
+  --json FILE        also write all figures there
+  --plots DIRECTORY  write costs.svg there
+`;
+
+const TEXT = { type: 'string' } as const;
+const OPTIONS = { only: TEXT, sizes: TEXT, shards: TEXT, ms: TEXT, against: TEXT, json: TEXT, plots: TEXT };
+
+export async function benchCosts(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({ args: [...args], options: { ...OPTIONS, help: { type: 'boolean' } } });
+  if (values.help === true) {
+    process.stdout.write(USAGE);
+    return;
+  }
+  if (values.against !== undefined) ProcessCluster.program = [join(values.against, 'dist/src/cli/main.js')];
+  const only = new RegExp(values.only ?? '');
+  const sizes = (values.sizes ?? '100,10000').split(',').map((size) => count(size, 'sizes', 0, 100));
+  const [shards, ms] = [count(values.shards, 'shards', 1, 1), count(values.ms, 'ms', 400, 1)];
+  const [shapes, loads] = [
+    SHAPES.filter(({ name }) => only.test(name)),
+    LOADS.filter(({ name }) => only.test(name)),
+  ];
+  const hasRedis = isInstalled('redis-server');
+  const progress = new ProgressLine();
+  const rows: Comparison[] = [];
+  const compare = async (name: string, size: number | null, runs: (() => Promise<Cost>)[]): Promise<void> => {
+    progress.show(() => `${rows.length + 1} of ${sizes.length * shapes.length + loads.length}: ${name}`);
+    const outcomes: (Cost | string)[] = [];
+    for (const run of runs) outcomes.push(await run().catch((error: Error) => error.message));
+    rows.push({ name, size, ours: outcomes[0], redis: outcomes[1] ?? 'not installed' });
+  };
+  for (const size of shapes.length > 0 ? sizes : [])
+    await withServers(shards, hasRedis, async (servers) => {
+      const runners = await Promise.all(servers.map((server) => ShapeRunner.start(server, size)));
+      // Redis has no compiler to wait for, and takes a fraction of the time.
+      for (const shape of shapes)
+        await compare(
+          shape.name,
+          size,
+          runners.map((runner, at) => () => runner.run(shape, at === 0 ? ms : ms / 4)),
+        );
+    });
+  for (const { name, run } of loads)
+    await withServers(shards, hasRedis, (servers) =>
+      compare(
+        name,
+        null,
+        servers.map((server) => () => run(server)),
+      ),
+    );
+  progress.end();
+  process.stdout.write(reportCosts(rows));
+  if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(rows));
+  if (values.plots !== undefined) await plotCosts(join(values.plots, 'costs.svg'), rows);
+}
+
+/** Ours comes first. */
+async function withServers(
+  shards: number,
+  hasRedis: boolean,
+  use: (servers: readonly Server[]) => Promise<void>,
+): Promise<void> {
+  const directory = mkdtempSync(join(tmpdir(), 'envelopedb-bench-'));
+  const cluster = await ProcessCluster.prepare([], 1);
+  const { ports } = cluster;
+  cluster.start(ports[0]);
+  const servers: Server[] = [{ ports, pids: [cluster.pidOf(ports[0])], stop: () => cluster.stop() }];
+  try {
+    await cluster.allAnswer();
+    if (shards > 1) await cluster.split(shards);
+    if (hasRedis) servers.push(await startRedis(directory));
+    await use(servers);
+  } finally {
+    for (const server of servers) await server.stop();
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
