@@ -7,6 +7,7 @@ import { connect, type Socket } from 'node:net';
 export type Words = readonly string[];
 
 const [DOLLAR, STAR, MINUS, CR] = [0x24, 0x2a, 0x2d, 0x0d];
+const CLOSED = 'the server has closed a connection';
 
 export class Connection {
   /** Takes the replies that nobody waits for, such as messages. */
@@ -25,8 +26,7 @@ export class Connection {
     socket.on('data', (bytes: Buffer) => this.#scan(bytes));
     socket.on('error', () => {});
     socket.on('close', () => {
-      for (const { reject } of this.#waiting.splice(0))
-        reject(new Error('the server has closed a connection'));
+      for (const { reject } of this.#waiting.splice(0)) reject(new Error(CLOSED));
     });
   }
 
@@ -38,6 +38,7 @@ export class Connection {
 
   /** Resolves with the reply's bytes, also if it is an error. */
   send(words: Words): Promise<Buffer> {
+    if (this.#socket.destroyed) return Promise.reject(new Error(CLOSED));
     const bulks = words.map((word) => `$${word.length}\r\n${word}\r\n`);
     this.#socket.write(`*${words.length}\r\n${bulks.join('')}`, 'latin1');
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));

@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Server } from '../servers.ts';
 import { type Connection, type Words, withConnections } from './connection.ts';
-import { type Cost, costOf } from './meter.ts';
+import { awaitIdle, type Cost, costOf } from './meter.ts';
 
 export interface Load {
   readonly name: string;
@@ -99,7 +99,7 @@ function massExpiry(server: Server): Promise<Cost> {
     const { us } = await costOf(server, async () => {
       await event;
       // The event may come before the other keys have gone.
-      while ((await costOf(server, () => pause(500, 0.5))).us > 50_000);
+      await awaitIdle(server);
       return EXPIRING_KEYS;
     });
     await writer.call(['CONFIG', 'SET', 'notify-keyspace-events', '']);

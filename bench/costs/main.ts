@@ -97,6 +97,7 @@ async function withServers(
     if (shards > 1) await cluster.split(shards);
     if (hasRedis) servers.push(await startRedis(directory));
     await use(servers);
+    if (!cluster.isRunning(ports[0])) throw new Error(`the server has ended:\n${cluster.log}`);
   } finally {
     for (const server of servers) await server.stop();
     rmSync(directory, { recursive: true, force: true });

@@ -1,7 +1,12 @@
 /** Measures the processor time that a server spends on some work. It needs Linux. */
 
 import { readdirSync, readFileSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Server } from '../servers.ts';
+
+const IDLE_US_PER_SECOND = 150_000;
+const IDLE_LOOK_MS = 100;
+const IDLE_LOOKS_MAX = 300;
 
 export interface Cost {
   readonly us: number;
@@ -16,6 +21,13 @@ export async function costOf({ pids: [pid] }: Server, work: () => Promise<number
   let ns = 0;
   for (const [thread, after] of threadsNs(pid)) ns += after - (before.get(thread) ?? 0);
   return { us: ns / 1000 / operations };
+}
+
+/** Waits for the end of background work, such as building a vector index, for half a minute at most. */
+export async function awaitIdle(server: Server): Promise<void> {
+  const look = () => pause(IDLE_LOOK_MS, IDLE_LOOK_MS / 1000);
+  for (let left = IDLE_LOOKS_MAX; left > 0; left--)
+    if ((await costOf(server, look)).us < IDLE_US_PER_SECOND) return;
 }
 
 /** The scheduler counts in nanoseconds. The ticks of `processorUs` are too coarse for a fraction of a second. */

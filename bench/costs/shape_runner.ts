@@ -1,18 +1,13 @@
 /** Gives a server the data of one size, and measures shapes on it. */
 
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Server } from '../servers.ts';
 import { Connection, withConnections } from './connection.ts';
 import { dataOf, fillIn, PREPARED } from './data.ts';
-import { type Cost, costOf } from './meter.ts';
+import { awaitIdle, type Cost, costOf } from './meter.ts';
 import type { Shape } from './shapes.ts';
 
 const CONNECTIONS = 20;
 const PIPELINE = 200;
-/** Background work, such as building a vector index, must end before a shape is measured. */
-const IDLE_US_PER_SECOND = 100_000;
-const IDLE_LOOK_MS = 50;
-const IDLE_LOOKS_MAX = 600;
 
 export class ShapeRunner {
   readonly #server: Server;
@@ -40,7 +35,7 @@ export class ShapeRunner {
 
   /** One round of the shape's commands is one operation. Rejects if a reply is an error. */
   async run(shape: Shape, ms: number): Promise<Cost> {
-    await this.#awaitIdle();
+    await awaitIdle(this.#server);
     return await withConnections(
       this.#server.ports[0],
       shape.isLone ? 1 : CONNECTIONS,
@@ -64,11 +59,5 @@ export class ShapeRunner {
       for (const command of commands) await connection.call(fillIn(command, round));
       if (quits) connection.close();
     } while (performance.now() < endMs);
-  }
-
-  async #awaitIdle(): Promise<void> {
-    const look = () => pause(IDLE_LOOK_MS, IDLE_LOOK_MS / 1000);
-    for (let left = IDLE_LOOKS_MAX; left > 0; left--)
-      if ((await costOf(this.#server, look)).us < IDLE_US_PER_SECOND) return;
   }
 }
