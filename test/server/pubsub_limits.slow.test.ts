@@ -103,6 +103,19 @@ it('a message for many subscribers goes out in slices, and once to one that subs
   expect([reachedInFirstTurn < 500, reached(), all[0].text.split('payload').length]).toEqual([true, 1000, 2]);
 });
 
+it('a burst of messages reaches each of many subscribers in order, and in few writes', () => {
+  const { rig, pubsub, connect } = start();
+  const all = Array.from({ length: 1000 }, () => connect('SUBSCRIBE c'));
+  const payloads = Array.from({ length: 100 }, (_none, at) => `payload${at}`);
+  const counts: number[] = [];
+  let writes = 0;
+  for (const connection of all) connection.onWrite = () => void writes++;
+  for (const payload of payloads) pubsub.publish(message(utf8(payload)), (count) => counts.push(count));
+  rig.run(1000);
+  expect(new Set(all.map(({ text }) => `${text.match(/payload\d+/g)}`))).toEqual(new Set([`${payloads}`]));
+  expect([counts, writes]).toEqual([payloads.map(() => 1000), 1000]);
+});
+
 it('a peer that does not answer is sent one window, and misses what exceeds its queue', () => {
   const { rig, pubsub, peers, events } = start(3);
   const send = vi.spyOn(peers, 'send');

@@ -2,11 +2,16 @@
  * Answers questions for this node's subscribers, one after the other and in slices. Above all it writes messages to them. A
  * subscriber gets one write for each slice, and nothing stays unwritten between slices. So no message follows the
  * confirmation of an UNSUBSCRIBE.
+ *
+ * A slice has time for only some hundred writes. So the messages that wait together form a **burst**, which goes out subscriber by
+ * subscriber. Message by message, each would need a write for each subscriber.
  */
 
+import { addTo } from '../../../base/add_to.ts';
 import { toError } from '../../../base/errors.ts';
 import { Queue } from '../../../base/queue.ts';
 import { RecentMap } from '../../../base/recent_map.ts';
+import { size } from '../../../base/sizes.ts';
 import { concatBytes, utf8 } from '../../../codec/bytes.ts';
 import type { Clock, Timer } from '../../../io/clock.ts';
 import type { Logger } from '../../../io/logger.ts';
@@ -25,7 +30,7 @@ import {
 } from '../../connection/subscriber.ts';
 import type { Gaps } from './gaps.ts';
 import { bytesOfQuestion, type Question } from './question.ts';
-import type { Subscriptions } from './subscriptions.ts';
+import type { Subscriptions, Topic } from './subscriptions.ts';
 
 /** Estimates in microseconds: a write to a socket, and copying. */
 const WRITE_COST = 20;
@@ -33,6 +38,10 @@ const BYTES_PER_COST = 1000;
 /** A proxy repeats a call for less than this long. */
 const REPEATED_WITHIN_MS = 60_000;
 const REMEMBERED_MAX = 100_000;
+/** A burst ends with the message that passes one of these. */
+const BURST_DELIVERIES = size('burst-deliveries', 200_000, 3);
+const BURST_BYTES = 256 * 1024;
+const GATHER_COST = 0.05;
 const WORDS = { channel: utf8('message'), pattern: utf8('pmessage'), shard: utf8('smessage') };
 
 export interface DeliveryOptions {
@@ -52,6 +61,24 @@ interface Job {
   readonly port: Port | null;
 }
 
+/** One message of a burst. */
+interface Outgoing {
+  readonly job: Job;
+  readonly message: Message;
+  /** That of the subscriptions when its turn came. */
+  readonly version: number;
+  /** The subscriptions that it has reached. */
+  count: number;
+}
+
+/** A message as the subscribers of one channel or pattern get it. */
+interface Push {
+  readonly outgoing: Outgoing;
+  readonly topic: Topic;
+  readonly heads: { 2?: Uint8Array; 3?: Uint8Array };
+  readonly tail: Uint8Array;
+}
+
 export class Delivery {
   /** Totals since the node started. */
   readonly counts = { delivered: 0, cutOff: 0 };
@@ -61,8 +88,8 @@ export class Delivery {
   readonly #gaps: Gaps;
   readonly #options: DeliveryOptions;
   readonly #jobs = new Queue<Job>();
-  /** The work of the first job, once it has begun. */
-  #work: Work<Result> | null = null;
+  /** The work of the first jobs, once it has begun. It ends with their answers. */
+  #work: Work<readonly Result[]> | null = null;
   /** The answers to the latest messages that have an id. */
   readonly #delivered = new RecentMap<Result>(REPEATED_WITHIN_MS, REMEMBERED_MAX);
   readonly #unflushed = new Set<Subscriber>();
@@ -134,80 +161,114 @@ export class Delivery {
         cost += next.value === 'wait' ? SLICE_COST : next.value;
         continue;
       }
-      cost++;
       this.#work = null;
-      this.#jobs.shift();
-      this.waitingBytes -= bytesOfQuestion(job.question);
-      answered.push([job, next.value]);
+      for (const answer of next.value) {
+        const ended = this.#jobs.shift() ?? job;
+        cost++;
+        this.waitingBytes -= bytesOfQuestion(ended.question);
+        answered.push([ended, answer]);
+      }
     }
     this.#flush();
     for (const [{ done }, answer] of answered) done?.(answer);
   }
 
-  #begin(job: Job): Work<Result> {
-    const { question } = job;
-    if (question.type === 'publish')
-      return question.id === undefined
-        ? this.#deliver(question, job)
-        : this.#deliverOnce(question, question.id, job);
-    if (question.type === 'last') return this.#lastMessageOf(question.node);
-    return question.type === 'count'
-      ? this.#subscriptions.count(question.scope, question.names)
-      : this.#subscriptions.list(question.scope, question.pattern);
+  *#begin({ question }: Job): Work<readonly Result[]> {
+    const subscriptions = this.#subscriptions;
+    switch (question.type) {
+      case 'publish': {
+        const known = question.id === undefined ? undefined : this.#delivered.get(question.id);
+        return known === undefined ? yield* this.#deliverBurst() : [known];
+      }
+      case 'last':
+        yield 1;
+        return [this.#gaps.lastMessageOf(question.node)];
+      case 'count':
+        return [yield* subscriptions.count(question.scope, question.names)];
+      default:
+        return [yield* subscriptions.list(question.scope, question.pattern)];
+    }
   }
 
-  *#lastMessageOf(node: number): Work<Result> {
-    yield 1;
-    return this.#gaps.lastMessageOf(node);
+  *#deliverBurst(): Work<readonly Result[]> {
+    const pushes = new Map<Subscriber, Push[]>();
+    const burst = yield* this.#gather(pushes);
+    for (const [subscriber, own] of pushes) {
+      let cost = 0;
+      for (const push of own) {
+        cost += this.#deliver(subscriber, push);
+        if (cost < SLICE_COST) continue;
+        yield cost;
+        cost = 0;
+      }
+      yield cost;
+    }
+    return burst.map(({ message: { id }, count }) => {
+      const result: Result = { type: 'count', count };
+      if (id !== undefined) this.#delivered.set(id, result, this.#options.clock.monotonicMs());
+      return result;
+    });
   }
 
-  *#deliverOnce(message: Message, id: string, job: Job): Work<Result> {
-    const result = this.#delivered.get(id) ?? (yield* this.#deliver(message, job));
-    this.#delivered.set(id, result, this.#options.clock.monotonicMs());
-    return result;
-  }
-
-  *#deliver(message: Message, { sender, number, port }: Job): Work<Result> {
-    const { version } = this.#subscriptions;
-    const topics = yield* this.#subscriptions.topicsOf(message);
-    if (topics.length === 0) return { type: 'count', count: 0 };
-    const tail = writeReply(bulkReply(message.payload));
-    yield tail.length / BYTES_PER_COST;
-    let count = 0;
-    for (const { scope, bytes, subscribers } of topics) {
-      const words = [WORDS[scope], ...(scope === 'pattern' ? [bytes] : []), message.channel];
-      const heads: { 2?: Uint8Array; 3?: Uint8Array } = {};
-      for (const [subscriber, since] of subscribers) {
-        // Later subscriptions come last. Without this, one that is renewed during a pause would get the message twice.
-        if (since > version) break;
-        if (port !== null && port !== subscriber.port) continue;
-        if (subscriber.sink !== null) {
-          count++;
-          this.counts.delivered++;
-          subscriber.sink(message);
-          yield WRITE_COST + tail.length / BYTES_PER_COST;
-          continue;
-        }
-        const { protocol } = subscriber.client;
-        const head = heads[protocol] ?? writePushHead(words, protocol);
-        heads[protocol] = head;
-        if (!subscriber.isStandby) count++;
-        const { outlet } = subscriber;
-        const isRelayed =
-          outlet !== null && subscriber.unreadBytes + head.length + tail.length <= UNREAD_MESSAGE_BYTES_MAX;
-        if (isRelayed) {
-          this.counts.delivered++;
-          outlet({
-            id: message.id ?? `${sender}.${number}`,
-            scope,
-            name: bytes,
-            push: concatBytes([head, tail]),
-          });
-        }
-        yield isRelayed ? WRITE_COST + tail.length / BYTES_PER_COST : this.#send(subscriber, head, tail);
+  /** Takes the first messages up to a repeated one, and lists what each subscriber gets of them. */
+  *#gather(pushes: Map<Subscriber, Push[]>): Work<readonly Outgoing[]> {
+    const burst: Outgoing[] = [];
+    const ids = new Set<string>();
+    for (let [deliveries, bytes] = [0, 0]; deliveries < BURST_DELIVERIES.value && bytes < BURST_BYTES; ) {
+      const job = this.#jobs.at(burst.length);
+      if (job?.question.type !== 'publish') break;
+      const message = job.question;
+      const { id } = message;
+      if (id !== undefined && (ids.has(id) || this.#delivered.get(id) !== undefined)) break;
+      if (id !== undefined) ids.add(id);
+      const outgoing = { job, message, version: this.#subscriptions.version, count: 0 };
+      burst.push(outgoing);
+      bytes += bytesOfQuestion(message);
+      const topics = yield* this.#subscriptions.topicsOf(message);
+      if (topics.length === 0) continue;
+      const tail = writeReply(bulkReply(message.payload));
+      yield tail.length / BYTES_PER_COST;
+      for (const topic of topics) {
+        const push = { outgoing, topic, heads: {}, tail };
+        for (const subscriber of topic.subscribers.keys()) addTo(pushes, subscriber, push);
+        deliveries += topic.subscribers.size;
+        yield GATHER_COST * topic.subscribers.size;
       }
     }
-    return { type: 'count', count };
+    return burst;
+  }
+
+  /** Returns the cost. */
+  #deliver(subscriber: Subscriber, { outgoing, topic, heads, tail }: Push): number {
+    const { job, message, version } = outgoing;
+    const { scope, bytes, subscribers } = topic;
+    // The subscription may have ended during a pause, or begun after the message.
+    if ((subscribers.get(subscriber) ?? Number.POSITIVE_INFINITY) > version) return 0;
+    if (job.port !== null && job.port !== subscriber.port) return 0;
+    const { sink, outlet, client } = subscriber;
+    if (sink !== null || !subscriber.isStandby) outgoing.count++;
+    if (sink !== null) {
+      this.counts.delivered++;
+      sink(message);
+      return WRITE_COST + tail.length / BYTES_PER_COST;
+    }
+    const head =
+      heads[client.protocol] ??
+      writePushHead(
+        [WORDS[scope], ...(scope === 'pattern' ? [bytes] : []), message.channel],
+        client.protocol,
+      );
+    heads[client.protocol] = head;
+    if (outlet === null || subscriber.unreadBytes + head.length + tail.length > UNREAD_MESSAGE_BYTES_MAX)
+      return this.#send(subscriber, head, tail);
+    this.counts.delivered++;
+    outlet({
+      id: message.id ?? `${job.sender}.${job.number}`,
+      scope,
+      name: bytes,
+      push: concatBytes([head, tail]),
+    });
+    return WRITE_COST + tail.length / BYTES_PER_COST;
   }
 
   /** Returns the cost. */
