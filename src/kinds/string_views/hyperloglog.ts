@@ -19,13 +19,14 @@ import { ANY, define, fast, onlyKeys, readsKey, writesKey } from '../../protocol
 import { divideByCopying } from '../collection/across_shards.ts';
 import { BYTES_PER_COST, inSlices } from './in_slices.ts';
 import { Murmur64 } from './murmur64.ts';
-import { estimate, RANK_BITS } from './sketch_estimate.ts';
+import { estimate, estimateOfHistogram, RANK_BITS } from './sketch_estimate.ts';
 import {
   cachedCount,
   denseRegister,
   type Encoding,
   encodeSketch,
   encodingOf,
+  histogramOf,
   INDEX_BITS,
   mergeInto,
   REGISTERS,
@@ -168,8 +169,9 @@ function* count(keys: LiveKeys, read: RequestOf<'sketch-count'>): Work<Result> {
     const found = keys.findValue(read.bucket, read.keys[0]);
     if (found === null) return ZERO;
     encodingOf(found.value);
-    const cached = cachedCount(found.value);
-    if (cached !== null) return { type: 'integer', value: cached };
+    const value = cachedCount(found.value) ?? estimateOfHistogram(histogramOf(found.value));
+    yield PASS_COST;
+    return { type: 'integer', value };
   }
   const { registers } = yield* unionOf(keys, read);
   return { type: 'integer', value: estimate(registers) };

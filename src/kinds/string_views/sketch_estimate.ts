@@ -13,6 +13,11 @@ const ALPHA = 0.5 / Math.LN2;
 export function estimate(registers: Uint8Array): bigint {
   const histogram = new Uint32Array(64);
   for (let index = 0; index < REGISTERS; index++) histogram[registers[index]]++;
+  return estimateOfHistogram(histogram);
+}
+
+/** @param histogram How many registers have each value. */
+export function estimateOfHistogram(histogram: Uint32Array): bigint {
   let sum = REGISTERS * tau(1 - histogram[RANK_BITS + 1] / REGISTERS);
   for (let value = RANK_BITS; value >= 1; value--) sum = (sum + histogram[value]) / 2;
   sum += REGISTERS * sigma(histogram[0] / REGISTERS);

@@ -25,6 +25,8 @@ const [ENCODING_AT, CACHE_AT, HEADER_BYTES] = [4, 8, 16];
 const STALE = 0x80;
 const REGISTER_BITS = 6;
 const REGISTER_MASK = (1 << REGISTER_BITS) - 1;
+/** So many dense registers fill so many bytes. */
+const [GROUP, GROUP_BYTES] = [4, 3];
 const DENSE_BYTES = HEADER_BYTES + (REGISTERS * REGISTER_BITS) / 8;
 const [LONG_ZEROS, VALUES] = [0x40, 0x80];
 const [SHORT_ZEROS_MAX, VALUES_MAX, SPARSE_VALUE_MAX] = [64, 4, 32];
@@ -49,10 +51,50 @@ export function cachedCount(sketch: Uint8Array): bigint | null {
 /** Raises each of the registers to the sketch's. @throws Refused if the sketch is corrupt. */
 export function mergeInto(registers: Uint8Array, sketch: Uint8Array): void {
   if (encodingOf(sketch) === 'dense') {
-    for (let index = 0; index < REGISTERS; index++)
-      registers[index] = Math.max(registers[index], denseRegister(sketch, index));
+    for (let index = 0, at = HEADER_BYTES; index < REGISTERS; at += GROUP_BYTES)
+      for (
+        let group = groupAt(sketch, at), end = index + GROUP;
+        index < end;
+        index++, group >>= REGISTER_BITS
+      ) {
+        // A branch here would be mispredicted half of the time.
+        const gain = (group & REGISTER_MASK) - registers[index];
+        registers[index] += gain & ~(gain >> 31);
+      }
     return;
   }
+  forEachRun(sketch, (first, end, value) => {
+    for (let index = first; index < end; index++) if (registers[index] < value) registers[index] = value;
+  });
+}
+
+/** How many registers have each value. @throws Refused if the sketch is corrupt. */
+export function histogramOf(sketch: Uint8Array): Uint32Array {
+  const histogram = new Uint32Array(REGISTER_MASK + 1);
+  if (encodingOf(sketch) === 'dense')
+    for (let at = HEADER_BYTES; at < DENSE_BYTES; at += GROUP_BYTES) {
+      const group = groupAt(sketch, at);
+      histogram[group & REGISTER_MASK]++;
+      histogram[(group >> REGISTER_BITS) & REGISTER_MASK]++;
+      histogram[(group >> (2 * REGISTER_BITS)) & REGISTER_MASK]++;
+      histogram[group >> (3 * REGISTER_BITS)]++;
+    }
+  else {
+    histogram[0] = REGISTERS;
+    forEachRun(sketch, (first, end, value) => {
+      histogram[value] += end - first;
+      histogram[0] -= end - first;
+    });
+  }
+  return histogram;
+}
+
+function groupAt(sketch: Uint8Array, at: number): number {
+  return sketch[at] | (sketch[at + 1] << 8) | (sketch[at + 2] << 16);
+}
+
+/** Passes the runs of a sparse sketch that are not 0. @throws Refused if the sketch is corrupt. */
+function forEachRun(sketch: Uint8Array, take: (first: number, end: number, value: number) => void): void {
   let index = 0;
   let at = HEADER_BYTES;
   while (at < sketch.length && index < REGISTERS) {
@@ -60,9 +102,9 @@ export function mergeInto(registers: Uint8Array, sketch: Uint8Array): void {
     if (code < LONG_ZEROS) index += code + 1;
     else if (code < VALUES) index += (((code - LONG_ZEROS) << 8) | sketch[at++]) + 1;
     else {
-      const value = ((code - VALUES) >> 2) + 1;
-      for (const end = index + (code & 3) + 1; index < end; index++)
-        if (registers[index] < value) registers[index] = value;
+      const end = index + (code & 3) + 1;
+      take(index, end, ((code - VALUES) >> 2) + 1);
+      index = end;
     }
   }
   if (index !== REGISTERS || at !== sketch.length)
@@ -93,7 +135,12 @@ export function setDenseRegister(sketch: Uint8Array, index: number, value: numbe
 
 function encodeDense(registers: Uint8Array): Uint8Array {
   const sketch = blankSketch('dense', DENSE_BYTES);
-  for (let index = 0; index < REGISTERS; index++) setDenseRegister(sketch, index, registers[index]);
+  for (let index = 0, at = HEADER_BYTES; index < REGISTERS; index += GROUP) {
+    let group = 0;
+    for (let last = index + GROUP - 1; last >= index; last--)
+      group = (group << REGISTER_BITS) | registers[last];
+    for (const end = at + GROUP_BYTES; at < end; at++, group >>= 8) sketch[at] = group;
+  }
   return sketch;
 }
 
