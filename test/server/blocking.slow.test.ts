@@ -148,6 +148,24 @@ describe('a blocked client', () => {
     expect(lastIndex(rig)).toBe(before);
   });
 
+  it.each([1, 4])('writes nothing when its wait for missing keys times out, with %i shards', (shards) => {
+    const rig = new ShardRig(3);
+    if (shards > 1) rig.operate(`SHARD SPLIT INTO ${shards}`);
+    rig.run(3000);
+    const entries = () => [...(rig.machine(1).node?.groups.values() ?? [])].map(({ log }) => log.lastIndex);
+    const before = entries();
+    const commands = [
+      'BRPOP a b c d 0.5',
+      'BLMOVE a b LEFT LEFT 0.5',
+      'BZPOPMIN a b 0.5',
+      'BZMPOP 0.5 2 c d MIN',
+    ];
+    const waiters = [1, 2, 3].flatMap((node) => commands.map((command) => block(rig, node, command)));
+    rig.run(600);
+    expect(waiters.map((waiter) => waiter.poll())).toEqual(waiters.map(() => null));
+    expect(entries()).toEqual(before);
+  });
+
   it('writes nothing while it waits for streams in two shards', () => {
     const rig = new ShardRig(3);
     rig.operate('SHARD SPLIT INTO 2');

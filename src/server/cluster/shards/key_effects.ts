@@ -82,3 +82,8 @@ function visitPoint(point: Point, visit: EffectVisitor): void {
 export function awaitedKeys(request: Point): OfKey[] {
   return request.type === 'list-move' ? keysOf(request).slice(0, 1) : keysOf(request);
 }
+
+/** Whether it is a blocking write that finds nothing, and changes nothing, while its awaited keys are missing. */
+export function waitsWhileMissing({ type }: Point): boolean {
+  return ['list-pop', 'list-pop-first', 'list-move', 'zset-pop', 'zset-pop-first'].includes(type);
+}

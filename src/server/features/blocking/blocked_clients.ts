@@ -21,7 +21,7 @@ import { isEmptyAnswer } from '../../../kv/transactions/readiness.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { type Done, type Requester, STOPPING } from '../../cluster/routing/router_job.ts';
-import { awaitedKeys } from '../../cluster/shards/key_effects.ts';
+import { awaitedKeys, waitsWhileMissing } from '../../cluster/shards/key_effects.ts';
 import { reportsRevision } from '../../connection/command_class.ts';
 import { KeyChecks } from './key_checks.ts';
 import { KeyLocator, type KeyLocatorOptions } from './key_locator.ts';
@@ -201,7 +201,28 @@ export class BlockedClients {
     if (waiter.isAttempting) return;
     // This node's replica may be behind, so its word alone does not justify a null.
     if (waiter.wasEmpty) this.#finish(waiter, TIMED_OUT);
+    // A repeated call may have its answer in a lane, which only an attempt finds.
+    else if (waiter.from.wrap === undefined && waitsWhileMissing(waiter.request)) this.#endIfMissing(waiter);
     else this.#attempt(waiter);
+  }
+
+  /** A read shows as well as an attempt that there is nothing, and costs no log entry and no transaction across shards. */
+  #endIfMissing(waiter: Waiter): void {
+    const { from, queues } = waiter;
+    const requester: Requester = {
+      waitingSinceMs: this.#options.clock.monotonicMs(),
+      get hasGivenUp() {
+        return waiter.isGone;
+      },
+    };
+    const onResults: Done = ([result]) => {
+      if (!this.#isSleeping(waiter)) return;
+      if (result.type === 'error') this.#finish(waiter, result);
+      else if (countOf(result) === 0) this.#finish(waiter, from.refusal() ?? TIMED_OUT);
+      else this.#locator.later(() => this.#isSleeping(waiter) && this.#attempt(waiter));
+    };
+    const keys = queues.map(({ key }) => key);
+    from.client.route([{ type: 'exists', bucket: queues[0].bucket, keys }], onResults, requester);
   }
 
   #attempt(waiter: Waiter, cause: 'called' | 'other' = 'other'): void {

@@ -62,6 +62,8 @@ export class WaitingLines {
   readonly #called = new Set<Place>();
   /** The lines that need a check, now or once their added entry is applied. */
   readonly #due = new Set<Line>();
+  /** The places that have joined or been renewed, and have yet to be tried. */
+  readonly #joined = new Set<Place>();
   readonly #silent = new Set<NodeId>();
   #term: Term = 0;
   #isPlanned = false;
@@ -170,15 +172,31 @@ export class WaitingLines {
     return place;
   }
 
-  /** A join that crossed a call only renews the place. The check also finds what no proposal showed, such as an expired stream. */
+  /** A join that crossed a call only renews the place. */
   #join(place: Place): void {
     place.lapsesAtMs = this.#options.clock.monotonicMs() + LAPSE_MS;
     if (place.isComing) this.#endCall(place);
-    for (const line of place.lines) this.#markStale(line);
+    this.#joined.add(place);
+    for (const line of place.lines) if (line.checkedIndex < line.addedIndex) this.#markStale(line);
+  }
+
+  /**
+   * Its lines need a check only if it would get something by itself, which an idle worker would not. This also finds what no
+   * proposal showed, such as an expired stream.
+   */
+  #tryAlone(place: Place): void {
+    const { stateMachine, replica } = this.#options.hosted;
+    const [first] = place.lines;
+    this.#joined.delete(place);
+    if (first === undefined) return;
+    const result = replica.servesReads ? stateMachine.readAt(readinessOf(first, [place]), 0) : null;
+    const [flag] = result === null ? [] : itemsOf(result);
+    if (flag?.type !== 'flag' || flag.value) for (const line of place.lines) this.#markStale(line);
   }
 
   #remove(place: Place): void {
     this.#endCall(place);
+    this.#joined.delete(place);
     this.#places.delete(`${place.node} ${place.ticket}`);
     for (const line of place.lines.splice(0)) {
       line.remove(place);
@@ -218,11 +236,18 @@ export class WaitingLines {
     const { clock, hosted } = this.#options;
     const { replica } = hosted;
     const endMs = clock.monotonicMs() + TURN_MS;
-    for (const line of replica.isLeader && !replica.isStopped ? this.#due : []) {
-      if (clock.monotonicMs() > endMs) {
-        this.planReview();
-        break;
-      }
+    const leads = replica.isLeader && !replica.isStopped;
+    const hasTime = (): boolean => {
+      if (clock.monotonicMs() <= endMs) return true;
+      this.planReview();
+      return false;
+    };
+    for (const place of leads ? this.#joined : []) {
+      if (!hasTime()) break;
+      this.#tryAlone(place);
+    }
+    for (const line of leads ? this.#due : []) {
+      if (!hasTime()) break;
       if (line.isChecking) continue;
       const { appliedIndex } = replica;
       if (line.isStale || line.checkedIndex < Math.min(appliedIndex, line.addedIndex)) {
