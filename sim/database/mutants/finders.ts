@@ -38,26 +38,6 @@ export const FINDERS: Readonly<Record<string, string>> = {
     second-vote small-majority snapshot-keeps-wrong-suffix snapshot-without-configuration stale-log-vote
     superseded-is-refused transfer-never-given-up truncation-without-conflict unchecked-previous-entry
     unconfirmed-read unsynced-acknowledgement unsynced-own-copy`,
-  'corpus 3': `
-    trim-spares-middle-spans`,
-  'corpus 10': `
-    round-scans-locked-shards-only`,
-  'corpus 18': `
-    request-ids-restart`,
-  'corpus 29': `
-    vector-expired-key-found`,
-  'corpus 30': `
-    discard-keeps-watches`,
-  'corpus 45': `
-    decided-twice borrowed-key-stays round-forgets-earlier-scripts`,
-  'corpus 46': `
-    recall-forgets-predictions`,
-  'corpus 47': `
-    rule-unchecked-in-feed`,
-  'corpus 48': `
-    vector-estimate-ignores-removal`,
-  'corpus 50': `
-    answered-key-untracked`,
   'damage trial': `
     damaged-copy-counted damaged-identity-forgotten damaged-middle-cut discard-and-lead-on discard-never
     discard-on-one-word durable-survives-truncation entries-over-a-find fence-keeps-the-term fenced-candidate
@@ -151,12 +131,6 @@ export const FINDERS: Readonly<Record<string, string>> = {
     abandoned-intent-stays border-slot-in-both-halves decision-forgotten-early gone-client-takes-element
     members-left-by-a-split missed-split-stays-missing scan-misses-a-new-shard split-before-fork
     split-under-an-intent stale-map-trusted`,
-  'short scenarios 9': `
-    recalled-batch-sent-again`,
-  'short scenarios 12': `
-    script-events-lost`,
-  'short scenarios 16': `
-    proxy-delivers-both-copies`,
   'steady time trial': `
     time-jumps-with-the-clock time-waits-for-the-clock`,
   'store trial': `

@@ -215,12 +215,18 @@ export class BlockedClients {
         return waiter.isGone;
       },
     };
-    const onResults: Done = ([result]) => {
-      if (!this.#isSleeping(waiter)) return;
+    const onResult = (result: Result): void => {
+      this.#setAttempting(waiter, -1);
       if (result.type === 'error') this.#finish(waiter, result);
-      else if (countOf(result) === 0) this.#finish(waiter, from.refusal() ?? TIMED_OUT);
-      else this.#locator.later(() => this.#isSleeping(waiter) && this.#attempt(waiter));
+      else if (countOf(result) > 0 && !waiter.isGone) this.#attempt(waiter);
+      else this.#finish(waiter, from.refusal() ?? waiter.ending ?? TIMED_OUT);
     };
+    const onResults: Done = ([result]) =>
+      result.type !== 'error' && countOf(result) > 0
+        ? this.#locator.later(() => onResult(result))
+        : onResult(result);
+    // A client has one request in flight, so a call must not start an attempt meanwhile.
+    this.#setAttempting(waiter, 1);
     const keys = queues.map(({ key }) => key);
     from.client.route([{ type: 'exists', bucket: queues[0].bucket, keys }], onResults, requester);
   }
