@@ -23,10 +23,14 @@ function copies(names: readonly string[]): string {
   return names.map((name) => `redis.${name} = __redis.${name}`).join(' ');
 }
 
-/** It takes the place of the library's first line, so errors name the right lines. */
-const HEAD = `local __redis, __functions, redis = redis, {}, {}
+/**
+ * It takes the place of the library's first line, so errors name the right lines. A call registers only its own function: the others
+ * were checked when the library was loaded.
+ */
+const HEAD = `local __redis, __functions, __called, redis = redis, {}, ARGV[1], {}
 ${copies(NAMES.filter((name) => WHILE_LOADING.test(name)))}
 function redis.register_function(name, callback)
+  if __called and name ~= __called and (callback or name.function_name ~= __called) then return end
   local given = type(name) == 'table' and name or {function_name = name, callback = callback}
   name = given.function_name
   if type(name) ~= 'string' or not name:match('^[%w_]+$') then error('Function names can only contain letters, numbers, or underscores(_) and must be at least one character long', 0) end
