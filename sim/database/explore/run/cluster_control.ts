@@ -89,8 +89,9 @@ export class ClusterControl {
     const [state, world] = [this.#state, this.#world];
     if (faultProblem({ ...fault }, world.machines.length) !== null) return;
     if ('node' in fault && !world.members.isWanted(fault.node)) return;
-    // The injuries of replaced data directories are not tracked.
-    if (isDiskFault(fault) && !world.machine(fault.node).isChecked) return;
+    // The injuries and configurations of replaced data directories are not tracked.
+    const needsTracking = isDiskFault(fault) || (fault.kind === 'command' && fault.text === 'MEMBER LIST');
+    if (needsTracking && !world.machine(fault.node).isChecked) return;
     if (fault.kind === 'command') {
       if (fault.text.startsWith('SHARD') && state.setup.splits === undefined) return;
       state.isRearranged ||= fault.text.includes(' ');

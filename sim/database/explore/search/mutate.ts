@@ -105,7 +105,9 @@ const MUTATIONS: readonly Mutation[] = [
       drawSetup(random, 'full'),
       random.pick(['nodes', 'splits', 'settings', 'tiny', 'maybes', 'revision'] as const),
     ];
-    return { ...plan, setup: { ...plan.setup, [field]: drawn[field] } };
+    // An old log is prepared for one shape of cluster.
+    const { lastIndex: _lastIndex, ...kept } = plan.setup;
+    return { ...plan, setup: { ...kept, [field]: drawn[field] } };
   },
 ];
 
