@@ -27,9 +27,9 @@ export async function cached<T>(name: string, make: () => Promise<T>): Promise<T
   }
 }
 
-/** A hash of the files in these folders. */
+/** A hash of the files in these folders, and of the checkout's place, which a bundle has built in. */
 export function stateOf(folders: readonly string[]): string {
-  const hash = createHash('sha256');
+  const hash = createHash('sha256').update(ROOT);
   for (const folder of folders) {
     const paths = readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' }).sort();
     for (const path of paths.filter((each) => /\.(ts|mjs|json)$/.test(each) && !PASSED_OVER.test(each))) {
