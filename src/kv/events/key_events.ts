@@ -93,7 +93,7 @@ export function* runWithEvents(
     yield 2 * recordCost(key.length, 0);
     if (!written.has(name) || (announced.has(name) && manner !== 'target-first')) {
       const counts = written.has(name)
-        ? manner === 'each-mention'
+        ? manner === 'each-mention' && presenceOf(keys, bucket, key) === 'live'
         : manner === 'even-unchanged' && at === 0 && before === 'live' && hasSucceeded;
       if (counts) for (const event of eventsOf(false)) notify(keys, event, key, ADDED);
       continue;
