@@ -38,6 +38,26 @@ export const FINDERS: Readonly<Record<string, string>> = {
     second-vote small-majority snapshot-keeps-wrong-suffix snapshot-without-configuration stale-log-vote
     superseded-is-refused transfer-never-given-up truncation-without-conflict unchecked-previous-entry
     unconfirmed-read unsynced-acknowledgement unsynced-own-copy`,
+  'corpus 5': `
+    round-forgets-earlier-scripts`,
+  'corpus 8': `
+    vector-estimate-ignores-removal`,
+  'corpus 26': `
+    proxy-delivers-both-copies`,
+  'corpus 33': `
+    rule-unchecked-in-feed`,
+  'corpus 36': `
+    answered-key-untracked`,
+  'corpus 37': `
+    vector-expired-key-found`,
+  'corpus 40': `
+    trim-spares-middle-spans round-scans-locked-shards-only`,
+  'corpus 52': `
+    request-ids-restart script-events-lost`,
+  'corpus 53': `
+    borrowed-key-stays recalled-batch-sent-again recall-forgets-predictions`,
+  'corpus 56': `
+    discard-keeps-watches`,
   'damage trial': `
     damaged-copy-counted damaged-identity-forgotten damaged-middle-cut discard-and-lead-on discard-never
     discard-on-one-word durable-survives-truncation entries-over-a-find fence-keeps-the-term fenced-candidate
@@ -77,7 +97,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     inner-count-unsaved long-member-stays merged-node-stays moved-collection-lasts newest-waiter-first
     read-past-a-lock repeated-exec-publishes-again rule-unchecked-in-else rule-unchecked-in-script
     scan-shows-both-halves script-scans-hidden-keys separator-too-short unknown-write-unfenced
-    waiter-never-woken watch-of-the-first-key`,
+    waiter-never-woken watch-of-the-first-key decided-twice`,
   'paused-leader profile': `
     another-window-compared old-leader-awaited`,
   'proxy profile': `
@@ -85,6 +105,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'reads trial': `
     heartbeat-for-a-proof minimum-revision-ignored proof-dated-by-its-answer proof-not-applied
     read-before-applied reads-of-a-run-without-those-before`,
+  'recoveries 36': `
+    sleeping-leader-never-woken`,
   'repair trial': `
     block-border-skipped bloom-false-negative copy-overwritten-backwards current-before-manifest
     current-not-synced deepest-level-first file-left-open half-covered-table-deleted hint-too-new
