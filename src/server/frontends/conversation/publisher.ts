@@ -58,11 +58,19 @@ export class Publisher {
     return reply;
   }
 
-  /** Call it first when a batch has ended. A stale read does not wait for the writes before it, so it proves nothing. */
-  reviewRefusal(requests: readonly Request[], results: readonly Result[]): void {
+  /**
+   * Call it first when a batch has ended. A stale read does not wait for the writes before it, so it proves nothing. Nor does a
+   * command after a PUBLISH, for that message.
+   */
+  reviewRefusal(slots: readonly Slot[], results: readonly Result[]): void {
     if (this.refusal === null) return;
-    if (results.some((result, at) => !isClusterFailure(result) && !isStaleRead(requests[at])))
+    let at = 0;
+    for (const { command, request } of slots) {
+      if (command.verb === 'publish' || at === results.length) return;
+      if (request === null || isClusterFailure(results[at++]) || isStaleRead(request)) continue;
       this.refusal = null;
+      return;
+    }
   }
 
   /** Takes the results of a batch that cannot publish. */

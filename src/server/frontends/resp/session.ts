@@ -403,7 +403,7 @@ export class Session implements ConnectionHandler, LoopedSession {
     this.#inFlight = 'nothing';
     const { rights, parser } = this.#client;
     const { requests } = this.#batch;
-    this.#conversation.publisher.reviewRefusal(requests, results);
+    this.#conversation.publisher.reviewRefusal(this.#batch.slots, results);
     // Stale reads and feeds may wait for a long time, so the user's rights may have changed meanwhile.
     if (rights !== this.#rights && requests.some(isStaleOrFeed))
       this.#answer(requests.map(() => RIGHTS_CHANGED));
