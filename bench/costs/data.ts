@@ -27,8 +27,11 @@ const TEXTS: Readonly<Record<string, string>> = {
   readerDigest: digestOf(READER),
 };
 
-/** Each server is asked for these words once it has its data. */
-export const PREPARED: Readonly<Record<string, Words>> = { dump: ['DUMP', 'hash:small'] };
+/** Each server is asked for these words before a shape. */
+export const PREPARED: Readonly<Record<string, Words>> = {
+  dump: ['DUMP', 'hash:small'],
+  revision: ['SET', 'fed', 'v', 'REV'],
+};
 
 /** What the words of a shape depend on. */
 export interface Round {

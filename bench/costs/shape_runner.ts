@@ -25,16 +25,13 @@ export class ShapeRunner {
     await withConnections(server.ports[0], 1, async ([connection]) => {
       const commands = [...dataOf(size)];
       while (commands.length > 0) await connection.pipeline(commands.splice(0, PIPELINE));
-      for (const [name, words] of Object.entries(PREPARED)) {
-        const reply = (await connection.send(words)).toString('latin1');
-        runner.#prepared[name] = reply.slice(reply.indexOf('\n') + 1, -2);
-      }
     });
     return runner;
   }
 
   /** One round of the shape's commands is one operation. Rejects if a reply is an error. */
   async run(shape: Shape, ms: number): Promise<Cost> {
+    await this.#prepare();
     await awaitIdle(this.#server);
     return await withConnections(
       this.#server.ports[0],
@@ -49,6 +46,15 @@ export class ShapeRunner {
         return await costOf(this.#server, repeat);
       },
     );
+  }
+
+  #prepare(): Promise<void> {
+    return withConnections(this.#server.ports[0], 1, async ([connection]) => {
+      for (const [name, words] of Object.entries(PREPARED)) {
+        const reply = (await connection.send(words)).toString('latin1');
+        this.#prepared[name] = reply.slice(reply.startsWith('$') ? reply.indexOf('\n') + 1 : 1, -2);
+      }
+    });
   }
 
   async #repeat({ commands }: Shape, kept: Connection, number: number, endMs: number): Promise<void> {

@@ -87,7 +87,7 @@ const KEYS = `
   KEYS key:12*
   RANDOMKEY
   RANGE $key + LIMIT 100
-  FEED 0 LIMIT 10
+  FEED $revision LIMIT 10
   DBSIZE
   LIST BUCKETS
   SORT list ALPHA LIMIT 0 10
@@ -284,7 +284,7 @@ const VECTORS = `
   VLINKS vectors $member
   VRANDMEMBER vectors
   VRANGE vectors [$member + 10
-  VPROJECT: VADD $new $vector one; VPROJECT $new 16
+  VPROJECT: VADD $new $vector one; VPROJECT $new 64
   VINDEX INFO index
   VSEARCH index VECTOR [1,2,3,4]`;
 
@@ -351,7 +351,7 @@ const CONNECTION_AND_NODE = `
 const LONE = `
   MONITOR; RESET
   QUIT
-  BACKUP OPEN
+  BACKUP OPEN 1000
   FLUSH: SET $own $value; FLUSH
   MERGE
   DROP: USE dropped; SET $own $value; DROP BUCKET dropped
