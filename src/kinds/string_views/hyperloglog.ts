@@ -169,7 +169,11 @@ function* count(keys: LiveKeys, read: RequestOf<'sketch-count'>): Work<Result> {
     const found = keys.findValue(read.bucket, read.keys[0]);
     if (found === null) return ZERO;
     encodingOf(found.value);
-    const value = cachedCount(found.value) ?? estimateOfHistogram(histogramOf(found.value));
+    const cached = cachedCount(found.value);
+    if (cached !== null) return { type: 'integer', value: cached };
+    // Earlier releases read the key twice. That decides whether a transaction has read too much, on which replicas must agree.
+    keys.findValue(read.bucket, read.keys[0]);
+    const value = estimateOfHistogram(histogramOf(found.value));
     yield PASS_COST;
     return { type: 'integer', value };
   }
