@@ -29,7 +29,7 @@ describe.runIf(HAS_LAB && spawnSync('cc', ['--version']).status === 0)(
       expect(changes).toBeGreaterThan(0);
     });
 
-    // `test/proxy/across_shards.test.ts` checks this bound on simulated time, which a busy machine cannot upset.
+    // `test/proxy/across_shards.slow.test.ts` checks this bound on simulated time, which a busy machine cannot upset.
     it('wait less than two seconds when any one node is killed or frozen', async () => {
       const { errors, waits } = await run('failover', 80, 0);
       expect(errors).toEqual([]);

@@ -1,8 +1,7 @@
 /** Checks what the manual promises about a node's errors, beyond what the oracle says of their effect. */
 
 import type { Node } from '../../../../src/server/node/node.ts';
-import type { Reply } from '../../model/reply.ts';
-import { ErrorReply } from '../../model/reply.ts';
+import { ErrorReply, type Reply } from '../../model/reply.ts';
 import { commandsIn, isWords } from '../../model/request.ts';
 import { parse } from '../../model/table.ts';
 import type { Outcome } from '../../world/audit/outcome.ts';

@@ -21,6 +21,8 @@ import type { RunState } from './state.ts';
 
 export const RECOVERY_MS = 40_000;
 const REPLICAS_MAX = 3;
+/** With fewer, a cluster cannot start without its last founder. */
+const FOUNDERS_MIN = 3;
 /** Peers, proxies and drivers notice a dead connection and replace it within this time. */
 const RECONNECT_MS = 8000;
 const LASTING_FAULTS = /^(setup|member|damage|stray-write|disk-lost|crash-inside)$/;
@@ -60,7 +62,7 @@ export class ClusterControl {
     world.isStorm = false;
     world.network.setFaults({ bitFlipPerMillion: 0 });
     if (lastIndex !== undefined) beginAfter(state, lastIndex);
-    const isLate = hasSetting(state.setup, 'late-founder') && nodes >= REPLICAS_MAX && splits.length === 0;
+    const isLate = hasSetting(state.setup, 'late-founder') && nodes >= FOUNDERS_MIN && splits.length === 0;
     if (isLate) world.machine(nodes).process.crash();
     for (const machine of world.machines.slice(0, nodes - Number(isLate))) world.lifecycle.boot(machine);
     const awaitStart = (): void =>

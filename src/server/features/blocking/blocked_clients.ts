@@ -215,16 +215,17 @@ export class BlockedClients {
         return waiter.isGone;
       },
     };
-    const onResult = (result: Result): void => {
+    const end = (answer: Result | null): void => {
       this.#setAttempting(waiter, -1);
-      if (result.type === 'error') this.#finish(waiter, result);
-      else if (countOf(result) > 0 && !waiter.isGone) this.#attempt(waiter);
-      else this.#finish(waiter, from.refusal() ?? waiter.ending ?? TIMED_OUT);
+      if (answer === null && !waiter.isGone) this.#attempt(waiter);
+      else this.#finish(waiter, answer ?? waiter.ending ?? TIMED_OUT);
     };
-    const onResults: Done = ([result]) =>
-      result.type !== 'error' && countOf(result) > 0
-        ? this.#locator.later(() => onResult(result))
-        : onResult(result);
+    const onResults: Done = ([result]) => {
+      if (result.type === 'error') end(result);
+      else if (countOf(result) === 0) end(from.refusal() ?? waiter.ending ?? TIMED_OUT);
+      // The attempt must not re-enter the router.
+      else this.#locator.later(() => end(null));
+    };
     // A client has one request in flight, so a call must not start an attempt meanwhile.
     this.#setAttempting(waiter, 1);
     const keys = queues.map(({ key }) => key);
