@@ -1,5 +1,6 @@
 /** A healed cluster whose clients have left holds nothing for them, and reports no problem. Without a fault it never warns of one. */
 
+import { ANSWER_LAPSE_MS } from '../../../../src/replica/open_answers.ts';
 import { BLOCKING } from '../../../../src/server/features/blocking/index.ts';
 import { MONITOR } from '../../../../src/server/features/monitor/index.ts';
 import { PUBSUB } from '../../../../src/server/features/pubsub/index.ts';
@@ -31,6 +32,14 @@ export function watchWarnings(state: RunState): void {
         `no fault explains that node ${id} logs ${event} ${JSON.stringify(fields)}`,
       );
   };
+}
+
+/** A node keeps a long answer until it lapses, if the message that names or closes it was lost between nodes. */
+export function awaitLostAnswers(state: RunState): void {
+  if ([...state.pastFaults].every((fault) => fault === CLIENT_LINK)) return;
+  state.runUntil(ANSWER_LAPSE_MS, () =>
+    state.world.inService().every(({ node }) => !node?.internals.pieces.answers.size),
+  );
 }
 
 export function leftoverOf({ world, hasTrueClocks, pastFaults }: RunState): Failure | null {

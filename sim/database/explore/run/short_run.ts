@@ -18,7 +18,7 @@ import type { RunResult } from '../../world/result.ts';
 import { type Scenario, scenarioWithoutEvents } from '../../world/scenario.ts';
 import { ShardSafety } from '../../world/shards/shard_checks.ts';
 import { World } from '../../world/world.ts';
-import { leftoverOf, vectorHolderOf } from '../checks/at_rest.ts';
+import { awaitLostAnswers, leftoverOf, vectorHolderOf } from '../checks/at_rest.ts';
 import { ClusterTime } from '../checks/cluster_time.ts';
 import { KeyEvents } from '../checks/key_events.ts';
 import { checkMajorityServes } from '../checks/majority.ts';
@@ -186,6 +186,7 @@ class ShortRun {
       () => this.harness.proxy?.finish(),
       ...(hasSetting(setup, 'blackout') ? blackout : []),
       () => this.#control.awaitRest(),
+      () => awaitLostAnswers(this.#state),
       () => this.#state.settle(RECOVERY_MS, () => leftoverOf(this.#state)),
       () => checkRecords(world),
       () => this.#freeVectors(),

@@ -18,9 +18,10 @@ export const TRACKING: Topic = {
       t.line.cache = null;
     }),
     talk('CLIENT CACHING (YES|NO)', (t) => {
-      t.line.isOpted = t.expect(
-        t.line.cache?.tracking.mode === (t.args.has('YES') ? 'optin' : 'optout') ? 'OK' : ANY_ERROR,
-      );
+      const { cache, isOpted } = t.line;
+      const fits = cache?.tracking.mode === (t.args.has('YES') ? 'optin' : 'optout');
+      // As in Redis, a refused one leaves the one before it in force.
+      t.line.isOpted = t.expect(fits ? 'OK' : ANY_ERROR) || isOpted;
     }),
     talk('CLIENT GETREDIR', (t) => t.expect(t.line.cache?.tracking.redirect ?? -1)),
     talk('CLIENT TRACKINGINFO', (t) => {
