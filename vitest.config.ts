@@ -11,6 +11,11 @@ const ISOLATED = 'test/**/*.isolated.test.ts';
 /** Their nodes keep two cores busy and must meet default timeouts, so they run last, one at a time. */
 const ALONE = 'test/**/*.alone.test.ts';
 
+/** Simulated nodes allocate many buffers, and by default V8 collects its whole heap after every 64 MiB of them. */
+const RARE_COLLECTIONS = process.version.startsWith('v24.')
+  ? ['--external-memory-accounted-in-global-limit', '--initial-old-space-size=1024', '--no-flush-bytecode']
+  : [];
+
 /** A long file that starts last would leave the other core idle. Isolated files go first, since each ends a shared process. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -31,7 +36,13 @@ export default defineConfig({
       {
         ...compiled,
         // Files share their processes, because V8 takes many seconds to optimise a simulated cluster.
-        test: { name: 'shared', include: ['test/**/*.test.ts'], exclude: [ISOLATED, ALONE], isolate: false },
+        test: {
+          name: 'shared',
+          include: ['test/**/*.test.ts'],
+          exclude: [ISOLATED, ALONE],
+          isolate: false,
+          execArgv: RARE_COLLECTIONS,
+        },
       },
       { extends: true, test: { name: 'isolated', include: [ISOLATED] } },
       { ...compiled, test: { name: 'alone', include: [ALONE], fileParallelism: false } },

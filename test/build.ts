@@ -17,7 +17,10 @@ const staged = join(dirname(PACKAGE), 'staged');
 for (const folder of [join(ROOT, 'dist'), dirname(PACKAGE)]) rmSync(folder, { recursive: true, force: true });
 
 // The step 'types' checks the same files.
-execSync(JSON.parse(manifest).scripts.build.replace('tsc ', 'tsc --noCheck '), { cwd: ROOT, env });
+execSync(JSON.parse(manifest).scripts.build.replace('tsc ', 'tsc --noCheck --checkers 1 '), {
+  cwd: ROOT,
+  env,
+});
 
 // In the checkout, `npm pack` would rewrite package.json for a while.
 for (const name of ['dist', 'docs', 'LICENSE', 'README.md'])

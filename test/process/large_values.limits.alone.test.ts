@@ -17,7 +17,7 @@ beforeAll(async () => {
 afterAll(() => cluster.stop());
 
 it.each([
-  'the leader',
+  ...(IS_LONG ? ['the leader'] : []),
   'followers',
 ])('values of 16 MiB through %s cause no election and no lost connection', async (way) => {
   await inOneTerm(cluster, async (leader) => {

@@ -1,6 +1,12 @@
 /** Budgets for the counts of `npm run bench -- counts`. Lower a budget when a change lowers its count. */
 import { expect, it } from 'vitest';
-import { CAN_COUNT, COUNT_TITLES, type Counts, countOperations } from './operation_counts.ts';
+import {
+  CAN_COUNT,
+  COUNT_TITLES,
+  type CountedRow,
+  type Counts,
+  countOperations,
+} from './operation_counts.ts';
 
 /**
  * For the leader and a follower, in the order of `COUNT_TITLES`. Hand-offs and copies repeat, and their budgets lie 3 % above the
@@ -37,13 +43,17 @@ if (!process.version.startsWith('v20.'))
     for (const role of ['leader', 'follower'] as const)
       BUDGETS[name][role][Object.keys(COUNT_TITLES).indexOf('allocatedBytes')] = budgets[role];
 
+function excessesOf(row: CountedRow): string[] {
+  return (['leader', 'follower'] as const).flatMap((role) =>
+    Object.entries(COUNT_TITLES).flatMap(([name, title], at) => {
+      const [count, budget] = [row[role][name as keyof Counts], BUDGETS[row.name][role][at]];
+      return count <= budget ? [] : `${row.name}: ${count} ${title} of the ${role}, over ${budget}`;
+    }),
+  );
+}
+
 it.skipIf(!CAN_COUNT)('keeps each operation within its budgets', async () => {
-  const rows = await countOperations();
+  const rows = await countOperations((row) => excessesOf(row).length === 0);
   expect(rows.map(({ name }) => name)).toEqual(Object.keys(BUDGETS));
-  for (const row of rows)
-    for (const role of ['leader', 'follower'] as const)
-      for (const [at, [count, title]] of Object.entries(COUNT_TITLES).entries())
-        expect
-          .soft(row[role][count as keyof Counts], `${row.name}: ${title} of the ${role}`)
-          .toBeLessThanOrEqual(BUDGETS[row.name][role][at]);
+  expect(rows.flatMap(excessesOf)).toEqual([]);
 });

@@ -48,8 +48,17 @@ const COUNTED_WORKLOADS: readonly CountedWorkload[] = [
   { name: 'SET of 1 MiB', script: LARGE.sets(), exchanges: 32 },
 ];
 
-/** Returns the counts per operation of each workload, at the leader and at the busier follower. */
-export async function countOperations(): Promise<{ name: string; leader: Counts; follower: Counts }[]> {
+export interface CountedRow {
+  readonly name: string;
+  readonly leader: Counts;
+  readonly follower: Counts;
+}
+
+/**
+ * Returns the counts per operation of each workload, at the leader and at the busier follower.
+ * @param isLowEnough Saves the further passes, which could only lower the counts.
+ */
+export async function countOperations(isLowEnough = (_row: CountedRow) => false): Promise<CountedRow[]> {
   // Timers and the scrubber work by the clock, not by the operation.
   const flags = ['--heartbeat-ms', '250', '--election-timeout-ms', '4000', '--scrub-bytes-per-second', '0'];
   const cluster = await ProcessCluster.prepare(flags);
@@ -66,17 +75,20 @@ export async function countOperations(): Promise<{ name: string; leader: Counts;
         withLoad([leader], 1, (load) => load.run((step) => (step < count ? script(step) : null)));
       await run(exchanges);
       const passes: Counts[][] = [];
-      while (passes.length < PASSES) {
+      const lowest = (): CountedRow => {
+        const [first, ...others] = ports.map((_port, at) =>
+          passes.map((counts) => counts[at]).reduce((a, b) => combine(a, b, Math.min)),
+        );
+        return { name, leader: first, follower: combine(others[0], others[1], Math.max) };
+      };
+      do {
         const before = await totals();
         const { operations } = await run(exchanges / 2);
         passes.push(
           (await totals()).map((after, at) => combine(after, before[at], (a, b) => (a - b) / operations)),
         );
-      }
-      const [first, ...others] = ports.map((_port, at) =>
-        passes.map((counts) => counts[at]).reduce((a, b) => combine(a, b, Math.min)),
-      );
-      rows.push({ name, leader: first, follower: combine(others[0], others[1], Math.max) });
+      } while (passes.length < PASSES && !isLowEnough(lowest()));
+      rows.push(lowest());
     }
     return rows;
   } finally {

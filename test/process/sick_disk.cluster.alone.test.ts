@@ -146,8 +146,9 @@ describe.runIf(canPreload)('a hung or slow disk', () => {
   });
 
   it.each([
-    ['syncs take 400 ms', 'sync', '', 400],
-    ...(IS_LONG ? [['flushes hang', 'sync', '/table-', HANGS] as const] : []),
+    ...(IS_LONG
+      ? [['syncs take 400 ms', 'sync', '', 400] as const, ['flushes hang', 'sync', '/table-', HANGS] as const]
+      : []),
     ['writes block the process for 170 ms', 'write', '', 170],
   ] as const)('makes the leader transfer leadership when its %s', async (_what, call, part, ms) => {
     await start(3, ['--memtable-bytes', '64KiB']);

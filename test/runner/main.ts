@@ -108,7 +108,8 @@ function wholePlan(): Step[] {
   const first = [
     steps.together(
       steps.program('lint', ['node_modules/@biomejs/biome/bin/biome', 'check', '.']),
-      steps.program('types', ['node_modules/typescript/bin/tsc', '--noEmit']),
+      // Each further checker repeats much of the work, and lint has the other core.
+      steps.program('types', ['node_modules/typescript/bin/tsc', '--noEmit', '--checkers', '1']),
     ),
     steps.tests('quick tests', quick, REPORT),
   ];
