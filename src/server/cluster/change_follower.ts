@@ -36,6 +36,7 @@ export interface FollowerOptions {
 
 type Done = (failure: Result | null) => void;
 
+export const FELL_BEHIND = 'this node has fallen behind the changes';
 const PAGE_CHANGES = size('followed-page-changes', 1000, 3);
 /** Each read asks all shards, so the pause between two grows with their number. */
 const PAUSE_MS = { least: 10, perShard: 2, most: 250 };
@@ -128,7 +129,7 @@ export class ChangeFollower {
   /** @param earlierCallers How many were catching up when the read began. */
   #onPage(result: Result, earlierCallers: number): void {
     if (isFeedExpired(result)) {
-      if (this.#options.onUnknownChanges === undefined) this.#fail('this node has fallen behind the changes');
+      if (this.#options.onUnknownChanges === undefined) this.#fail(FELL_BEHIND);
       else [this.#place, this.#progress] = [NOW, -1];
       return;
     }

@@ -1,6 +1,7 @@
 /** A healed cluster whose clients have left holds nothing for them, and reports no problem. Without a fault it never warns of one. */
 
 import { ANSWER_LAPSE_MS } from '../../../../src/replica/open_answers.ts';
+import { FELL_BEHIND } from '../../../../src/server/cluster/change_follower.ts';
 import { BLOCKING } from '../../../../src/server/features/blocking/index.ts';
 import { MONITOR } from '../../../../src/server/features/monitor/index.ts';
 import { PUBSUB } from '../../../../src/server/features/pubsub/index.ts';
@@ -26,6 +27,9 @@ const CAUSED_BY_CLIENTS = /^(access-denied|http-refused|login-|vector-value-skip
 export function watchWarnings(state: RunState): void {
   const { hooks } = state.world.lifecycle;
   hooks.onWarning = ({ id }, event, fields) => {
+    // A replica that has just arrived lacks the changes before its raft snapshot.
+    if (state.isRearranged && event === 'subscribers-closed' && fields.why === FELL_BEHIND)
+      state.onFault(CLIENT_LINK, [], 'reset');
     if (!state.isDisturbed && !CAUSED_BY_CLIENTS.test(event) && fields.why !== WORKER_FAILURE)
       state.world.fail(
         'warning',
