@@ -48,6 +48,13 @@ export interface DeadBytes {
   readonly spots: readonly DeadSpot[];
 }
 
+interface Finding {
+  /** What to compact, if the record is dead. */
+  readonly spots: readonly DeadSpot[];
+  /** The fraction of the table at which the record ends. */
+  readonly end: number;
+}
+
 /** Yields after each sample. The tables must stay open until it ends. */
 export function* surveyDeadBytes(state: SurveyedState): Generator<void, DeadBytes> {
   const stride = Math.max(SAMPLE_BYTES_MIN, state.version.sizeBytes / SAMPLES);
@@ -56,10 +63,13 @@ export function* surveyDeadBytes(state: SurveyedState): Generator<void, DeadByte
   let [sample, start, bytes] = [0, 0, 0];
   for (const [run, { tables }] of state.version.allRuns.entries()) {
     for (const table of tables) {
+      let last: Finding = { spots: [], end: 0 };
       for (; positionOf(sample) < start + table.sizeBytes; sample++) {
-        const found = deadSpotsAt(state, run, table, (positionOf(sample) - start) / table.sizeBytes);
-        if (found.length > 0) bytes += stride;
-        for (const spot of found) spots.set(spot.table, spot);
+        const fraction = (positionOf(sample) - start) / table.sizeBytes;
+        // In a small store, hundreds of samples may fall into one long record.
+        if (fraction >= last.end) last = findingAt(state, run, table, fraction);
+        if (last.spots.length > 0) bytes += stride;
+        for (const spot of last.spots) spots.set(spot.table, spot);
         yield;
       }
       start += table.sizeBytes;
@@ -69,24 +79,32 @@ export function* surveyDeadBytes(state: SurveyedState): Generator<void, DeadByte
   return { bytes, spots: [...spots.values()].sort((a, b) => rank(a) - rank(b)) };
 }
 
-/** Returns what to compact if the record at this fraction of the table is dead. Unreadable records count as live. */
-function deadSpotsAt(state: SurveyedState, run: number, table: Table, fraction: number): DeadSpot[] {
-  if (table.damage !== null || table.reader.blocks === 0) return [];
+/** Examines the record at this fraction of the table. Unreadable records count as live. */
+function findingAt(state: SurveyedState, run: number, table: Table, fraction: number): Finding {
+  if (table.damage !== null || table.reader.blocks === 0) return { spots: [], end: 0 };
   const { reader } = table;
   const offset = fraction * reader.dataBytes;
   const block = reader.blockAt(offset);
+  const [start, bytes] = [reader.startOf(block), reader.bytesOf(block)];
+  const finding = (spots: DeadSpot[], end = 1): Finding => ({
+    spots,
+    end: (start + end * bytes) / reader.dataBytes,
+  });
   try {
-    if (reader.properties.valueId > 0) return deadValueSpots(state, table, block);
-    if (reader.bytesOf(block) >= LARGE_BLOCK_BYTES && !mayHoldDeadValues(reader, state)) {
+    if (reader.properties.valueId > 0) return finding(deadValueSpots(state, table, block));
+    if (bytes >= LARGE_BLOCK_BYTES && !mayHoldDeadValues(reader, state)) {
       const key = reader.keysOf(block).to;
-      return isShadowed(state, run, key) ? [{ table, key }] : [];
+      return finding(isShadowed(state, run, key) ? [{ table, key }] : []);
     }
-    const record = recordAt(reader, block, (offset - reader.startOf(block)) / reader.bytesOf(block));
+    const { end, ...record } = recordAt(reader, block, (offset - start) / bytes);
     const { key } = record;
-    return isShadowed(state, run, key) || isDeadInTable(state, reader, record) ? [{ table, key }] : [];
+    return finding(
+      isShadowed(state, run, key) || isDeadInTable(state, reader, record) ? [{ table, key }] : [],
+      end,
+    );
   } catch (error) {
     // Ignore damage here. Reads and the scrubber report it.
-    if (error instanceof CorruptionError || error instanceof DiskError) return [];
+    if (error instanceof CorruptionError || error instanceof DiskError) return finding([]);
     throw error;
   }
 }
@@ -119,17 +137,18 @@ interface Sample {
   readonly value: Uint8Array;
 }
 
-/** Returns the record that lies `fraction` (0 to 1) of the way through the block's records. */
-function recordAt(reader: TableReader, block: number, fraction: number): Sample {
+/** Returns the record that lies `fraction` (0 to 1) of the way through the block's records, and the fraction at its end. */
+function recordAt(reader: TableReader, block: number, fraction: number): Sample & { readonly end: number } {
   const records = reader.copyBlock(block, 'none', null);
   const starts: number[] = [];
   for (records.seekToFirst(); records.isValid; records.next()) starts.push(records.offset);
   // Past the last record, the offset is where the records end.
   const offset = fraction * records.offset;
   const start = starts.findLast((at) => at <= offset) ?? 0;
+  const end = (starts.find((at) => at > offset) ?? records.offset) / records.offset;
   for (records.seekToFirst(); records.offset < start; ) records.next();
   const { key, sequence, kind, value } = records;
-  return { key: key.slice(), sequence, kind, value };
+  return { key: key.slice(), sequence, kind, value, end };
 }
 
 /** Whether a memtable or a newer run has a version or a deletion of the key that every reader sees. */
