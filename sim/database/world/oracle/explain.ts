@@ -20,6 +20,8 @@ import { liveIn, shardAt, slotOfKey, type Timeline, timeIn } from './timeline.ts
 
 /** A read of several shards is left unchecked if their states can be combined in more ways than this. */
 const COMBINATIONS_MAX = 2000;
+/** The revision of what a script has written before it failed. It is above all others. */
+const UNLOGGED = Number.MAX_SAFE_INTEGER;
 
 export type Explanation =
   | { readonly position: number }
@@ -84,7 +86,7 @@ function* placementsOf(call: Call, timeline: Timeline, floor: number): Iterable<
         Math.max(timeIn(state, key), shardAt(times, slotOfKey(key)).nowMs);
       // A key may be shown as expired only once an entry has that time. Otherwise it could come back.
       const expiredThroughMs = (key: string): number => Math.min(nowMs(key), timeIn(latest, key));
-      yield { position, moment: { ...TIMELESS, nowMs, expiredThroughMs, shard } };
+      yield { position, moment: { ...TIMELESS, nowMs, expiredThroughMs, shard, revision: () => UNLOGGED } };
     }
   }
 }
