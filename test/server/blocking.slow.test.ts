@@ -166,6 +166,25 @@ describe('a blocked client', () => {
     expect(entries()).toEqual(before);
   });
 
+  it('makes no transaction of its own across shards when many time out while a job arrives', () => {
+    for (let earlyMs = 0; earlyMs < 60; earlyMs += 5) {
+      const rig = new ShardRig(1);
+      rig.operate('SHARD SPLIT INTO 4');
+      const [producer, ...waiters] = Array.from({ length: 51 }, () => rig.client());
+      const groups = [...(rig.machine(1).node?.groups.values() ?? [])];
+      const entries = () => groups.reduce((sum, { log }) => sum + log.lastIndex, 0);
+      rig.run(1000);
+      rig.machine(1).disk.setSlowness(20);
+      for (const waiter of waiters) waiter.send('BRPOP a b c d 1');
+      rig.run(1050 - earlyMs);
+      const before = entries();
+      producer.send('LPUSH d job');
+      const replies = waiters.map((waiter) => waiter.next());
+      expect(replies.filter((reply) => reply !== null).length).toBeLessThanOrEqual(1);
+      expect(entries() - before, `${earlyMs} ms early`).toBeLessThan(waiters.length);
+    }
+  });
+
   it('writes nothing while it waits for streams in two shards', () => {
     const rig = new ShardRig(3);
     rig.operate('SHARD SPLIT INTO 2');

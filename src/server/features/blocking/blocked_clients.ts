@@ -21,11 +21,12 @@ import { isEmptyAnswer } from '../../../kv/transactions/readiness.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { type Done, type Requester, STOPPING } from '../../cluster/routing/router_job.ts';
-import { awaitedKeys, waitsWhileMissing } from '../../cluster/shards/key_effects.ts';
+import { awaitedKeys } from '../../cluster/shards/key_effects.ts';
 import { reportsRevision } from '../../connection/command_class.ts';
 import { KeyChecks } from './key_checks.ts';
 import { KeyLocator, type KeyLocatorOptions } from './key_locator.ts';
 import { type KeyWatches, watchName } from './key_watches.ts';
+import { MissingKeys, mayEndByRead } from './missing_keys.ts';
 import { readinessOf } from './readiness_check.ts';
 import { Tickets } from './tickets.ts';
 import type { BlockedClient, KeyQueue, Waiter } from './waiter.ts';
@@ -37,12 +38,17 @@ const UNCONFIRMED_MS_MAX = 10_000;
 /** Waiters with about this many keys are confirmed in each `CONFIRM_STEP_MS`. */
 const CONFIRMED_KEYS = 1024;
 const CONFIRM_STEP_MS = 100;
+const ROUNDED_WAIT_MS_MIN = 1000;
+const TIMEOUT_STEP_MS = 50;
 const TIMED_OUT: Result = { type: 'nothing' };
 const NO_REVISION = errorResult('invalid', 'a command that waits cannot answer a revision: leave out REV');
 const TOO_MANY_KEYS = errorResult(
   'invalid',
   `a command waits for at most ${BLOCKED_KEYS_MAX} keys (max blocked keys)`,
 );
+
+/** Who waits for the one read of each shard or group. */
+type SharedReads = Map<object, ((result: Result) => void)[]>;
 
 export interface BlockedClientsOptions extends KeyLocatorOptions {
   readonly random: Random;
@@ -58,6 +64,7 @@ export class BlockedClients {
   readonly #locator: KeyLocator;
   readonly #checks: KeyChecks;
   readonly #tickets: Tickets;
+  readonly #missing: MissingKeys;
   #confirmTimer: Timer | null = null;
   readonly #confirming = new Set<Waiter>();
 
@@ -65,6 +72,12 @@ export class BlockedClients {
     const { clock, watches } = options;
     this.#options = options;
     this.#locator = new KeyLocator(options);
+    this.#missing = new MissingKeys({
+      locator: this.#locator,
+      isSleeping: (waiter) => this.#isSleeping(waiter),
+      attempt: (waiter, done) => this.#attempt(waiter, 'other', done),
+      end: (waiter, failure) => this.#finish(waiter, failure ?? waiter.from.refusal() ?? TIMED_OUT),
+    });
     this.#checks = new KeyChecks(clock, this.#locator, (waiter) => this.#attempt(waiter));
     this.#tickets = new Tickets({
       clock,
@@ -107,7 +120,9 @@ export class BlockedClients {
       wasEmpty: false,
       ending: null,
       isGone: false,
-      timer: Number.isFinite(waitMs) ? clock.after(waitMs, () => this.#onTimeout(waiter)) : null,
+      timer: Number.isFinite(waitMs)
+        ? clock.after(roundedWaitMs(waitMs, clock.monotonicMs()), () => this.#onTimeout(waiter))
+        : null,
       confirmedAtMs: clock.monotonicMs(),
       checkedIn: '',
     };
@@ -201,42 +216,16 @@ export class BlockedClients {
     if (waiter.isAttempting) return;
     // This node's replica may be behind, so its word alone does not justify a null.
     if (waiter.wasEmpty) this.#finish(waiter, TIMED_OUT);
-    // A repeated call may have its answer in a lane, which only an attempt finds.
-    else if (waiter.from.wrap === undefined && waitsWhileMissing(waiter.request)) this.#endIfMissing(waiter);
+    else if (mayEndByRead(waiter)) this.#missing.onTimeout(waiter);
     else this.#attempt(waiter);
   }
 
-  /** A read shows as well as an attempt that there is nothing, and costs no log entry and no transaction across shards. */
-  #endIfMissing(waiter: Waiter): void {
-    const { from, queues } = waiter;
-    const requester: Requester = {
-      waitingSinceMs: this.#options.clock.monotonicMs(),
-      get hasGivenUp() {
-        return waiter.isGone;
-      },
-    };
-    const end = (answer: Result | null): void => {
-      this.#setAttempting(waiter, -1);
-      if (answer === null && !waiter.isGone) this.#attempt(waiter);
-      else this.#finish(waiter, answer ?? waiter.ending ?? TIMED_OUT);
-    };
-    const onResults: Done = ([result]) => {
-      if (result.type === 'error') end(result);
-      else if (countOf(result) === 0) end(from.refusal() ?? waiter.ending ?? TIMED_OUT);
-      // The attempt must not re-enter the router.
-      else this.#locator.later(() => end(null));
-    };
-    // A client has one request in flight, so a call must not start an attempt meanwhile.
-    this.#setAttempting(waiter, 1);
-    const keys = queues.map(({ key }) => key);
-    from.client.route([{ type: 'exists', bucket: queues[0].bucket, keys }], onResults, requester);
-  }
-
-  #attempt(waiter: Waiter, cause: 'called' | 'other' = 'other'): void {
+  #attempt(waiter: Waiter, cause: 'called' | 'other' = 'other', done?: (result: Result) => void): void {
     const { from, request } = waiter;
     const refusal = from.refusal();
     if (refusal !== null) {
       this.#finish(waiter, refusal);
+      done?.(refusal);
       return;
     }
     this.#setAttempting(waiter, 1);
@@ -256,6 +245,7 @@ export class BlockedClients {
         if (from.wrap !== undefined) waiter.ending ??= TIMED_OUT;
       }
       this.#onAttempted(waiter, result, startedAtMs);
+      done?.(result);
     };
     const anchor = operationOf(request).anchor(request);
     if (anchor === null) from.client.route([from.wrap?.(request) ?? request], onResults, requester);
@@ -321,11 +311,12 @@ export class BlockedClients {
     this.#watchRemotely(due.filter(({ isInLine }) => !isInLine));
     this.#tickets.followLeaders(this.#linedQueues.values());
     for (const waiter of due) if (waiter.isInLine) this.#tickets.join(waiter);
-    for (const waiter of due) this.#confirmOne(waiter, nowMs);
+    const shared: SharedReads = new Map();
+    for (const waiter of due) this.#confirmOne(waiter, nowMs, shared);
     this.#confirmTimer = this.#waiters.size === 0 ? null : clock.after(CONFIRM_STEP_MS, this.#confirm);
   };
 
-  #confirmOne(waiter: Waiter, nowMs: number): void {
+  #confirmOne(waiter: Waiter, nowMs: number, shared: SharedReads): void {
     const { group } = waiter.from.client;
     const oneForEachShard = new Map(
       waiter.queues.map((queue) => [this.#locator.shardOf(group, queue.key), queue]),
@@ -335,16 +326,24 @@ export class BlockedClients {
     // It moves to the end, so that all get their turn if there are many.
     this.#waiters.delete(waiter.from.client);
     this.#waiters.set(waiter.from.client, waiter);
-    for (const queue of oneForEachShard.values()) {
+    const onResult = (result: Result): void => {
+      const [flag] = itemsOf(result);
+      if (result.type === 'error') failure = result;
+      if (flag?.type === 'flag' && flag.value) this.#onReady(waiter);
+      if (--left > 0) return;
+      this.#confirming.delete(waiter);
+      if (failure === null) waiter.confirmedAtMs = nowMs;
+      else if (nowMs > waiter.confirmedAtMs + UNCONFIRMED_MS_MAX && this.#isSleeping(waiter))
+        this.#finish(waiter, failure);
+    };
+    // A leader calls those in line itself. They need to know only that it can be reached.
+    const mayShare = waiter.isInLine && mayUse(this.#options.shards.peers, PeerRevision.WaitingLines);
+    for (const [shard, queue] of oneForEachShard) {
+      const readers = (mayShare && shared.get(shard ?? group)) || [];
+      if (readers.push(onResult) > 1) continue;
+      if (mayShare) shared.set(shard ?? group, readers);
       this.#locator.route(group, readinessOf(queue, [waiter]), (result) => {
-        const [flag] = itemsOf(result);
-        if (result.type === 'error') failure = result;
-        if (flag?.type === 'flag' && flag.value) this.#onReady(waiter);
-        if (--left > 0) return;
-        this.#confirming.delete(waiter);
-        if (failure === null) waiter.confirmedAtMs = nowMs;
-        else if (nowMs > waiter.confirmedAtMs + UNCONFIRMED_MS_MAX && this.#isSleeping(waiter))
-          this.#finish(waiter, failure);
+        for (const reader of readers) reader(result);
       });
     }
   }
@@ -370,4 +369,11 @@ export class BlockedClients {
   #isSleeping(waiter: Waiter): boolean {
     return !waiter.isAttempting && this.#waiters.get(waiter.from.client) === waiter;
   }
+}
+
+/** Long waits end together at the next step, which wakes the node less often. Redis' end up to 100 ms late. */
+function roundedWaitMs(waitMs: number, nowMs: number): number {
+  return waitMs < ROUNDED_WAIT_MS_MIN
+    ? waitMs
+    : TIMEOUT_STEP_MS * Math.ceil((nowMs + waitMs) / TIMEOUT_STEP_MS) - nowMs;
 }

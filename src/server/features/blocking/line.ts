@@ -9,6 +9,7 @@ export interface Place {
   readonly node: NodeId;
   readonly ticket: number;
   readonly request: Point;
+  readonly requestBytes: number;
   /** When it began to wait, on this node's monotonic clock. */
   readonly sinceMs: number;
   readonly lines: Line[];

@@ -31,7 +31,7 @@ export interface Waiter {
   /** Its queues, in the order of its keys. */
   readonly queues: KeyQueue[];
   isAttempting: boolean;
-  /** An attempt has found nothing, so the command may answer null. */
+  /** An attempt or a read has found nothing, so the command may answer null. */
   wasEmpty: boolean;
   /** Once set, this is the answer unless the attempt in flight gets a better one. */
   ending: Result | null;

@@ -15,12 +15,12 @@ import { keysOf } from '../../../kv/operations/operation.ts';
 import { nameOf } from '../../../kv/records/key_name.ts';
 import { lentStoreKey } from '../../../kv/records/key_space.ts';
 import { itemsOf } from '../../../kv/requests/division.ts';
-import { bytesOfFields, type OfKey } from '../../../kv/requests/request.ts';
+import { bytesOfFields, type OfKey, type PointRead } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Index, Term } from '../../../log/entry.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
-import { awaitedKeys } from '../../cluster/shards/key_effects.ts';
+import { awaitedKeys, waitsWhileMissing } from '../../cluster/shards/key_effects.ts';
 import { Line, type Place } from './line.ts';
 import type { LineMessage } from './line_messages.ts';
 import { CHECKED_BYTES, CHECKED_WAITERS, readinessOf, TURN_MS } from './readiness_check.ts';
@@ -150,6 +150,7 @@ export class WaitingLines {
       node,
       ticket,
       request,
+      requestBytes: bytesOfFields(request),
       sinceMs: clock.monotonicMs() - ageMs,
       lines: [],
       lapsesAtMs: 0,
@@ -189,7 +190,12 @@ export class WaitingLines {
     const [first] = place.lines;
     this.#joined.delete(place);
     if (first === undefined) return;
-    const result = replica.servesReads ? stateMachine.readAt(readinessOf(first, [place]), 0) : null;
+    const tryOut = (read: PointRead) => (replica.servesReads ? stateMachine.readAt(read, 0) : null);
+    if (waitsWhileMissing(place.request)) {
+      const found = tryOut({ type: 'exists', bucket: first.bucket, keys: place.lines.map(({ key }) => key) });
+      if (found?.type === 'count' && found.count === 0) return;
+    }
+    const result = tryOut(readinessOf(first, [place]));
     const [flag] = result === null ? [] : itemsOf(result);
     if (flag?.type !== 'flag' || flag.value) for (const line of place.lines) this.#markStale(line);
   }
@@ -270,12 +276,12 @@ export class WaitingLines {
       ({ attemptIndex }) => attemptIndex === null || attemptIndex > stateMachine.appliedIndex,
     );
     const ahead = tried.length;
-    let bytes = tried.reduce((sum, { request }) => sum + bytesOfFields(request), 0);
+    let bytes = tried.reduce((sum, { requestBytes }) => sum + requestBytes, 0);
     while (check.next < places.length && tried.length < CHECKED_WAITERS.value && bytes <= CHECKED_BYTES) {
       const place = places[check.next++];
       if (!this.#isCallable(place)) continue;
       tried.push(place);
-      bytes += bytesOfFields(place.request);
+      bytes += place.requestBytes;
     }
     if (tried.length === ahead) {
       // If the called waiters fill a page, the rest of the line stays reserved until one of them leaves.
