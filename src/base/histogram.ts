@@ -26,6 +26,13 @@ export class Histogram {
     this.sumMs += ms * times;
   }
 
+  /** Adds the samples of another. */
+  include(other: Histogram): void {
+    for (let at = 0; at < this.#buckets.length; at++) this.#buckets[at] += other.#buckets[at];
+    this.count += other.count;
+    this.sumMs += other.sumMs;
+  }
+
   /** The number of samples at or below each bound, followed by the total. */
   cumulative(): number[] {
     let count = 0;

@@ -208,16 +208,17 @@ async function openAdminPort(
   return admin;
 }
 
+const MACHINE = { machineBytes: totalmem(), os: `${type()} ${release()} ${machine()}` };
+
 const processUsage: Required<NodeOptions>['processUsage'] = () => {
-  const { user, system } = process.cpuUsage();
+  const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage();
   return {
     id: process.pid,
     memoryBytes: residentBytes(),
-    peakBytes: 1024 * process.resourceUsage().maxRSS,
-    machineBytes: totalmem(),
-    os: `${type()} ${release()} ${machine()}`,
-    userSeconds: user / 1e6,
-    systemSeconds: system / 1e6,
+    peakBytes: 1024 * maxRSS,
+    ...MACHINE,
+    userSeconds: userCPUTime / 1e6,
+    systemSeconds: systemCPUTime / 1e6,
   };
 };
 

@@ -2,10 +2,11 @@
 
 export type Fields = Readonly<Record<string, string | number>>;
 
-export function formatFields(fields: Fields): string {
-  return Object.entries(fields)
-    .map(([name, value]) => `${name}:${value}\r\n`)
-    .join('');
+/** Leaves out the fields that are null. */
+export function formatFields(fields: Readonly<Record<string, string | number | null>>): string {
+  let text = '';
+  for (const name in fields) if (fields[name] !== null) text += `${name}:${fields[name]}\r\n`;
+  return text;
 }
 
 /** Forty hexadecimal digits, as Redis' ids have. */

@@ -1,6 +1,6 @@
 /** The INFO command: this node's own fields, then sections with Redis' field names for Redis tools. */
 
-import { BOUNDS_MS } from '../../../base/histogram.ts';
+import { BOUNDS_MS, Histogram } from '../../../base/histogram.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { databaseOfBucket } from '../../../protocol/databases.ts';
 import { REDIS_VERSION } from '../../../protocol/redis_version.ts';
@@ -10,7 +10,7 @@ import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import { hostedGroups } from '../../cluster/placement/shard_status.ts';
 import type { CommandStatistics } from '../../connection/command_statistics.ts';
 import { ROLE } from '../../connection/hello.ts';
-import type { Handler, Sections, Services } from '../feature.ts';
+import type { Handler, Services } from '../feature.ts';
 import { type Fields, formatFields, hexId } from '../fields.ts';
 import type { KeyCounts } from './key_counts.ts';
 import type { RateMeter } from './rate_meter.ts';
@@ -36,46 +36,47 @@ export const info: Handler<InfoParts> = (args, client, parts) => {
     client.isRelaying ||
     (!client.hasAskedInfo && parts.redisClientTests.some((test) => test(client)));
   client.hasAskedInfo = true;
-  const [own, redis] = [
-    parts.status(),
-    withFeatures(redisSections(client, parts), parts.reports.info(client)),
-  ];
   // Our section and the Replication section both define `role`. A reply contains only one of the two.
   const hasRedisRole = !asked.has('envelopedb') && (isAll ? isRedisClient : asked.has('replication'));
-  if (hasRedisRole) redis.Replication = { role: ROLE, ...redis.Replication };
-  const { role, ...withoutRole } = own;
-  const all = [
-    ['EnvelopeDB', hasRedisRole ? { ...withoutRole, raft_role: role } : own] as const,
-    ...Object.entries(redis).filter(([name]) => isAll || asked.has(name.toLowerCase())),
-  ];
-  if (parts.limits.answers === 'redis' && !isAll && !asked.has('envelopedb')) all.shift();
-  // Some clients take the first field of this reply for the role.
-  else if (hasRedisRole) all.push(...all.splice(0, 1));
+  const sections = redisSections(client, parts, (name) => isAll || asked.has(name.toLowerCase()));
+  if (hasRedisRole) sections.set('Replication', { role: ROLE, ...sections.get('Replication') });
+  const all: [string, Layout][] = [...sections];
+  if (parts.limits.answers !== 'redis' || isAll || asked.has('envelopedb')) {
+    const own = parts.status();
+    // Some clients take the first field of this reply for the role.
+    if (hasRedisRole) all.push(['EnvelopeDB', { ...own, role: null, raft_role: own.role }]);
+    else all.unshift(['EnvelopeDB', own]);
+  }
   const texts = all.map(([name, fields]) => `# ${name}\r\n${formatFields(fields)}`);
   return { type: 'verbatim', text: texts.join('\r\n') };
 };
 
 /** Null keeps a place for a feature's field. Other fields of features follow, and so do new sections. */
-type Layout = Record<string, Record<string, string | number | null>>;
+type Layout = Readonly<Record<string, string | number | null>>;
 
-function withFeatures(layout: Layout, added: readonly Sections[]): Record<string, Fields> {
-  for (const [name, fields] of added.flatMap((sections) => Object.entries(sections)))
-    layout[name] = { ...layout[name], ...fields };
-  const filled = (fields: Layout[string]): Fields =>
-    Object.fromEntries(
-      Object.entries(fields).flatMap(([name, value]) => (value === null ? [] : [[name, value]])),
-    );
-  return Object.fromEntries(Object.entries(layout).map(([name, fields]) => [name, filled(fields)]));
+function redisSections(
+  client: ClientState,
+  parts: InfoParts,
+  isAsked: (name: string) => boolean,
+): Map<string, Layout> {
+  const sections = new Map<string, Layout>();
+  for (const [name, fieldsOf] of Object.entries(layoutsOf(client, parts)))
+    if (isAsked(name)) sections.set(name, fieldsOf());
+  for (const added of parts.reports.info(client))
+    for (const name in added)
+      if (isAsked(name)) sections.set(name, { ...sections.get(name), ...added[name] });
+  return sections;
 }
 
-function redisSections(client: ClientState, parts: InfoParts): Layout {
+function layoutsOf(client: ClientState, parts: InfoParts): Record<string, () => Layout> {
   const { options, shards, clients } = parts;
   const { counts, statistics } = clients;
   const seconds = Math.floor((parts.clock.monotonicMs() - parts.startedAtMs) / 1000);
   const counted = countedGroups(client, parts);
   const usage = options.processUsage?.();
+  const peakBytes = Math.max(usage?.peakBytes ?? 0, usage?.memoryBytes ?? 0);
   return {
-    Server: {
+    Server: () => ({
       redis_version: REDIS_VERSION,
       redis_mode: modeOf(client),
       ...(options.version && { envelopedb_version: options.version }),
@@ -86,35 +87,40 @@ function redisSections(client: ClientState, parts: InfoParts): Layout {
       server_time_usec: Math.floor(1000 * parts.clock.wallMs()),
       uptime_in_seconds: seconds,
       uptime_in_days: Math.floor(seconds / 86_400),
-    },
-    Clients: {
+    }),
+    Clients: () => ({
       connected_clients: clients.listed.length + clients.silent.size,
       maxclients: clients.connections.limit,
       blocked_clients: null,
       tracking_clients: null,
       pubsub_clients: null,
-    },
-    Memory: {
+    }),
+    Memory: () => ({
       ...(usage && {
-        ...sizeFields('used_memory', usage.memoryBytes),
-        ...sizeFields('used_memory_rss', usage.memoryBytes),
-        ...sizeFields('used_memory_peak', Math.max(usage.peakBytes, usage.memoryBytes)),
-        ...sizeFields('total_system_memory', usage.machineBytes),
+        used_memory: usage.memoryBytes,
+        used_memory_human: humanSize(usage.memoryBytes),
+        used_memory_rss: usage.memoryBytes,
+        used_memory_rss_human: humanSize(usage.memoryBytes),
+        used_memory_peak: peakBytes,
+        used_memory_peak_human: humanSize(peakBytes),
+        total_system_memory: usage.machineBytes,
+        total_system_memory_human: humanSize(usage.machineBytes),
         mem_fragmentation_ratio: '1.00',
       }),
       number_of_cached_scripts: null,
-      ...sizeFields('maxmemory', 0),
+      maxmemory: 0,
+      maxmemory_human: humanSize(0),
       maxmemory_policy: 'noeviction',
-    },
-    Persistence: {
+    }),
+    Persistence: () => ({
       loading: 0,
       async_loading: 0,
       rdb_bgsave_in_progress: 0,
       aof_enabled: 1,
       aof_rewrite_in_progress: 0,
       aof_last_write_status: shards.first.log.outOfSpace === null ? 'ok' : 'err',
-    },
-    Stats: {
+    }),
+    Stats: () => ({
       total_connections_received: counts.clients,
       total_commands_processed: counts.commands,
       instantaneous_ops_per_sec: parts.commandRate.measure(counts.commands),
@@ -131,29 +137,28 @@ function redisSections(client: ClientState, parts: InfoParts): Layout {
       pubsub_channels: null,
       pubsub_patterns: null,
       pubsubshard_channels: null,
-    },
-    Replication: {},
-    CPU: { ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) },
-    Commandstats: commandStatistics(statistics),
-    Cluster: {},
-    Keyspace: client.rights?.seesAll === true ? keyspace(parts, counted) : {},
+    }),
+    Replication: () => ({}),
+    CPU: () => ({ ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) }),
+    Commandstats: () => commandStatistics(statistics),
+    Cluster: () => ({}),
+    Keyspace: () => (client.rights?.seesAll === true ? keyspace(parts, counted) : {}),
   };
 }
 
-/** A size in bytes, and as Redis prints it for people: `1.50M`. */
-function sizeFields(name: string, bytes: number): Fields {
+/** As Redis prints a size for people: `1.50M`. */
+function humanSize(bytes: number): string {
   const power = Math.floor(Math.log2(Math.max(1, bytes)) / 10);
-  const human = power === 0 ? `${bytes}B` : `${(bytes / 1024 ** power).toFixed(2)}${'KMGTP'[power - 1]}`;
-  return { [name]: bytes, [`${name}_human`]: human };
+  return power === 0 ? `${bytes}B` : `${(bytes / 1024 ** power).toFixed(2)}${'KMGTP'[power - 1]}`;
 }
 
 /** Cumulative counts of reads and writes by latency bound: `0.1=12,0.25=40,...,inf=97`. */
 function requestLatency(statistics: CommandStatistics): string {
-  const counts = statistics.all
-    .filter(({ isRequest }) => isRequest)
-    .map(({ durations }) => durations.cumulative());
-  return [...BOUNDS_MS, 'inf']
-    .map((bound, at) => `${bound}=${counts.reduce((sum, one) => sum + one[at], 0)}`)
+  const all = new Histogram();
+  for (const { isRequest, durations } of statistics.all) if (isRequest) all.include(durations);
+  return all
+    .cumulative()
+    .map((count, at) => `${BOUNDS_MS[at] ?? 'inf'}=${count}`)
     .join();
 }
 
