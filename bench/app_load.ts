@@ -15,7 +15,7 @@ export interface AppWorkload {
 const KEYS = 10_000;
 const SMALL = 'v'.repeat(100);
 const LARGE = 'v'.repeat(16 * 1024);
-const LIMITER = `local count = redis.call('INCR', KEYS[1])
+export const LIMITER = `local count = redis.call('INCR', KEYS[1])
 if count == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
 return count`;
 const SHARED = { connections: 1, callers: 50 };

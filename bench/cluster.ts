@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- cluster`: measures a three-node cluster with default durability. Its runs alternate with those of etcd
- * and Redis, if installed, and of the "floor": a minimal program that only appends, syncs and replicates.
+ * `npm run bench -- cluster`: measures a three-node cluster with default durability. Its runs alternate with those of RedisRaft,
+ * etcd and Redis, if there are any, and of the "floor": a minimal program that only appends, syncs and replicates.
  */
 
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -9,28 +9,35 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { count } from '../sim/cli/arguments.ts';
 import { format } from '../sim/database/world/clients/dialect.ts';
+import { LIMITER } from './app_load.ts';
 import { DataSet } from './data_set.ts';
 import { type EtcdLoad, loadEtcd, startEtcd } from './etcd.ts';
 import { frame } from './floor/frames.ts';
 import { startFloor } from './floor/start.ts';
-import type { Script } from './load.ts';
+import type { AnyScript, Script } from './load.ts';
 import { writePlot } from './plot.ts';
+import { startRedisRaft } from './redisraft.ts';
 import { cellsOf, type Figures, measure, measureInTurns, measureScript, TITLES } from './rounds.ts';
 import { isInstalled, type Server, startCluster, startRedis, startTlsCluster } from './servers.ts';
 import { formatTable } from './table.ts';
+import { memberOf, randomBelow } from './types/commands.ts';
 
-const USAGE = `Usage: npm run bench -- cluster [--rounds 3] [--seconds 2] [--alone] [--plots DIRECTORY]
+const USAGE = `Usage: npm run bench -- cluster [options]
 
-  --seconds S        of each row in each round
-  --alone            without the floor, etcd (needs etcd and h2load) and Redis (needs redis-server)
+  --rounds N         (default 3)
+  --seconds S        of each row in each round (default 2)
+  --only PATTERN     the rows whose names match it, such as '^SET: '
+  --redisraft FILE   also three servers with this redisraft.so (needs redis-server)
+  --etcd FILE        this program instead of the etcd on the PATH (needs h2load)
+  --alone            without the floor, etcd and Redis
   --plots DIRECTORY  write cluster.svg there
 `;
 
-type System = 'EnvelopeDB' | 'with TLS' | 'etcd' | 'Redis' | 'floor';
+type System = 'EnvelopeDB' | 'with TLS' | 'RedisRaft' | 'etcd' | 'Redis' | 'floor';
 
 interface Workload {
   readonly name: string;
-  readonly script: Script;
+  readonly script: AnyScript;
   readonly connections?: number;
   readonly to?: 'all';
   /** The equivalent workload for etcd. */
@@ -42,12 +49,8 @@ const VALUE_BYTES = 100;
 const DATA = new DataSet({ keys: 100_000, valueBytes: VALUE_BYTES });
 const [SETS, GETS] = [DATA.sets(), DATA.gets()];
 
-const COUNTING = "redis.call('SET', KEYS[1], (redis.call('GET', KEYS[1]) or 0) + 1) return 1";
-const EVAL = {
-  request: Buffer.from(format(['EVAL', COUNTING, '1', 'hot'], 'resp')),
-  reply: Buffer.from(':1\r\n'),
-  operations: 1,
-};
+const MEMBERS = 10_000;
+const anyMember = (): string => memberOf(randomBelow(MEMBERS));
 
 const WORKLOADS: readonly Workload[] = [
   { name: 'SET', script: SETS, etcd: 'Put', floor: framed(SETS) },
@@ -56,27 +59,42 @@ const WORKLOADS: readonly Workload[] = [
   { name: 'GET pipelined by 16', script: DATA.gets(16) },
   { name: 'SET, 500 connections', script: SETS, connections: 500, etcd: 'Put' },
   { name: 'SET and GET in turn', script: (step) => (step % 2 === 0 ? SETS : GETS)(step) },
-  { name: 'EVAL on one key', script: () => EVAL },
+  { name: 'HSET', script: counted(() => ['HSET', 'hash', anyMember(), `${Math.random()}`]) },
+  { name: 'ZADD', script: counted(() => ['ZADD', 'scores', `${randomBelow(MEMBERS)}`, anyMember()]) },
+  { name: "a rate limiter's EVAL", script: counted(() => ['EVAL', LIMITER, '1', anyMember(), '60000']) },
   { name: 'SET to all nodes', script: SETS, to: 'all' },
   { name: 'GET to all nodes', script: GETS, to: 'all' },
 ];
 
 export async function benchCluster(args: readonly string[]): Promise<void> {
   const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
-  const options = { rounds: text, seconds: text, plots: text, alone: flag, help: flag };
+  const options = {
+    rounds: text,
+    seconds: text,
+    only: text,
+    redisraft: text,
+    etcd: text,
+    plots: text,
+    alone: flag,
+    help: flag,
+  };
   const { values } = parseArgs({ args: [...args], options });
   if (values.help === true) {
     process.stdout.write(USAGE);
     return;
   }
   const [rounds, seconds] = [count(values.rounds, 'rounds', 3, 1), count(values.seconds, 'seconds', 2, 1)];
+  const only = new RegExp(values.only ?? '');
   const directory = mkdtempSync(join(tmpdir(), 'envelopedb-bench-'));
   const servers = new Map<System, Server>();
   try {
     servers.set('EnvelopeDB', await startCluster());
     servers.set('with TLS', await startTlsCluster());
+    if (values.redisraft !== undefined)
+      servers.set('RedisRaft', await startRedisRaft(values.redisraft, directory));
     if (values.alone !== true) {
-      if (isInstalled('etcd') && isInstalled('h2load')) servers.set('etcd', await startEtcd(directory));
+      const { etcd = 'etcd' } = values;
+      if (isInstalled(etcd) && isInstalled('h2load')) servers.set('etcd', await startEtcd(etcd, directory));
       if (isInstalled('redis-server')) servers.set('Redis', await startRedis(directory));
       servers.set('floor', await startFloor({ directory }));
     }
@@ -85,7 +103,8 @@ export async function benchCluster(args: readonly string[]): Promise<void> {
     const rows = WORKLOADS.flatMap((workload) =>
       [...servers].flatMap(([system, server]) => {
         const run = runnerFor(workload, system, server, { seconds, directory });
-        return run === null ? [] : [{ name: `${workload.name}: ${system}`, run }];
+        const name = `${workload.name}: ${system}`;
+        return run === null || !only.test(name) ? [] : [{ name, run }];
       }),
     );
     const figures = await measureInTurns(rows, rounds);
@@ -113,8 +132,13 @@ function runnerFor(
     return () => measure(server, () => loadEtcd(server, load));
   }
   const script = system === 'floor' ? workload.floor : workload.script;
-  if (script === undefined || (system === 'Redis' && to === 'all')) return null;
+  if (script === undefined || (system.startsWith('Redis') && to === 'all')) return null;
   return () => measureScript(server, script, { connections, seconds, to });
+}
+
+/** For commands that answer a number. */
+function counted(draw: () => string[]): AnyScript {
+  return () => ({ request: Buffer.from(format(draw(), 'resp')), reply: 1, operations: 1 });
 }
 
 function framed(script: Script): Script {

@@ -17,7 +17,7 @@ export interface EtcdLoad {
   readonly directory: string;
 }
 
-export async function startEtcd(directory: string): Promise<Server> {
+export async function startEtcd(program: string, directory: string): Promise<Server> {
   const all = await freePorts(6);
   const [ports, peers] = [all.slice(0, 3), all.slice(3)];
   const members = peers.map((peer, n) => `n${n}=${url(peer)}`).join(',');
@@ -31,7 +31,7 @@ export async function startEtcd(directory: string): Promise<Server> {
       `--initial-advertise-peer-urls=${url(peers[n])}`,
       `--initial-cluster=${members}`,
     ];
-    return spawn('etcd', args, { stdio: 'ignore' });
+    return spawn(program, args, { stdio: 'ignore' });
   });
   try {
     const leader = await eventually('a leader of etcd', START_MS, async () => {

@@ -2,7 +2,7 @@
 
 import { percentile } from '../sim/percentile.ts';
 import { type AnyScript, type LoadResult, withLoad } from './load.ts';
-import { memoryBytes, processorUs, type Server } from './servers.ts';
+import { mainThreadUs, memoryBytes, processorUs, type Server } from './servers.ts';
 
 /** Title and decimals of each figure. */
 const COLUMNS = {
@@ -12,6 +12,8 @@ const COLUMNS = {
   p99Ms: ['p99 ms', 1],
   /** Processor time for an operation. */
   leaderUs: ['leader us', 1],
+  /** With cores of their own, this is what limits a cluster. */
+  mainUs: ['its main thread', 1],
   followerUs: ['follower us', 1],
   /** The peak memory of any node. */
   memoryMb: ['MB', 0],
@@ -30,6 +32,7 @@ export interface Row {
 
 export async function measure({ pids }: Server, run: () => Promise<LoadResult>): Promise<Figures> {
   const before = pids.map(processorUs);
+  const mainBefore = mainThreadUs(pids[0]);
   let bytes = 0;
   const poll = setInterval(() => {
     bytes = Math.max(bytes, ...pids.map(memoryBytes));
@@ -42,6 +45,7 @@ export async function measure({ pids }: Server, run: () => Promise<LoadResult>):
     p50Ms: percentile(latenciesMs, 0.5),
     p99Ms: percentile(latenciesMs, 0.99),
     leaderUs,
+    mainUs: (mainThreadUs(pids[0]) - mainBefore) / operations,
     followerUs: mean(followers),
     memoryMb: bytes / 1e6,
   };

@@ -80,7 +80,14 @@ export function isInstalled(program: string): boolean {
 
 /** User and system time of all threads. */
 export function processorUs(pid: number): number {
-  const stat = proc(pid, 'stat');
+  return usIn(proc(pid, 'stat'));
+}
+
+export function mainThreadUs(pid: number): number {
+  return usIn(proc(pid, `task/${pid}/stat`));
+}
+
+function usIn(stat: string): number {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) * TICK_US;
 }

@@ -13,7 +13,7 @@ import { ProcessCluster } from '../../test/process/cluster.ts';
 import { isInstalled, type Server, startRedis } from '../servers.ts';
 import { LOADS } from './loads.ts';
 import type { Cost } from './meter.ts';
-import { type Comparison, plotCosts, reportCosts } from './report.ts';
+import { type Comparison, isNearCliff, plotCosts, reportCosts } from './report.ts';
 import { ShapeRunner } from './shape_runner.ts';
 import { SHAPES } from './shapes.ts';
 
@@ -30,6 +30,8 @@ Needs Linux. Without redis-server on the PATH it prints no ratios.
   --plots DIRECTORY  write costs.svg there
 `;
 
+/** A short run includes the time of V8's compiler. So a dear shape is measured again this many times as long, and that counts. */
+const LONGER = 3;
 const TEXT = { type: 'string' } as const;
 const OPTIONS = { only: TEXT, sizes: TEXT, shards: TEXT, ms: TEXT, against: TEXT, json: TEXT, plots: TEXT };
 
@@ -50,31 +52,41 @@ export async function benchCosts(args: readonly string[]): Promise<void> {
   const hasRedis = isInstalled('redis-server');
   const progress = new ProgressLine();
   const rows: Comparison[] = [];
-  const compare = async (name: string, size: number | null, runs: (() => Promise<Cost>)[]): Promise<void> => {
+  const compare = async (
+    name: string,
+    size: number | null,
+    runs: (() => Promise<Cost>)[],
+  ): Promise<Comparison> => {
     progress.show(() => `${rows.length + 1} of ${sizes.length * shapes.length + loads.length}: ${name}`);
     const outcomes: (Cost | string)[] = [];
     for (const run of runs) outcomes.push(await run().catch((error: Error) => error.message));
-    rows.push({ name, size, ours: outcomes[0], redis: outcomes[1] ?? 'not installed' });
+    return { name, size, ours: outcomes[0], redis: outcomes[1] ?? 'not installed' };
   };
   for (const size of shapes.length > 0 ? sizes : [])
     await withServers(shards, hasRedis, async (servers) => {
       const runners = await Promise.all(servers.map((server) => ShapeRunner.start(server, size)));
-      // Redis has no compiler to wait for, and takes a fraction of the time.
-      for (const shape of shapes)
-        await compare(
-          shape.name,
-          size,
-          runners.map((runner, at) => () => runner.run(shape, at === 0 ? ms : ms / 4)),
-        );
+      for (const shape of shapes) {
+        // Redis has no compiler to wait for, and takes a fraction of the time.
+        const measure = (ms: number) =>
+          compare(
+            shape.name,
+            size,
+            runners.map((runner, at) => () => runner.run(shape, at === 0 ? ms : ms / 4)),
+          );
+        const first = await measure(ms);
+        rows.push(isNearCliff(first) ? await measure(LONGER * ms) : first);
+      }
     });
   for (const { name, run } of loads)
-    await withServers(shards, hasRedis, (servers) =>
-      compare(
-        name,
-        null,
-        servers.map((server) => () => run(server)),
-      ),
-    );
+    await withServers(shards, hasRedis, async (servers) => {
+      rows.push(
+        await compare(
+          name,
+          null,
+          servers.map((server) => () => run(server)),
+        ),
+      );
+    });
   progress.end();
   process.stdout.write(reportCosts(rows));
   if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(rows));

@@ -24,6 +24,10 @@ const ratioOf = ({ ours, redis }: Comparison): number => usOf(ours) / usOf(redis
 const titleOf = ({ name, size }: Comparison): string => (size === null ? name : `${name}, ${size}`);
 const cell = (figure: number): string => (Number.isNaN(figure) ? '' : figure.toFixed(figure < 100 ? 1 : 0));
 
+export function isNearCliff(row: Comparison): boolean {
+  return ratioOf(row) > 0.8 * CLIFF;
+}
+
 export function reportCosts(rows: readonly Comparison[]): string {
   const ranked = rankedOf(rows);
   const lines = [...ranked, ...rows.filter((row) => !ranked.includes(row))].map((row) => [

@@ -9,6 +9,7 @@
  * | `$new`, `$count`, `$own` | a name, and a number, that are new in each round; a key of this connection |
  * | `$value`, `$vector` | 50 bytes; the arguments of a random vector |
  * | `$later`, `$laterMs` | a time in a day |
+ * | `a,b*50` | these words, 50 times |
  * | any other | its row in `TEXTS` or `PREPARED` of `data.ts` |
  */
 
@@ -347,6 +348,24 @@ const CONNECTION_AND_NODE = `
   SSUBSCRIBE $own; SUNSUBSCRIBE $own
   PUBSUB NUMSUB channel`;
 
+/** After the suites of Redis' own benchmarks, `redis/redis-benchmarks-specification`, where they differ from the shapes above. */
+const WIDE = `
+  MGET of 80: MGET $key*80
+  MSET of 50: MSET $key,$value*50
+  SET with GET: SET $key $value GET
+  HSET of 20 fields: HSET $new $member,$value*20
+  HMGET of 100: HMGET hash $member*100
+  HEXPIRE of 5: HEXPIRE hash:timed 100000 FIELDS 5 $member*5
+  SCAN of a type: SCAN 0 TYPE string
+  LRANGE of all: LRANGE list 0 -1
+  SMISMEMBER of 50: SMISMEMBER set $member*50
+  SRANDMEMBER of 100: SRANDMEMBER set 100
+  ZMSCORE of 50: ZMSCORE zset $member*50
+  ZSCAN with a pattern: ZSCAN zset 0 MATCH *7 COUNT 100
+  XREVRANGE of 100: XREVRANGE stream + - COUNT 100
+  CLIENT INFO: CLIENT INFO
+  INFO of everything: INFO everything`;
+
 /** Each runs on one connection. They come last, since they rewrite or delete the data. */
 const LONE = `
   MONITOR; RESET
@@ -371,6 +390,7 @@ export const SHAPES: readonly Shape[] = [
     VECTORS,
     TRANSACTIONS,
     CONNECTION_AND_NODE,
+    WIDE,
   ]
     .flatMap(linesOf)
     .map((line) => ({ ...parse(line), isLone: false })),
@@ -384,6 +404,11 @@ function linesOf(table: string): string[] {
 /** A line without a name has that of its first command. */
 function parse(line: string): Omit<Shape, 'isLone'> {
   const [, name, rest] = /^(?:([\w. ]+): )?(.*)$/.exec(line) ?? [];
-  const commands = rest.split('; ').map((command) => command.split(' '));
+  const commands = rest.split('; ').map((command) => command.split(' ').flatMap(repeat));
   return { name: name ?? commands[0][0], commands };
+}
+
+function repeat(word: string): string[] {
+  const [, words, times] = /^(\$.*)\*(\d+)$/.exec(word) ?? [];
+  return words === undefined ? [word] : Array.from({ length: Number(times) }, () => words.split(',')).flat();
 }
