@@ -60,6 +60,8 @@ export const PeerRevision = {
   SharedRounds: 19,
   /** The commands and options that Redis 8.2 to 8.8 added to strings, bits and streams, and Redis 8.10's payloads. */
   Redis8Commands: 20,
+  /** APPEND and SETRANGE cut a long string into chunks too. */
+  ChunkedStrings: 20,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];

@@ -90,6 +90,12 @@ export function compareText(text: ByteText, start: number, end: number, bytes: U
   return end - start - bytes.length;
 }
 
+/** Whether the text has these bytes from `start` on. It begins at the end, where similar values usually differ. */
+export function equalText(text: ByteText, start: number, bytes: Uint8Array): boolean {
+  for (let at = bytes.length - 1; at >= 0; at--) if (text.charCodeAt(start + at) !== bytes[at]) return false;
+  return true;
+}
+
 function bufferOf(bytes: Uint8Array): Buffer {
   if (bytes === scratchBytes) return scratch;
   return bytes === wrapped.bytes ? wrapped.buffer : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);

@@ -83,6 +83,8 @@ export function strictUtf8(bytes: Uint8Array): string | null {
 /** Minimum lengths at which `set` beats a loop. The second applies when the source needs a `subarray`. */
 const CALL_BYTES_MIN = 16;
 const CALL_WITH_VIEW_BYTES_MIN = 48;
+/** `set` copies shared memory, such as a memtable's, byte by byte unless both sides are aligned alike. `fill` never does. */
+export const FILL_BYTES_MIN = 1024;
 
 /** Copies `source[start, end)` to `target` at `at`, and returns the end offset. The ranges must not overlap. */
 export function copyRange(
@@ -93,7 +95,9 @@ export function copyRange(
   end: number,
 ): number {
   const length = end - start;
-  if (length >= CALL_BYTES_MIN && length === source.length) target.set(source, at);
+  if (length >= FILL_BYTES_MIN)
+    Buffer.prototype.fill.call(target, source.subarray(start, end), at, at + length);
+  else if (length >= CALL_BYTES_MIN && length === source.length) target.set(source, at);
   else if (length >= CALL_WITH_VIEW_BYTES_MIN) target.set(source.subarray(start, end), at);
   else for (let n = 0; n < length; n++) target[at + n] = source[start + n];
   return at + length;

@@ -3,7 +3,6 @@
 import type { If } from '../base/condition.ts';
 import { EnvelopeError, LimitError } from '../base/errors.ts';
 import type { VectorWrite } from '../kinds/vector_set/requests.ts';
-import { holds } from '../kv/operations/conditions.ts';
 import {
   bytesOfFields,
   COMMAND_OVERHEAD_BYTES,
@@ -121,7 +120,7 @@ export class Batch {
     let isMet = false;
     try {
       const decide = (): Write | null => {
-        isMet = checks.every(({ key, condition }) => holds(condition, this.#engine.find(key, null)));
+        isMet = checks.every(({ key, condition }) => this.#engine.meets(key, condition));
         return isMet ? write : null;
       };
       await decided(this.#engine, decide, durability, sizeBytes);

@@ -36,7 +36,7 @@ import type { Decide, Engine } from './engine.ts';
 import type { Durability } from './engine_options.ts';
 import { live, type Moment } from './moment.ts';
 import { Scan } from './scan.ts';
-import { isServerType, serverTypeError } from './server_types.ts';
+import { isServerType, refuseServerType } from './server_types.ts';
 
 export const KEY_BYTES_MAX = 64 * 1024;
 /** How many keys `clear` deletes in one atomic write. */
@@ -186,6 +186,7 @@ export class Bucket<K, V> extends Collections<K, V> {
       values: this.#values,
       prefix: this.#prefix,
       timeMs: this.#moment?.timeMs ?? this.#engine.timeMs,
+      snapshot: this.#moment,
     };
     const iterator = this.#iterator(spanOf(options, this.#keys), options.reverse === true);
     return new Cursor(place, iterator, limit, options.signal);
@@ -286,8 +287,8 @@ export class Bucket<K, V> extends Collections<K, V> {
 
   #findValue(key: K): StoredValue | null {
     const found = this.#find(key);
-    if (found !== null && isServerType(found)) throw serverTypeError(found, this.name, this.keyBytes(key));
-    return found;
+    if (found === null || !isServerType(found)) return found;
+    return this.#engine.joined(found, this.#moment) ?? refuseServerType(found, this.name, this.keyBytes(key));
   }
 
   #find(key: K): StoredValue | null {

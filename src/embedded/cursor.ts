@@ -13,7 +13,8 @@ import { decodePlaced, NEVER, type StoredValue } from '../kv/records/stored_valu
 import type { StoreIterator } from '../lsm/store_iterator.ts';
 import { ValuePlace } from '../lsm/value_place.ts';
 import type { Engine } from './engine.ts';
-import { isServerType, serverTypeError } from './server_types.ts';
+import type { Moment } from './moment.ts';
+import { isServerType, refuseServerType } from './server_types.ts';
 
 /** The parts of a bucket that a cursor needs. */
 export interface CursorPlace<K, V> {
@@ -25,12 +26,16 @@ export interface CursorPlace<K, V> {
   readonly prefix: Uint8Array;
   /** Keys that expired by this time, in milliseconds since the epoch, are skipped. */
   readonly timeMs: number;
+  /** Null unless the bucket belongs to one. */
+  readonly snapshot: Moment | null;
 }
 
 export class Cursor<K, V> {
   readonly #place: CursorPlace<K, V>;
   readonly #iterator: StoreIterator;
   readonly #signal: Signal | null;
+  /** The iterator cannot look up the chunks of a string. Null if the store has none. */
+  readonly #chunks: Moment | null;
   #left: number;
   #stored: StoredValue | null = null;
   readonly #valuePlace = new ValuePlace();
@@ -42,6 +47,9 @@ export class Cursor<K, V> {
     this.#iterator = iterator;
     this.#left = limit;
     this.#signal = signal ?? null;
+    const { engine, snapshot } = place;
+    if (snapshot !== null) this.#chunks = { ...snapshot, view: snapshot.view.copy() };
+    else this.#chunks = engine.machine.state.catalogue.sets > 0 ? engine.moment() : null;
   }
 
   /**
@@ -128,6 +136,7 @@ export class Cursor<K, V> {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#iterator.close();
+    this.#chunks?.view.release();
   }
 
   [Symbol.dispose](): void {
@@ -136,8 +145,9 @@ export class Cursor<K, V> {
 
   #currentValue(): StoredValue {
     const stored = this.#current();
-    if (isServerType(stored)) throw serverTypeError(stored, this.#place.bucket, this.keyView);
-    return stored;
+    if (!isServerType(stored)) return stored;
+    const { engine, bucket } = this.#place;
+    return engine.joined(stored, this.#chunks) ?? refuseServerType(stored, bucket, this.keyView);
   }
 
   #current(): StoredValue {

@@ -15,10 +15,11 @@ import { VectorIndexes } from '../kinds/vector_set/indexes.ts';
 import { ClockAlarm } from '../kv/expiry/clock_alarm.ts';
 import { SteadyTime } from '../kv/expiry/steady_time.ts';
 import { NO_JOURNAL } from '../kv/journal.ts';
+import { holds } from '../kv/operations/conditions.ts';
 import { lendEncodedWrite } from '../kv/operations/write_codec.ts';
 import type { Reading } from '../kv/records/reading.ts';
 import { decodePlaced, NEVER, type StoredValue } from '../kv/records/stored_value.ts';
-import type { Write } from '../kv/requests/request.ts';
+import type { Condition, Write } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
 import { StateMachine } from '../kv/state_machine.ts';
 import { EntryKind } from '../log/entry.ts';
@@ -34,6 +35,7 @@ import type { Durability, EngineOptions } from './engine_options.ts';
 import type { Moment } from './moment.ts';
 import { ownedWrite } from './owned_write.ts';
 import { openFiles, replay } from './recovery.ts';
+import { isServerType, joinedString } from './server_types.ts';
 import { fitToDisk, StoreReserve } from './store_reserve.ts';
 import { Waiters } from './waiters.ts';
 import { type Done, WriteAheadLog } from './write_ahead_log.ts';
@@ -188,6 +190,18 @@ export class Engine {
     // Most values never expire, so avoid reading the clock.
     if (stored.expiresAtMs === NEVER) return stored;
     return stored.expiresAtMs > (snapshot?.timeMs ?? this.timeMs) ? stored : null;
+  }
+
+  /** See `joinedString`. @param snapshot The state in which the record was found. */
+  joined(found: StoredValue, snapshot: Moment | null): StoredValue | null {
+    return joinedString(snapshot?.view ?? this.#store, this.machine.state, found);
+  }
+
+  /** Whether the store key meets the condition now. */
+  meets(name: Uint8Array, condition: Condition): boolean {
+    const found = this.find(name, null);
+    const isJoined = condition.type === 'value' && found !== null && isServerType(found);
+    return holds(condition, isJoined ? this.joined(found, null) : found);
   }
 
   /** Iterates over a range of store keys, in `snapshot` or in the current state. The caller must close the iterator. */

@@ -19,7 +19,7 @@ import { loadIfReadable, loadState } from './expiry/sweep.ts';
 import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOURNAL } from './journal.ts';
 import { JournaledCells } from './journaled_cells.ts';
 import { shardRefusal } from './operations/footprint.ts';
-import type { ApplyContext } from './operations/operation.ts';
+import type { ApplyContext, ScanContext } from './operations/operation.ts';
 import { isCollectionScan, isPointWrite, operationOf, runPoint } from './operations/operation.ts';
 import { decodeWrite, type TimedWrite } from './operations/write_codec.ts';
 import { readFeed } from './reads/feed.ts';
@@ -27,9 +27,10 @@ import { damageGuard, GuardedRead, PinnedRead, scanCollection } from './reads/st
 import { emptyCatalogue } from './records/collections.ts';
 import { configurationKey, laneKey, lentStoreKey, timeKey } from './records/key_space.ts';
 import type { KeyValueStore } from './records/key_value_store.ts';
-import { LiveKeys, type MachineState } from './records/live_keys.ts';
+import { hasRemains, LiveKeys, type MachineState } from './records/live_keys.ts';
 import type { DerivedIndexes, SteppedRead } from './records/reading.ts';
 import { Reading, SteppedReading } from './records/reading.ts';
+import { RecordCounts } from './records/record_counts.ts';
 import type { ShardState } from './records/shard_state.ts';
 import { encodeStored, encodeStoredRange, NEVER } from './records/stored_value.ts';
 import { Upkeep } from './records/upkeep.ts';
@@ -123,6 +124,7 @@ export class StateMachine {
   reload(): void {
     this.digest?.clear();
     this.#indexes?.reload();
+    this.#store.counts = null;
     this.#state = loadState(this.#store);
     this.#useJournal(new Journal(this.#store.appliedIndex, this.#journalLimits));
     this.#store.state = this.#state;
@@ -180,17 +182,18 @@ export class StateMachine {
 
   /** Starts a scan at the state machine's own time. Unlike `readLong`, it throws on corruption. */
   walk(request: Exclude<LongRead, { type: 'feed' }>): SteppedRead {
-    return this.walkOver(this.#store, this.#state, request);
+    const store = this.#store;
+    if (request.type === 'count') {
+      store.counts ??= new RecordCounts(store);
+      store.counts.isSuspended = this.#suspended !== null;
+    }
+    return this.walkOver({ store, state: this.#state, counts: store.counts }, request);
   }
 
   /** Like `walk`, for one of its drafts and the state that belongs to it. */
-  walkOver(
-    store: KeyValueStore,
-    state: MachineState,
-    request: Exclude<LongRead, { type: 'feed' }>,
-  ): SteppedRead {
-    if (!isCollectionScan(request)) return operationOf(request).start({ store, state }, request);
-    const reading = new Reading(store, state, this.#indexes);
+  walkOver(scanning: ScanContext, request: Exclude<LongRead, { type: 'feed' }>): SteppedRead {
+    if (!isCollectionScan(request)) return operationOf(request).start(scanning, request);
+    const reading = new Reading(scanning.store, scanning.state, this.#indexes);
     return new SteppedReading(reading, scanCollection(reading, request));
   }
 
@@ -211,8 +214,7 @@ export class StateMachine {
 
   /** Whether a drop or a split has left keys to sweep. */
   get hasRemains(): boolean {
-    const { drops, shard } = this.#state;
-    return drops.size > 0 || (shard !== null && shard.sweepFrom !== null);
+    return hasRemains(this.#state);
   }
 
   get appliedIndex(): Index {
@@ -372,6 +374,7 @@ export class StateMachine {
   /** Undoes the in-memory effects of a failed entry, after the store has rolled it back. Feeds must start over. */
   abandonEntry(): void {
     this.digest?.abandonEntry();
+    this.#store.counts = null;
     this.#before.restore(this.#state);
     this.#keys.revision = this.#store.appliedIndex;
     this.#restartJournal();

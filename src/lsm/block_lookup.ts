@@ -48,6 +48,11 @@ export class BlockLookup {
     this.#form = form;
   }
 
+  /** Where the value lies in the file, unless its block is compressed. */
+  get valueOffset(): number {
+    return this.#offset + this.valueStart - this.#blockStart;
+  }
+
   get value(): Uint8Array {
     return this.bytes.subarray(this.valueStart, this.valueEnd);
   }

@@ -18,16 +18,21 @@ export interface Tail {
   readonly crc: number;
 }
 
+/** Reads `length` bytes of a tail, from `fromEnd` bytes before its end on. Null if that would save nothing. */
+export type LoadPart = (fromEnd: number, length: number) => Uint8Array | null;
+
 export class LargeValue {
   readonly head: Uint8Array;
   readonly tail: Tail;
   readonly #load: () => Uint8Array;
+  readonly #loadPart: LoadPart | undefined;
 
   /** @param load Reads bytes that end with the tail. */
-  constructor(head: Uint8Array, tail: Tail, load: () => Uint8Array) {
+  constructor(head: Uint8Array, tail: Tail, load: () => Uint8Array, loadPart?: LoadPart) {
     this.head = head;
     this.tail = tail;
     this.#load = load;
+    this.#loadPart = loadPart;
   }
 
   get length(): number {
@@ -43,8 +48,18 @@ export class LargeValue {
     return concatBytes([head, stored.subarray(tailStart)]);
   }
 
+  /** Like `read().subarray(from, to)`, for a range within the value. */
+  part(from: number, to: number): Uint8Array {
+    const { head } = this;
+    if (to <= head.length) return head.subarray(from, to);
+    const start = Math.max(from, head.length);
+    const ofTail = this.#loadPart?.(this.length - start, to - start) ?? null;
+    if (ofTail === null) return this.read().subarray(from, to);
+    return from === start ? ofTail : concatBytes([head.subarray(from), ofTail]);
+  }
+
   withHead(head: Uint8Array): LargeValue {
-    return new LargeValue(head, this.tail, this.#load);
+    return new LargeValue(head, this.tail, this.#load, this.#loadPart);
   }
 
   /** Equals `crc32(this.read(), seed)`. */

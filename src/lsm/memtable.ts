@@ -21,7 +21,7 @@
 
 import { assert } from '../base/assert.ts';
 import { size } from '../base/sizes.ts';
-import { compareBytes } from '../codec/bytes.ts';
+import { compareBytes, copyRange, FILL_BYTES_MIN } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { hashKey } from './bloom_filter.ts';
 import { KeyAbbreviator, keysForCommonPrefix } from './key_abbreviator.ts';
@@ -567,12 +567,10 @@ export class Memtable implements NodeKeys {
 
   #put(source: Uint8Array, start: number): void {
     const { length } = source;
-    if (length > LOOP_BYTES_MAX) {
-      this.#bytes.set(start % ALIGNMENT === 0 ? aligned(source) : source, start);
-      return;
-    }
     const bytes = this.#bytes;
-    for (let at = 0; at < length; at++) bytes[start + at] = source[at];
+    if (length >= FILL_BYTES_MIN) copyRange(bytes, start, source, 0, length);
+    else if (length > LOOP_BYTES_MAX) bytes.set(start % ALIGNMENT === 0 ? aligned(source) : source, start);
+    else for (let at = 0; at < length; at++) bytes[start + at] = source[at];
   }
 
   /** A log entry never spans two memtables, so the arena grows if the entry does not fit. */

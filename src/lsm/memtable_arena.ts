@@ -1,5 +1,7 @@
 /** The shared memory of a memtable: how large it begins, and how bytes are copied into it quickly. */
 
+import { FILL_BYTES_MIN } from '../codec/bytes.ts';
+
 /**
  * Extra room, as a fraction of the capacity, so that the entry that fills the memtable fits without copying the arena.
  * Untouched pages cost no memory.
@@ -12,7 +14,7 @@ const HEADROOM = 0.25;
 const LAZY_BYTES = 33 * 1024 * 1024;
 const LAZY_FROM_BYTES = 1024 * 1024;
 const REALIGNED_BYTES_MIN = 256;
-const realigned = new Uint8Array(16 * 1024);
+const realigned = new Uint8Array(FILL_BYTES_MIN);
 
 /** A whole number of 32-bit words. */
 export function arenaBytes(capacityBytes: number): number {
@@ -20,7 +22,7 @@ export function arenaBytes(capacityBytes: number): number {
   return bytes < LAZY_FROM_BYTES ? bytes : Math.max(bytes, LAZY_BYTES);
 }
 
-/** Two fast copies cost less than one slow one, unless the bytes are few or no longer fit into the processor's cache. */
+/** Two fast copies cost less than one slow one, unless the bytes are few. */
 export function aligned(bytes: Uint8Array): Uint8Array {
   if (bytes.length < REALIGNED_BYTES_MIN || bytes.length > realigned.length || bytes.byteOffset % 8 === 0)
     return bytes;

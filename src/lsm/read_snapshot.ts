@@ -13,6 +13,7 @@ import type { ValuePlace } from './value_place.ts';
 export interface SnapshotSource {
   findAt(key: Uint8Array, sequence: Index): ValuePlace | null;
   iteratorAt(range: IteratorRange, sequence: Index, moment: ReadMoment): StoreIterator;
+  onSnapshotCopied(sequence: Index): void;
   onSnapshotReleased(sequence: Index): void;
 }
 
@@ -50,6 +51,13 @@ export class ReadSnapshot {
   iterator(range: IteratorRange = {}): StoreIterator {
     this.#assertHeld();
     return this.#source.iteratorAt(range, this.sequence, this.#moment);
+  }
+
+  /** Another snapshot of the same state, which is released by itself. */
+  copy(): ReadSnapshot {
+    this.#assertHeld();
+    this.#source.onSnapshotCopied(this.sequence);
+    return new ReadSnapshot(this.#source, this.sequence, this.#moment);
   }
 
   release(): void {

@@ -81,6 +81,10 @@ export class Store implements StoreEvents {
   readonly #snapshotSource: SnapshotSource = {
     findAt: (key, sequence) => this.#findAt(key, sequence),
     iteratorAt: (range, sequence, moment) => this.#iteratorAt(range, sequence, moment),
+    onSnapshotCopied: (sequence) => {
+      const held = this.#background.heldSnapshots;
+      held.splice(held.indexOf(sequence), 0, sequence);
+    },
     onSnapshotReleased: (sequence) => {
       const held = this.#background.heldSnapshots;
       held.splice(held.indexOf(sequence), 1);

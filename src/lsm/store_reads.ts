@@ -16,6 +16,7 @@ import { RecordKind, type TwoWayCursor } from './record.ts';
 import { RunCursor } from './run_cursor.ts';
 import { ValuePlace } from './value_place.ts';
 import { decodeReference, type ValueReference } from './value_reference.ts';
+import { SEGMENT_BYTES } from './value_segments.ts';
 import type { Run, Version } from './version.ts';
 
 /** The sources of an iterator, newest first. */
@@ -114,8 +115,11 @@ export function finishLookup(
   if (found !== 'reference') return null;
   const reference = decodeReference(place.record);
   const ownKey = key.slice();
-  place.large = new LargeValue(reference.head, reference.tail, () =>
-    readReferenced(version, ownKey, reference),
+  place.large = new LargeValue(
+    reference.head,
+    reference.tail,
+    () => readReferenced(version, ownKey, reference),
+    (fromEnd, length) => readReferencedPart(version, ownKey, reference, fromEnd, length),
   );
   return place;
 }
@@ -137,6 +141,20 @@ export function readReferenced(version: Version, key: Uint8Array, reference: Val
   sometimes('a large value is read');
   touches(tail.length);
   return record.value;
+}
+
+/** See `LoadPart`. @throws CorruptionError, DiskError */
+function readReferencedPart(
+  version: Version,
+  key: Uint8Array,
+  { valueId, sequence, tail }: ValueReference,
+  fromEnd: number,
+  length: number,
+): Uint8Array | null {
+  if (2 * (length + SEGMENT_BYTES.value) > tail.length) return null;
+  const part = version.valueTableOf(valueId)?.reader.segmentsOf(key, sequence)?.read(fromEnd, length) ?? null;
+  if (part !== null) touches(length);
+  return part;
 }
 
 /** Collects the sources for an iterator over the range. @throws CorruptionError if a table in it could not be opened. */

@@ -4,6 +4,7 @@
  * causes an error with file and offset, never a wrong value or a falsely absent key.
  */
 import { CorruptionError } from '../base/errors.ts';
+import { byteTextOf } from '../codec/byte_text.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Compression } from '../io/compression.ts';
 import type { Disk } from '../io/disk.ts';
@@ -11,7 +12,7 @@ import type { Index } from '../log/entry.ts';
 import type { BlockCache } from './block_cache.ts';
 import { BlockLookup } from './block_lookup.ts';
 import { type BlockPlace, BlockReader, type RecordChecks, verifyBlock } from './block_reader.ts';
-import { mayContain } from './bloom_filter.ts';
+import { hashKey, mayContain } from './bloom_filter.ts';
 import { unpackBlock } from './packed_block.ts';
 import type { RangeTombstones } from './range_tombstones.ts';
 import { type ReadCounters, UNCOUNTED } from './read_counters.ts';
@@ -26,6 +27,10 @@ import {
   placeSeed,
 } from './table_format.ts';
 import { readParts, type TableParts } from './table_parts.ts';
+import { ValueSegments } from './value_segments.ts';
+
+/** A table remembers the segments of so many values. */
+const SEGMENTED_VALUES_MAX = 64;
 
 export class TableReader {
   readonly #file: TableFile;
@@ -45,6 +50,8 @@ export class TableReader {
   readonly #compression: Compression | null;
   readonly #lookup: BlockLookup;
   readonly #cache: BlockCache | null;
+  /** By sequence number and key. */
+  #segments: Map<string, ValueSegments> | null = null;
 
   /** Takes ownership of the file. */
   constructor(file: TableFile, number: number, parts: TableParts, { cache, compressions }: TableReadOptions) {
@@ -124,6 +131,19 @@ export class TableReader {
     }
     counters.filterFalsePositives++;
     return null;
+  }
+
+  /** Null if the table lacks the value, or is compressed. @throws CorruptionError, DiskError */
+  segmentsOf(key: Uint8Array, sequence: Index): ValueSegments | null {
+    const name = `${sequence} ${byteTextOf(key)}`;
+    const known = this.#segments?.get(name);
+    if (known !== undefined) return known;
+    const record = this.#isPacked ? null : this.find(key, hashKey(key), sequence);
+    if (record?.sequence !== sequence) return null;
+    if (this.#segments === null || this.#segments.size >= SEGMENTED_VALUES_MAX) this.#segments = new Map();
+    const segments = new ValueSegments(this.#file, record.valueOffset, record.value);
+    this.#segments.set(name, segments);
+    return segments;
   }
 
   #findInBlock(block: number, key: Uint8Array, hash: number, visible: Index): boolean {

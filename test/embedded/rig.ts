@@ -11,7 +11,7 @@ import { Engine } from '../../src/embedded/engine.ts';
 import type { EngineOptions } from '../../src/embedded/engine_options.ts';
 
 const OPENING_US = 60_000_000;
-const TEXT = encodingOf('utf8');
+export const TEXT = encodingOf('utf8');
 
 export class EngineRig {
   readonly scheduler = new Scheduler();

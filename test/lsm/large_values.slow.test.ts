@@ -207,6 +207,22 @@ describe('large values', () => {
     expect(contents(later)).toEqual(keys.map((key) => [key, textFor(key)]));
   });
 
+  it('are read in part, and then damage shows only in the part that is read', () => {
+    const rig = new Rig('parts');
+    const store = rig.open(OPTIONS);
+    const text = Array.from({ length: 20_000 }, (_none, at) => at).join();
+    write(store, 'k', text);
+    flush(rig, store);
+    const partOf = (from: number, to: number) =>
+      fromUtf8((store.peek(utf8('k')) as LargeValue).part(from, to));
+    for (const from of [0, 31, 32, 8191, 50_000, text.length - 40])
+      for (const to of [from + 1, from + 40, Math.min(text.length, from + 20_000), text.length])
+        expect(partOf(from, to)).toBe(text.slice(from, to));
+    rig.disk.flipByte(valueFiles(store)[0], 50_000);
+    expect(partOf(100, 200)).toBe(text.slice(100, 200));
+    expect(() => partOf(49_900, 50_100)).toThrow(CorruptionError);
+  });
+
   it('are repaired by fetching only the damaged key', () => {
     const { rig, store, keys } = filled({ damagedTables: 'quarantine' });
     const [path] = valueFiles(store);

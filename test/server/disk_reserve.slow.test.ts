@@ -56,7 +56,7 @@ describe('a write that stores more than its log entry', () => {
   const loop = "local s = ('x'):rep(1000) for i = 1, 2500 do redis.call('SET', 'k' .. i, s) end";
   it.each([
     ['copies', Array.from({ length: 30 }, (_none, at) => `COPY k0 k${at + 1}`)],
-    ['SETRANGE', Array.from({ length: 30 }, (_none, at) => `SETRANGE k${at + 1} 100000 x`)],
+    ['SETRANGE', Array.from({ length: 190 }, (_none, at) => `SETRANGE k${at + 1} 16000 x`)],
     ['SETBIT', Array.from({ length: 190 }, (_none, at) => `SETBIT k${at + 1} 128000 1`)],
     ['BITFIELD', Array.from({ length: 190 }, (_none, at) => `BITFIELD k${at + 1} SET u8 128000 1`)],
     ['BITOP NOT', ['SETBIT sparse 24000000 1', 'GETBIT sparse 0', 'BITOP NOT k1 sparse']],

@@ -1,6 +1,7 @@
 /** Builds the answers of commands on collections. */
 
 import { answerBytes } from '../../kv/operations/request_batch.ts';
+import { PIECE_BYTES } from '../../kv/reads/long_answer.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { answerTooLong } from '../../kv/requests/answers.ts';
 import type { Listing } from '../../kv/requests/listing.ts';
@@ -82,6 +83,11 @@ export class AnswerList {
 
   get isInPieces(): boolean {
     return this.#listing !== null;
+  }
+
+  /** The read must yield now, so that the piece can be sent. */
+  get isPieceFull(): boolean {
+    return this.#listing !== null && this.#listing.bytes >= PIECE_BYTES.value;
   }
 
   /** @throws Refused */

@@ -11,6 +11,7 @@ import { CorruptionError } from '../../base/errors.ts';
 import { lendTextBytes } from '../../codec/byte_text.ts';
 import { copyRange } from '../../codec/bytes.ts';
 import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
+import { CHUNKED_TAG, UINT32_BYTES } from '../../kv/records/chunked_strings.ts';
 import { DecodedValue, type Header, type StoredValue } from '../../kv/records/stored_value.ts';
 import type { Index } from '../../log/entry.ts';
 import type { Handle } from '../../lsm/decoded_record.ts';
@@ -80,6 +81,12 @@ export class CollectionHead extends DecodedValue {
 export function readHead(found: StoredValue, trees: number): CollectionHead {
   const { decoded } = found;
   return decoded instanceof CollectionHead ? decoded : decodeHead(found, trees);
+}
+
+/** For a string in chunks: only a bitmap may outgrow the longest value. A text has a byte before its length. Null for other values. */
+export function chunkedFormOf(found: StoredValue | null): 'bitmap' | 'text' | null {
+  if (found?.tag !== CHUNKED_TAG) return null;
+  return readHead(found, 1).extra.length === UINT32_BYTES ? 'bitmap' : 'text';
 }
 
 function decodeHead(found: StoredValue, trees: number): CollectionHead {

@@ -43,6 +43,11 @@ export function memberOf(hashed: Uint8Array): Uint8Array {
   return hashed.subarray(HASH_BYTES);
 }
 
+/** Like `memberOf(at.key())`, with one array less. */
+export function memberAt(at: Cursor): Uint8Array {
+  return at.key(HASH_BYTES);
+}
+
 /** FNV-1a, then MurmurHash3's final mix. It is part of the stored format. Collisions only lengthen a scan's page. */
 function hashOf(bytes: Uint8Array): number {
   const { length } = bytes;

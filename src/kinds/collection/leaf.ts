@@ -11,6 +11,7 @@ import {
   bytesOfText,
   byteTextOf,
   compareText,
+  equalText,
   lendTextBytes,
   writeText,
 } from '../../codec/byte_text.ts';
@@ -106,10 +107,17 @@ export class Leaf extends DecodedRecord {
     return order === 0 ? index : ~index;
   }
 
-  /** A copy of an entry's key. */
-  key(index: number): Uint8Array {
+  /** A copy of an entry's key, without its first `skipped` bytes. */
+  key(index: number, skipped = 0): Uint8Array {
     const { keyStart, valueStart } = this.#at(index);
-    return bytesOfText(this.#text, keyStart, valueStart);
+    return bytesOfText(this.#text, keyStart + skipped, valueStart);
+  }
+
+  /** Null if the entry's value is a reference. */
+  hasValue(index: number, value: Uint8Array): boolean | null {
+    const { valueStart, end, mark } = this.#at(index);
+    if ((mark & 1) === 1) return null;
+    return end - valueStart === value.length && equalText(this.#text, valueStart, value);
   }
 
   /** A copy of an entry's value, or null if that is a reference. */

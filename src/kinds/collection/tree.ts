@@ -12,7 +12,7 @@
 import { assert } from '../../base/assert.ts';
 import { size } from '../../base/sizes.ts';
 import { type ByteText, byteTextOf } from '../../codec/byte_text.ts';
-import { commonPrefixLength } from '../../codec/bytes.ts';
+import { commonPrefixLength, equalBytes } from '../../codec/bytes.ts';
 import { mixBytes, mixChecksum } from '../../codec/checksum.ts';
 import { runOfOne, type ValueRun } from '../../codec/value_run.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
@@ -73,6 +73,17 @@ export class Tree {
 
   has(key: Uint8Array): boolean {
     return this.#pathToKey(key).isFound;
+  }
+
+  /** Like `has`. It is quicker if the key is a little above the one before it, as when they come from another tree. */
+  hasNext(key: Uint8Array): boolean {
+    const last = this.#lastPath;
+    const place = last?.leaf.find(key) ?? -1;
+    // A key before the first entry or after the last may lie in another leaf.
+    if (last === null || place === -1 || ~place === last.leaf.count) return this.has(key);
+    this.#records.cost += MEMBER_COST / 2 + (2 * key.length) / BYTES_PER_COST;
+    this.#records.touch();
+    return place >= 0;
   }
 
   /** @param wantedBytes The rest of the value may be left out. */
@@ -150,6 +161,11 @@ export class Tree {
   /** The cost of the work on this tree's collection since the last call. A loop over members yields it. */
   takeCost(): number {
     return this.#records.takeCost();
+  }
+
+  /** Adds the cost of other work in a loop over its members. */
+  addCost(cost: number): void {
+    this.#records.cost += cost;
   }
 
   /** Whether `takeCost` is worth a yield, which passes through all generators above. A loop that asks must end with one. */
@@ -357,8 +373,17 @@ export class Cursor {
     this.#memberCost = MEMBER_COST + leaf.length / leaf.count / BYTES_PER_COST;
   }
 
-  key(): Uint8Array {
-    return this.#leaf.key(this.#index);
+  /** @param skipped So many bytes at its start are left out. */
+  key(skipped = 0): Uint8Array {
+    return this.#leaf.key(this.#index, skipped);
+  }
+
+  /** Does not read a long value of another length. */
+  hasValue(value: Uint8Array): boolean {
+    return (
+      this.#leaf.hasValue(this.#index, value) ??
+      (this.valueLength === value.length && equalBytes(this.value(), value))
+    );
   }
 
   value(): Uint8Array {

@@ -26,6 +26,7 @@ import { type OfKey, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
 import { Draft } from '../../kv/transactions/draft.ts';
 import type { Work } from '../../kv/work.ts';
+import { chunkedFormOf } from './collection_head.ts';
 import { BUILT_BYTES_MAX, isCollectionTag, LAYOUTS, storedBytes } from './stored_collection.ts';
 
 /** The iterator passes at most this many tombstones between two yields. */
@@ -63,8 +64,11 @@ function* copyRecords(keys: LiveKeys, key: OfKey): Work<Head> {
 
 /** Null if the key is missing. @throws Refused if the value is too large, WrongType for a kind that has no dump. */
 export function* dumpValue(keys: LiveKeys, { bucket, key }: OfKey): Work<Uint8Array | null> {
-  const found = keys.find(bucket, key);
-  if (found === null) return null;
+  const stored = keys.find(bucket, key);
+  if (stored === null) return null;
+  // The chunks of the longest texts take more bytes than a value may have.
+  const isJoined = chunkedFormOf(stored) === 'text' && storedBytes(stored) > VALUE_BYTES_MAX;
+  const found = isJoined ? (keys.asString(stored) ?? stored) : stored;
   const { tag, expiresAtMs } = found;
   if (tag !== PLAIN.tag && !isCollectionTag(tag)) throw new WrongType();
   if (tag !== PLAIN.tag && storedBytes(found) > VALUE_BYTES_MAX) {

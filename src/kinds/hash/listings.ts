@@ -17,7 +17,7 @@ import { AnswerList, listResult } from '../collection/answer_list.ts';
 import {
   drawRanks,
   type MemberScan,
-  memberOf,
+  memberAt,
   memberScanFields,
   parseMemberScan,
   SMALL_MEMBERS_MAX,
@@ -126,14 +126,15 @@ function* listAll(hash: Hash, part: Part): Work<readonly Result[]> {
   const ranks = yield* liveRanks(hash);
   for (const next = members.cursor(); next.next() && next.rank < size; ) {
     const at = ranks === null ? next : members.at(ranks[next.rank]);
-    if (part !== 'values') answer.add(memberOf(at.key()));
+    if (part !== 'values') answer.add(memberAt(at));
     if (isSmall || part !== 'fields') {
       const stored = at.value();
       if (isSmall) ordinals.push(ordinalOf(stored));
       if (part !== 'fields') answer.add(withoutOrdinal(stored));
     }
-    yield members.takeCost();
+    if (members.isCostDue) yield members.takeCost();
   }
+  yield members.takeCost();
   return isSmall ? inOrder(answer.items, ordinals) : answer.items;
 }
 
@@ -146,10 +147,11 @@ function* listInPieces(keys: LiveKeys, read: RequestOf<'hash-all'>): Work<Result
   const ranks = yield* size <= SMALL_MEMBERS_MAX ? ranksByInsertion(keys, hash) : liveRanks(hash);
   for (const next = members.cursor(); next.next() && next.rank < size; ) {
     const at = ranks === null ? next : members.at(ranks[next.rank]);
-    if (part !== 'values') answer.add(memberOf(at.key()));
+    if (part !== 'values') answer.add(memberAt(at));
     if (part !== 'fields') answer.add(withoutOrdinal(at.value()));
-    yield members.takeCost();
+    if (members.isCostDue || answer.isPieceFull) yield members.takeCost();
   }
+  yield members.takeCost();
   return answer.result(part === 'pairs' ? 'map' : undefined);
 }
 
@@ -230,7 +232,7 @@ function* drawFields(keys: LiveKeys, read: RequestOf<'hash-random'>): Work<Resul
   const ranks = yield* liveRanks(hash);
   for (const rank of drawRanks(seed, size, count ?? 1)) {
     const at = members.at(ranks?.[rank] ?? rank);
-    answer.add(memberOf(at.key()));
+    answer.add(memberAt(at));
     if (part === 'pairs') answer.add(withoutOrdinal(at.value()));
     yield members.takeCost();
   }

@@ -4,7 +4,7 @@ import { compareBytes, utf8 } from '../../codec/bytes.ts';
 import type { KeyCollector } from '../../kv/reads/long_reads.ts';
 import { Walk } from '../../kv/reads/long_reads.ts';
 import { Visibility } from '../../kv/reads/visibility.ts';
-import { bucketOf, prefixRange, userRange } from '../../kv/records/key_space.ts';
+import { bucketOf, userRange } from '../../kv/records/key_space.ts';
 import type { KeyValueIterator } from '../../kv/records/key_value_store.ts';
 import type { StoredValue } from '../../kv/records/stored_value.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
@@ -17,6 +17,7 @@ import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
 import { parseDatabase } from '../../protocol/databases.ts';
 import { commandsOnly, define, fast, readsKey } from '../../protocol/definition.ts';
+import { startCount } from './key_count.ts';
 import { mergeCounts, mergeNames } from './merged_scans.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -64,11 +65,7 @@ export const BUCKETS = [
     is: 'key-scan',
     fields: { bucket: field.text, visible: field.patterns },
     merge: mergeCounts,
-    start(scanning, { bucket, visible }) {
-      const visibility = new Visibility(visible);
-      const range = prefixRange(bucket, visibility.narrow(new Uint8Array(0)));
-      return new Walk(scanning, range, visibility, new Count(bucket));
-    },
+    start: startCount,
   }),
   define('list-buckets', {
     commands: {
@@ -116,28 +113,6 @@ function parseDrop([what, name]: readonly Uint8Array[]): ClientCommand {
 function parseFlush([how]: readonly Uint8Array[], { bucket }: CommandContext, verb: string): ClientCommand {
   if (how !== undefined && !isWord(how, 'ASYNC') && !isWord(how, 'SYNC')) return syntaxError(verb, how);
   return ask(verb === 'FLUSHALL' ? { type: 'drop-all' } : { type: 'drop-bucket', bucket });
-}
-
-class Count implements KeyCollector {
-  readonly #bucket: string;
-  #count = 0;
-
-  constructor(bucket: string) {
-    this.#bucket = bucket;
-  }
-
-  bucketAt(): string {
-    return this.#bucket;
-  }
-
-  take(): 'more' {
-    this.#count++;
-    return 'more';
-  }
-
-  result(): Result {
-    return { type: 'count', count: this.#count };
-  }
 }
 
 /** Skips to the next bucket as soon as it has found one live key. */

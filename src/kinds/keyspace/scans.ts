@@ -1,7 +1,7 @@
 /** Commands that list the keys of a bucket, of any kind: SCAN, KEYS, RANDOMKEY and RANGE. */
 
 import { PeerRevision } from '../../base/peer_revision.ts';
-import { equalBytes } from '../../codec/bytes.ts';
+import { copyRange, equalBytes } from '../../codec/bytes.ts';
 import type { ScanContext } from '../../kv/operations/operation.ts';
 import { GLOB_REST_BYTES_MAX, Glob, matchesAnything, splitGlob } from '../../kv/reads/glob.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
@@ -34,6 +34,7 @@ import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
 import { ANY, define, readsKey } from '../../protocol/definition.ts';
 import { parseCursor } from '../../protocol/scan_cursor.ts';
+import { chunkedFormOf } from '../collection/collection_head.ts';
 import { JSON_TYPE, mayBeDocument, redisTypeOf } from '../json/document_type.ts';
 import { knowsCorrections } from '../json/rules.ts';
 import { listKeys } from './listed_keys.ts';
@@ -273,6 +274,13 @@ function parsePattern(match: Uint8Array, context: CommandContext): Pattern | Inv
   return checkKeys([prefix], context) ?? (matchesAnything(rest) ? { prefix } : { prefix, match });
 }
 
+/** For a short key, `slice` costs several times as much. */
+function copyOfRest(key: Uint8Array, start: number): Uint8Array {
+  const rest = new Uint8Array(key.length - start);
+  copyRange(rest, 0, key, start, key.length);
+  return rest;
+}
+
 class KeyNames implements KeyCollector {
   readonly #match: Glob | null;
   readonly #bucket: string;
@@ -292,7 +300,7 @@ class KeyNames implements KeyCollector {
 
   take(key: Uint8Array): 'more' | 'end' {
     if (this.#match?.matches(key.subarray(this.#prefixBytes)) === false) return 'more';
-    this.#items.push({ type: 'value', value: key.slice(this.#prefixBytes) });
+    this.#items.push({ type: 'value', value: copyOfRest(key, this.#prefixBytes) });
     this.#bytes += ITEM_BYTES + key.length;
     return this.#bytes > ANSWER_BYTES_MAX ? 'end' : 'more';
   }
@@ -312,14 +320,16 @@ class Page implements KeyCollector {
   /** The last key of the page so far. */
   #last: Uint8Array | null = null;
   #next: Uint8Array | null = null;
-  /** Reads the chunks of bitmaps, which must be those that the walk's iterator would see. */
+  /** Reads the chunks of strings, which must be those that the walk's iterator would see. */
   readonly #live: LiveKeys;
-  /** Null if the page needs no snapshot: it has no values, or no value lies outside its key's record. */
+  /** Null if the page needs no snapshot: it reads no values, or no value lies outside its key's record. */
   readonly #reading: Reading | null;
 
   constructor({ store, state }: ScanContext, read: RequestOf<'range'>) {
     this.#reading =
-      read.answer === 'entries' && state.catalogue.sets > 0 ? new Reading(store, state, null) : null;
+      (read.answer === 'entries' || read.kind === 'possible-document') && state.catalogue.sets > 0
+        ? new Reading(store, state, null)
+        : null;
     this.#live = this.#reading?.keys ?? new LiveKeys(store, state);
     this.#read = read;
     this.#match = read.match === undefined ? null : new Glob(read.match);
@@ -331,7 +341,7 @@ class Page implements KeyCollector {
   }
 
   take(key: Uint8Array, found: StoredValue): 'more' | 'end' {
-    const name = key.slice(this.#prefixBytes);
+    const name = copyOfRest(key, this.#prefixBytes);
     if (this.#keys >= this.#read.limit || this.#bytes >= PAGE_BYTES) {
       this.#next = this.#read.order === 'ascending' ? name : this.#last;
       return 'end';
@@ -350,7 +360,9 @@ class Page implements KeyCollector {
     return 'more';
   }
 
-  #isOfKind(found: StoredValue, kind: string): boolean {
+  #isOfKind(stored: StoredValue, kind: string): boolean {
+    const isJoined = kind === 'possible-document' && chunkedFormOf(stored) === 'text';
+    const found = isJoined ? (this.#live.asString(stored) ?? stored) : stored;
     if (kind === 'possible-document' && !isDocument(found)) this.#bytes += found.length;
     return STRING_FILTERS.get(kind)?.(found) ?? kind === kindOfValue(found).name;
   }

@@ -15,7 +15,7 @@ import { parseIndex, rankRange, SYNTAX_ERROR } from '../collection/member_argume
 import { parseChoice } from '../collection/pop_first.ts';
 import { checkRemoved } from '../collection/tree.ts';
 import { indexRangeParser } from './lookups.ts';
-import { cursorFrom, findList, isAt, openList, rankOfIndex, WRITES } from './stored_list.ts';
+import { cursorFrom, findList, openList, rankOfIndex, WRITES } from './stored_list.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
@@ -119,13 +119,15 @@ function* insert(keys: LiveKeys, write: RequestOf<'list-insert'>): Work<Result> 
   if (list === null) return countResult(0);
   const { members } = list;
   for (const at = members.cursor(); at.next(); ) {
-    if (isAt(at, write.pivot)) {
+    if (at.hasValue(write.pivot)) {
+      yield members.takeCost();
       members.insertAt(write.side === 'before' ? at.rank : at.rank + 1, write.element);
       yield* list.save();
       return countResult(members.size);
     }
-    yield members.takeCost();
+    if (members.isCostDue) yield members.takeCost();
   }
+  yield members.takeCost();
   return countResult(-1);
 }
 
@@ -146,14 +148,15 @@ function* remove(keys: LiveKeys, write: RequestOf<'list-remove'>): Work<Result> 
   const runs: number[] = [];
   let found = 0;
   for (let at = cursorFrom(members, end), passed = 0; found < wanted && at.next(); passed++) {
-    if (isAt(at, write.element)) {
+    if (at.hasValue(write.element)) {
       if (runs.at(-1) === passed) runs[runs.length - 1]++;
       else runs.push(passed, passed + 1);
       found++;
     }
     if (found <= passed) checkRemoved(found);
-    yield members.takeCost();
+    if (members.isCostDue) yield members.takeCost();
   }
+  yield members.takeCost();
   if (found === 0) return countResult(0);
   if (found === size) list.remove();
   else {

@@ -22,7 +22,7 @@ import {
   valueResult,
 } from '../collection/answer_list.ts';
 import { parseIndex, rankRange, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { cursorFrom, isAt, openList, READS, rankOfIndex } from './stored_list.ts';
+import { cursorFrom, openList, READS, rankOfIndex } from './stored_list.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -149,7 +149,7 @@ function* rangeInPieces(keys: LiveKeys, read: RequestOf<'list-range'>): Work<Res
   const answer = AnswerList.whole(keys, Math.max(0, to - from));
   for (const at = members.cursor(from); at.rank + 1 < to && at.next(); ) {
     answer.add(at.value());
-    yield members.takeCost();
+    if (members.isCostDue || answer.isPieceFull) yield members.takeCost();
   }
   yield members.takeCost();
   return answer.result();
@@ -195,8 +195,9 @@ function* find(keys: LiveKeys, read: RequestOf<'list-find'>): Work<Result> {
   const answer = read.count === null ? new AnswerList() : AnswerList.whole(keys, null);
   let matches = 0;
   for (let left = read.compared || members.size; left > 0 && answer.count < wanted && at.next(); left--) {
-    if (isAt(at, read.element) && ++matches >= Math.abs(read.rank)) answer.add(countResult(at.rank));
-    yield members.takeCost();
+    if (at.hasValue(read.element) && ++matches >= Math.abs(read.rank)) answer.add(countResult(at.rank));
+    if (members.isCostDue || answer.isPieceFull) yield members.takeCost();
   }
+  yield members.takeCost();
   return read.count === null ? (answer.items[0] ?? valueResult(null)) : answer.result();
 }

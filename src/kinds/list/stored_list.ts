@@ -1,6 +1,5 @@
 /** What the commands on lists share. A list is one tree without keys, whose values are the elements from left to right. */
 
-import { equalBytes } from '../../codec/bytes.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
@@ -41,11 +40,6 @@ export function popElement(elements: Tree, end: End): Uint8Array {
 /** A cursor that walks from that end to the other. */
 export function cursorFrom(elements: Tree, end: End): Cursor {
   return end === 'left' ? elements.cursor() : elements.cursor(elements.size - 1, -1);
-}
-
-/** Does not read an element of another length. */
-export function isAt(cursor: Cursor, element: Uint8Array): boolean {
-  return cursor.valueLength === element.length && equalBytes(cursor.value(), element);
 }
 
 /** A negative index counts from the right. Null if the list has no such element. */

@@ -67,7 +67,11 @@ function* merge(keys: LiveKeys, { bucket, keys: names }: OfKeys, take: Take): Wo
 function* unite(keys: LiveKeys, { bucket, keys: names }: OfKeys, take: Take): Work<void> {
   for (const name of names) {
     const tree = yield* openTree(keys, bucket, name);
-    for (const at = tree.cursor(); at.next(); ) yield take(at.key()) + tree.takeCost();
+    for (const at = tree.cursor(); at.next(); ) {
+      tree.addCost(take(at.key()));
+      if (tree.isCostDue) yield tree.takeCost();
+    }
+    yield tree.takeCost();
   }
 }
 
@@ -94,7 +98,11 @@ export function* intersect(
     let batch = yield* nextBatch(first, at);
     for (let other = 0; other < others.length && batch.length > 0; other++)
       batch = yield* heldBy(yield* openTree(keys, bucket, others[other]), batch);
-    for (const key of batch.slice(0, limit - count)) yield take(key);
+    for (const key of batch.slice(0, limit - count)) {
+      first.addCost(take(key));
+      if (first.isCostDue) yield first.takeCost();
+    }
+    yield first.takeCost();
     count = Math.min(limit, count + batch.length);
   }
   return count;
@@ -106,17 +114,19 @@ function* nextBatch(tree: Tree, at: Cursor): Work<Uint8Array[]> {
     const key = at.key();
     batch.push(key);
     bytes += key.length;
-    yield tree.takeCost();
+    if (tree.isCostDue) yield tree.takeCost();
   }
+  yield tree.takeCost();
   return batch;
 }
 
 function* heldBy(tree: Tree, candidates: readonly Uint8Array[]): Work<Uint8Array[]> {
   const held: Uint8Array[] = [];
   for (const key of candidates) {
-    if (tree.has(key)) held.push(key);
-    yield tree.takeCost();
+    if (tree.hasNext(key)) held.push(key);
+    if (tree.isCostDue) yield tree.takeCost();
   }
+  yield tree.takeCost();
   return held;
 }
 
@@ -135,12 +145,16 @@ function* subtract(keys: LiveKeys, { bucket, keys: names }: OfKeys, take: Take):
       if (isSmaller) {
         const key = at.key();
         if (first.has(key)) strike(first.rankOf(key));
-      } else if (!isStruck(at.rank) && other.has(at.key())) strike(at.rank);
-      yield first.takeCost() + other.takeCost();
+      } else if (!isStruck(at.rank) && other.hasNext(at.key())) strike(at.rank);
+      first.addCost(other.takeCost());
+      if (first.isCostDue) yield first.takeCost();
     }
   }
-  for (const at = first.cursor(); at.next(); )
-    yield (isStruck(at.rank) ? 0 : take(at.key())) + first.takeCost();
+  for (const at = first.cursor(); at.next(); ) {
+    if (!isStruck(at.rank)) first.addCost(take(at.key()));
+    if (first.isCostDue) yield first.takeCost();
+  }
+  yield first.takeCost();
 }
 
 function* openTree(keys: LiveKeys, bucket: string, key: Uint8Array): Work<Tree> {

@@ -6,7 +6,7 @@ import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKeys, RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { recordCost } from '../../kv/slices.ts';
+import { recordCost, UNREPORTED_COST } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid, isWord } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
@@ -99,10 +99,12 @@ function* answerWhole(keys: LiveKeys, read: RequestOf<'set-combine'>): Work<Resu
 
 function* answerInPieces(keys: LiveKeys, read: RequestOf<'set-combine'>): Work<Result> {
   if (!canCombineInOrder(read, read.combination)) return yield* answerWhole(keys, read);
-  const list = new MemberList(AnswerList.whole(keys, null, 'set'));
+  const answer = AnswerList.whole(keys, null, 'set');
+  const list = new MemberList(answer);
   yield* combineInOrder(keys, read, read.combination, (key) => {
     list.add(memberOf(key));
-    return recordCost(0, key.length) / 2;
+    // That much cost makes the loop yield.
+    return recordCost(0, key.length) / 2 + (answer.isPieceFull ? UNREPORTED_COST.value : 0);
   });
   return listResult(yield* list.finish(), 'set');
 }

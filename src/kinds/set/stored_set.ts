@@ -8,7 +8,7 @@ import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { readsKey, writesKey } from '../../protocol/definition.ts';
 import { AnswerList } from '../collection/answer_list.ts';
-import { memberOf } from '../collection/hashed_members.ts';
+import { memberAt } from '../collection/hashed_members.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import type { Tree } from '../collection/tree.ts';
 
@@ -31,9 +31,10 @@ export function openSet(keys: LiveKeys, key: OfKey): StoredCollection {
 export function* listMembers(tree: Tree, answer = new AnswerList()): Work<readonly Result[]> {
   const list = new MemberList(answer);
   for (const at = tree.cursor(); at.next(); ) {
-    list.add(memberOf(at.key()));
-    yield tree.takeCost();
+    list.add(memberAt(at));
+    if (tree.isCostDue || answer.isPieceFull) yield tree.takeCost();
   }
+  yield tree.takeCost();
   return yield* list.finish();
 }
 

@@ -120,8 +120,10 @@ function* unite(
     const hashed = at.key();
     const score = zeroIfNaN(weight * scoreIn(at.value()));
     const before = builder.scoreOf(hashed);
-    yield builder.put(hashed, before === null ? score : merge(aggregate, before, score)) + members.takeCost();
+    members.addCost(builder.put(hashed, before === null ? score : merge(aggregate, before, score)));
+    if (members.isCostDue) yield members.takeCost();
   }
+  yield members.takeCost();
 }
 
 function* readBatch(keys: LiveKeys, input: Input, rank: number, most: number): Work<Candidate[]> {

@@ -8,10 +8,10 @@ import type { OfKey } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { AnswerList, doubleResult } from '../collection/answer_list.ts';
-import { hashedKey, memberOf } from '../collection/hashed_members.ts';
+import { hashedKey, memberAt, memberOf } from '../collection/hashed_members.ts';
 import { BUILT_BYTES_MAX, LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import { type Cursor, checkRemoved, MEMBER_OVERHEAD_BYTES, type Tree } from '../collection/tree.ts';
-import { memberAfterScore, readScore, scoreKey } from './score.ts';
+import { memberAfterScore, readScore, SCORE_BYTES, scoreKey } from './score.ts';
 
 export const ORDERS = ['ascending', 'descending'] as const;
 export type Order = (typeof ORDERS)[number];
@@ -80,9 +80,11 @@ export class SortedSet {
   *read(ranks: Ranks, order: Order, shown: Shown, answer = new AnswerList()): Work<AnswerList> {
     const at = this.cursor(ranks, order);
     for (let left = ranks[1] - ranks[0]; left > 0 && at.next(); left--) {
-      addMember(answer, at.key(), shown);
-      yield this.takeCost();
+      if (shown === 'members') answer.add(at.key(SCORE_BYTES));
+      else addMember(answer, at.key(), shown);
+      if (this.byScore.isCostDue || answer.isPieceFull) yield this.takeCost();
     }
+    yield this.takeCost();
     return answer;
   }
 
@@ -136,9 +138,10 @@ export class SortedSetBuilder {
   *finish(): Work<SortedSet> {
     const set = this.#set;
     for (const at = set.byMember.cursor(); at.next(); ) {
-      set.byScore.set(scoreKey(readScore(at.value()), memberOf(at.key())));
-      yield set.takeCost();
+      set.byScore.set(scoreKey(readScore(at.value()), memberAt(at)));
+      if (set.byScore.isCostDue) yield set.takeCost();
     }
+    yield set.takeCost();
     return set;
   }
 

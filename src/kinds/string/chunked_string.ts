@@ -9,6 +9,7 @@ import {
   BITMAP_BYTES_MAX,
   CHUNKED_TAG,
   encodeUint32,
+  PLAIN_BITMAP_BYTES_MAX,
   stringLength,
 } from '../../kv/records/chunked_strings.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
@@ -17,15 +18,23 @@ import type { OfKey } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
 import type { ProtocolLimits } from '../../protocol/command.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
+import { isVersion2 } from '../collection/version_2.ts';
 import { CHUNK_BYTES, CHUNK_COST, decodeChunk, encodeChunk, NO_CHUNK } from './chunks.ts';
 
 export const BITMAP_TOO_LONG = `string exceeds maximum allowed size of ${BITMAP_BYTES_MAX} bytes (max bitmap bytes)`;
 
 const EMPTY: Uint8Array = new Uint8Array(0);
+/** It comes before the length of a string that is no bitmap. */
+const TEXT_MARK = 0;
 
 /** Whether all members know strings in chunks. */
 export function knowsChunks(context: ProtocolLimits): boolean {
   return mayUse(context, PeerRevision.ChunkedBitmaps);
+}
+
+/** Whether a write cuts a plain string into chunks, which has that length afterwards. Only second versions do. */
+export function cutsIntoChunks(write: { readonly type: string }, length: number): boolean {
+  return length > PLAIN_BITMAP_BYTES_MAX.value && isVersion2(write);
 }
 
 export class ChunkedString {
@@ -92,9 +101,10 @@ export class ChunkedString {
   }
 
   /** Call it once, and only if something changed. @throws Refused, before it writes anything */
-  *save(): Work<void> {
+  *save(form: 'bitmap' | 'text' = 'bitmap'): Work<void> {
     this.#storeChunk();
-    this.#stored.extra = encodeUint32(this.#length);
+    const length = encodeUint32(this.#length);
+    this.#stored.extra = form === 'bitmap' ? length : Uint8Array.of(TEXT_MARK, ...length);
     yield* this.#stored.save();
   }
 

@@ -1,5 +1,5 @@
 /**
- * The chunks of a long bitmap, and how to read them. They are the members of a collection's tree. A member's key is the number of
+ * The chunks of a long string, and how to read them. They are the members of a collection's tree. A member's key is the number of
  * its chunk: 4 bytes, big-endian. A chunk of zeros has no member. Any other has the shorter of two values:
  *
  *     dense   its `CHUNK_BYTES` bytes
@@ -27,7 +27,7 @@ export const CHUNK_COST = 8;
 /** The number of a reader's chunk once it has passed the last one. */
 export const NO_CHUNK = Number.POSITIVE_INFINITY;
 
-const SPARSE_ITEM_BYTES = 3;
+export const SPARSE_ITEM_BYTES = 3;
 /** A pass over chunks counts only one in so many bytes as met, so that the longest bitmap stays below `MET_BYTES_MAX`. */
 const BYTES_PER_MET_BYTE = 4;
 /** The end of the refusal to read a long bitmap whole. An export knows such a key by it. */
@@ -106,11 +106,16 @@ export class ChunkReader {
 
   /** A copy of the current chunk. */
   read(): Uint8Array {
+    return decodeChunk(this.readStored());
+  }
+
+  /** The same in the form in which it is stored. */
+  readStored(): Uint8Array {
     const keys = this.#keys;
     const before = keys.touchedBytes;
     const stored = this.#cursor.value();
     keys.touchedBytes = before + Math.ceil((keys.touchedBytes - before) / BYTES_PER_MET_BYTE);
-    return decodeChunk(stored);
+    return stored;
   }
 
   takeCost(): number {
@@ -125,7 +130,7 @@ export class ChunkReader {
 export function* piecesOf(keys: LiveKeys, found: StoredValue, from: number, to: number): Generator<Piece> {
   if (from >= to) return;
   if (found.tag === PLAIN.tag) {
-    yield { offset: from, bytes: new Uint8Array(found.value.subarray(from, to)), cost: 0 };
+    yield { offset: from, bytes: new Uint8Array(found.part(from, to)), cost: 0 };
     return;
   }
   const chunkBytes = CHUNK_BYTES.value;

@@ -32,7 +32,7 @@ export const STRING = {
   definitions: [...GET_AND_SET, ...SUBSTRINGS, ...COUNTERS, ...MANY_KEYS, ...COMPARISONS, SET_MANY_EXPIRING],
 } satisfies Kind;
 
-/** A long bitmap, which is stored in chunks. To clients it is a string like any other. */
+/** A long string that is stored in chunks. To clients it is a string like any other. */
 export const CHUNKED_STRING: Kind = {
   value: {
     ...collectionKind('bitmap', ['raw', 'raw']),

@@ -1,6 +1,6 @@
 /** Commands on a part of a string. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
@@ -18,8 +18,10 @@ import { checkKeys, checkValue, invalid, NOT_AN_INTEGER, valueTooLong } from '..
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
 import { commandsOnly, define, fast, oneKey } from '../../protocol/definition.ts';
+import { chunkedFormOf } from '../collection/collection_head.ts';
+import { inTwoVersions } from '../collection/version_2.ts';
 import { READS, WRITES } from './categories.ts';
-import { ChunkedString, knowsChunks } from './chunked_string.ts';
+import { ChunkedString, cutsIntoChunks, knowsChunks } from './chunked_string.ts';
 import { findString, readRange, rewrittenBytes } from './chunks.ts';
 import { answerRange } from './long_ranges.ts';
 
@@ -33,7 +35,10 @@ declare module '../../kv/requests/request.ts' {
     append: OfKey & { readonly value: Uint8Array };
     /** Overwrites the bytes from `offset` on. A gap is filled with zeros. */
     'set-range': OfKey & { readonly offset: number; readonly value: Uint8Array };
-    /** A `set-range` that ends after `valueBytes`, the limit of the node that parsed it. Only a string in chunks takes it. */
+    /** These two cut a long string into chunks. */
+    'append-v2': PointWrites['append'];
+    'set-range-v2': PointWrites['set-range'];
+    /** A `set-range` that ends after `valueBytes`, the limit of the node that parsed it. Only a bitmap in chunks takes it. */
     'bitmap-set-range': PointWrites['set-range'] & { readonly valueBytes: number };
   }
 }
@@ -43,28 +48,24 @@ const EMPTY = new Uint8Array(0);
 const OFFSET_MAX = 2 ** 40;
 
 export const SUBSTRINGS = [
-  define('append', {
-    commands: {
-      APPEND: {
-        ...fast(WRITES),
-        help: ['key value', 'Appends to a value'],
-        args: [2, 2],
-        parse: parseAppend,
-        text: { valueAfter: 1 },
+  ...inTwoVersions(
+    define('append', {
+      commands: {
+        APPEND: {
+          ...fast(WRITES),
+          help: ['key value', 'Appends to a value'],
+          args: [2, 2],
+          parse: parseAppend,
+          text: { valueAfter: 1 },
+        },
       },
-    },
-    is: 'point-write',
-    fields: { ...field.ofKey, value: field.bytes },
-    wholeValueBytes: (keys, write) => rewrittenBytes(keys, write, 0),
-    run(keys, write) {
-      const found = findString(keys, write);
-      if (found?.tag === CHUNKED_TAG) return writeChunks(keys, write, found, stringLength(found));
-      const value = concatBytes([found?.value ?? EMPTY, write.value]);
-      if (value.length > VALUE_BYTES_MAX) return valueWouldBeTooLong(value.length);
-      keys.put(write.bucket, write.key, value, found?.expiresAtMs ?? NEVER);
-      return { type: 'count', count: value.length };
-    },
-  }),
+      is: 'point-write',
+      fields: { ...field.ofKey, value: field.bytes },
+      wholeValueBytes: (keys, write) => rewrittenBytes(keys, write, 0),
+      run: append,
+    }),
+    PeerRevision.ChunkedStrings,
+  ),
   define('length', {
     commands: {
       STRLEN: {
@@ -100,22 +101,26 @@ export const SUBSTRINGS = [
       return isWork(started) ? yield* started : started;
     },
   }),
-  define('set-range', {
-    commands: {
-      SETRANGE: {
-        ...WRITES,
-        help: ['key offset value', 'Overwrites a part of a value'],
-        args: [3, 3],
-        parse: parseSetRange,
-        text: { valueAfter: 2 },
+  ...inTwoVersions(
+    define('set-range', {
+      commands: {
+        SETRANGE: {
+          ...WRITES,
+          help: ['key offset value', 'Overwrites a part of a value'],
+          args: [3, 3],
+          parse: parseSetRange,
+          text: { valueAfter: 2 },
+        },
       },
-    },
-    is: 'point-write',
-    fields: { ...field.ofKey, offset: field.number, value: field.bytes },
-    peerRevision: 4,
-    wholeValueBytes: (keys, write) => rewrittenBytes(keys, write, write.offset),
-    run: setRange,
-  }),
+      is: 'point-write',
+      fields: { ...field.ofKey, offset: field.number, value: field.bytes },
+      peerRevision: 4,
+      wholeValueBytes: (keys, write) =>
+        rewrittenBytes(keys, write, cutsIntoChunks(write, write.offset) ? 0 : write.offset),
+      run: setRange,
+    }),
+    PeerRevision.ChunkedStrings,
+  ),
 ];
 
 export const BITMAP_RANGE = define('bitmap-set-range', {
@@ -124,7 +129,7 @@ export const BITMAP_RANGE = define('bitmap-set-range', {
   peerRevision: PeerRevision.ChunkedBitmaps,
   run(keys, write) {
     const found = keys.find(write.bucket, write.key);
-    if (found?.tag === CHUNKED_TAG) return writeChunks(keys, write, found, write.offset);
+    if (chunkedFormOf(found) === 'bitmap') return writeChunks(keys, write, found, write.offset);
     return errorResult('invalid', valueTooLong(write.offset + write.value.length, write).message);
   },
 });
@@ -141,9 +146,19 @@ export const SUBSTR = commandsOnly({
 function parseAppend(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const [key, value] = args;
   const { bucket } = context;
-  return (
-    checkKeys([key], context) ?? checkValue(value, context) ?? ask({ type: 'append', bucket, key, value })
-  );
+  const type = mayUse(context, PeerRevision.ChunkedStrings) ? 'append-v2' : 'append';
+  return checkKeys([key], context) ?? checkValue(value, context) ?? ask({ type, bucket, key, value });
+}
+
+function append(keys: LiveKeys, write: RequestOf<'append'>): ResultOrWork {
+  const found = findString(keys, write);
+  const length = found === null ? 0 : stringLength(found);
+  if (found?.tag === CHUNKED_TAG || cutsIntoChunks(write, length + write.value.length))
+    return writeChunks(keys, write, found, length);
+  const value = concatBytes([found?.value ?? EMPTY, write.value]);
+  if (value.length > VALUE_BYTES_MAX) return valueWouldBeTooLong(value.length);
+  keys.put(write.bucket, write.key, value, found?.expiresAtMs ?? NEVER);
+  return { type: 'count', count: value.length };
 }
 
 function parseGetRange([key, ...ends]: readonly Uint8Array[], context: CommandContext): ClientCommand {
@@ -162,7 +177,7 @@ function getRange(keys: LiveKeys, read: RequestOf<'get-range'>): ResultOrWork {
     return keys.listing !== null && end - first > VALUE_BYTES_MAX
       ? answerRange(keys, read, first, end)
       : readChunks(keys, found, first, end);
-  return { type: 'value', value: new Uint8Array(found.value.subarray(first, last + 1)) };
+  return { type: 'value', value: new Uint8Array(found.part(first, end)) };
 }
 
 function* readChunks(keys: LiveKeys, found: StoredValue, from: number, to: number): Work<Result> {
@@ -178,8 +193,8 @@ function parseSetRange([key, word, value]: readonly Uint8Array[], context: Comma
   if (offset < 0) return invalid('offset is out of range');
   const { bucket, valueBytes } = context;
   const end = offset + value.length;
-  if (end <= valueBytes)
-    return checkKeys([key], context) ?? ask({ type: 'set-range', bucket, key, offset, value });
+  const type = mayUse(context, PeerRevision.ChunkedStrings) ? 'set-range-v2' : 'set-range';
+  if (end <= valueBytes) return checkKeys([key], context) ?? ask({ type, bucket, key, offset, value });
   if (!knowsChunks(context) || value.length > valueBytes) return valueTooLong(end, context);
   return (
     checkKeys([key], context) ?? ask({ type: 'bitmap-set-range', bucket, key, offset, value, valueBytes })
@@ -189,7 +204,8 @@ function parseSetRange([key, word, value]: readonly Uint8Array[], context: Comma
 function setRange(keys: LiveKeys, write: RequestOf<'set-range'>): ResultOrWork {
   const { bucket, key, offset, value: part } = write;
   const found = findString(keys, write);
-  if (found?.tag === CHUNKED_TAG) return writeChunks(keys, write, found, offset);
+  if (found?.tag === CHUNKED_TAG || cutsIntoChunks(write, Math.max(found?.length ?? 0, offset + part.length)))
+    return writeChunks(keys, write, found, offset);
   const before = found?.value ?? EMPTY;
   if (part.length === 0) return { type: 'count', count: before.length };
   const count = Math.max(before.length, offset + part.length);
@@ -206,16 +222,19 @@ function setRange(keys: LiveKeys, write: RequestOf<'set-range'>): ResultOrWork {
 function* writeChunks(
   keys: LiveKeys,
   write: OfKey & { readonly type: string; readonly value: Uint8Array },
-  found: StoredValue,
+  found: StoredValue | null,
   offset: number,
 ): Work<Result> {
-  const length = stringLength(found);
+  const length = found === null ? 0 : stringLength(found);
   // As in Redis, an empty APPEND is a change, and an empty SETRANGE is none.
-  if (write.value.length === 0 && write.type !== 'append') return { type: 'count', count: length };
-  const string = new ChunkedString(keys, write, found);
+  if (write.value.length === 0 && !write.type.startsWith('append')) return { type: 'count', count: length };
+  const count = Math.max(length, offset + write.value.length);
+  const form = chunkedFormOf(found) ?? 'text';
+  if (form === 'text' && count > VALUE_BYTES_MAX) return valueWouldBeTooLong(count);
+  const string = yield* ChunkedString.from(keys, write, found);
   yield* string.writeInSlices(offset, write.value);
-  yield* string.save();
-  return { type: 'count', count: Math.max(length, offset + write.value.length) };
+  yield* string.save(form);
+  return { type: 'count', count };
 }
 
 function offsetOf(word: Uint8Array): number | null {

@@ -75,7 +75,7 @@ const BAD_TYPE = invalid(
 );
 const [SIGNED, UNSIGNED, IN_UNITS] = ['i', 'u', '#'].map((letter) => letter.charCodeAt(0));
 const ACCESS_COST = 3;
-/** So few reads need no pause, and therefore no copy of the value. */
+/** So few reads need no pause, and therefore neither a copy of the value nor all of it. */
 const UNPAUSED_READS_MAX = size('bitmap-unpaused-reads', 64, 1);
 
 const placeFields = { isSigned: field.flag, bits: field.number, offset: field.number };
@@ -188,13 +188,19 @@ function lengthNeeded(accesses: readonly Access[]): number {
 function* getIntegers(keys: LiveKeys, read: RequestOf<'bit-fields-get'>): Work<Result> {
   const found = findString(keys, read);
   if (found?.tag === CHUNKED_TAG) return yield* accessChunks(keys, read, found);
-  const pauses = read.accesses.length > UNPAUSED_READS_MAX.value;
-  const view = found?.value ?? EMPTY;
-  const value = pauses ? new Uint8Array(view) : view;
+  if (read.accesses.length <= UNPAUSED_READS_MAX.value)
+    return listResult(
+      read.accesses.map((access) => {
+        const [at, offset] = [access.offset >>> 3, access.offset & 7];
+        const bytes = found?.part(at, at + bytesFor(offset + access.bits)) ?? EMPTY;
+        return { type: 'integer', value: readInteger(bytes, { ...access, offset }) };
+      }),
+    );
+  const value = new Uint8Array(found?.value ?? EMPTY);
   const items: Result[] = [];
   for (const access of read.accesses) {
     items.push({ type: 'integer', value: readInteger(value, access) });
-    if (pauses) yield ACCESS_COST;
+    yield ACCESS_COST;
   }
   return listResult(items);
 }

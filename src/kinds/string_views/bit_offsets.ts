@@ -1,7 +1,7 @@
 /** What the bit commands share. Bit 0 is the highest bit of a string's first byte, and bits after its end are 0. */
 
 import { parseInteger } from '../../kv/integer.ts';
-import { BITMAP_BYTES_MAX, CHUNKED_TAG, PLAIN_BITMAP_BYTES_MAX } from '../../kv/records/chunked_strings.ts';
+import { BITMAP_BYTES_MAX, CHUNKED_TAG } from '../../kv/records/chunked_strings.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import type { StoredValue } from '../../kv/records/stored_value.ts';
 import { valueWouldBeTooLong } from '../../kv/requests/answers.ts';
@@ -9,8 +9,7 @@ import { type OfKey, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import { type Invalid, invalid, valueTooLong } from '../../protocol/arguments.ts';
 import type { ProtocolLimits } from '../../protocol/command.ts';
 import { readsKey, writesKey } from '../../protocol/definition.ts';
-import { isVersion2 } from '../collection/version_2.ts';
-import { BITMAP_TOO_LONG, knowsChunks } from '../string/chunked_string.ts';
+import { BITMAP_TOO_LONG, cutsIntoChunks, knowsChunks } from '../string/chunked_string.ts';
 import { rewrittenBytes } from '../string/chunks.ts';
 
 export const READS = readsKey('bits', 'bitmap');
@@ -38,10 +37,9 @@ export function checkLength(length: number, limits: ProtocolLimits): Invalid | n
 
 type BitWrite = OfKey & { readonly type: string };
 
-/** Whether a write that needs `length` bytes leaves the string in chunks. Only second versions cut a plain string. */
+/** Whether a write that needs `length` bytes leaves the string in chunks. */
 export function writesChunks(write: BitWrite, found: StoredValue | null, length: number): boolean {
-  if (found?.tag === CHUNKED_TAG) return true;
-  return isVersion2(write) && Math.max(length, found?.length ?? 0) > PLAIN_BITMAP_BYTES_MAX.value;
+  return found?.tag === CHUNKED_TAG || cutsIntoChunks(write, Math.max(length, found?.length ?? 0));
 }
 
 /** The `wholeValueBytes` of a write that needs `length` bytes. */

@@ -9,7 +9,7 @@ import { ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import type { ResultOrWork } from '../../kv/slices.ts';
+import { type ResultOrWork, UNREPORTED_COST } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import {
   checkKeys,
@@ -25,7 +25,15 @@ import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { inTwoVersions } from '../collection/version_2.ts';
 import { ChunkedString, knowsChunks } from '../string/chunked_string.ts';
-import { findString, type Piece, piecesOf } from '../string/chunks.ts';
+import {
+  CHUNK_BYTES,
+  ChunkReader,
+  decodeChunk,
+  findString,
+  type Piece,
+  piecesOf,
+  SPARSE_ITEM_BYTES,
+} from '../string/chunks.ts';
 import {
   BAD_OFFSET,
   bitAt,
@@ -38,7 +46,7 @@ import {
   wholeBitmapBytes,
   writesChunks,
 } from './bit_offsets.ts';
-import { EMPTY, inSlices, padded } from './in_slices.ts';
+import { BYTES_PER_COST, EMPTY, inSlices, padded } from './in_slices.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -181,8 +189,10 @@ function* setBitInChunk(
 }
 
 function storedBit(keys: LiveKeys, read: RequestOf<'bit-get'>, found: StoredValue | null): number {
-  if (found?.tag !== CHUNKED_TAG) return bitAt(found?.value ?? EMPTY, read.offset);
-  return bitAt(new ChunkedString(keys, read, found).read(read.offset >>> 3, 1), read.offset & 7);
+  const at = read.offset >>> 3;
+  const byte =
+    found?.tag === CHUNKED_TAG ? new ChunkedString(keys, read, found).read(at, 1) : found?.part(at, at + 1);
+  return bitAt(byte ?? EMPTY, read.offset & 7);
 }
 
 function parseGet([key, place]: readonly Uint8Array[], context: CommandContext): ClientCommand {
@@ -200,14 +210,47 @@ function parseCount([key, ...words]: readonly Uint8Array[], context: CommandCont
 function* countBits(keys: LiveKeys, read: RequestOf<'bit-count'>): Work<Result> {
   const found = findString(keys, read);
   if (found === null || (read.start < 0 && read.start > (read.end ?? -1))) return ZERO;
+  const span = spanOf(read, stringLength(found));
+  if (found.tag === CHUNKED_TAG && span.from < span.to)
+    return countResult(yield* countInChunks(keys, found, span));
   let count = 0;
-  for (const { bytes, cost } of cutPieces(keys, found, spanOf(read, stringLength(found)), 0)) {
+  for (const { bytes, cost } of cutPieces(keys, found, span, 0)) {
     yield* inSlices(bytes.length, (from, to) => {
       count += countOnes(bytes, from, to);
     });
     yield cost;
   }
   return countResult(count);
+}
+
+/** A sparse chunk inside the span needs no decoding. */
+function* countInChunks(keys: LiveKeys, found: StoredValue, { from, to }: Span): Work<number> {
+  const chunkBits = 8 * CHUNK_BYTES.value;
+  const reader = new ChunkReader(keys, found, Math.floor(from / chunkBits));
+  let [count, cost] = [0, 0];
+  for (; reader.number * chunkBits < to; reader.advance()) {
+    const start = reader.number * chunkBits;
+    const stored = reader.readStored();
+    if (start < from || start + chunkBits > to)
+      count += onesBetween(decodeChunk(stored), Math.max(0, from - start), Math.min(chunkBits, to - start));
+    else if (stored.length === CHUNK_BYTES.value) count += countOnes(stored, 0, stored.length);
+    else
+      for (let at = SPARSE_ITEM_BYTES - 1; at < stored.length; at += SPARSE_ITEM_BYTES)
+        count += ONES[stored[at]];
+    cost += 1 + stored.length / BYTES_PER_COST + reader.takeCost();
+    if (cost <= UNREPORTED_COST.value) continue;
+    yield cost;
+    cost = 0;
+  }
+  yield cost;
+  return count;
+}
+
+/** In the bits `[from, to)`, which are not none. */
+function onesBetween(bytes: Uint8Array, from: number, to: number): number {
+  const [first, last] = [from >>> 3, bytesFor(to) - 1];
+  const outside = ONES[bytes[first] >> (8 - (from & 7))] + ONES[bytes[last] & ((1 << (-to & 7)) - 1)];
+  return countOnes(bytes, first, last + 1) - outside;
 }
 
 /** Counts four bytes at a time: Hacker's Delight, section 5-1. */

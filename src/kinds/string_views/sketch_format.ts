@@ -51,16 +51,16 @@ export function cachedCount(sketch: Uint8Array): bigint | null {
 /** Raises each of the registers to the sketch's. @throws Refused if the sketch is corrupt. */
 export function mergeInto(registers: Uint8Array, sketch: Uint8Array): void {
   if (encodingOf(sketch) === 'dense') {
-    for (let index = 0, at = HEADER_BYTES; index < REGISTERS; at += GROUP_BYTES)
-      for (
-        let group = groupAt(sketch, at), end = index + GROUP;
-        index < end;
-        index++, group >>= REGISTER_BITS
-      ) {
-        // A branch here would be mispredicted half of the time.
-        const gain = (group & REGISTER_MASK) - registers[index];
-        registers[index] += gain & ~(gain >> 31);
-      }
+    const words = wordsOf(registers);
+    // Four registers at a time, a byte each. A branch would be mispredicted half of the time.
+    for (let index = 0, at = HEADER_BYTES; index < REGISTERS; index += GROUP, at += GROUP_BYTES) {
+      const group = groupAt(sketch, at);
+      const theirs =
+        (group & 0x3f) | ((group & 0xfc0) << 2) | ((group & 0x3f000) << 4) | ((group & 0xfc0000) << 6);
+      const ours = words.getInt32(index, true);
+      const isNotLower = ((ours | 0x40404040) - theirs) & 0x40404040;
+      words.setInt32(index, theirs ^ ((ours ^ theirs) & (isNotLower - (isNotLower >> REGISTER_BITS))), true);
+    }
     return;
   }
   forEachRun(sketch, (first, end, value) => {
@@ -87,6 +87,10 @@ export function histogramOf(sketch: Uint8Array): Uint32Array {
     });
   }
   return histogram;
+}
+
+function wordsOf(registers: Uint8Array): DataView {
+  return new DataView(registers.buffer, registers.byteOffset, REGISTERS);
 }
 
 function groupAt(sketch: Uint8Array, at: number): number {
@@ -135,11 +139,13 @@ export function setDenseRegister(sketch: Uint8Array, index: number, value: numbe
 
 function encodeDense(registers: Uint8Array): Uint8Array {
   const sketch = blankSketch('dense', DENSE_BYTES);
+  const words = wordsOf(registers);
   for (let index = 0, at = HEADER_BYTES; index < REGISTERS; index += GROUP) {
-    let group = 0;
-    for (let last = index + GROUP - 1; last >= index; last--)
-      group = (group << REGISTER_BITS) | registers[last];
-    for (const end = at + GROUP_BYTES; at < end; at++, group >>= 8) sketch[at] = group;
+    const word = words.getInt32(index, true);
+    const group = (word & 0x3f) | ((word >> 2) & 0xfc0) | ((word >> 4) & 0x3f000) | ((word >> 6) & 0xfc0000);
+    sketch[at++] = group;
+    sketch[at++] = group >> 8;
+    sketch[at++] = group >> 16;
   }
   return sketch;
 }

@@ -286,7 +286,7 @@ export class Workspace {
     const { scanRecordsMax } = this.limits;
     const mayPause = !operationOf(read).cannotPause;
     const recordsMax = Math.min(scanRecordsMax, mayPause ? scanRecordsMax : SCANNED_WITHOUT_PAUSE_MAX);
-    const walk = this.#base.walkOver(this.#draft, this.#keys.state, read);
+    const walk = this.#base.walkOver({ store: this.#draft, state: this.#keys.state }, read);
     try {
       const weight = 1 + Math.floor((('match' in read && read.match?.length) || 0) / PATTERN_BYTES);
       const before = this.#records;

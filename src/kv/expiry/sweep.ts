@@ -54,7 +54,7 @@ const COLLECTION_KEYS = 64;
 export const SWEPT_BYTES_PER_KEY = 16 * 1024;
 
 /** An expired key that a transaction has locked is checked again after this long. */
-const LOCKED_PAUSE_MS = 1000;
+export const LOCKED_PAUSE_MS = 1000;
 
 /** How many keys the sweep counts for freeing a value's members; 0 if it has none. */
 export function memberWeight(record: AnyValue): number {
@@ -173,7 +173,7 @@ function sweepMembers(
   const isExpired = found.expiresAtMs !== NEVER && found.expiresAtMs <= nowMs;
   if (!isExpired && times.dueAtMs > nowMs) return 0;
   if (isExpired) sweepKey(store, keys, key, found);
-  else if (shard !== null && isLocked(shard, nameOf(key))) keys.remember(key, nowMs + LOCKED_PAUSE_MS);
+  else if (shard !== null && isLocked(shard, nameOf(key))) putOff(store, keys, key);
   else {
     notifyOfLive(keys, ['h', 'hexpired'], key, found.revision);
     if (!hasEnded(times, nowMs)) {
@@ -202,7 +202,7 @@ function sweepKey(
     // Only the first group expires sessions, and a prepared transaction must find its keys again.
     if (session !== null) return;
     if (expiresAtMs <= nowMs && isLocked(shard, nameOf(key))) {
-      keys.remember(key, nowMs + LOCKED_PAUSE_MS);
+      putOff(store, keys, key);
       return;
     }
   }
@@ -215,6 +215,12 @@ function sweepKey(
     store.expiredKeys++;
     notifyOfLive(keys, ['x', 'expired'], key, revision);
   }
+}
+
+/** The key's entry then no longer names its expiry, and may be pruned. So a count could not find the key. */
+function putOff({ counts }: Upkeep, keys: LiveKeys, key: Uint8Array): void {
+  keys.remember(key, keys.state.nowMs + LOCKED_PAUSE_MS);
+  counts?.end(bucketOf(key).bucket);
 }
 
 /** A key of a dropped bucket is gone already. */

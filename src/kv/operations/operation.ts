@@ -13,6 +13,7 @@ import type { KeyValueStore } from '../records/key_value_store.ts';
 import type { LiveKeys, MachineState } from '../records/live_keys.ts';
 import { wrongTypeResult } from '../records/live_keys.ts';
 import type { Reading, SteppedRead, Steps } from '../records/reading.ts';
+import type { RecordCounts } from '../records/record_counts.ts';
 import type { Upkeep } from '../records/upkeep.ts';
 import type { Division, Grouping } from '../requests/division.ts';
 import type { FieldCodecs, FieldList } from '../requests/field_codecs.ts';
@@ -57,6 +58,8 @@ export interface ApplyContext {
 export interface ScanContext {
   readonly store: KeyValueStore;
   readonly state: MachineState;
+  /** A draft has none. */
+  readonly counts?: RecordCounts | null;
 }
 
 /** How a request is executed. A point request must do all checks before it writes, so that an error changes nothing. */

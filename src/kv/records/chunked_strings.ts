@@ -1,5 +1,5 @@
 /**
- * A long bitmap is a string that is stored in chunks (`kinds/string/chunks.ts`), so that changing a bit rewrites one chunk. This is
+ * A long string that is changed in place is stored in chunks (`kinds/string/chunks.ts`), so that a change rewrites one chunk. This is
  * what generic code knows of that form. The record of its key ends with the string's length: 4 bytes, big-endian.
  */
 
@@ -10,12 +10,12 @@ import type { LiveKeys } from './live_keys.ts';
 import type { StoredValue } from './stored_value.ts';
 
 export const CHUNKED_TAG = 8;
-/** A bit command cuts a longer string into chunks. It decides what a log entry writes, so its normal value must never change. */
+/** A change in place cuts a longer string into chunks. It decides what a log entry writes, so its normal value must never change. */
 export const PLAIN_BITMAP_BYTES_MAX = size('plain-bitmap-bytes', 16 * 1024, 48);
 /** Redis' longest string, which has 2^32 bits. */
 export const BITMAP_BYTES_MAX = 2 ** 29;
 
-const UINT32_BYTES = 4;
+export const UINT32_BYTES = 4;
 
 /** The length of a string in either form. @throws CorruptionError */
 export function stringLength(found: StoredValue): number {

@@ -86,6 +86,12 @@ export function isUserKey(key: Uint8Array): boolean {
   return key[0] === USER_SPACE;
 }
 
+/** @param prefix The `bucketPrefix`. */
+export function isInBucket(key: Uint8Array, prefix: Uint8Array): boolean {
+  for (let at = 0; at < prefix.length; at++) if (key[at] !== prefix[at]) return false;
+  return true;
+}
+
 /** The bucket and the key that a store key of the user space stands for. */
 export function userKeyOf(name: Uint8Array): { readonly bucket: string; readonly key: Uint8Array } {
   const separator = name.indexOf(SEPARATOR, 1);

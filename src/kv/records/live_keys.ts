@@ -43,6 +43,11 @@ export interface MachineState {
   shard: ShardState | null;
 }
 
+/** Whether a drop or a split has left keys to sweep. */
+export function hasRemains({ drops, shard }: MachineState): boolean {
+  return drops.size > 0 || (shard !== null && shard.sweepFrom !== null);
+}
+
 /** Facts that every write needs. They are stored as one record and cached in memory. A kind may add fields by declaration merging. */
 export interface Catalogue {
   /** The number of keys that hold a collection. */

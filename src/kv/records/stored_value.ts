@@ -143,6 +143,15 @@ export class StoredValue implements Head {
     return this.bytes.subarray(this.start, this.end);
   }
 
+  /** Like `value.subarray(from, to)` with positive numbers. It reads only that part of a large value. */
+  part(from: number, to: number): Uint8Array {
+    const [start, end] = [this.start + from, Math.min(this.end, this.start + to)];
+    if (start >= end) return EMPTY;
+    return this.#record instanceof LargeValue
+      ? this.#record.part(start, end)
+      : this.bytes.subarray(start, end);
+  }
+
   /** A copy that stays valid after this turn. See `slab.ts` before keeping it for long. */
   copy(): Uint8Array {
     const copy = slabBytes(this.length);

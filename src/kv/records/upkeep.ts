@@ -29,6 +29,7 @@ import type { Follower, FollowerHost } from './kind.ts';
 import { valueKinds } from './kind.ts';
 import type { Catalogue, MachineState } from './live_keys.ts';
 import type { DerivedIndexes } from './reading.ts';
+import type { RecordCounts } from './record_counts.ts';
 import type { Head } from './stored_value.ts';
 import { collectionOf, DecodedValue, decodeStored, PLAIN } from './stored_value.ts';
 
@@ -41,8 +42,10 @@ export class Upkeep implements FollowerHost {
   needsSettling = false;
   /** How many keys the sweep has deleted for their expiry, since the store was opened. */
   expiredKeys = 0;
+  /** Null until the first DBSIZE. */
+  counts: RecordCounts | null = null;
   readonly followers: readonly Follower[];
-  /** The wrapped store. A caller that writes user keys to it must free their collections itself. */
+  /** The wrapped store. A caller that writes user keys to it must free their collections itself, and end their counts. */
   readonly unwatched: KeyValueStore;
   readonly byHandle: ByHandle | undefined;
   readonly pin?: () => PinnedView;
@@ -78,12 +81,16 @@ export class Upkeep implements FollowerHost {
 
   put(key: Uint8Array, value: AnyValue): void {
     if (!isUserKey(key)) this.#noteRecord(key, value);
-    else if (this.#isWatched(key)) this.#noteKey(key);
-    else this.#notePut(key, value);
+    else {
+      this.counts?.onWrite(key, value);
+      if (this.#isWatched(key)) this.#noteKey(key);
+      else this.#notePut(key, value);
+    }
     this.unwatched.put(key, value);
   }
 
   delete(key: Uint8Array): void {
+    if (isUserKey(key)) this.counts?.onWrite(key, null);
     this.unwatched.delete(key);
     if (isUserKey(key) && (this.#isWatched(key) || this.#hasOwner(key))) this.#noteKey(key);
   }
@@ -91,6 +98,7 @@ export class Upkeep implements FollowerHost {
   /** Followers do not see the deleted keys. Only embedded stores delete ranges of user keys this way, and they have no indexes. */
   deleteRange(gte: Uint8Array, lt: Uint8Array): void {
     for (const key of this.ownersIn({ gte, lt })) this.#noteKey(key);
+    this.counts?.endIn({ gte, lt });
     this.unwatched.deleteRange(gte, lt);
   }
 

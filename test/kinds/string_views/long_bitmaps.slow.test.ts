@@ -1,17 +1,14 @@
 /** Bitmaps that are stored in chunks: their limits and costs, and the commands that know only strings. */
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
 import { problemOfRecords } from '../../../sim/database/world/audit/records.ts';
 import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { isPoint, runPoint } from '../../../src/kv/operations/operation.ts';
 import { finished, isWork } from '../../../src/kv/slices.ts';
-import { StateMachine } from '../../../src/kv/state_machine.ts';
-import { makeCommand } from '../../../src/protocol/command_table.ts';
-import { Rig, TINY } from '../../lsm/rig.ts';
-import { CONTEXT } from '../../protocol/readable.ts';
 import { keyIn, ShardRig } from '../../shards/rig.ts';
 import { memoryKeys } from '../collection/memory_keys.ts';
+import { loneMachine } from '../lone_machine.ts';
 
 const MIB = 1024 * 1024;
 const LAST_BIT = 2 ** 32 - 1;
@@ -19,35 +16,7 @@ const TOO_LONG = expect.stringMatching(/read it in parts with GETRANGE \(max val
 
 afterEach(() => void setTinySizes([]));
 
-/** A state machine without a node around it. `revision` is the peer revision that a command's parser may count on. */
-function opened() {
-  const store = new Rig('bitmaps').open({ ...TINY, memtableBytes: 16 * MIB });
-  const machine = new StateMachine(store);
-  const requestOf = (line: string, revision: number = PeerRevision.ChunkedBitmaps) => {
-    const [verb, ...args] = line.split(' ').map(utf8);
-    const command = makeCommand(verb, args, {
-      ...CONTEXT,
-      valueBytes: 16 * MIB,
-      commonRevision: () => revision,
-    });
-    return command.verb === 'ask' ? command.request : expect.fail(JSON.stringify(command));
-  };
-  const run = (line: string, revision?: number) => {
-    const point = requestOf(line, revision);
-    if (!isPoint(point)) return expect.fail(`not a point request: ${line}`);
-    const write = { type: 'transaction', guards: [], success: [point], failure: [] } as const;
-    const result = machine.applyWrite(store.appliedIndex + 1, { timeMs: 1, write }, 'wanted');
-    return result?.type === 'transaction' ? result.results[0] : expect.fail(JSON.stringify(result));
-  };
-  const writtenBy = (line: string, revision?: number): number => {
-    const put = vi.spyOn(store, 'put');
-    run(line, revision);
-    const bytes = put.mock.calls.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
-    put.mockRestore();
-    return bytes;
-  };
-  return { store, machine, requestOf, run, writtenBy };
-}
+const opened = () => loneMachine(PeerRevision.ChunkedBitmaps);
 
 describe('a bitmap', () => {
   it('has up to 2^32 bits, whose zeros take no space', () => {

@@ -115,7 +115,7 @@ function meetFixedLimits(t: Talk): void {
   const tooMany = new Refusal('(max met bytes)');
   expectLast(
     t,
-    ['SETRANGE a 999999 x; SETRANGE b 999999 x', 1e6],
+    [`MSET a ${'x'.repeat(1e6)} b ${'x'.repeat(1e6)}`, 'OK'],
     [`EXISTS${' a'.repeat(268)}`, 268],
     [`EXISTS${' a'.repeat(269)}`, tooMany],
     [transactionOf(`INCR {a}n; ${repeated(269, 'STRLEN a')}`), tooMany],

@@ -167,8 +167,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'append-forgets-its-expiry',
     what: 'APPEND removes the expiry of the key',
     file: 'src/kinds/string/substrings.ts',
-    find: "      keys.put(write.bucket, write.key, value, found?.expiresAtMs ?? NEVER);\n      return { type: 'count'",
-    replace: "      keys.put(write.bucket, write.key, value, NEVER);\n      return { type: 'count'",
+    find: "  keys.put(write.bucket, write.key, value, found?.expiresAtMs ?? NEVER);\n  return { type: 'count'",
+    replace: "  keys.put(write.bucket, write.key, value, NEVER);\n  return { type: 'count'",
   },
   {
     name: 'msetnx-looks-at-the-first',

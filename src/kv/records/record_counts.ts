@@ -1,0 +1,127 @@
+/**
+ * Keeps count of the records of the buckets that clients count, so that DBSIZE need not read them all again. The first DBSIZE of a bucket
+ * scans it. From then on each write to that bucket looks up whether its key is new.
+ *
+ * A count that nobody asks for ends once its lookups have cost as much as another scan. So writes pay nothing unless somebody counts,
+ * and then about as much as the scans that they save, at most. Counts are in memory, and no entry's result depends on them.
+ */
+
+import { CorruptionError, DiskError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
+import { compareBytes } from '../../codec/bytes.ts';
+import type { Index } from '../../log/entry.ts';
+import type { AnyValue } from '../../lsm/large_value.ts';
+import { bucketOf, bucketPrefix, isInBucket } from './key_space.ts';
+import type { KeyRange, KeyValueStore } from './key_value_store.ts';
+import { LiveKeys, type MachineState } from './live_keys.ts';
+
+/** A lookup costs about as much as a scan of this many keys. */
+const KEYS_PER_LOOKUP = 4;
+const LOOKUPS_MIN = size('counted-writes', 65_536, 8);
+
+/** One bucket's records, without those that had expired when the count began. The expiry index need not have these. */
+export class RecordCount {
+  readonly #bucket: string;
+  readonly #store: KeyValueStore;
+  /** Its time stays that of the beginning. */
+  readonly #keys: LiveKeys;
+  /** The records at the beginning. Null until a scan has found that out. */
+  #first: number | null = null;
+  #gained = 0;
+  /** The last entry that has changed `#gained`, and its value before that entry. */
+  #index: Index = 0;
+  #gainedBefore = 0;
+  #lookupsLeft = LOOKUPS_MIN.value;
+
+  constructor(bucket: string, store: KeyValueStore, state: MachineState) {
+    this.#bucket = bucket;
+    this.#store = store;
+    this.#keys = new LiveKeys(store, { ...state, drops: new Map() });
+  }
+
+  get beganAtMs(): number {
+    return this.#keys.state.nowMs;
+  }
+
+  /** How the number has changed since the beginning. Readers do not see the writes of a suspended entry. */
+  get gained(): number {
+    return this.#index > this.#store.appliedIndex ? this.#gainedBefore : this.#gained;
+  }
+
+  includes(record: AnyValue | null): record is AnyValue {
+    return record !== null && this.#keys.live(this.#bucket, record) !== null;
+  }
+
+  /** Returns the number, or null while it is unknown. Asking prolongs the count. */
+  ask(): number | null {
+    if (this.#first === null) return null;
+    const records = this.#first + this.gained;
+    this.#lookupsLeft = LOOKUPS_MIN.value + records / KEYS_PER_LOOKUP;
+    return records;
+  }
+
+  /** @param gained As it was when the scan began. */
+  onScanned(records: number, gained: number): void {
+    this.#first = records - gained;
+    this.ask();
+  }
+
+  /** Returns false if the count must end. */
+  onWrite(key: Uint8Array, record: AnyValue | null): boolean {
+    if (--this.#lookupsLeft < 0) return false;
+    const { appliedIndex } = this.#store;
+    if (appliedIndex !== this.#index) [this.#index, this.#gainedBefore] = [appliedIndex, this.#gained];
+    try {
+      this.#gained += Number(this.includes(record)) - Number(this.includes(this.#store.peek(key)));
+      return true;
+    } catch (error) {
+      // Damage must not fail a write that reads nothing.
+      if (error instanceof CorruptionError || error instanceof DiskError) return false;
+      throw error;
+    }
+  }
+}
+
+export class RecordCounts {
+  /** Set while an entry is suspended. A count that began then would lack the entry's earlier writes. */
+  isSuspended = false;
+  readonly #store: KeyValueStore;
+  readonly #counts = new Map<string, RecordCount>();
+  /** The bucket that was written last. */
+  #bucket = '';
+  #prefix = bucketPrefix('');
+
+  constructor(store: KeyValueStore) {
+    this.#store = store;
+  }
+
+  /** Begins the bucket's count if there is none. Null if that is not possible now. */
+  of(bucket: string, state: MachineState): RecordCount | null {
+    if (!this.#counts.has(bucket) && !this.isSuspended)
+      this.#counts.set(bucket, new RecordCount(bucket, this.#store, state));
+    return this.#counts.get(bucket) ?? null;
+  }
+
+  end(bucket: string): void {
+    this.#counts.delete(bucket);
+  }
+
+  /** Ends the counts of the buckets that a range of store keys touches. */
+  endIn({ gte, lt }: Required<KeyRange>): void {
+    for (const bucket of this.#counts.keys()) {
+      const prefix = bucketPrefix(bucket);
+      if (compareBytes(prefix, lt) < 0 && (compareBytes(prefix, gte) >= 0 || isInBucket(gte, prefix)))
+        this.end(bucket);
+    }
+  }
+
+  /** Call it before a user key is written. @param record Null for a deletion. */
+  onWrite(key: Uint8Array, record: AnyValue | null): void {
+    if (this.#counts.size === 0) return;
+    if (!isInBucket(key, this.#prefix)) {
+      this.#bucket = bucketOf(key).bucket;
+      this.#prefix = bucketPrefix(this.#bucket);
+    }
+    if (this.#counts.get(this.#bucket)?.onWrite(key, record) === false) this.end(this.#bucket);
+  }
+}
