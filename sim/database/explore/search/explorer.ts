@@ -41,7 +41,8 @@ export class Explorer {
   /** How often each has been trimmed in vain. */
   readonly #trims = new WeakMap<Explored, number>();
   #sweep: Iterator<ShortScenario> = [].values();
-  #orders = 0;
+  /** Each way counts its own, so that a seed draws the same new scenarios however the time is shared. */
+  readonly #orders: Partial<Record<Way, number>> = {};
 
   constructor(worths: Uint16Array, seed: string, onFailure: (text: string, failure: Failure) => void) {
     this.corpus = new Corpus(worths);
@@ -71,7 +72,8 @@ export class Explorer {
 
   #orderOf(way: Way): ExploreOrder {
     const [corpus, random] = [this.corpus, this.#random];
-    const seed = `${random.seed}/${++this.#orders}`;
+    this.#orders[way] = (this.#orders[way] ?? 0) + 1;
+    const seed = `${random.seed}/${way}/${this.#orders[way]}`;
     if (way === 'recovery' || way === 'fast' || way === 'full' || way === 'talks') return { draw: way, seed };
     const swept = way === 'sweep' ? this.#nextSwept() : undefined;
     if (swept !== undefined) return { replay: encodeShortScenario(swept) };
