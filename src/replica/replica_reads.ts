@@ -74,6 +74,7 @@ export class ReplicaReads {
     this.#stale = new StaleReads({
       run: (reads, terms, done) => this.#runStale(reads, terms, done),
       ask: (nowMs) => this.#askForProof(nowMs),
+      hasLeader: () => options.raft.leader !== null,
       waitMs: options.staleWaitMs,
     });
   }

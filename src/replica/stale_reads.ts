@@ -25,6 +25,7 @@ export interface StaleReadsOptions {
   readonly run: (reads: readonly Read[], terms: StaleTerms, done: BatchDone) => void;
   /** Requests a read index by heartbeat round. Returns the id that `onReadIndex` will receive. */
   readonly ask: (nowMs: number) => number;
+  readonly hasLeader: () => boolean;
   /** How long a batch may wait before it is refused. */
   readonly waitMs: number;
 }
@@ -58,6 +59,8 @@ export class StaleReads {
   readonly #ahead: Proof[] = [];
   /** The read-index request in flight. */
   #asked: { readonly id: number; readonly atMs: number } | null = null;
+  /** Since when no leader has confirmed a request. Null if the last one was confirmed. */
+  #failingSinceMs: number | null = null;
   #waiting: WaitingBatch[] = [];
 
   constructor(options: StaleReadsOptions) {
@@ -98,12 +101,17 @@ export class StaleReads {
     const { atMs } = this.#asked;
     this.#asked = null;
     if (index !== null) this.onProof(atMs, index, nowMs);
-    else this.#refuseUnproven(nowMs);
+    else {
+      this.#failingSinceMs ??= nowMs;
+      // A handover of leadership is over within the wait, and then the new leader is asked.
+      if (nowMs >= this.#failingSinceMs + this.#options.waitMs) this.#refuseUnproven(nowMs);
+    }
     return true;
   }
 
   /** Records that a read index requested at `atMs` was confirmed as `index` by a heartbeat round. */
   onProof(atMs: number, index: Index, nowMs: number): void {
+    this.#failingSinceMs = null;
     if (atMs > this.#latestMs()) {
       if (this.#ahead.length >= PROOFS.value) this.#ahead.pop();
       this.#ahead.push({ atMs, index });
@@ -156,7 +164,7 @@ export class StaleReads {
         if (read.neededMs > this.#latestMs()) isProofNeeded = true;
       }
     }
-    if (isProofNeeded) this.#ask(nowMs);
+    if (isProofNeeded && this.#options.hasLeader()) this.#ask(nowMs);
   }
 
   #isMet({ neededMs, terms }: WaitingBatch): boolean {

@@ -39,6 +39,7 @@ class World {
         this.questions.push({ id: ++this.#lastId, atMs: nowMs });
         return this.#lastId;
       },
+      hasLeader: () => true,
       waitMs: WAIT_MS,
     });
   }
@@ -94,6 +95,8 @@ class World {
     const question = this.questions.shift();
     if (question === undefined) return;
     expect(this.#stale.onReadIndex(question.id, null, this.nowMs)).toBe(true);
+    // The replica's next step asks again.
+    this.apply(0);
   }
 
   /** Supplies a proof as the by-product of a linearizable read. */
