@@ -23,6 +23,7 @@ import { HELD as FIRST_RULES } from '../fixtures/with_first_rules.ts';
 import { exchange, writesOf } from '../fixtures/with_lanes.ts';
 import { HELD as LARGE } from '../fixtures/with_large_values.ts';
 import { HELD as LATER_TYPES } from '../fixtures/with_later_types.ts';
+import { HELD as LONG_STRINGS } from '../fixtures/with_long_strings.ts';
 import { HELD as NARROW_PATHS } from '../fixtures/with_narrow_paths.ts';
 import { HELD as ORIGINS } from '../fixtures/with_origins.ts';
 import { HELD as REDIS_8_COMMANDS } from '../fixtures/with_redis_8_commands.ts';
@@ -127,6 +128,7 @@ it.each([
   ['with-shared-rounds', 'bcc708bf', SHARED_ROUNDS],
   ['with-resident-values', '3580d459', RESIDENT_VALUES],
   ['with-redis-8-commands', '86d87749', REDIS_8_COMMANDS],
+  ['with-long-strings', '91b80617', LONG_STRINGS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
