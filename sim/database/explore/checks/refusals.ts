@@ -2,7 +2,8 @@
 
 import type { Node } from '../../../../src/server/node/node.ts';
 import { ErrorReply, type Reply } from '../../model/reply.ts';
-import { commandsIn, isWords } from '../../model/request.ts';
+import { commandsIn, hasTrait, isWords } from '../../model/request.ts';
+import type { Words } from '../../model/syntax.ts';
 import { parse } from '../../model/table.ts';
 import type { Outcome } from '../../world/audit/outcome.ts';
 import type { Call } from '../../world/oracle/call.ts';
@@ -11,6 +12,12 @@ import { hasSetting } from '../run/settings.ts';
 import type { RunState } from '../run/state.ts';
 
 const NO_LEADER = /^(UNAVAILABLE no leader|UNKNOWN )/;
+
+/** `SORT` without `STORE`, `BITFIELD` without a change and a bare `GETEX` have the verb of a write, and only read. */
+function canWrite(words: Words): boolean {
+  const isBareGetEx = words[0] === 'GETEX' && words.length === 2;
+  return parse(words).row.access === 'write' && !hasTrait(words, 'not-in-session') && !isBareGetEx;
+}
 
 export class Refusals {
   readonly #state: RunState;
@@ -38,7 +45,7 @@ export class Refusals {
     const { action } = call.request;
     const [words] = commandsIn(action);
     if (!isWords(action) || words[0] !== 'PUBLISH') {
-      const isWrite = isWords(action) && parse(words).row.access === 'write' && !call.isOnce;
+      const isWrite = isWords(action) && canWrite(words) && !call.isOnce;
       if (outcome === 'answered') this.#failedWrites.delete(line);
       else if (isWrite && reply instanceof ErrorReply && NO_LEADER.test(reply.text))
         this.#failedWrites.set(line, call);
