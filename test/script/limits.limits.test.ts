@@ -35,7 +35,10 @@ describe('a script', () => {
     ["::old:: return ('a'):rep(50):find(('a*'):rep(20) .. 'b')", 'steps'],
     ["::old:: local s = 'x' while true do s = s .. s end", 'memory'],
     ['::old:: local function f() return 1 + f() end f()', 'stack overflow'],
-    [`${MIB} redis.call('set', 'k', s) for i = 1, 40 do redis.call('append', 'k', 1) end`, 'value bytes'],
+    [
+      `${MIB} redis.call('set', 'k', s) for i = 1, 200 do redis.call('pexpire', 'k', 1e6 + i) end`,
+      'value bytes',
+    ],
     [
       `local s = '"' .. ('\\226\\130\\172'):rep(1000):rep(4000) .. '"' for i = 1, 3 do redis.call('set', i, '{}') redis.call('jset', i, 'a', s) end`,
       'write bytes',
@@ -49,7 +52,7 @@ describe('a script', () => {
     [`${MIB} return s:rep(1000)`, 'memory'],
     [`${MIB} local t = {} for i = 1, 4000 do t[i] = s end return table.concat(t)`, 'memory'],
     [`${MIB} for i = 1, 30 do redis.pcall('set', i, s) end`, 'write bytes'],
-    ["for i = 1, 30 do redis.call('setrange', 'k', 1e7, 'x') end", 'value bytes'],
+    ["redis.call('setrange', 'k', 1e7, 'x') for i = 1, 30 do redis.call('get', 'k') end", 'value bytes'],
     ["while true do redis.call('dbsize') end", 'scan'],
     [`${MIB} return s:rep(25)`, 'answer bytes'],
     ['local t = {} for i = 1, 50 do t = {t} end return t', 'nested'],

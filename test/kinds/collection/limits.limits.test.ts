@@ -56,7 +56,8 @@ it('aborts a transaction over shards whose rounds pass a limit together, and so 
   const rig = new ShardRig(1, { store: {}, log: {} });
   rig.operate('SHARD SPLIT INTO 2');
   const client = rig.client();
-  const [long, move] = ['SETRANGE {a}k 12500000 x', 'LMOVE {a}x {b}y LEFT RIGHT'];
+  const [long, move] = ['PEXPIRE {a}k 1000000', 'LMOVE {a}x {b}y LEFT RIGHT'];
+  client.ask(['EVAL', "redis.call('SET', KEYS[1], ('x'):rep(12500000))", '1', '{a}k']);
   client.ask('RPUSH {a}x 1 2 3');
   expect(client.pipeline('MULTI', long, long, move, long, move, move, 'EXEC').at(-1)).toMatch(/^-EXECABORT/);
   expect(client.pipeline('LRANGE {a}x 0 -1', 'LLEN {b}y')).toEqual([['1', '2', '3'], 0]);
