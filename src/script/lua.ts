@@ -54,6 +54,8 @@ const ERROR_CHARACTERS_MAX = 4096;
 /** SCRIPT KILL cannot end the compiling for SCRIPT LOAD, so it must stay short. */
 const COMPILING_STEPS: FixedSteps = { stepsMax: 3_000_000, where: 'to compile' };
 const RECENT_SOURCES = 8;
+/** Comparing a source of up to this length again costs less than remembering its array. */
+const COMPARED_SOURCE_BYTES = 2048;
 const SHEBANG = /^#!lua\b.*/;
 const COMPILED: LuaEnding = { end: 'returned', result: { type: 'ok' }, steps: 0 };
 
@@ -217,7 +219,7 @@ function sourceText(source: Uint8Array): string {
     if (bytes.length !== source.length) continue;
     if (holders.has(source)) return text;
     if (Buffer.compare(source, bytes) !== 0) continue;
-    holders.add(source);
+    if (source.length > COMPARED_SOURCE_BYTES) holders.add(source);
     return text;
   }
   const text = cachedSource(textOf(source).replace(SHEBANG, ''));

@@ -5,6 +5,7 @@
  * down to a quarter of the cache. Within each kind the least recently used goes.
  */
 import { byteTextOf } from '../codec/byte_text.ts';
+import { equalBytes } from '../codec/bytes.ts';
 import { digestOf } from './libraries/redis.ts';
 
 export const SCRIPT_CACHE_BYTES = 32 * 1024 * 1024;
@@ -47,6 +48,8 @@ export class ScriptCache {
   #loaded = new Sources();
   #evaluated = new Sources();
   readonly #bytesMax: number;
+  /** The digest of the last EVAL. Comparing a source is much quicker than hashing it. */
+  #lastAdded = '';
 
   constructor(bytesMax = SCRIPT_CACHE_BYTES) {
     this.#bytesMax = bytesMax;
@@ -62,7 +65,9 @@ export class ScriptCache {
 
   /** For EVAL. Returns the digest. */
   add(source: Uint8Array): string {
-    const digest = digestOf(source);
+    const last = this.#evaluated.byDigest.get(this.#lastAdded) ?? this.#loaded.byDigest.get(this.#lastAdded);
+    const digest = last !== undefined && equalBytes(last, source) ? this.#lastAdded : digestOf(source);
+    this.#lastAdded = digest;
     if (this.#use(digest) !== null) return digest;
     this.#evaluated.add(digest, new Uint8Array(source));
     this.#evict();
