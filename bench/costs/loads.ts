@@ -94,6 +94,7 @@ function massExpiry(server: Server): Promise<Cost> {
     for (let first = 0; first < EXPIRING_KEYS; first += 1000)
       await writer.pipeline(times(1000, (at) => ['SET', `session:${first + at}`, 'v', 'PXAT', `${dueMs}`]));
     await writer.call(['SET', 'lock', 'v', 'PXAT', `${dueMs + 1}`]);
+    if (Date.now() > dueMs) throw new Error('the keys expired before all were written');
     const event = pushes(listener, 1).then(() => Date.now() - dueMs);
     await pause(dueMs - Date.now());
     const { us } = await costOf(server, async () => {

@@ -58,6 +58,8 @@ const SWEEP_PAUSE_MS = 50;
 /** After so many ticks in a row that have expired no key, the pause is longer. A job queue deletes its locks early, and leaves only their index entries. */
 const VAIN_TICKS_MAX = 64;
 const LONG_SWEEP_PAUSE_MS = 400;
+/** A tick sweeps only some hundred keys. While more have expired, this many ticks share a sync and a round trip. */
+const TICKS_AT_ONCE = 4;
 /** After a split, the other half's keys are deleted only after this long, so that the new shard can elect its leader first. */
 const SPLIT_PAUSE_MS = 300;
 
@@ -159,6 +161,8 @@ export class GroupTime {
       if (nowMs < this.#nextSweepMs || !stateMachine.isTickDue(this.nowMs())) return;
       this.#nextSweepMs = nowMs + (isSlowed ? LONG_SWEEP_PAUSE_MS : SWEEP_PAUSE_MS);
     }
+    if (this.#isSweepUnfinished && this.#vainTicks === 0)
+      for (let ticks = 1; ticks < TICKS_AT_ONCE; ticks++) this.#options.propose({ type: 'tick' }, () => {});
     this.tick(() => {});
   }
 

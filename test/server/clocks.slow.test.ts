@@ -1,5 +1,6 @@
 /** Key expiry when the leader's wall clock is set back or ahead. */
 import { expect, it } from 'vitest';
+import { format } from '../../sim/database/world/clients/dialect.ts';
 import { ServerRig } from './rig.ts';
 
 const HOUR_MS = 3_600_000;
@@ -89,4 +90,14 @@ it('continues from a cluster time that is years ahead after a leader change', ()
   expect(rig.connect(next).ask('GET new\n', 300)).toBe('$1\r\nv\r\n');
   expect(rig.connect(next).ask('GET new\n')).toBe('$1\r\nv\r\n');
   expect(rig.connect(next).ask('GET new\n')).toBe('$-1\r\n');
+});
+
+it('deletes 4,000 keys with one deadline within ten slow syncs', () => {
+  const rig = new ServerRig(1);
+  const { disk, node } = rig.machine(rig.leader());
+  const fill = "for i = 1, 4000 do redis.call('PSETEX', i, 5000, 'v') end";
+  expect(rig.connect(1).askUntilAnswered(format(['EVAL', fill, '0'], 'resp'))).toBe('$-1\r\n');
+  disk.setFaults({ syncUs: { min: 100_000, max: 100_000 } });
+  rig.run(5000 + 10 * 100);
+  expect(node?.internals.shards.first.stateMachine.expiredKeys).toBe(4000);
 });

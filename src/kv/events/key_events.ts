@@ -6,7 +6,7 @@
  */
 
 import { CorruptionError } from '../../base/errors.ts';
-import { concatBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { fromUtf8 } from '../../codec/bytes.ts';
 import { nameOf } from '../records/key_name.ts';
 import { storeKey } from '../records/key_space.ts';
 import type { LiveKeys } from '../records/live_keys.ts';
@@ -40,8 +40,13 @@ export function notify(
   if (flags === undefined || !flags.includes(eventClass)) return;
   const channels =
     (flags.includes('K') ? Channels.Keyspace : 0) | (flags.includes('E') ? Channels.Keyevent : 0);
-  if (channels !== 0)
-    cells.notify?.(concatBytes([Uint8Array.of(channels | mark, name.length), utf8(name), key]));
+  if (channels === 0) return;
+  const event = new Uint8Array(2 + name.length + key.length);
+  event[0] = channels | mark;
+  event[1] = name.length;
+  for (let at = 0; at < name.length; at++) event[2 + at] = name.charCodeAt(at);
+  event.set(key, 2 + name.length);
+  cells.notify?.(event);
 }
 
 /** Adds an event to those of the running write, if that goes on to change the key. */

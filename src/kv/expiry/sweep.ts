@@ -26,6 +26,7 @@ import {
   parseExpiryKey,
   sessionOfKey,
   timeKey,
+  timeOfExpiryKey,
   userKeyOf,
   userRange,
 } from '../records/key_space.ts';
@@ -135,8 +136,9 @@ function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number, journa
   const iterator = store.iterator(expiryRange);
   try {
     while (due.length < SWEPT_EXPIRED_KEYS.value && iterator.next()) {
-      if (parseExpiryKey(iterator.key()).expiresAtMs > nowMs) break;
-      due.push(iterator.key().slice());
+      const entry = iterator.key().slice();
+      if (timeOfExpiryKey(entry) > nowMs) break;
+      due.push(entry);
     }
   } finally {
     iterator.close();
@@ -225,8 +227,9 @@ function putOff({ counts }: Upkeep, keys: LiveKeys, key: Uint8Array): void {
 
 /** A key of a dropped bucket is gone already. */
 function notifyOfLive(keys: LiveKeys, event: KeyEvent, key: Uint8Array, revision: Index): void {
-  if (sendsEvents(keys.state) && revision > (keys.state.drops.get(userKeyOf(key).bucket) ?? -1))
-    notify(keys, event, key);
+  const { drops } = keys.state;
+  if (!sendsEvents(keys.state)) return;
+  if (drops.size === 0 || revision > (drops.get(userKeyOf(key).bucket) ?? -1)) notify(keys, event, key);
 }
 
 /** Deletes some keys of a dropped bucket. The bucket's drop marker stores the key at which to continue. */
@@ -268,7 +271,7 @@ function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
 export function firstExpiry(store: KeyValueStore): number {
   const iterator = store.iterator(expiryRange);
   try {
-    return iterator.next() ? parseExpiryKey(iterator.key()).expiresAtMs : Number.POSITIVE_INFINITY;
+    return iterator.next() ? timeOfExpiryKey(iterator.key()) : Number.POSITIVE_INFINITY;
   } finally {
     iterator.close();
   }

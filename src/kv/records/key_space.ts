@@ -174,7 +174,11 @@ export function isExpiryKey(key: Uint8Array): boolean {
 
 /** The parts of an `expiryKey`; the key is a view. */
 export function parseExpiryKey(bytes: Uint8Array): { expiresAtMs: number; key: Uint8Array } {
-  return { expiresAtMs: readNumber(bytes, 2), key: bytes.subarray(2 + NUMBER_BYTES) };
+  return { expiresAtMs: timeOfExpiryKey(bytes), key: bytes.subarray(2 + NUMBER_BYTES) };
+}
+
+export function timeOfExpiryKey(bytes: Uint8Array): number {
+  return readNumber(bytes, 2);
 }
 
 export function dropKey(bucket: string): Uint8Array {

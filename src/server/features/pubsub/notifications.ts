@@ -21,6 +21,15 @@ import { BACKLOG_BYTES, type PubSub } from './pubsub.ts';
 /** How often subscriptions that could not follow the events try again. */
 const RETRY_MS = 250;
 
+/** The encoded name of an event in a bucket, and the prefixes of its two channels. */
+interface EventWords {
+  readonly bucket: string;
+  readonly name: string;
+  readonly event: Uint8Array;
+  readonly ofKey: Uint8Array;
+  readonly ofEvent: Uint8Array;
+}
+
 export class Notifications {
   readonly #shards: Shards;
   readonly #clock: Clock;
@@ -33,6 +42,8 @@ export class Notifications {
   /** The number of subscriptions of each interest at the first port. */
   readonly #topics: Record<Interest, number> = { named: 0, matched: 0, none: 0 };
   #retry: Timer | null = null;
+  /** Those of the last event. The next one is often alike. */
+  #words: EventWords | null = null;
 
   constructor(shards: Shards, clock: Clock, pubsub: PubSub, databases?: number) {
     this.#databases = databases;
@@ -138,14 +149,21 @@ export class Notifications {
 
   /** The ids let a proxy, which subscribes at two nodes, drop the copies. */
   #publish({ id, name, bucket, key, channels }: FollowedChange, port: Port): void {
-    const database = databaseOfBucket(bucket, this.#databases) ?? bucket;
-    const send = (one: number, space: string, about: Uint8Array, payload: Uint8Array): void => {
+    const { subscriptions, delivery } = this.#pubsub;
+    if (this.#words?.bucket !== bucket || this.#words.name !== name) {
+      const database = databaseOfBucket(bucket, this.#databases) ?? bucket;
+      const prefixOf = (space: string): Uint8Array => utf8(`${EVENT_PREFIX}${space}@${database}__:`);
+      this.#words = { bucket, name, event: utf8(name), ofKey: prefixOf('space'), ofEvent: prefixOf('event') };
+    }
+    const { event, ofKey, ofEvent } = this.#words;
+    const send = (one: number, prefix: Uint8Array, about: Uint8Array, payload: Uint8Array): void => {
       if ((channels & one) === 0) return;
-      const channel = concatBytes([utf8(`${EVENT_PREFIX}${space}@${database}__:`), about]);
-      this.#pubsub.delivery.add({ type: 'publish', scope: 'channel', channel, payload }, null, id, one, port);
+      const channel = concatBytes([prefix, about]);
+      if (subscriptions.mayMatch(channel))
+        delivery.add({ type: 'publish', scope: 'channel', channel, payload }, null, id, one, port);
     };
-    send(Channels.Keyspace, 'space', key, utf8(name));
-    send(Channels.Keyevent, 'event', utf8(name), key);
+    send(Channels.Keyspace, ofKey, key, event);
+    send(Channels.Keyevent, ofEvent, event, key);
   }
 }
 

@@ -103,6 +103,11 @@ export class Subscriptions {
       for (const name of subscriber.names[scope].keys()) this.remove(subscriber, scope, name);
   }
 
+  /** False if no subscription can match the channel. It is quick, since it tries no pattern. */
+  mayMatch(channel: Uint8Array): boolean {
+    return this.#topics.pattern.size > 0 || this.#topics.channel.has(nameOf(channel));
+  }
+
   /** The message's channel if it has subscribers, then the patterns that match it. */
   *topicsOf({ scope, channel }: Message): Work<Topic[]> {
     const topics = this.#topics[scope];
