@@ -59,8 +59,9 @@ export class StaleReads {
   readonly #ahead: Proof[] = [];
   /** The read-index request in flight. */
   #asked: { readonly id: number; readonly atMs: number } | null = null;
-  /** Since when no leader has confirmed a request. Null if the last one was confirmed. */
+  /** Since when there is no leader, or it refuses the requests. */
   #failingSinceMs: number | null = null;
+  #hadLeader = false;
   #waiting: WaitingBatch[] = [];
 
   constructor(options: StaleReadsOptions) {
@@ -122,6 +123,10 @@ export class StaleReads {
   /** Everything up to `index` is applied. */
   onApplied(index: Index, nowMs: number): void {
     this.#appliedIndex = index;
+    const hasLeader = this.#options.hasLeader();
+    if (!hasLeader) this.#failingSinceMs ??= nowMs;
+    else if (!this.#hadLeader) this.#failingSinceMs = null;
+    this.#hadLeader = hasLeader;
     let reached = 0;
     for (const proof of this.#ahead) {
       if (proof.index > index) break;
@@ -164,7 +169,7 @@ export class StaleReads {
         if (read.neededMs > this.#latestMs()) isProofNeeded = true;
       }
     }
-    if (isProofNeeded && this.#options.hasLeader()) this.#ask(nowMs);
+    if (isProofNeeded && this.#hadLeader) this.#ask(nowMs);
   }
 
   #isMet({ neededMs, terms }: WaitingBatch): boolean {
