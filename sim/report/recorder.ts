@@ -279,7 +279,9 @@ export class Recorder implements Probe {
     const [, role, number] = /^(node|machine|client)(\d+)$/.exec(host) ?? [];
     // Any other host is a lab's process or an operator.
     if (role === undefined) return this.#processLanes.get(host) ?? WORLD;
-    return Number(number) + (role === 'node' ? 0 : role === 'machine' ? this.#nodes : this.#servers);
+    const lane = Number(number) + (role === 'node' ? 0 : role === 'machine' ? this.#nodes : this.#servers);
+    // A short scenario's drivers have no lanes.
+    return lane < this.#lanes.length ? lane : WORLD;
   }
 
   #operations(

@@ -84,6 +84,14 @@ describe('a run', () => {
     );
   });
 
+  it('writes the transcript of a short scenario with drivers', async () => {
+    const [scenario, transcript] = ['locks.json', 'run.txt'].map((name) => join(directory, name));
+    const steps = [{ client: 'a@1', say: ['PIPELINE', '20', '10'] }];
+    writeFileSync(scenario, JSON.stringify({ noise: 1, setup: { nodes: 1, settings: ['locks'] }, steps }));
+    expect(await replayCommand([scenario, '--transcript', transcript])).toBe(0);
+    expect(readFileSync(transcript, 'utf8')).toContain('RPUSH long');
+  });
+
   it('leaves no file behind when one of several cannot be written', async () => {
     const report = join(directory, 'run.html');
     await refusal(() => runCommand(['--seed', '7', '--report', report, '--history', directory]));

@@ -272,7 +272,9 @@ class ShortRun {
 
   #lieQuiet(): void {
     const [state, harness] = [this.#state, this.harness];
-    const limitMs = state.isDisturbed || state.isRearranged ? RECOVERY_MS : UNDISTURBED_MS;
+    // With tiny slices, each script of a pipeline may take a fifth of a second.
+    const isSlowed = state.isDisturbed || state.isRearranged || state.world.options.tinySizes.length > 0;
+    const limitMs = isSlowed ? RECOVERY_MS : UNDISTURBED_MS;
     for (const { endpoint } of harness.lines) endpoint.resume();
     this.#awaitTimeouts();
     this.#control.heal();
