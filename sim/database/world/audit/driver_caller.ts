@@ -52,8 +52,9 @@ export function sendThrough(
     const { error } = outcome;
     if (!(error instanceof DriverError)) throw error;
     const { code, message, mayHaveApplied } = error;
-    // A store that a tool has made may be from before scripts had lanes.
-    const hasLanes = !call.isBeforeUpgrade && audit.world.machines.every(({ isChecked }) => isChecked);
+    // For a while after an upgrade, or on a store that a tool has made, the first attempt may have had no lane.
+    const { options, machines } = audit.world;
+    const hasLanes = options.audit?.upgrade === undefined && machines.every(({ isChecked }) => isChecked);
     if (code === 'UNKNOWN_OUTCOME' && hasScript(request.action) && hasLanes)
       audit.world.fail('unknown outcome', `a driver has not repeated ${call}: ${message}`);
     // A driver cannot repeat PUBLISH, and the node may not know what an earlier attempt did.
