@@ -45,6 +45,8 @@ export interface RangeFetcherOptions {
   readonly onFailure: (error: Error) => void;
 }
 
+/** A chunk with a large value may exceed the rate. After a longer pause, either side would give the fetch up and start again. */
+const PAUSE_MS_MAX = 2000;
 const EMPTY = new Uint8Array(0);
 const SYNC_BYTES = size('fetch-sync-bytes', 16 * 1024 * 1024, 512);
 
@@ -120,7 +122,8 @@ export class RangeFetcher {
     this.#lastKey = lastKey;
     this.#number++;
     // Request the next chunk first, so that the peer packs it while we write this one.
-    if (!isLast) this.#askAt(this.#askedAtMs + (records.length / bytesPerSecondMax) * 1000);
+    const pauseMs = Math.min(PAUSE_MS_MAX, (records.length / bytesPerSecondMax) * 1000);
+    if (!isLast) this.#askAt(this.#askedAtMs + pauseMs);
     this.#file.append(records);
     if (isLast) this.#finish(this.#file);
     else if (this.#file.file.position >= this.#nextSyncAt) this.#syncAhead(this.#file);
