@@ -164,6 +164,14 @@ describe('calls', () => {
     expect(stage.seen[1].request.timeoutMs).toBeLessThan(timeoutMs);
   });
 
+  it('send their whole timeout and no more, whatever fraction the clock shows', async () => {
+    const stage = new Stage();
+    const bucket = (await stage.connect()).bucket();
+    stage.onRequest = ({ answer }) => answer(OK);
+    for (let call = 0; call < 50; call++) await stage.until(bucket.get('k', { timeoutMs: 30 }));
+    expect(new Set(stage.seen.map(({ request }) => request.timeoutMs))).toEqual(new Set([30]));
+  });
+
   it('share one listener on a signal, and send Cancel when it aborts', async () => {
     const stage = new Stage();
     const bucket = (await stage.connect()).bucket();

@@ -240,7 +240,8 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
   }
 
   #attempt(nowMs: number): void {
-    const restMs = Math.ceil(this.#deadlineMs - nowMs);
+    // The difference may exceed the timeout by a rounding error.
+    const restMs = Math.ceil(Math.min(this.#timeoutMs, this.#deadlineMs - nowMs));
     if (restMs <= 0) {
       this.#onDeadline();
       return;
