@@ -51,6 +51,8 @@ const [SETS, GETS] = [DATA.sets(), DATA.gets()];
 
 const MEMBERS = 10_000;
 const anyMember = (): string => memberOf(randomBelow(MEMBERS));
+const anyHset = (): string[] => ['HSET', 'hash', anyMember(), `${Math.random()}`];
+const anyZadd = (): string[] => ['ZADD', 'scores', `${randomBelow(MEMBERS)}`, anyMember()];
 
 const WORKLOADS: readonly Workload[] = [
   { name: 'SET', script: SETS, etcd: 'Put', floor: framed(SETS) },
@@ -59,8 +61,10 @@ const WORKLOADS: readonly Workload[] = [
   { name: 'GET pipelined by 16', script: DATA.gets(16) },
   { name: 'SET, 500 connections', script: SETS, connections: 500, etcd: 'Put' },
   { name: 'SET and GET in turn', script: (step) => (step % 2 === 0 ? SETS : GETS)(step) },
-  { name: 'HSET', script: counted(() => ['HSET', 'hash', anyMember(), `${Math.random()}`]) },
-  { name: 'ZADD', script: counted(() => ['ZADD', 'scores', `${randomBelow(MEMBERS)}`, anyMember()]) },
+  { name: 'HSET', script: counted(anyHset) },
+  { name: 'ZADD', script: counted(anyZadd) },
+  { name: 'HSET pipelined by 16', script: counted(anyHset, 16) },
+  { name: 'ZADD pipelined by 16', script: counted(anyZadd, 16) },
   { name: "a rate limiter's EVAL", script: counted(() => ['EVAL', LIMITER, '1', anyMember(), '60000']) },
   { name: 'SET to all nodes', script: SETS, to: 'all' },
   { name: 'GET to all nodes', script: GETS, to: 'all' },
@@ -137,8 +141,11 @@ function runnerFor(
 }
 
 /** For commands that answer a number. */
-function counted(draw: () => string[]): AnyScript {
-  return () => ({ request: Buffer.from(format(draw(), 'resp')), reply: 1, operations: 1 });
+function counted(draw: () => string[], depth = 1): AnyScript {
+  return () => {
+    const commands = Array.from({ length: depth }, () => Buffer.from(format(draw(), 'resp')));
+    return { request: Buffer.concat(commands), reply: depth, operations: depth };
+  };
 }
 
 function framed(script: Script): Script {
