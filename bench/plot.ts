@@ -10,7 +10,7 @@ export interface Plot {
 }
 
 /** The Okabe-Ito palette, which colour-blind readers can tell apart. */
-const COLOURS = ['#0072b2', '#e69f00', '#009e73', '#999999', '#cc79a7'];
+const COLOURS = ['#0072b2', '#e69f00', '#009e73', '#999999', '#cc79a7', '#56b4e9'];
 
 export async function writePlot(path: string, { title, categories, series }: Plot): Promise<void> {
   const { init } = await import('echarts');
