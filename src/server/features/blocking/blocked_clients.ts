@@ -47,7 +47,7 @@ const TOO_MANY_KEYS = errorResult(
   `a command waits for at most ${BLOCKED_KEYS_MAX} keys (max blocked keys)`,
 );
 
-/** Who waits for the one read of each shard or group. */
+/** Clients that time out together share one read of each shard or group. These callbacks get its result. */
 type SharedReads = Map<object, ((result: Result) => void)[]>;
 
 export interface BlockedClientsOptions extends KeyLocatorOptions {
