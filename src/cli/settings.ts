@@ -215,7 +215,7 @@ export const SETTINGS = {
     DEFAULT_SNAPSHOT_LIMITS.bytesPerSecondMax,
     MIB,
     TIB,
-    'How fast snapshots and repairs are fetched',
+    'How fast snapshots and repairs are fetched; a large value may pass faster',
   ),
   'snapshot-chunk-bytes': bytes(
     DEFAULT_SNAPSHOT_LIMITS.chunkBytes,

@@ -42,8 +42,8 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     name: 'newest-waiter-first',
     what: 'the client that blocked last gets the element',
     file: 'src/server/features/blocking/waiting_lines.ts',
-    find: 'places: line.places.slice()',
-    replace: 'places: line.places.toReversed()',
+    find: 'places: line.oldestFirst()',
+    replace: 'places: line.oldestFirst().reverse()',
   },
   {
     name: 'gone-client-takes-element',

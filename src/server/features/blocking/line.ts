@@ -27,14 +27,16 @@ export class Line implements OfKey {
   readonly name: string;
   readonly bucket: string;
   readonly key: Uint8Array;
-  /** Oldest first. */
-  readonly places: Place[] = [];
+  /** In the order in which they have joined. */
+  readonly places = new Set<Place>();
   /** The places that are called, in the order of their calls. */
   readonly called = new Set<Place>();
   /** The last proposed entry that may add to the key. */
   addedIndex: Index;
   /** The waiters have been called for what the entries up to here have added. */
   checkedIndex: Index = -1;
+  /** The key did not exist when this entry was the last applied. */
+  missingIndex: Index = -1;
   /** The waiters have changed since the last check began. */
   isStale = true;
   isChecking = false;
@@ -48,7 +50,7 @@ export class Line implements OfKey {
 
   /** The key may hold an element that belongs to a waiter whose pop is not in the log yet. */
   get isReserved(): boolean {
-    if (this.places.length === 0) return false;
+    if (this.places.size === 0) return false;
     return this.checkedIndex < this.addedIndex || this.awaits(Number.POSITIVE_INFINITY);
   }
 
@@ -58,11 +60,7 @@ export class Line implements OfKey {
     return false;
   }
 
-  add(place: Place): void {
-    this.places.splice(this.places.findLastIndex(({ sinceMs }) => sinceMs <= place.sinceMs) + 1, 0, place);
-  }
-
-  remove(place: Place): void {
-    this.places.splice(this.places.indexOf(place), 1);
+  oldestFirst(): Place[] {
+    return [...this.places].sort((one, other) => one.sinceMs - other.sinceMs);
   }
 }

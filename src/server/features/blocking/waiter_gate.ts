@@ -180,7 +180,7 @@ export class WaiterGate implements WriteGate {
     const place = this.#attempts.get(batch[0]);
     if (place !== undefined && place.call > 0) return isNext(place);
     if (held.lastCall === null) {
-      if (lines.some((line, at) => line.places.length > 0 && line.checkedIndex < addedIndexes[at]))
+      if (lines.some((line, at) => line.places.size > 0 && line.checkedIndex < addedIndexes[at]))
         return false;
       held.lastCall = this.#lines.lastCall;
     }

@@ -164,8 +164,8 @@ export class WaitingLines {
       const name = lineName(key);
       const line = this.#lines.get(name) ?? new Line(name, key, log.lastIndex);
       this.#lines.set(name, line);
-      if (place.lines.includes(line)) continue;
-      line.add(place);
+      if (line.places.has(place)) continue;
+      line.places.add(place);
       place.lines.push(line);
     }
     this.#places.set(`${node} ${ticket}`, place);
@@ -192,8 +192,13 @@ export class WaitingLines {
     if (first === undefined) return;
     const tryOut = (read: PointRead) => (replica.servesReads ? stateMachine.readAt(read, 0) : null);
     if (waitsWhileMissing(place.request)) {
+      const { appliedIndex } = stateMachine;
+      if (place.lines.every(({ missingIndex }) => missingIndex === appliedIndex)) return;
       const found = tryOut({ type: 'exists', bucket: first.bucket, keys: place.lines.map(({ key }) => key) });
-      if (found?.type === 'count' && found.count === 0) return;
+      if (found?.type === 'count' && found.count === 0) {
+        for (const line of place.lines) line.missingIndex = appliedIndex;
+        return;
+      }
     }
     const result = tryOut(readinessOf(first, [place]));
     const [flag] = result === null ? [] : itemsOf(result);
@@ -205,8 +210,8 @@ export class WaitingLines {
     this.#joined.delete(place);
     this.#places.delete(`${place.node} ${place.ticket}`);
     for (const line of place.lines.splice(0)) {
-      line.remove(place);
-      if (line.places.length > 0) continue;
+      line.places.delete(place);
+      if (line.places.size > 0) continue;
       this.#lines.delete(line.name);
       this.#due.delete(line);
     }
@@ -258,7 +263,7 @@ export class WaitingLines {
       const { appliedIndex } = replica;
       if (line.isStale || line.checkedIndex < Math.min(appliedIndex, line.addedIndex)) {
         [line.isStale, line.isChecking] = [false, true];
-        this.#tryPage({ line, places: line.places.slice(), appliedIndex, next: 0 });
+        this.#tryPage({ line, places: line.oldestFirst(), appliedIndex, next: 0 });
       }
     }
     this.onReviewed();

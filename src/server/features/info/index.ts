@@ -5,15 +5,17 @@ import { ADMIN, constant, familyWithHelp, immediateCommand, PLAIN } from '../../
 import { replyOf, timeReply } from '../../../protocol/reply.ts';
 import { replicasWithKeys } from '../../cluster/placement/shard_status.ts';
 import { feature } from '../feature.ts';
+import { CommandLines } from './command_lines.ts';
 import { type ClientTest, info } from './info.ts';
 import { KeyCounts } from './key_counts.ts';
 import { RateMeter } from './rate_meter.ts';
 
 export const INFO = feature({
   needs: ['options', 'clock', 'shards', 'clients', 'limits', 'status', 'reports'],
-  start: ({ clock, shards }) => ({
+  start: ({ clock, shards, clients }) => ({
     keyCounts: new KeyCounts(() => replicasWithKeys(shards), clock),
     commandRate: new RateMeter(clock),
+    commandLines: new CommandLines(clients.statistics),
     startedAtMs: clock.monotonicMs(),
     startedAtWallMs: clock.wallMs(),
     /** Other features add to these. A client that passes one gets Redis' `role` in its first INFO. */

@@ -1,6 +1,7 @@
 /** The INFO command: this node's own fields, then sections with Redis' field names for Redis tools. */
 
-import { BOUNDS_MS, Histogram } from '../../../base/histogram.ts';
+import { utf8 } from '../../../codec/bytes.ts';
+import { joinInSlab } from '../../../codec/slab.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { databaseOfBucket } from '../../../protocol/databases.ts';
 import { REDIS_VERSION } from '../../../protocol/redis_version.ts';
@@ -8,10 +9,10 @@ import type { ClientState } from '../../clients/client_state.ts';
 import { modeOf } from '../../clients/client_state.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import { hostedGroups } from '../../cluster/placement/shard_status.ts';
-import type { CommandStatistics } from '../../connection/command_statistics.ts';
 import { ROLE } from '../../connection/hello.ts';
 import type { Handler, Services } from '../feature.ts';
 import { type Fields, formatFields, hexId } from '../fields.ts';
+import type { CommandLines } from './command_lines.ts';
 import type { KeyCounts } from './key_counts.ts';
 import type { RateMeter } from './rate_meter.ts';
 
@@ -19,6 +20,7 @@ interface InfoParts
   extends Pick<Services, 'options' | 'clock' | 'shards' | 'clients' | 'limits' | 'status' | 'reports'> {
   readonly keyCounts: KeyCounts;
   readonly commandRate: RateMeter;
+  readonly commandLines: CommandLines;
   readonly startedAtMs: number;
   readonly startedAtWallMs: number;
   readonly redisClientTests: readonly ClientTest[];
@@ -47,8 +49,15 @@ export const info: Handler<InfoParts> = (args, client, parts) => {
     if (hasRedisRole) all.push(['EnvelopeDB', { ...own, role: null, raft_role: own.role }]);
     else all.unshift(['EnvelopeDB', own]);
   }
-  const texts = all.map(([name, fields]) => `# ${name}\r\n${formatFields(fields)}`);
-  return { type: 'verbatim', text: texts.join('\r\n') };
+  const pieces: Uint8Array[] = [];
+  let text = '';
+  for (const [at, [name, fields]] of all.entries()) {
+    text += `${at === 0 ? '' : '\r\n'}# ${name}\r\n${formatFields(fields)}`;
+    if (name !== 'Commandstats') continue;
+    pieces.push(utf8(text), ...parts.commandLines.lines());
+    text = '';
+  }
+  return { type: 'verbatim', text: pieces.length === 0 ? text : joinInSlab([...pieces, utf8(text)]) };
 };
 
 /** Null keeps a place for a feature's field. Other fields of features follow, and so do new sections. */
@@ -70,7 +79,7 @@ function redisSections(
 
 function layoutsOf(client: ClientState, parts: InfoParts): Record<string, () => Layout> {
   const { options, shards, clients } = parts;
-  const { counts, statistics } = clients;
+  const { counts } = clients;
   const seconds = Math.floor((parts.clock.monotonicMs() - parts.startedAtMs) / 1000);
   const counted = countedGroups(client, parts);
   const usage = options.processUsage?.();
@@ -128,7 +137,7 @@ function layoutsOf(client: ClientState, parts: InfoParts): Record<string, () => 
       total_net_output_bytes: counts.bytesOut,
       total_error_replies: counts.errors,
       rejected_connections: counts.rejected,
-      request_latency_ms: requestLatency(statistics),
+      request_latency_ms: parts.commandLines.requestLatency(),
       evicted_clients: clients.memory.evicted,
       expired_keys: counted.reduce((sum, { stateMachine }) => sum + stateMachine.expiredKeys, 0),
       evicted_keys: 0,
@@ -140,7 +149,7 @@ function layoutsOf(client: ClientState, parts: InfoParts): Record<string, () => 
     }),
     Replication: () => ({}),
     CPU: () => ({ ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) }),
-    Commandstats: () => commandStatistics(statistics),
+    Commandstats: () => ({}),
     Cluster: () => ({}),
     Keyspace: () => (client.rights?.seesAll === true ? keyspace(parts, counted) : {}),
   };
@@ -150,29 +159,6 @@ function layoutsOf(client: ClientState, parts: InfoParts): Record<string, () => 
 function humanSize(bytes: number): string {
   const power = Math.floor(Math.log2(Math.max(1, bytes)) / 10);
   return power === 0 ? `${bytes}B` : `${(bytes / 1024 ** power).toFixed(2)}${'KMGTP'[power - 1]}`;
-}
-
-/** Cumulative counts of reads and writes by latency bound: `0.1=12,0.25=40,...,inf=97`. */
-function requestLatency(statistics: CommandStatistics): string {
-  const all = new Histogram();
-  for (const { isRequest, durations } of statistics.all) if (isRequest) all.include(durations);
-  return all
-    .cumulative()
-    .map((count, at) => `${BOUNDS_MS[at] ?? 'inf'}=${count}`)
-    .join();
-}
-
-function commandStatistics(statistics: CommandStatistics): Fields {
-  const fields: Record<string, string> = {};
-  for (const { name, durations, errors } of statistics.all) {
-    if (durations.count === 0) continue;
-    const usec = Math.round(1000 * durations.sumMs);
-    const rejected = errors.get('rejected') ?? 0;
-    const failed = [...errors.values()].reduce((sum, count) => sum + count, 0) - rejected;
-    fields[`cmdstat_${name}`] =
-      `calls=${durations.count},usec=${usec},usec_per_call=${(usec / durations.count).toFixed(2)},rejected_calls=${rejected},failed_calls=${failed}`;
-  }
-  return fields;
 }
 
 /** The replicas whose keys INFO counts. Cluster clients add up the masters' counts, so a master counts only what it leads. */

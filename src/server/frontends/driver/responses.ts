@@ -109,8 +109,10 @@ export function wireValueOf(reply: Reply): ValueInit {
     case 'big-number':
       return { kind: { case: 'text', value: reply.text } };
     case 'verbatim':
-      return typeof reply.text === 'string'
-        ? { kind: { case: 'text', value: reply.text } }
+      if (typeof reply.text === 'string') return { kind: { case: 'text', value: reply.text } };
+      // Only a script names a format, and its bytes may be anything.
+      return reply.format === undefined
+        ? { kind: { case: 'text', value: fromUtf8(reply.text) } }
         : { kind: { case: 'data', value: reply.text } };
     case 'error':
       return { kind: { case: 'error', value: problemOfReply(reply) } };
