@@ -101,6 +101,7 @@ export function* dataOf(size: number): Iterable<Words> {
   yield* members('ZADD', 'zset:small', withScore, SMALL);
   yield* streamsOf(size);
   yield* documentsOf(size);
+  yield* productsOf(size);
   for (let at = 0; at < size; at++) yield ['VADD', 'vectors', ...drawVector(), memberOf(at)];
   yield* scripts();
   yield ['ACL', 'SETUSER', 'app', 'on', '>secret', '~*', '&*', '+@all'];
@@ -122,6 +123,23 @@ function* documentsOf(size: number): Iterable<Words> {
   for (let at = 0; at < size; at++)
     yield ['JSON.SET', `point:${at}`, '$', JSON.stringify({ at: Array.from({ length: 4 }, Math.random) })];
   yield ['USE', 'default'];
+}
+
+function* productsOf(size: number): Iterable<Words> {
+  yield 'FT.CREATE products PREFIX 1 product: SCHEMA name TEXT code TAG colour TAG price NUMERIC'.split(' ');
+  for (let at = 0; at < size; at++)
+    yield [
+      'HSET',
+      `product:${at}`,
+      'name',
+      `word${at}`,
+      'code',
+      `${at}`,
+      'colour',
+      `${at % 8}`,
+      'price',
+      '1',
+    ];
 }
 
 function* scripts(): Iterable<Words> {

@@ -289,6 +289,18 @@ const VECTORS = `
   VINDEX INFO index
   VSEARCH index VECTOR [1,2,3,4]`;
 
+const SEARCH = `
+  FT.SEARCH by a tag: FT.SEARCH products @code:{$index}
+  FT.SEARCH by a word: FT.SEARCH products word$index
+  FT.AGGREGATE products @code:{$index} GROUPBY 1 @colour REDUCE COUNT 0
+  FT.CURSOR DEL products 1
+  FT.TAGVALS products colour
+  FT.INFO products
+  FT._LIST
+  FT.CREATE $own PREFIX 1 none: SCHEMA a TAG; FT.ALTER $own SCHEMA ADD b TAG; FT.DROPINDEX $own
+  FT.ALIASADD $own products; FT.ALIASUPDATE $own products; FT.ALIASDEL $own
+  HSET of an indexed hash: HSET product:$index price $count`;
+
 const TRANSACTIONS = `
   MULTI; INCR counter; SET $key $value; EXEC
   DISCARD: MULTI; INCR counter; DISCARD
@@ -388,6 +400,7 @@ export const SHAPES: readonly Shape[] = [
     STREAMS,
     DOCUMENTS,
     VECTORS,
+    SEARCH,
     TRANSACTIONS,
     CONNECTION_AND_NODE,
     WIDE,

@@ -165,6 +165,7 @@ export class Rights {
       case 'tick':
         return null;
       case 'drop-bucket':
+      case 'search-define':
       case 'delete-range':
         return this.#checkBucket(request.bucket) ?? this.#checkAllKeys();
       // Any other write may touch every key of every bucket.

@@ -62,6 +62,8 @@ export const PeerRevision = {
   Redis8Commands: 20,
   /** APPEND and SETRANGE cut a long string into chunks too. */
   ChunkedStrings: 20,
+  /** The `FT.*` commands. */
+  Search: 20,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];

@@ -7,7 +7,7 @@
 
 import { CORE_OPERATIONS } from '../kv/core_operations.ts';
 import { installOperation } from '../kv/operations/operation.ts';
-import { installValueKind } from '../kv/records/kind.ts';
+import { installFollower, installValueKind } from '../kv/records/kind.ts';
 import { CHECKED_READ } from '../kv/shard/checked_read.ts';
 import { INTENT_OPERATIONS } from '../kv/shard/intents.ts';
 import { LANE_WRITE } from '../kv/shard/lane_writes.ts';
@@ -38,6 +38,7 @@ import { LIST } from './list/index.ts';
 import { dumpCommand } from './rdb/dump.ts';
 import { RESTORE } from './rdb/restore.ts';
 import { restorePacked } from './rdb/restore_packed.ts';
+import { SEARCH } from './search/index.ts';
 import { SET } from './set/index.ts';
 import { SORT } from './sort/index.ts';
 import { SORTED_SET } from './sorted_set/index.ts';
@@ -76,6 +77,7 @@ const ALL: readonly Kind[] = [
   ...BUILT_IN,
   ...DATA_TYPES,
   { definitions: [...ACROSS_SHARDS, ...NOTIFICATIONS, DUMP, RESTORE, RESTORE_PACKED, KEY_SIZES] },
+  SEARCH,
 ];
 
 /** The commands that make requests, without those of a connection or a feature. `server/features/command_table.ts` has them all. */
@@ -101,6 +103,7 @@ export function addKind(kind: Kind): void {
   for (const [verb, command] of kind.definitions.flatMap(({ commands }) => commands))
     DATA_COMMANDS.add(verb, command);
   if (kind.value !== undefined) installValueKind(kind.value);
+  if (kind.follow !== undefined) installFollower(kind.follow);
   for (const { operation } of kind.definitions) if (operation !== null) installOperation(operation);
   KINDS.push(kind);
 }

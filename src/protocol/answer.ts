@@ -14,8 +14,9 @@ export type Dialect = 'text' | 'resp';
 /** Stores the key at which a scan resumes, and returns a cursor below 2^53. Null if cursors may have any length. */
 type Remember = ((key: Uint8Array) => bigint) | null;
 
-/** These messages begin with Redis' error code. */
-const CODED = /^(WRONGTYPE|NOGROUP|BUSYGROUP|BUSYKEY|INVALIDOBJ|UNBLOCKED) /;
+/** These messages begin with Redis' error code, or have none in Redis and are compared whole by libraries. */
+const CODED =
+  /^((WRONGTYPE|NOGROUP|BUSYGROUP|BUSYKEY|INVALIDOBJ|UNBLOCKED) |Unknown index name$|Index already exists$)/;
 
 export function answer(dialect: Dialect, form: AnswerForm, result: Result, remember: Remember): Reply {
   switch (form) {
@@ -28,6 +29,8 @@ export function answer(dialect: Dialect, form: AnswerForm, result: Result, remem
         : plain(dialect, result);
     case 'plain':
       return plain(dialect, result);
+    default:
+      return result.type === 'error' || remember === null ? plain(dialect, result) : form(result, remember);
   }
 }
 

@@ -1,5 +1,6 @@
 import { operationOf } from '../kv/operations/operation.ts';
 import type { OfKey, ReadTerms, Request, Script } from '../kv/requests/request.ts';
+import type { Result } from '../kv/requests/result.ts';
 import type { Message } from '../kv/transactions/messages.ts';
 import type { FailureCode, Reply } from './reply.ts';
 
@@ -18,11 +19,12 @@ export type ClientCommand =
       /** Parsing took far longer than the command's length suggests, so others go before the next command is parsed. */
       readonly wasCostly?: true;
     }
-  /** A SCAN that continues at the key that this node remembers under `cursor`. */
+  /** A scan that continues `from` what this node remembers under `cursor`. The default form is `page`. */
   | {
       readonly verb: 'scan-on';
       readonly cursor: bigint;
-      readonly request: Extract<Request, { type: 'range' }>;
+      readonly request: Extract<Request, { type: 'range' | 'search' }>;
+      readonly form?: AnswerForm;
     }
   | { readonly verb: 'use'; readonly bucket: string }
   /** From now on this connection addresses that group. */
@@ -96,7 +98,10 @@ export interface TaskCommand extends TaskTraits {
 }
 
 /** How to reply with a result. `deleted`: the text dialect replies OK instead of a count. `page`: the reply has a SCAN cursor. */
-export type AnswerForm = 'plain' | 'deleted' | 'page';
+export type AnswerForm = 'plain' | 'deleted' | 'page' | OwnForm;
+
+/** Makes the reply of a result that is no error. `remember` returns a cursor for the bytes. */
+export type OwnForm = (result: Result, remember: (bytes: Uint8Array) => bigint) => Reply;
 
 export type Ask = Extract<ClientCommand, { verb: 'ask' }>;
 
@@ -215,5 +220,10 @@ export function nameOf(command: ClientCommand): string {
   if ('name' in command) return command.name;
   if (command.verb !== 'ask' && command.verb !== 'scan-on') return command.verb;
   if ('terms' in command.request) return 'read';
-  return command.verb === 'scan-on' || command.form === 'page' ? 'scan' : operationOf(command.request).label;
+  return formOf(command) === 'page' ? 'scan' : operationOf(command.request).label;
+}
+
+export function formOf(command: ClientCommand): AnswerForm {
+  if (command.verb === 'ask') return command.form;
+  return command.verb === 'scan-on' ? (command.form ?? 'page') : 'plain';
 }

@@ -5,7 +5,7 @@
 
 import type { Operation, OperationSpec } from '../kv/operations/operation.ts';
 import { operation } from '../kv/operations/operation.ts';
-import type { ValueKind } from '../kv/records/kind.ts';
+import type { Follow, ValueKind } from '../kv/records/kind.ts';
 import type { LiveKeys } from '../kv/records/live_keys.ts';
 import type { OfKey, Point, Request, RequestOf } from '../kv/requests/request.ts';
 import { checkKeys, invalid } from './arguments.ts';
@@ -28,6 +28,8 @@ export interface Kind {
   /** Describes the data type's stored values. Omitted if its commands work on values of other types. */
   readonly value?: ValueKind;
   readonly definitions: readonly Definition[];
+  /** For a kind without values, whose records follow the keys of other kinds. */
+  readonly follow?: Follow;
   /** How to export and import the values. Required for every stored type except strings. */
   readonly exchange?: KindExchange;
 }

@@ -32,7 +32,7 @@ const ADVICE: readonly (readonly [commands: readonly string[], advice: string])[
   [['SCRIPT DEBUG'], 'a script that raises an error writes nothing, so end a trial run with error()'],
   [
     ['MODULE LOAD', 'MODULE LOADEX', 'MODULE UNLOAD'],
-    'JSON and vector sets are built in; add code with FUNCTION LOAD',
+    'JSON, search and vector sets are built in; add code with FUNCTION LOAD',
   ],
   [
     ['MEMORY STATS', 'MEMORY DOCTOR', 'MEMORY MALLOC-STATS', 'MEMORY PURGE'],
@@ -52,6 +52,23 @@ const ADVICE: readonly (readonly [commands: readonly string[], advice: string])[
     'SHARD LIST shows sizes, and SHARD MOVE moves whole shards',
   ],
   [['CLUSTER LINKS'], 'INFO names the unreachable members'],
+  [
+    ['FT.SUGADD', 'FT.SUGGET', 'FT.SUGDEL', 'FT.SUGLEN'],
+    'suggestions are left out; search for a prefix, such as hel*',
+  ],
+  [
+    ['FT.SPELLCHECK', 'FT.DICTADD', 'FT.DICTDEL', 'FT.DICTDUMP'],
+    'spelling is left out; search for similar words, such as %helo%',
+  ],
+  [
+    ['FT.SYNUPDATE', 'FT.SYNDUMP', 'FT.SYNADD'],
+    'synonyms are left out; search for a union, such as (car | auto)',
+  ],
+  [['FT.ADD', 'FT.DEL', 'FT.GET', 'FT.MGET'], 'documents are ordinary keys; use HSET, DEL and HGETALL'],
+  [['FT.DROP'], 'use FT.DROPINDEX'],
+  [['FT.CONFIG'], 'search has no settings; give DIALECT and TIMEOUT with each query'],
+  [['FT.PROFILE', 'FT.EXPLAIN', 'FT.EXPLAINCLI'], 'plans and profiles of queries are left out; see SLOWLOG'],
+  [['FT.HYBRID'], 'hybrid ranking is left out; put the text query before =>[KNN ...] in FT.SEARCH'],
 ];
 
 /** By command, in capital letters: `BGSAVE`, `CONFIG REWRITE`. */

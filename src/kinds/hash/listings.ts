@@ -118,7 +118,7 @@ function listsAll(part: Part, summary: string): Documented {
   return { ...READS, help: ['key', summary], args: [1, 1], parse };
 }
 
-function* listAll(hash: Hash, part: Part): Work<readonly Result[]> {
+export function* listAll(hash: Hash, part: Part): Work<readonly Result[]> {
   const { members, size } = hash;
   const isSmall = size <= SMALL_MEMBERS_MAX;
   const answer = new AnswerList();

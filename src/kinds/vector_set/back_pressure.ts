@@ -14,10 +14,10 @@ import type { Clock, Timer } from '../../io/clock.ts';
 import { footprintOf } from '../../kv/operations/footprint.ts';
 import { isWrite } from '../../kv/operations/operation.ts';
 import { decodeOwner, loadCatalogue, ownerKey } from '../../kv/records/collections.ts';
+import { covers, type FollowedIndex } from '../../kv/records/followed_index.ts';
 import { storeKey } from '../../kv/records/key_space.ts';
 import type { StoreView } from '../../kv/records/key_value_store.ts';
 import type { OfKey, Request } from '../../kv/requests/request.ts';
-import { covers, type IndexDefinition } from './catalogue.ts';
 import type { Generation } from './generation.ts';
 
 /** A generation ends with four changes for each removal. At this ratio its index is complete just then. */
@@ -34,7 +34,7 @@ const POLL_MS = 2;
 interface Lag {
   readonly generation: Generation;
   /** Null for a vector set. */
-  readonly index: IndexDefinition | null;
+  readonly index: FollowedIndex | null;
   /** The changes that the builder owed when it fell behind. Writers wait only for the rest, so a restart does not stall them. */
   readonly forgiven: number;
   owed: number;
@@ -80,7 +80,9 @@ export class BackPressure {
     if (owed <= 0) this.forget(id);
     else if (lag?.generation === generation) lag.owed = owed;
     else {
-      const index = loadCatalogue(this.#store).indexes.find((each) => each.id === id) ?? null;
+      const { indexes, searches } = loadCatalogue(this.#store);
+      const index =
+        indexes.find((each) => each.id === id) ?? searches?.find(({ graphs }) => graphs.includes(id)) ?? null;
       this.#lags.set(id, { generation, index, forgiven: owed, owed });
     }
   }

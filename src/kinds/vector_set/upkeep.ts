@@ -6,8 +6,15 @@
 
 import { assert } from '../../base/assert.ts';
 import type { ApplyContext } from '../../kv/operations/operation.ts';
-import { keyAfter, keysIn } from '../../kv/records/collections.ts';
-import { bucketPrefix, prefixRange } from '../../kv/records/key_space.ts';
+import {
+  backfill,
+  backlogOf,
+  covers,
+  followWrites,
+  hasBacklog,
+  type Update,
+} from '../../kv/records/followed_index.ts';
+import { bucketPrefix } from '../../kv/records/key_space.ts';
 import type { Follower, FollowerHost } from '../../kv/records/kind.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
 import { decodeStored } from '../../kv/records/stored_value.ts';
@@ -16,7 +23,7 @@ import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { specProblem } from '../../vector/spec.ts';
-import { covers, type IndexDefinition } from './catalogue.ts';
+import type { IndexDefinition } from './catalogue.ts';
 import { Collection, specOf } from './collection.ts';
 import { embeddingIn, stepsOf } from './document.ts';
 import { documentIn } from './indexed_document.ts';
@@ -25,8 +32,7 @@ import { collectionOfLive, isHeaderKey, lastNumberOf } from './records.ts';
 import { INDEXES_MAX, type IndexWrite } from './requests.ts';
 
 /** A tick indexes at most this many existing keys, or this many bytes, because other writes wait for it. */
-const BACKLOG_KEYS_MAX = 32;
-const BACKLOG_BYTES = 16 * 1024;
+const BACKFILL = { keys: 32, bytes: 16 * 1024 };
 /** Indexing one value reads and writes about this many records. */
 const RECORDS_PER_ELEMENT = 8;
 
@@ -56,8 +62,12 @@ export class VectorUpkeep implements Follower {
 
   watches(key: Uint8Array): boolean {
     const indexes = this.#indexes;
-    for (let at = 0; at < indexes.length; at++) if (covers(indexes[at], key)) return true;
-    return false;
+    return indexes.length > 0 && covers(indexes, key);
+  }
+
+  /** An embedded store cannot define such an index, and its logged deletions of ranges have never updated one. */
+  watchedIn(): Uint8Array[] {
+    return [];
   }
 
   onRecordWritten(key: Uint8Array): void {
@@ -87,12 +97,8 @@ export class VectorUpkeep implements Follower {
   }
 
   *settle(writtenKeys: readonly Uint8Array[], owned: Set<number>): Work<void> {
-    for (const index of this.#indexes) {
-      owned.add(index.id);
-      const covered = writtenKeys.filter((key) => covers(index, key));
-      yield writtenKeys.length / 16;
-      if (covered.length > 0) yield* this.#index(index, covered, Number.POSITIVE_INFINITY);
-    }
+    for (const { id } of this.#indexes) owned.add(id);
+    yield* followWrites(this.#indexes, writtenKeys, this.#update);
     const orphans: Collection[] = [];
     for (const id of this.#changed) {
       if (owned.has(id)) yield* this.#collection(id).renew(this.#store);
@@ -114,13 +120,9 @@ export class VectorUpkeep implements Follower {
   *catchUp(): Work<void> {
     const indexes = this.#indexes;
     const index = indexes.find(hasBacklog);
-    if (index === undefined || index.backlog === null) return;
-    const keys = keysIn(this.#store, index.backlog, BACKLOG_KEYS_MAX);
-    const read = yield* this.#index(index, keys, BACKLOG_BYTES);
-    const backlog = read === 0 ? null : { ...index.backlog, gte: keyAfter(keys[read - 1]) };
-    this.#store.updateCatalogue({
-      indexes: indexes.with(indexes.indexOf(index), { ...index, backlog, scanned: index.scanned + read }),
-    });
+    if (index === undefined) return;
+    const rest = yield* backfill(this.#store, index, BACKFILL, this.#update);
+    this.#store.updateCatalogue({ indexes: indexes.with(indexes.indexOf(index), rest) });
   }
 
   define(write: IndexWrite): Result {
@@ -139,9 +141,7 @@ export class VectorUpkeep implements Follower {
     const spec = specOf(write.dimensions, write);
     const problem = stepsOf(path) === null ? `invalid path '${path.slice(0, 64)}'` : specProblem(spec);
     if (problem !== null) return errorResult('invalid', problem);
-    const range = prefixRange(bucket, write.prefix);
-    const [last] = keysIn(this.#store, { ...range, reverse: true }, 1);
-    const backlog = last === undefined ? null : { gte: range.gte, lt: keyAfter(last) };
+    const backlog = backlogOf(this.#store, write);
     const collection = Collection.create(this.#store, spec);
     collection.save(this.#store);
     const prefix = new Uint8Array(write.prefix);
@@ -156,7 +156,8 @@ export class VectorUpkeep implements Follower {
     this.#store.needsSettling = true;
   }
 
-  /** Makes the collection agree with what is stored at the keys. Returns how many of them it has read. */
+  readonly #update: Update<IndexDefinition> = (index, keys, bytesMax) => this.#index(index, keys, bytesMax);
+
   *#index(index: IndexDefinition, keys: readonly Uint8Array[], bytesMax: number): Work<number> {
     const { id, bucket, path } = index;
     const { indexes } = this.#store;
@@ -198,8 +199,4 @@ export function defineIndex({ store }: ApplyContext, write: IndexWrite): Result 
 
 export function noSuchIndex(name: string): Result {
   return errorResult('invalid', `no such vector index '${name}'`);
-}
-
-function hasBacklog({ backlog }: IndexDefinition): boolean {
-  return backlog !== null;
 }

@@ -84,6 +84,9 @@ export type Execution<R> = R extends PointRead
                   : 'administration';
             };
 
+/** The result of a scan of all shards, or another scan that they must answer first. */
+export type Combined = Result | { readonly again: LongRead };
+
 export interface Anchor {
   readonly read: PointRead;
   bind(result: Result): Point;
@@ -125,6 +128,8 @@ export interface Traits<R> {
   readonly divide?: (request: R, group: Grouping) => Division;
   /** Required of a scan without a key: combines the results of two sets of shards. */
   readonly merge?: (request: R, one: Result, other: Result) => Result;
+  /** Takes the place of `merge`, `narrow` and `finish` where the work is long, or needs the results of all shards. */
+  readonly combine?: (request: R, results: readonly Result[]) => Work<Combined>;
   /** Restricts the scan, for the remaining shards, to the keys that can still change the merged result. */
   readonly narrow?: (request: R, merged: Result) => R;
   /** Turns the merged result of all shards into the client's. */
@@ -155,6 +160,7 @@ const DEFAULTS = {
   list: null as ((keys: LiveKeys, read: Request) => Work<Result>) | null,
   divide: null as ((point: Point, group: Grouping) => Division) | null,
   merge: null as ((read: LongRead, one: Result, other: Result) => Result) | null,
+  combine: null as ((read: LongRead, results: readonly Result[]) => Work<Combined>) | null,
   narrow: (read: LongRead, _merged: Result): LongRead => read,
   finish: (_read: LongRead, merged: Result): Result => merged,
   run: throwWrongExecution as (keys: LiveKeys, point: Point) => ResultOrWork,

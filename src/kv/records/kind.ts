@@ -7,7 +7,7 @@ import { assert } from '../../base/assert.ts';
 import type { OfKey } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
 import type { Work } from '../work.ts';
-import type { KeyValueStore } from './key_value_store.ts';
+import type { KeyRange, KeyValueStore } from './key_value_store.ts';
 import { type Catalogue, type LiveKeys, type MachineState, STRING_FORMS } from './live_keys.ts';
 import type { DerivedIndexes } from './reading.ts';
 import type { Head, StoredValue } from './stored_value.ts';
@@ -42,8 +42,10 @@ export interface ValueKind {
   /** The initial values of the fields that the kind adds to `Catalogue`. */
   readonly catalogue?: Partial<Catalogue>;
   /** Creates hooks, once per state machine, for a type that needs more than deleting its members with their key. */
-  readonly follow?: (host: FollowerHost) => Follower;
+  readonly follow?: Follow;
 }
+
+export type Follow = (host: FollowerHost) => Follower;
 
 /** Work on all members of a value. The key holds a value of the kind. */
 export interface Members {
@@ -58,6 +60,8 @@ export interface Members {
 export interface Follower {
   /** Whether `settle` must see a write of this user key. Called for every write, so it must be cheap. */
   watches(key: Uint8Array): boolean;
+  /** The store keys that it watches in a range, which is about to be deleted. */
+  watchedIn(range: Required<KeyRange>): Uint8Array[];
   /** A record outside the user keys was written. */
   onRecordWritten(key: Uint8Array): void;
   /** A key no longer refers to this collection. After a RENAME, another key may refer to it. */
@@ -82,6 +86,9 @@ export interface Follower {
 /** The store as a data type's `Follower` hooks see it. */
 export interface FollowerHost extends KeyValueStore {
   readonly state: MachineState;
+  /** For records that no follower needs to see. */
+  readonly unwatched: KeyValueStore;
+  readonly followers: readonly Follower[];
   /** Set it to have `settle` called when the entry ends. */
   needsSettling: boolean;
   updateCatalogue(change: Partial<Catalogue>): void;
@@ -90,6 +97,12 @@ export interface FollowerHost extends KeyValueStore {
 }
 
 const KINDS: ValueKind[] = [];
+/** The followers of kinds without values. They settle first, since they may write collections of other kinds. */
+export const KEY_FOLLOWERS: Follow[] = [];
+
+export function installFollower(follow: Follow): void {
+  KEY_FOLLOWERS.push(follow);
+}
 
 export function installValueKind(kind: ValueKind): void {
   const { tag, name } = kind;

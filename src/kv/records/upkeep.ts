@@ -26,7 +26,7 @@ import {
 import { isUserKey } from './key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView } from './key_value_store.ts';
 import type { Follower, FollowerHost } from './kind.ts';
-import { valueKinds } from './kind.ts';
+import { KEY_FOLLOWERS, valueKinds } from './kind.ts';
 import type { Catalogue, MachineState } from './live_keys.ts';
 import type { DerivedIndexes } from './reading.ts';
 import type { RecordCounts } from './record_counts.ts';
@@ -62,7 +62,7 @@ export class Upkeep implements FollowerHost {
     this.state = state;
     for (const { tag, follow } of valueKinds())
       if (follow !== undefined) this.#followerByTag.set(tag, follow(this));
-    this.followers = [...this.#followerByTag.values()];
+    this.followers = [...KEY_FOLLOWERS.map((follow) => follow(this)), ...this.#followerByTag.values()];
   }
 
   get appliedIndex(): Index {
@@ -95,9 +95,11 @@ export class Upkeep implements FollowerHost {
     if (isUserKey(key) && (this.#isWatched(key) || this.#hasOwner(key))) this.#noteKey(key);
   }
 
-  /** Followers do not see the deleted keys. Only embedded stores delete ranges of user keys this way, and they have no indexes. */
+  /** Only embedded stores delete ranges of user keys this way. */
   deleteRange(gte: Uint8Array, lt: Uint8Array): void {
     for (const key of this.ownersIn({ gte, lt })) this.#noteKey(key);
+    for (const follower of this.followers)
+      for (const key of follower.watchedIn({ gte, lt })) this.#noteKey(key);
     this.counts?.endIn({ gte, lt });
     this.unwatched.deleteRange(gte, lt);
   }

@@ -107,6 +107,10 @@ export const FAILURES = {
   'leaves-shard': ['invalid', 'the script needs keys of another shard'],
   'session-unproven': ['unavailable', 'the shard needs a later proof that the session is open'],
   'no-origins': ['unavailable', 'a member cannot apply entries with an origin'],
+  'index-behind': [
+    'unavailable',
+    'the search index is still reading existing keys, or removing many expired ones: see FT.INFO',
+  ],
   'locks-late': ['unavailable', 'a transaction over several shards could not get its locks in time'],
 } as const satisfies Record<string, readonly [ErrorCode, string]>;
 

@@ -11,7 +11,7 @@ import { witness } from '../../../base/witness.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { SLOTS } from '../../../codec/slots.ts';
 import { footprintOf, WRONG_SHARD } from '../../../kv/operations/footprint.ts';
-import { isPoint, keysOf, operationOf } from '../../../kv/operations/operation.ts';
+import { isPoint, keysOf, type Operation, operationOf } from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
 import { bytesOf, countOf, type Division, itemsOf } from '../../../kv/requests/division.ts';
@@ -26,6 +26,7 @@ import type {
 } from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import { errorResult, type Result, refusalResult } from '../../../kv/requests/result.ts';
+import { Slices } from '../../../kv/slices.ts';
 import { isClusterFailure, isStaleRead, type Requester } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';
 import { isError, type Task } from '../shards/shard_calls.ts';
@@ -35,6 +36,8 @@ import { divide } from './transaction_plan.ts';
 /** This many shards are read at once, which bounds the memory of their answers. */
 const PARALLEL_MAX = size('shards-read-at-once', 16, 1);
 const FEED_PAGE_BYTES = ANSWER_BYTES_MAX / 4;
+/** What all shards together may answer to a scan that combines their results. */
+const COMBINED_BYTES_MAX = 3 * ANSWER_BYTES_MAX;
 /** The simulator may delay a scan by this long, so that splits overtake it. */
 const SLOW_SCAN_MS = 300;
 const NOT_A_POSITION = errorResult(
@@ -136,7 +139,8 @@ export class ShardReads {
   }
 
   *#scan(read: LongRead & Read, shards: readonly Shard[], marks: Mark[], requester: Requester): Task<Result> {
-    const { merge, narrow, finish, label } = operationOf(read);
+    const { merge, narrow, finish, label, combine } = operationOf(read);
+    if (combine !== null) return yield* this.#scanAndCombine(read, combine, shards, marks, requester);
     if (merge === null) return errorResult('invalid', `'${label}' cannot read several shards`);
     // Merges results of equally many shards, so that each item is copied only log(shards) times.
     const stack: Result[] = [];
@@ -160,6 +164,35 @@ export class ShardReads {
     if (failure !== null) return failure;
     while (stack.length > 1) mergeLast();
     return isError(stack[0]) ? stack[0] : finish(read, stack[0]);
+  }
+
+  *#scanAndCombine(
+    asked: LongRead & Read,
+    combine: NonNullable<Operation['combine']>,
+    shards: readonly Shard[],
+    marks: Mark[],
+    requester: Requester,
+  ): Task<Result> {
+    for (let read = asked; ; ) {
+      const results: Result[] = [];
+      let bytes = 0;
+      marks.length = 0;
+      const parts = shards.map((shard) => partOf(shard, read));
+      const failure = yield* this.#ask(parts, requester, ({ result, mark }) => {
+        results.push(result);
+        marks.push(mark);
+        bytes += answerBytes(result);
+        return bytes > COMBINED_BYTES_MAX ? answerTooLong() : null;
+      });
+      if (failure !== null) return failure;
+      const slices = new Slices(combine(read, results));
+      let combined = slices.next();
+      for (; combined === 'unfinished'; combined = slices.next()) yield { pauseMs: 1 };
+      if (!('again' in combined))
+        return answerBytes(combined) > ANSWER_BYTES_MAX ? answerTooLong() : combined;
+      witness?.onDerived(combined.again, read);
+      read = combined.again as LongRead & Read;
+    }
   }
 
   *#feed(read: RequestOf<'feed'> & Read, requester: Requester): Task<Result> {

@@ -10,6 +10,12 @@ import { type ClientTest, info } from './info.ts';
 import { KeyCounts } from './key_counts.ts';
 import { RateMeter } from './rate_meter.ts';
 
+/** Libraries look for these before they use their commands. The versions are those that came with our `REDIS_VERSION`. */
+const MODULES = [
+  { name: 'search', ver: 21_005, path: '', args: [] },
+  { name: 'ReJSON', ver: 20_803, path: '', args: [] },
+];
+
 export const INFO = feature({
   needs: ['options', 'clock', 'shards', 'clients', 'limits', 'status', 'reports'],
   start: ({ clock, shards, clients }) => ({
@@ -29,8 +35,8 @@ export const INFO = feature({
     },
     MODULE: {
       group: 'server',
-      help: ['LIST', 'An empty list; there are no modules'],
-      ...familyWithHelp('MODULE', 'admin', { LIST: constant('module|list', ADMIN, replyOf([])) }),
+      help: ['LIST', 'The modules of Redis whose commands are built in'],
+      ...familyWithHelp('MODULE', 'admin', { LIST: constant('module|list', ADMIN, replyOf(MODULES)) }),
     },
     TIME: {
       group: 'server',

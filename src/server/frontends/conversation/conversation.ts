@@ -15,6 +15,7 @@ import { answer, type Dialect } from '../../../protocol/answer.ts';
 import {
   type ClientCommand,
   type FoundCommand,
+  formOf,
   nameOf,
   type ProtocolLimits,
 } from '../../../protocol/command.ts';
@@ -256,7 +257,7 @@ export class Conversation {
         context: 'lua',
         username: this.#client.userName,
       });
-    const form = command.verb === 'ask' ? command.form : command.verb === 'scan-on' ? 'page' : 'plain';
+    const form = formOf(command);
     if (result.type !== 'list' || isWrite(request) || !reportsRevision(request.terms))
       return answer(dialect, form, result, this.#remember);
     const [revision, inner] = result.items;

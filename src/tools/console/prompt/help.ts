@@ -20,6 +20,7 @@ export const FOLDED_GROUPS = [
   'channels',
   'json',
   'geo',
+  'search',
 ];
 
 /** Lists the commands by group. */

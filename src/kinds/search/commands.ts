@@ -1,0 +1,228 @@
+/** The `FT.*` commands. */
+
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { wrongTypeResult } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import { invalid } from '../../protocol/arguments.ts';
+import {
+  type AnswerForm,
+  ask,
+  type ClientCommand,
+  type CommandContext,
+  type Help,
+} from '../../protocol/command.ts';
+import { ANY, type Documented, define, family } from '../../protocol/definition.ts';
+import { say } from '../../protocol/node_commands.ts';
+import { OK, type Reply } from '../../protocol/reply.ts';
+import { shortCursorIn } from '../../protocol/scan_cursor.ts';
+import { parseDefinition, parseFields } from './definition_parser.ts';
+import { infoOf } from './inspect.ts';
+import { PAGE_ROWS } from './pipeline.ts';
+import { combineParts, parseRead, READ_COMMANDS, scanShard } from './reads.ts';
+import { infoReply, linesReply, namesReply, pageReply, searchReply } from './replies.ts';
+import { Schema } from './schema.ts';
+import { ACTIONS, defineIndex } from './upkeep.ts';
+import { listIn, type Value, valueOfResult } from './values.ts';
+import { refuse, Words } from './words.ts';
+
+type Read = RequestOf<'search'>;
+type Change = Pick<RequestOf<'search-define'>, 'index' | 'action' | 'text'>;
+
+const NAME_BYTES_MAX = 1024;
+const DEFINITION_BYTES_MAX = 1024 * 1024;
+const NO_CURSOR = new Uint8Array(0);
+const TRAITS = {
+  peerRevision: PeerRevision.Search,
+  scriptRefusal: 'FT.* commands are not allowed from script',
+};
+
+export const SEARCH_COMMANDS = [
+  define('search-define', {
+    commands: {
+      'FT.CREATE': writes(
+        [
+          'index [ON HASH|JSON] [PREFIX count prefix...] [option...] SCHEMA field [AS name] type...',
+          'Creates a search index',
+        ],
+        [3, ANY],
+        (words) => {
+          const index = nameIn(words);
+          return {
+            index,
+            action: 'create',
+            text: JSON.stringify(new Schema(parseDefinition(words)).definition),
+          };
+        },
+      ),
+      'FT.ALTER': writes(
+        ['index [SKIPINITIALSCAN] SCHEMA ADD field type...', 'Adds fields to a search index'],
+        [5, ANY],
+        (words) => {
+          const index = nameIn(words);
+          const action = words.take('SKIPINITIALSCAN') ? 'alter-without-scan' : 'alter';
+          if (!words.take('SCHEMA') || !words.take('ADD')) refuse('FT.ALTER needs SCHEMA ADD');
+          return { index, action, text: JSON.stringify(parseFields(words)) };
+        },
+      ),
+      'FT.DROPINDEX': writes(
+        ['index [DD]', 'Drops a search index, and with DD its documents'],
+        [1, 2],
+        (words) => {
+          const index = nameIn(words);
+          const option = words.keyword();
+          if (option !== '' && option !== 'DD') words.unknown();
+          return { index, action: option === 'DD' ? 'drop-with-documents' : 'drop', text: '' };
+        },
+      ),
+      'FT.ALIASADD': writes(
+        ['alias index', 'Gives a search index another name'],
+        [2, 2],
+        ofAlias('add-alias'),
+      ),
+      'FT.ALIASUPDATE': writes(
+        ['alias index', 'Moves an alias to a search index'],
+        [2, 2],
+        ofAlias('move-alias'),
+      ),
+      'FT.ALIASDEL': writes(['alias', 'Deletes an alias'], [1, 1], ofAlias('delete-alias')),
+    },
+    is: 'large-write',
+    ...TRAITS,
+    label: 'ft.create',
+    fields: { bucket: field.text, index: field.text, action: field.oneOf(...ACTIONS), text: field.text },
+    apply: defineIndex,
+  }),
+  define('search', {
+    commands: {
+      'FT.SEARCH': reads(
+        [
+          'index query [RETURN count field...] [SORTBY field [ASC|DESC]] [LIMIT offset count] [PARAMS count name value...] [DIALECT n] [option...]',
+          'The documents that match a query',
+        ],
+        [2, ANY],
+        'search',
+      ),
+      'FT.AGGREGATE': reads(
+        [
+          'index query [LOAD ...] [GROUPBY ... REDUCE ...] [APPLY ...] [FILTER ...] [SORTBY ...] [LIMIT offset count] [WITHCURSOR] [option...]',
+          'Groups and transforms the documents that match a query',
+        ],
+        [2, ANY],
+        'aggregate',
+      ),
+      'FT.CURSOR': {
+        group: 'search',
+        help: ['READ|DEL index cursor [COUNT n]', 'The next rows of an aggregation'],
+        ...family('read', {
+          READ: { ...reads(['', ''], [2, 4], 'cursor'), parse: continueCursor },
+          // A cursor holds no rows, and is forgotten by itself.
+          DEL: { ...reads(['', ''], [2, 2], 'cursor'), parse: () => say('ft.cursor', OK) },
+        }),
+      },
+      'FT.INFO': reads(['index', 'The definition and the state of a search index'], [1, 1], 'info'),
+      'FT.TAGVALS': reads(['index field', 'The tags in a field of a search index'], [2, 2], 'tags'),
+      'FT._LIST': reads(['', 'The search indexes of the bucket'], [0, 0], 'list'),
+    },
+    is: 'collection-scan',
+    ...TRAITS,
+    label: 'ft.search',
+    answersValues: true,
+    fields: {
+      bucket: field.text,
+      command: field.oneOf(...READ_COMMANDS),
+      words: field.list(field.bytes),
+      limit: field.number,
+      from: field.bytes,
+      statistics: field.optional(field.bytes),
+      visible: field.patterns,
+    },
+    scan: scanShard,
+    combine: combineParts,
+  }),
+];
+
+function writes(help: Help, args: readonly [number, number], parse: (words: Words) => Change): Documented {
+  return {
+    ...{ group: 'search', access: 'write', keys: 'none', categories: ['write', 'search'], help, args },
+    parse: (words, { bucket }) =>
+      refusing(() => {
+        const change = parse(new Words(words));
+        if (change.text.length > DEFINITION_BYTES_MAX)
+          refuse(`a definition has at most ${DEFINITION_BYTES_MAX} bytes`);
+        return ask({ type: 'search-define', bucket, ...change });
+      }),
+  };
+}
+
+function reads(help: Help, args: readonly [number, number], command: Read['command']): Documented {
+  return {
+    ...{ group: 'search', access: 'read', keys: 'none', categories: ['read', 'search'], help, args },
+    parse: (words, { bucket }) =>
+      refusing(() => {
+        const read: Read = { type: 'search', bucket, command, words, limit: 1, from: NO_CURSOR };
+        const parsed = parseRead(read);
+        if (parsed.is === 'search')
+          return ask(
+            { ...read, limit: parsed.options.count },
+            formOf((page) => searchReply(page, parsed.options)),
+          );
+        if (parsed.is === 'info')
+          return ask(
+            read,
+            formOf((described) => infoReply(infoOf(described))),
+          );
+        if (parsed.is !== 'aggregate') return ask(read, formOf(namesReply));
+        const { pageRows } = parsed.options;
+        const form =
+          pageRows === null ? formOf((answer) => linesReply(listIn(listIn(answer)[0]))) : PAGE_FORM;
+        return ask({ ...read, limit: pageRows ?? Number.MAX_SAFE_INTEGER }, form);
+      }),
+  };
+}
+
+function continueCursor(words: readonly Uint8Array[], { bucket }: CommandContext): ClientCommand {
+  const cursor = shortCursorIn(words[1]);
+  if (cursor === null) return invalid('Cursor not found');
+  const request: Read = {
+    type: 'search',
+    bucket,
+    command: 'cursor',
+    words,
+    limit: PAGE_ROWS,
+    from: NO_CURSOR,
+  };
+  return { verb: 'scan-on', cursor, request, form: PAGE_FORM };
+}
+
+const PAGE_FORM: AnswerForm = (result, remember) => {
+  const [lines, next] = listIn(valueOfResult(result));
+  return pageReply(listIn(lines), next instanceof Uint8Array ? remember(next) : 0n);
+};
+
+function formOf(reply: (answer: Value) => Reply): AnswerForm {
+  return (result) => reply(valueOfResult(result));
+}
+
+function ofAlias(action: Change['action']): (words: Words) => Change {
+  return (words) => {
+    const text = nameIn(words);
+    return { index: words.hasMore ? nameIn(words) : '', action, text };
+  };
+}
+
+function nameIn(words: Words): string {
+  const name = words.text('the index');
+  if (name === '' || name.length > NAME_BYTES_MAX)
+    refuse(`the name of an index has 1 to ${NAME_BYTES_MAX} characters`);
+  return name;
+}
+
+function refusing(parse: () => ClientCommand): ClientCommand {
+  try {
+    return parse();
+  } catch (error) {
+    const result = wrongTypeResult(error);
+    return invalid(result.type === 'error' ? result.message : 'syntax error');
+  }
+}

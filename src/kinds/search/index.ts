@@ -1,0 +1,11 @@
+/**
+ * Search: secondary indexes over hashes and JSON values, with Redis' `FT.*` commands. docs/architecture.md has a map of this folder.
+ *
+ * An index has no key of its own. Its records lie in the store beside its documents, and are written by the same log entries.
+ */
+
+import type { Kind } from '../../protocol/definition.ts';
+import { SEARCH_COMMANDS } from './commands.ts';
+import { SearchUpkeep } from './upkeep.ts';
+
+export const SEARCH: Kind = { definitions: SEARCH_COMMANDS, follow: (host) => new SearchUpkeep(host) };

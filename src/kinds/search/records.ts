@@ -1,0 +1,155 @@
+/**
+ * The records of a search index, which are members of one collection. Each document has an **id**, a number that it gets when it is
+ * first indexed. A record's **name** is the rest of its key, as text with one character for each byte.
+ *
+ * | name               | value                                                                                   |
+ * | `c`                | the counts                                                                              |
+ * | `e` key            | why the document was skipped                                                            |
+ * | `f` field id       | a vector that is in no graph                                                            |
+ * | `h` list           | the head of a posting list: see `posting_lists.ts`                                      |
+ * | `k` key            | the document's id, its length, and all its entries, so that a write can take them back  |
+ * | `n` id             | the document's row: see `row.ts`                                                        |
+ * | `p` length list id | a block of a posting list                                                               |
+ * | `s`                | the definition, as JSON                                                                 |
+ * | `v` field value id | empty: a number, or a place as its geohash                                              |
+ * | `x` time id        | the key of a document that expires then, or of which a field does                       |
+ *
+ * A field is its ordinal in two bytes. An id and a time have six, big-endian.
+ */
+
+import { type ByteText, byteTextOf, writeText } from '../../codec/byte_text.ts';
+import { slabBytes } from '../../codec/slab.ts';
+import { VarintReader } from '../../codec/varint.ts';
+import { blankMemberKey, pack } from '../../kv/records/collections.ts';
+import type { Cells, KeyRange } from '../../kv/records/key_value_store.ts';
+import { scoreKey } from '../sorted_set/score.ts';
+
+export const Part = {
+  Counts: 'c',
+  Skipped: 'e',
+  Vector: 'f',
+  Head: 'h',
+  Document: 'k',
+  Row: 'n',
+  Block: 'p',
+  Definition: 's',
+  Number: 'v',
+  Due: 'x',
+} as const;
+
+/** A list's name begins with one of these. A word, a stem, a field, or a field and a tag follow. */
+export const List = { All: 'a', Empty: 'e', Missing: 'm', Stem: 's', Tag: 't', Word: 'w' } as const;
+
+export const ID_BYTES = 6;
+export const FIELD_BYTES = 2;
+const HALF = 2 ** 24;
+
+export interface Counts {
+  lastId: number;
+  documents: number;
+  /** The sum of the documents' lengths, in weighted words. */
+  length: number;
+  /** Posting lists, and the postings in them. */
+  lists: number;
+  postings: number;
+  /** The records `x` and `e`. */
+  timed: number;
+  skipped: number;
+}
+
+const COUNTS = ['lastId', 'documents', 'length', 'lists', 'postings', 'timed', 'skipped'] as const;
+
+export class Records {
+  readonly cells: Cells;
+  readonly #start: Uint8Array;
+
+  constructor(cells: Cells, collection: number) {
+    this.cells = cells;
+    this.#start = blankMemberKey(collection, 0);
+  }
+
+  key(name: ByteText): Uint8Array {
+    const start = this.#start;
+    const key = slabBytes(start.length + name.length);
+    for (let at = 0; at < start.length; at++) key[at] = start[at];
+    writeText(key, start.length, name);
+    return key;
+  }
+
+  /** What follows the prefix in the name of the record with that key. */
+  nameAfter(prefix: ByteText, key: Uint8Array): ByteText {
+    return byteTextOf(key, this.#start.length + prefix.length);
+  }
+
+  /** The records whose names begin with the prefix. */
+  range(prefix: ByteText): Required<KeyRange> {
+    const gte = this.key(prefix);
+    const lt = gte.slice(0, gte.findLastIndex((byte) => byte !== 0xff) + 1);
+    lt[lt.length - 1]++;
+    return { gte, lt };
+  }
+
+  /** A view, which a pause invalidates. */
+  get(name: ByteText): Uint8Array | null {
+    return this.cells.get(this.key(name));
+  }
+
+  put(name: ByteText, value: Uint8Array): void {
+    this.cells.put(this.key(name), value);
+  }
+
+  delete(name: ByteText): void {
+    this.cells.delete(this.key(name));
+  }
+
+  loadCounts(): Counts {
+    const counts = { lastId: 0, documents: 0, length: 0, lists: 0, postings: 0, timed: 0, skipped: 0 };
+    const bytes = this.get(Part.Counts);
+    const reader = bytes && new VarintReader(bytes);
+    if (reader !== null) for (const name of COUNTS) counts[name] = reader.read();
+    return counts;
+  }
+
+  saveCounts(counts: Counts): void {
+    this.put(Part.Counts, pack(COUNTS.map((name) => counts[name])));
+  }
+}
+
+/** Also for a time. */
+export function idText(id: number): ByteText {
+  const [high, low] = [Math.floor(id / HALF), id % HALF];
+  return String.fromCharCode(
+    high >> 16,
+    (high >> 8) & 0xff,
+    high & 0xff,
+    low >> 16,
+    (low >> 8) & 0xff,
+    low & 0xff,
+  );
+}
+
+/** The id with which the bytes end. */
+export function lastIdIn(bytes: Uint8Array): number {
+  let id = 0;
+  for (let at = bytes.length - ID_BYTES; at < bytes.length; at++) id = 256 * id + bytes[at];
+  return id;
+}
+
+export function fieldText(ordinal: number): ByteText {
+  return String.fromCharCode(ordinal >> 8, ordinal & 0xff);
+}
+
+/** It sorts as the numbers do. */
+export function numberText(value: number): ByteText {
+  return byteTextOf(scoreKey(value));
+}
+
+export function varintText(value: number): ByteText {
+  if (value < 0x80) return String.fromCharCode(value);
+  return String.fromCharCode((value % 0x80) | 0x80) + varintText(Math.floor(value / 0x80));
+}
+
+/** The text after its length. */
+export function sizedText(text: ByteText): ByteText {
+  return varintText(text.length) + text;
+}
