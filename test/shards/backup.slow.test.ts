@@ -13,6 +13,7 @@ import { type FetchOptions, fetchBackup } from '../../src/tools/live_backup/fetc
 import { restoreNode } from '../../src/tools/live_backup/restore_node.ts';
 import { runs } from '../long.ts';
 import { keyIn, type ShardClient, ShardRig } from './rig.ts';
+import { SEARCH_WRITES, SEARCHES } from './search_sample.ts';
 import { QUIET, runTool, toolMachine } from './tool_rig.ts';
 
 const KEYS = Array.from({ length: 100 }, (_none, at) => `key${at}`);
@@ -115,6 +116,20 @@ describe('a backup of shards', () => {
     expect(client.shards().map(({ voters }) => voters.length)).toEqual(Array(4).fill(replicas));
     restored.operate('SHARD SPLIT INTO 6');
     expect(client.pipeline(`MSET ${ACCOUNTS.join(' 1 ')} 1`, 'DBSIZE')).toEqual(['OK', 112]);
+  });
+
+  it.each([1, 4])('keeps the search indexes of %i shards, and they follow later writes', (shards) => {
+    const rig = new ShardRig(1);
+    rig.client().pipeline(...SEARCH_WRITES);
+    if (shards > 1) rig.operate(`SHARD SPLIT INTO ${shards}`);
+    const backups = new Backups(rig);
+    backups.take('/backup');
+    const restored = backups.restore('/backup', 2);
+    restored.operate('SHARD SPLIT INTO 6');
+    const lines = [...SEARCHES, 'HSET book:5 kind k1', 'DEL book:6', ...SEARCHES];
+    const answers = rig.client().pipeline(...lines);
+    expect(answers.join()).not.toContain('-ERR');
+    expect(restored.client().pipeline(...lines)).toEqual(answers);
   });
 
   it('keeps users, sessions and settings, but no work for the old nodes', () => {

@@ -5,6 +5,7 @@ import { Target } from '../../src/embedded/backup/target.ts';
 import { readWhole } from '../../src/tools/inspect/read_around.ts';
 import { type RepairOptions, repairStore } from '../../src/tools/inspect/repair.ts';
 import { keyIn, ShardRig } from './rig.ts';
+import { SEARCH_WRITES, SEARCHES } from './search_sample.ts';
 import { QUIET, runTool } from './tool_rig.ts';
 
 const KEYS = Array.from({ length: 100 }, (_none, at) => `key${at}`);
@@ -77,6 +78,16 @@ describe('the only survivor of a cluster', () => {
     expect(client.ask('DBSIZE')).toBe(found + 4);
   });
 
+  it('gives the empty shards the search indexes of the others', () => {
+    const rig = filled(3, 'SHARD SPLIT INTO 4', 'SHARD SET REPLICAS 1');
+    rig.client().pipeline(...SEARCH_WRITES);
+    rig.run(2000);
+    const { client } = repair(rig);
+    client.pipeline(...ONE_EACH.map((key) => `HSET book:{${key}} kind new`));
+    const counts = client.pipeline('FT.SEARCH library * LIMIT 0 0', 'FT.SEARCH books @kind:{new} LIMIT 0 0');
+    expect(counts).toEqual([[client.ask('KEYS book:*').length], [4]]);
+  });
+
   it('aborts and reports a transaction whose home it does not have', () => {
     const rig = filled(3, 'SHARD SPLIT INTO 2', 'SHARD SET REPLICAS 1');
     const [[id], [home]] = rig
@@ -142,6 +153,28 @@ describe('a standalone server with shards', () => {
     expect(client.ask(['MGET', ...ONE_EACH])).toEqual(['1', null, '1', '1']);
     expect(client.ask(['MSET', ...ONE_EACH.flatMap((key) => [key, '2'])])).toBe('OK');
     expect(new Set(client.ask('KEYS *')).size).toBe(client.ask('DBSIZE'));
+  });
+
+  it('builds the search indexes of a damaged shard again, and follows the log meanwhile', () => {
+    const rig = filled(1, 'SHARD SPLIT INTO 2');
+    const writer = rig.client();
+    // These fill blocks that hold no document.
+    const others = KEYS.map(
+      (key, at) => `SET other:{${A}}${key} ${(at === 50 ? 'damaged' : 'healthy').repeat(50)}`,
+    );
+    writer.pipeline(...SEARCH_WRITES, ...others, 'FLUSH');
+    rig.run(500);
+    writer.pipeline('HSET book:5 kind k1', 'DEL book:6 book:7');
+    const answers = writer.pipeline(...SEARCHES);
+    rig.crash(1);
+    const { disk, process } = rig.machine(1);
+    for (const path of disk.files().filter((name) => /shard-\d+\/tables\/table-/.test(name))) {
+      const at = Buffer.from(readWhole(disk.attach(process), path)).indexOf('damaged');
+      if (at >= 0) disk.flipByte(path, at);
+    }
+    const { notes, client } = repair(rig);
+    expect(notes).toContainEqual(expect.stringContaining('the search index "default/books" is built again'));
+    expect(client.pipeline(...SEARCHES)).toEqual(answers);
   });
 
   it('loses no key with the tables of group 1', () => {

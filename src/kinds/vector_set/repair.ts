@@ -48,7 +48,8 @@ export interface RepairSummary {
 }
 
 /**
- * Call it while applying one log entry. Returns null if the store has never had a collection.
+ * Call it while applying one log entry. Returns null if the store has never had a collection. It erases the records of search
+ * indexes too, so the caller must restart those.
  * @param revision The revision of restored keys.
  * @param otherIds The collections of other kinds. Their records are kept.
  */
@@ -82,7 +83,8 @@ export function repairVectorSets(
     from = collectionRange(id).lt;
   }
   finish(eraseUncounted(store, { gte: from, lt: collectionRange(Number.MAX_SAFE_INTEGER).gte }));
-  const indexes = loadCatalogue(store).indexes.flatMap((index): IndexDefinition[] => {
+  const catalogue = loadCatalogue(store);
+  const indexes = catalogue.indexes.flatMap((index): IndexDefinition[] => {
     const old = Collection.find(store, index.id);
     if (old === null) return [];
     kept.push(new Collection(index.id, old.spec));
@@ -92,7 +94,7 @@ export function repairVectorSets(
   for (const collection of kept) collection.save(store);
   const lastId = Math.max(ids.at(-1) ?? 0, leadingVarint(store.get(lastIdKey)));
   store.put(lastIdKey, pack([kept.reduce((last, { id }) => Math.max(last, id), lastId)]));
-  saveCatalogue(store, { sets: sets + otherIds.size, indexes });
+  saveCatalogue(store, { ...catalogue, sets: sets + otherIds.size, indexes });
   return { sets, indexes: indexes.length, withoutSettings };
 }
 

@@ -1,10 +1,12 @@
-/** Repairs vector sets and the other collections. This must happen before the log is replayed, so the tables are written a second time. */
+/** Repairs collections, vector sets and indexes. This must happen before the log is replayed, so the tables are written a second time. */
 
 import { fromUtf8 } from '../../codec/bytes.ts';
 import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
 import { repairCollections } from '../../kinds/repair_collections.ts';
+import { damageOfIndexes, definedIndexes, restartIndexes, titleOf } from '../../kinds/search/repair.ts';
 import { repairVectorSets } from '../../kinds/vector_set/repair.ts';
 import { userKeyOf } from '../../kv/records/key_space.ts';
+import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
 import { kindOfValue } from '../../kv/records/kind.ts';
 import { FixedSequenceCursor, LiveRecords } from '../../lsm/live_records.ts';
 import type { Cursor } from '../../lsm/record.ts';
@@ -28,27 +30,41 @@ export function* repairMembers<T>(
   try {
     const { flushedIndex } = store;
     store.beginEntry(flushedIndex + 1);
-    const { ids, deleted } = repairCollections(store);
-    const repaired = repairVectorSets(store, flushedIndex, ids);
-    if (repaired === null && deleted.length === 0) return null;
-    for (const { key, tag } of deleted) {
-      const { name } = kindOfValue({ tag, collection: 0 });
-      notes.push(
-        `the ${name} ${nameOf(key)} has lost records and is deleted; later writes in the log may create it anew`,
-      );
-    }
-    if (repaired !== null && repaired.sets + repaired.indexes > 0)
-      notes.push(
-        `${repaired.sets} vector sets were counted anew; indexes over JSON values are built again, unless their definitions are lost`,
-      );
-    for (const key of repaired?.withoutSettings ?? [])
-      notes.push(`the vector set ${nameOf(key)} has lost its settings, and has the default ones`);
+    const repaired = repairRecords(store, flushedIndex);
+    if (repaired === null) return null;
+    for (const note of repaired) notes.push(note);
     iterator = store.iterator();
     return yield* rewrite(new FixedSequenceCursor(new LiveRecords(iterator), flushedIndex));
   } finally {
     iterator?.close();
     store.close();
   }
+}
+
+/**
+ * Call it while applying one log entry. Returns the notes for the report, or null if it has changed nothing.
+ * @param revision The revision of restored keys.
+ */
+export function repairRecords(store: KeyValueStore, revision: number): string[] | null {
+  const [searches, notes] = [definedIndexes(store), damageOfIndexes(store)];
+  const { ids, deleted } = repairCollections(store);
+  const repaired = repairVectorSets(store, revision, ids);
+  if (repaired === null && deleted.length === 0) return null;
+  restartIndexes(store, searches);
+  for (const index of searches) notes.push(`${titleOf(index)} is built again from its keys`);
+  for (const { key, tag } of deleted) {
+    const { name } = kindOfValue({ tag, collection: 0 });
+    notes.push(
+      `the ${name} ${nameOf(key)} has lost records and is deleted; later writes in the log may create it anew`,
+    );
+  }
+  if (repaired !== null && repaired.sets + repaired.indexes > 0)
+    notes.push(
+      `${repaired.sets} vector sets were counted anew; indexes over JSON values are built again, unless their definitions are lost`,
+    );
+  for (const key of repaired?.withoutSettings ?? [])
+    notes.push(`the vector set ${nameOf(key)} has lost its settings, and has the default ones`);
+  return notes;
 }
 
 function nameOf(storeKey: Uint8Array): string {

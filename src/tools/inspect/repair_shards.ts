@@ -7,7 +7,8 @@
  * 1. Each replica is salvaged and replayed, and gets slots that end where the next shard's begin. Slots that no replica has
  *    become an empty shard.
  * 2. Each open intent is committed if its home has the decision, and otherwise aborted. The decisions are forgotten.
- * 3. The first group gives up its keys, and continues after every index that a shard knows as a session.
+ * 3. All shards get the same search indexes.
+ * 4. The first group gives up its keys, and continues after every index that a shard knows as a session.
  */
 
 import { EnvelopeError } from '../../base/errors.ts';
@@ -17,6 +18,13 @@ import { shardDirectory, shardsWithDirectory } from '../../embedded/backup/paths
 import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
 import type { Disk } from '../../io/disk.ts';
 import { silentLogger } from '../../io/logger.ts';
+import {
+  changesOfIndexes,
+  commonIndexes,
+  type DefinedIndex,
+  definedIndexes,
+  titleOf,
+} from '../../kinds/search/repair.ts';
 import { loadState } from '../../kv/expiry/sweep.ts';
 import { NO_JOURNAL } from '../../kv/journal.ts';
 import { decodeWrite } from '../../kv/operations/write_codec.ts';
@@ -80,6 +88,8 @@ class ShardRepairer {
   readonly #empty = new Set<number>();
   /** The last index of each new shard. */
   readonly #indices = new Map<GroupId, Index>();
+  /** The search indexes of each new shard. */
+  readonly #searches = new Map<number, readonly DefinedIndex[]>();
   /** The highest index of the first group that a shard has heard of. */
   #sessionsIndex: Index = 0;
 
@@ -95,6 +105,7 @@ class ShardRepairer {
     const { disk, clock, partial } = this.#options;
     if (this.#replicas.length > 0) yield* this.#rebuildShards();
     for (const [shard, state] of this.#states) yield* this.#endTransactions(shard, state);
+    yield* this.#alignSearchIndexes();
     const lastIndex = yield* this.#change(null, (store) => this.#rebuildFirst(store, first));
     const log = { group: GROUP, term: TERM, flushedIndex: lastIndex, lastIndex, entry: first.entry };
     yield* writeLog({ disk, clock, logger: silentLogger }, `${partial}/log`, log, this.#indices);
@@ -213,6 +224,23 @@ class ShardRepairer {
         this.#lose(path, what, 'it was aborted, and may have taken effect in other shards');
       }
     }
+    yield* this.#applyAll(shard, writes);
+  }
+
+  *#alignSearchIndexes(): Steps<void> {
+    const common = commonIndexes([...this.#searches.values()]);
+    for (const [shard, own] of [...this.#searches]) {
+      const changes = changesOfIndexes(own, common);
+      for (const { action, bucket, index: name } of changes)
+        if (action === 'create')
+          this.#report.notes.push(
+            `shard ${shard}: ${titleOf({ bucket, name })} is defined as in another shard`,
+          );
+      yield* this.#applyAll(shard, changes);
+    }
+  }
+
+  *#applyAll(shard: number, writes: readonly Write[]): Steps<void> {
     if (writes.length === 0) return;
     yield* this.#change(shard, function* (store) {
       const machine = new StateMachine(store, NO_JOURNAL);
@@ -234,7 +262,10 @@ class ShardRepairer {
     try {
       yield* change(store);
       yield (done) => store.flush(done);
-      if (shard !== null) this.#indices.set(groupOfShard(shard), store.flushedIndex);
+      if (shard !== null) {
+        this.#indices.set(groupOfShard(shard), store.flushedIndex);
+        this.#searches.set(shard, definedIndexes(store));
+      }
       return store.flushedIndex;
     } finally {
       store.close();

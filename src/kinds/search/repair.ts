@@ -1,0 +1,116 @@
+/**
+ * Search indexes in a repair. Any record of an index may be lost or outdated, and so may any document. So a repair keeps only the
+ * definitions, erases the rest with all other records that no key owns (`vector_set/repair.ts`), and starts each index anew.
+ */
+
+import { fromUtf8 } from '../../codec/bytes.ts';
+import { keysIn, loadCatalogue, memberRange, saveCatalogue } from '../../kv/records/collections.ts';
+import { backlogOf } from '../../kv/records/followed_index.ts';
+import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import { type Definition, type SearchIndex, searchIndexes } from './definition.ts';
+import { wordsOfDefinition } from './definition_parser.ts';
+import { Records } from './records.ts';
+import { loadDefinition } from './schema.ts';
+import { newIndex } from './upkeep.ts';
+
+/** What a user has said about an index. */
+export interface DefinedIndex extends Pick<SearchIndex, 'bucket' | 'name' | 'aliases'> {
+  readonly definition: Definition;
+}
+
+type Change = RequestOf<'search-define'>;
+
+export function definedIndexes(store: KeyValueStore): DefinedIndex[] {
+  return searchIndexes(loadCatalogue(store)).flatMap(({ id, bucket, name, aliases }) => {
+    const definition = loadDefinition(new Records(store, id));
+    return definition === null ? [] : [{ bucket, name, aliases, definition }];
+  });
+}
+
+/** Notes for the repair's report. The catalogue has an index's name and its collection has its definition, and either may be lost. */
+export function damageOfIndexes(store: KeyValueStore): string[] {
+  const notes: string[] = [];
+  const definitions = storedDefinitions(store);
+  for (const index of searchIndexes(loadCatalogue(store))) {
+    const fields = definitions.get(index.id)?.fields.length;
+    definitions.delete(index.id);
+    if (fields === undefined) notes.push(`${titleOf(index)} has lost its definition: create it again`);
+    else if (fields < index.graphs.length)
+      notes.push(`${titleOf(index)} has lost fields that FT.ALTER added: add them again`);
+  }
+  for (const definition of definitions.values()) {
+    const words = wordsOfDefinition(definition).map((word) => quoted(fromUtf8(word)));
+    notes.push(`a search index has lost its name and bucket; it was: FT.CREATE name ${words.join(' ')}`);
+  }
+  return notes;
+}
+
+/** By collection. No other kind has a member with the name of a definition. */
+function storedDefinitions(store: KeyValueStore): Map<number, Definition> {
+  const definitions = new Map<number, Definition>();
+  const { lt } = memberRange(Number.MAX_SAFE_INTEGER);
+  for (let id = 0; ; ) {
+    const [key] = keysIn(store, { gte: memberRange(id).lt, lt }, 1);
+    if (key === undefined) return definitions;
+    id = key.subarray(3, 3 + key[2]).reduce((number, byte) => 256 * number + byte, 0);
+    const definition = loadDefinition(new Records(store, id));
+    if (definition !== null) definitions.set(id, definition);
+  }
+}
+
+/** Replaces the catalogue's indexes by empty ones, whose backlogs have all their keys. The caller has erased the old records. */
+export function restartIndexes(store: KeyValueStore, defined: readonly DefinedIndex[]): void {
+  const catalogue = loadCatalogue(store);
+  if (catalogue.searches === undefined) return;
+  const searches = defined.map(({ bucket, name, aliases, definition }) => {
+    const index = newIndex(store, bucket, name, definition);
+    return { ...index, aliases, backlog: backlogOf(store, index) };
+  });
+  saveCatalogue(store, { ...catalogue, searches });
+}
+
+/**
+ * The indexes that all shards shall have. A search fails unless they do, and a repaired shard may lag or have lost some. Where shards
+ * disagree about a name, the definition with the most fields gets it.
+ */
+export function commonIndexes(ofShards: readonly (readonly DefinedIndex[])[]): DefinedIndex[] {
+  const taken = new Set<string>();
+  const claims = (bucket: string, name: string): boolean =>
+    taken.size < taken.add(JSON.stringify([bucket, name])).size;
+  return ofShards
+    .flat()
+    .sort((one, other) => other.definition.fields.length - one.definition.fields.length)
+    .filter(({ bucket, name }) => claims(bucket, name))
+    .map((index) => ({ ...index, aliases: index.aliases.filter((alias) => claims(index.bucket, alias)) }));
+}
+
+/** The writes that turn a shard's own indexes into the common ones. */
+export function changesOfIndexes(own: readonly DefinedIndex[], common: readonly DefinedIndex[]): Change[] {
+  const without = (indexes: readonly DefinedIndex[], others: readonly DefinedIndex[]): DefinedIndex[] => {
+    const texts = new Set(others.map((index) => JSON.stringify(index)));
+    return indexes.filter((index) => !texts.has(JSON.stringify(index)));
+  };
+  return [
+    ...without(own, common).map((index) => changeOf(index, 'drop', '')),
+    ...without(common, own).flatMap((index) => {
+      const options = index.definition.options.filter((option) => option !== 'SKIPINITIALSCAN');
+      return [
+        changeOf(index, 'create', JSON.stringify({ ...index.definition, options })),
+        ...index.aliases.map((alias) => changeOf(index, 'add-alias', alias)),
+      ];
+    }),
+  ];
+}
+
+function changeOf({ bucket, name }: DefinedIndex, action: Change['action'], text: string): Change {
+  return { type: 'search-define', bucket, index: name, action, text };
+}
+
+export function titleOf({ bucket, name }: Pick<SearchIndex, 'bucket' | 'name'>): string {
+  return `the search index ${JSON.stringify(`${bucket}/${name}`)}`;
+}
+
+function quoted(word: string): string {
+  return /^[\w:.$-]+$/.test(word) ? word : JSON.stringify(word);
+}
