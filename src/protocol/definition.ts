@@ -11,7 +11,7 @@ import type { OfKey, Point, Request, RequestOf } from '../kv/requests/request.ts
 import { checkKeys, invalid } from './arguments.ts';
 import type { ClientCommand, Description } from './command.ts';
 import { ask } from './command.ts';
-import type { KindExchange } from './kind_exchange.ts';
+import type { DefinitionExchange, KindExchange } from './kind_exchange.ts';
 import { unknownWord } from './quoted_word.ts';
 
 /** A command that HELP and COMMAND DOCS describe. */
@@ -32,6 +32,8 @@ export interface Kind {
   readonly follow?: Follow;
   /** How to export and import the values. Required for every stored type except strings. */
   readonly exchange?: KindExchange;
+  /** How to export and import the definitions of its indexes. */
+  readonly definitionExchange?: DefinitionExchange;
 }
 
 export function define<Type extends Request['type']>(

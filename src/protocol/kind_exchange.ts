@@ -59,7 +59,6 @@ export interface KindExchange {
   /** The first `ask` must be answered WRONGTYPE if the key is of another kind. */
   exportKey(key: Uint8Array): Exporting;
   importCommand(object: ImportedObject): Words;
-  readonly definitions?: DefinitionExchange;
 }
 
 /** Data of a bucket that belongs to no key, such as an index. Its records follow those of the keys, and are imported one by one. */
@@ -74,6 +73,8 @@ export interface DefinitionExchange {
   namesBucket(words: readonly Uint8Array[]): boolean;
   /** Whether the import goes on after the node has refused the command. */
   isHarmless(refusal: string, words: readonly Uint8Array[], bucket: string): Exporting<boolean>;
+  /** The warning of an RDB export, for the words of an exported record. */
+  notInRdb(words: Words): string;
 }
 
 export const EXPIRY_FIELD = 'expires_at_ms';

@@ -9,6 +9,7 @@ import { BucketLink } from '../../src/tools/exchange/bucket_link.ts';
 import { formatRedis } from '../../src/tools/exchange/redis_format.ts';
 import { exportBucket, importBucket } from '../../src/tools/exchange/transfer.ts';
 import { runCli, startCli } from '../cli/run_cli.ts';
+import { SEARCH_WRITES, SEARCHES } from '../shards/search_sample.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
 const MIB = 1024 * 1024;
@@ -109,10 +110,12 @@ it.each([
   await expect(load('sets', `{"key":"k","vector_set":${fields}}`)).rejects.toThrow(why);
 });
 
-async function ask(bucket: string, ...lines: string[]): Promise<unknown[]> {
+async function ask(bucket: string, ...lines: (string | string[])[]): Promise<unknown[]> {
   const link = new BucketLink(optionsFor(bucket));
   onTestFinished(() => link.close());
-  return (await link.ask(lines.map((line) => line.split(' ')))).map(answerOfReply);
+  return (await link.ask(lines.map((line) => (Array.isArray(line) ? line : line.split(' '))))).map(
+    answerOfReply,
+  );
 }
 
 it.each([
@@ -163,6 +166,50 @@ it('keeps an index whose name an import meets, and warns unless it is the same',
 });
 
 it.each([
+  'jsonl',
+  'redis',
+] as const)('restores search indexes and aliases from the format %s', async (format) => {
+  const [from, to] = [`search-from-${format}`, `search-to-${format}`];
+  await ask(from, ...SEARCH_WRITES);
+  await load(
+    from,
+    'FT.CREATE odd PREFIX 1 "\\xff" FILTER "@n > 1" STOPWORDS 0 SCHEMA n NUMERIC "" AS t TAG SEPARATOR ;',
+  );
+  await load(to, await dump(from, format));
+  expect(await ask(to, ...SEARCHES)).toEqual(await ask(from, ...SEARCHES));
+  expect(String(await dump(to))).toBe(String(await dump(from)));
+});
+
+it('keeps a search index or alias whose name an import meets, and warns unless it is the same', async () => {
+  const lines = 'FT.CREATE i PREFIX 2 doc: page: SCHEMA f TAG\nFT.ALIASADD a i\n';
+  await load('searched', lines);
+  const file = String(await dump('searched'));
+  expect(file).toMatch(/^{"search_index":"i","arguments":\["ON",.*\n{"search_index":"i","alias":"a"}\n$/);
+  for (const prefix of ['d', 'page:1']) expect(String(await dump('searched', 'jsonl', prefix))).toBe(file);
+  expect(String(await dump('searched', 'jsonl', 'user:'))).toBe('');
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+  for (const same of [lines, file]) await load('searched', same);
+  expect(write).not.toHaveBeenCalled();
+  await load('searched', 'FT.CREATE i SCHEMA f TEXT\nFT.CREATE j PREFIX 1 j SCHEMA f TEXT\nFT.ALIASADD a j');
+  await exportBucket({ ...optionsFor('searched'), isBucketNamed: true, format: 'rdb', prefix: 'd' });
+  expect(write.mock.calls.flat()).toEqual(
+    [
+      "index 'i' is not imported",
+      "alias 'a' is not imported",
+      "index 'i' is left out",
+      "alias 'a' is left out",
+    ].map((text) => expect.stringContaining(text)),
+  );
+  expect(String(await dump('searched', 'jsonl', 'd'))).toBe(file);
+});
+
+it.each([
+  ['{"search_index":"j"}', '"arguments"'],
+  ['{"search_index":"j","alias":"a","arguments":[]}', 'would be lost'],
+  ['{"search_index":"j","arguments":["SCHEMA","f","GEOSHAPE"]}', 'GEOSHAPE is not supported'],
+  ['{"search_index":"j","alias":"a"}', 'Unknown index name'],
+  ['FT.DROPINDEX i DD', 'not FT.DROPINDEX'],
   ['{"vector_index":"j","path":"e"}', 'needs "dimensions"'],
   ['{"vector_index":"j","path":"e","dimensions":2,"bucket":"b"}', 'would be lost'],
   ['{"vector_index":"j","path":"e","dimensions":0}', 'invalid DIM'],

@@ -6,6 +6,11 @@
 
 import type { Kind } from '../../protocol/definition.ts';
 import { SEARCH_COMMANDS } from './commands.ts';
+import { SEARCH_EXCHANGE } from './exchange.ts';
 import { SearchUpkeep } from './upkeep.ts';
 
-export const SEARCH: Kind = { definitions: SEARCH_COMMANDS, follow: (host) => new SearchUpkeep(host) };
+export const SEARCH: Kind = {
+  definitions: SEARCH_COMMANDS,
+  follow: (host) => new SearchUpkeep(host),
+  definitionExchange: SEARCH_EXCHANGE,
+};

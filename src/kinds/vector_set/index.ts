@@ -26,5 +26,6 @@ export const VECTOR_SET = {
     follow: (host) => new VectorUpkeep(host),
   },
   definitions: [...SET_COMMANDS, ...INDEX_COMMANDS],
-  exchange: { marker: PART, exportKey: exportSet, importCommand, definitions: INDEX_EXCHANGE },
+  exchange: { marker: PART, exportKey: exportSet, importCommand },
+  definitionExchange: INDEX_EXCHANGE,
 } satisfies Kind;

@@ -7,7 +7,7 @@
  */
 
 import { commonPrefixLength, equalBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
-import { isWord } from '../../protocol/arguments.ts';
+import { isWord, printable } from '../../protocol/arguments.ts';
 import type {
   DefinitionExchange,
   Exporting,
@@ -16,6 +16,7 @@ import type {
   Words,
 } from '../../protocol/kind_exchange.ts';
 import { bulkBytesOf, itemsOf } from '../../protocol/kind_exchange.ts';
+import { toBuffer } from '../rdb/key_writes.ts';
 import {
   optionsOf,
   SETTING_FIELDS,
@@ -48,6 +49,8 @@ export const INDEX_EXCHANGE: DefinitionExchange = {
   isCommand: ([verb, subcommand]) => isWord(verb, 'VINDEX') && isWord(subcommand ?? EMPTY, 'CREATE'),
   namesBucket,
   isHarmless,
+  notInRdb: ([, , name]) =>
+    `the vector index '${printable(toBuffer(name))}' is left out: Redis has no such thing`,
 };
 
 function* exportAll(bucket: string, prefix: Uint8Array): Exporting {

@@ -22,7 +22,7 @@ export function exchanges(): KindExchange[] {
 }
 
 export function definitionExchanges(): DefinitionExchange[] {
-  return exchanges().flatMap(({ definitions }) => definitions ?? []);
+  return KINDS.flatMap(({ definitionExchange }) => definitionExchange ?? []);
 }
 
 export function isWrongType(reply: ReadReply): boolean {
@@ -79,9 +79,10 @@ export async function* readDefinitions(
   bucket: string,
   prefix: Buffer,
   warn: Warn,
-): AsyncGenerator<readonly ExportRecord[]> {
-  for (const definitions of definitionExchanges())
-    yield* new ExportRun(definitions.exportAll(bucket, prefix), warn).pages(link);
+): AsyncGenerator<{ readonly exchange: DefinitionExchange; readonly records: readonly ExportRecord[] }> {
+  for (const exchange of definitionExchanges())
+    for await (const records of new ExportRun(exchange.exportAll(bucket, prefix), warn).pages(link))
+      yield { exchange, records };
 }
 
 /** Runs an exporter that makes no records. */

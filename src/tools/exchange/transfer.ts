@@ -57,7 +57,7 @@ export async function exportBucket(options: ExportOptions): Promise<number | nul
       yield Buffer.concat(entries.map(formatRecord));
       keys += entries.filter((entry) => !('words' in entry) || entry.isFirst).length;
     }
-    for await (const records of readDefinitions(link, options.bucket, Buffer.from(prefix), warn))
+    for await (const { records } of readDefinitions(link, options.bucket, Buffer.from(prefix), warn))
       yield Buffer.concat(records.map(formatRecord));
   }
   async function* chunks(): AsyncGenerator<Buffer> {

@@ -20,7 +20,7 @@ import { BucketLink, type LinkOptions } from '../bucket_link.ts';
 import type { Warn } from '../export_run.ts';
 import { isTooFarToHold, releases } from '../follow/held_expiry.ts';
 import { KeySets } from '../follow/key_sets.ts';
-import { translate, upper } from '../follow/translate.ts';
+import { INDEXES_NOT_COPIED, isOfSearchIndex, translate, upper } from '../follow/translate.ts';
 import { writtenDatabases } from '../follow/written_keys.ts';
 import { fitsHere } from '../from_redis/read_keys.ts';
 import { Importer } from '../importer.ts';
@@ -244,6 +244,7 @@ class Replay {
   #stepsOf({ database, verb, words, isWhole }: Extract<AofPart, { type: 'appended' }>): Step[] {
     if (IGNORED.has(verb)) return [];
     if (!isWhole) return this.#skip(words, 'it is too long');
+    if (isOfSearchIndex(verb)) return this.#skip(words, INDEXES_NOT_COPIED);
     const originOf = (number: number): number => this.#origins.get(number) ?? number;
     const [origin, written] = [originOf(database), writtenDatabases(verb, words, database)];
     if (!written.every(Number.isInteger) || (verb === 'COPY' && words.length < 3))

@@ -36,6 +36,8 @@ const OPTION_WORDS = new Map(
   }),
 );
 
+export const INDEXES_NOT_COPIED = 'search indexes are not copied';
+
 const TRANSLATIONS: Readonly<Record<string, Translate>> = {
   SET: (words, nowMs) => [
     words.length === 3 ? words : [...words.slice(0, 3), ...expiryOf(words.slice(3), nowMs)],
@@ -73,6 +75,11 @@ const TRANSLATIONS: Readonly<Record<string, Translate>> = {
  */
 export function translate(verb: string, words: Command, nowMs: number, omit: Warn = () => {}): Command[] {
   return Object.hasOwn(TRANSLATIONS, verb) ? TRANSLATIONS[verb](words, nowMs, omit) : [words];
+}
+
+/** Such a command must not run here: it would change an index that has only the same name. */
+export function isOfSearchIndex(verb: string): boolean {
+  return verb.startsWith('FT.');
 }
 
 export function upper(word: Buffer): string {

@@ -1,6 +1,5 @@
 /** Exports buckets as the databases of an RDB file. */
 
-import { printable } from '../../../protocol/arguments.ts';
 import { bucketOfDatabase, DATABASES, databaseOfBucket } from '../../../protocol/databases.ts';
 import { BucketLink, type LinkOptions } from '../bucket_link.ts';
 import { higherDatabases, numbersBelow } from '../databases.ts';
@@ -8,7 +7,6 @@ import type { Documents } from '../documents.ts';
 import { readLibraries } from '../libraries.ts';
 import { readBucket } from '../read_bucket.ts';
 import { readDefinitions } from '../read_kinds.ts';
-import { toBuffer } from '../record.ts';
 import { type RdbContent, writeRdb } from './write_rdb.ts';
 
 export interface RdbExportOptions
@@ -28,9 +26,8 @@ export async function* exportRdb(options: RdbExportOptions): AsyncGenerator<Buff
     const link = new BucketLink({ ...options, bucket });
     try {
       yield* readBucket(link, prefix, warn, options.documents);
-      for await (const records of readDefinitions(link, bucket, prefix, warn))
-        for (const { words } of records)
-          warn(`the vector index '${printable(toBuffer(words[2]))}' is left out: Redis has no such thing`);
+      for await (const { exchange, records } of readDefinitions(link, bucket, prefix, warn))
+        for (const { words } of records) warn(exchange.notInRdb(words));
     } finally {
       link.close();
     }
