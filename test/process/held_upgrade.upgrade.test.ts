@@ -103,6 +103,12 @@ async function expectUpgrade(cluster: ProcessCluster, stage: string): Promise<vo
       .toBe(stage);
 }
 
+async function expectNoSearch(client: Redis): Promise<void> {
+  await expect(client.call('FT.CREATE', 'i', 'SCHEMA', 'f', 'TAG')).rejects.toThrow(
+    'finish the upgrade first',
+  );
+}
+
 /** A node takes its lock, and draws an identity if it has none, before it opens the data. */
 const NO_DATA = /^(LOCK|founder\.json)/;
 
@@ -171,6 +177,7 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.0.0', () => {
       await node(...NEW, 'backup', '--node', first, `${directory}/before`);
       await restartAll(NEW, HOLD);
       await expectUpgrade(cluster, 'held');
+      await expectNoSearch(proxies[1]);
       await load.expectProgress();
       await node(...NEW, 'backup', '--node', first, `${directory}/held`);
       await node(...OLD, 'restore', `${directory}/held`, `${directory}/restored`, '--as', 'server');
@@ -229,6 +236,7 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.0.0', () => {
     ];
     cluster.start(port);
     await connect(port).call('JSON.SET', 'doc', '$', '{"n":1}');
+    await expectNoSearch(connect(port));
     await node(...OLD, 'backup', '--node', address, path('held'));
     expect((await node(...readByOld('held'))).stdout).toContain('n:');
 

@@ -79,6 +79,7 @@ export async function expectRollingUpgrade(program: readonly string[]): Promise<
   const first = await running.connect(running.ports[0]);
   const knowsVectors = (await first.command('VCARD', 'recent')).type !== 'error';
   const knowsShards = (await first.command('SHARD', 'LIST')).type !== 'error';
+  const knowsSearch = (await first.command('FT._LIST')).type !== 'error';
   first.close();
   /** Returns the error's message if the write fails. */
   const writeByDriver = async (port: number): Promise<string> => {
@@ -110,6 +111,10 @@ export async function expectRollingUpgrade(program: readonly string[]): Promise<
     const reply = await prober.command('VADD', 'recent', 'VALUES', '1', '0.5', 'a');
     // A node of an earlier version would crash on an erasing entry, which it cannot apply.
     expect(await prober.command('DROP', 'BUCKET', 'other')).toMatchObject({ text: 'OK' });
+    if (!knowsSearch && port !== running.ports[2])
+      expect(await prober.command('FT.CREATE', 'i', 'SCHEMA', 'f', 'TAG')).toMatchObject({
+        text: expect.stringContaining('upgrade all nodes first'),
+      });
     prober.close();
     expect(reply).toMatchObject(
       isMixed ? { text: expect.stringContaining('upgrade all nodes first') } : { type: 'integer' },
