@@ -54,6 +54,23 @@ export type { DatabaseStatistics } from './embedded/database_statistics.ts';
 export type { Durability, StoreTuning } from './embedded/engine_options.ts';
 export type { OpenOptions } from './embedded/open_options.ts';
 export type { Scan } from './embedded/scan.ts';
+export type { SearchIndex } from './embedded/search_index.ts';
+export type {
+  AggregateStep,
+  AggregateValue,
+  QueryOptions,
+  Reducer,
+  SearchField,
+  SearchFields,
+  SearchHit,
+  SearchIndexInfo,
+  SearchOptions,
+  SearchParameter,
+  SearchResult,
+  SearchSchema,
+  SearchWorkOptions,
+  SortKey,
+} from './embedded/search_types.ts';
 export type { Synchronous, Transaction } from './embedded/transaction.ts';
 export type {
   HashInTransaction,

@@ -392,7 +392,7 @@ export class Bucket<K, V> extends Collections<K, V> {
     }
     if (bucket.#moment !== null) throw snapshotError();
     if (bucket.#engine === engine) return;
-    throw new EnvelopeError('INVALID', `the bucket '${bucket.name}' is of another store than the batch`);
+    throw new EnvelopeError('INVALID', `the bucket '${bucket.name}' is of another store`);
   }
 
   /** Encodes and copies a condition for `Batch.check`. @throws as `putIf` */

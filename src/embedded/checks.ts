@@ -14,6 +14,7 @@ export function checkedDurability(durability: Durability): Durability {
 }
 
 const LONG_WORK = ['signal', 'onProgress'];
+const QUERY = ['params', 'verbatim', 'language', 'scorer', 'timeoutMs', 'signal'];
 /** The options that each call accepts. */
 const OPTIONS = {
   put: new Set(['durability', 'ttlMs']),
@@ -35,6 +36,16 @@ const OPTIONS = {
   search: new Set(['count', 'effort', 'filter', 'exact', 'signal']),
   searchIds: new Set(['count', 'effort', 'signal']),
   indexed: new Set(LONG_WORK),
+  searchIndex: new Set(['on']),
+  'a schema': new Set(['fields', 'prefixes', 'filter', 'language', 'stopWords']),
+  create: new Set(['durability', ...LONG_WORK]),
+  alter: new Set(['durability', ...LONG_WORK]),
+  drop: new Set(['durability']),
+  'SearchIndex.search': new Set([...QUERY, 'sort', 'offset', 'limit', 'fields']),
+  'a sort key': new Set(['by', 'descending']),
+  aggregate: new Set(QUERY),
+  'a step': new Set(['load', 'apply', 'filter', 'groupBy', 'sort', 'offset', 'limit']),
+  tagValues: new Set(['signal']),
 } satisfies Record<string, ReadonlySet<string>>;
 
 /** @throws EnvelopeError `INVALID` */

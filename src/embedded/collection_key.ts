@@ -141,7 +141,7 @@ export interface KeyInTransaction<K, V> extends Pick<CollectionKey<K, V>, 'repli
 }
 
 /** @throws LimitError, EnvelopeError `INVALID` */
-export function requestOf<K, V>({ list }: Words<K, V>, bucket: string): Request {
+export function requestOf({ list }: { readonly list: readonly Uint8Array[] }, bucket: string): Request {
   if (list.length > WORDS_MAX) throw new EnvelopeError('INVALID', tooManyWords(String(list.length)).message);
   if (list.some(({ length }) => length > VALUE_BYTES_MAX))
     throw new LimitError('valueBytes', `a value has ${VALUE_BYTES_MAX} bytes at most`);

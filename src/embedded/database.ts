@@ -43,6 +43,8 @@ import type { EngineOptions } from './engine_options.ts';
 import { idleClock } from './idle_clock.ts';
 import type { Moment } from './moment.ts';
 import { checkOpenOptions, type OpenOptions } from './open_options.ts';
+import { type SearchHost, SearchIndex } from './search_index.ts';
+import { SearchTicks } from './search_ticks.ts';
 import { type Synchronous, type Transaction, transact } from './transaction.ts';
 import { VectorReads } from './vector_reads.ts';
 import { Vectors, type VectorsOptions } from './vectors.ts';
@@ -155,6 +157,7 @@ export class Database {
   readonly #onClosed: () => void;
   readonly #copies: Copies;
   readonly #vectorReads: VectorReads;
+  readonly #search: SearchHost;
   #closing: Promise<void> | null = null;
 
   /** Use `open`. */
@@ -162,6 +165,8 @@ export class Database {
     this.#engine = engine;
     this.#copies = new Copies(engine);
     this.#vectorReads = new VectorReads(engine);
+    this.#search = { engine, reads: this.#vectorReads, ticks: new SearchTicks(engine) };
+    engine.onLogWrite = () => this.#search.ticks.review();
     this.#pageCache = pageCache;
     this.#onClosed = onClosed;
   }
@@ -199,6 +204,27 @@ export class Database {
    */
   vectors<A = unknown>(name: string, options: VectorsOptions): Vectors<A> {
     return new Vectors(this.#engine, this.#vectorReads, name, options);
+  }
+
+  /** A handle to a search index over the bucket's JSON values, which need not exist. */
+  searchIndex<K, V>(
+    bucket: Bucket<K, V>,
+    name: string,
+    options?: { readonly on?: 'json' },
+  ): SearchIndex<K, V>;
+  /** A handle to a search index over the bucket's hashes, which need not exist. */
+  searchIndex<K, V>(
+    bucket: Bucket<K, V>,
+    name: string,
+    options: { readonly on: 'hash' },
+  ): SearchIndex<K, Map<K, V>>;
+  searchIndex<K>(bucket: Bucket<K, unknown>, name: string, options = {}): SearchIndex<K> {
+    return new SearchIndex(this.#search, bucket, name, options);
+  }
+
+  /** The names of the bucket's search indexes, sorted. */
+  searchIndexNames<K, V>(bucket: Bucket<K, V>): string[] {
+    return SearchIndex.namesIn(this.#search, bucket);
   }
 
   /** Creates a batch of writes that are applied atomically. */
@@ -266,6 +292,7 @@ export class Database {
     checkOptions('compact', options);
     checkSignalAndProgress(options);
     const { signal, onProgress } = options;
+    if (this.#search.ticks.hasIndexes) await this.#search.ticks.sweep(signal);
     signal?.throwIfAborted();
     let stop: (error: Error) => void = () => {};
     const tell = (): void => {

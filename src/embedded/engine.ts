@@ -68,6 +68,8 @@ export class Engine {
   readonly vectors: VectorIndexes;
   readonly machine: StateMachine;
   readonly waiters: Waiters;
+  /** Called before each batch of entries goes to the log. It must not write. */
+  onLogWrite: () => void = () => {};
   readonly #options: EngineOptions;
   readonly #log: Log;
   readonly #wal: WriteAheadLog;
@@ -102,8 +104,10 @@ export class Engine {
     this.#store = store;
     const alarm = new ClockAlarm(options.logger, { directory: options.directory });
     this.#wal = new WriteAheadLog(options, log, store, {
-      beforeFlush: () =>
-        alarm.review(options.clock.monotonicMs(), () => this.#time.wallAheadMs(this.machine.nowMs)),
+      beforeFlush: () => {
+        alarm.review(options.clock.monotonicMs(), () => this.#time.wallAheadMs(this.machine.nowMs));
+        this.onLogWrite();
+      },
       onFailure: (error) => {
         this.#reserve.stop();
         this.#refusePostponed(error);

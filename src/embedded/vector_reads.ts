@@ -1,4 +1,4 @@
-/** Runs an embedded store's vector reads. All searches share one time slice, and yield about once a millisecond. */
+/** Runs an embedded store's reads of vector sets and search indexes. All searches share one time slice, and yield about once a millisecond. */
 
 import type { Signal } from '../base/node_types.ts';
 import { monotonicMs, setImmediate } from '../io/node/timers.ts';
