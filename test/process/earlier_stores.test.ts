@@ -28,6 +28,7 @@ import { HELD as NARROW_PATHS } from '../fixtures/with_narrow_paths.ts';
 import { HELD as ORIGINS } from '../fixtures/with_origins.ts';
 import { HELD as REDIS_8_COMMANDS } from '../fixtures/with_redis_8_commands.ts';
 import { HELD as RESIDENT_VALUES } from '../fixtures/with_resident_values.ts';
+import { HELD as SEARCH } from '../fixtures/with_search.ts';
 import { HELD as SECOND_VERSIONS } from '../fixtures/with_second_versions.ts';
 import { HELD as SHARDED_COLLECTIONS } from '../fixtures/with_sharded_collections.ts';
 import { HELD as SHARDS } from '../fixtures/with_shards.ts';
@@ -129,6 +130,7 @@ it.each([
   ['with-resident-values', '3580d459', RESIDENT_VALUES],
   ['with-redis-8-commands', '86d87749', REDIS_8_COMMANDS],
   ['with-long-strings', '91b80617', LONG_STRINGS],
+  ['with-search', '0ada1514', SEARCH],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
