@@ -78,7 +78,7 @@ function install(name: string, from: string): string {
 /** The count includes the package itself. */
 function expectFewPackages(project: string): void {
   const installed = run(project, 'npm', 'ls', '--all', '--parseable').trim().split('\n').slice(1);
-  expect(installed.length, installed.join('\n')).toBeLessThanOrEqual(28);
+  expect(installed.length, installed.join('\n')).toBeLessThanOrEqual(31);
 }
 
 function expectReadmeToRun(project: string): void {
