@@ -1,9 +1,8 @@
 /** What is in the cluster? Buckets, keys by prefix, and one key's value, each a page at a time. */
-import { useState } from 'preact/hooks';
 import { formatMs } from '../src/display/figures.ts';
 import type { KeyList, Table, ValuePage } from '../src/server/admin/console/views.ts';
 import { bytesOf, useCall } from './api.ts';
-import { Await, Grid, linkTo, Panel } from './parts.tsx';
+import { Await, Grid, linkTo, Panel, usePages } from './parts.tsx';
 
 /** @param params `key` begins with `=`, since the empty key is a key too. */
 export function Keys({ params }: { params: URLSearchParams }) {
@@ -55,24 +54,6 @@ export function Keys({ params }: { params: URLSearchParams }) {
       )}
     </div>
   );
-}
-
-/** Pages follow cursors, so going back needs the earlier ones. */
-function usePages() {
-  const [starts, setStarts] = useState(['']);
-  const pager = (next: string | null) =>
-    (next !== null || starts.length > 1) && (
-      <div class="pager">
-        <button type="button" disabled={starts.length === 1} onClick={() => setStarts(starts.slice(0, -1))}>
-          ‹ Previous
-        </button>
-        <span class="faint">Page {starts.length}</span>
-        <button type="button" disabled={next === null} onClick={() => setStarts([...starts, next ?? ''])}>
-          Next ›
-        </button>
-      </div>
-    );
-  return { from: starts[starts.length - 1], pager };
 }
 
 function Listing({

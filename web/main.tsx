@@ -10,9 +10,17 @@ import { Keys } from './keys.tsx';
 import { Manual } from './manual.tsx';
 import { Await, linkTo, manualLink, Tabs } from './parts.tsx';
 import { Prompt } from './prompt.tsx';
+import { Search } from './search.tsx';
 import { Traffic } from './traffic.tsx';
 
-const VIEWS = { health: 'Health', activity: 'Activity', traffic: 'Traffic', keys: 'Keys', prompt: 'Prompt' };
+const VIEWS = {
+  health: 'Health',
+  activity: 'Activity',
+  traffic: 'Traffic',
+  keys: 'Keys',
+  search: 'Search',
+  prompt: 'Prompt',
+};
 const IDENTITY_MS = 5000;
 
 function App() {
@@ -46,6 +54,7 @@ function App() {
     if (view === 'activity') return <Activity key={isDark} span={params.get('span') ?? ''} />;
     if (!identity.value.showsData) return <NeedsSetting />;
     if (view === 'traffic') return <Traffic />;
+    if (view === 'search') return <Search params={params} />;
     return view === 'keys' ? <Keys params={params} /> : <Prompt />;
   };
   return (
@@ -116,7 +125,8 @@ function NeedsSetting() {
     <section class="panel card">
       <h2>This console shows no data</h2>
       <p>
-        Start the node with <code>--admin-console data</code> to see keys and clients, and to use the prompt.
+        Start the node with <code>--admin-console data</code> to see keys, indexes and clients, and to use the
+        prompt.
       </p>
       <a href={manualLink('web_console.md#access')}>Who can then see them</a>
     </section>

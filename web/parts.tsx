@@ -1,5 +1,6 @@
 /** The parts that several views share. */
 import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
 import type { Loaded } from './api.ts';
 
 /** The address of a view. The fragment holds all of its state, so links and the back button work. */
@@ -78,6 +79,24 @@ export function Grid(props: {
       </table>
     </div>
   );
+}
+
+/** Pages follow cursors, so going back needs the earlier ones. */
+export function usePages() {
+  const [starts, setStarts] = useState(['']);
+  const pager = (next: string | null) =>
+    (next !== null || starts.length > 1) && (
+      <div class="pager">
+        <button type="button" disabled={starts.length === 1} onClick={() => setStarts(starts.slice(0, -1))}>
+          ‹ Previous
+        </button>
+        <span class="faint">Page {starts.length}</span>
+        <button type="button" disabled={next === null} onClick={() => setStarts([...starts, next ?? ''])}>
+          Next ›
+        </button>
+      </div>
+    );
+  return { from: starts[starts.length - 1], pager };
 }
 
 export function Tabs(props: {

@@ -203,6 +203,51 @@ describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
     await look('prompt');
   });
 
+  it('lists a search index with its skipped documents, and tries queries', async () => {
+    const film = (at: number) => ({
+      plot: `A crew of ${at} is hunted ${MARKUP}`,
+      year: 1970 + at,
+      shape: [1, at],
+    });
+    const schema =
+      '$.plot AS plot TEXT $.year AS year NUMERIC SORTABLE $.shape AS shape VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2';
+    await cluster.run([
+      ['USE', 'films'],
+      ...Array.from({ length: 12 }, (_none, at) => ['JSON.SET', `film:${at}`, '$', JSON.stringify(film(at))]),
+      ['JSON.SET', `film:${MARKUP}`, '$', '{"year":"old"}'],
+      ['FT.CREATE', MARKUP, ...`ON JSON PREFIX 1 film: SCHEMA ${schema}`.split(' ')],
+    ]);
+    const search = async (query: string): Promise<void> => {
+      await page.getByLabel('Query', { exact: true }).fill(query);
+      await page.keyboard.press('Enter');
+    };
+    await open();
+    await click('Search');
+    await region('Indexes')
+      .getByRole('row', { name: /films ready 12 1$/ })
+      .waitFor();
+    await click(MARKUP);
+    await see('Fields', 'dim 2');
+    await see('Skipped documents', 'expected a number');
+    await search('(hunting');
+    await see('Try a query', 'Syntax error');
+    await page.getByLabel('Order').selectOption('year ↓');
+    await search('hunting');
+    await see('Try a query', '12 matches');
+    await region('Try a query')
+      .locator('li:first-child', { hasText: /^film:11.*<img/s })
+      .waitFor();
+    expect(await page.locator('main img').count()).toBe(0);
+    await look('search');
+    await region('Try a query').getByRole('button', { name: 'Next' }).click();
+    await see('Try a query', 'film:0');
+    await page.getByLabel('Vector').fill('[1, 5]');
+    await search('*=>[KNN 1 @shape $vector]');
+    await see('Try a query', '__shape_score: 0');
+    await click('film:5');
+    await see('Value', '1975');
+  });
+
   it.runIf(canPreload)('names a slow disk at once, and its link opens the manual there', async () => {
     await open();
     writeFileSync(`${scratch}/sick`, `sync ${cluster.nodes.directory} 1500`);

@@ -3,6 +3,9 @@ import type { RequestOptions } from 'node:https';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type {
   Gathered,
+  HitPage,
+  IndexList,
+  IndexPage,
   KeyList,
   NodeLists,
   Overview,
@@ -100,7 +103,19 @@ describe('access', () => {
 
   it('shows no data without the setting', async () => {
     await soon(async () => expect((await cluster.post('overview', {}, root, 1)).status).toBe(200));
-    for (const name of ['hot', 'big', 'slow', 'clients', 'buckets', 'keys', 'value', 'prompt'])
+    for (const name of [
+      'hot',
+      'big',
+      'slow',
+      'clients',
+      'buckets',
+      'keys',
+      'value',
+      'prompt',
+      'indexes',
+      'index',
+      'query',
+    ])
       expect(await cluster.post(name, { key: 'bank:1', text: 'GET bank:1' }, root, 1)).toMatchObject({
         status: 403,
         text: 'this node runs without --admin-console data',
@@ -135,6 +150,40 @@ describe('access', () => {
     expect(await cluster.call('buckets', {}, shop)).toEqual(['default']);
     expect((await cluster.post('value', { key: 'bank:1' }, shop)).text).toMatch(/^NOPERM/);
     expect((await cluster.post('keys', { bucket: 'other' }, shop)).text).toMatch(/^NOPERM/);
+  });
+
+  it('shows a user only the indexes of its buckets, and only its own documents in them', async () => {
+    await cluster.run([
+      ['ACL', 'SETUSER', 'reader', 'on', '>reader', '~*', 'bucket:empty', '+@read', '+use'],
+      ...['shop', 'bank'].flatMap((owner) => [
+        ['HSET', `${owner}:good`, 'n', '1'],
+        ['HSET', `${owner}:bad`, 'n', 'many'],
+      ]),
+      ['FT.CREATE', 'all', 'PREFIX', '2', 'shop:', 'bank:', 'SCHEMA', 'n', 'NUMERIC'],
+      ...['empty', 'hidden'].flatMap((bucket) => [
+        ['USE', bucket],
+        ['FT.CREATE', 'other', 'SCHEMA', 'n', 'TAG'],
+      ]),
+    ]);
+    const listed = async (user: RequestOptions) =>
+      (await cluster.call<IndexList>('indexes', {}, user)).indexes.map(
+        ({ bucket, name, documents, skipped }) => `${bucket} ${name} ${documents} ${skipped}`,
+      );
+    await soon(async () =>
+      expect(await listed(root)).toEqual(['default all 2 2', 'empty other 0 0', 'hidden other 0 0']),
+    );
+    expect(await listed(shop)).toEqual(['default all 1 1']);
+    expect(await listed({ ca, auth: 'reader:reader' })).toEqual(['empty other 0 0']);
+    expect((await cluster.post('indexes', {}, scraper)).text).toMatch(/^NOPERM/);
+    expect((await cluster.call<IndexPage>('index', { index: 'all' }, shop)).skippedKeys).toMatchObject([
+      { key: { name: 'shop:bad' }, why: expect.stringContaining('numeric') },
+    ]);
+    expect(await cluster.call<HitPage>('query', { index: 'all' }, shop)).toMatchObject({
+      total: 1,
+      hits: [{ key: { name: 'shop:good' }, lines: ['n: 1'] }],
+    });
+    for (const name of ['index', 'query'])
+      expect((await cluster.post(name, { bucket: 'hidden', index: 'other' }, shop)).text).toMatch(/^NOPERM/);
   });
 
   it('runs only the commands that a user may run', async () => {
@@ -276,5 +325,16 @@ describe('the prompt', () => {
   it('reports the bucket, and leaves no client behind', async () => {
     expect(await cluster.call('prompt', { text: 'SELECT 2' }, root)).toMatchObject({ bucket: 'db2' });
     await soon(async () => expect((await prompt('CLIENT LIST')).match(/name=console/g)).toHaveLength(1));
+  });
+});
+
+it('lists search indexes a page at a time, each once', async () => {
+  const names = many(25, (at) => [`index${10 + at}`]);
+  await cluster.run([['USE', 'indexed'], ...names.map((name) => ['FT.CREATE', name, 'SCHEMA', 'n', 'TAG'])]);
+  await soon(async () => {
+    const first = await cluster.call<IndexList>('indexes', {}, root);
+    const second = await cluster.call<IndexList>('indexes', { from: first.next }, root);
+    const listed = [...first.indexes, ...second.indexes].filter(({ bucket }) => bucket === 'indexed');
+    expect([first.indexes.length, listed.map(({ name }) => name), second.next]).toEqual([20, names, null]);
   });
 });

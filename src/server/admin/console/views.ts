@@ -122,6 +122,46 @@ export interface ValuePage {
   readonly next: string | null;
 }
 
+export interface IndexSummary {
+  readonly bucket: string;
+  /** The index's name. `name` is escaped, and may be cut. */
+  readonly id: string;
+  readonly name: string;
+  readonly documents: number;
+  readonly skipped: number;
+  readonly isBuilding: boolean;
+  readonly scannedKeys: number;
+  readonly pendingVectors: number;
+}
+
+export interface IndexList {
+  readonly indexes: readonly IndexSummary[];
+  readonly next: string | null;
+}
+
+export interface IndexPage extends IndexSummary {
+  /** `HASH` or `JSON`. */
+  readonly on: string;
+  readonly prefixes: readonly string[];
+  readonly filter: string;
+  readonly aliases: readonly string[];
+  readonly fields: readonly Readonly<Record<'id' | 'name' | 'path' | 'type' | 'options', string>>[];
+  /** The first few. */
+  readonly skippedKeys: readonly { readonly key: KeyName; readonly why: string }[];
+}
+
+export type HitPage =
+  | { readonly error: string }
+  | {
+      readonly total: number;
+      readonly hits: readonly {
+        readonly key: KeyName;
+        readonly score: number;
+        readonly lines: readonly string[];
+      }[];
+      readonly next: string | null;
+    };
+
 export interface PromptAnswer {
   readonly replies: readonly { readonly text: string; readonly isError: boolean }[];
   /** The bucket after the commands. */

@@ -19,6 +19,7 @@ import type { NodeAnswer, NodeQuestions } from './node_questions.ts';
 import { isFromOwnPage, isKnownHost, PROTECTIVE_HEADERS, UNKNOWN_HOST } from './other_sites.ts';
 import { overviewOf } from './overview.ts';
 import { PROMPT_REPLY_BYTES_MAX, runLines } from './prompt.ts';
+import { describeIndex, listIndexes, tryQuery } from './search.ts';
 import { readSiteFile } from './site.ts';
 import type { Gathered, Identity, NodeLists } from './views.ts';
 
@@ -69,12 +70,12 @@ const STATUS_ROUTES = new Map<string, Route>([
 const DATA_ROUTES = new Map<string, Route>([
   ['big', gatherBigKeys],
   ...(['hot', 'slow', 'clients'] as const).map((name) => [name, (call: Call) => gather(call, name)] as const),
-  ['buckets', (call) => scanAsUser(call, async (ask) => itemsOf(await ask('LIST', 'BUCKETS')).map(textOf))],
+  ['buckets', (call) => scanAsUser(call, listBuckets)],
   [
     'keys',
     (call) => {
       const [prefix, pattern, from] = ['prefix', 'pattern', 'from'].map(call.field);
-      return scanAsUser(call, (ask) => listKeys(ask, { prefix, pattern, from: from || prefix }));
+      return scanAsUser(call, ({ ask }) => listKeys(ask, { prefix, pattern, from: from || prefix }));
     },
   ],
   [
@@ -83,6 +84,21 @@ const DATA_ROUTES = new Map<string, Route>([
       asUser(call, ({ ask }) =>
         readValuePage({ ask, key: fromLatin1(call.field('key')), from: call.field('from') }),
       ),
+  ],
+  [
+    'indexes',
+    (call) =>
+      scanAsUser(call, async (client) =>
+        listIndexes(client, await indexedBuckets(call, client), call.field('from')),
+      ),
+  ],
+  ['index', (call) => scanAsUser(call, (client) => describeIndex(client, call.field('index')))],
+  [
+    'query',
+    (call) => {
+      const [index, query, sort, vector, from] = ['index', 'query', 'sort', 'vector', 'from'].map(call.field);
+      return asUser(call, ({ send }) => tryQuery(send, { index, query, sort, vector, from }));
+    },
   ],
   [
     'prompt',
@@ -200,6 +216,30 @@ function withoutKeys(answer: NodeAnswer<NodeLists['slow'][]>): NodeAnswer<NodeLi
   return { ...answer, value: answer.value.map((row) => ({ ...row, command: row.command.split(' ')[0] })) };
 }
 
+/**
+ * The buckets that the user may use, and that may have a search index. Trying the forbidden ones would fill the ACL LOG. The default
+ * bucket is always asked, so that a user who may not list indexes is told so.
+ */
+async function indexedBuckets({ node, caller }: Call, client: LocalClient): Promise<string[]> {
+  const { shards, commands } = node.internals;
+  const { map, first } = shards;
+  const groups = map.isSplit ? map.all.flatMap(({ hosted }) => hosted ?? []) : [first];
+  const others = new Set<string>();
+  if (mayRun(caller, 'use', commands)) {
+    // Every shard knows all indexes. A node without a shard must scan, and misses the buckets that have no keys.
+    for (const { stateMachine } of groups)
+      for (const { bucket } of stateMachine.state.catalogue.searches ?? []) others.add(bucket);
+    if (groups.length === 0) for (const bucket of await listBuckets(client)) others.add(bucket);
+  }
+  return [...new Set(['default', ...[...others].sort()])].filter(
+    (bucket) => caller.rights.check({ verb: 'use', bucket }, []) === null,
+  );
+}
+
+async function listBuckets({ ask }: LocalClient): Promise<string[]> {
+  return itemsOf(await ask('LIST', 'BUCKETS')).map(textOf);
+}
+
 function asUser(
   { node, caller, field }: Call,
   work: (client: LocalClient) => Promise<unknown>,
@@ -209,15 +249,16 @@ function asUser(
   return withLocalClient({ node: node.internals, caller, bucket, replyBytesMax }, work);
 }
 
-function scanAsUser(call: Call, work: (ask: LocalClient['ask']) => Promise<unknown>): Promise<unknown> {
-  return asUser(call, async ({ ask, send }) => {
-    if (call.node.internals.shards.map.all.length <= FEW_SHARDS) return await work(ask);
+function scanAsUser(call: Call, work: (client: LocalClient) => Promise<unknown>): Promise<unknown> {
+  return asUser(call, async (client) => {
+    const { send } = client;
+    if (call.node.internals.shards.map.all.length <= FEW_SHARDS) return await work(client);
     // A user who may not change the read level keeps the default.
     await send('CONSISTENCY', 'STALE', 'MAXAGE', `${LISTING_AGE_MS}`);
-    return await work(ask).catch(async () => {
+    return await work(client).catch(async () => {
       // A stale read is refused while any shard changes its leader. A linearizable one waits.
       await send('CONSISTENCY', 'LINEARIZABLE');
-      return await work(ask);
+      return await work(client);
     });
   });
 }
