@@ -296,6 +296,8 @@ const SEARCH = `
   FT.CURSOR DEL products 1
   FT.TAGVALS products colour
   FT.INFO products
+  FT.EXPLAIN products word$index
+  FT.DEL products $own; SET $own $value
   FT._LIST
   FT.CREATE $own PREFIX 1 none: SCHEMA a TAG; FT.ALTER $own SCHEMA ADD b TAG; FT.DROPINDEX $own
   FT.ALIASADD $own products; FT.ALIASUPDATE $own products; FT.ALIASDEL $own

@@ -64,10 +64,10 @@ const ADVICE: readonly (readonly [commands: readonly string[], advice: string])[
     ['FT.SYNUPDATE', 'FT.SYNDUMP', 'FT.SYNADD'],
     'synonyms are left out; search for a union, such as (car | auto)',
   ],
-  [['FT.ADD', 'FT.DEL', 'FT.GET', 'FT.MGET'], 'documents are ordinary keys; use HSET, DEL and HGETALL'],
+  [['FT.ADD', 'FT.GET', 'FT.MGET'], 'documents are ordinary keys; use HSET and HGETALL'],
   [['FT.DROP'], 'use FT.DROPINDEX'],
   [['FT.CONFIG'], 'search has no settings; give DIALECT and TIMEOUT with each query'],
-  [['FT.PROFILE', 'FT.EXPLAIN', 'FT.EXPLAINCLI'], 'plans and profiles of queries are left out; see SLOWLOG'],
+  [['FT.PROFILE', 'FT.EXPLAINCLI'], 'use FT.EXPLAIN, and see SLOWLOG'],
   [['FT.HYBRID'], 'hybrid ranking is left out; put the text query before =>[KNN ...] in FT.SEARCH'],
 ];
 

@@ -1,4 +1,4 @@
-/** Commands at the limits that docs/commands.md, docs/redis.md and docs/vectors.md state. See `test/process/limits`. */
+/** Commands at the limits that docs/commands.md, docs/redis.md, docs/search.md and docs/vectors.md state. See `test/process/limits`. */
 import type { FoundCommand } from '../../src/protocol/command.ts';
 import type { Words } from './raw_connection.ts';
 
@@ -267,5 +267,41 @@ export const LIMIT_CASES: readonly LimitCase[] = [
     ],
     // An interrupted earlier attempt may have left this behind.
     errors: /exists already/,
+  },
+  oneByOne(
+    'the longest documents and queries of a search index',
+    () => [
+      'FT.CREATE long PREFIX 1 text: SCHEMA t TEXT g TAG n NUMERIC'.split(' '),
+      ['HSET', 'text:words', 't', keys(100_000).join(' '), 'g', keys(30_000).join()],
+      ['HSET', 'text:repeats', 't', fill('go on ', 4 * MIB)],
+      ['HSET', 'text:word', 't', value(8 * MIB)],
+      ...[
+        '"go go"',
+        '*1*',
+        '%%%abcde%%%',
+        '@g:{*a*}',
+        keys(30_000).join('|'),
+        fill('go ', 20_000),
+        `@g:{${keys(30_000).join('|')}}`,
+      ].map((query) => ['FT.SEARCH', 'long', query, 'NOCONTENT', 'SLOP', '0', 'TIMEOUT', '3000']),
+      ['FT.TAGVALS', 'long', 'g'],
+      ['FT.DROPINDEX', 'long', 'DD'],
+    ],
+    /max query|Timeout limit|already exists/,
+  ),
+  {
+    name: 'a search index of many documents',
+    pipelines: () => [
+      keys(30_000).map((key, at) => ['HSET', `many:${key}`, 'g', key, 'n', `${at}`]),
+      ...[
+        'FT.CREATE many PREFIX 1 many: SCHEMA g TAG n NUMERIC',
+        'FT.SEARCH many * SORTBY g LIMIT 0 1000000',
+        'FT.AGGREGATE many * GROUPBY 1 @g REDUCE TOLIST 1 @n SORTBY 1 @g LIMIT 0 1000000',
+        'FT.AGGREGATE many * GROUPBY 0 REDUCE QUANTILE 2 @n 0.5 REDUCE COUNT_DISTINCT 1 @g',
+        'FT.DROPINDEX many DD',
+      ].map((line) => [line.split(' ')]),
+    ],
+    errors: /already exists/,
+    isForwarded: true,
   },
 ];

@@ -4,7 +4,7 @@ import { PeerRevision } from '../../base/peer_revision.ts';
 import { wrongTypeResult } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
-import { invalid } from '../../protocol/arguments.ts';
+import { checkKeys, invalid } from '../../protocol/arguments.ts';
 import {
   type AnswerForm,
   ask,
@@ -86,6 +86,18 @@ export const SEARCH_COMMANDS = [
         ofAlias('move-alias'),
       ),
       'FT.ALIASDEL': writes(['alias', 'Deletes an alias'], [1, 1], ofAlias('delete-alias')),
+      'FT.DEL': {
+        ...{
+          group: 'search',
+          access: 'write',
+          keys: 'second',
+          categories: ['write', 'search'],
+          args: [2, 3],
+        },
+        help: ['index key [DD]', 'Deprecated: the same as DEL key'],
+        parse: ([, key], context) =>
+          checkKeys([key], context) ?? ask({ type: 'delete', bucket: context.bucket, keys: [key] }),
+      },
     },
     is: 'large-write',
     ...TRAITS,
@@ -120,6 +132,7 @@ export const SEARCH_COMMANDS = [
           DEL: { ...reads(['', ''], [2, 2], 'cursor'), parse: () => say('ft.cursor', OK) },
         }),
       },
+      'FT.EXPLAIN': reads(['index query [option...]', 'How a query is understood'], [2, ANY], 'explain'),
       'FT.INFO': reads(['index', 'The definition and the state of a search index'], [1, 1], 'info'),
       'FT.TAGVALS': reads(['index field', 'The tags in a field of a search index'], [2, 2], 'tags'),
       'FT._LIST': reads(['', 'The search indexes of the bucket'], [0, 0], 'list'),
@@ -172,6 +185,7 @@ function reads(help: Help, args: readonly [number, number], command: Read['comma
             read,
             formOf((described) => infoReply(infoOf(described))),
           );
+        if (parsed.is === 'explain') return ask(read);
         if (parsed.is !== 'aggregate') return ask(read, formOf(namesReply));
         const { pageRows } = parsed.options;
         const form =

@@ -101,15 +101,21 @@ function parseField(words: Words): FieldDefinition {
   const field: Editable<FieldDefinition> = { path, name, type, flags: [] };
   const flags = new Set<string>();
   if (type === 'VECTOR') field.vector = parseVector(words);
-  for (;;) {
+  while (!beginsField(words)) {
     if (FLAGS_BY_TYPE[type].some((flag) => flag === words.peek())) flags.add(words.keyword());
     else if (type === 'TEXT' && words.take('WEIGHT')) field.weight = words.number('WEIGHT', 0, WEIGHT_MAX);
     else if (type === 'TEXT' && words.take('PHONETIC')) leftOut('PHONETIC');
     else if (type === 'TAG' && words.take('SEPARATOR')) {
       field.separator = byteTextOf(words.bytes('SEPARATOR'));
       if (field.separator.length !== 1) refuse('Tag separator must be a single character');
-    } else return { ...field, flags: FLAGS.filter((flag) => flags.has(flag)) };
+    } else break;
   }
+  return { ...field, flags: FLAGS.filter((flag) => flags.has(flag)) };
+}
+
+/** With `AS`, a field may be named like an option, as in `title TEXT weight AS weight NUMERIC`. */
+function beginsField(words: Words): boolean {
+  return words.peek(1) === 'AS' && FIELD_TYPES.some((type) => type === words.peek(3));
 }
 
 function parseVector(words: Words): VectorDefinition {

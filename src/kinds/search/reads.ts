@@ -15,6 +15,7 @@ import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { type Aggregation, aggregateShard, finishAggregate } from './aggregate.ts';
 import { findIndex, searchIndexes, UNKNOWN_INDEX } from './definition.ts';
+import { explain } from './explain.ts';
 import { IndexView } from './index_view.ts';
 import { describeShard, joinDescriptions, joinNames, tagsOfShard } from './inspect.ts';
 import { decodeStatistics, encodeStatistics, Matches, needsStatistics } from './matches.ts';
@@ -24,7 +25,7 @@ import { pageOf, searchShard } from './search.ts';
 import { bytesIn, isList, listIn, resultOfValue, type Value, valueOfResult } from './values.ts';
 import { refuse, Words } from './words.ts';
 
-export const READ_COMMANDS = ['search', 'aggregate', 'cursor', 'info', 'tags', 'list'] as const;
+export const READ_COMMANDS = ['search', 'aggregate', 'cursor', 'info', 'tags', 'list', 'explain'] as const;
 
 declare module '../../kv/requests/request.ts' {
   interface CollectionScans {
@@ -46,6 +47,7 @@ type Read = RequestOf<'search'>;
 
 export type Parsed =
   | { readonly is: 'search'; readonly options: SearchOptions }
+  | { readonly is: 'explain'; readonly options: SearchOptions }
   | { readonly is: 'aggregate'; readonly options: Aggregation; readonly words: readonly Uint8Array[] }
   | { readonly is: 'info' | 'tags'; readonly index: string; readonly field: string }
   | { readonly is: 'list' };
@@ -65,7 +67,7 @@ export function parseRead(read: Pick<Read, 'command' | 'words' | 'from'>): Parse
 function parseWords({ command, words: given, from }: Pick<Read, 'command' | 'words' | 'from'>): Parsed {
   const words = new Words(given);
   if (command === 'list') return { is: command };
-  if (command === 'search') return { is: command, options: parseSearch(words) };
+  if (command === 'search' || command === 'explain') return { is: command, options: parseSearch(words) };
   if (command === 'aggregate')
     return { is: command, options: { ...parsePipeline(words), after: null }, words: given };
   const index = words.text('the index');
@@ -125,6 +127,7 @@ function* partOf(
   parsed: Exclude<Parsed, { is: 'list' }>,
   { statistics }: Read,
 ): Steps<Value> {
+  if (parsed.is === 'explain') return utf8(explain(view.schema, parsed.options.selection));
   yield* view.removeExpired(parsed.is === 'info' ? 'go-on' : 'wait');
   if (!('options' in parsed))
     return yield* parsed.is === 'info' ? describeShard(view) : tagsOfShard(view, parsed.field);
@@ -165,7 +168,8 @@ export function* combineParts(read: Read, results: readonly Result[]): Work<Comb
   }
   try {
     const parsed = parseRead(read);
-    if ('options' in parsed && lacksStatistics(parsed.options.selection, read.statistics))
+    const isQuery = parsed.is === 'search' || parsed.is === 'aggregate';
+    if (isQuery && lacksStatistics(parsed.options.selection, read.statistics))
       return { again: { ...read, statistics: encode(encodeStatistics(decodeStatistics(parts))) } };
     return resultOfValue(yield* joinParts(parsed, parts));
   } catch (error) {
@@ -175,6 +179,7 @@ export function* combineParts(read: Read, results: readonly Result[]): Work<Comb
 
 function* joinParts(parsed: Parsed, parts: readonly Value[]): Work<Value> {
   if (parsed.is === 'search') return yield* pageOf(parts, parsed.options);
+  if (parsed.is === 'explain') return parts[0];
   if (parsed.is === 'info') return joinDescriptions(parts);
   if (parsed.is !== 'aggregate') return yield* joinNames(parts);
   const [lines, last] = yield* finishAggregate(parts, parsed.options);

@@ -31,8 +31,8 @@ export class Words {
   }
 
   /** The next word in capital letters, or the empty string. */
-  peek(): string {
-    const word = this.#words.at(this.#at);
+  peek(ahead = 0): string {
+    const word = this.#words.at(this.#at + ahead);
     return word === undefined || word.length > KEYWORD_BYTES_MAX ? '' : byteTextOf(word).toUpperCase();
   }
 

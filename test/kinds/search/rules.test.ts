@@ -1,0 +1,41 @@
+/**
+ * Replicas and stored indexes depend on the rules for words. If an upgrade of a library changes a digest, keep the old version for
+ * `Definition.rules` 1, and give the new one another number.
+ */
+import { createHash } from 'node:crypto';
+import { expect, it } from 'vitest';
+import { byteTextOf } from '../../../src/codec/byte_text.ts';
+import { utf8 } from '../../../src/codec/bytes.ts';
+import { isLanguage, STEMMERS } from '../../../src/kinds/search/stemmers.ts';
+import { folded, uncachedStemOf } from '../../../src/kinds/search/text.ts';
+
+const WORDS =
+  `running generously skies agreed nationalities Kinder aufeinanderfolgenden chevaux continuellement hablamos rápidamente
+  abbandonarlo bibliotecas lichamelijk klokkene undersøgelserne flickorna taloissamme házakban kitaplarımızdan copiilor mempermainkan
+  bhfuinneog knygomis бегающими кућама άνθρωποι المكتبات գրքերում किताबहरू புத்தகங்கள்`.split(/\s+/);
+
+const digestOf = (texts: readonly string[]) => createHash('sha1').update(texts.join(' ')).digest('hex');
+
+it('letter case is folded as it was pinned', () => {
+  const points = Array.from({ length: 0x20000 }, (_none, point) => point).filter(
+    (point) => point >> 11 !== 0x1b,
+  );
+  expect(
+    digestOf([folded(byteTextOf(utf8(points.map((point) => String.fromCodePoint(point)).join(''))))]),
+  ).toMatchInlineSnapshot(`"eec2bd16dca6bc6462130e4baf943905262eef87"`);
+});
+
+it('stems are as they were pinned', () => {
+  const words = WORDS.map((word) => folded(byteTextOf(utf8(word))));
+  const languages = Object.keys(STEMMERS).filter(isLanguage);
+  expect(words.slice(0, 5).map((word) => uncachedStemOf(word, 'english'))).toEqual([
+    'run',
+    'generous',
+    'sky',
+    'agre',
+    'nation',
+  ]);
+  expect(
+    digestOf(languages.flatMap((language) => words.map((word) => uncachedStemOf(word, language)))),
+  ).toMatchInlineSnapshot(`"3bd825e405c3e0f220a8356e17c277d0ceb9bfc3"`);
+});
