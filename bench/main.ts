@@ -21,6 +21,7 @@ import { benchReads } from './reads.ts';
 import { benchRebuild } from './rebuild.ts';
 import { benchRig } from './rig.ts';
 import { benchScale } from './scale.ts';
+import { benchSearch } from './search/main.ts';
 import { benchShards } from './shards/main.ts';
 import { benchSoak } from './soak.ts';
 import { benchTypes } from './types/main.ts';
@@ -51,6 +52,7 @@ const BENCHES: Readonly<
   soak: { what: 'rate, memory and pauses under a long load, then a restart', run: benchSoak },
   metrics: { what: 'what counting and scraping cost', run: benchMetrics },
   vectors: { what: 'vector search against hnswlib, faiss and usearch', run: benchVectors },
+  search: { what: 'FT.SEARCH against VSEARCH and FTS5, its growth, and indexed writes', run: benchSearch },
   rig: { what: 'planted bugs that the simulator finds in a processor hour', run: benchRig },
 };
 

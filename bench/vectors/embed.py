@@ -1,34 +1,19 @@
-"""Embeds English sentences: embed.py WORDNET_TARBALL COUNT OUTPUT.
+"""Embeds the sentences of sentences.py: embed.py WORDNET_TARBALL COUNT OUTPUT.
 
-The sentences are distinct definitions and examples of five words or more from WordNet 3.1 (Copyright 2011 Princeton
-University, WordNet licence), in a seeded random order. The model is all-MiniLM-L6-v2 (sentence-transformers,
-Apache 2.0) in Xenova's ONNX export with 8-bit weights. The output is rows of 384 little-endian floats: the mean of
-each sentence's token vectors, not normalised.
+The model is all-MiniLM-L6-v2 (sentence-transformers, Apache 2.0) in Xenova's ONNX export with 8-bit weights. The output
+is rows of 384 little-endian floats: the mean of each sentence's token vectors, not normalised.
 """
 
-import random
 import sys
-import tarfile
 
 import numpy as np
 import onnxruntime
 from huggingface_hub import hf_hub_download
+from sentences import read_sentences
 from tokenizers import Tokenizer
 
 MODEL = "Xenova/all-MiniLM-L6-v2"
 BATCH = 32
-
-
-def read_sentences(tarball):
-    found = set()
-    with tarfile.open(tarball) as archive:
-        for kind in ("adj", "adv", "noun", "verb"):
-            for line in archive.extractfile(f"package/dict/data.{kind}"):
-                gloss = line.decode().partition(" | ")[2]
-                found.update(part.strip(' "\r\n').lower() for part in gloss.split(";"))
-    sentences = sorted(text for text in found if len(text.split()) >= 5)
-    random.Random(1).shuffle(sentences)
-    return sentences
 
 
 def embed(sentences):

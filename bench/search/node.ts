@@ -1,0 +1,76 @@
+/** One node with default options, and the processor time that its commands take. */
+
+import { median } from '../../sim/percentile.ts';
+import { type Connection, type Words, withConnections } from '../costs/connection.ts';
+import { awaitIdle, costOf } from '../costs/meter.ts';
+import type { Server } from '../servers.ts';
+import { startNode } from '../vectors/node.ts';
+import { progress } from '../vectors/progress.ts';
+
+const CONNECTIONS = 20;
+const PIPELINE = 256;
+const TURNS = 7;
+
+export class Node {
+  readonly server: Server;
+  readonly #connections: readonly Connection[];
+
+  constructor(server: Server, connections: readonly Connection[]) {
+    this.server = server;
+    this.#connections = connections;
+  }
+
+  /** Resolves with the reply as it was sent. */
+  async call(words: Words | string): Promise<string> {
+    const reply = await this.#connections[0].call(typeof words === 'string' ? words.split(' ') : words);
+    return reply.toString('latin1');
+  }
+
+  /** Sends the commands in pipelines, and waits for the work that they leave behind. */
+  async fill(from: number, to: number, commandOf: (row: number) => Words): Promise<void> {
+    let row = from;
+    const send = async (): Promise<void> => {
+      for (; row < to; progress('written', row, to)) await this.call(commandOf(row++));
+    };
+    await Promise.all(Array.from({ length: PIPELINE }, send));
+    await awaitIdle(this.server);
+  }
+
+  /** The microseconds for one of the commands. No connection has more than one in flight. */
+  async time(commands: readonly Words[]): Promise<number> {
+    return (await costOf(this.server, () => this.#send(commands))).us;
+  }
+
+  /** Includes the work that the commands leave behind. */
+  async timeUntilIdle(commands: readonly Words[]): Promise<number> {
+    return (await costOf(this.server, () => this.#send(commands).finally(() => awaitIdle(this.server)))).us;
+  }
+
+  async #send(commands: readonly Words[]): Promise<number> {
+    const rest = commands.values();
+    const send = async (connection: Connection): Promise<void> => {
+      for (const words of rest) await connection.call(words);
+    };
+    await Promise.all(this.#connections.map(send));
+    return commands.length;
+  }
+}
+
+export async function withNode<T>(use: (node: Node) => Promise<T>): Promise<T> {
+  const server = await startNode();
+  try {
+    return await withConnections(server.ports[0], CONNECTIONS, (connections) =>
+      use(new Node(server, connections)),
+    );
+  } finally {
+    await server.stop();
+  }
+}
+
+/** Measures two things in turns, so that the machine's noise meets both. The first turns only warm up. */
+export async function inTurns(...measures: readonly (() => Promise<number>)[]): Promise<number[]> {
+  const times = measures.map((): number[] => []);
+  for (let turn = 0; turn < TURNS + 3; turn++)
+    for (const [at, measure] of measures.entries()) times[at].push(await measure());
+  return times.map((all) => median(all.slice(-TURNS)));
+}
