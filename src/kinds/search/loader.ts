@@ -77,7 +77,9 @@ export class Loader {
     view.needs(field);
     const cell = this.rowOf(id).cellsOf(field.ordinal).at(0);
     const value =
-      cell instanceof Uint8Array && cell.length === CELL_BYTES_MAX ? yield* this.stored(id, source) : cell;
+      cell instanceof Uint8Array && cell.length === CELL_BYTES_MAX
+        ? yield* this.#uncut(id, field.parsedPath)
+        : cell;
     const keepsCase =
       !has(field, 'SORTABLE') ||
       has(field, 'UNF') ||
@@ -105,6 +107,18 @@ export class Loader {
     const named = new Map<string, Value>();
     for (let at = 0; at < pairs.length; at += 2) named.set(fromUtf8(pairs[at]), pairs[at + 1]);
     return named;
+  }
+
+  /** The whole string of a cell that was cut: the field's first value, which may be an item of a JSON array. */
+  *#uncut(id: number, path: Path): Steps<Uint8Array | undefined> {
+    const document = yield* this.#open(id);
+    this.#view.reading.spend(LOOKUP_WORK / 2);
+    for (const found of document === null ? [] : yield* this.#view.reading.run(document.read(path))) {
+      if (typeof found !== 'string') return found;
+      const first = [JSON.parse(found)].flat().find((item) => item !== null);
+      if (first !== undefined) return utf8(first);
+    }
+    return undefined;
   }
 
   *#open(id: number): Steps<Document | null> {
