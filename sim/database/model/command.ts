@@ -47,6 +47,8 @@ export type Run = (args: Arguments, db: Database) => Expected;
 /** What a slot may use to draw its word. The word must never be one that the parser refuses. */
 export interface Draws {
   readonly random: SimRandom;
+  /** The command's database, as the request has left it so far. Absent outside the generator. */
+  readonly db?: Database;
   /** The latest record of the command's latest key, if it is live. */
   readonly stored: Stored | undefined;
   /** Roughly the cluster's time. */

@@ -40,7 +40,7 @@ export interface Moment {
 /** A moment at which nothing has expired. */
 export const TIMELESS: Moment = { nowMs: () => 0, expiredThroughMs: () => 0, revision: () => 0, chosen: [] };
 
-/** This database holds the definitions of vector indexes. They are no keys. */
+/** This database holds the definitions of vector indexes and search indexes. They are no keys. */
 export const CATALOGUE = -1;
 
 export function nameOf(database: number, key: string): string {
@@ -90,6 +90,8 @@ export class Draft {
   events: KeyEvent[] | null = null;
   /** The nodes run with `--answers redis`. */
   answersAsRedis = false;
+  /** The request is a script or a transaction. */
+  isNested = false;
   /** Undefined: deleted. */
   changes = new Map<string, Stored | undefined>();
   /** Those of the request's user. */

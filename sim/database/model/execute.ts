@@ -21,6 +21,7 @@ export function execute(request: Request, draft: Draft, shards: 'one' | 'several
   const { database, action, rules, isText } = request;
   draft.rights = Rights.of(rules);
   draft.answersAsRedis = request.answersAsRedis === true;
+  draft.isNested = !isWords(action);
   const answer = draft.attempt(() => run(action, new Database(draft, database)));
   if (isText && isWords(action) && /^(DEL|UNLINK)$/.test(action[0])) return 'OK';
   const isAborted = answer instanceof Refusal && answer.phrase.includes(ABORTED);

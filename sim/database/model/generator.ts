@@ -7,6 +7,7 @@ import type { SimRandom } from '../../env/random.ts';
 import { DATABASES, type Family, type Trait } from './command.ts';
 import { CommandDraws, Series, type Terms } from './command_draws.ts';
 import { searchOf } from './commands/documents.ts';
+import { indexesIn, readsOfIndex, SEARCH } from './commands/search.ts';
 import { CATALOGUE, type Draft, nameOf } from './database.ts';
 import { execute } from './execute.ts';
 import { drawInert } from './inert.ts';
@@ -60,6 +61,7 @@ const FORGET_PERMILLE = 150;
 const UNBANNED = /^(SELECT|LIST|DROP)$/;
 const LONG_TTL_MS = '1000000';
 const ANY_READ_PERMILLE = 300;
+const FIRST_INDEX_PERMILLE = 200;
 const WAKER_ATTEMPTS = 10;
 const DELETING_PERMILLE = 150;
 const DELETE = parse(['DEL', 'key']).row;
@@ -78,6 +80,8 @@ export class Generator {
   /** Each appears as often as its weight says. */
   readonly #forms: Form[];
   readonly #bulkRows: readonly Row[];
+  readonly #indexRows: readonly Row[];
+  readonly #searchRows: readonly Row[];
   readonly #secondDatabasePermille: number;
   readonly #levelPermille: number;
   readonly #inspectionPermille: number;
@@ -109,7 +113,11 @@ export class Generator {
     };
     this.#latest = latest;
     this.#draws = this.#begin('clients', { database: DATABASES[0] });
-    this.#bulkRows = [...new Set(mix.rows)].filter((row) => BULK.test(row.syntax) && !hasAny(row, ['rare']));
+    this.#bulkRows = [...new Set(mix.rows)].filter(
+      (row) => BULK.test(row.syntax) && row.family !== SEARCH && !hasAny(row, ['rare']),
+    );
+    this.#indexRows = mix.rows.filter(({ syntax }) => syntax.startsWith('FT.CREATE'));
+    this.#searchRows = [...new Set(mix.rows)].filter(({ syntax }) => syntax.startsWith('FT.SEARCH'));
     this.#secondDatabasePermille = random.pick([0, 30, 300]);
     this.#levelPermille = random.pick([0, 100, 500]);
     this.#inspectionPermille = random.pick([100, 400, 900]);
@@ -162,7 +170,9 @@ export class Generator {
     const drawn = isWatching ? watching : random.pick(this.#forms);
     const isPossible = drawn === 'inert' ? isConnected && !rules : drawn !== 'script' || way !== 'store';
     const action =
-      this.#bulk(way) ?? this.#action(isPossible ? drawn : isWatching ? 'multi' : 'command', way);
+      this.#bulk(way) ??
+      this.#firstIndex() ??
+      this.#action(isPossible ? drawn : isWatching ? 'multi' : 'command', way);
     const request = { database, action, ...(rules && { rules }), ...this.#mannerOf(action, way, isWatching) };
     return isConnected && random.chance(this.#textPermille) && fitsText(request)
       ? { ...request, isText: true }
@@ -185,15 +195,17 @@ export class Generator {
   }
 
   /**
-   * In some cases, reads of what the last request is expected to change. A later write could hide a wrong effect. In some runs these
-   * keys also get an expiry, so that later commands meet one.
+   * In some cases, reads of what the last request is expected to change, and searches. A later write could hide a wrong effect. In some
+   * runs these keys also get an expiry, so that later commands meet one.
    */
   inspection(): Request[] {
-    const [{ random, db }, rules] = [this.#draws, this.#rules];
+    const [draws, rules] = [this.#draws, this.#rules];
+    const { random, db } = draws;
     if (!random.chance(this.#inspectionPermille)) return [];
     const requests = [...db.draft.changes].slice(0, 2).flatMap(([name, stored]): Request[] => {
       const { database, key } = stored ??
         db.draft.base.get(name) ?? { database: db.number, key: this.keys[0] };
+      if ((stored ?? db.draft.base.get(name))?.type === 'search') return [];
       if (database === CATALOGUE) return [{ database: db.number, action: searchOf(key) }];
       if (stored === undefined || random.chance(ANY_READ_PERMILLE)) return [this.readOf(database, key)];
       const actions = dumpOf(stored).slice(0, 2);
@@ -201,9 +213,19 @@ export class Generator {
       else if (this.#isExpiring) actions.push(['PEXPIRE', key, LONG_TTL_MS]);
       return actions.map((action) => ({ database, action }));
     });
+    if (db.draft.changes.size > 0)
+      for (const action of [...this.#search(draws), ...this.#search(draws)])
+        requests.push({ database: db.number, action });
     return requests.flatMap((one) =>
       Rights.of(rules).mayUse(one.database) ? { ...one, ...(rules && { rules }) } : [],
     );
+  }
+
+  /** Reads of what a write to these keys may have changed. */
+  readsAfter(database: number, keys: readonly string[]): Request[] {
+    const reads = keys.map((key) => this.readOf(database, key));
+    const searches = this.#search(this.#begin('clients', { database }));
+    return [...reads, ...searches.map((action) => ({ database, action }))];
   }
 
   /** A few commands, and a message that announces them. */
@@ -291,6 +313,24 @@ export class Generator {
     return way === 'driver' || way === 'store'
       ? { guards: [], success: commands, failure: [] }
       : { multi: commands };
+  }
+
+  /** A read of one of the database's search indexes, if it has any. */
+  #search(draws: CommandDraws): Words[] {
+    const [{ random }, indexes] = [draws, indexesIn(draws.db)];
+    if (indexes.length === 0) return [];
+    return this.#searchRows.length > 0 && random.chance(500)
+      ? [draws.commandOn('', this.#searchRows, []).words]
+      : [random.pick(readsOfIndex(random.pick(indexes)))];
+  }
+
+  /** Writes test the upkeep of a search index only while there is one, so a database soon gets two. */
+  #firstIndex(): Action | null {
+    const draws = this.#draws;
+    const isWanted = this.#indexRows.length > 0 && !this.#rules && indexesIn(draws.db).length < 2;
+    return isWanted && draws.random.chance(FIRST_INDEX_PERMILLE)
+      ? draws.commandOn('', this.#indexRows, []).words
+      : null;
   }
 
   #action(form: Form, way: Way): Action {

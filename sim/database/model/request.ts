@@ -1,6 +1,7 @@
 /** A request of the generator, as a scenario saves it, and the commands that carry it over the wire. */
 import { createHash } from 'node:crypto';
 import type { Trait } from './command.ts';
+import { resultsAsResp2 } from './commands/search_scan.ts';
 import { groupsOf, type Reply } from './reply.ts';
 import type { Words } from './syntax.ts';
 import { parse } from './table.ts';
@@ -179,6 +180,7 @@ export function asResp2(action: Action, reply: Reply): Reply {
       ? [reply[0], each(reply[0] === 1 ? action.success : action.failure, reply[1])]
       : reply;
   if (action[0].startsWith('XREAD')) return groupsOf(reply, 2);
+  if (/^FT\.(SEARCH|AGGREGATE)$/.test(action[0])) return resultsAsResp2(reply);
   if (action[0] === 'VLINKS') return reply;
   return action.some((word) => /^(WITHSCORES|WITHVALUES|ZPOPMIN|ZPOPMAX)$/.test(word)) ? reply.flat() : reply;
 }

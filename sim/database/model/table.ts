@@ -12,6 +12,7 @@ import { LISTS } from './commands/lists.ts';
 import { MESSAGES } from './commands/messages.ts';
 import { NUMBERS } from './commands/numbers.ts';
 import { SCANS } from './commands/scans.ts';
+import { SEARCH } from './commands/search.ts';
 import { SETS } from './commands/sets.ts';
 import { SKETCHES } from './commands/sketches.ts';
 import { SORT } from './commands/sort.ts';
@@ -42,6 +43,7 @@ export const FAMILIES: readonly Family[] = [
   JSON_PATHS,
   FIELD_EXPIRY,
   GEO,
+  SEARCH,
 ];
 
 export interface Row extends Command {

@@ -76,7 +76,7 @@ const ALIASES_MAX = 64;
 const BACKLOG_KEYS = size('search-backlog-keys', 128, 1);
 const BACKLOG_BYTES = 32 * 1024;
 /** FT.CREATE and FT.ALTER do the work of so many ticks, so that a small index is ready at once. */
-const FIRST_BACKFILLS = 8;
+const FIRST_BACKFILLS = size('search-backlog-first-rounds', 8, 1);
 const DUE_KEYS_MAX = 256;
 const DELETED_AT_ONCE = 256;
 const NO_ATTRIBUTES = new Uint8Array(0);
@@ -175,7 +175,7 @@ export class SearchUpkeep implements Follower {
     new Schema(definition);
     const index = newIndex(store, bucket, name, definition);
     const backlog = definition.options.includes('SKIPINITIALSCAN') ? null : backlogOf(store, index);
-    const filled = yield* this.#backfill({ ...index, backlog }, FIRST_BACKFILLS);
+    const filled = yield* this.#backfill({ ...index, backlog }, FIRST_BACKFILLS.value);
     store.updateCatalogue({ searches: [...this.#indexes, filled] });
   }
 
@@ -193,7 +193,7 @@ export class SearchUpkeep implements Follower {
         readyFields: index.backlog === null ? old.fields.length : index.readyFields,
       }),
     };
-    this.#replace(index, yield* this.#backfill(altered, FIRST_BACKFILLS));
+    this.#replace(index, yield* this.#backfill(altered, FIRST_BACKFILLS.value));
   }
 
   *#deleteDocuments(keys: LiveKeys, index: SearchIndex): Work<void> {

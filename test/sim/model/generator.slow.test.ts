@@ -24,6 +24,8 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
   'the feed reader and the subscribers send it': /^(FEED|[PS]?SUBSCRIBE)$/,
   'the listeners of changes send it': /^(FCALL|FUNCTION LOAD)$/,
   'a talk sends it: it is about functions': /^(FCALL_RO|FUNCTION )/,
+  'the model has no cursors of aggregations': /^FT\.CURSOR /,
+  'it does not touch the records of an index': /^FT\.(DEL|EXPLAIN)$/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
   'a scene or a trial sends it':
     /^(ACL|BACKUP|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG|WAIT|GROUP|TIME|COMMAND )/,
@@ -43,7 +45,7 @@ function draw(seed: number, count: number): Request[] {
 }
 
 describe('the generator', () => {
-  const requests = Array.from({ length: 80 }, (_none, seed) => draw(seed, 400)).flat();
+  const requests = Array.from({ length: 120 }, (_none, seed) => draw(seed, 400)).flat();
   const commands = requests.flatMap(({ action }) => commandsIn(action));
 
   it('sends every command of the server that no reason excuses', () => {

@@ -4,8 +4,8 @@ import { HAS_REDIS_8, useRedis } from '../../kinds/beside_redis.ts';
 import { runs } from '../../long.ts';
 import { differenceFromRedis } from './redis_judge.ts';
 
-/** `redis-server` lacks the JSON module, and the generator's vector commands have many options of our own. */
-const NOT_JUDGED = ['json', 'json-path', 'document', 'vector'];
+/** `redis-server` lacks the modules for JSON and search, and the generator's vector commands have many options of our own. */
+const NOT_JUDGED = ['json', 'json-path', 'document', 'vector', 'search'];
 const SEEDS = runs(4);
 const COMMANDS = 300;
 

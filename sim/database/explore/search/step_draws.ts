@@ -6,6 +6,7 @@
 import type { SimRandom } from '../../../env/random.ts';
 import { DATABASES, type Family } from '../../model/command.ts';
 import { DOCUMENTS } from '../../model/commands/documents.ts';
+import { SEARCH } from '../../model/commands/search.ts';
 import { VECTORS } from '../../model/commands/vectors.ts';
 import { Database, TimedFields } from '../../model/database.ts';
 import { Generator } from '../../model/generator.ts';
@@ -65,7 +66,7 @@ export class StepDraws {
         known.length > 0 && random.chance(850)
           ? known
           : hasSetting(state.setup, 'vector-workers')
-            ? [VECTORS, DOCUMENTS]
+            ? [VECTORS, DOCUMENTS, SEARCH]
             : BY_SIZE,
       ),
     );

@@ -1,10 +1,11 @@
 /** Commands that list, count or empty whole databases. */
 import { DATABASES, type Draws, type Family, read, write } from '../command.ts';
-import { Database, type Stored } from '../database.ts';
+import { Database, type Draft, type Stored } from '../database.ts';
 import { globOf } from '../glob.ts';
 import { describe, type Expected, Matcher, matches } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
 import { typeOf } from './keys.ts';
+import { onFlushed } from './search.ts';
 
 const TYPES = ['string', 'string', 'hash', 'list', 'set', 'zset', 'stream', 'vectorset', 'unknown'];
 const WILDCARDS = ['*', '*', '?', '[0-2]', '[^1s]', '[a-m]*', '[t-h{]', '\\*'];
@@ -30,16 +31,16 @@ export const SCANS: Family = {
     read('DBSIZE', (_args, db) => db.visible().length, 'scans'),
     read('RANDOMKEY', randomKey, 'scans'),
     read('LIST BUCKETS', listBuckets, 'scans'),
-    write('FLUSHDB [ASYNC|SYNC]', (_args, db) => drop(db, db.all()), 'scans', 'rare'),
+    write('FLUSHDB [ASYNC|SYNC]', (_args, db) => drop([db]), 'scans', 'rare'),
     write(
       'DROP BUCKET bucket',
-      (args, db) => drop(db, new Database(db.draft, Number(args.one('bucket').slice(2))).all()),
+      (args, db) => drop([new Database(db.draft, Number(args.one('bucket').slice(2)))]),
       'scans',
       'rare',
     ),
     write(
       'FLUSHALL [ASYNC|SYNC]',
-      (_args, db) => drop(db, db.draft.all()),
+      (_args, { draft }) => drop(databasesOf(draft)),
       'scans',
       'flushes-all',
       'alone',
@@ -117,7 +118,15 @@ function listBuckets(_args: Arguments, db: Database): Expected {
   );
 }
 
-function drop({ draft }: Database, records: readonly Stored[]): Expected {
-  for (const { database, key } of records) new Database(draft, database).delete(key);
+function databasesOf(draft: Draft): Database[] {
+  const numbers = new Set([...DATABASES, ...draft.all().map(({ database }) => database)]);
+  return [...numbers].map((number) => new Database(draft, number));
+}
+
+function drop(databases: readonly Database[]): Expected {
+  for (const db of databases) {
+    for (const { key } of db.all()) db.delete(key);
+    onFlushed(db);
+  }
   return 'OK';
 }

@@ -17,8 +17,8 @@ export interface Workload {
 }
 
 export function commandWorkload(random: SimRandom, latest: () => Draft): Workload {
-  // Vector sets need the indexes of a node.
-  const families = FAMILIES.filter(({ name }) => name !== 'vector' && name !== 'document');
+  // Vectors need the indexes of a node.
+  const families = FAMILIES.filter(({ name }) => !['vector', 'document', 'search'].includes(name));
   const generator = new Generator({ random, latest, families, without: ['publishes'] });
   return { keys: generator.keys, batchMax: 40, draw: () => generator.request('store') };
 }

@@ -218,7 +218,7 @@ export class AuditedClient {
     this.#chased = oracle.lastWriter;
     const keys = this.#chased?.keys ?? [this.#draws.pick(generator.keys), this.#draws.pick(generator.keys)];
     const database = this.#chased?.request.database ?? DATABASES[0];
-    return keys.slice(0, CHASED_KEYS_MAX).map((key) => generator.readOf(database, key));
+    return generator.readsAfter(database, keys.slice(0, CHASED_KEYS_MAX));
   }
 
   #drawNode(random = this.#random): number {

@@ -6,6 +6,7 @@ import { UNMARKED_REVISION } from '../../../../src/base/peer_revision.ts';
 import { DEFAULT_FLOW } from '../../../../src/raft/flow.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import { DOCUMENTS } from '../../model/commands/documents.ts';
+import { SEARCH } from '../../model/commands/search.ts';
 import { VECTORS } from '../../model/commands/vectors.ts';
 import { Drivers } from '../drivers/drivers.ts';
 import { OnceWriters } from '../drivers/once_writers.ts';
@@ -66,6 +67,15 @@ const WEIGHTS: readonly Weights[] = [
     leanPermille: 500,
     subjects: ['vector', 'document', 'keys', 'scans'],
   },
+  {
+    ...USUAL,
+    name: 'search',
+    permille: 250,
+    stormMs: 2000,
+    nodes: [1, 3, 3],
+    splitPermille: 500,
+    subjects: ['search', 'keys', 'scans'],
+  },
   // No seed draws these: they keep the names of earlier profiles valid.
   { ...USUAL, name: 'commands', permille: 0, stormMs: 600, nodes: [1], splitPermille: 0 },
   { ...USUAL, name: 'stale-reads', permille: 0, stormMs: 600, splitPermille: 0 },
@@ -77,14 +87,22 @@ const TIMING = { heartbeatMs: 45, electionTimeoutMs: 180 };
 const DRIVER_COUNT = 2;
 const HASTY_PERMILLE = 250;
 const HASTY_ANSWER_MS = 60;
-/** With these sizes tiny, a short run builds deep trees, and cuts bitmaps into chunks. */
-const TINY_COLLECTIONS = ['tree-node-bytes', 'plain-bitmap-bytes', 'bitmap-chunk-bytes'];
+/** With these sizes tiny, a short run builds deep trees, cuts bitmaps into chunks, and gives a new search index a backlog. */
+const TINY_COLLECTIONS = [
+  'tree-node-bytes',
+  'plain-bitmap-bytes',
+  'bitmap-chunk-bytes',
+  'search-backlog-keys',
+  'search-backlog-first-rounds',
+  'search-block-bytes',
+];
+const WITH_VECTORS = [VECTORS.name, DOCUMENTS.name, SEARCH.name];
 const BACKUPS_PERMILLE = 150;
 const REPAIRS_PERMILLE = 300;
 const REPEATED_SCRIPTS_PERMILLE = 400;
 const UPGRADE_PERMILLE = 100;
 /** Drivers need revision 9, and collections 11. */
-const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14, 15, 16, 16, 18, 17];
+const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14, 15, 16, 16, 18, 17, 19];
 
 export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
   name: weights.name,
@@ -209,9 +227,7 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
   const backups = options.hasBackups ? [new Backups(audit)] : [];
   // The searched clients scan and drop the bucket that these use.
   const writers = options.drivers > 0 && world.options.clients === 0 ? [new OnceWriters(world)] : [];
-  const hasVectors = audit.generator.families.some(
-    (name) => name === VECTORS.name || name === DOCUMENTS.name,
-  );
+  const hasVectors = audit.generator.families.some((name) => WITH_VECTORS.includes(name));
   const indexes = hasVectors ? [new VectorIndexes(world)] : [];
   return allOf(world, [
     ...upgrade,

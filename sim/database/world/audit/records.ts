@@ -44,7 +44,13 @@ export function checkRecords(world: WorldState): void {
 export function problemOfRecords(store: Store): string | null {
   const unused = new Set(keysIn(store, rangeOf(Owner.Members)).map(String));
   let owners = 0;
-  let vectorSets = loadCatalogue(store).indexes.length;
+  const { indexes, searches = [] } = loadCatalogue(store);
+  let vectorSets = indexes.length + searches.flatMap(({ graphs }) => graphs.filter((id) => id !== 0)).length;
+  const claimAll = (id: number): string[] => {
+    const prefix = `${blankMemberKey(id, 0)},`;
+    return [...unused].filter((name) => `${name},`.startsWith(prefix) && unused.delete(name));
+  };
+  for (const { id } of searches) claimAll(id);
   for (const key of keysIn(store, userRange)) {
     const found = decodeStored(new Uint8Array(store.get(key) ?? []));
     const name = fromUtf8(keyInStoreKey(key));
@@ -56,8 +62,7 @@ export function problemOfRecords(store: Store): string | null {
     if (problem !== null) return `${name} ${problem}`;
   }
   for (const { id, size, removals } of vectorCollectionsOf(store)) {
-    const prefix = `${blankMemberKey(id, 0)},`;
-    const own = [...unused].filter((name) => `${name},`.startsWith(prefix) && unused.delete(name));
+    const own = claimAll(id);
     // A live element has a name record and an addition record. A removed one has an addition record and a removal record.
     if (own.length !== 2 * (size + removals))
       return `vector collection ${id} has ${own.length} records for ${size} elements and ${removals} removals`;

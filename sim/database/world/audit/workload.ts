@@ -41,6 +41,7 @@ export const MODELLED_FROM: Readonly<Record<string, number>> = {
   'json-path': 17,
   'timed-hash': 16,
   geo: 16,
+  search: 20,
 };
 const ATTEMPTS_MAX = 20;
 const PATIENCE_MS = 20_000;

@@ -10,10 +10,11 @@ import {
   type Records,
   type Stored,
   TIMELESS,
+  visibleAt,
 } from '../../model/database.ts';
 import { ANY_ERROR, DENIED, execute, isAllowed } from '../../model/execute.ts';
 import { type Expected, matches, type Refusal, type Reply } from '../../model/reply.ts';
-import { isWords } from '../../model/request.ts';
+import { commandsIn, isWords } from '../../model/request.ts';
 import { Rights } from '../../model/rights.ts';
 import type { Call, Placement } from './call.ts';
 import { liveIn, shardAt, slotOfKey, type Timeline, timeIn } from './timeline.ts';
@@ -65,9 +66,12 @@ export function explain(
   }
   if (isPerShard) {
     const views = [...floors].map(([first, from]) => viewsOf(call, timeline, first, from));
-    views.push(viewsOf(call, timeline, CATALOGUE, earliest.position));
+    const definitions = viewsOf(call, timeline, CATALOGUE, earliest.position);
+    views.push(definitions);
     if (views.reduce((product, { length }) => product * length, 1) > COMBINATIONS_MAX) return 'unchecked';
     for (const records of combine(views)) if (fits(records, TIMELESS)) return earliest;
+    // Each shard also looks up a search index at its own moment, so they may have searched different ones.
+    if (definitions.length > 1 && commandsIn(call.request.action)[0][0].startsWith('FT.')) return 'unchecked';
   }
   return { answers };
 }
@@ -94,6 +98,7 @@ function* placementsOf(call: Call, timeline: Timeline, floor: number): Iterable<
 /** The distinct contents that one shard, or the `CATALOGUE`, has had for the call, from that position on. */
 function viewsOf({ keys }: Call, timeline: Timeline, first: number, from: number): Stored[][] {
   const views: Stored[][] = [];
+  let last: Stored[] | undefined;
   for (let position = from; position <= timeline.position; position++) {
     const state = timeline.at(position);
     const view = [...state.records].flatMap(([name, { database, key }]) => {
@@ -101,10 +106,17 @@ function viewsOf({ keys }: Call, timeline: Timeline, first: number, from: number
       const isRead = (keys?.includes(key) ?? true) && home === first;
       return (isRead && liveIn(state, name)) || [];
     });
-    const last = views.at(-1);
-    if (last?.length !== view.length || view.some((stored, at) => stored !== last[at])) views.push(view);
+    const visible = view.map((stored) => visibleAt(stored, timeIn(state, stored.key)));
+    const isSame = (stored: Stored, at: number): boolean =>
+      stored === last?.[at] && fieldsIn(visible[at]) === fieldsIn(views[views.length - 1][at]);
+    if (last?.length !== view.length || !view.every(isSame)) views.push(visible);
+    last = view;
   }
   return views;
+}
+
+function fieldsIn({ type, content }: Stored): number {
+  return type === 'hash' ? content.size : 0;
 }
 
 function* combine(

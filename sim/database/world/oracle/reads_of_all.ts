@@ -2,6 +2,7 @@
 
 import { DATABASES } from '../../model/command.ts';
 import { searchOf } from '../../model/commands/documents.ts';
+import { readsOfIndex } from '../../model/commands/search.ts';
 import { CATALOGUE } from '../../model/database.ts';
 import type { Request } from '../../model/request.ts';
 import { dumpOf } from '../../model/table.ts';
@@ -22,6 +23,10 @@ export function readsOfAll(oracle: Oracle): Request[] {
   const lists = DATABASES.map((database) => ({ database, action: ['KEYS', '*'] }));
   const searches = [...oracle.timeline.latest.records.values()]
     .filter(({ database }) => database === CATALOGUE)
-    .map(({ key }) => ({ database: DATABASES[0], action: searchOf(key) }));
+    .flatMap(({ key, type, content }) =>
+      type === 'search'
+        ? readsOfIndex(content).map((action) => ({ database: content.database, action }))
+        : { database: DATABASES[0], action: searchOf(key) },
+    );
   return [...lists, ...reads, ...searches, { ...lists[0], level: STALE_MS }];
 }

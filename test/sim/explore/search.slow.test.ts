@@ -1,0 +1,50 @@
+/** Orders of events around a search index that drawn scenarios seldom have. The oracle judges each answer. */
+import { expect, it } from 'vitest';
+import { playShortScenario } from '../../../sim/database/explore/run/short_run.ts';
+import type { Setup, Step } from '../../../sim/database/explore/short_scenario.ts';
+import { say, scenarioOf, send } from './steps.ts';
+
+const CREATE = 'FT.CREATE hashes ON HASH STOPWORDS 0 SCHEMA m0 AS T TAG m1 AS N NUMERIC';
+const SEARCH = 'FT.SEARCH hashes @T:{red} NOCONTENT DIALECT 2';
+const SPLIT = { splits: [8000] };
+
+function hashes(length: number): Step {
+  return send('w@1', ...Array.from({ length }, (_none, at) => `HSET search${at} m0 red m1 ${at} m2 ant`));
+}
+
+/** Each run ends with reads of all indexes. Without a fault, a refusal fails it too. */
+function expectToHold(setup: Setup, ...steps: Step[]): void {
+  expect(playShortScenario(scenarioOf(setup, ...steps)).result.failure).toBeNull();
+}
+
+it.each([
+  ['a@2', {}],
+  ['a@proxy', SPLIT],
+])('a search of %s waits until a new index has read the older keys, with %j', (client, setup) => {
+  const alter = 'FT.ALTER hashes SCHEMA ADD m2 AS W TEXT NOSTEM';
+  const steps = [CREATE, SEARCH, alter, SEARCH.replace('@T:{red}', '@W:ant')].map((one) => send(client, one));
+  expectToHold({ nodes: 3, tiny: ['search'], ...setup }, hashes(40), ...steps);
+});
+
+it.each([{}, SPLIT])('FT.DROPINDEX DD sends events and invalidates caches, with %j', (setup) => {
+  expectToHold(
+    { nodes: 1, events: 'KEA', ...setup },
+    say('e@1', 'PSUBSCRIBE __key*'),
+    hashes(6),
+    send('w@1', CREATE),
+    say('c@1', 'HELLO 3'),
+    say('c@1', 'CLIENT TRACKING ON'),
+    send('c@1', 'HGETALL search0', 'HGETALL search1', 'HGETALL search2'),
+    send('w@1', 'FT.DROPINDEX hashes DD'),
+  );
+});
+
+it.each([{}, SPLIT])('FLUSHDB in a transaction empties an index and keeps it, with %j', (setup) => {
+  const flush: Step = { client: 'w@1', send: [{ database: 1, action: { multi: [['FLUSHDB']] } }] };
+  expectToHold({ nodes: 1, ...setup }, hashes(6), send('w@1', CREATE), flush, send('w@1', SEARCH), hashes(2));
+});
+
+it('groups by the whole first tag of a JSON array, even if that is too long for its row', () => {
+  const create = 'FT.CREATE values ON JSON STOPWORDS 0 SCHEMA $.a AS T TAG $.n AS N NUMERIC';
+  expectToHold({ nodes: 1 }, send('a@1', create, `SET search0 {"a":[null,"${'x'.repeat(300)}","red"]}`));
+});
