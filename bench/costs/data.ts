@@ -21,6 +21,7 @@ const digestOf = (source: string): string => createHash('sha1').update(source).d
 
 const TEXTS: Readonly<Record<string, string>> = {
   value: VALUE,
+  parameter: '$point',
   limiter: LIMITER,
   limiterDigest: digestOf(LIMITER),
   reader: READER,
@@ -126,20 +127,14 @@ function* documentsOf(size: number): Iterable<Words> {
 }
 
 function* productsOf(size: number): Iterable<Words> {
-  yield 'FT.CREATE products PREFIX 1 product: SCHEMA name TEXT code TAG colour TAG price NUMERIC'.split(' ');
+  const vector = 'at VECTOR HNSW 6 TYPE INT8 DIM 4 DISTANCE_METRIC L2';
+  yield `FT.CREATE products PREFIX 1 product: SCHEMA name TEXT code TAG colour TAG price NUMERIC ${vector}`.split(
+    ' ',
+  );
   for (let at = 0; at < size; at++)
-    yield [
-      'HSET',
-      `product:${at}`,
-      'name',
-      `word${at}`,
-      'code',
-      `${at}`,
-      'colour',
-      `${at % 8}`,
-      'price',
-      '1',
-    ];
+    yield `HSET product:${at} name word${at} code ${at} colour ${at % 8} at ${`${at}000`.slice(0, 4)}`.split(
+      ' ',
+    );
 }
 
 function* scripts(): Iterable<Words> {

@@ -295,6 +295,7 @@ const SEARCH = `
   FT.AGGREGATE products @code:{$index} GROUPBY 1 @colour REDUCE COUNT 0
   FT.CURSOR DEL products 1
   FT.TAGVALS products colour
+  FT.HYBRID products SEARCH word$index VSIM @at $parameter PARAMS 2 point abcd
   FT.INFO products
   FT.EXPLAIN products word$index
   FT.DEL products $own; SET $own $value

@@ -68,7 +68,6 @@ const ADVICE: readonly (readonly [commands: readonly string[], advice: string])[
   [['FT.DROP'], 'use FT.DROPINDEX'],
   [['FT.CONFIG'], 'search has no settings; give DIALECT and TIMEOUT with each query'],
   [['FT.PROFILE', 'FT.EXPLAINCLI'], 'use FT.EXPLAIN, and see SLOWLOG'],
-  [['FT.HYBRID'], 'hybrid ranking is left out; put the text query before =>[KNN ...] in FT.SEARCH'],
 ];
 
 /** By command, in capital letters: `BGSAVE`, `CONFIG REWRITE`. */

@@ -20,7 +20,7 @@ import { parseDefinition, parseFields } from './definition_parser.ts';
 import { infoOf } from './inspect.ts';
 import { PAGE_ROWS } from './pipeline.ts';
 import { combineParts, parseRead, READ_COMMANDS, scanShard } from './reads.ts';
-import { infoReply, linesReply, namesReply, pageReply, searchReply } from './replies.ts';
+import { hybridReply, infoReply, linesReply, namesReply, pageReply, searchReply } from './replies.ts';
 import { Schema } from './schema.ts';
 import { ACTIONS, defineIndex } from './upkeep.ts';
 import { listIn, type Value, valueOfResult } from './values.ts';
@@ -123,6 +123,14 @@ export const SEARCH_COMMANDS = [
         [2, ANY],
         'aggregate',
       ),
+      'FT.HYBRID': reads(
+        [
+          'index SEARCH query VSIM @field $vector [KNN ...|RANGE ...] [FILTER query] [COMBINE RRF|LINEAR ...] [step...] PARAMS count name value...',
+          'Ranks documents by words and by a vector at once',
+        ],
+        [6, ANY],
+        'hybrid',
+      ),
       'FT.CURSOR': {
         group: 'search',
         help: ['READ|DEL index cursor [COUNT n]', 'The next rows of an aggregation'],
@@ -186,6 +194,7 @@ function reads(help: Help, args: readonly [number, number], command: Read['comma
             formOf((described) => infoReply(infoOf(described))),
           );
         if (parsed.is === 'explain') return ask(read);
+        if (parsed.is === 'hybrid') return ask(read, formOf(hybridReply));
         if (parsed.is !== 'aggregate') return ask(read, formOf(namesReply));
         const { pageRows } = parsed.options;
         const form =

@@ -3,7 +3,7 @@
 import { type ByteText, byteTextOf } from '../../codec/byte_text.ts';
 import { parseLanguage } from './definition_parser.ts';
 import type { Clause, Nearness, Query } from './query.ts';
-import { allOf, circleOf, parseQuery } from './query_parser.ts';
+import { allOf, circleOf, type Parameters, parseQuery } from './query_parser.ts';
 import { SCORERS, type ScorerName } from './scorer.ts';
 import type { Language } from './stemmers.ts';
 import { parseNumber } from './values.ts';
@@ -13,6 +13,7 @@ import { leftOut, refuse, type Words } from './words.ts';
 export interface Selection extends Nearness {
   readonly index: string;
   readonly query: Query;
+  readonly parameters: Parameters;
   readonly dialect: number;
   readonly isVerbatim: boolean;
   readonly language: Language | null;
@@ -59,6 +60,7 @@ export class SelectionParser {
     this.#words = words;
     this.#selection = {
       index: words.text('the index'),
+      parameters: this.#parameters,
       dialect: 1,
       isVerbatim: false,
       language: null,
@@ -104,10 +106,8 @@ export class SelectionParser {
         return { inFields: words.counted(keyword).all((each) => each.text(keyword)) };
       case 'INKEYS':
         return { inKeys: words.counted(keyword).all((each) => each.bytes(keyword)) };
-      case 'SCORER': {
-        const name = words.text(keyword).toUpperCase();
-        return { scorer: SCORERS.find((one) => one === name) ?? leftOut(`the scorer ${name.slice(0, 64)}`) };
-      }
+      case 'SCORER':
+        return { scorer: parseScorer(words) };
       case 'TIMEOUT':
         return { timeoutMs: Math.min(words.integer(keyword, 0) || TIMEOUT_MS_MAX, TIMEOUT_MS_MAX) };
       case 'PARAMS':
@@ -158,6 +158,11 @@ export function parseSearch(words: Words): SearchOptions {
     columns,
     flags,
   };
+}
+
+export function parseScorer(words: Words): ScorerName {
+  const name = words.text('SCORER').toUpperCase();
+  return SCORERS.find((one) => one === name) ?? leftOut(`the scorer ${name.slice(0, 64)}`);
 }
 
 export function parseLimit(words: Words): [offset: number, count: number] {

@@ -16,6 +16,7 @@ import type { Work } from '../../kv/work.ts';
 import { type Aggregation, aggregateShard, finishAggregate } from './aggregate.ts';
 import { findIndex, searchIndexes, UNKNOWN_INDEX } from './definition.ts';
 import { explain } from './explain.ts';
+import { fuseSides, type Hybrid, hybridShard, parseHybrid } from './hybrid.ts';
 import { IndexView } from './index_view.ts';
 import { describeShard, joinDescriptions, joinNames, tagsOfShard } from './inspect.ts';
 import { decodeStatistics, encodeStatistics, Matches, needsStatistics } from './matches.ts';
@@ -25,7 +26,16 @@ import { pageOf, searchShard } from './search.ts';
 import { bytesIn, isList, listIn, resultOfValue, type Value, valueOfResult } from './values.ts';
 import { refuse, Words } from './words.ts';
 
-export const READ_COMMANDS = ['search', 'aggregate', 'cursor', 'info', 'tags', 'list', 'explain'] as const;
+export const READ_COMMANDS = [
+  'search',
+  'aggregate',
+  'cursor',
+  'info',
+  'tags',
+  'list',
+  'explain',
+  'hybrid',
+] as const;
 
 declare module '../../kv/requests/request.ts' {
   interface CollectionScans {
@@ -47,6 +57,7 @@ type Read = RequestOf<'search'>;
 
 export type Parsed =
   | { readonly is: 'search'; readonly options: SearchOptions }
+  | { readonly is: 'hybrid'; readonly options: Hybrid }
   | { readonly is: 'explain'; readonly options: SearchOptions }
   | { readonly is: 'aggregate'; readonly options: Aggregation; readonly words: readonly Uint8Array[] }
   | { readonly is: 'info' | 'tags'; readonly index: string; readonly field: string }
@@ -67,6 +78,7 @@ export function parseRead(read: Pick<Read, 'command' | 'words' | 'from'>): Parse
 function parseWords({ command, words: given, from }: Pick<Read, 'command' | 'words' | 'from'>): Parsed {
   const words = new Words(given);
   if (command === 'list') return { is: command };
+  if (command === 'hybrid') return { is: command, options: parseHybrid(words) };
   if (command === 'search' || command === 'explain') return { is: command, options: parseSearch(words) };
   if (command === 'aggregate')
     return { is: command, options: { ...parsePipeline(words), after: null }, words: given };
@@ -111,7 +123,8 @@ export function* scanShard(
     const view = new IndexView(reading, index, read.visible);
     const timeoutMs = 'options' in parsed ? parsed.options.selection.timeoutMs : TIMEOUT_MS_MAX;
     try {
-      part = yield* withinTime(reading, timeoutMs, partOf(view, parsed, read));
+      const [found, workMs] = yield* withinTime(reading, timeoutMs, partOf(view, parsed, read));
+      part = parsed.is === 'hybrid' ? [...listIn(found), workMs] : found;
     } finally {
       view.close();
     }
@@ -136,6 +149,7 @@ function* partOf(
   if (view.reading.keys.state.shard !== null && lacksStatistics(selection, statistics))
     return encodeStatistics(yield* matches.statistics());
   yield* matches.start(statistics === undefined ? null : decodeStatistics([decode(statistics) as Value]));
+  if (parsed.is === 'hybrid') return yield* hybridShard(view, matches, parsed.options);
   return yield* parsed.is === 'search'
     ? searchShard(view, matches, parsed.options)
     : aggregateShard(view, matches, parsed.options);
@@ -146,13 +160,13 @@ function lacksStatistics(selection: Selection, statistics: Uint8Array | undefine
 }
 
 /** The core has no clock, so the time is that which the steps estimate for themselves. */
-function* withinTime<T>(reading: Reading, timeoutMs: number, steps: Steps<T>): Steps<T> {
+function* withinTime<T>(reading: Reading, timeoutMs: number, steps: Steps<T>): Steps<[T, workMs: number]> {
   try {
-    for (let leftNs = 1e6 * timeoutMs; leftNs > 0; yield) {
+    for (let workMs = 0; workMs < timeoutMs; yield) {
       const { allowance } = reading;
       const next = steps.next();
-      if (next.done === true) return next.value;
-      leftNs -= allowance - reading.allowance;
+      workMs += (allowance - reading.allowance) / 1e6;
+      if (next.done === true) return [next.value, workMs];
     }
     throw new Refused(`Timeout limit was reached: the query takes more than ${timeoutMs} ms`);
   } finally {
@@ -168,7 +182,7 @@ export function* combineParts(read: Read, results: readonly Result[]): Work<Comb
   }
   try {
     const parsed = parseRead(read);
-    const isQuery = parsed.is === 'search' || parsed.is === 'aggregate';
+    const isQuery = 'options' in parsed && parsed.is !== 'explain';
     if (isQuery && lacksStatistics(parsed.options.selection, read.statistics))
       return { again: { ...read, statistics: encode(encodeStatistics(decodeStatistics(parts))) } };
     return resultOfValue(yield* joinParts(parsed, parts));
@@ -180,6 +194,7 @@ export function* combineParts(read: Read, results: readonly Result[]): Work<Comb
 function* joinParts(parsed: Parsed, parts: readonly Value[]): Work<Value> {
   if (parsed.is === 'search') return yield* pageOf(parts, parsed.options);
   if (parsed.is === 'explain') return parts[0];
+  if (parsed.is === 'hybrid') return yield* fuseSides(parts, parsed.options);
   if (parsed.is === 'info') return joinDescriptions(parts);
   if (parsed.is !== 'aggregate') return yield* joinNames(parts);
   const [lines, last] = yield* finishAggregate(parts, parsed.options);

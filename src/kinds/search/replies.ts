@@ -96,6 +96,16 @@ export function linesReply(lines: readonly Value[]): Reply {
   );
 }
 
+export function hybridReply(answer: Value): Reply {
+  const [total, lines, workMs] = listIn(answer);
+  return map({
+    total_results: replyOf(numberIn(total)),
+    results: array(listIn(lines).map(pairsReply)),
+    warnings: array([]),
+    execution_time: double(numberIn(workMs)),
+  });
+}
+
 /** @param cursor 0 after the last page. */
 export function pageReply(lines: readonly Value[], cursor: bigint): Reply {
   const pair = (protocol: 2 | 3) => (): Reply => {

@@ -1,7 +1,7 @@
 /** The `FT.*` commands on a simulated node. No Redis here has the module, so the answers are those of its manual. */
 import { readFileSync } from 'node:fs';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { blobOf, objectOf, searcher } from './searcher.ts';
+import { blobOf, hybridOf, objectOf, searcher } from './searcher.ts';
 
 const { rig, client, search, keys, aggregate, info } = searcher();
 const SCHEMA = 'name TEXT WEIGHT 2 note TEXT tags TAG INDEXMISSING price NUMERIC SORTABLE place GEO';
@@ -245,6 +245,19 @@ describe('an index of JSON', () => {
     expect(nearest('(@ok:{true})=>[KNN 1 @at $v]', 'NOCONTENT')).toEqual([1, 'far']);
   });
 
+  it('fuses the ranks, or the scores, of a query and of a vector', () => {
+    create('HNSW', 'L2');
+    const fused = (rest: string) => hybridOf(client, `SEARCH @ok:{true} VSIM @at $v ${rest}`, blobOf(2, 0));
+    expect(fused('COMBINE RRF 2 CONSTANT 1')).toEqual([
+      { __key: 'far', __score: '0.833333333333' },
+      { __key: 'near', __score: '0.5' },
+    ]);
+    expect(fused('RANGE 2 RADIUS 2 YIELD_SCORE_AS own COMBINE LINEAR 2 BETA 4 LOAD 2 @n @__score')).toEqual([
+      { n: '1', own: '0.5', __score: '2' },
+      { __score: '0' },
+    ]);
+  });
+
   it('finds the vectors within a distance', () => {
     create('HNSW', 'L2');
     expect(nearest('@at:[VECTOR_RANGE 2 $v]', 'NOCONTENT')).toEqual([1, 'near']);
@@ -325,9 +338,14 @@ it('scores, pages and groups do not depend on how the keys are split', () => {
     ),
     cluster.client.ask('FT.TAGVALS i g'),
     cluster.info().num_docs,
+    hybridOf(
+      cluster.client,
+      'SEARCH blue VSIM @v $v KNN 2 K 5 COMBINE LINEAR 2 WINDOW 4 LOAD 2 @g @__score',
+      blobOf(20.5, 1),
+    ),
   ];
   const whole = answers();
-  expect(whole.map((answer) => answer.length ?? answer)).toEqual([19, 9, 7, 3, 3, 60]);
+  expect(whole.map((answer) => answer.length ?? answer)).toEqual([19, 9, 7, 3, 3, 60, 8]);
   cluster.rig.operate('SHARD SPLIT INTO 3');
   expect(answers()).toEqual(whole);
 });

@@ -1,4 +1,4 @@
-import { ShardRig } from '../../shards/rig.ts';
+import { type ShardClient, ShardRig } from '../../shards/rig.ts';
 
 /** A client of a simulated cluster, with short ways to search the index `i`. */
 export function searcher(nodes = 1) {
@@ -20,6 +20,13 @@ export function searcher(nodes = 1) {
     return typeof reply === 'string' ? reply : reply.slice(1).map(objectOf);
   };
   return { rig, client, search, keys, aggregate, info: () => objectOf(client.ask('FT.INFO i')) };
+}
+
+/** The rows of FT.HYBRID, with the vector as `$v`. */
+export function hybridOf(client: ShardClient, words: string, vector: Uint8Array) {
+  return objectOf(client.ask([...`FT.HYBRID i ${words} PARAMS 2 v`.split(' '), vector])).results.map(
+    objectOf,
+  );
 }
 
 function wordsOfExpression(step: string): string[] {
