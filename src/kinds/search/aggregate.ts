@@ -17,7 +17,7 @@ import { KEY_COLUMN, Loader } from './loader.ts';
 import type { Matches } from './matches.ts';
 import { type Pipeline, SCORE_COLUMN, type Stage } from './pipeline.ts';
 import { distanceNames } from './query.ts';
-import { compareRanks, listIn, numberIn, type Value } from './values.ts';
+import { compareRanks, listIn, numberIn, sizeOfValue, type Value } from './values.ts';
 import { refuse } from './words.ts';
 
 export interface Aggregation extends Pipeline {
@@ -141,8 +141,10 @@ class LineSource {
   /** Returns false if a filter drops the line. */
   *pass(id: number, line: Line, stages: readonly Stage[]): Steps<boolean> {
     const { columns } = line;
+    const held = new HeldBytes();
     if (this.#view.reading.spend(LINE_WORK)) yield;
     for (const stage of stages) {
+      let isKept = true;
       if (stage.is === 'load-all')
         for (const [name, value] of yield* this.#loader.whole(id)) columns.set(name, value);
       else if (stage.is === 'load') {
@@ -153,18 +155,26 @@ class LineSource {
           value !== undefined &&
           (stage.how === 'typed' || typeof value === 'number' || !columns.has(stage.name))
         )
-          columns.set(stage.name, value);
-      } else if (!compute(stage, line)) return false;
+          setColumn(line, stage.name, value, held);
+      } else isKept = compute(stage, line, held);
       if (this.#view.reading.spend(workOf(stage))) yield;
+      if (!isKept) return false;
     }
     return true;
   }
 }
 
 /** Runs APPLY or FILTER, and ignores other stages. Returns false if the line is dropped. */
-function compute(stage: Stage, { columns }: Line): boolean {
-  if (stage.is === 'apply') columns.set(stage.name, stage.expression.evaluate(columns));
-  return stage.is !== 'filter' || isTrue(stage.expression.evaluate(columns));
+function compute(stage: Stage, line: Line, held: HeldBytes): boolean {
+  if (stage.is === 'apply') setColumn(line, stage.name, stage.expression.evaluate(line.columns), held);
+  return stage.is !== 'filter' || isTrue(stage.expression.evaluate(line.columns));
+}
+
+/** @throws Refused */
+function setColumn({ columns }: Line, name: string, value: Value, held: HeldBytes): void {
+  const old = columns.get(name);
+  held.add(sizeOfValue(value) + (old === undefined ? name.length : -sizeOfValue(old)));
+  columns.set(name, value);
 }
 
 function workOf(stage: Stage): number {
@@ -178,11 +188,13 @@ function sortedRank({ columns, rank }: Line, keys: Arrange['keys']): readonly Va
 /** Joins what `aggregateShard` has answered in each shard. Returns the lines' pairs, and the last line's rank if more follow. */
 export function* finishAggregate(
   parts: readonly Value[],
-  { stages, pageRows, after }: Aggregation,
+  { selection, stages, pageRows, after }: Aggregation,
 ): Work<[lines: Value[], last: readonly Value[] | null]> {
   const cut = cutOf(stages);
   let lines: Line[] = [];
   let isDescending: boolean[] = [];
+  const added = new HeldBytes();
+  let leftNs = 1e6 * selection.timeoutMs;
   if (stages.at(cut)?.is !== 'group')
     for (const part of parts) lines = lines.concat(yield* each(listIn(part), decodeLine));
   for (const [at, stage] of stages.entries()) {
@@ -199,7 +211,10 @@ export function* finishAggregate(
     } else {
       const kept: Line[] = [];
       for (const line of lines) {
-        if (compute(stage, line)) kept.push(line);
+        if (compute(stage, line, added)) kept.push(line);
+        leftNs -= workOf(stage);
+        if (leftNs < 0)
+          refuse(`Timeout limit was reached: the query takes more than ${selection.timeoutMs} ms`);
         yield workOf(stage) / 1000;
       }
       lines = kept;

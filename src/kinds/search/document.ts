@@ -50,6 +50,8 @@ export function* openDocument(
   on: Definition['on'],
   paths: readonly Path[],
 ): Work<Document | null> {
+  // The limit on met bytes applies to each document. Otherwise large values read earlier would make this one fail.
+  keys.touchedBytes = 0;
   if (on === 'HASH') {
     const isHash = found.tag === LAYOUTS.hash.tag || found.tag === LAYOUTS.timedHash.tag;
     return isHash ? new HashFields(new Hash(keys, key, found)) : null;

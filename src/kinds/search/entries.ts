@@ -12,6 +12,7 @@ import { utf8 } from '../../codec/bytes.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
 import { LATITUDE_MAX, LONGITUDE_MAX, scoreOf } from '../geo/geohash.ts';
+import { Effort, openJson } from '../json/json_tree.ts';
 import { type Document, type Found, shown } from './document.ts';
 import { isTrue } from './expression.ts';
 import { List, numberText, Part, varintText } from './records.ts';
@@ -34,10 +35,14 @@ export interface Entries {
 
 /** These decide what an entry writes, so they must never change. */
 const ENTRIES_MAX = 262_144;
+const ITEMS_MAX = 1024 * 1024;
+const READ_BYTES_MAX = 32 * 1024 * 1024;
 const STEM_WEIGHT = 0.2;
 /** Between the texts of a JSON array, so that no phrase spans two. */
 const POSITIONS_BETWEEN_VALUES = 100;
 const ITEMS_PER_PAUSE = 256;
+/** `JSON.parse` cannot pause, and may take sixty times the memory of its text. */
+const PARSED_CHARACTERS_MAX = 256 * 1024;
 
 interface Occurrences {
   frequency: number;
@@ -49,8 +54,15 @@ interface Occurrences {
 export function* entriesOf(schema: Schema, key: Uint8Array, document: Document): Work<Entries | null> {
   const { definition, filter } = schema;
   const others = new Map<string | undefined, Value>();
+  let bytes = 0;
+  // A hash has no limit of its own, and many fields may name one value.
+  const counted = (found: Found[]): Found[] => {
+    for (const { length } of found) bytes += length;
+    if (bytes > READ_BYTES_MAX) refuse(`the document has more than ${READ_BYTES_MAX} bytes to index`);
+    return found;
+  };
   for (const [name, path] of schema.otherPaths) {
-    const value = name === '__key' ? key : shown((yield* document.read(path))[0]);
+    const value = name === '__key' ? key : shown(counted(yield* document.read(path))[0]);
     others.set(name, value !== null && schema.field(name)?.type === 'NUMERIC' ? numberIn(value) : value);
   }
   if (filter !== null && !isTrue(filter.evaluate(others))) return null;
@@ -58,7 +70,7 @@ export function* entriesOf(schema: Schema, key: Uint8Array, document: Document):
   const builder = new EntryBuilder(schema, isLanguage(language) ? language : definition.language);
   for (const field of schema.fields) {
     try {
-      yield* builder.add(field, yield* document.read(field.parsedPath));
+      yield* builder.add(field, counted(yield* document.read(field.parsedPath)));
     } catch (error) {
       if (error instanceof Refused && error.result.type === 'error')
         refuse(`field \`${field.name.slice(0, 64)}\`: ${error.result.message}`);
@@ -93,12 +105,12 @@ class EntryBuilder {
       if (other !== undefined) refuse('several vectors in one field are not supported');
       if (vector instanceof Uint8Array) this.#vectors.set(field.ordinal, vectorOfBlob(vector, field.vector));
       else if (vector !== undefined)
-        this.#vectors.set(field.ordinal, vectorOfNumbers([JSON.parse(vector)].flat(), field.vector));
+        this.#vectors.set(field.ordinal, vectorOfNumbers(yield* itemsIn(vector), field.vector));
       return;
     }
     let isFirst = true;
     for (const one of found) {
-      const items: unknown[] = typeof one === 'string' ? [JSON.parse(one)].flat() : [one];
+      const items: unknown[] = typeof one === 'string' ? yield* itemsIn(one) : [one];
       for (const item of items) {
         if (this.#isPauseDue()) yield ITEMS_PER_PAUSE;
         if (item === null) continue;
@@ -116,7 +128,7 @@ class EntryBuilder {
     for (const [head, { frequency, text }] of this.#words) {
       frequencyMax = Math.max(frequencyMax, frequency);
       this.#set(head, varintText(length) + varintText(frequency) + text);
-      if (this.#isPauseDue()) yield ITEMS_PER_PAUSE;
+      if (this.#named.size % ITEMS_PER_PAUSE === 0) yield ITEMS_PER_PAUSE;
     }
     this.#set(Part.Row, encodeRow(key, { length, frequencyMax, score }, this.#cells));
     return { length, named: this.#named, vectors: this.#vectors };
@@ -185,14 +197,28 @@ class EntryBuilder {
       refuse(`the document has more than ${ENTRIES_MAX} different words, tags and numbers`);
   }
 
+  /** Counts a value, a word or a tag. Each takes memory until the document is written. */
   #isPauseDue(): boolean {
-    return ++this.#items % ITEMS_PER_PAUSE === 0;
+    if (++this.#items > ITEMS_MAX) refuse(`the document has more than ${ITEMS_MAX} values, words and tags`);
+    return this.#items % ITEMS_PER_PAUSE === 0;
   }
 }
 
 /** Empty if a value is one tag. */
 export function separatorOf({ definition }: Schema, { separator }: Field): ByteText {
   return separator ?? (definition.on === 'HASH' ? ',' : '');
+}
+
+/** The elements of a JSON array, or else the value itself. No field takes an object or an inner array, so in a long text one stands for all. */
+function* itemsIn(text: string): Work<unknown[]> {
+  if (text.length <= PARSED_CHARACTERS_MAX) return [JSON.parse(text)].flat();
+  const texts = text[0] === '[' ? ((yield* openJson(text, 1, new Effort())) as string[]) : [text];
+  const items: unknown[] = [];
+  for (const one of texts) {
+    if (one[0] === '{' || one[0] === '[') return [one[0] === '{' ? {} : []];
+    if (items.push(JSON.parse(one)) % ITEMS_PER_PAUSE === 0) yield ITEMS_PER_PAUSE;
+  }
+  return items;
 }
 
 function stringOf({ type }: Field, item: unknown): ByteText {

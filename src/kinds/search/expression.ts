@@ -6,7 +6,7 @@
 import { compareBytes, utf8 } from '../../codec/bytes.ts';
 import { power } from '../json/power.ts';
 import { FUNCTIONS, UNPINNED } from './functions.ts';
-import { bytesIn, compareValues, isList, numberIn, type Value } from './values.ts';
+import { bytesIn, compareValues, isList, numberIn, sizeOfValue, type Value } from './values.ts';
 import { leftOut, refuse } from './words.ts';
 
 type Columns = ReadonlyMap<string | undefined, Value>;
@@ -15,7 +15,7 @@ type Evaluate = (columns: Columns) => Value;
 export interface Expression {
   /** The fields that it reads. */
   readonly names: readonly string[];
-  /** Its tokens, as a measure of its cost. */
+  /** The cost of its last evaluation, in tokens. */
   readonly size: number;
   /** @throws Refused */
   readonly evaluate: Evaluate;
@@ -23,6 +23,11 @@ export interface Expression {
 
 const TOKENS_MAX = 8192;
 const NESTING_MAX = 128;
+/** An evaluation cannot pause. This decides what an index with a FILTER stores, so it must never change. */
+const HANDLED_BYTES_MAX = 32 * 1024 * 1024;
+const BYTES_PER_TOKEN = 8;
+/** `power` computes with long integers, and takes about 50 microseconds. */
+const POWER_TOKENS = 1500;
 const TOKEN =
   /\s*(@(?:[\w\u0080-\uffff]|\\.)+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|\w+|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[=!<>]=|&&|\|\||\S)/isy;
 /** From the loosest. */
@@ -45,12 +50,27 @@ export function isTrue(value: Value): boolean {
 export function parseExpression(text: string, use: 'stored' | 'asked'): Expression {
   const parser = new ExpressionParser(text, use);
   const evaluate = parser.whole();
-  return { names: [...parser.names], size: parser.tokens.length, evaluate };
+  const tokens = parser.tokens.reduce(
+    (sum, token) => sum + (/^(\^|exp)$/i.test(token) ? POWER_TOKENS : 1),
+    0,
+  );
+  return {
+    names: [...parser.names],
+    get size() {
+      return tokens + parser.handledBytes / BYTES_PER_TOKEN;
+    },
+    evaluate(columns) {
+      parser.handledBytes = 0;
+      return evaluate(columns);
+    },
+  };
 }
 
 class ExpressionParser {
   readonly names = new Set<string>();
   readonly tokens: string[] = [];
+  /** The size of the columns that the current evaluation has read, and of its functions' results. */
+  handledBytes = 0;
   readonly #use: 'stored' | 'asked';
   #at = 0;
   #nesting = 0;
@@ -112,7 +132,7 @@ class ExpressionParser {
     if (token[0] === '@') {
       const name = token.slice(1).replace(/\\(.)/gs, '$1');
       this.names.add(name);
-      return (columns) => columns.get(name) ?? null;
+      return (columns) => this.#handled(columns.get(name) ?? null);
     }
     if (this.tokens[this.#at] === '(') return this.#call(token.toLowerCase());
     const value = literalOf(token);
@@ -137,7 +157,14 @@ class ExpressionParser {
     const [least, most] = builtin.args;
     if (args.length < least || args.length > most)
       refuse(`Function '${name}' expects ${least} to ${most} arguments, but got ${args.length}`);
-    return (columns) => builtin.call(args.map((arg) => arg(columns)));
+    return (columns) => this.#handled(builtin.call(args.map((arg) => arg(columns))));
+  }
+
+  #handled(value: Value): Value {
+    this.handledBytes += sizeOfValue(value);
+    if (this.handledBytes > HANDLED_BYTES_MAX)
+      refuse(`an expression handles at most ${HANDLED_BYTES_MAX} bytes for one row`);
+    return value;
   }
 
   #expect(token: string): void {

@@ -43,7 +43,7 @@ export const FUNCTIONS: Readonly<Partial<Record<string, Builtin>>> = {
     return bytesOfText(text.slice(start, start + Math.max(0, length)));
   }),
   split: ofString(1, 3, (text, [separators = utf8(','), strip = utf8(' ')]) =>
-    split(text, stringIn(separators), stringIn(strip)),
+    split(text, new Set(stringIn(separators)), new Set(stringIn(strip))),
   ),
   format: ofString(1, 64, format),
   geodistance: { args: [2, 4], call: geodistance },
@@ -93,21 +93,33 @@ function stringIn(value: Value): string {
   return byteTextOf(bytesIn(value));
 }
 
+/** By Knuth, Morris and Pratt. With `indexOf`, two long and repetitive strings would take quadratic time. */
 function occurrencesOf(part: string, text: string): number {
   if (part === '') return text.length + 1;
+  // For each prefix of `part`, the length of the longest shorter prefix that it ends with.
+  const borders = new Uint32Array(part.length + 1);
+  const extended = (matched: number, code: number): number => {
+    let length = matched;
+    while (length > 0 && part.charCodeAt(length) !== code) length = borders[length];
+    return length + Number(part.charCodeAt(length) === code);
+  };
+  for (let at = 1; at < part.length; at++) borders[at + 1] = extended(borders[at], part.charCodeAt(at));
   let count = 0;
-  for (let at = text.indexOf(part); at >= 0; at = text.indexOf(part, at + 1)) count++;
+  for (let at = 0, matched = 0; at < text.length; at++) {
+    matched = extended(matched, text.charCodeAt(at));
+    if (matched === part.length) count++;
+  }
   return count;
 }
 
-function split(text: string, separators: string, strip: string): Value {
+function split(text: string, separators: ReadonlySet<string>, strip: ReadonlySet<string>): Value {
   if (text.length > STRING_BYTES_MAX) refuse(`split takes at most ${STRING_BYTES_MAX} bytes`);
   const parts: Value[] = [];
   for (let [from, at] = [0, 0]; at <= text.length; at++) {
-    if (at < text.length && !separators.includes(text[at])) continue;
+    if (at < text.length && !separators.has(text[at])) continue;
     let end = at;
-    while (from < end && strip.includes(text[from])) from++;
-    while (end > from && strip.includes(text[end - 1])) end--;
+    while (from < end && strip.has(text[from])) from++;
+    while (end > from && strip.has(text[end - 1])) end--;
     if (end > from) parts.push(bytesOfText(text, from, end));
     from = at + 1;
   }

@@ -103,7 +103,8 @@ export class Matches {
 
   /** Leaves out the documents before this one. */
   skipTo(id: number): void {
-    this.#from = Math.max(this.#from, id);
+    // A cursor that SCAN has issued may give NaN.
+    if (id > this.#from) this.#from = id;
   }
 
   /** Empty after the last. */

@@ -46,6 +46,7 @@ export const PAGE_ROWS = 1000;
 /** As in Redis, SORTBY without MAX or LIMIT keeps this many rows. */
 const SORTED_ROWS = 10;
 const STAGES_MAX = 4096;
+const GROUPED_COLUMNS_MAX = 256;
 
 export function parsePipeline(words: Words): Pipeline {
   const parser = new SelectionParser(words);
@@ -119,6 +120,8 @@ function parseGroup(words: Words): Stage {
       : `__generated_alias${name}${texts.join()}`.toLowerCase();
     reducers.push([alias, parseReducer(name.toUpperCase(), new Words(args))]);
   }
+  if (Math.max(names.length, reducers.length) > GROUPED_COLUMNS_MAX)
+    refuse(`GROUPBY takes at most ${GROUPED_COLUMNS_MAX} fields, and as many reducers`);
   return { is: 'group', names, reducers };
 }
 

@@ -45,6 +45,9 @@ const FIRST_ENTRIES = 2048;
 /** More lists of tags are read into a set, which has no limit. */
 const UNITED_TAGS_MAX = 64;
 const POSTING_WORK = 30;
+/** In all sets of one query. An open list takes as much memory as so many ids. */
+const HELD_IDS_MAX = 16 * 1024 * 1024;
+const IDS_PER_LIST = 64;
 const NEEDS_EMPTY = 'Use `INDEXEMPTY` in field creation in order to index and query for empty strings';
 
 export class Planner {
@@ -53,6 +56,7 @@ export class Planner {
   readonly distances = new Map<string, Map<number, number>>();
   readonly #view: IndexView;
   readonly #selection: Selection;
+  #heldIds = 0;
 
   constructor(view: IndexView, selection: Selection) {
     this.#view = view;
@@ -230,13 +234,15 @@ export class Planner {
     for (const pattern of clause.patterns) {
       if (pattern.text === '' && pattern.is === 'equal' && !has(field, 'INDEXEMPTY')) refuse(NEEDS_EMPTY);
       const normal = { ...pattern, text: normalTag(pattern.text, letterCase) };
-      yield* eachList(view, List.Tag + field.text, normal, (list, head) =>
-        lists.push(new ListMatcher(view, list, head)),
-      );
+      yield* eachList(view, List.Tag + field.text, normal, (list, head) => {
+        this.#hold(IDS_PER_LIST);
+        lists.push(new ListMatcher(view, list, head));
+      });
     }
     if (lists.length <= UNITED_TAGS_MAX) return unionOf(lists);
     const ids = new IdSet();
     for (const list of lists) {
+      this.#hold(list.size);
       for (let id = list.candidate(1); id !== END; id = list.candidate(id + 1)) {
         ids.add(id);
         if (view.reading.spend(POSTING_WORK)) yield;
@@ -259,6 +265,7 @@ export class Planner {
       });
       if (left < 0) return null;
     }
+    this.#hold(ids.size);
     return ids;
   }
 
@@ -290,8 +297,15 @@ export class Planner {
       if (clause.alias !== undefined) distances.set(id, distance);
       if (this.#view.reading.spend(5 * POSTING_WORK)) yield;
     }
+    this.#hold(ids.size);
     if (clause.alias !== undefined) this.distances.set(clause.alias, distances);
     return ids;
+  }
+
+  #hold(ids: number): void {
+    this.#heldIds += ids;
+    if (this.#heldIds > HELD_IDS_MAX)
+      refuse('the ranges and tag patterns of the query select too much (max held matches): narrow them');
   }
 
   #list(list: ByteText): Matcher {

@@ -13,7 +13,7 @@ import { type ByteText, byteTextOf } from '../../codec/byte_text.ts';
 import { COUNT_MAX, EFFORT_MAX } from '../../vector/spec.ts';
 import { LATITUDE_MAX, LONGITUDE_MAX } from '../geo/geohash.ts';
 import type { Clause, Nearest, NumberRange, Pattern, Query } from './query.ts';
-import { syntaxError, type Token, tokensOf } from './query_lexer.ts';
+import { QUERY_BYTES_MAX, syntaxError, type Token, tokensOf } from './query_lexer.ts';
 import { decodedText, unescaped } from './text.ts';
 import { parseNumber } from './values.ts';
 import { leftOut, refuse } from './words.ts';
@@ -75,6 +75,7 @@ class QueryParser {
   readonly #parameters: Parameters;
   #at = 0;
   #nesting = 0;
+  #parameterBytes = 0;
   #isInField = false;
 
   constructor(tokens: readonly Token[], dialect: number, parameters: Parameters) {
@@ -154,7 +155,10 @@ class QueryParser {
     const pattern = this.#pattern();
     if (pattern.is === 'equal' && token.is === 'quoted') {
       const parameter = /^\$\w+$/.test(token.text) ? this.#parameters.get(token.text.slice(1)) : undefined;
-      return { is: 'phrase', text: parameter === undefined ? token.text : byteTextOf(parameter) };
+      return {
+        is: 'phrase',
+        text: parameter === undefined ? token.text : byteTextOf(this.#counted(parameter)),
+      };
     }
     const parts: Clause[] = [{ is: 'word', pattern }];
     while (this.#dialect === 1 && pattern.is === 'equal' && isPlainWord(this.#next))
@@ -260,7 +264,7 @@ class QueryParser {
     if (is === 'wildcard') {
       this.#at++;
       const parameter = text[0] === '$' ? this.#parameters.get(text.slice(1)) : undefined;
-      return { is, text: parameter === undefined ? text : byteTextOf(parameter) };
+      return { is, text: parameter === undefined ? text : byteTextOf(this.#counted(parameter)) };
     }
     const affix = hasStarBefore ? (hasStarAfter ? 'infix' : 'suffix') : hasStarAfter ? 'prefix' : 'equal';
     return { is: affix, text: this.#text() };
@@ -269,7 +273,7 @@ class QueryParser {
   /** A word, a quoted text, or the value of a parameter. */
   #text(): ByteText {
     const { is, text } = this.#next;
-    if (is === 'parameter') return byteTextOf(this.#parameter());
+    if (is === 'parameter') return byteTextOf(this.#counted(this.#parameter()));
     if (is !== 'word' && is !== 'quoted') syntaxError(this.#next);
     this.#at++;
     return unescaped(text);
@@ -292,6 +296,14 @@ class QueryParser {
       this.#parameters.get(token.text) ??
       refuse(`No such parameter \`${decodedText(token.text.slice(0, 64))}\``)
     );
+  }
+
+  /** Each use of a parameter as text copies it, so a short query could fill the memory. */
+  #counted(parameter: Uint8Array): Uint8Array {
+    this.#parameterBytes += parameter.length;
+    if (this.#parameterBytes > QUERY_BYTES_MAX)
+      refuse(`parameters add at most ${QUERY_BYTES_MAX} bytes of text to a query (max query bytes)`);
+    return parameter;
   }
 
   #field(): string {

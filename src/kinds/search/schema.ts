@@ -11,6 +11,8 @@ import { DEFAULT_STOP_WORDS } from './text.ts';
 import { refuse } from './words.ts';
 
 const FIELDS_MAX = 1024;
+/** As JSON. FT.ALTER adds to a definition, so the limit of one command does not bound it. */
+const CHARACTERS_MAX = 1024 * 1024;
 
 export interface Field extends FieldDefinition {
   readonly ordinal: number;
@@ -38,6 +40,8 @@ export class Schema {
   constructor(definition: Definition) {
     const { on, fields, filter, stopWords = DEFAULT_STOP_WORDS } = definition;
     if (fields.length > FIELDS_MAX) refuse(`an index has at most ${FIELDS_MAX} fields (max search fields)`);
+    if (JSON.stringify(definition).length > CHARACTERS_MAX)
+      refuse(`a definition has at most ${CHARACTERS_MAX} bytes`);
     this.definition = definition;
     this.fields = fields.map((field, ordinal) => ({
       ...field,

@@ -95,14 +95,20 @@ function* rankMatches(
     const all = yield* matches.rest();
     const isDistance = distanceNames(selection.query).includes(sortBy.name);
     const field = isDistance ? undefined : view.schema.field(sortBy.name);
+    // With KNN the distance orders equal values, and a walk of the field meets them by id.
     const first =
-      field && (yield* firstByNumber(view, field, all, wanted, sortBy.isDescending ? 'highest' : 'lowest'));
+      field === undefined || alias !== undefined
+        ? undefined
+        : yield* firstByNumber(view, field, all, wanted, sortBy.isDescending ? 'highest' : 'lowest');
     const { ids, scores } = first ?? all;
+    let heldBytes = 0;
     for (const [at, id] of ids.entries()) {
       const order = isDistance
         ? matches.distanceOf(sortBy.name, id)
         : yield* loader.compared(id, sortBy.name);
-      best.add(rankOf(order ?? null, id, scores[at]));
+      const dropped = best.add(rankOf(order ?? null, id, scores[at]));
+      heldBytes += stringBytes(order) - stringBytes(dropped?.[Hit.Order]);
+      if (heldBytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());
       if (reading.spend(HIT_WORK)) yield;
     }
     total = all.ids.length;
@@ -125,6 +131,10 @@ function* rankMatches(
     total = plainCount ?? total;
   }
   return [total, yield* reading.run(best.sorted())];
+}
+
+function stringBytes(value: Value | undefined): number {
+  return value instanceof Uint8Array ? value.length : 0;
 }
 
 /**
@@ -178,12 +188,15 @@ function* fieldsOf(
   const fields: Value[] = [];
   const names: Uint8Array[] = [];
   const seen = new Set<string>();
+  let bytes = 0;
   for (const { source, name } of [...first, ...(columns ?? [])]) {
     if (seen.size === seen.add(name).size) continue;
     const value = distances.includes(source)
       ? (matches.distanceOf(source, id) ?? undefined)
       : yield* loader.stored(id, source);
     if (value === undefined) continue;
+    bytes += stringBytes(value);
+    if (bytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());
     names.push(utf8(name));
     fields.push(names[names.length - 1], value);
   }

@@ -1,6 +1,8 @@
 /** The `FT.*` commands on a simulated node. No Redis here has the module, so the answers are those of its manual. */
 import { readFileSync } from 'node:fs';
+import { encode } from '@msgpack/msgpack';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { utf8 } from '../../../src/codec/bytes.ts';
 import { blobOf, hybridOf, objectOf, searcher } from './searcher.ts';
 
 const { rig, client, search, keys, aggregate, info } = searcher();
@@ -287,6 +289,7 @@ describe('an aggregation', () => {
     ['format("%s!", @name)', 'Green tea!'],
     ['timefmt(day(90000))', '1970-01-02T00:00:00Z'],
     ['!exists(@place) || 0', '1'],
+    ['contains("aabaabaaab", "aabaa")', '2'],
   ])('evaluates %s', (expression, value) =>
     expect(aggregate('hills', `APPLY ${expression} AS x`)[0].x).toBe(value));
 
@@ -295,6 +298,97 @@ describe('an aggregation', () => {
     expect(first).toEqual([2, ['price', '12'], ['price', '4.5']]);
     expect(client.ask(`FT.CURSOR READ i ${cursor}`)).toEqual([[1, ['price', '3']], 0]);
   });
+});
+
+describe('large input', () => {
+  const MIB = 1024 * 1024;
+  const times = <T>(count: number, make: (at: number) => T) =>
+    Array.from({ length: count }, (_none, at) => make(at));
+  const aliases = (count: number, ...rest: string[]) =>
+    times(count, (at) => ['t', 'AS', `t${at}`, ...rest]).flat();
+  beforeEach(() => {
+    client.ask('FLUSHALL');
+  });
+
+  it.each([
+    [['SCHEMA', ...aliases(33, 'TAG')], 'x'.repeat(MIB), /bytes to index/],
+    [['SCHEMA', ...aliases(3, 'TEXT')], 'a '.repeat(MIB / 2), /values, words and tags/],
+    [['FILTER', `${'@t==@t&&'.repeat(17)}1`, 'SCHEMA', 'n', 'TAG'], 'x'.repeat(MIB), /handles at most/],
+  ])('%# skips its document', (definition, text, message) => {
+    client.pipeline(['FT.CREATE', 'i', ...definition], ['HSET', 'k', 't', text]);
+    expect(info().skipped_keys).toEqual([['k', expect.stringMatching(message)]]);
+  });
+
+  it('in a JSON array is read piece by piece', () => {
+    const [numbers, objects] = ['1,', '{},'].map((item) => `{"a": [${item.repeat(140_000)}null, 7]}`);
+    client.pipeline(
+      'FT.CREATE i ON JSON SCHEMA $.a AS a NUMERIC',
+      ['SET', 'k', numbers],
+      ['SET', 'l', objects],
+    );
+    expect(keys('@a:[7 7]')).toBe('k');
+    expect(info().skipped_keys).toEqual([['l', 'field `a`: expected a number, got an object']]);
+  });
+
+  it('of one document does not count against the next', () => {
+    client.pipeline(...times(9, (at) => ['HSET', `k${at}`, 't', 'x'.repeat(MIB)]));
+    client.ask(['FT.CREATE', 'i', 'SCHEMA', ...aliases(30, 'TEXT', 'NOINDEX')]);
+    expect(search('*', 'LIMIT 0 0')).toEqual([9]);
+    const loads = times(30, () => 'LOAD 1 t');
+    expect(aggregate('*', ...loads, 'GROUPBY 0 REDUCE COUNT 0 AS n')).toEqual([{ n: '9' }]);
+  });
+
+  it('cannot grow a definition without bound', () => {
+    const alter = (at: number) => ['FT.ALTER', 'i', 'SCHEMA', 'ADD', `${at}`.padEnd(60_000, 'x'), 'TAG'];
+    expect(client.pipeline('FT.CREATE i SCHEMA t TAG', ...times(9, alter)).slice(-2)).toEqual([
+      'OK',
+      expect.stringMatching(/a definition has at most/),
+    ]);
+  });
+
+  it('is searched for a part in linear time', () => {
+    client.pipeline('FT.CREATE i SCHEMA t TAG', [
+      'HSET',
+      'k',
+      'a',
+      'a'.repeat(2 * MIB),
+      'b',
+      'a'.repeat(MIB),
+    ]);
+    expect(aggregate('*', 'LOAD 2 a b', 'APPLY contains(@a, @b) AS n', 'GROUPBY 1 @n')).toEqual([
+      { n: `${MIB + 1}` },
+    ]);
+  });
+
+  it('is refused before a short query multiplies it', () => {
+    client.pipeline('FT.CREATE i SCHEMA t TAG', ...times(500, (at) => `HSET k${at} t x${at}`));
+    const long = 'x'.repeat(60_000);
+    expect(search('$p '.repeat(20), `DIALECT 2 PARAMS 2 p ${long}`)).toMatch(/max query bytes/);
+    expect(search(`@t:{${'x*|'.repeat(600)}y}`)).toMatch(/max held matches/);
+    expect(aggregate('*', 'LIMIT 0 500', `APPLY "${long}" AS a`, 'GROUPBY 0')).toMatch(/max answer bytes/);
+    expect(aggregate('*', `GROUPBY 257${' @t'.repeat(257)}`)).toMatch(/at most 256/);
+    expect(aggregate('*', 'LIMIT 0 500 TIMEOUT 20', ...times(100, () => 'FILTER 1'))).toMatch(/Timeout/);
+    expect(aggregate('*', 'TIMEOUT 50', `APPLY ${'1.3^1.7+'.repeat(10)}1 AS p`)).toMatch(/Timeout/);
+  });
+});
+
+it('pages of the nearest documents do not overlap where SORTBY finds equal numbers', () => {
+  client.pipeline(
+    'FLUSHALL',
+    'FT.CREATE i SCHEMA n NUMERIC v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2',
+    ...Array.from({ length: 40 }, (_none, at) => ['HSET', `k${at}`, 'n', '1', 'v', blobOf(40 - at)]),
+  );
+  const query = ['FT.SEARCH', 'i', '*=>[KNN 40 @v $v]', 'PARAMS', '2', 'v', blobOf(0), 'DIALECT', '2'];
+  const pageAt = (at: number) => client.ask([...query, ...`SORTBY n NOCONTENT LIMIT ${at} 1`.split(' ')])[1];
+  expect([0, 1, 2].map(pageAt)).toEqual(['k39', 'k38', 'k37']);
+});
+
+it('survives the cursor of a SCAN whose key looks like the cursor of an aggregation', () => {
+  const key = encode([['i', '@t:{x|y}', 'WITHCURSOR'].map(utf8), [null]]);
+  client.pipeline('FLUSHALL', 'FT.CREATE i SCHEMA t TAG', 'HSET k t x', 'HSET l t y', ['SET', key, '1']);
+  client.ask(['SET', Uint8Array.of(...key, 0), '1']);
+  const cursors = [1, 2, 3].map((count) => client.ask(`SCAN 0 COUNT ${count} MATCH *none`)[0]);
+  expect(cursors.map((cursor) => client.ask(`FT.CURSOR READ i ${cursor}`))).toContainEqual([[0], 0]);
 });
 
 it('scores, pages and groups do not depend on how the keys are split', () => {
