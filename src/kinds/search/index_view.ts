@@ -67,9 +67,12 @@ export class IndexView {
     if (due.length > DRAFTED_KEYS_MAX.value && whenMany === 'wait')
       throw new Refused(failure('index-behind'));
     this.records = new Records(new Draft(keys.cells), this.index.id);
+    const { lastId } = this.counts;
     const writer = new IndexWriter(this.index, this.records, keys, (graph, id, vector) => {
       if (vector === null)
         this.expiredVectors.set(graph, (this.expiredVectors.get(graph) ?? new Set()).add(id));
+      // A draft cannot add to a graph, so a key that has just become a document gets a flat vector.
+      return vector !== null && id <= lastId;
     });
     for (const key of due) yield* this.reading.run(writer.update(key));
     this.counts = writer.counts;

@@ -20,8 +20,8 @@ import { changePosting } from './posting_lists.ts';
 import { type Counts, idText, Part, type Records, sizedText, varintText } from './records.ts';
 import { type Field, type Schema, schemaOf } from './schema.ts';
 
-/** Sets or removes a document's vector in the graph of a field. */
-export type GraphWriter = (graph: number, id: number, vector: Uint8Array | null) => void;
+/** Sets or removes a document's vector in the graph of a field. Returns whether the graph has it now. */
+export type GraphWriter = (graph: number, id: number, vector: Uint8Array | null) => boolean;
 
 const NO_ENTRIES: Entries = { length: 0, named: new Map(), vectors: new Map() };
 /** In microseconds. A posting in the middle of a list needs an iterator. */
@@ -58,7 +58,11 @@ export class IndexWriter {
       if (!(error instanceof Refused) || error.result.type !== 'error') throw error;
       problem = error.result.message;
     }
-    this.#noteSkipped(name, problem);
+    const wasSkipped = this.#noteSkipped(name, problem);
+    const hasFilter = this.#schema.filter !== null;
+    const isLeftOut = problem !== null || (hasFilter && entries === null && found?.tag === TIMED_TAG);
+    if (isLeftOut || wasSkipped || hasFilter)
+      this.#noteLeftOut(name, found && isLeftOut ? dueTimeOf(found) : NEVER);
     const bytes = yield* this.#replace(name, entries);
     yield 4 * recordCost(key.length, bytes);
     return bytes;
@@ -78,13 +82,31 @@ export class IndexWriter {
     return entries;
   }
 
-  #noteSkipped(key: ByteText, problem: string | null): void {
+  /** Returns whether the key was skipped before. */
+  #noteSkipped(key: ByteText, problem: string | null): boolean {
     const { counts } = this;
     const wasSkipped = counts.skipped > 0 && this.#records.get(Part.Skipped + key) !== null;
     if (problem !== null) this.#records.put(Part.Skipped + key, utf8(problem));
     else if (wasSkipped) this.#records.delete(Part.Skipped + key);
     counts.skipped += Number(problem !== null) - Number(wasSkipped);
     this.#hasChanged ||= wasSkipped !== (problem !== null);
+    return wasSkipped;
+  }
+
+  /** A key that is skipped or filtered out is due too: it may become a document when a field expires. */
+  #noteLeftOut(key: ByteText, dueMs: number): void {
+    const [records, { counts }] = [this.#records, this];
+    const stored = counts.timed > 0 ? records.get(Part.LeftOut + key) : null;
+    const [old, time] = [stored && byteTextOf(stored), dueMs === NEVER ? null : idText(dueMs)];
+    if (time === old) return;
+    if (old !== null) records.delete(Part.Due + old + idText(0) + key);
+    if (time === null) records.delete(Part.LeftOut + key);
+    else {
+      records.put(Part.LeftOut + key, bytesOfText(time));
+      records.put(Part.Due + time + idText(0) + key, bytesOfText(key));
+    }
+    counts.timed += Number(time !== null) - Number(old !== null);
+    this.#hasChanged = true;
   }
 
   /** @param entries Null removes the document. */
@@ -149,8 +171,8 @@ export class IndexWriter {
   /** A graph cannot take huge components, so such a vector is stored as those of a flat field are. */
   #writeVector(field: Field, id: number, vector: Float32Array | undefined): void {
     const graph = this.#index.graphs[field.ordinal];
-    const isInGraph = graph !== 0 && vector !== undefined && componentProblem(vector) === null;
-    if (graph !== 0) this.#writeGraph(graph, id, isInGraph ? bytesOf(vector) : null);
+    const fits = graph !== 0 && vector !== undefined && componentProblem(vector) === null;
+    const isInGraph = graph !== 0 && this.#writeGraph(graph, id, fits ? bytesOf(vector) : null);
     const name = Part.Vector + field.text + idText(id);
     const old = this.#records.get(name);
     if (vector === undefined || isInGraph) {

@@ -12,7 +12,9 @@
  * | `p` length list id | a block of a posting list                                                               |
  * | `s`                | the definition, as JSON                                                                 |
  * | `v` field value id | empty: a number, or a place as its geohash                                              |
+ * | `w` key            | the time in the record `x` of a key that is skipped or filtered out                     |
  * | `x` time id        | the key of a document that expires then, or of which a field does                       |
+ * | `x` time 0 key     | the same for a key that is skipped or filtered out, and so has no id                    |
  *
  * A field is its ordinal in two bytes. An id and a time have six, big-endian.
  */
@@ -34,6 +36,7 @@ export const Part = {
   Block: 'p',
   Definition: 's',
   Number: 'v',
+  LeftOut: 'w',
   Due: 'x',
 } as const;
 

@@ -134,11 +134,7 @@ export class SearchUpkeep implements Follower {
 
   /** A compaction may drop an expired key before the sweep sees it, so each index also looks at its own expired documents. */
   *catchUp(): Work<void> {
-    for (const index of this.#indexes) {
-      const due = dueKeys(this.#recordsOf(index), this.#store.state.nowMs, DUE_KEYS_MAX);
-      const keys = due.map((key) => storeKey(index.bucket, key));
-      if (keys.length > 0) yield* this.#update(index, keys, Number.POSITIVE_INFINITY);
-    }
+    for (const index of this.#indexes) yield* this.#updateDue(index, DUE_KEYS_MAX);
     const index = this.#indexes.find(hasBacklog);
     if (index !== undefined) this.#replace(index, yield* this.#backfill(index, 1));
   }
@@ -198,6 +194,7 @@ export class SearchUpkeep implements Follower {
 
   *#deleteDocuments(keys: LiveKeys, index: SearchIndex): Work<void> {
     yield* this.#backfill(index, Number.POSITIVE_INFINITY);
+    yield* this.#updateDue(index, Number.POSITIVE_INFINITY);
     const records = this.#recordsOf(index);
     for (let range = records.range(Part.Document); ; ) {
       const found = keysIn(records.cells, range, DELETED_AT_ONCE);
@@ -226,6 +223,12 @@ export class SearchUpkeep implements Follower {
     this.#store.updateCatalogue({ searches: this.#indexes.map((other) => (other === old ? index : other)) });
   }
 
+  *#updateDue(index: SearchIndex, countMax: number): Work<void> {
+    const due = dueKeys(this.#recordsOf(index), this.#store.state.nowMs, countMax);
+    const keys = due.map((key) => storeKey(index.bucket, key));
+    if (keys.length > 0) yield* this.#update(index, keys, Number.POSITIVE_INFINITY);
+  }
+
   *#backfill(from: SearchIndex, rounds: number): Work<SearchIndex> {
     const limits = { keys: BACKLOG_KEYS.value, bytes: BACKLOG_BYTES };
     let index = from;
@@ -250,9 +253,10 @@ function* updateIndex(
   bytesMax: number,
 ): Work<number> {
   const records = new Records(store.unwatched, index.id);
-  const writer = new IndexWriter(index, records, new LiveKeys(store, store.state), (graph, id, vector) =>
-    writeGraph(store, graph, id, vector),
-  );
+  const writer = new IndexWriter(index, records, new LiveKeys(store, store.state), (graph, id, vector) => {
+    writeGraph(store, graph, id, vector);
+    return vector !== null;
+  });
   // A transaction may have written one key many times.
   const seen = new Set<string>();
   let read = 0;

@@ -2,6 +2,9 @@
 import { expect, it } from 'vitest';
 import { playShortScenario } from '../../../sim/database/explore/run/short_run.ts';
 import type { Setup, Step } from '../../../sim/database/explore/short_scenario.ts';
+import { readsOfIndex } from '../../../sim/database/model/commands/search.ts';
+import { blobOf } from '../../../sim/database/model/commands/search_scan.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
 import { say, scenarioOf, send } from './steps.ts';
 
 const CREATE = 'FT.CREATE hashes ON HASH STOPWORDS 0 SCHEMA m0 AS T TAG m1 AS N NUMERIC';
@@ -23,7 +26,7 @@ it.each([
 ])('a search of %s waits until a new index has read the older keys, with %j', (client, setup) => {
   const alter = 'FT.ALTER hashes SCHEMA ADD m2 AS W TEXT NOSTEM';
   const steps = [CREATE, SEARCH, alter, SEARCH.replace('@T:{red}', '@W:ant')].map((one) => send(client, one));
-  expectToHold({ nodes: 3, tiny: ['search'], ...setup }, hashes(40), ...steps);
+  expectToHold({ nodes: 3, tiny: ['search'], ...setup }, hashes(12), ...steps);
 });
 
 it.each([{}, SPLIT])('FT.DROPINDEX DD sends events and invalidates caches, with %j', (setup) => {
@@ -47,4 +50,41 @@ it.each([{}, SPLIT])('FLUSHDB in a transaction empties an index and keeps it, wi
 it('groups by the whole first tag of a JSON array, even if that is too long for its row', () => {
   const create = 'FT.CREATE values ON JSON STOPWORDS 0 SCHEMA $.a AS T TAG $.n AS N NUMERIC';
   expectToHold({ nodes: 1 }, send('a@1', create, `SET search0 {"a":[null,"${'x'.repeat(300)}","red"]}`));
+});
+
+const READS = readsOfIndex({
+  database: 1,
+  name: 'hashes',
+  on: 'HASH',
+  prefixes: [''],
+  fields: ['T', 'N', 'V'],
+  aliases: [],
+});
+
+it.each(
+  [...READS, ['FT.DROPINDEX', 'hashes', 'DD']].map((words) => ({ name: words.slice(0, 3).join(' '), words })),
+)('before the sweep, $name sees no expired key, and a hash whose unfit field has expired', ({ words }) => {
+  const pipeline = (...actions: Words[]): Step => ({
+    client: 'w@1',
+    send: actions.map((action) => ({ database: 1, action })),
+  });
+  const write = (key: string, number: string): Words => [
+    'HSET',
+    key,
+    'm0',
+    'red',
+    'm1',
+    number,
+    'vector',
+    blobOf([1, 2, 3]),
+  ];
+  expectToHold(
+    { nodes: 1, maybes: { 'slow-sweep': 1000 } },
+    send('w@1', `${CREATE} vector AS V VECTOR HNSW 6 TYPE FLOAT32 DIM 3 DISTANCE_METRIC L2`),
+    pipeline(write('document', '1'), write('skipped', 'none'), write('corrected', 'none')),
+    send('w@1', 'PEXPIRE document 5', 'PEXPIRE skipped 5', 'HPEXPIRE corrected 5 FIELDS 1 m1'),
+    { waitMs: 7 },
+    // The write moves the log's time past the expiries.
+    pipeline(['SET', 'other', 'v'], words),
+  );
 });

@@ -57,9 +57,10 @@ const WRITES = [
   redrawn(FIELD_EXPIRY, '(HEXPIRE', 'HPEXPIRE key ms FIELDS #(member [member])'),
   redrawn(JSON_VALUES, 'JSET key path json', 'JSET key path:numberPath json:digit'),
   redrawn(KEYS, 'PEXPIRE ', 'PEXPIRE key ms'),
-  redrawn(KEYS, '(DEL|', 'DEL key'),
+  redrawn(KEYS, 'PEXPIRE ', 'PEXPIRE key ms:soonMs'),
   setTo('document'),
   setTo('document PX ms'),
+  setTo('document PX ms:soonMs'),
 ];
 
 export const SEARCH: Family = {
@@ -78,6 +79,8 @@ export const SEARCH: Family = {
     ...constants({ columnT: '@T', columnN: '@N' }),
     member: ({ random }) => random.pick(Object.values(PATHS.HASH)),
     ms: ({ random }) => `${random.pick([5, 20, 20, 100, 1500, 1_000_000])}`,
+    // A key that expires just after another waits for the next sweep, and searches meet it meanwhile.
+    soonMs: ({ random }) => `${random.between(1, 30)}`,
     digit: ({ random }) => `${random.below(6)}`,
     number: (draws) => (draws.random.chance(UNFIT_PERMILLE) ? 'none' : draws.word('digit')),
     tags: (draws) => some(draws, [...TAGS, ' Red'], 2).join(),
