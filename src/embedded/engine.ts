@@ -5,6 +5,7 @@
  * may see a write that a crash would undo, but only before that write is acknowledged as durable.
  */
 
+import { PeerRevision } from '../base/peer_revision.ts';
 import '../kinds/index.ts';
 import { assert } from '../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../base/errors.ts';
@@ -74,6 +75,7 @@ export class Engine {
   readonly #log: Log;
   readonly #wal: WriteAheadLog;
   readonly #store: Store;
+  #isMarked = false;
   /** Writes that wait for memtable room, disk space or the next turn, in order. */
   readonly #postponed = new Queue<Postponed>();
   readonly #pace: WritePace;
@@ -94,7 +96,10 @@ export class Engine {
     const space = new FreeSpace();
     openFiles(options, space.shared, fail, (log, store) => {
       const engine = new Engine(options, log, store, space);
-      engine.#recover(() => done({ ok: true, value: engine }), fail);
+      engine.#recover(() => {
+        engine.#markIfSearched();
+        done({ ok: true, value: engine });
+      }, fail);
     });
   }
 
@@ -106,6 +111,7 @@ export class Engine {
     this.#wal = new WriteAheadLog(options, log, store, {
       beforeFlush: () => {
         alarm.review(options.clock.monotonicMs(), () => this.#time.wallAheadMs(this.machine.nowMs));
+        this.#markIfSearched();
         this.onLogWrite();
       },
       onFailure: (error) => {
@@ -328,6 +334,16 @@ export class Engine {
       this.#store.close();
       done(error ?? this.#wal.failure);
     });
+  }
+
+  /**
+   * An earlier release would change documents without their search index. It refuses a log that defines one, and the mark reaches the
+   * manifest before the flush that makes that entry needless.
+   */
+  #markIfSearched(): void {
+    if (this.#isMarked || this.machine.state.catalogue.searches === undefined) return;
+    this.#isMarked = true;
+    if (this.#store.mark < PeerRevision.Search) this.#store.saveMark(PeerRevision.Search, () => {});
   }
 
   #refuses(done: Done): boolean {
