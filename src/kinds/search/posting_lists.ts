@@ -2,7 +2,7 @@
  * A posting list has the ids of the documents with one word or tag, ascending. A **posting** is the gap to the id before it, as a
  * varint. In the lists of words and stems a payload follows, after its length: see `entries.ts`.
  *
- * Postings lie in blocks of some hundred bytes, so that a search reads a record for every 50 to 250 documents. A block's name ends with
+ * Postings lie in blocks of about 1 KiB, so that a search reads a record for every 150 to 1,000 documents. A block's name ends with
  * its **bound**: no id in it is higher, and all are above the bound before. The newest postings stay in the list's head:
  *
  *     head: the number of all postings | the last block's bound | the head's last id, or 0 | postings
@@ -18,7 +18,7 @@ import { pack } from '../../kv/records/collections.ts';
 import { idText, List, lastIdIn, Part, type Records, sizedText, varintText } from './records.ts';
 
 /** It decides what an entry writes, so all replicas must have the same value. */
-const BLOCK_BYTES = size('search-block-bytes', 256, 2);
+const BLOCK_BYTES = size('search-block-bytes', 1024, 2);
 const EMPTY = new Uint8Array(0);
 
 export interface Head {

@@ -76,7 +76,7 @@ const ALIASES_MAX = 64;
 const BACKLOG_KEYS = size('search-backlog-keys', 128, 1);
 const BACKLOG_BYTES = 32 * 1024;
 /** FT.CREATE and FT.ALTER do the work of so many ticks, so that a small index is ready at once. */
-const FIRST_BACKFILLS = size('search-backlog-first-rounds', 8, 1);
+const FIRST_BACKFILLS = size('search-backlog-first-rounds', 2, 1);
 const DUE_KEYS_MAX = 256;
 const DELETED_AT_ONCE = 256;
 const NO_ATTRIBUTES = new Uint8Array(0);

@@ -34,8 +34,10 @@ function wordsOfExpression(step: string): string[] {
   return name === undefined ? [verb, expression] : [verb, expression, 'AS', name];
 }
 
-export function objectOf(pairs: readonly string[]) {
-  return Object.fromEntries(pairs.flatMap((name, at) => (at % 2 === 0 ? [[name, pairs[at + 1]]] : [])));
+export function objectOf(pairs: ReturnType<ShardClient['ask']>): ReturnType<ShardClient['ask']> {
+  return Object.fromEntries(
+    pairs.flatMap((name: string, at: number) => (at % 2 === 0 ? [[name, pairs[at + 1]]] : [])),
+  );
 }
 
 export function blobOf(...components: number[]): Uint8Array {
