@@ -205,7 +205,10 @@ export class Generator {
     const requests = [...db.draft.changes].slice(0, 2).flatMap(([name, stored]): Request[] => {
       const { database, key } = stored ??
         db.draft.base.get(name) ?? { database: db.number, key: this.keys[0] };
-      if ((stored ?? db.draft.base.get(name))?.type === 'search') return [];
+      // Such reads meet the backlog of a new index or field.
+      if (stored?.type === 'search')
+        return readsOfIndex(stored.content).map((action) => ({ database: db.number, action }));
+      if (db.draft.base.get(name)?.type === 'search') return [];
       if (database === CATALOGUE) return [{ database: db.number, action: searchOf(key) }];
       if (stored === undefined || random.chance(ANY_READ_PERMILLE)) return [this.readOf(database, key)];
       const actions = dumpOf(stored).slice(0, 2);

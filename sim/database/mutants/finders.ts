@@ -149,10 +149,19 @@ export const FINDERS: Readonly<Record<string, string>> = {
     chunks-pile-up heartbeats-behind-bulk long-entries-repeated pings-behind-bulk`,
   'scenes of vectors/vector_upkeep': `
     vector-centre-depends-on-timing`,
+  'search profile': `
+    search-alter-reads-nothing search-answers-amid-backlog search-backlog-lacks-last-key
+    search-drop-leaves-records search-finds-keys-of-other-shard search-follows-one-key
+    search-graph-keeps-old-vector search-index-survives-flush search-keeps-old-number search-keeps-old-vector
+    search-length-only-grows search-stays-skipped`,
   'shards profile': `
     abandoned-intent-stays border-slot-in-both-halves decision-forgotten-early gone-client-takes-element
     members-left-by-a-split missed-split-stays-missing scan-misses-a-new-shard split-before-fork
     split-under-an-intent stale-map-trusted`,
+  'short scenarios 3': `
+    search-finds-expired-keys`,
+  'short scenarios 13': `
+    search-ignores-field-expiry`,
   'steady time trial': `
     time-jumps-with-the-clock time-waits-for-the-clock`,
   'store trial': `

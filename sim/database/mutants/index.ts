@@ -13,6 +13,7 @@ import { RAFT_MUTANTS } from './planted/raft.ts';
 import { REPLICA_MUTANTS } from './planted/replica.ts';
 import { RESIDENT_MUTANTS } from './planted/residents.ts';
 import { ROUND_MUTANTS } from './planted/rounds.ts';
+import { SEARCH_MUTANTS } from './planted/search.ts';
 import { SERVER_MUTANTS } from './planted/server.ts';
 import { SHARD_MUTANTS } from './planted/shards.ts';
 import { TOOLS_MUTANTS } from './planted/tools.ts';
@@ -35,5 +36,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...FAILOVER_MUTANTS,
   ...EMBEDDED_MUTANTS,
   ...VECTOR_MUTANTS,
+  ...SEARCH_MUTANTS,
   ...TOOLS_MUTANTS,
 ];

@@ -7,6 +7,7 @@ import type { SimRandom } from '../../../env/random.ts';
 import { DATABASES, type Family } from '../../model/command.ts';
 import { DOCUMENTS } from '../../model/commands/documents.ts';
 import { SEARCH } from '../../model/commands/search.ts';
+import { PATHS } from '../../model/commands/search_scan.ts';
 import { VECTORS } from '../../model/commands/vectors.ts';
 import { Database, TimedFields } from '../../model/database.ts';
 import { Generator } from '../../model/generator.ts';
@@ -97,6 +98,7 @@ export class StepDraws {
       [100, () => this.#err()],
       [400, () => this.#wait()],
       [150, () => this.#retry()],
+      [chosen.includes(SEARCH) ? 800 : 0, () => this.#searchExpired()],
       [state.setup.splits ? 500 : 150, () => this.#crowd()],
       [150, () => [{ client: random.pick(this.#clients), act: random.pick(CLIENT_ACTS) }]],
       [faultPermille, () => drawFault(state, random)],
@@ -371,6 +373,25 @@ export class StepDraws {
           ? random.pick(soon) + random.between(-2, 1)
           : random.pick([2, 10, 10, 50, 50, 300, 300, 1200, random.pick([1200, 4000, 12_000])]),
     };
+  }
+
+  /** A read by itself would wait for the sweep. After a write in its pipeline, a search meets what has just expired. */
+  *#searchExpired(): Iterable<Step> {
+    const client = this.#freeClient();
+    const stored = new Database(this.#harness.state.oracle.latest(), DATABASE).all();
+    const searches = [1, 2].flatMap(() => this.#generator.readsAfter(DATABASE, []));
+    if (searches.length === 0) return;
+    const expiries = stored
+      .filter(() => this.#random.chance(500))
+      .map(({ key, type }) =>
+        type === 'hash' && this.#random.chance(700)
+          ? ['HPEXPIRE', key, '5', 'FIELDS', '2', PATHS.HASH.T, PATHS.HASH.N]
+          : ['PEXPIRE', key, '5'],
+      );
+    if (expiries.length === 0) return;
+    yield { client, send: expiries.map((action) => ({ database: DATABASE, action })) };
+    yield { waitMs: 7 };
+    yield { client, send: [{ database: DATABASE, action: ['SET', 'later', 'v'] }, ...searches] };
   }
 
   /** A node misses writes, or loses some that it had, and must get them from the others. */

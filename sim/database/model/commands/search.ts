@@ -55,6 +55,7 @@ const WRITES = [
   redrawn(FIELD_EXPIRY, '(HSET|', `HMSET key ${PAIRS.join(' ')}`),
   redrawn(FIELD_EXPIRY, 'HDEL', 'HDEL key member'),
   redrawn(FIELD_EXPIRY, '(HEXPIRE', 'HPEXPIRE key ms FIELDS #(member [member])'),
+  redrawn(FIELD_EXPIRY, '(HEXPIRE', 'HPEXPIRE key ms:soonMs FIELDS 2 member member'),
   redrawn(JSON_VALUES, 'JSET key path json', 'JSET key path:numberPath json:digit'),
   redrawn(KEYS, 'PEXPIRE ', 'PEXPIRE key ms'),
   redrawn(KEYS, 'PEXPIRE ', 'PEXPIRE key ms:soonMs'),
@@ -121,13 +122,13 @@ export function readsOfIndex({ name, fields }: SearchIndex): Words[] {
   ];
   const neighbours = ['FT.SEARCH', name, nearest(10, '*'), 'PARAMS', '2', 'from', blobOf([1, 2, 3])];
   return [
+    ...(fields.includes('W') ? [search('@W:an*')] : []),
     search('*'),
     search('@N:[-inf 2]'),
     search(`@T:{${TAGS[0]}}`),
     ['FT.AGGREGATE', name, '*', ...GROUPS.split(' ')],
     ['FT.TAGVALS', name, 'T'],
     ['FT.INFO', name],
-    ...(fields.includes('W') ? [search('@W:an*')] : []),
     ...(fields.includes('V') ? [[...neighbours, ...NEAREST.split(' ')]] : []),
   ];
 }
@@ -160,7 +161,7 @@ function definitions(on: SearchIndex['on'], index: string, slot: 'Field' | 'Path
   };
   const vector = `vector${slot} AS V ${VECTOR}`;
   const scope = `ON ${on} [PREFIX #(prefix [prefix])] STOPWORDS 0`;
-  const schema = `tag${slot} AS T TAG number${slot} AS N NUMERIC [SORTABLE] (${words}|[${words}]) (${vector}|[${vector}])`;
+  const schema = `tag${slot} AS T TAG number${slot} AS N NUMERIC [SORTABLE] (${words}|[${words}]|[${words}]) (${vector}|[${vector}])`;
   return [
     write(`FT.CREATE ${index} ${scope} SCHEMA ${schema}`, create, ...TRAITS),
     write(`FT.ALTER ${index} SCHEMA ADD ${words}`, alter, ...TRAITS),
