@@ -28,6 +28,7 @@ const HANDLED_BYTES_MAX = 32 * 1024 * 1024;
 const BYTES_PER_TOKEN = 8;
 /** `power` computes with long integers, and takes about 50 microseconds. */
 const POWER_TOKENS = 1500;
+const POWERS_MAX = 128;
 const TOKEN =
   /\s*(@(?:[\w\u0080-\uffff]|\\.)+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|\w+|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[=!<>]=|&&|\|\||\S)/isy;
 /** From the loosest. */
@@ -50,10 +51,9 @@ export function isTrue(value: Value): boolean {
 export function parseExpression(text: string, use: 'stored' | 'asked'): Expression {
   const parser = new ExpressionParser(text, use);
   const evaluate = parser.whole();
-  const tokens = parser.tokens.reduce(
-    (sum, token) => sum + (/^(\^|exp)$/i.test(token) ? POWER_TOKENS : 1),
-    0,
-  );
+  const powers = parser.tokens.filter((token) => /^(\^|exp)$/i.test(token)).length;
+  if (powers > POWERS_MAX) refuse(`an expression has at most ${POWERS_MAX} powers`);
+  const tokens = parser.tokens.length + powers * POWER_TOKENS;
   return {
     names: [...parser.names],
     get size() {

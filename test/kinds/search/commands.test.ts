@@ -293,6 +293,9 @@ describe('an aggregation', () => {
   ])('evaluates %s', (expression, value) =>
     expect(aggregate('hills', `APPLY ${expression} AS x`)[0].x).toBe(value));
 
+  it('refuses more powers than it can compute without a pause', () =>
+    expect(aggregate('*', `APPLY 1${'^1'.repeat(129)} AS x`)).toMatch(/at most 128 powers/));
+
   it('continues at a cursor', () => {
     const [first, cursor] = client.ask('FT.AGGREGATE i * SORTBY 2 @price DESC WITHCURSOR COUNT 2');
     expect(first).toEqual([2, ['price', '12'], ['price', '4.5']]);
