@@ -292,9 +292,9 @@ export const LIMIT_CASES: readonly LimitCase[] = [
   {
     name: 'a search index of many documents',
     pipelines: () => [
+      ['FT.CREATE many PREFIX 1 many: SCHEMA g TAG n NUMERIC'.split(' ')],
       keys(30_000).map((key, at) => ['HSET', `many:${key}`, 'g', key, 'n', `${at}`]),
       ...[
-        'FT.CREATE many PREFIX 1 many: SCHEMA g TAG n NUMERIC',
         'FT.SEARCH many * SORTBY g LIMIT 0 1000000',
         'FT.AGGREGATE many * GROUPBY 1 @g REDUCE TOLIST 1 @n SORTBY 1 @g LIMIT 0 1000000',
         'FT.AGGREGATE many * GROUPBY 0 REDUCE QUANTILE 2 @n 0.5 REDUCE COUNT_DISTINCT 1 @g',
