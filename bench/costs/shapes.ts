@@ -301,8 +301,7 @@ const SEARCH = `
   FT.DEL products $own; SET $own $value
   FT._LIST
   FT.CREATE $own PREFIX 1 none: SCHEMA a TAG; FT.ALTER $own SCHEMA ADD b TAG; FT.DROPINDEX $own
-  FT.ALIASADD $own products; FT.ALIASUPDATE $own products; FT.ALIASDEL $own
-  HSET of an indexed hash: HSET product:$index price $count`;
+  FT.ALIASADD $own products; FT.ALIASUPDATE $own products; FT.ALIASDEL $own`;
 
 const TRANSACTIONS = `
   MULTI; INCR counter; SET $key $value; EXEC
