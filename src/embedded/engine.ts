@@ -5,7 +5,7 @@
  * may see a write that a crash would undo, but only before that write is acknowledged as durable.
  */
 
-import { PeerRevision } from '../base/peer_revision.ts';
+import { knows, PeerRevision } from '../base/peer_revision.ts';
 import '../kinds/index.ts';
 import { assert } from '../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../base/errors.ts';
@@ -343,7 +343,7 @@ export class Engine {
   #markIfSearched(): void {
     if (this.#isMarked || this.machine.state.catalogue.searches === undefined) return;
     this.#isMarked = true;
-    if (this.#store.mark < PeerRevision.Search) this.#store.saveMark(PeerRevision.Search, () => {});
+    if (!knows(this.#store.mark, PeerRevision.Search)) this.#store.saveMark(PeerRevision.Search, () => {});
   }
 
   #refuses(done: Done): boolean {
