@@ -67,7 +67,7 @@ export async function withNode<T>(use: (node: Node) => Promise<T>): Promise<T> {
   }
 }
 
-/** Measures two things in turns, so that the machine's noise meets both. The first turns only warm up. */
+/** Measures in turns, so that the machine's noise affects all alike. The first turns only warm up. */
 export async function inTurns(...measures: readonly (() => Promise<number>)[]): Promise<number[]> {
   const times = measures.map((): number[] => []);
   for (let turn = 0; turn < TURNS + 3; turn++)

@@ -10,6 +10,7 @@ import { fromUtf8 } from '../codec/bytes.ts';
 import type { Encoding } from '../codec/encoding.ts';
 import { monotonicMs, setTimeout } from '../io/node/timers.ts';
 import {
+  DEFINITION_BYTES_MAX,
   type Definition,
   type FieldDefinition,
   findIndex,
@@ -81,8 +82,6 @@ type Change = RequestOf<'search-define'>;
 type Read = RequestOf<'search'>;
 type Pair = readonly [name: Uint8Array, value: Value];
 
-/** As for the commands. */
-const DEFINITION_BYTES_MAX = 1024 * 1024;
 const POLL_MS = 10;
 const PROGRESS_MS = 100;
 
@@ -290,11 +289,9 @@ export class SearchIndex<K = string, D = unknown> {
     throw new EnvelopeError('INVALID', `${this.#title} was created with { on: '${on}' }`);
   }
 
-  /** Parses each field alone. In one command, a hash's field named `weight` would be an option of the field before it. */
   #parseFields(fields: SearchFields): FieldDefinition[] {
-    return fieldWords(fields, this.#on).flatMap((words) =>
-      parsing(() => parseFields(new Words(bytesOfWords(words)))),
-    );
+    const words = fieldWords(fields, this.#on);
+    return parsing(() => parseFields(new Words(bytesOfWords(words))));
   }
 
   #changeOf(verb: string, words: readonly Word[]): Change {

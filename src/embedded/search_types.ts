@@ -45,7 +45,7 @@ interface VectorField extends AnyField {
   readonly metric?: Metric;
   /** Default `hnsw`. `flat` compares every vector. */
   readonly algorithm?: 'hnsw' | 'flat';
-  /** Of the vectors in hashes and in queries. Default `float32`. */
+  /** The number type of the vectors in hashes and in queries. Default `float32`. */
   readonly components?: 'float32' | 'float64' | 'float16' | 'bfloat16' | 'int8' | 'uint8';
   /** HNSW's M. Default 16. */
   readonly links?: number;

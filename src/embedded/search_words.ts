@@ -53,10 +53,10 @@ export function schemaWords<K>(
 }
 
 /** The words of each field. */
-export function fieldWords(fields: SearchFields, on: DocumentKind): Word[][] {
+export function fieldWords(fields: SearchFields, on: DocumentKind): Word[] {
   const entries = entriesOf('fields', fields);
   if (entries.length === 0) invalid('fields must have at least one field');
-  return entries.map(([name, given]) => {
+  return entries.flatMap(([name, given]) => {
     const field = (typeof given === 'string' ? { type: given } : given) as SearchField;
     const what = `the field ${describeValue(name)}`;
     checkObject(`${what} is a type or`, field);

@@ -16,6 +16,7 @@ import { ANY, type Documented, define, family } from '../../protocol/definition.
 import { say } from '../../protocol/node_commands.ts';
 import { OK, type Reply } from '../../protocol/reply.ts';
 import { shortCursorIn } from '../../protocol/scan_cursor.ts';
+import { DEFINITION_BYTES_MAX } from './definition.ts';
 import { parseDefinition, parseFields } from './definition_parser.ts';
 import { infoOf } from './inspect.ts';
 import { PAGE_ROWS } from './pipeline.ts';
@@ -30,7 +31,6 @@ type Read = RequestOf<'search'>;
 type Change = Pick<RequestOf<'search-define'>, 'index' | 'action' | 'text'>;
 
 const NAME_BYTES_MAX = 1024;
-const DEFINITION_BYTES_MAX = 1024 * 1024;
 const NO_CURSOR = new Uint8Array(0);
 const TRAITS = {
   peerRevision: PeerRevision.Search,

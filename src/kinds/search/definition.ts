@@ -87,6 +87,9 @@ declare module '../../kv/records/live_keys.ts' {
   }
 }
 
+/** Limits a definition's JSON. */
+export const DEFINITION_BYTES_MAX = 1024 * 1024;
+
 /** Libraries compare these texts. */
 export const UNKNOWN_INDEX = 'Unknown index name';
 export const INDEX_EXISTS = 'Index already exists';

@@ -28,6 +28,8 @@ import { dueKeys } from './upkeep.ts';
 /** In nanoseconds: finding a record by its key, and passing one in order. */
 export const LOOKUP_WORK = 2500;
 const RECORD_WORK = 500;
+/** Reading a row costs as much as passing so many entries of a numeric field. */
+export const ENTRIES_PER_ROW = LOOKUP_WORK / RECORD_WORK;
 const SKIPPED_AT_ONCE = 256;
 /** With more expired documents, a search waits for the sweep. */
 const DRAFTED_KEYS_MAX = size('search-drafted-keys', 1024, 64);

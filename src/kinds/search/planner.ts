@@ -12,7 +12,7 @@ import { positionOf } from '../geo/geohash.ts';
 import { readScore, SCORE_BYTES } from '../sorted_set/score.ts';
 import type { FieldType } from './definition.ts';
 import { eachList } from './dictionary.ts';
-import type { IndexView } from './index_view.ts';
+import { ENTRIES_PER_ROW, type IndexView } from './index_view.ts';
 import { ListMatcher, WordMatcher } from './list_matchers.ts';
 import {
   END,
@@ -39,8 +39,6 @@ type Range = ClauseOf<'numbers' | 'circle'>;
 type Fields = readonly Field[] | null;
 
 export const WORDS_MAX = 8192;
-/** Testing a row costs as much as reading so many entries of a range. */
-const ENTRIES_PER_TEST = 5;
 const FIRST_ENTRIES = 2048;
 /** More lists of tags are read into a set, which has no limit. */
 const UNITED_TAGS_MAX = 64;
@@ -124,7 +122,7 @@ export class Planner {
         return yield* this.#tags(clause);
       case 'numbers':
       case 'circle':
-        return (yield* this.#readRange(clause, ENTRIES_PER_TEST * tested)) ?? this.#testRange(clause);
+        return (yield* this.#readRange(clause, ENTRIES_PER_ROW * tested)) ?? this.#testRange(clause);
       case 'missing': {
         const field = this.#field(clause.field, null);
         if (field !== null && !has(field, 'INDEXMISSING'))
@@ -158,7 +156,7 @@ export class Planner {
     // Nothing tells which range is small, so all are tried with a growing limit.
     for (let limit = FIRST_ENTRIES; ranges.size > 0; limit = ranges.size === 1 ? ONLY_TESTS : 8 * limit) {
       for (const [at, range] of ranges) {
-        const useful = ENTRIES_PER_TEST * smallest;
+        const useful = ENTRIES_PER_ROW * smallest;
         const read = yield* this.#readRange(range, Math.min(ranges.size === 1 ? useful : limit, useful));
         if (read === null && ranges.size > 1 && limit < useful) continue;
         add(at, read ?? this.#testRange(range));

@@ -3,7 +3,13 @@
 import { assert } from '../../base/assert.ts';
 import type { ByteText } from '../../codec/byte_text.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
-import type { Definition, FieldDefinition, Flag, SearchIndex } from './definition.ts';
+import {
+  DEFINITION_BYTES_MAX,
+  type Definition,
+  type FieldDefinition,
+  type Flag,
+  type SearchIndex,
+} from './definition.ts';
 import { type Path, parsePath } from './document.ts';
 import { type Expression, parseExpression } from './expression.ts';
 import { fieldText, Part, type Records } from './records.ts';
@@ -11,8 +17,6 @@ import { DEFAULT_STOP_WORDS } from './text.ts';
 import { refuse } from './words.ts';
 
 const FIELDS_MAX = 1024;
-/** As JSON. FT.ALTER adds to a definition, so the limit of one command does not bound it. */
-const CHARACTERS_MAX = 1024 * 1024;
 
 export interface Field extends FieldDefinition {
   readonly ordinal: number;
@@ -40,8 +44,8 @@ export class Schema {
   constructor(definition: Definition) {
     const { on, fields, filter, stopWords = DEFAULT_STOP_WORDS } = definition;
     if (fields.length > FIELDS_MAX) refuse(`an index has at most ${FIELDS_MAX} fields (max search fields)`);
-    if (JSON.stringify(definition).length > CHARACTERS_MAX)
-      refuse(`a definition has at most ${CHARACTERS_MAX} bytes`);
+    if (JSON.stringify(definition).length > DEFINITION_BYTES_MAX)
+      refuse(`a definition has at most ${DEFINITION_BYTES_MAX} bytes`);
     this.definition = definition;
     this.fields = fields.map((field, ordinal) => ({
       ...field,

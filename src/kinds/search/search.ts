@@ -13,7 +13,7 @@ import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
 import { readScore, SCORE_BYTES } from '../sorted_set/score.ts';
 import { Best, firstOf } from './best.ts';
-import type { IndexView } from './index_view.ts';
+import { ENTRIES_PER_ROW, type IndexView } from './index_view.ts';
 import { Loader } from './loader.ts';
 import { type Batch, type Matches, positionOf } from './matches.ts';
 import type { SearchOptions } from './options.ts';
@@ -26,8 +26,6 @@ import { refuse } from './words.ts';
 /** The places in a hit, which is a list. Its rank comes first. */
 export const Hit = { Order: 0, Distance: 1, Id: 2, Key: 3, Score: 4, Payload: 5, Fields: 6 } as const;
 
-/** Reading a row costs as much as passing so many entries of a numeric field. */
-const ENTRIES_PER_ROW = 5;
 const HIT_WORK = 300;
 
 /** Answers the number of matches, and hits in their order. */

@@ -274,7 +274,7 @@ function isNumber(item: unknown): item is number {
   return typeof item === 'number';
 }
 
-/** Of the letters beyond ASCII, the generator draws only small ones. */
+/** Folding ASCII is enough, because the generator draws no other capital letters. */
 function lowered(text: string): string {
   return text.replaceAll(/[A-Z]/g, (letter) => letter.toLowerCase());
 }

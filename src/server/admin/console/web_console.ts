@@ -217,8 +217,8 @@ function withoutKeys(answer: NodeAnswer<NodeLists['slow'][]>): NodeAnswer<NodeLi
 }
 
 /**
- * The buckets that the user may use, and that may have a search index. Trying the forbidden ones would fill the ACL LOG. The default
- * bucket is always asked, so that a user who may not list indexes is told so.
+ * The buckets that the user may use, and that may have a search index. Trying the forbidden ones would fill the ACL LOG. The list
+ * always has the default bucket, so that a user without the right to list indexes gets an error and not an empty page.
  */
 async function indexedBuckets({ node, caller }: Call, client: LocalClient): Promise<string[]> {
   const { shards, commands } = node.internals;
