@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { DEFAULT_STOP_WORDS } from '../../src/kinds/search/text.ts';
+import { DEFAULT_STOP_WORDS } from '../../src/kinds/search/define/text.ts';
 import type { Words } from '../costs/connection.ts';
 import { memoryBytes } from '../servers.ts';
 import { formatTable } from '../table.ts';

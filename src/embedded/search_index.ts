@@ -9,6 +9,10 @@ import type { Signal } from '../base/node_types.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import type { Encoding } from '../codec/encoding.ts';
 import { monotonicMs, setTimeout } from '../io/node/timers.ts';
+import { infoOf } from '../kinds/search/answer/inspect.ts';
+import { KEY_COLUMN } from '../kinds/search/answer/loader.ts';
+import { parseRead } from '../kinds/search/answer/reads.ts';
+import { Hit } from '../kinds/search/answer/search.ts';
 import {
   DEFINITION_BYTES_MAX,
   type Definition,
@@ -16,15 +20,11 @@ import {
   findIndex,
   type SearchIndex as StoredIndex,
   searchIndexes,
-} from '../kinds/search/definition.ts';
-import { parseFields } from '../kinds/search/definition_parser.ts';
-import { infoOf } from '../kinds/search/inspect.ts';
-import { KEY_COLUMN } from '../kinds/search/loader.ts';
-import { distanceNames } from '../kinds/search/query.ts';
-import { parseRead } from '../kinds/search/reads.ts';
+} from '../kinds/search/define/definition.ts';
+import { parseFields } from '../kinds/search/define/definition_parser.ts';
+import { Schema, schemaOf } from '../kinds/search/define/schema.ts';
+import { distanceNames } from '../kinds/search/parse/query.ts';
 import { Records } from '../kinds/search/records.ts';
-import { Schema, schemaOf } from '../kinds/search/schema.ts';
-import { Hit } from '../kinds/search/search.ts';
 import {
   bytesIn,
   isList,

@@ -6,9 +6,9 @@ import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { byteTextOf } from '../codec/byte_text.ts';
 import { monotonicMs, nextTurn } from '../io/node/timers.ts';
-import { searchIndexes } from '../kinds/search/definition.ts';
+import { searchIndexes } from '../kinds/search/define/definition.ts';
 import { Records } from '../kinds/search/records.ts';
-import { dueKeys } from '../kinds/search/upkeep.ts';
+import { dueKeys } from '../kinds/search/write/upkeep.ts';
 import { written } from './bucket.ts';
 import type { Engine } from './engine.ts';
 

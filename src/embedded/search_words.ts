@@ -3,7 +3,7 @@ import { checkFields, checkObject, describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { isWellFormed } from '../codec/encoding.ts';
-import { RESULTS_MAX } from '../kinds/search/options.ts';
+import { RESULTS_MAX } from '../kinds/search/parse/options.ts';
 import { checkOptions } from './checks.ts';
 import type {
   AggregateStep,

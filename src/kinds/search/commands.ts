@@ -16,16 +16,16 @@ import { ANY, type Documented, define, family } from '../../protocol/definition.
 import { say } from '../../protocol/node_commands.ts';
 import { OK, type Reply } from '../../protocol/reply.ts';
 import { shortCursorIn } from '../../protocol/scan_cursor.ts';
-import { DEFINITION_BYTES_MAX } from './definition.ts';
-import { parseDefinition, parseFields } from './definition_parser.ts';
-import { infoOf } from './inspect.ts';
-import { PAGE_ROWS } from './pipeline.ts';
-import { combineParts, parseRead, READ_COMMANDS, scanShard } from './reads.ts';
-import { hybridReply, infoReply, linesReply, namesReply, pageReply, searchReply } from './replies.ts';
-import { Schema } from './schema.ts';
-import { ACTIONS, defineIndex } from './upkeep.ts';
+import { infoOf } from './answer/inspect.ts';
+import { combineParts, parseRead, READ_COMMANDS, scanShard } from './answer/reads.ts';
+import { hybridReply, infoReply, linesReply, namesReply, pageReply, searchReply } from './answer/replies.ts';
+import { DEFINITION_BYTES_MAX } from './define/definition.ts';
+import { parseDefinition, parseFields } from './define/definition_parser.ts';
+import { Schema } from './define/schema.ts';
+import { PAGE_ROWS } from './parse/pipeline.ts';
 import { listIn, type Value, valueOfResult } from './values.ts';
 import { refuse, Words } from './words.ts';
+import { ACTIONS, defineIndex } from './write/upkeep.ts';
 
 type Read = RequestOf<'search'>;
 type Change = Pick<RequestOf<'search-define'>, 'index' | 'action' | 'text'>;

@@ -22,8 +22,8 @@ import {
 } from '../../protocol/kind_exchange.ts';
 import { toBuffer } from '../rdb/key_writes.ts';
 import { textOf } from '../vector_set/export.ts';
-import { type Definition, INDEX_EXISTS } from './definition.ts';
-import { parseDefinition, wordsOfDefinition } from './definition_parser.ts';
+import { type Definition, INDEX_EXISTS } from './define/definition.ts';
+import { parseDefinition, wordsOfDefinition } from './define/definition_parser.ts';
 import { Words } from './words.ts';
 
 interface Index {

@@ -7,7 +7,7 @@
 import type { Kind } from '../../protocol/definition.ts';
 import { SEARCH_COMMANDS } from './commands.ts';
 import { SEARCH_EXCHANGE } from './exchange.ts';
-import { SearchUpkeep } from './upkeep.ts';
+import { SearchUpkeep } from './write/upkeep.ts';
 
 export const SEARCH: Kind = {
   definitions: SEARCH_COMMANDS,

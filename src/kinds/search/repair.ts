@@ -8,11 +8,11 @@ import { keysIn, loadCatalogue, memberRange, saveCatalogue } from '../../kv/reco
 import { backlogOf } from '../../kv/records/followed_index.ts';
 import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
-import { type Definition, type SearchIndex, searchIndexes } from './definition.ts';
-import { wordsOfDefinition } from './definition_parser.ts';
+import { type Definition, type SearchIndex, searchIndexes } from './define/definition.ts';
+import { wordsOfDefinition } from './define/definition_parser.ts';
+import { loadDefinition } from './define/schema.ts';
 import { Records } from './records.ts';
-import { loadDefinition } from './schema.ts';
-import { newIndex } from './upkeep.ts';
+import { newIndex } from './write/upkeep.ts';
 
 /** What a user has said about an index. */
 export interface DefinedIndex extends Pick<SearchIndex, 'bucket' | 'name' | 'aliases'> {

@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { afterEach, expect, it } from 'vitest';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
-import { parseExpression } from '../../../src/kinds/search/expression.ts';
-import { parseQuery } from '../../../src/kinds/search/query_parser.ts';
+import { parseExpression } from '../../../src/kinds/search/expressions/expression.ts';
+import { parseQuery } from '../../../src/kinds/search/parse/query_parser.ts';
 import { Refused } from '../../../src/kv/records/live_keys.ts';
 import { searcher } from './searcher.ts';
 

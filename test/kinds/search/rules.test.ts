@@ -6,8 +6,8 @@ import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { byteTextOf } from '../../../src/codec/byte_text.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
-import { isLanguage, STEMMERS } from '../../../src/kinds/search/stemmers.ts';
-import { folded, uncachedStemOf } from '../../../src/kinds/search/text.ts';
+import { isLanguage, STEMMERS } from '../../../src/kinds/search/define/stemmers.ts';
+import { folded, uncachedStemOf } from '../../../src/kinds/search/define/text.ts';
 
 const WORDS =
   `running generously skies agreed nationalities Kinder aufeinanderfolgenden chevaux continuellement hablamos rápidamente

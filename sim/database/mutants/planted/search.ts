@@ -1,9 +1,9 @@
 /** Planted bugs in the upkeep of search indexes. */
 import type { Mutant } from '../mutant.ts';
 
-const UPKEEP = 'src/kinds/search/upkeep.ts';
-const WRITER = 'src/kinds/search/index_writer.ts';
-const VIEW = 'src/kinds/search/index_view.ts';
+const UPKEEP = 'src/kinds/search/write/upkeep.ts';
+const WRITER = 'src/kinds/search/write/index_writer.ts';
+const VIEW = 'src/kinds/search/match/index_view.ts';
 const FOLLOWED = 'src/kv/records/followed_index.ts';
 
 export const SEARCH_MUTANTS: readonly Mutant[] = [

@@ -1,0 +1,125 @@
+/** Executes FT.INFO and FT.TAGVALS in one shard, and joins the shards' answers. */
+
+import { bytesOfText } from '../../../codec/byte_text.ts';
+import { utf8 } from '../../../codec/bytes.ts';
+import type { Steps } from '../../../kv/records/reading.ts';
+import type { Work } from '../../../kv/work.ts';
+import { Collection } from '../../vector_set/collection.ts';
+import { vectorIndexesOf } from '../../vector_set/search.ts';
+import type { Definition } from '../define/definition.ts';
+import { firstOf } from '../match/best.ts';
+import { eachList } from '../match/dictionary.ts';
+import type { IndexView } from '../match/index_view.ts';
+import { ListMatcher } from '../match/list_matchers.ts';
+import { END } from '../match/matchers.ts';
+import { List, Part } from '../records.ts';
+import { bytesIn, compareValues, listIn, numberIn, sizeOfValue, textIn, type Value } from '../values.ts';
+import { refuse } from '../words.ts';
+import { HeldBytes } from './lines.ts';
+
+/** The shards' figures add up. */
+const FIGURES = [
+  'documents',
+  'skipped',
+  'lists',
+  'postings',
+  'lastId',
+  'vectorBytes',
+  'pendingVectors',
+  'scanned',
+  'building',
+] as const;
+const SKIPPED_KEYS_MAX = 20;
+
+export interface IndexInfo extends Readonly<Record<(typeof FIGURES)[number], number>> {
+  readonly name: string;
+  readonly aliases: readonly string[];
+  readonly definition: Definition;
+  /** The first few. */
+  readonly skippedKeys: readonly { readonly key: Uint8Array; readonly why: string }[];
+}
+
+export function* describeShard(view: IndexView): Steps<Value> {
+  const { index, schema, counts, reading, hides } = view;
+  const skippedKeys: Value[] = [];
+  let skipped = 0;
+  yield* view.eachShown(Part.Skipped, (key, why) => {
+    if (++skipped <= SKIPPED_KEYS_MAX) skippedKeys.push([key, new Uint8Array(why)]);
+    return hides || skipped < SKIPPED_KEYS_MAX ? 'more' : 'end';
+  });
+  const graphs = index.graphs.flatMap((id) => {
+    const collection = id === 0 ? null : Collection.find(reading.view, id);
+    return (collection && vectorIndexesOf(reading)?.statusOf(collection)) ?? [];
+  });
+  const own = {
+    ...counts,
+    scanned: index.scanned,
+    vectorBytes: graphs.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0),
+    pendingVectors: graphs.reduce((sum, { pending }) => sum + pending, 0),
+  };
+  const { documents } = yield* view.totals();
+  // The other figures would count hidden documents.
+  const figures: Partial<IndexInfo> = {
+    ...(hides ? { skipped } : own),
+    documents,
+    building: Number(index.backlog !== null),
+  };
+  const head = { name: index.name, aliases: index.aliases, definition: schema.definition };
+  return [utf8(JSON.stringify(head)), FIGURES.map((name) => figures[name] ?? 0), skippedKeys];
+}
+
+export function joinDescriptions(parts: readonly Value[]): Value {
+  const lists = parts.map(listIn);
+  const sums = FIGURES.map((_name, at) =>
+    lists.reduce((sum, [, figures]) => sum + numberIn(listIn(figures)[at]), 0),
+  );
+  const skipped = lists.flatMap(([, , keys]) => listIn(keys)).sort(compareValues);
+  return [lists[0][0], sums, skipped.slice(0, SKIPPED_KEYS_MAX)];
+}
+
+export function infoOf(described: Value): IndexInfo {
+  const [head, figures, skipped] = listIn(described);
+  return {
+    ...JSON.parse(textIn(head)),
+    ...Object.fromEntries(FIGURES.map((name, at) => [name, numberIn(listIn(figures)[at])])),
+    skippedKeys: listIn(skipped)
+      .map(listIn)
+      .map(([key, why]) => ({ key: bytesIn(key), why: textIn(why) })),
+  };
+}
+
+/** The tags that the shown documents have in a field, in order. */
+export function* tagsOfShard(view: IndexView, name: string): Steps<Value> {
+  const field = view.schema.field(name) ?? refuse('No such field');
+  if (field.type !== 'TAG') refuse('Not a tag field');
+  view.needs(field);
+  const start = List.Tag + field.text;
+  const held = new HeldBytes();
+  const lists: string[] = [];
+  yield* eachList(view, start, { is: 'prefix', text: '' }, (list) => {
+    lists.push(list);
+    held.add(sizeOfValue(null) + list.length);
+  });
+  const tags: Value[] = [];
+  for (const list of lists) {
+    if (!view.hides || (yield* showsAny(view, list))) tags.push(bytesOfText(list, start.length));
+    if (view.reading.spend(100)) yield;
+  }
+  return tags;
+}
+
+function* showsAny(view: IndexView, list: string): Steps<boolean> {
+  const all = new ListMatcher(view, list, view.records.get(Part.Head + list));
+  for (let id = all.candidate(1); id !== END; id = all.candidate(id + 1)) {
+    if (view.shows(id)) return true;
+    if (view.reading.spend(0)) yield;
+  }
+  return false;
+}
+
+/** Sorted, and each once. */
+export function* joinNames(parts: readonly Value[]): Work<Value> {
+  const all = parts.flatMap(listIn);
+  const sorted = yield* firstOf(all, all.length, compareValues);
+  return sorted.filter((name, at) => at === 0 || compareValues(name, sorted[at - 1]) !== 0);
+}

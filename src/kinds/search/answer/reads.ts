@@ -1,0 +1,202 @@
+/**
+ * The one request behind all `FT.*` reads. It carries the client's words, and every node that needs them parses them.
+ *
+ * Each shard answers its **part**, and `combineParts` makes the result of all parts. A store without shards does both at once. If scores
+ * depend on statistics, the shards first answer only those, and get the request again with their sum.
+ */
+
+import { decode, encode } from '@msgpack/msgpack';
+import { utf8 } from '../../../codec/bytes.ts';
+import type { Combined } from '../../../kv/operations/operation.ts';
+import { Refused, wrongTypeResult } from '../../../kv/records/live_keys.ts';
+import type { Reading, Steps } from '../../../kv/records/reading.ts';
+import type { RequestOf } from '../../../kv/requests/request.ts';
+import type { Result } from '../../../kv/requests/result.ts';
+import type { Work } from '../../../kv/work.ts';
+import { findIndex, searchIndexes, UNKNOWN_INDEX } from '../define/definition.ts';
+import { IndexView } from '../match/index_view.ts';
+import { decodeStatistics, encodeStatistics, Matches, needsStatistics } from '../match/matches.ts';
+import { parseSearch, type SearchOptions, type Selection, TIMEOUT_MS_MAX } from '../parse/options.ts';
+import { parseCursorOptions, parsePipeline } from '../parse/pipeline.ts';
+import { bytesIn, isList, listIn, resultOfValue, type Value, valueOfResult } from '../values.ts';
+import { refuse, Words } from '../words.ts';
+import { type Aggregation, aggregateShard, finishAggregate } from './aggregate.ts';
+import { explain } from './explain.ts';
+import { fuseSides, type Hybrid, hybridShard, parseHybrid } from './hybrid.ts';
+import { describeShard, joinDescriptions, joinNames, tagsOfShard } from './inspect.ts';
+import { pageOf, searchShard } from './search.ts';
+
+export const READ_COMMANDS = [
+  'search',
+  'aggregate',
+  'cursor',
+  'info',
+  'tags',
+  'list',
+  'explain',
+  'hybrid',
+] as const;
+
+declare module '../../../kv/requests/request.ts' {
+  interface CollectionScans {
+    search: {
+      readonly bucket: string;
+      readonly command: (typeof READ_COMMANDS)[number];
+      readonly words: readonly Uint8Array[];
+      /** About how many items the answer may have. */
+      readonly limit: number;
+      /** For `cursor`: the words of the aggregation, and the rank after which the page begins. */
+      readonly from: Uint8Array;
+      /** Those of all shards. */
+      readonly statistics?: Uint8Array | undefined;
+    };
+  }
+}
+
+type Read = RequestOf<'search'>;
+
+export type Parsed =
+  | { readonly is: 'search'; readonly options: SearchOptions }
+  | { readonly is: 'hybrid'; readonly options: Hybrid }
+  | { readonly is: 'explain'; readonly options: SearchOptions }
+  | { readonly is: 'aggregate'; readonly options: Aggregation; readonly words: readonly Uint8Array[] }
+  | { readonly is: 'info' | 'tags'; readonly index: string; readonly field: string }
+  | { readonly is: 'list' };
+
+const parsedByWords = new WeakMap<readonly Uint8Array[], Parsed>();
+
+/** @throws Refused */
+export function parseRead(read: Pick<Read, 'command' | 'words' | 'from'>): Parsed {
+  let parsed = parsedByWords.get(read.words);
+  if (parsed === undefined) {
+    parsed = parseWords(read);
+    parsedByWords.set(read.words, parsed);
+  }
+  return parsed;
+}
+
+function parseWords({ command, words: given, from }: Pick<Read, 'command' | 'words' | 'from'>): Parsed {
+  const words = new Words(given);
+  if (command === 'list') return { is: command };
+  if (command === 'hybrid') return { is: command, options: parseHybrid(words) };
+  if (command === 'search' || command === 'explain') return { is: command, options: parseSearch(words) };
+  if (command === 'aggregate')
+    return { is: command, options: { ...parsePipeline(words), after: null }, words: given };
+  const index = words.text('the index');
+  if (command !== 'cursor')
+    return { is: command, index, field: command === 'tags' ? words.text('the field') : '' };
+  const [first, after] = decodeCursor(from);
+  const pipeline = parsePipeline(new Words(first));
+  words.bytes('the cursor');
+  const pageRows = parseCursorOptions(words, pipeline.pageRows ?? undefined);
+  return { is: 'aggregate', options: { ...pipeline, pageRows, after }, words: first };
+}
+
+/** A client may also name the cursor of a SCAN, whose bytes are a key. */
+function decodeCursor(bytes: Uint8Array): [words: Uint8Array[], after: readonly Value[]] {
+  try {
+    const [words, after] = decode(bytes) as Value[];
+    if (isList(words) && isList(after)) return [words.map(bytesIn), after];
+  } catch {
+    // Refused below.
+  }
+  return refuse('Cursor not found');
+}
+
+/** @throws Refused */
+export function* scanShard(
+  reading: Reading,
+  read: Read & { readonly visible?: readonly Uint8Array[] },
+): Steps<Result> {
+  const { catalogue, shard } = reading.keys.state;
+  const parsed = parseRead(read);
+  let part: Value;
+  if (parsed.is === 'list')
+    part = searchIndexes(catalogue).flatMap(({ bucket, name }) =>
+      bucket === read.bucket ? [utf8(name)] : [],
+    );
+  else {
+    const name = 'options' in parsed ? parsed.options.selection.index : parsed.index;
+    const index =
+      findIndex(catalogue, read.bucket, name) ??
+      refuse('options' in parsed ? `No such index ${name.slice(0, 256)}` : UNKNOWN_INDEX);
+    const view = new IndexView(reading, index, read.visible);
+    const timeoutMs = 'options' in parsed ? parsed.options.selection.timeoutMs : TIMEOUT_MS_MAX;
+    try {
+      const [found, workMs] = yield* withinTime(reading, timeoutMs, partOf(view, parsed, read));
+      part = parsed.is === 'hybrid' ? [...listIn(found), workMs] : found;
+    } finally {
+      view.close();
+    }
+  }
+  // Without shards, a search has cut its page already.
+  return resultOfValue(
+    shard !== null || parsed.is === 'search' ? part : yield* reading.run(joinParts(parsed, [part])),
+  );
+}
+
+function* partOf(
+  view: IndexView,
+  parsed: Exclude<Parsed, { is: 'list' }>,
+  { statistics }: Read,
+): Steps<Value> {
+  if (parsed.is === 'explain') return utf8(explain(view.schema, parsed.options.selection));
+  yield* view.removeExpired(parsed.is === 'info' ? 'go-on' : 'wait');
+  if (!('options' in parsed))
+    return yield* parsed.is === 'info' ? describeShard(view) : tagsOfShard(view, parsed.field);
+  const { selection } = parsed.options;
+  const matches = yield* Matches.plan(view, selection);
+  if (view.reading.keys.state.shard !== null && lacksStatistics(selection, statistics))
+    return encodeStatistics(yield* matches.statistics());
+  yield* matches.start(statistics === undefined ? null : decodeStatistics([decode(statistics) as Value]));
+  if (parsed.is === 'hybrid') return yield* hybridShard(view, matches, parsed.options);
+  return yield* parsed.is === 'search'
+    ? searchShard(view, matches, parsed.options)
+    : aggregateShard(view, matches, parsed.options);
+}
+
+function lacksStatistics(selection: Selection, statistics: Uint8Array | undefined): boolean {
+  return statistics === undefined && needsStatistics(selection);
+}
+
+/** The core has no clock, so the time is that which the steps estimate for themselves. */
+function* withinTime<T>(reading: Reading, timeoutMs: number, steps: Steps<T>): Steps<[T, workMs: number]> {
+  try {
+    for (let workMs = 0; workMs < timeoutMs; yield) {
+      const { allowance } = reading;
+      const next = steps.next();
+      workMs += (allowance - reading.allowance) / 1e6;
+      if (next.done === true) return [next.value, workMs];
+    }
+    throw new Refused(`Timeout limit was reached: the query takes more than ${timeoutMs} ms`);
+  } finally {
+    steps.return(undefined as T);
+  }
+}
+
+export function* combineParts(read: Read, results: readonly Result[]): Work<Combined> {
+  const parts: Value[] = [];
+  for (const result of results) {
+    parts.push(valueOfResult(result));
+    yield listIn(parts[parts.length - 1]).length;
+  }
+  try {
+    const parsed = parseRead(read);
+    const isQuery = 'options' in parsed && parsed.is !== 'explain';
+    if (isQuery && lacksStatistics(parsed.options.selection, read.statistics))
+      return { again: { ...read, statistics: encode(encodeStatistics(decodeStatistics(parts))) } };
+    return resultOfValue(yield* joinParts(parsed, parts));
+  } catch (error) {
+    return wrongTypeResult(error);
+  }
+}
+
+function* joinParts(parsed: Parsed, parts: readonly Value[]): Work<Value> {
+  if (parsed.is === 'search') return yield* pageOf(parts, parsed.options);
+  if (parsed.is === 'explain') return parts[0];
+  if (parsed.is === 'hybrid') return yield* fuseSides(parts, parsed.options);
+  if (parsed.is === 'info') return joinDescriptions(parts);
+  if (parsed.is !== 'aggregate') return yield* joinNames(parts);
+  const [lines, last] = yield* finishAggregate(parts, parsed.options);
+  return [lines, last && encode([parsed.words, last])];
+}

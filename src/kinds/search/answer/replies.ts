@@ -1,0 +1,223 @@
+/** The replies of the `FT.*` reads, in the shapes that Redis has for RESP2 and for RESP3. */
+
+import { bytesOfText } from '../../../codec/byte_text.ts';
+import { concatBytes, utf8 } from '../../../codec/bytes.ts';
+import { bulkReply, type Reply, replyOf } from '../../../protocol/reply.ts';
+import { DEFAULT_EFFORT, DEFAULT_SPEC } from '../../../vector/spec.ts';
+import type { Definition, FieldDefinition } from '../define/definition.ts';
+import { wordsOfDefinition } from '../define/definition_parser.ts';
+import type { SearchOptions } from '../parse/options.ts';
+import { bytesIn, isList, listIn, numberIn, type Value } from '../values.ts';
+import type { IndexInfo } from './inspect.ts';
+import { Hit } from './search.ts';
+
+const MIB = 1024 * 1024;
+
+const word = (text: string): Reply => ({ type: 'simple', text });
+const double = (value: number): Reply => ({ type: 'double', value });
+const array = (items: readonly Reply[]): Reply => ({ type: 'array', items });
+
+/** Leaves out the undefined. */
+function map(fields: Readonly<Record<string, Reply | undefined | false>>): Reply & { type: 'map' } {
+  return {
+    type: 'map',
+    items: Object.entries(fields).flatMap(([name, value]) => (value ? [word(name), value] : [])),
+  };
+}
+
+/** Builds only the reply that the client's protocol needs. */
+function byProtocol(inResp2: () => Reply, inResp3: () => Reply): Reply {
+  return {
+    type: 'by-protocol',
+    get 2() {
+      return inResp2();
+    },
+    get 3() {
+      return inResp3();
+    },
+  };
+}
+
+/** A number is a string too. */
+function replyOfValue(value: Value): Reply {
+  return isList(value) ? array(value.map(replyOfValue)) : bulkReply(value === null ? null : bytesIn(value));
+}
+
+function pairsReply(pairs: Value): Reply {
+  return { type: 'map', items: listIn(pairs).map(replyOfValue) };
+}
+
+function resultsInResp3(total: number, results: readonly Reply[]): Reply {
+  return map({
+    attributes: array([]),
+    format: word('STRING'),
+    results: array(results),
+    total_results: replyOf(total),
+    warning: array([]),
+  });
+}
+
+export function searchReply(page: Value, { flags, sortBy }: SearchOptions): Reply {
+  const [total, hits] = [numberIn(listIn(page)[0]), listIn(listIn(page)[1]).map(listIn)];
+  const partsOf = (hit: readonly Value[]) => ({
+    id: replyOfValue(hit[Hit.Key]),
+    score: flags.has('WITHSCORES') && double(numberIn(hit[Hit.Score])),
+    payload: flags.has('WITHPAYLOADS') && replyOfValue(hit[Hit.Payload]),
+    sortkey: flags.has('WITHSORTKEYS') && sortKeyReply(sortBy === null ? null : hit[Hit.Order]),
+    extra_attributes: !flags.has('NOCONTENT') && pairsReply(hit[Hit.Fields]),
+  });
+  return byProtocol(
+    () =>
+      array([
+        replyOf(total),
+        ...hits.flatMap((hit) => Object.values(partsOf(hit)).filter((part) => part !== false)),
+      ]),
+    () =>
+      resultsInResp3(
+        total,
+        hits.map((hit) => map({ ...partsOf(hit), values: array([]) })),
+      ),
+  );
+}
+
+function sortKeyReply(value: Value): Reply {
+  if (typeof value === 'number') return replyOf(`#${value}`);
+  return bulkReply(value === null ? null : concatBytes([utf8('$'), bytesIn(value)]));
+}
+
+export function linesReply(lines: readonly Value[]): Reply {
+  return byProtocol(
+    () => array([replyOf(lines.length), ...lines.map(pairsReply)]),
+    () =>
+      resultsInResp3(
+        lines.length,
+        lines.map((line) => map({ extra_attributes: pairsReply(line), values: array([]) })),
+      ),
+  );
+}
+
+export function hybridReply(answer: Value): Reply {
+  const [total, lines, workMs] = listIn(answer);
+  return map({
+    total_results: replyOf(numberIn(total)),
+    results: array(listIn(lines).map(pairsReply)),
+    warnings: array([]),
+    execution_time: double(numberIn(workMs)),
+  });
+}
+
+/** @param cursor 0 after the last page. */
+export function pageReply(lines: readonly Value[], cursor: bigint): Reply {
+  const pair = (protocol: 2 | 3) => (): Reply => {
+    const reply = linesReply(lines);
+    return array([
+      reply.type === 'by-protocol' ? reply[protocol] : reply,
+      { type: 'integer', value: cursor },
+    ]);
+  };
+  return byProtocol(pair(2), pair(3));
+}
+
+export function namesReply(names: Value): Reply {
+  return { type: 'set', items: listIn(names).map(replyOfValue) };
+}
+
+export function infoReply(info: IndexInfo): Reply {
+  const reply = (protocol: 2 | 3) => (): Reply => describeIndex(info, protocol);
+  return byProtocol(reply(2), reply(3));
+}
+
+/** Redis' sizes are those of memory, in which we keep only the graphs. */
+function describeIndex(info: IndexInfo, protocol: 2 | 3): Reply {
+  const { definition, documents, postings, skipped, skippedKeys, building } = info;
+  const last = skippedKeys.at(0);
+  const unused = [
+    'offset_vectors_sz_mb',
+    'doc_table_size_mb',
+    'sortable_values_size_mb',
+    'key_table_size_mb',
+  ];
+  const unknown = ['bytes_per_record_avg', 'offsets_per_term_avg', 'offset_bits_per_record_avg'];
+  return map({
+    index_name: replyOf(info.name),
+    index_options: array(definition.options.filter((option) => option !== 'SKIPINITIALSCAN').map(word)),
+    index_definition: describeDefinition(definition),
+    attributes: array(definition.fields.map((field) => describeField(field, definition, protocol))),
+    num_docs: replyOf(documents),
+    max_doc_id: replyOf(info.lastId),
+    num_terms: replyOf(info.lists),
+    num_records: replyOf(postings),
+    inverted_sz_mb: double(0),
+    vector_index_sz_mb: double(info.vectorBytes / MIB),
+    ...Object.fromEntries(unused.map((name) => [name, double(0)])),
+    total_index_memory_sz_mb: double(info.vectorBytes / MIB),
+    records_per_doc_avg: double(postings / documents || 0),
+    ...Object.fromEntries(unknown.map((name) => [name, double(0)])),
+    hash_indexing_failures: replyOf(skipped),
+    indexing: replyOf(Math.sign(building)),
+    // Nobody has counted the keys that are left.
+    percent_indexed: double(building > 0 ? 0 : 1),
+    ...(definition.stopWords && {
+      stopwords_list: replyOf(definition.stopWords.map((one) => bytesOfText(one))),
+    }),
+    'Index Errors': map({
+      'indexing failures': replyOf(skipped),
+      'last indexing error': replyOf(last?.why ?? 'N/A'),
+      'last indexing error key': replyOf(last?.key ?? 'N/A'),
+      'background indexing status': word('OK'),
+    }),
+    aliases: replyOf(info.aliases),
+    scanned_keys: replyOf(info.scanned),
+    pending_vectors: replyOf(info.pendingVectors),
+    skipped_keys: replyOf(skippedKeys.map(({ key, why }) => [key, why])),
+    create_arguments: replyOf(wordsOfDefinition(definition)),
+  });
+}
+
+function describeDefinition(definition: Definition): Reply {
+  const optional = (text: string | undefined): Reply | undefined =>
+    text === undefined ? undefined : replyOf(text);
+  return map({
+    key_type: word(definition.on),
+    prefixes: replyOf(definition.prefixes.map((prefix) => bytesOfText(prefix))),
+    filter: optional(definition.filter),
+    default_language: definition.language !== 'english' && word(definition.language),
+    language_field: optional(definition.languageField),
+    default_score: double(definition.score),
+    score_field: optional(definition.scoreField),
+    payload_field: optional(definition.payloadField),
+    indexes_all: word('false'),
+  });
+}
+
+function describeField(field: FieldDefinition, { on }: Definition, protocol: 2 | 3): Reply {
+  const { path, name, type, flags, weight = 1, separator = on === 'HASH' ? ',' : '', vector } = field;
+  const settings: NonNullable<FieldDefinition['vector']>['settings'] = vector?.settings ?? {};
+  const { items } = map({
+    identifier: replyOf(path),
+    attribute: replyOf(name),
+    type: word(type),
+    WEIGHT: type === 'TEXT' && double(weight),
+    SEPARATOR: type === 'TAG' && replyOf(bytesOfText(separator)),
+    ...(vector && {
+      algorithm: word(vector.algorithm),
+      data_type: word(vector.type),
+      dim: replyOf(vector.dimensions),
+      distance_metric: word(vector.metric),
+    }),
+    ...(vector?.algorithm === 'HNSW' && {
+      M: replyOf(settings.M ?? DEFAULT_SPEC.links),
+      ef_construction: replyOf(settings.EF_CONSTRUCTION ?? DEFAULT_SPEC.buildEffort),
+      ef_runtime: replyOf(settings.EF_RUNTIME ?? DEFAULT_EFFORT),
+    }),
+    ...(vector?.algorithm === 'SVS-VAMANA' && {
+      graph_max_degree: replyOf(settings.GRAPH_MAX_DEGREE ?? 2 * DEFAULT_SPEC.links),
+      construction_window_size: replyOf(settings.CONSTRUCTION_WINDOW_SIZE ?? DEFAULT_SPEC.buildEffort),
+      compression: replyOf(settings.COMPRESSION ?? 'NO_COMPRESSION'),
+    }),
+  });
+  const words = flags.map(word);
+  return protocol === 2
+    ? array([...items, ...words])
+    : { type: 'map', items: [...items, word('flags'), array(words)] };
+}

@@ -1,0 +1,102 @@
+/** A definition, checked and prepared for use. */
+
+import { assert } from '../../../base/assert.ts';
+import type { ByteText } from '../../../codec/byte_text.ts';
+import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import { parseQuery, type Query } from '../../json/query_parser.ts';
+import { type Expression, parseExpression } from '../expressions/expression.ts';
+import { fieldText, Part, type Records } from '../records.ts';
+import { refuse } from '../words.ts';
+import {
+  DEFINITION_BYTES_MAX,
+  type Definition,
+  type FieldDefinition,
+  type Flag,
+  type SearchIndex,
+} from './definition.ts';
+import { DEFAULT_STOP_WORDS } from './text.ts';
+
+const FIELDS_MAX = 1024;
+
+/** The name of a hash's field, or a JSONPath. */
+export type Path = Uint8Array | Query;
+
+export interface Field extends FieldDefinition {
+  readonly ordinal: number;
+  /** The ordinal, as the names of records have it. */
+  readonly text: ByteText;
+  readonly parsedPath: Path;
+}
+
+export function has({ flags }: FieldDefinition, flag: Flag): boolean {
+  return flags.includes(flag);
+}
+
+/** @throws Refused */
+export function parsePath(on: Definition['on'], text: string): Path {
+  return on === 'HASH' ? utf8(text) : parseQuery(text);
+}
+
+export class Schema {
+  readonly definition: Definition;
+  readonly fields: readonly Field[];
+  readonly stopWords: ReadonlySet<ByteText>;
+  readonly filter: Expression | null;
+  /** By the names that the filter and the definition's `*_FIELD`s use. */
+  readonly otherPaths = new Map<string, Path>();
+  /** All that indexing reads of a document. */
+  readonly paths: readonly Path[];
+  readonly #byName = new Map<string, Field>();
+
+  /** @throws Refused */
+  constructor(definition: Definition) {
+    const { on, fields, filter, stopWords = DEFAULT_STOP_WORDS } = definition;
+    if (fields.length > FIELDS_MAX) refuse(`an index has at most ${FIELDS_MAX} fields (max search fields)`);
+    if (JSON.stringify(definition).length > DEFINITION_BYTES_MAX)
+      refuse(`a definition has at most ${DEFINITION_BYTES_MAX} bytes`);
+    this.definition = definition;
+    this.fields = fields.map((field, ordinal) => ({
+      ...field,
+      ordinal,
+      text: fieldText(ordinal),
+      parsedPath: parsePath(on, field.path),
+    }));
+    for (const field of this.fields) {
+      if (this.#byName.has(field.name)) refuse(`Duplicate field in schema - ${field.name.slice(0, 64)}`);
+      this.#byName.set(field.name, field);
+    }
+    this.stopWords = new Set(stopWords);
+    this.filter = filter === undefined ? null : parseExpression(filter, 'stored');
+    const { languageField, scoreField, payloadField } = definition;
+    for (const name of [languageField, scoreField, payloadField, ...(this.filter?.names ?? [])])
+      if (name !== undefined) this.otherPaths.set(name, this.field(name)?.parsedPath ?? parsePath(on, name));
+    this.paths = [...this.fields.map(({ parsedPath }) => parsedPath), ...this.otherPaths.values()];
+  }
+
+  field(name: string): Field | undefined {
+    return this.#byName.get(name);
+  }
+}
+
+/** FT.ALTER makes a new `SearchIndex`, so one never changes its schema. */
+const schemas = new WeakMap<SearchIndex, Schema>();
+
+export function schemaOf(index: SearchIndex, records: Records): Schema {
+  let schema = schemas.get(index);
+  if (schema === undefined) {
+    const definition = loadDefinition(records);
+    assert(definition !== null, 'a search index has a definition', { id: index.id });
+    schema = new Schema(definition);
+    schemas.set(index, schema);
+  }
+  return schema;
+}
+
+export function loadDefinition(records: Records): Definition | null {
+  const bytes = records.get(Part.Definition);
+  return bytes && JSON.parse(fromUtf8(bytes));
+}
+
+export function saveDefinition(records: Records, definition: Definition): void {
+  records.put(Part.Definition, utf8(JSON.stringify(definition)));
+}

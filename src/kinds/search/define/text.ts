@@ -1,0 +1,119 @@
+/**
+ * The rules for words, letter case and stems. All replicas must index a text alike, so nothing here asks Node about Unicode: case is
+ * folded by a library's table. A test pins that table and the stemmers. Other rules need a new `Definition.rules`, beside these.
+ *
+ * As in Redis, ASCII punctuation other than `_` ends a word, unless a backslash precedes it. Unlike there, so does a line end.
+ */
+
+import { caseFold } from 'unicode-case-folding';
+import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
+import { fromUtf8, strictUtf8, utf8 } from '../../../codec/bytes.ts';
+import { type Language, STEMMERS } from './stemmers.ts';
+
+export const DEFAULT_STOP_WORDS: readonly ByteText[] =
+  `a an and are as at be but by for if in into is it no not of on or such that the their then there these they this to was will with`.split(
+    ' ',
+  );
+
+/** A longer word or tag counts by its beginning, in documents and in queries. */
+const WORD_BYTES_MAX = 1024;
+const TAG_BYTES_MAX = 4096;
+const STEMMED_BYTES_MIN = 4;
+const STEMMED_BYTES_MAX = 64;
+const CACHED_STEMS_MAX = 32_768;
+/** V8 stores a longer part of a text as a reference, which would keep the whole text in the cache. */
+const CACHED_BYTES_MAX = 12;
+const BACKSLASH = 0x5c;
+const BEYOND_ASCII = /[\x80-\xff]/;
+const IS_IN_WORD = Uint8Array.from({ length: 256 }, (_none, byte) =>
+  Number(byte >= 0x80 || /\w/.test(String.fromCharCode(byte))),
+);
+
+const cachedStems = new Map<Language, Map<ByteText, ByteText>>();
+
+/** Yields the folded words of a text, one by one. */
+export class WordReader {
+  readonly #text: ByteText;
+  #at = 0;
+
+  constructor(text: ByteText) {
+    this.#text = text;
+  }
+
+  next(): ByteText | null {
+    const text = this.#text;
+    const isInWord = (code: number): boolean => IS_IN_WORD[code] === 1 || code === BACKSLASH;
+    for (let at = this.#at; at < text.length; at++) {
+      const start = at;
+      let isEscaped = false;
+      for (; at < text.length && isInWord(text.charCodeAt(at)); at++) {
+        if (text.charCodeAt(at) !== BACKSLASH) continue;
+        isEscaped = true;
+        at++;
+      }
+      this.#at = at;
+      if (at === start) continue;
+      const spelled = text.slice(start, Math.min(at, start + 2 * WORD_BYTES_MAX));
+      const word = isEscaped ? unescaped(spelled) : spelled;
+      if (word !== '') return normalWord(word);
+    }
+    this.#at = text.length;
+    return null;
+  }
+}
+
+export function unescaped(text: ByteText): ByteText {
+  return text.replace(/\\(.?)/gs, '$1');
+}
+
+export function normalWord(word: ByteText): ByteText {
+  return folded(word.slice(0, WORD_BYTES_MAX));
+}
+
+export function normalTag(tag: ByteText, letterCase: 'kept' | 'folded'): ByteText {
+  const cut = tag.slice(0, TAG_BYTES_MAX);
+  return letterCase === 'kept' ? cut : folded(cut);
+}
+
+/** In bytes that are no UTF-8, only ASCII is folded. */
+export function folded(text: ByteText): ByteText {
+  if (!BEYOND_ASCII.test(text)) return text.toLowerCase();
+  const decoded = strictUtf8(bytesOfText(text));
+  if (decoded !== null) return byteTextOf(utf8(caseFold(decoded)));
+  return text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}
+
+/** The word itself if it is too short or too long for a stem. */
+export function stemOf(word: ByteText, language: Language): ByteText {
+  if (word.length < STEMMED_BYTES_MIN) return word;
+  if (word.length > CACHED_BYTES_MAX) return uncachedStemOf(word, language);
+  let cache = cachedStems.get(language);
+  if (cache === undefined || cache.size >= CACHED_STEMS_MAX) {
+    cache = new Map();
+    cachedStems.set(language, cache);
+  }
+  let stem = cache.get(word);
+  if (stem === undefined) {
+    stem = uncachedStemOf(word, language);
+    cache.set(word, stem);
+  }
+  return stem;
+}
+
+export function uncachedStemOf(word: ByteText, language: Language): ByteText {
+  if (word.length > STEMMED_BYTES_MAX) return word;
+  return byteTextOf(utf8(STEMMERS[language](decodedText(word)))) || word;
+}
+
+export function decodedText(text: ByteText): string {
+  return BEYOND_ASCII.test(text) ? fromUtf8(bytesOfText(text)) : text;
+}
+
+/** Without the ASCII white space at its ends. `trim` would also take the byte 0xa0. */
+export function trimmed(text: ByteText): ByteText {
+  const isSpace = (code: number): boolean => code === 0x20 || (code >= 0x09 && code <= 0x0d);
+  let [start, end] = [0, text.length];
+  while (start < end && isSpace(text.charCodeAt(start))) start++;
+  while (end > start && isSpace(text.charCodeAt(end - 1))) end--;
+  return text.slice(start, end);
+}

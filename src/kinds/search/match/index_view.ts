@@ -1,0 +1,162 @@
+/**
+ * One search's view of an index: the pinned records, and which of their documents count.
+ *
+ * The index has documents that have expired but are not swept yet. The view removes them in a draft of its own, by the code that will
+ * remove them for good. It hides documents that the user may not read, and those that a split has given to another shard.
+ */
+
+import { assert } from '../../../base/assert.ts';
+import { size } from '../../../base/sizes.ts';
+import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
+import { commonPrefixLength } from '../../../codec/bytes.ts';
+import { hasKey } from '../../../codec/slots.ts';
+import { VarintReader } from '../../../codec/varint.ts';
+import { matchesAnything, splitGlob } from '../../../kv/reads/glob.ts';
+import { Visibility } from '../../../kv/reads/visibility.ts';
+import type { IteratorRange, KeyValueIterator } from '../../../kv/records/key_value_store.ts';
+import { Refused } from '../../../kv/records/live_keys.ts';
+import type { Reading, Steps } from '../../../kv/records/reading.ts';
+import { failure } from '../../../kv/requests/result.ts';
+import { Draft } from '../../../kv/transactions/draft.ts';
+import type { SearchIndex } from '../define/definition.ts';
+import { type Field, type Schema, schemaOf } from '../define/schema.ts';
+import { type Counts, idText, Part, Records } from '../records.ts';
+import { IndexWriter } from '../write/index_writer.ts';
+import { Row } from '../write/row.ts';
+import { dueKeys } from '../write/upkeep.ts';
+
+/** In nanoseconds: finding a record by its key, and passing one in order. */
+export const LOOKUP_WORK = 2500;
+const RECORD_WORK = 500;
+/** Reading a row costs as much as passing so many entries of a numeric field. */
+export const ENTRIES_PER_ROW = LOOKUP_WORK / RECORD_WORK;
+const SKIPPED_AT_ONCE = 256;
+/** With more expired documents, a search waits for the sweep. */
+const DRAFTED_KEYS_MAX = size('search-drafted-keys', 1024, 64);
+
+export class IndexView {
+  readonly reading: Reading;
+  readonly index: SearchIndex;
+  readonly schema: Schema;
+  records: Records;
+  counts: Counts;
+  /** Some documents may be hidden: ask `shows`. */
+  readonly hides: boolean;
+  /** By graph, the documents whose vectors have expired. */
+  readonly expiredVectors = new Map<number, Set<number>>();
+  readonly #visibility: Visibility;
+  readonly #iterators = new Set<KeyValueIterator>();
+
+  /** @param visible The patterns of the keys that the user may read. */
+  constructor(reading: Reading, index: SearchIndex, visible: readonly Uint8Array[] | undefined) {
+    const { cells, state } = reading.keys;
+    this.reading = reading;
+    this.index = index;
+    this.records = new Records(cells, index.id);
+    this.schema = schemaOf(index, this.records);
+    this.counts = this.records.loadCounts();
+    const seesAll = index.prefixes.every((prefix) => visible?.some((one) => showsAllOf(one, prefix)) ?? true);
+    this.#visibility = new Visibility(seesAll ? undefined : visible);
+    this.hides = !seesAll || (state.shard !== null && state.shard.sweepFrom !== null);
+  }
+
+  /** @param whenMany With `wait`, it throws `Refused` if it cannot remove them all. */
+  *removeExpired(whenMany: 'wait' | 'go-on'): Steps<void> {
+    const { keys } = this.reading;
+    const due =
+      this.counts.timed === 0 ? [] : dueKeys(this.records, keys.state.nowMs, DRAFTED_KEYS_MAX.value + 1);
+    if (due.length === 0) return;
+    if (due.length > DRAFTED_KEYS_MAX.value && whenMany === 'wait')
+      throw new Refused(failure('index-behind'));
+    this.records = new Records(new Draft(keys.cells), this.index.id);
+    const { lastId } = this.counts;
+    const writer = new IndexWriter(this.index, this.records, keys, (graph, id, vector) => {
+      if (vector === null)
+        this.expiredVectors.set(graph, (this.expiredVectors.get(graph) ?? new Set()).add(id));
+      // A draft cannot add to a graph, so a key that has just become a document gets a flat vector.
+      return vector !== null && id <= lastId;
+    });
+    for (const key of due) yield* this.reading.run(writer.update(key));
+    this.counts = writer.counts;
+  }
+
+  /** Call it before a field's entries are used. @throws Refused while the backlog has keys that may have this field. */
+  needs({ ordinal }: Pick<Field, 'ordinal'>): void {
+    if (this.index.backlog !== null && ordinal >= this.index.readyFields)
+      throw new Refused(failure('index-behind'));
+  }
+
+  row(id: number): Row {
+    const bytes = this.records.get(Part.Row + idText(id));
+    assert(bytes !== null, 'an indexed document has a row', { id });
+    this.reading.spend(LOOKUP_WORK);
+    return new Row(bytes);
+  }
+
+  /** 0 if the key is not indexed. */
+  idOf(key: Uint8Array): number {
+    const bytes = this.records.get(Part.Document + byteTextOf(key));
+    this.reading.spend(LOOKUP_WORK);
+    return bytes === null ? 0 : new VarintReader(bytes).read();
+  }
+
+  shows(id: number): boolean {
+    return !this.hides || this.showsKey(this.row(id).key);
+  }
+
+  showsKey(key: Uint8Array): boolean {
+    return hasKey(this.reading.keys.state.shard, key) && this.#visibility.shows(key);
+  }
+
+  /** The number and the length of the documents that it shows. */
+  *totals(): Steps<Pick<Counts, 'documents' | 'length'>> {
+    if (!this.hides) return this.counts;
+    const totals = { documents: 0, length: 0 };
+    yield* this.eachShown(Part.Document, (_key, value) => {
+      const reader = new VarintReader(value);
+      reader.read();
+      totals.documents++;
+      totals.length += reader.read();
+      return 'more';
+    });
+    return totals;
+  }
+
+  /** Visits the records of a part whose names end with the key of a document that it shows. */
+  eachShown(part: ByteText, visit: (key: Uint8Array, value: Uint8Array) => 'more' | 'end'): Steps<void> {
+    const prefix = byteTextOf(this.#visibility.narrow(new Uint8Array(0)));
+    return this.each(this.records.range(part + prefix), (at) => {
+      const key = bytesOfText(this.records.nameAfter(part, at.key()));
+      return this.showsKey(key) ? visit(key, at.value()) : 'more';
+    });
+  }
+
+  *each(range: IteratorRange, visit: (at: KeyValueIterator) => 'more' | 'end'): Steps<void> {
+    const iterator = this.iterator(range);
+    for (;;) {
+      const before = iterator.records;
+      const next = iterator.nextWithin(SKIPPED_AT_ONCE);
+      if ((next === 'key' ? visit(iterator) : next) === 'end') break;
+      if (this.reading.spend(RECORD_WORK * (iterator.records - before))) yield;
+    }
+    iterator.close();
+    this.#iterators.delete(iterator);
+  }
+
+  /** It stays open until `close`. */
+  iterator(range: IteratorRange): KeyValueIterator {
+    const iterator = this.records.cells.iterator(range);
+    this.#iterators.add(iterator);
+    this.reading.spend(4 * LOOKUP_WORK);
+    return iterator;
+  }
+
+  close(): void {
+    for (const iterator of this.#iterators) iterator.close();
+  }
+}
+
+function showsAllOf(pattern: Uint8Array, prefix: Uint8Array): boolean {
+  const split = splitGlob(pattern);
+  return matchesAnything(split.rest) && commonPrefixLength(split.prefix, prefix) === split.prefix.length;
+}

@@ -1,0 +1,112 @@
+/** The matchers that read one posting list, a block at a time. */
+
+import type { ByteText } from '../../../codec/byte_text.ts';
+import { slabCopy } from '../../../codec/slab.ts';
+import { VarintReader } from '../../../codec/varint.ts';
+import type { KeyValueIterator } from '../../../kv/records/key_value_store.ts';
+import { idText, lastIdIn } from '../records.ts';
+import { blockPrefix, decodeHead, type Head, PostingReader } from '../write/posting_lists.ts';
+import { type IndexView, LOOKUP_WORK } from './index_view.ts';
+import { END, Filter } from './matchers.ts';
+import type { Scorer } from './scorer.ts';
+
+/** A seek costs as much as passing about this many blocks. */
+const PASSED_BLOCKS_MAX = 4;
+const NO_POSTINGS = new Uint8Array(0);
+
+export class ListMatcher extends Filter {
+  readonly size: number;
+  readonly list: ByteText;
+  protected reader: PostingReader;
+  protected readonly view: IndexView;
+  readonly #head: Head;
+  #blocks: KeyValueIterator | null = null;
+  /** The bound of the current block. It is `END` in the head. */
+  #bound = 0;
+
+  /** @param head The record of the list's head, or null. */
+  constructor(view: IndexView, list: ByteText, head: Uint8Array | null) {
+    super();
+    this.view = view;
+    this.list = list;
+    this.#head = decodeHead(head && slabCopy(head));
+    this.size = this.#head.count;
+    this.reader = new PostingReader(NO_POSTINGS, list);
+  }
+
+  candidate(from: number): number {
+    if (this.reader.id >= from) return this.reader.id;
+    while (from > this.#bound || !this.reader.advance(from)) {
+      if (this.#bound === END) return END;
+      this.#load(Math.max(from, this.#bound + 1));
+    }
+    return this.reader.id;
+  }
+
+  /** Moves to the first block whose bound is at least `from`. */
+  #load(from: number): void {
+    const block = from <= this.#head.sealedId ? this.#blockFrom(from) : null;
+    this.#bound = block === null ? END : lastIdIn(block.key());
+    this.reader = new PostingReader(
+      block === null ? this.#head.postings : slabCopy(block.value()),
+      this.list,
+    );
+    this.view.reading.spend(LOOKUP_WORK);
+  }
+
+  #blockFrom(from: number): KeyValueIterator | null {
+    const { records } = this.view;
+    for (let left = PASSED_BLOCKS_MAX; this.#blocks !== null && left > 0; left--) {
+      if (!this.#blocks.next()) return null;
+      if (lastIdIn(this.#blocks.key()) >= from) return this.#blocks;
+    }
+    const prefix = blockPrefix(this.list);
+    const gte = records.key(prefix + idText(from));
+    this.#blocks?.seek(gte);
+    this.#blocks ??= this.view.iterator({ gte, lt: records.range(prefix).lt });
+    return this.#blocks.next() ? this.#blocks : null;
+  }
+}
+
+/** The list of a word or a stem. `entries.ts` describes its payloads. */
+export class WordMatcher extends ListMatcher {
+  /** How rare the word is. The scorer sets it. */
+  rarity = 0;
+  /** The fields in which it counts, by ordinal. Null: all. */
+  readonly #fields: ReadonlySet<number> | null;
+
+  constructor(view: IndexView, list: ByteText, head: Uint8Array, fields: ReadonlySet<number> | null) {
+    super(view, list, head);
+    this.#fields = fields;
+  }
+
+  override matches(id: number): boolean {
+    return this.candidate(id) === id && (this.#fields === null || this.positions().length > 0);
+  }
+
+  override score(scorer: Scorer): number {
+    const payload = this.#payload();
+    const length = payload.read();
+    return scorer.ofWord(this.rarity, payload.read(), length);
+  }
+
+  override positions(): readonly number[] {
+    const payload = this.#payload();
+    const positions: number[] = [];
+    payload.read();
+    payload.read();
+    for (let position = 0; payload.offset < this.reader.end; ) {
+      const field = payload.read();
+      position += payload.read();
+      if (this.#fields?.has(field) ?? true) positions.push(position);
+    }
+    this.view.reading.spend(20 * (this.reader.end - this.reader.start));
+    return positions;
+  }
+
+  #payload(): VarintReader {
+    const payload = new VarintReader(this.reader.bytes, this.reader.payloadStart);
+    payload.read();
+    return payload;
+  }
+}

@@ -1,0 +1,95 @@
+/**
+ * Redis' scoring functions. Only words score: unlike in Redis, a tag or `*` adds nothing, so a filter never changes the order.
+ *
+ * A score depends on the **statistics** of the whole index. With shards, a first round collects them.
+ */
+
+import type { ByteText } from '../../../codec/byte_text.ts';
+import { exponentOf } from '../../json/floats.ts';
+import { logarithm } from '../expressions/arithmetic.ts';
+import type { ScorerName } from '../parse/options.ts';
+import type { IndexView } from './index_view.ts';
+
+export interface Statistics {
+  readonly documents: number;
+  /** The sum of their lengths. */
+  readonly length: number;
+  /** By the name of a word's list, the documents that have it. */
+  readonly sizes: ReadonlyMap<ByteText, number>;
+}
+
+/** A clause, at the document that has just matched. */
+export interface Scored {
+  score(scorer: Scorer): number;
+  /** Where its matching words are, ascending. */
+  positions(): readonly number[];
+  /** The clauses whose words should be near each other. */
+  readonly matched?: readonly Scored[];
+}
+
+/** Redis keeps it in 32 bits. */
+const K1 = Math.fround(1.2);
+const B = 0.75;
+
+export class Scorer {
+  readonly #name: ScorerName;
+  readonly #view: IndexView;
+  readonly #documents: number;
+  readonly #meanLength: number;
+
+  constructor(name: ScorerName, view: IndexView, { documents, length }: Statistics) {
+    this.#name = name;
+    this.#view = view;
+    this.#documents = documents;
+    this.#meanLength = length / documents || 1;
+  }
+
+  /** The inverse document frequency of a word that so many documents have. */
+  rarityOf(size: number): number {
+    const documents = Math.max(this.#documents, size);
+    if (this.#name === 'BM25STD') return logarithm(1 + (documents - size + 0.5) / (size + 0.5));
+    return exponentOf(1 + (documents + 1) / Math.max(1, size));
+  }
+
+  /** @param length That of the document. */
+  ofWord(rarity: number, frequency: number, length: number): number {
+    if (this.#name === 'BM25STD')
+      return (rarity * frequency * (K1 + 1)) / (frequency + K1 * (1 - B + (B * length) / this.#meanLength));
+    if (this.#name === 'BM25')
+      return (rarity * frequency) / (frequency + K1 * (0.5 + 0.5 * this.#meanLength));
+    return this.#name === 'DISMAX' ? frequency : rarity * frequency;
+  }
+
+  /** Joins the scores of two alternatives that both match. */
+  unite(one: number, other: number): number {
+    return this.#name === 'DISMAX' ? Math.max(one, other) : one + other;
+  }
+
+  /** The score of the document that has just matched. */
+  ofDocument(id: number, root: Scored): number {
+    const name = this.#name;
+    const { score, scoreField } = this.#view.schema.definition;
+    const own = scoreField === undefined ? score : this.#view.row(id).score;
+    if (name === 'DOCSCORE') return own;
+    const sum = root.score(this);
+    if (name === 'DISMAX' || sum === 0) return sum;
+    if (name === 'BM25STD') return own * sum;
+    const row = name === 'BM25' ? null : this.#view.row(id);
+    const norm = row === null ? 1 : name === 'TFIDF' ? row.frequencyMax : row.length;
+    return (own * sum) / norm / spreadOf(root.matched ?? []);
+  }
+}
+
+/** The older scorers divide by how far apart the query's words are. */
+function spreadOf(parts: readonly Scored[]): number {
+  const lists = parts.map((part) => part.positions()).filter(({ length }) => length > 0);
+  let squares = 0;
+  for (let at = 1; at < lists.length; at++) {
+    const [one, other] = [lists[at - 1], lists[at]];
+    let least = Number.POSITIVE_INFINITY;
+    for (let [a, b] = [0, 0]; a < one.length && b < other.length; one[a] < other[b] ? a++ : b++)
+      least = Math.min(least, Math.abs(one[a] - other[b]));
+    squares += least * least;
+  }
+  return Math.max(1, Math.floor(Math.sqrt(squares)));
+}

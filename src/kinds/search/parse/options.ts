@@ -1,0 +1,204 @@
+/** Parses the arguments of FT.SEARCH, and those that FT.AGGREGATE has too. */
+
+import { type ByteText, byteTextOf } from '../../../codec/byte_text.ts';
+import { parseLanguage } from '../define/definition_parser.ts';
+import type { Language } from '../define/stemmers.ts';
+import { parseNumber } from '../values.ts';
+import { leftOut, refuse, type Words } from '../words.ts';
+import type { Clause, Nearness, Query } from './query.ts';
+import { allOf, circleOf, type Parameters, parseQuery } from './query_parser.ts';
+
+const SCORERS = ['BM25STD', 'BM25', 'TFIDF', 'TFIDF.DOCNORM', 'DISMAX', 'DOCSCORE'] as const;
+export type ScorerName = (typeof SCORERS)[number];
+
+/** Which documents a command is about, and how they score. */
+export interface Selection extends Nearness {
+  readonly index: string;
+  readonly query: Query;
+  readonly parameters: Parameters;
+  readonly dialect: number;
+  readonly isVerbatim: boolean;
+  readonly language: Language | null;
+  readonly inFields: readonly string[] | null;
+  readonly inKeys: readonly Uint8Array[] | null;
+  /** Null if nothing depends on scores. */
+  readonly scorer: ScorerName | null;
+  readonly timeoutMs: number;
+}
+
+/** A field, a path or a computed value, and its name in the answer. */
+export interface Column {
+  readonly source: string;
+  readonly name: string;
+}
+
+export interface SearchOptions {
+  readonly selection: Selection;
+  readonly offset: number;
+  readonly count: number;
+  readonly sortBy: { readonly name: string; readonly isDescending: boolean } | null;
+  /** Null: the whole document. */
+  readonly columns: readonly Column[] | null;
+  /** Such as `WITHSCORES` and `NOCONTENT`. */
+  readonly flags: ReadonlySet<string>;
+}
+
+export const RESULTS_MAX = 1_000_000;
+export const TIMEOUT_MS_MAX = 30_000;
+const COLUMNS_MAX = 4096;
+const DIALECT_MAX = 4;
+const FLAGS = ['NOCONTENT', 'WITHSCORES', 'WITHPAYLOADS', 'WITHSORTKEYS'];
+const LEFT_OUT = ['SUMMARIZE', 'HIGHLIGHT', 'EXPANDER', 'EXPLAINSCORE', 'PAYLOAD', 'NOSTOPWORDS'];
+
+export class SelectionParser {
+  readonly filters: Clause[] = [];
+  readonly #words: Words;
+  readonly #text: ByteText;
+  readonly #parameters = new Map<ByteText, Uint8Array>();
+  #selection: Omit<Selection, 'query'>;
+
+  /** Takes the index and the query. */
+  constructor(words: Words) {
+    this.#words = words;
+    this.#selection = {
+      index: words.text('the index'),
+      parameters: this.#parameters,
+      dialect: 1,
+      isVerbatim: false,
+      language: null,
+      inFields: null,
+      inKeys: null,
+      scorer: 'BM25STD',
+      timeoutMs: TIMEOUT_MS_MAX,
+    };
+    this.#text = byteTextOf(words.bytes('the query'));
+  }
+
+  /** Takes the option that begins with the keyword just read. @throws Refused if there is no such option. */
+  take(keyword: string): void {
+    this.#selection = { ...this.#selection, ...this.#option(keyword) };
+  }
+
+  finish(scores: 'wanted' | 'unwanted'): Selection {
+    const selection = this.#selection;
+    const { clause, nearest } = parseQuery(this.#text, selection.dialect, this.#parameters);
+    return {
+      ...selection,
+      query: { clause: allOf([clause, ...this.filters]), nearest },
+      scorer: scores === 'wanted' ? selection.scorer : null,
+    };
+  }
+
+  #option(keyword: string): Partial<Selection> {
+    const words = this.#words;
+    switch (keyword) {
+      case 'DIALECT':
+        return { dialect: words.integer(keyword, 1, DIALECT_MAX) };
+      case 'VERBATIM':
+        return { isVerbatim: true };
+      case 'LANGUAGE':
+        return { language: parseLanguage(words) };
+      case 'SLOP': {
+        const slop = words.integer(keyword, -1);
+        return { slop: slop < 0 ? undefined : slop };
+      }
+      case 'INORDER':
+        return { isInOrder: true };
+      case 'INFIELDS':
+        return { inFields: words.counted(keyword).all((each) => each.text(keyword)) };
+      case 'INKEYS':
+        return { inKeys: words.counted(keyword).all((each) => each.bytes(keyword)) };
+      case 'SCORER':
+        return { scorer: parseScorer(words) };
+      case 'TIMEOUT':
+        return { timeoutMs: Math.min(words.integer(keyword, 0) || TIMEOUT_MS_MAX, TIMEOUT_MS_MAX) };
+      case 'PARAMS':
+        for (const pairs = words.counted(keyword); pairs.hasMore; ) {
+          const name = byteTextOf(pairs.bytes(keyword));
+          if (this.#parameters.has(name)) refuse('Duplicate parameter');
+          this.#parameters.set(name, pairs.bytes(keyword));
+        }
+        return {};
+      case 'FORMAT':
+        return words.oneOf(keyword, ['STRING', 'EXPAND']) === 'STRING' ? {} : leftOut('FORMAT EXPAND');
+      // The total is always exact.
+      case 'WITHCOUNT':
+      case 'WITHOUTCOUNT':
+        return {};
+      default:
+        return LEFT_OUT.includes(keyword) ? leftOut(keyword) : words.unknown();
+    }
+  }
+}
+
+export function parseSearch(words: Words): SearchOptions {
+  const parser = new SelectionParser(words);
+  const flags = new Set<string>();
+  let [offset, count] = [0, 10];
+  let sortBy: SearchOptions['sortBy'] = null;
+  let columns: Column[] | null = null;
+  while (words.hasMore) {
+    const keyword = words.keyword();
+    if (FLAGS.includes(keyword)) flags.add(keyword);
+    else if (keyword === 'LIMIT') [offset, count] = parseLimit(words);
+    else if (keyword === 'RETURN') columns = [...(columns ?? []), ...parseColumns(words.counted(keyword))];
+    else if (keyword === 'SORTBY') sortBy = parseSortKey(words);
+    else if (keyword === 'FILTER') parser.filters.push(parseNumberFilter(words));
+    else if (keyword === 'GEOFILTER') {
+      const field = words.text(keyword);
+      const numbers = [0, 1, 2].map(() => parseNumber(words.bytes(keyword)));
+      parser.filters.push(circleOf(field, numbers, words.text(keyword)));
+    } else parser.take(keyword);
+  }
+  if (columns?.length === 0) flags.add('NOCONTENT');
+  const isScored = count > 0 && (sortBy === null || flags.has('WITHSCORES'));
+  return {
+    selection: parser.finish(isScored ? 'wanted' : 'unwanted'),
+    offset,
+    count,
+    sortBy,
+    columns,
+    flags,
+  };
+}
+
+export function parseScorer(words: Words): ScorerName {
+  const name = words.text('SCORER').toUpperCase();
+  return SCORERS.find((one) => one === name) ?? leftOut(`the scorer ${name.slice(0, 64)}`);
+}
+
+export function parseLimit(words: Words): [offset: number, count: number] {
+  const [offset, count] = [words.integer('LIMIT', 0), words.integer('LIMIT', 0)];
+  if (Math.max(offset, count) > RESULTS_MAX) refuse(`LIMIT exceeds maximum of ${RESULTS_MAX}`);
+  return [offset, count];
+}
+
+export function parseSortKey(words: Words): { name: string; isDescending: boolean } {
+  const name = withoutAt(words.text('SORTBY'));
+  return { name, isDescending: !words.take('ASC') && words.take('DESC') };
+}
+
+export function parseColumns(words: Words): Column[] {
+  const columns = words.all((each) => {
+    const source = withoutAt(each.text('a field'));
+    return { source, name: each.take('AS') ? each.text('AS') : source };
+  });
+  return columns.length > COLUMNS_MAX ? refuse(`a command names at most ${COLUMNS_MAX} fields`) : columns;
+}
+
+export function withoutAt(name: string): string {
+  return name[0] === '@' ? name.slice(1) : name;
+}
+
+function parseNumberFilter(words: Words): Clause {
+  const field = words.text('FILTER');
+  const [[min, excludesMin], [max, excludesMax]] = [0, 1].map((): [number, boolean] => {
+    const text = words.text('FILTER');
+    const value = parseNumber(text.replace(/^\(/, ''));
+    return [
+      Number.isNaN(value) ? refuse(`Bad range for FILTER: '${text.slice(0, 64)}'`) : value,
+      text[0] === '(',
+    ];
+  });
+  return { is: 'numbers', field, min, max, excludesMin, excludesMax };
+}

@@ -1,0 +1,72 @@
+/** A parsed query. It knows no schema: `planner.ts` looks its fields up, and drops its stop words. */
+
+import type { ByteText } from '../../../codec/byte_text.ts';
+import type { Position } from '../../geo/geohash.ts';
+
+/** Selects words or tags. `text` has no escapes, except in a wildcard pattern. */
+export type Pattern =
+  | { readonly is: 'equal' | 'prefix' | 'suffix' | 'infix' | 'wildcard'; readonly text: ByteText }
+  | { readonly is: 'fuzzy'; readonly text: ByteText; readonly edits: number };
+
+/** How near to each other the words of a conjunction must be. */
+export interface Nearness {
+  /** The most other words between them. */
+  readonly slop?: number | undefined;
+  readonly isInOrder?: boolean | undefined;
+}
+
+export interface NumberRange {
+  readonly min: number;
+  readonly max: number;
+  readonly excludesMin: boolean;
+  readonly excludesMax: boolean;
+}
+
+export interface VectorTerms {
+  readonly field: string;
+  readonly blob: Uint8Array;
+  /** The column that gets each document's distance. */
+  readonly alias?: string | undefined;
+  readonly effort?: number | undefined;
+}
+
+export type Clause =
+  | { readonly is: 'all' }
+  | ({ readonly is: 'and'; readonly parts: readonly Clause[] } & Nearness)
+  | { readonly is: 'or'; readonly parts: readonly Clause[] }
+  | { readonly is: 'not' | 'optional'; readonly part: Clause }
+  | { readonly is: 'weighted'; readonly part: Clause; readonly weight: number }
+  | { readonly is: 'in-fields'; readonly part: Clause; readonly fields: readonly string[] }
+  | { readonly is: 'word'; readonly pattern: Pattern }
+  /** Its words have no stems. */
+  | ({ readonly is: 'phrase'; readonly text: ByteText } & Nearness)
+  | { readonly is: 'tags'; readonly field: string; readonly patterns: readonly Pattern[] }
+  | ({ readonly is: 'numbers'; readonly field: string } & NumberRange)
+  | { readonly is: 'circle'; readonly field: string; readonly middle: Position; readonly meters: number }
+  | { readonly is: 'missing'; readonly field: string }
+  | ({ readonly is: 'vector-range'; readonly radius: number } & VectorTerms);
+
+export interface Nearest extends VectorTerms {
+  readonly count: number;
+  readonly alias: string;
+}
+
+export interface Query {
+  readonly clause: Clause;
+  /** Keeps only the nearest of the documents that the clause selects. */
+  readonly nearest: Nearest | null;
+}
+
+/** The clause and all below it. */
+export function clausesIn(clause: Clause): Clause[] {
+  const all = [clause];
+  for (const one of all)
+    for (const part of 'parts' in one ? one.parts : 'part' in one ? [one.part] : []) all.push(part);
+  return all;
+}
+
+/** The columns that hold distances. */
+export function distanceNames({ clause, nearest }: Query): string[] {
+  const ofRanges = clausesIn(clause).flatMap((one) => (one.is === 'vector-range' ? (one.alias ?? []) : []));
+  return [...new Set([...(nearest === null ? [] : [nearest.alias]), ...ofRanges])];
+}

@@ -1,0 +1,256 @@
+/**
+ * Turns a document into its **entries**: the posting lists that it belongs to, its numbers, its row and its vectors. A value that does
+ * not fit its field is thrown as `Refused`, and the whole document is then skipped, as in Redis.
+ *
+ * The payload of a word's posting is varints: the document's length, the word's frequency, and for each occurrence its field and the gap
+ * to the position before. Positions run on through all fields, and stop words have none. A word that differs from its stem also
+ * counts as an occurrence of the stem, in a list of its own.
+ */
+
+import { type ByteText, byteTextOf } from '../../../codec/byte_text.ts';
+import { utf8 } from '../../../codec/bytes.ts';
+import { Refused } from '../../../kv/records/live_keys.ts';
+import type { Work } from '../../../kv/work.ts';
+import { LATITUDE_MAX, LONGITUDE_MAX, scoreOf } from '../../geo/geohash.ts';
+import { Effort, openJson } from '../../json/json_tree.ts';
+import { type Field, has, type Schema } from '../define/schema.ts';
+import { isLanguage, type Language } from '../define/stemmers.ts';
+import { normalTag, stemOf, trimmed, WordReader } from '../define/text.ts';
+import { vectorOfBlob, vectorOfNumbers } from '../define/vectors.ts';
+import { isTrue } from '../expressions/expression.ts';
+import { List, numberText, Part, varintText } from '../records.ts';
+import { numberIn, parseNumber, textIn, type Value } from '../values.ts';
+import { refuse } from '../words.ts';
+import { type Document, type Found, shown } from './document.ts';
+import { encodeRow, numberCell, stringCell } from './row.ts';
+
+export interface Entries {
+  /** In weighted words. */
+  readonly length: number;
+  /** By a list's head, the posting's payload. By the beginning of another record's name, its value: the id ends such a name. */
+  readonly named: Map<ByteText, ByteText>;
+  /** By field. */
+  readonly vectors: ReadonlyMap<number, Float32Array>;
+}
+
+/** These decide what an entry writes, so they must never change. */
+const ENTRIES_MAX = 262_144;
+const ITEMS_MAX = 1024 * 1024;
+const READ_BYTES_MAX = 32 * 1024 * 1024;
+const STEM_WEIGHT = 0.2;
+/** Between the texts of a JSON array, so that no phrase spans two. */
+const POSITIONS_BETWEEN_VALUES = 100;
+const ITEMS_PER_PAUSE = 256;
+/** `JSON.parse` cannot pause, and may take sixty times the memory of its text. */
+const PARSED_CHARACTERS_MAX = 256 * 1024;
+
+interface Occurrences {
+  frequency: number;
+  lastPosition: number;
+  text: ByteText;
+}
+
+/** Null if the index's filter leaves the document out. @throws Refused */
+export function* entriesOf(schema: Schema, key: Uint8Array, document: Document): Work<Entries | null> {
+  const { definition, filter } = schema;
+  const others = new Map<string | undefined, Value>();
+  let bytes = 0;
+  // A hash has no limit of its own, and many fields may name one value.
+  const counted = (found: Found[]): Found[] => {
+    for (const { length } of found) bytes += length;
+    if (bytes > READ_BYTES_MAX) refuse(`the document has more than ${READ_BYTES_MAX} bytes to index`);
+    return found;
+  };
+  for (const [name, path] of schema.otherPaths) {
+    const value = name === '__key' ? key : shown(counted(yield* document.read(path))[0]);
+    others.set(name, value !== null && schema.field(name)?.type === 'NUMERIC' ? numberIn(value) : value);
+  }
+  if (filter !== null && !isTrue(filter.evaluate(others))) return null;
+  const language = textIn(others.get(definition.languageField)).toLowerCase();
+  const builder = new EntryBuilder(schema, isLanguage(language) ? language : definition.language);
+  for (const field of schema.fields) {
+    try {
+      yield* builder.add(field, counted(yield* document.read(field.parsedPath)));
+    } catch (error) {
+      if (error instanceof Refused && error.result.type === 'error')
+        refuse(`field \`${field.name.slice(0, 64)}\`: ${error.result.message}`);
+      throw error;
+    }
+  }
+  const score = numberIn(others.get(definition.scoreField));
+  return yield* builder.finish(byteTextOf(key), Number.isFinite(score) ? score : definition.score);
+}
+
+class EntryBuilder {
+  readonly #schema: Schema;
+  readonly #language: Language;
+  readonly #named = new Map<ByteText, ByteText>([[Part.Head + List.All, '']]);
+  readonly #vectors = new Map<number, Float32Array>();
+  /** By the head of their list. */
+  readonly #words = new Map<ByteText, Occurrences>();
+  #cells = '';
+  #length = 0;
+  #position = 0;
+  #items = 0;
+
+  constructor(schema: Schema, language: Language) {
+    this.#schema = schema;
+    this.#language = language;
+  }
+
+  *add(field: Field, found: readonly Found[]): Work<void> {
+    if (found.length === 0 && has(field, 'INDEXMISSING')) this.#set(Part.Head + List.Missing + field.text);
+    if (field.vector !== undefined) {
+      const [vector, other] = found.filter((one) => one !== 'null');
+      if (other !== undefined) refuse('several vectors in one field are not supported');
+      if (vector instanceof Uint8Array) this.#vectors.set(field.ordinal, vectorOfBlob(vector, field.vector));
+      else if (vector !== undefined)
+        this.#vectors.set(field.ordinal, vectorOfNumbers(yield* itemsIn(vector), field.vector));
+      return;
+    }
+    let isFirst = true;
+    for (const one of found) {
+      const items: unknown[] = typeof one === 'string' ? yield* itemsIn(one) : [one];
+      for (const item of items) {
+        if (this.#isPauseDue()) yield ITEMS_PER_PAUSE;
+        if (item === null) continue;
+        if (field.type === 'NUMERIC') this.#addNumber(field, numberOf(item));
+        else if (field.type === 'GEO') this.#addNumber(field, placeOf(stringOf(field, item)));
+        else yield* this.#addString(field, stringOf(field, item), isFirst ? 'first' : 'further');
+        isFirst = false;
+      }
+    }
+  }
+
+  *finish(key: ByteText, score: number): Work<Entries> {
+    const length = this.#length;
+    let frequencyMax = 0;
+    for (const [head, { frequency, text }] of this.#words) {
+      frequencyMax = Math.max(frequencyMax, frequency);
+      this.#set(head, varintText(length) + varintText(frequency) + text);
+      if (this.#named.size % ITEMS_PER_PAUSE === 0) yield ITEMS_PER_PAUSE;
+    }
+    this.#set(Part.Row, encodeRow(key, { length, frequencyMax, score }, this.#cells));
+    return { length, named: this.#named, vectors: this.#vectors };
+  }
+
+  #addNumber(field: Field, value: number): void {
+    this.#cells += numberCell(field.ordinal, value);
+    if (!has(field, 'NOINDEX')) this.#set(Part.Number + field.text + numberText(value));
+  }
+
+  *#addString(field: Field, text: ByteText, place: 'first' | 'further'): Work<void> {
+    if (place === 'first' && (field.type === 'TAG' || has(field, 'SORTABLE')))
+      this.#cells += stringCell(field.ordinal, text);
+    if (has(field, 'NOINDEX')) return;
+    if (field.type === 'TAG') return yield* this.#addTags(field, text);
+    if (place === 'further') this.#position += POSITIONS_BETWEEN_VALUES;
+    if (text === '' && has(field, 'INDEXEMPTY')) this.#set(Part.Head + List.Empty + field.text);
+    const { weight = 1, ordinal } = field;
+    const [ofWord, ofStem] = [Math.max(1, Math.trunc(weight)), Math.max(1, Math.trunc(STEM_WEIGHT * weight))];
+    const isStemmed = !has(field, 'NOSTEM');
+    const reader = new WordReader(text);
+    for (let word = reader.next(); word !== null; word = reader.next()) {
+      if (this.#isPauseDue()) yield 2 * ITEMS_PER_PAUSE;
+      if (this.#schema.stopWords.has(word)) continue;
+      this.#position++;
+      this.#length += ofWord;
+      this.#addOccurrence(Part.Head + List.Word + word, ordinal, ofWord);
+      const stem = isStemmed ? stemOf(word, this.#language) : word;
+      if (stem !== word) this.#addOccurrence(Part.Head + List.Stem + stem, ordinal, ofStem);
+    }
+  }
+
+  *#addTags(field: Field, text: ByteText): Work<void> {
+    const separator = separatorOf(this.#schema, field);
+    const letterCase = has(field, 'CASESENSITIVE') ? 'kept' : 'folded';
+    for (let start = 0; start <= text.length; ) {
+      const next = separator === '' ? -1 : text.indexOf(separator, start);
+      const end = next < 0 ? text.length : next;
+      const tag = separator === '' ? text : trimmed(text.slice(start, end));
+      if (tag !== '' || has(field, 'INDEXEMPTY'))
+        this.#set(Part.Head + List.Tag + field.text + normalTag(tag, letterCase));
+      if (this.#isPauseDue()) yield ITEMS_PER_PAUSE;
+      start = end + 1;
+    }
+  }
+
+  #addOccurrence(head: ByteText, field: number, weight: number): void {
+    let word = this.#words.get(head);
+    if (word === undefined) {
+      word = { frequency: 0, lastPosition: 0, text: '' };
+      this.#words.set(head, word);
+      this.#checkSize();
+    }
+    word.frequency += weight;
+    word.text += varintText(field) + varintText(this.#position - word.lastPosition);
+    word.lastPosition = this.#position;
+  }
+
+  #set(name: ByteText, value = ''): void {
+    this.#named.set(name, value);
+    this.#checkSize();
+  }
+
+  #checkSize(): void {
+    if (Math.max(this.#named.size, this.#words.size) > ENTRIES_MAX)
+      refuse(`the document has more than ${ENTRIES_MAX} different words, tags and numbers`);
+  }
+
+  /** Counts a value, a word or a tag. Each takes memory until the document is written. */
+  #isPauseDue(): boolean {
+    if (++this.#items > ITEMS_MAX) refuse(`the document has more than ${ITEMS_MAX} values, words and tags`);
+    return this.#items % ITEMS_PER_PAUSE === 0;
+  }
+}
+
+/** Empty if a value is one tag. */
+export function separatorOf({ definition }: Schema, { separator }: Field): ByteText {
+  return separator ?? (definition.on === 'HASH' ? ',' : '');
+}
+
+/** The elements of a JSON array, or else the value itself. No field takes an object or an inner array, so in a long text one stands for all. */
+function* itemsIn(text: string): Work<unknown[]> {
+  if (text.length <= PARSED_CHARACTERS_MAX) return [JSON.parse(text)].flat();
+  const texts = text[0] === '[' ? ((yield* openJson(text, 1, new Effort())) as string[]) : [text];
+  const items: unknown[] = [];
+  for (const one of texts) {
+    if (one[0] === '{' || one[0] === '[') return [one[0] === '{' ? {} : []];
+    if (items.push(JSON.parse(one)) % ITEMS_PER_PAUSE === 0) yield ITEMS_PER_PAUSE;
+  }
+  return items;
+}
+
+function stringOf({ type }: Field, item: unknown): ByteText {
+  if (item instanceof Uint8Array) return byteTextOf(item);
+  if (typeof item === 'string' || (typeof item === 'boolean' && type === 'TAG'))
+    return byteTextOf(utf8(`${item}`));
+  return refuse(`expected a string, got ${describe(item)}`);
+}
+
+function numberOf(item: unknown): number {
+  if (typeof item === 'number') return item;
+  if (!(item instanceof Uint8Array)) refuse(`expected a number, got ${describe(item)}`);
+  const value = parseNumber(item);
+  return Number.isNaN(value) ? refuse('Invalid numeric value') : value;
+}
+
+function placeOf(text: ByteText): number {
+  const coordinates =
+    text.length > 128
+      ? []
+      : trimmed(text)
+          .split(/ *, *| +/)
+          .map(parseNumber);
+  const [longitude, latitude] = coordinates;
+  if (
+    coordinates.length !== 2 ||
+    !(Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX)
+  )
+    refuse('Invalid geo string: expected longitude,latitude');
+  return scoreOf({ longitude, latitude });
+}
+
+function describe(item: unknown): string {
+  return typeof item === 'object' ? `an ${Array.isArray(item) ? 'array' : 'object'}` : `a ${typeof item}`;
+}

@@ -1,0 +1,331 @@
+/** Keeps the search indexes true within the log entry that changes their documents, and executes the commands that define them. */
+
+import { assert } from '../../../base/assert.ts';
+import { size } from '../../../base/sizes.ts';
+import { bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
+import { equalBytes } from '../../../codec/bytes.ts';
+import { notify } from '../../../kv/events/key_events.ts';
+import type { ApplyContext } from '../../../kv/operations/operation.ts';
+import {
+  eraseUncounted,
+  keyAfter,
+  keysIn,
+  memberRange,
+  newCollectionId,
+} from '../../../kv/records/collections.ts';
+import {
+  backfill,
+  backlogOf,
+  coveredKeysIn,
+  covers,
+  followWrites,
+  hasBacklog,
+} from '../../../kv/records/followed_index.ts';
+import { keyInStoreKey, storeKey } from '../../../kv/records/key_space.ts';
+import type { Cells, KeyRange } from '../../../kv/records/key_value_store.ts';
+import type { Follower, FollowerHost } from '../../../kv/records/kind.ts';
+import { LiveKeys, wrongTypeResult } from '../../../kv/records/live_keys.ts';
+import { OK } from '../../../kv/requests/answers.ts';
+import type { RequestOf } from '../../../kv/requests/request.ts';
+import type { Result } from '../../../kv/requests/result.ts';
+import { recordCost } from '../../../kv/slices.ts';
+import type { Work } from '../../../kv/work.ts';
+import { Collection } from '../../vector_set/collection.ts';
+import { VectorUpkeep } from '../../vector_set/upkeep.ts';
+import {
+  type Definition,
+  type FieldDefinition,
+  findIndex,
+  INDEX_EXISTS,
+  knownIndex,
+  type SearchIndex,
+  searchIndexes,
+} from '../define/definition.ts';
+import { Schema, saveDefinition, schemaOf } from '../define/schema.ts';
+import { graphSpecOf } from '../define/vectors.ts';
+import { idText, Part, Records } from '../records.ts';
+import { refuse } from '../words.ts';
+import { IndexWriter } from './index_writer.ts';
+
+export const ACTIONS = [
+  'create',
+  'alter',
+  'alter-without-scan',
+  'drop',
+  'drop-with-documents',
+  'add-alias',
+  'move-alias',
+  'delete-alias',
+] as const;
+
+declare module '../../../kv/requests/request.ts' {
+  interface LargeWrites {
+    'search-define': {
+      readonly bucket: string;
+      readonly index: string;
+      readonly action: (typeof ACTIONS)[number];
+      /** A definition or a list of fields as JSON, or an alias. */
+      readonly text: string;
+    };
+  }
+}
+
+const INDEXES_MAX = 1024;
+const ALIASES_MAX = 64;
+/** These decide what an entry writes, so all replicas must have the same values. */
+const BACKLOG_KEYS = size('search-backlog-keys', 128, 1);
+const BACKLOG_BYTES = 32 * 1024;
+/** FT.CREATE and FT.ALTER do the work of so many ticks, so that a small index is ready at once. */
+const FIRST_BACKFILLS = size('search-backlog-first-rounds', 2, 1);
+const DUE_KEYS_MAX = 256;
+const DELETED_AT_ONCE = 256;
+const NO_ATTRIBUTES = new Uint8Array(0);
+
+export class SearchUpkeep implements Follower {
+  readonly #store: FollowerHost;
+  /** The collections of the indexes that this entry has dropped. */
+  #dropped: number[] = [];
+
+  constructor(store: FollowerHost) {
+    this.#store = store;
+  }
+
+  get hasBacklog(): boolean {
+    return this.#indexes.some(hasBacklog);
+  }
+
+  get #indexes(): readonly SearchIndex[] {
+    return searchIndexes(this.#store.state.catalogue);
+  }
+
+  reset(): void {
+    if (this.#dropped.length > 0) this.#dropped = [];
+  }
+
+  watches(key: Uint8Array): boolean {
+    const indexes = this.#indexes;
+    return indexes.length > 0 && covers(indexes, key);
+  }
+
+  watchedIn(range: Required<KeyRange>): Uint8Array[] {
+    return coveredKeysIn(this.#store, this.#indexes, range);
+  }
+
+  onRecordWritten(): void {}
+
+  onReleased(): void {}
+
+  onSettled(): void {}
+
+  /** As in Redis, flushing a database drops its indexes. */
+  onErased(bucket: string | null): void {
+    for (const index of this.#indexes) if (bucket === null || index.bucket === bucket) this.#drop(index);
+  }
+
+  *settle(writtenKeys: readonly Uint8Array[], held: Set<number>): Work<void> {
+    const indexes = this.#indexes;
+    for (const { id, graphs } of indexes) {
+      held.add(id);
+      for (const graph of graphs) if (graph !== 0) held.add(graph);
+    }
+    if (indexes.length > 0) yield* followWrites(indexes, writtenKeys, this.#update);
+    for (const id of this.#dropped) yield* eraseUncounted(this.#store.unwatched, memberRange(id));
+  }
+
+  /** A compaction may drop an expired key before the sweep sees it, so each index also looks at its own expired documents. */
+  *catchUp(): Work<void> {
+    for (const index of this.#indexes) yield* this.#updateDue(index, DUE_KEYS_MAX);
+    const index = this.#indexes.find(hasBacklog);
+    if (index !== undefined) this.#replace(index, yield* this.#backfill(index, 1));
+  }
+
+  /** @throws Refused before it has written anything. */
+  *define(keys: LiveKeys, { bucket, index: name, action, text }: RequestOf<'search-define'>): Work<void> {
+    const { catalogue } = this.#store.state;
+    if (action === 'create') return yield* this.#create(bucket, name, JSON.parse(text));
+    if (action === 'add-alias' || action === 'move-alias' || action === 'delete-alias') {
+      const holder = findIndex(catalogue, bucket, text);
+      const target = action === 'delete-alias' ? undefined : knownIndex(catalogue, bucket, name);
+      if (holder?.name === text || (holder !== undefined && action === 'add-alias'))
+        refuse(action === 'delete-alias' ? 'Alias does not exist' : 'Alias already exists');
+      if ((holder ?? target) === undefined) refuse('Alias does not exist');
+      if (target !== undefined && target.aliases.length >= ALIASES_MAX)
+        refuse(`an index has at most ${ALIASES_MAX} aliases`);
+      if (holder === target) return;
+      if (holder) this.#replace(holder, { ...holder, aliases: holder.aliases.filter((one) => one !== text) });
+      if (target) this.#replace(target, { ...target, aliases: [...target.aliases, text] });
+      return;
+    }
+    const index = knownIndex(catalogue, bucket, name);
+    if (action === 'alter' || action === 'alter-without-scan')
+      return yield* this.#alter(index, JSON.parse(text), action);
+    if (action === 'drop-with-documents') yield* this.#deleteDocuments(keys, index);
+    this.#drop(index);
+  }
+
+  *#create(bucket: string, name: string, definition: Definition): Work<void> {
+    const store = this.#store;
+    if (findIndex(store.state.catalogue, bucket, name) !== undefined) refuse(INDEX_EXISTS);
+    if (this.#indexes.length >= INDEXES_MAX)
+      refuse(`there are ${INDEXES_MAX} search indexes already (max search indexes)`);
+    new Schema(definition);
+    const index = newIndex(store, bucket, name, definition);
+    const backlog = definition.options.includes('SKIPINITIALSCAN') ? null : backlogOf(store, index);
+    const filled = yield* this.#backfill({ ...index, backlog }, FIRST_BACKFILLS.value);
+    store.updateCatalogue({ searches: [...this.#indexes, filled] });
+  }
+
+  *#alter(index: SearchIndex, added: FieldDefinition[], action: 'alter' | 'alter-without-scan'): Work<void> {
+    const records = this.#recordsOf(index);
+    const old = schemaOf(index, records).definition;
+    const { definition } = new Schema({ ...old, fields: [...old.fields, ...added] });
+    saveDefinition(records, definition);
+    const altered: SearchIndex = {
+      ...index,
+      graphs: [...index.graphs, ...added.map((field) => newGraph(this.#store, field))],
+      ...(action === 'alter' && {
+        backlog: backlogOf(this.#store, index),
+        scanned: 0,
+        readyFields: index.backlog === null ? old.fields.length : index.readyFields,
+      }),
+    };
+    this.#replace(index, yield* this.#backfill(altered, FIRST_BACKFILLS.value));
+  }
+
+  *#deleteDocuments(keys: LiveKeys, index: SearchIndex): Work<void> {
+    yield* this.#backfill(index, Number.POSITIVE_INFINITY);
+    yield* this.#updateDue(index, Number.POSITIVE_INFINITY);
+    const records = this.#recordsOf(index);
+    for (let range = records.range(Part.Document); ; ) {
+      const found = keysIn(records.cells, range, DELETED_AT_ONCE);
+      if (found.length === 0) return;
+      for (const record of found) {
+        const key = bytesOfText(records.nameAfter(Part.Document, record));
+        if (keys.find(index.bucket, key) === null) continue;
+        keys.delete(index.bucket, key);
+        notify(keys, ['g', 'del'], storeKey(index.bucket, key));
+      }
+      range = { ...range, gte: keyAfter(found[found.length - 1]) };
+      yield 3 * found.length * recordCost(0, 0);
+    }
+  }
+
+  #drop(index: SearchIndex): void {
+    const store = this.#store;
+    const vectors = store.followers.find((follower) => follower instanceof VectorUpkeep);
+    for (const graph of index.graphs) if (graph !== 0) vectors?.onReleased(graph);
+    this.#dropped.push(index.id);
+    store.needsSettling = true;
+    store.updateCatalogue({ searches: this.#indexes.filter((other) => other !== index) });
+  }
+
+  #replace(old: SearchIndex, index: SearchIndex): void {
+    this.#store.updateCatalogue({ searches: this.#indexes.map((other) => (other === old ? index : other)) });
+  }
+
+  *#updateDue(index: SearchIndex, countMax: number): Work<void> {
+    const due = dueKeys(this.#recordsOf(index), this.#store.state.nowMs, countMax);
+    const keys = due.map((key) => storeKey(index.bucket, key));
+    if (keys.length > 0) yield* this.#update(index, keys, Number.POSITIVE_INFINITY);
+  }
+
+  *#backfill(from: SearchIndex, rounds: number): Work<SearchIndex> {
+    const limits = { keys: BACKLOG_KEYS.value, bytes: BACKLOG_BYTES };
+    let index = from;
+    for (let left = rounds; left > 0 && hasBacklog(index); left--)
+      index = yield* backfill(this.#store, index, limits, this.#update);
+    return index;
+  }
+
+  /** No follower needs to see these records, so they bypass the host. */
+  #recordsOf({ id }: SearchIndex): Records {
+    return new Records(this.#store.unwatched, id);
+  }
+
+  readonly #update = (index: SearchIndex, keys: readonly Uint8Array[], bytesMax: number): Work<number> =>
+    updateIndex(this.#store, index, keys, bytesMax);
+}
+
+function* updateIndex(
+  store: FollowerHost,
+  index: SearchIndex,
+  keys: readonly Uint8Array[],
+  bytesMax: number,
+): Work<number> {
+  const records = new Records(store.unwatched, index.id);
+  const writer = new IndexWriter(index, records, new LiveKeys(store, store.state), (graph, id, vector) => {
+    writeGraph(store, graph, id, vector);
+    return vector !== null;
+  });
+  // A transaction may have written one key many times.
+  const seen = new Set<string>();
+  let read = 0;
+  for (let bytes = 0; read < keys.length && bytes < bytesMax; read++) {
+    const isRepeated = keys.length > 1 && seen.size === seen.add(byteTextOf(keys[read])).size;
+    if (!isRepeated) bytes += yield* writer.update(keyInStoreKey(keys[read]));
+  }
+  writer.save();
+  return read;
+}
+
+function writeGraph(cells: Cells, graph: number, id: number, vector: Uint8Array | null): void {
+  const collection = Collection.find(cells, graph);
+  assert(collection !== null, 'the graph of a search index has a header', { graph });
+  const name = bytesOfText(idText(id));
+  const old = collection.element(cells, name);
+  if (vector === null ? old === null : old !== null && equalBytes(old.vector, vector)) return;
+  if (vector === null) collection.remove(cells, name);
+  else collection.put(cells, { name, vector, attributes: NO_ATTRIBUTES });
+  collection.save(cells);
+}
+
+/** Writes the records of an empty index. The caller adds it to the catalogue. */
+export function newIndex(cells: Cells, bucket: string, name: string, definition: Definition): SearchIndex {
+  const id = newCollectionId(cells);
+  saveDefinition(new Records(cells, id), definition);
+  return {
+    name,
+    aliases: [],
+    id,
+    graphs: definition.fields.map((field) => newGraph(cells, field)),
+    bucket,
+    prefixes: definition.prefixes.map((prefix) => new Uint8Array(bytesOfText(prefix))),
+    backlog: null,
+    scanned: 0,
+    readyFields: 0,
+  };
+}
+
+function newGraph(cells: Cells, { vector }: FieldDefinition): number {
+  const spec = vector && graphSpecOf(vector);
+  if (!spec) return 0;
+  const collection = Collection.create(cells, spec);
+  collection.save(cells);
+  return collection.id;
+}
+
+/** The keys of the first documents that have expired, or of which a field has, since they were indexed. */
+export function dueKeys(records: Records, nowMs: number, countMax: number): Uint8Array[] {
+  const keys: Uint8Array[] = [];
+  if (records.loadCounts().timed === 0) return keys;
+  const range = { gte: records.key(Part.Due), lt: records.key(Part.Due + idText(nowMs + 1)) };
+  const iterator = records.cells.iterator(range);
+  try {
+    while (keys.length < countMax && iterator.next()) keys.push(new Uint8Array(iterator.value()));
+  } finally {
+    iterator.close();
+  }
+  return keys;
+}
+
+/** Executes FT.CREATE, FT.ALTER, FT.DROPINDEX and the commands for aliases. */
+export function* defineIndex({ store, keys }: ApplyContext, write: RequestOf<'search-define'>): Work<Result> {
+  const upkeep = store.followers.find((follower) => follower instanceof SearchUpkeep);
+  assert(upkeep !== undefined, 'the state machine follows search indexes');
+  try {
+    yield* upkeep.define(keys, write);
+    return OK;
+  } catch (error) {
+    return wrongTypeResult(error);
+  }
+}
