@@ -7,8 +7,7 @@
 import { EnvelopeError } from '../base/errors.ts';
 import { size } from '../base/sizes.ts';
 import { concatBytes } from './bytes.ts';
-import { crc32 } from './crc32.ts';
-import { crc32Combine } from './crc32_combine.ts';
+import { crc32, crc32Combine } from './crc32.ts';
 import { slabBytes } from './slab.ts';
 
 export const FRAME_HEADER_BYTES = 8;

@@ -14,7 +14,7 @@
  * The block is a slice of a larger array, usually a mapped file, because creating a view costs as much as scanning several
  * records. The loops use local variables, because writing fields for each record took a third of the time.
  */
-import { crc32Range } from '../codec/crc32_range.ts';
+import { crc32Range } from '../codec/crc32.ts';
 import type { Index } from '../log/entry.ts';
 import { type BlockForm, damagedRecord } from './block_reader.ts';
 import { fingerprintOf, HINT_BYTES, hintsIn, restartsIn } from './block_trailer.ts';

@@ -8,9 +8,7 @@
  * seeded with the block's location (see `placeSeed`).
  */
 import { copyRange } from '../codec/bytes.ts';
-import { crc32 } from '../codec/crc32.ts';
-import { crc32Combine } from '../codec/crc32_combine.ts';
-import { crc32Range } from '../codec/crc32_range.ts';
+import { crc32, crc32Combine, crc32Range } from '../codec/crc32.ts';
 import { VARINT_BYTES_MAX, writeVarint } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
 import {

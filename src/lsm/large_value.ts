@@ -3,8 +3,7 @@
  * expiry and length, and to store the value again with another head.
  */
 import { concatBytes, equalBytes } from '../codec/bytes.ts';
-import { crc32 } from '../codec/crc32.ts';
-import { crc32Combine } from '../codec/crc32_combine.ts';
+import { crc32, crc32Combine } from '../codec/crc32.ts';
 import { slabCopy } from '../codec/slab.ts';
 import type { DecodedRecord } from './decoded_record.ts';
 

@@ -3,8 +3,7 @@
  * (`value_collector.ts`) copies the live values of old ones.
  */
 import { compareBytes } from '../codec/bytes.ts';
-import { crc32 } from '../codec/crc32.ts';
-import { crc32Combine } from '../codec/crc32_combine.ts';
+import { crc32, crc32Combine } from '../codec/crc32.ts';
 import type { AppendFile } from '../io/disk.ts';
 import type { BlockReader } from './block_reader.ts';
 import { recordCrc } from './block_writer.ts';

@@ -10,7 +10,7 @@ import {
   copyRange,
   copyWords,
 } from '../../src/codec/bytes.ts';
-import { crc32Range } from '../../src/codec/crc32_range.ts';
+import { crc32Range } from '../../src/codec/crc32.ts';
 import { FRAME_HEADER_BYTES, FrameError, FrameReader, writeFrame } from '../../src/codec/frame.ts';
 import { decodeText, UTF8_MARK } from '../../src/codec/text_encoding.ts';
 import { VarintReader, varintSize, writeVarint } from '../../src/codec/varint.ts';

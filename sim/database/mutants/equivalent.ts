@@ -31,7 +31,7 @@ export const EQUIVALENT: readonly Equivalent[] = [
     why: 'it is read only while there is a reader, and set with each',
   },
   {
-    file: 'src/codec/crc32_table.ts',
+    file: 'src/codec/crc32.ts',
     before: 'const table = new Int32Array(8 * ROW);',
     after: 'const table = new Int32Array(9 * ROW);',
     why: 'the added row is never read',

@@ -8,8 +8,7 @@
 
 import { CorruptionError } from '../../base/errors.ts';
 import { compareBytes, concatBytes } from '../../codec/bytes.ts';
-import { crc32 } from '../../codec/crc32.ts';
-import { crc32Combine } from '../../codec/crc32_combine.ts';
+import { crc32, crc32Combine } from '../../codec/crc32.ts';
 import { FRAME_HEADER_BYTES, writeFrameInParts } from '../../codec/frame.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.ts';
 import type { AppendFile, Disk, ReadFile } from '../../io/disk.ts';

@@ -4,8 +4,7 @@
  * is genuine, and everything else is damage.
  */
 
-import { crc32 } from '../../codec/crc32.ts';
-import { crc32Range } from '../../codec/crc32_range.ts';
+import { crc32, crc32Range } from '../../codec/crc32.ts';
 import { VarintReader } from '../../codec/varint.ts';
 import { HINT_BYTES, hintsIn, packTrailerCounts } from '../../lsm/block_trailer.ts';
 import { readUint32 } from '../../lsm/bytes.ts';

@@ -1,7 +1,7 @@
 import { crc32 as zlibCrc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { crc32Range } from '../../src/codec/crc32_range.ts';
+import { crc32, crc32Combine, crc32Range } from '../../src/codec/crc32.ts';
 import { runs } from '../long.ts';
 
 describe('crc32Range', () => {
@@ -23,4 +23,15 @@ describe('crc32Range', () => {
       { numRuns: runs(500) },
     );
   });
+});
+
+it('continues a checksum over bytes from their own checksum and length', () => {
+  const lengths = fc.oneof(fc.nat(300), fc.nat(3_000_000));
+  fc.assert(
+    fc.property(fc.nat(0xffff_ffff), lengths, fc.nat(255), (seed, length, byte) => {
+      const bytes = new Uint8Array(length).fill(byte);
+      expect(crc32Combine(seed, crc32(bytes), length)).toBe(crc32(bytes, seed));
+    }),
+    { seed: 33, numRuns: 100 },
+  );
 });
