@@ -6,7 +6,7 @@
  */
 
 import { knows, PeerRevision } from '../base/peer_revision.ts';
-import '../kinds/index.ts';
+import '../migrate/index.ts';
 import { assert } from '../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../base/errors.ts';
 import { Queue } from '../base/queue.ts';

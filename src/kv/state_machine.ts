@@ -20,7 +20,7 @@ import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOU
 import { JournaledCells } from './journaled_cells.ts';
 import { shardRefusal } from './operations/footprint.ts';
 import type { ApplyContext, ScanContext } from './operations/operation.ts';
-import { isCollectionScan, isPointWrite, operationOf, runPoint } from './operations/operation.ts';
+import { formOf, isCollectionScan, isPointWrite, operationOf, runPoint } from './operations/operation.ts';
 import { decodeWrite, type TimedWrite } from './operations/write_codec.ts';
 import { readFeed } from './reads/feed.ts';
 import { damageGuard, GuardedRead, PinnedRead, scanCollection } from './reads/stepped_reads.ts';
@@ -484,7 +484,7 @@ export class StateMachine {
       isResultWanted: result === 'wanted',
       restartJournal: this.#restartJournal,
     };
-    return operationOf(write).apply(applying, write);
+    return formOf(write).apply(applying, write);
   }
 
   /** The journal cannot list the keys of a deleted range, so feed readers must read all keys again. */

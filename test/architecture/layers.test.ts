@@ -16,6 +16,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   lsm: ['base', 'io', 'codec', 'log'],
   vector: ['base', 'io', 'codec'],
   kinds: ['vector', 'base', 'io', 'codec', 'log', 'lsm', 'kv', 'protocol'],
+  migrate: ['vector', 'base', 'io', 'codec', 'log', 'lsm', 'kv', 'protocol', 'kinds'],
   kv: ['base', 'io', 'codec', 'log', 'lsm'],
   wire: ['base', 'codec'],
   protocol: ['base', 'codec', 'kv'],
@@ -152,11 +153,16 @@ const CORE = [
   'replica',
   'kv',
   'kinds',
+  'migrate',
   'protocol',
   'access',
   'tools/live_backup',
   'tools/history',
 ];
+
+/** The files that open a store or replay a log. No other may know what earlier releases stored. */
+const MAY_MIGRATE =
+  /\/(host_group|engine|replay|drops|inspect_segment|repair_members|repair_shards|salvage_group)\.ts$/;
 
 interface SourceFile {
   readonly path: string;
@@ -199,6 +205,7 @@ describe('the layers', () => {
         if (`${file.path} ${target}` === 'server/options/node_options.ts io/node/secrets.ts') continue;
         if (file.layer.startsWith('tools/') && target === 'server/features/command_table.ts') continue;
         const layer = layerOf(target);
+        if (layer === 'migrate' && MAY_MIGRATE.test(file.path)) continue;
         if (layer !== file.layer && !allowed.includes(layer)) wrong.push(`${file.path} imports ${target}`);
       }
     }

@@ -25,7 +25,7 @@ export function inTwoVersions(
   const { operation } = first;
   assert(operation !== null, 'only an operation has versions');
   const type = interned(operation.type + SUFFIX) as Request['type'];
-  return [first, { operation: { ...operation, type, peerRevision }, commands: [] }];
+  return [first, { operation: { ...operation, type, tag: type, peerRevision }, commands: [] }];
 }
 
 export function isVersion2({ type }: { readonly type: string }): boolean {

@@ -9,7 +9,14 @@ import { SLOTS, slotOf } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
 import type { ForkWrites } from '../adopt.ts';
 import { type Footprint, footprintOf, LOCKED, shardRefusal } from '../operations/footprint.ts';
-import { isLongRead, isPoint, type Operation, operationOf, runPoint } from '../operations/operation.ts';
+import {
+  formOf,
+  isLongRead,
+  isPoint,
+  type Operation,
+  operationOf,
+  runPoint,
+} from '../operations/operation.ts';
 import { answerBytes } from '../operations/request_batch.ts';
 import { LiveKeys } from '../records/live_keys.ts';
 import type { ShardState } from '../records/shard_state.ts';
@@ -196,7 +203,7 @@ export class Workspace {
     const keys = this.#keys;
     const operation = operationOf(point);
     keys.touchedBytes = 0;
-    this.#changedBytes += operation.wholeValueBytes(keys, point);
+    this.#changedBytes += formOf(point).wholeValueBytes(keys, point);
     if (this.#changedBytes > TRANSACTION_VALUE_BYTES_MAX) throw new TooLarge(TOO_MUCH);
     const measuredBytes = keys.touchedBytes;
     keys.touchedBytes = 0;

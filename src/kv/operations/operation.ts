@@ -93,7 +93,9 @@ export interface Anchor {
 }
 
 export interface Traits<R> {
-  /** The first peer revision that understands the request. */
+  /** Its name in the log and between nodes, if that is not its type. A tag keeps its meaning for ever. */
+  readonly tag?: string;
+  /** The first peer revision that understands the request, if the last release does not. */
   readonly peerRevision?: number | ((request: R) => number);
   /** The answer may be as long as a value, or longer. */
   readonly answersValues?: boolean | ((request: R) => boolean);
@@ -174,8 +176,11 @@ function throwWrongExecution(_context: unknown, { type }: Request): never {
 }
 
 export type Operation = Readonly<
-  typeof DEFAULTS & { type: Request['type']; label: string; fields: FieldList }
+  typeof DEFAULTS & { type: Request['type']; tag: string; label: string; fields: FieldList }
 >;
+
+/** What an old form may do differently. These are read through `formOf`. */
+export type OldTraits = 'run' | 'apply' | 'wholeValueBytes';
 
 /** Builds an operation with defaults for omitted traits. All get the same object shape, which keeps V8's lookups fast. */
 export function operation<Type extends Request['type']>(
@@ -185,11 +190,12 @@ export function operation<Type extends Request['type']>(
   const traits: object = spec;
   // The compiler does not check the names in an object that is spread into the spec.
   for (const name of Object.keys(traits))
-    assert(name in DEFAULTS || name === 'fields' || name === 'label', 'an operation has only known traits', {
-      type,
-      name,
-    });
-  return { type, label: type, ...DEFAULTS, ...traits, fields: fieldList(spec.fields) };
+    assert(
+      name in DEFAULTS || ['fields', 'tag', 'label'].includes(name),
+      'an operation has only known traits',
+      { type, name },
+    );
+  return { type, tag: type, label: type, ...DEFAULTS, ...traits, fields: fieldList(spec.fields) };
 }
 
 const OPERATIONS = new Map<unknown, Operation>();
@@ -197,7 +203,33 @@ const OPERATIONS = new Map<unknown, Operation>();
 export function installOperation(added: Operation): void {
   assert(!OPERATIONS.has(added.type), 'each request type has one operation', { type: added.type });
   OPERATIONS.set(added.type, added);
+  installTag(added.tag, { operation: added, oldForm: null });
 }
+
+/** What a tag decodes to. */
+export interface Tagged {
+  readonly operation: Operation;
+  /** Returns the operation of a decoded request if it is in an old form, else null. Only `src/migrate` sets it. */
+  oldForm: ((request: Request) => Operation | null) | null;
+}
+
+const TAGS = new Map<unknown, Tagged>();
+
+export function installTag(tag: string, tagged: Tagged): void {
+  assert(!TAGS.has(tag), 'each tag has one operation', { tag });
+  TAGS.set(tag, tagged);
+}
+
+/** Looks up an untrusted tag. */
+export function findTag(tag: unknown): Tagged | undefined {
+  assert(TAGS.size > 0, 'the program has imported kinds/index.ts');
+  return TAGS.get(tag);
+}
+
+/** A request in an old form has today's type, and under this key the operation that encodes and executes it instead. */
+export const OLD_FORM = Symbol('old form');
+
+export type InAnyForm = Request & { [OLD_FORM]?: Operation };
 
 /** Looks up the operation for an untrusted request type. Returns undefined if there is none. */
 export function findOperation(type: unknown): Operation | undefined {
@@ -208,6 +240,12 @@ export function findOperation(type: unknown): Operation | undefined {
 /** A request is looked up about ten times on its way, and its neighbours in a pipeline often have its type. */
 let lastFound: Operation | undefined;
 
+/** The operation that encodes and executes the request. */
+export function formOf(request: InAnyForm): Operation {
+  return request[OLD_FORM] ?? operationOf(request);
+}
+
+/** The operation of the request's type. All its forms have the same traits, but for those of `OldTraits`. */
 export function operationOf({ type }: Request): Operation {
   if (lastFound?.type === type) return lastFound;
   const found = OPERATIONS.get(type);
@@ -302,7 +340,7 @@ const SHORT_COST = 256;
  */
 export function runPoint(keys: LiveKeys, point: Point): ResultOrWork {
   try {
-    const started = sendsEvents(keys.state) ? runNotifying(keys, point) : operationOf(point).run(keys, point);
+    const started = sendsEvents(keys.state) ? runNotifying(keys, point) : formOf(point).run(keys, point);
     return isWork(started) ? runWhileShort(keys, started) : started;
   } catch (error) {
     return wrongTypeResult(error);
@@ -310,7 +348,7 @@ export function runPoint(keys: LiveKeys, point: Point): ResultOrWork {
 }
 
 function runNotifying(keys: LiveKeys, point: Point): ResultOrWork {
-  const run = (): ResultOrWork => operationOf(point).run(keys, point);
+  const run = (): ResultOrWork => formOf(point).run(keys, point);
   return isPointWrite(point) ? runWithEvents(keys, point, keysOf(point), run) : run();
 }
 
@@ -338,8 +376,6 @@ function* runRest(work: Work<Result>, yielded: number | 'wait'): Work<Result> {
 
 /** Executes any write. @throws as `runPoint` */
 export function* runWrite(applying: ApplyContext, write: Write): Work<Result> {
-  const started = isPointWrite(write)
-    ? runPoint(applying.keys, write)
-    : operationOf(write).apply(applying, write);
+  const started = isPointWrite(write) ? runPoint(applying.keys, write) : formOf(write).apply(applying, write);
   return isWork(started) ? yield* started : started;
 }

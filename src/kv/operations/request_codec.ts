@@ -1,5 +1,5 @@
 /**
- * Requests as plain arrays for MessagePack: `[type, ...fields]`. Nodes forward requests in this form, and the log holds all writes
+ * Requests as plain arrays for MessagePack: `[tag, ...fields]`. Nodes forward requests in this form, and the log holds all writes
  * but SET, DEL and batches in it. The request's operation lists the fields.
  */
 
@@ -7,18 +7,22 @@ import type { Codec } from '../requests/field_codecs.ts';
 import { decodeBytes, decodeFields, decodeList, encodeFields, malformed } from '../requests/field_codecs.ts';
 import type { Request } from '../requests/request.ts';
 import { checkEdits } from '../requests/write_batch.ts';
-import { findOperation, operationOf } from './operation.ts';
+import { findTag, formOf, type InAnyForm, OLD_FORM } from './operation.ts';
 
 export function encodeRequest(request: Request): unknown[] {
-  return encodeFields(request, operationOf(request).fields);
+  const { tag, fields } = formOf(request);
+  return encodeFields(request, fields, tag);
 }
 
 /** @throws EnvelopeError `FORMAT` when the array is not a request. */
 export function decodeRequest(raw: readonly unknown[]): Request {
   const array = decodeList(raw);
-  const found = findOperation(array[0]);
+  const found = findTag(array[0]);
   if (found === undefined) throw malformed(`unknown request ${String(array[0]).slice(0, 64)}`);
-  return decodeFields(found.type, found.fields, array) as Request;
+  const request = decodeFields(found.operation.type, found.operation.fields, array) as InAnyForm;
+  const oldForm = found.oldForm?.(request) ?? null;
+  if (oldForm !== null) request[OLD_FORM] = oldForm;
+  return request;
 }
 
 /** The codec of a request inside another request. */

@@ -56,9 +56,13 @@ export function fieldList(codecs: object): FieldList {
   return Object.entries(codecs).map(([name, { encode, decode }]) => ({ name, encode, decode }));
 }
 
-export function encodeFields(value: { readonly type: string }, fields: FieldList): unknown[] {
+export function encodeFields(
+  value: { readonly type: string },
+  fields: FieldList,
+  tag = value.type,
+): unknown[] {
   const array = new Array<unknown>(1 + fields.length);
-  array[0] = value.type;
+  array[0] = tag;
   for (let at = 0; at < fields.length; at++) {
     const { name, encode } = fields[at];
     const field = (value as Record<string, unknown>)[name];

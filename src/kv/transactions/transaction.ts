@@ -5,7 +5,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../codec/bytes.ts';
-import { operationOf, runPoint } from '../operations/operation.ts';
+import { formOf, runPoint } from '../operations/operation.ts';
 import { answerBytes } from '../operations/request_batch.ts';
 import { readableString } from '../records/chunked_strings.ts';
 import { LiveKeys } from '../records/live_keys.ts';
@@ -59,7 +59,7 @@ export function* runPoints(keys: LiveKeys, points: readonly Point[]): Work<Resul
   let changedBytes = 0;
   for (const point of points) {
     const before = keys.touchedBytes;
-    changedBytes += operationOf(point).wholeValueBytes(keys, point);
+    changedBytes += formOf(point).wholeValueBytes(keys, point);
     if (changedBytes > TRANSACTION_VALUE_BYTES_MAX) return [...results, errorResult('invalid', TOO_MUCH)];
     const started = runPoint(keys, point);
     let result = isWork(started) ? yield* started : started;
