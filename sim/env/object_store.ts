@@ -1,9 +1,10 @@
 /** An object store in memory, whose calls take virtual time and can fail before or after their effect. */
+
+import type { NamingStore } from '../../src/backup/history/history_store.ts';
 import { EnvelopeError, type Outcome } from '../../src/base/errors.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Clock } from '../../src/io/clock.ts';
 import { nodeSecrets } from '../../src/io/node/secrets.ts';
-import type { NamingStore } from '../../src/tools/history/history_store.ts';
 import type { SimRandom } from './random.ts';
 
 const ADDRESS = 's3://simulated';

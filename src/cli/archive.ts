@@ -4,7 +4,7 @@ import { dirname, posix } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { create, extract } from 'tar';
 import { EnvelopeError, toError } from '../base/errors.ts';
-import { DIRECTORIES, LIST, storeFiles } from '../embedded/backup/paths.ts';
+import { DIRECTORIES, LIST, storeFiles } from '../directory/paths.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 import { offlineDisk } from './store_directory.ts';
 

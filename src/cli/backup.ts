@@ -2,8 +2,8 @@
  * `envelopedb backup DIR TO` and `envelopedb restore FROM DIR`: copy a stopped store, verify the copy, and rename it into
  * place.
  */
-import { runCopy } from '../embedded/backup/locked_target.ts';
-import { withoutSlash } from '../embedded/backup/paths.ts';
+import { runCopy } from '../directory/locked_target.ts';
+import { withoutSlash } from '../directory/paths.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';
 import { copyStore, type StoreCopy } from '../tools/inspect/store_copy.ts';

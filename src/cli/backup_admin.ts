@@ -1,9 +1,9 @@
 /** The admin port of `backup --follow`, for a supervisor's probes. It shows no data, so it needs no login. */
 import { AggregatorRegistry } from 'prom-client';
+import type { Vitals } from '../backup/archiver/vitals.ts';
 import { type Answer, HttpPort } from '../server/admin/http_port.ts';
 import { Metrics } from '../server/admin/metrics.ts';
 import { ProcessMetrics } from '../server/admin/process_metrics.ts';
-import type { Vitals } from '../tools/history/vitals.ts';
 import { version } from './version.ts';
 
 export function backupAdminPort(vitals: Vitals): HttpPort {

@@ -2,7 +2,7 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
-import { withoutSlash } from '../embedded/backup/paths.ts';
+import { withoutSlash } from '../directory/paths.ts';
 import { withScratch } from './scratch.ts';
 
 export const ARCHIVE = /\.(tar|tar\.gz|tgz)$/i;

@@ -11,7 +11,7 @@ import {
   LIST,
   SHARDS_FILE,
   shardOfPath,
-} from '../embedded/backup/paths.ts';
+} from '../directory/paths.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 import { EARLIER_CLUSTER_FILE } from '../server/discovery/earlier_cluster.ts';
 import { DEFECT_FILE } from './defect_note.ts';

@@ -3,12 +3,12 @@ import { createHash } from 'node:crypto';
 import { createReadStream, existsSync, statSync } from 'node:fs';
 import { type Address, parseAddresses } from '../base/address.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
-import { LIST, storeFiles } from '../embedded/backup/paths.ts';
-import { runSteps } from '../embedded/backup/steps.ts';
-import { Target } from '../embedded/backup/target.ts';
+import { LIST, storeFiles } from '../directory/paths.ts';
+import { Target } from '../directory/target.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
+import { runSteps } from '../io/steps.ts';
 import type { FoundingBackup } from '../server/discovery/discovery.ts';
 import { UsageError, type Values } from './args.ts';
 import { withInput } from './backup_input.ts';
@@ -132,7 +132,7 @@ async function restoreFounder(
   directory: string,
   member: { readonly peers: readonly Address[]; readonly node: number; readonly identity: number },
 ): Promise<void> {
-  const { restoreNode } = await import('../tools/live_backup/restore_node.ts');
+  const { restoreNode } = await import('../backup/restore/restore_node.ts');
   const [disk, clock] = [offlineDisk(), new NodeClock()];
   assertStore(disk, backup);
   const progress = new Progress(process.stderr);

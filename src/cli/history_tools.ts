@@ -1,10 +1,11 @@
 /** `envelopedb restore`, `inspect`, `verify` and `delete-history` on a history. */
+
+import { whyEmpty } from '../backup/history/choose_moment.ts';
+import { type Listed, listHistory } from '../backup/history/listing.ts';
+import { deleteHistory } from '../backup/history/pruning.ts';
+import { verifyHistory } from '../backup/history/verify_history.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
-import { whyEmpty } from '../tools/history/choose_moment.ts';
-import { type Listed, listHistory } from '../tools/history/listing.ts';
-import { deleteHistory } from '../tools/history/pruning.ts';
-import { verifyHistory } from '../tools/history/verify_history.ts';
 import type { Values } from './args.ts';
 import { scratchParentFor } from './backup_input.ts';
 import { settingsOf } from './history_backup.ts';

@@ -1,5 +1,5 @@
 /** Puts the figures of a history into words. */
-import type { Expired } from '../tools/history/expired_keys.ts';
+import type { Expired } from '../backup/restore/expired_keys.ts';
 
 const BUCKETS_NAMED_MAX = 5;
 

@@ -7,7 +7,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { machine, release, totalmem, type } from 'node:os';
 import { isSameAddress, parseHost, storedAddress } from '../base/address.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
-import { assertComplete } from '../embedded/backup/paths.ts';
+import { assertComplete } from '../directory/paths.ts';
 import type { LogLevel } from '../io/logger.ts';
 import type { Address } from '../io/network.ts';
 import { NodeClock } from '../io/node/clock.ts';

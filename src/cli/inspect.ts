@@ -1,7 +1,7 @@
 /** `envelopedb inspect FILE`: prints the contents of a store file, one line per structure. */
 import { existsSync, statSync } from 'node:fs';
 import { EnvelopeError } from '../base/errors.ts';
-import { LIST } from '../embedded/backup/paths.ts';
+import { LIST } from '../directory/paths.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { NodeDisk } from '../io/node/disk.ts';
 import { inspect } from '../tools/inspect/inspect.ts';

@@ -1,8 +1,8 @@
 /** `envelopedb repair DIR`: builds a new store from the readable parts of a damaged one, and reports what was lost. */
 
 import { EnvelopeError } from '../base/errors.ts';
-import { runCopy } from '../embedded/backup/locked_target.ts';
-import { withoutSlash } from '../embedded/backup/paths.ts';
+import { runCopy } from '../directory/locked_target.ts';
+import { withoutSlash } from '../directory/paths.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';

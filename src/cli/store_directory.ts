@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { EnvelopeError } from '../base/errors.ts';
-import { assertComplete, shardOfPath } from '../embedded/backup/paths.ts';
+import { assertComplete, shardOfPath } from '../directory/paths.ts';
 import { NodeDisk } from '../io/node/disk.ts';
 import { isStore } from '../tools/inspect/verify.ts';
 

@@ -3,16 +3,16 @@
 import { checkDirectory, checkSignalAndProgress } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
+import { runCopy } from '../directory/locked_target.ts';
+import type { Target } from '../directory/target.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { NodeDisk } from '../io/node/disk.ts';
 import { localPath } from '../io/node/local_path.ts';
-import { type CopyProgress, copyLive, type LiveCopy } from './backup/live_copy.ts';
-import { runCopy } from './backup/locked_target.ts';
-import type { Steps } from './backup/steps.ts';
-import type { Target } from './backup/target.ts';
+import type { Steps } from '../io/steps.ts';
 import { checkOptions } from './checks.ts';
 import type { Engine } from './engine.ts';
+import { type CopyProgress, copyLive, type LiveCopy } from './live_copy.ts';
 
 export interface Checkpoint {
   /** The copy contains exactly the writes up to this revision. */

@@ -16,6 +16,7 @@ import {
   type TypeOf,
   type ValueEncoding,
 } from '../codec/encoding.ts';
+import { assertComplete, shardOfPath } from '../directory/paths.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { type DirectoryLock, lockDirectory } from '../io/node/directory_lock.ts';
@@ -31,7 +32,6 @@ import { DEFAULT_BUCKET } from '../kv/requests/request.ts';
 import type { ReadSnapshot } from '../lsm/read_snapshot.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
 import { VectorThreads } from '../threads/vector_threads.ts';
-import { assertComplete, shardOfPath } from './backup/paths.ts';
 import { Batch } from './batch.ts';
 import { Bucket, type BucketReader, type WriteOptions } from './bucket.ts';
 import { bucketNames } from './bucket_names.ts';

@@ -17,8 +17,8 @@ import type { Log } from '../log/log.ts';
 import { assertLogContinuesTables } from '../log/log_presence.ts';
 import type { Store } from '../lsm/store.ts';
 import { DEFAULTS } from '../lsm/store_options.ts';
-import type { PinnedStoreState } from './backup/live_copy.ts';
 import type { EngineOptions } from './engine_options.ts';
+import type { PinnedStoreState } from './live_copy.ts';
 
 const GROUP = 1;
 const TERM = 1;

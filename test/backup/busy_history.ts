@@ -2,19 +2,20 @@
  * Runs each tool on a history of `argv[2]` days with a moment every second, and prints what it has found. The store makes up
  * its objects when it is asked, so only the tools need memory.
  */
+
+import { findResumePoint, type ResumeParts } from '../../src/backup/archiver/resume_point.ts';
+import { chooseMoment } from '../../src/backup/history/choose_moment.ts';
+import { encodeContent } from '../../src/backup/history/contents.ts';
+import { HistoryStore, type NamingStore } from '../../src/backup/history/history_store.ts';
+import { listHistory } from '../../src/backup/history/listing.ts';
+import { baseName, logName } from '../../src/backup/history/names.ts';
+import { namesOf, pathTo, readOutline } from '../../src/backup/history/outline.ts';
+import { prune } from '../../src/backup/history/pruning.ts';
+import { verifyHistory } from '../../src/backup/history/verify_history.ts';
+import { Waits } from '../../src/backup/waits.ts';
 import type { Outcome } from '../../src/base/errors.ts';
-import type { Steps } from '../../src/embedded/backup/steps.ts';
 import { NodeClock } from '../../src/io/node/clock.ts';
-import { chooseMoment } from '../../src/tools/history/choose_moment.ts';
-import { encodeContent } from '../../src/tools/history/contents.ts';
-import { HistoryStore, type NamingStore } from '../../src/tools/history/history_store.ts';
-import { listHistory } from '../../src/tools/history/listing.ts';
-import { baseName, logName } from '../../src/tools/history/names.ts';
-import { namesOf, pathTo, readOutline } from '../../src/tools/history/outline.ts';
-import { prune } from '../../src/tools/history/pruning.ts';
-import { findResumePoint, type ResumeParts } from '../../src/tools/history/resume_point.ts';
-import { verifyHistory } from '../../src/tools/history/verify_history.ts';
-import { Waits } from '../../src/tools/history/waits.ts';
+import type { Steps } from '../../src/io/steps.ts';
 
 const [START_MS, DAY, BASE_EVERY, PAGE] = [1_800_000_000_000, 86_400, 21_600, 1000];
 const [history, writer] = ['282bc2eecd47', '20e509688653'];

@@ -1,6 +1,6 @@
 /** What a continuous backup promises about its store, its listing and the nodes. The simulator checks its moments under faults. */
 import { describe, expect, it } from 'vitest';
-import { baseName, deletingName, logName } from '../../src/tools/history/names.ts';
+import { baseName, deletingName, logName } from '../../src/backup/history/names.ts';
 import { keyIn, ShardRig } from '../shards/rig.ts';
 import { HistoryRig } from './history_rig.ts';
 

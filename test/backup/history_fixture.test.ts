@@ -1,8 +1,8 @@
 /** A stored history with two lines of writes under one name, both kinds of notes, and a restored cluster's longer name. */
 import { expect, it } from 'vitest';
+import { linesOf } from '../../src/backup/history/lines.ts';
+import { verifyHistory } from '../../src/backup/history/verify_history.ts';
 import { run, withHistory } from '../../src/cli/history_source.ts';
-import { linesOf } from '../../src/tools/history/lines.ts';
-import { verifyHistory } from '../../src/tools/history/verify_history.ts';
 
 it('the notes of a stored history are read', () =>
   withHistory('test/backup/fixtures/lines', { encryptionKeyFile: '' }, async ({ store, outline }) => {

@@ -1,8 +1,6 @@
 /** The names of a history's objects and its packed entries come from a store that anybody may have written to. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { packEntries, unpackEntries } from '../../src/embedded/backup/history_transfer.ts';
-import { EntryKind } from '../../src/log/entry.ts';
 import {
   baseName,
   dropsName,
@@ -12,7 +10,9 @@ import {
   parseLogName,
   parsePieceName,
   pieceName,
-} from '../../src/tools/history/names.ts';
+} from '../../src/backup/history/names.ts';
+import { EntryKind } from '../../src/log/entry.ts';
+import { packEntries, unpackEntries } from '../../src/wire/backup/history_transfer.ts';
 
 const SEEDED = { seed: 1, numRuns: 200 };
 const PARSERS = [parseLogName, parseBaseName, parseDropsName, parsePieceName];

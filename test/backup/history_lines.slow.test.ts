@@ -1,6 +1,6 @@
 /** Several clusters at one address: which one a restore takes, and what pruning keeps. Also what a lost base costs. */
 import { describe, expect, it } from 'vitest';
-import { type BaseObject, decodeContent } from '../../src/tools/history/contents.ts';
+import { type BaseObject, decodeContent } from '../../src/backup/history/contents.ts';
 import { ShardRig } from '../shards/rig.ts';
 import { HistoryRig } from './history_rig.ts';
 

@@ -2,8 +2,8 @@
 import { runLength } from '../../sim/env/run_length.ts';
 import type { Outcome } from '../../src/base/errors.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
-import { runSteps, type Steps } from '../../src/embedded/backup/steps.ts';
 import { Engine } from '../../src/embedded/engine.ts';
+import { runSteps, type Steps } from '../../src/io/steps.ts';
 import { userKeyOf, userRange } from '../../src/kv/records/key_space.ts';
 import { decodeStored } from '../../src/kv/records/stored_value.ts';
 import type { EngineRig } from '../embedded/rig.ts';

@@ -2,10 +2,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CorruptionError, type Outcome } from '../../src/base/errors.ts';
-import type { CopiedFile } from '../../src/embedded/backup/file_copy.ts';
-import { decodeList, encodeList } from '../../src/embedded/backup/file_list.ts';
-import { INCOMPLETE } from '../../src/embedded/backup/paths.ts';
-import { Target } from '../../src/embedded/backup/target.ts';
+import type { CopiedFile } from '../../src/directory/file_copy.ts';
+import { decodeList, encodeList } from '../../src/directory/file_list.ts';
+import { INCOMPLETE } from '../../src/directory/paths.ts';
+import { Target } from '../../src/directory/target.ts';
 import { copyStore, type StoreCopy } from '../../src/tools/inspect/store_copy.ts';
 import type { EngineRig } from '../embedded/rig.ts';
 import { flip, makeStore } from '../inspect/store_rig.ts';

@@ -1,7 +1,7 @@
 /** When a continuous backup tells its supervisor that it is not ready, and that it is stuck. */
 import { expect, it } from 'vitest';
+import { Vitals } from '../../src/backup/archiver/vitals.ts';
 import type { Clock } from '../../src/io/clock.ts';
-import { Vitals } from '../../src/tools/history/vitals.ts';
 
 function started() {
   const time = { nowMs: 0 };

@@ -9,7 +9,7 @@ import { AssertionError, EnvelopeError } from '../../src/base/errors.ts';
 import { concatBytes } from '../../src/codec/bytes.ts';
 import { crc32 } from '../../src/codec/crc32.ts';
 import { writeFrame } from '../../src/codec/frame.ts';
-import { Target } from '../../src/embedded/backup/target.ts';
+import { Target } from '../../src/directory/target.ts';
 import { decodeWrite, encodeWrite } from '../../src/kv/operations/write_codec.ts';
 import { decodeStored } from '../../src/kv/records/stored_value.ts';
 import { BatchReader, checkEdits } from '../../src/kv/requests/write_batch.ts';

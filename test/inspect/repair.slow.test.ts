@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { runLength } from '../../sim/env/run_length.ts';
 import { compareBytes, utf8 } from '../../src/codec/bytes.ts';
-import { Target } from '../../src/embedded/backup/target.ts';
+import { Target } from '../../src/directory/target.ts';
 import { storeKey } from '../../src/kv/records/key_space.ts';
 import type { Loss } from '../../src/tools/inspect/loss.ts';
 import { type Repair, type RepairOptions, repairStore } from '../../src/tools/inspect/repair.ts';

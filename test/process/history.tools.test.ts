@@ -2,11 +2,11 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { GRACE_MS } from '../../src/backup/history/pieces.ts';
+import { deleteHistory } from '../../src/backup/history/pruning.ts';
 import { FORMATS, run, withHistory } from '../../src/cli/history_source.ts';
 import { Client } from '../../src/client/client.ts';
 import { itemsOf, textOf } from '../../src/display/replies.ts';
-import { GRACE_MS } from '../../src/tools/history/pieces.ts';
-import { deleteHistory } from '../../src/tools/history/pruning.ts';
 import { HAS_MINIO, HAS_SEAWEED, startMinio, startSeaweed, useEnvironment } from '../backup/s3_servers.ts';
 import { HISTORY_KEY_TEXT, HISTORY_KEYS } from '../fixtures/with_history.ts';
 import { IS_LONG } from '../long.ts';

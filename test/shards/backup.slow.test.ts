@@ -1,14 +1,14 @@
 /** Backups of a running cluster with shards, and their restore. */
 
 import { describe, expect, it } from 'vitest';
+import { type FetchOptions, fetchBackup } from '../../src/backup/fetch_backup.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
-import { encodeAnswer } from '../../src/embedded/backup/table_transfer.ts';
-import { Target } from '../../src/embedded/backup/target.ts';
+import { Target } from '../../src/directory/target.ts';
 import type { Network } from '../../src/io/network.ts';
 import { replyOf } from '../../src/protocol/reply.ts';
 import { BACKUP } from '../../src/server/features/backup/index.ts';
 import { copyStore } from '../../src/tools/inspect/store_copy.ts';
-import { type FetchOptions, fetchBackup } from '../../src/tools/live_backup/fetch_backup.ts';
+import { encodeAnswer } from '../../src/wire/backup/table_transfer.ts';
 import { runs } from '../long.ts';
 import { keyIn, type ShardClient, ShardRig } from './rig.ts';
 import { SEARCH_WRITES, SEARCHES } from './search_sample.ts';

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { UNMARKED_REVISION } from '../../src/base/peer_revision.ts';
-import { Target } from '../../src/embedded/backup/target.ts';
+import { Target } from '../../src/directory/target.ts';
 import { readWhole } from '../../src/tools/inspect/read_around.ts';
 import { repairStore } from '../../src/tools/inspect/repair.ts';
 import { ShardRig } from './rig.ts';

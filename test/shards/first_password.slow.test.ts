@@ -1,8 +1,8 @@
 /** A password binds all nodes: on shards, behind the proxy, and after a restore. */
 import { expect, it } from 'vitest';
+import { fetchBackup } from '../../src/backup/fetch_backup.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
-import { Target } from '../../src/embedded/backup/target.ts';
-import { fetchBackup } from '../../src/tools/live_backup/fetch_backup.ts';
+import { Target } from '../../src/directory/target.ts';
 import { ProxyRig } from '../proxy/rig.ts';
 import { ShardRig } from './rig.ts';
 import { bootRestored, QUIET, runTool, toolMachine } from './tool_rig.ts';

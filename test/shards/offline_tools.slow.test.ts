@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { runVerify } from '../../src/cli/verify.ts';
-import { Target } from '../../src/embedded/backup/target.ts';
+import { Target } from '../../src/directory/target.ts';
 import { open } from '../../src/index.ts';
 import { inspect } from '../../src/tools/inspect/inspect.ts';
 import { copyStore } from '../../src/tools/inspect/store_copy.ts';

@@ -1,7 +1,7 @@
 /** `repair` on the directory of a node with shards. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { Target } from '../../src/embedded/backup/target.ts';
+import { Target } from '../../src/directory/target.ts';
 import { readWhole } from '../../src/tools/inspect/read_around.ts';
 import { type RepairOptions, repairStore } from '../../src/tools/inspect/repair.ts';
 import { keyIn, ShardRig } from './rig.ts';

@@ -4,15 +4,15 @@ import { SimClock } from '../../sim/env/clock.ts';
 import { SimDisk } from '../../sim/env/disk.ts';
 import { SimProcess } from '../../sim/env/process.ts';
 import { SimRandom } from '../../sim/env/random.ts';
+import { restoreNode } from '../../src/backup/restore/restore_node.ts';
 import type { Outcome } from '../../src/base/errors.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
-import { runSteps, type Steps } from '../../src/embedded/backup/steps.ts';
-import { Target } from '../../src/embedded/backup/target.ts';
+import { Target } from '../../src/directory/target.ts';
 import type { Clock } from '../../src/io/clock.ts';
 import type { Disk } from '../../src/io/disk.ts';
 import { nodeSecrets } from '../../src/io/node/secrets.ts';
+import { runSteps, type Steps } from '../../src/io/steps.ts';
 import { verify } from '../../src/tools/inspect/verify.ts';
-import { restoreNode } from '../../src/tools/live_backup/restore_node.ts';
 import type { ServerRig, TestMachine } from '../server/rig.ts';
 import { ShardRig } from './rig.ts';
 

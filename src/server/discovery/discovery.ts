@@ -14,9 +14,9 @@
 import { describeStored, isSameStored } from '../../base/address.ts';
 import { EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
 import { rarely, sometimes } from '../../base/rare.ts';
-import { resultOf, runSteps, type Steps } from '../../embedded/backup/steps.ts';
 import type { Address } from '../../io/network.ts';
 import type { Random } from '../../io/random.ts';
+import { resultOf, runSteps, type Steps } from '../../io/steps.ts';
 import { NODES_MAX } from '../../raft/configuration.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { type Charter, drawClusterNumber } from '../options/charter.ts';

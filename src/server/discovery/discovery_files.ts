@@ -5,10 +5,10 @@
  */
 import { EnvelopeError, toError } from '../../base/errors.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
-import { DIRECTORIES, INCOMPLETE, isSystemEntry } from '../../embedded/backup/paths.ts';
-import type { Steps } from '../../embedded/backup/steps.ts';
+import { DIRECTORIES, INCOMPLETE, isSystemEntry } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
 import { replaceFile } from '../../io/replace_file.ts';
+import type { Steps } from '../../io/steps.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { CHARTER, type Charter } from '../options/charter.ts';

@@ -4,7 +4,7 @@
  */
 import type { Outcome } from '../../base/errors.ts';
 import { rarely } from '../../base/rare.ts';
-import { runSteps } from '../../embedded/backup/steps.ts';
+import { runSteps } from '../../io/steps.ts';
 import { type DiscoveryOptions, discover, drawIdentity } from '../discovery/discovery.ts';
 import { DiscoveryFiles } from '../discovery/discovery_files.ts';
 import { RemovalWatch } from '../discovery/removal_watch.ts';

@@ -7,7 +7,7 @@
  */
 
 import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
-import { LIST, SHARDS_FILE } from '../../embedded/backup/paths.ts';
+import { LIST, SHARDS_FILE } from '../../directory/paths.ts';
 import type { Disk, ReadFile } from '../../io/disk.ts';
 import { readUint32 } from '../../lsm/bytes.ts';
 import { KEYRING_FILE } from '../../replica/keyring_file.ts';

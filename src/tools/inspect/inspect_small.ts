@@ -4,7 +4,7 @@ import { fromUtf8 } from '../../codec/bytes.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import { FRAME_HEADER_BYTES } from '../../codec/frame.ts';
 import { VarintReader } from '../../codec/varint.ts';
-import { decodeList } from '../../embedded/backup/file_list.ts';
+import { decodeList } from '../../directory/file_list.ts';
 import type { Disk } from '../../io/disk.ts';
 import { readUint32 } from '../../lsm/bytes.ts';
 import {

@@ -1,7 +1,7 @@
 /** Writes the manifest and the vote files of a store that a repair or a restore creates. */
-import { shardsWithDirectory } from '../../embedded/backup/paths.ts';
-import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
+import { shardsWithDirectory } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
+import { resultOf, type Steps } from '../../io/steps.ts';
 import { type OpenedFiles, readState, renewManifest } from '../../lsm/store_files.ts';
 import type { Member } from '../../raft/configuration.ts';
 import { HardStateFile } from '../../replica/hard_state_file.ts';

@@ -8,12 +8,12 @@
 
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError } from '../../base/errors.ts';
-import { writeLog } from '../../embedded/backup/log_writing.ts';
-import { shardsWithDirectory } from '../../embedded/backup/paths.ts';
-import type { Steps } from '../../embedded/backup/steps.ts';
-import type { Target } from '../../embedded/backup/target.ts';
+import { writeLog } from '../../directory/log_writing.ts';
+import { shardsWithDirectory } from '../../directory/paths.ts';
+import type { Target } from '../../directory/target.ts';
 import type { Disk } from '../../io/disk.ts';
 import { silentLogger } from '../../io/logger.ts';
+import type { Steps } from '../../io/steps.ts';
 import type { Loss } from './loss.ts';
 import { GROUP, STANDALONE, TERM, writeVotes } from './new_store.ts';
 import { repairShards } from './repair_shards.ts';

@@ -1,7 +1,7 @@
 /** Repairs collections, vector sets and indexes. This must happen before the log is replayed, so the tables are written a second time. */
 
 import { fromUtf8 } from '../../codec/bytes.ts';
-import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
+import { resultOf, type Steps } from '../../io/steps.ts';
 import { repairCollections } from '../../kinds/repair_collections.ts';
 import { damageOfIndexes, definedIndexes, restartIndexes, titleOf } from '../../kinds/search/repair.ts';
 import { repairVectorSets } from '../../kinds/vector_set/repair.ts';

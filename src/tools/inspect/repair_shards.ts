@@ -13,11 +13,11 @@
 
 import { EnvelopeError } from '../../base/errors.ts';
 import { SLOTS } from '../../codec/slots.ts';
-import { writeLog } from '../../embedded/backup/log_writing.ts';
-import { shardDirectory, shardsWithDirectory } from '../../embedded/backup/paths.ts';
-import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
+import { writeLog } from '../../directory/log_writing.ts';
+import { shardDirectory, shardsWithDirectory } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
 import { silentLogger } from '../../io/logger.ts';
+import { resultOf, type Steps } from '../../io/steps.ts';
 import {
   changesOfIndexes,
   commonIndexes,

@@ -7,11 +7,11 @@
 import { CorruptionError, DiskError, EnvelopeError } from '../../base/errors.ts';
 import { assertKnownMark, PEER_REVISION } from '../../base/peer_revision.ts';
 import { equalBytes } from '../../codec/bytes.ts';
-import { shardDirectory } from '../../embedded/backup/paths.ts';
-import type { Steps } from '../../embedded/backup/steps.ts';
+import { shardDirectory } from '../../directory/paths.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
+import type { Steps } from '../../io/steps.ts';
 import { decodeWrite } from '../../kv/operations/write_codec.ts';
 import { configurationKey, Owner, systemKey } from '../../kv/records/key_space.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';

@@ -4,13 +4,13 @@
  */
 
 import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
-import { type CopiedFile, copyFile } from '../../embedded/backup/file_copy.ts';
-import { type FileList, readList, writeList } from '../../embedded/backup/file_list.ts';
-import { parentOf, SHARDS_FILE, shardOfPath, storeFiles } from '../../embedded/backup/paths.ts';
-import type { Steps } from '../../embedded/backup/steps.ts';
-import type { Target } from '../../embedded/backup/target.ts';
+import { type CopiedFile, copyFile } from '../../directory/file_copy.ts';
+import { type FileList, readList, writeList } from '../../directory/file_list.ts';
+import { parentOf, SHARDS_FILE, shardOfPath, storeFiles } from '../../directory/paths.ts';
+import type { Target } from '../../directory/target.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
+import type { Steps } from '../../io/steps.ts';
 import { sizeOf } from './read_around.ts';
 import { isStore, verify } from './verify.ts';
 

@@ -14,7 +14,7 @@ import {
   shardDirectory,
   shardsWithDirectory,
   storeFiles,
-} from '../../embedded/backup/paths.ts';
+} from '../../directory/paths.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';

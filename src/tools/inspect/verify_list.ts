@@ -2,8 +2,8 @@
 
 import { CorruptionError } from '../../base/errors.ts';
 import { crc32 } from '../../codec/crc32.ts';
-import { type FileList, readList } from '../../embedded/backup/file_list.ts';
-import { LIST } from '../../embedded/backup/paths.ts';
+import { type FileList, readList } from '../../directory/file_list.ts';
+import { LIST } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
 import { readWhole, sizeOf } from './read_around.ts';
 

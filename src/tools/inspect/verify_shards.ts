@@ -1,6 +1,6 @@
 /** Checks that the shards' directories fit the log that they share, by the rules that a starting node applies. */
 import { CorruptionError } from '../../base/errors.ts';
-import { shardDirectory } from '../../embedded/backup/paths.ts';
+import { shardDirectory } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
 import { groupOfShard, shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { GroupId, Index } from '../../log/entry.ts';

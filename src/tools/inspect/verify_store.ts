@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { checkDirectory, checkFields, checkObject, checkSignalAndProgress } from '../../base/arguments.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import type { Signal } from '../../base/node_types.ts';
-import { assertComplete } from '../../embedded/backup/paths.ts';
+import { assertComplete } from '../../directory/paths.ts';
 import { nodeCompressions } from '../../io/node/compression.ts';
 import { lockToRead } from '../../io/node/directory_lock.ts';
 import { NodeDisk } from '../../io/node/disk.ts';

@@ -4,7 +4,7 @@ import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
 import { between, fieldsOf, type Talk, withFields } from '../../../sim/database/explore/talks/talk.ts';
 import { ANY_ERROR, DENIED } from '../../../sim/database/model/execute.ts';
 import { bytesOf, Refusal, type Reply } from '../../../sim/database/model/reply.ts';
-import { decodeAnswer, type Offer } from '../../../src/embedded/backup/table_transfer.ts';
+import { decodeAnswer, type Offer } from '../../../src/wire/backup/table_transfer.ts';
 import { ANYTHING, expectStrictly, query } from '../rigs/cases.ts';
 import { inject } from '../rigs/cluster.ts';
 import {

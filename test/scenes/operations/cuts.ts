@@ -3,15 +3,15 @@
 import { bytesOf } from '../../../sim/database/model/reply.ts';
 import { ArchiverMachine } from '../../../sim/database/world/audit/history/archiver_machine.ts';
 import { SimObjectStore } from '../../../sim/env/object_store.ts';
-import type { Confirmed } from '../../../src/embedded/backup/history_transfer.ts';
-import { decodeAnswer } from '../../../src/embedded/backup/table_transfer.ts';
-import type { ArchiverEvent } from '../../../src/tools/history/archiver.ts';
+import type { ArchiverEvent } from '../../../src/backup/archiver/archiver.ts';
 import {
   decodeContent,
   encodeContent,
   type LogObject,
   type Position,
-} from '../../../src/tools/history/contents.ts';
+} from '../../../src/backup/history/contents.ts';
+import type { Confirmed } from '../../../src/wire/backup/history_transfer.ts';
+import { decodeAnswer } from '../../../src/wire/backup/table_transfer.ts';
 import { type Drill, drill, othersThan } from '../rigs/drill.ts';
 
 const MARK = ['BACKUP', 'MARK', '0'];

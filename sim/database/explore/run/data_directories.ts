@@ -3,15 +3,15 @@
  * the checks of Raft end. The oracle and the comparison of replicas go on.
  */
 
+import { fetchBackup } from '../../../../src/backup/fetch_backup.ts';
+import { restoreNode } from '../../../../src/backup/restore/restore_node.ts';
+import { writeStore } from '../../../../src/backup/restore/store_writing.ts';
 import type { Outcome } from '../../../../src/base/errors.ts';
-import { runSteps, type Steps } from '../../../../src/embedded/backup/steps.ts';
-import { Target } from '../../../../src/embedded/backup/target.ts';
+import { Target } from '../../../../src/directory/target.ts';
 import type { Disk } from '../../../../src/io/disk.ts';
 import { nodeSecrets } from '../../../../src/io/node/secrets.ts';
+import { runSteps, type Steps } from '../../../../src/io/steps.ts';
 import { writeVotes } from '../../../../src/tools/inspect/new_store.ts';
-import { fetchBackup } from '../../../../src/tools/live_backup/fetch_backup.ts';
-import { restoreNode } from '../../../../src/tools/live_backup/restore_node.ts';
-import { writeStore } from '../../../../src/tools/live_backup/store_writing.ts';
 import { DATA } from '../../world/lifecycle.ts';
 import { type Machine, makeMachine } from '../../world/machine.ts';
 import { PORT } from '../../world/members.ts';

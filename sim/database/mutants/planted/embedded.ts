@@ -5,14 +5,14 @@ export const EMBEDDED_MUTANTS: readonly Mutant[] = [
   {
     name: 'copy-told-before-its-name',
     what: 'a checkpoint is reported as complete before its directory entry is durable',
-    file: 'src/embedded/backup/target.ts',
+    file: 'src/directory/target.ts',
     find: '    yield* this.#syncDespiteStop(this.isInPlace ? this.path : parentOf(this.path));\n',
     replace: '',
   },
   {
     name: 'copied-table-not-synced',
     what: 'a backup is published before its copied files are durable',
-    file: 'src/embedded/backup/file_copy.ts',
+    file: 'src/directory/file_copy.ts',
     find: '      yield (done) => target.sync(done);\n',
     replace: '      yield null;\n',
   },
@@ -26,7 +26,7 @@ export const EMBEDDED_MUTANTS: readonly Mutant[] = [
   {
     name: 'copy-forgets-the-log',
     what: 'the log of a checkpoint lacks its last entry',
-    file: 'src/embedded/backup/log_writing.ts',
+    file: 'src/directory/log_writing.ts',
     find: 'index <= lastIndex; index++',
     replace: 'index < lastIndex; index++',
   },

@@ -5,20 +5,20 @@
  * The new cluster must hold exactly the state at the backup's index, including every write acknowledged before the backup.
  */
 
+import { fetchBackup } from '../../../../src/backup/fetch_backup.ts';
+import { restoreNode } from '../../../../src/backup/restore/restore_node.ts';
 import { assert } from '../../../../src/base/assert.ts';
 import type { Outcome } from '../../../../src/base/errors.ts';
 import { fromUtf8 } from '../../../../src/codec/bytes.ts';
-import { runSteps, type Steps } from '../../../../src/embedded/backup/steps.ts';
-import { Target } from '../../../../src/embedded/backup/target.ts';
+import { Target } from '../../../../src/directory/target.ts';
 import type { Disk } from '../../../../src/io/disk.ts';
 import type { Network } from '../../../../src/io/network.ts';
 import { nodeSecrets } from '../../../../src/io/node/secrets.ts';
+import { runSteps, type Steps } from '../../../../src/io/steps.ts';
 import { decodeWrite } from '../../../../src/kv/operations/write_codec.ts';
 import { EntryKind } from '../../../../src/log/entry.ts';
 import { readState } from '../../../../src/lsm/store_files.ts';
 import { verify } from '../../../../src/tools/inspect/verify.ts';
-import { fetchBackup } from '../../../../src/tools/live_backup/fetch_backup.ts';
-import { restoreNode } from '../../../../src/tools/live_backup/restore_node.ts';
 import type { Machine } from '../../world/machine.ts';
 import { PORT } from '../../world/members.ts';
 import { copyToOtherDisk, restoredNodeOptions } from '../../world/restored.ts';

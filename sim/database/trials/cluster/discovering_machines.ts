@@ -10,7 +10,7 @@
 import { EnvelopeError } from '../../../../src/base/errors.ts';
 import { encodeCommand } from '../../../../src/client/command_connection.ts';
 import { fromUtf8, utf8 } from '../../../../src/codec/bytes.ts';
-import { INCOMPLETE, isDirectory, removeTree } from '../../../../src/embedded/backup/paths.ts';
+import { INCOMPLETE, isDirectory, removeTree } from '../../../../src/directory/paths.ts';
 import type { Disk } from '../../../../src/io/disk.ts';
 import type { Logger } from '../../../../src/io/logger.ts';
 import { replaceFile } from '../../../../src/io/replace_file.ts';

@@ -3,11 +3,11 @@
  * once, and its error must name that cause.
  */
 import { CorruptionError, DiskError, EnvelopeError, type Outcome } from '../../../../src/base/errors.ts';
-import type { CopyProgress } from '../../../../src/embedded/backup/live_copy.ts';
-import { INCOMPLETE } from '../../../../src/embedded/backup/paths.ts';
-import { runSteps, type Steps } from '../../../../src/embedded/backup/steps.ts';
-import { Target } from '../../../../src/embedded/backup/target.ts';
+import { INCOMPLETE } from '../../../../src/directory/paths.ts';
+import { Target } from '../../../../src/directory/target.ts';
+import type { CopyProgress } from '../../../../src/embedded/live_copy.ts';
 import type { Disk } from '../../../../src/io/disk.ts';
+import { runSteps, type Steps } from '../../../../src/io/steps.ts';
 import { TaskDisk } from '../../../env/disk/task_disk.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import type { StoreMachine } from '../storage/store_machine.ts';

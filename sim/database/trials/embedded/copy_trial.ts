@@ -6,10 +6,11 @@
  * A copy that reports success must durably hold the state at the time of its request (`copy_check.ts`). A failed copy must
  * report why and must not block the next. The source must keep its acknowledged writes, and no file that it does not need.
  */
-import { copyLive, type LiveCopy } from '../../../../src/embedded/backup/live_copy.ts';
-import { INCOMPLETE } from '../../../../src/embedded/backup/paths.ts';
+
+import { INCOMPLETE } from '../../../../src/directory/paths.ts';
 import { Engine } from '../../../../src/embedded/engine.ts';
 import type { EngineOptions } from '../../../../src/embedded/engine_options.ts';
+import { copyLive, type LiveCopy } from '../../../../src/embedded/live_copy.ts';
 import type { Write } from '../../../../src/kv/requests/request.ts';
 import { copyStore, type StoreCopy } from '../../../../src/tools/inspect/store_copy.ts';
 import type { SimRandom } from '../../../env/random.ts';

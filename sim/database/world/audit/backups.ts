@@ -2,22 +2,23 @@
  * Backs the cluster up again and again, from any node, and once more in the calm. A backup must hold the keys of one state
  * between its start and its end.
  */
+
+import { fetchBackup } from '../../../../src/backup/fetch_backup.ts';
 import type { Outcome } from '../../../../src/base/errors.ts';
 import { sometimes } from '../../../../src/base/rare.ts';
 import { hasKey } from '../../../../src/codec/slots.ts';
-import { shardDirectory, shardsWithDirectory } from '../../../../src/embedded/backup/paths.ts';
-import { runSteps } from '../../../../src/embedded/backup/steps.ts';
-import { Target } from '../../../../src/embedded/backup/target.ts';
+import { shardDirectory, shardsWithDirectory } from '../../../../src/directory/paths.ts';
+import { Target } from '../../../../src/directory/target.ts';
 import type { Disk } from '../../../../src/io/disk.ts';
 import { silentLogger } from '../../../../src/io/logger.ts';
 import type { Network } from '../../../../src/io/network.ts';
 import { nodeSecrets } from '../../../../src/io/node/secrets.ts';
+import { runSteps } from '../../../../src/io/steps.ts';
 import { storeKey } from '../../../../src/kv/records/key_space.ts';
 import { isLocked, lockName } from '../../../../src/kv/records/shard_state.ts';
 import { decodeStored } from '../../../../src/kv/records/stored_value.ts';
 import { StateMachine } from '../../../../src/kv/state_machine.ts';
 import { Store } from '../../../../src/lsm/store.ts';
-import { fetchBackup } from '../../../../src/tools/live_backup/fetch_backup.ts';
 import { SimClock } from '../../../env/clock.ts';
 import { SimDisk } from '../../../env/disk.ts';
 import { SimProcess } from '../../../env/process.ts';

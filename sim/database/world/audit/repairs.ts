@@ -6,8 +6,8 @@
 import { EnvelopeError } from '../../../../src/base/errors.ts';
 import { sometimes } from '../../../../src/base/rare.ts';
 import { hasKey } from '../../../../src/codec/slots.ts';
-import { runSteps } from '../../../../src/embedded/backup/steps.ts';
-import { Target } from '../../../../src/embedded/backup/target.ts';
+import { Target } from '../../../../src/directory/target.ts';
+import { runSteps } from '../../../../src/io/steps.ts';
 import { storeKey } from '../../../../src/kv/records/key_space.ts';
 import { TIMED_TAG } from '../../../../src/kv/records/member_times.ts';
 import { isLocked, lockName } from '../../../../src/kv/records/shard_state.ts';

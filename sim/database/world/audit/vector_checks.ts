@@ -2,7 +2,7 @@
 import { CorruptionError } from '../../../../src/base/errors.ts';
 import { sometimes } from '../../../../src/base/rare.ts';
 import { crc32 } from '../../../../src/codec/crc32.ts';
-import { shardDirectory } from '../../../../src/embedded/backup/paths.ts';
+import { shardDirectory } from '../../../../src/directory/paths.ts';
 import { Collection } from '../../../../src/kinds/vector_set/collection.ts';
 import { headerRange, lastNumberOf } from '../../../../src/kinds/vector_set/records.ts';
 import { keysIn, loadCatalogue } from '../../../../src/kv/records/collections.ts';

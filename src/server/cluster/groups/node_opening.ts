@@ -2,7 +2,7 @@
 
 import { assert } from '../../../base/assert.ts';
 import { CorruptionError, type Outcome, toError } from '../../../base/errors.ts';
-import { assertComplete } from '../../../embedded/backup/paths.ts';
+import { assertComplete } from '../../../directory/paths.ts';
 import { groupOfShard, shardOfGroup } from '../../../kv/shard/shard_group.ts';
 import type { GroupId } from '../../../log/entry.ts';
 import { Log } from '../../../log/log.ts';

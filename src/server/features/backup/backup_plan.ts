@@ -1,6 +1,7 @@
 /** What a node tells a backup about the shards, apart from their tables. */
-import type { ShardPlace } from '../../../embedded/backup/table_transfer.ts';
+
 import { memberOf } from '../../../raft/configuration.ts';
+import type { ShardPlace } from '../../../wire/backup/table_transfer.ts';
 import type { ShardContext } from '../../cluster/shards/shard_context.ts';
 import type { Settings } from '../../cluster/shards/shard_settings.ts';
 

@@ -3,7 +3,7 @@
  * flushes, and pins the tables. They then hold the whole state at one index, until the connection closes or goes idle.
  *
  * With shards the client asks several nodes: HOLD does for some shards what OPEN does for a group. One node coordinates with
- * SHARDS, LOCK and UNLOCK. `tools/live_backup/remote_cluster.ts` has the order of the steps.
+ * SHARDS, LOCK and UNLOCK. `backup/cluster/remote_cluster.ts` has the order of the steps.
  *
  * KEEP holds the tables of any groups for a continuous backup. It needs no lock, since the log brings them to one moment.
  */
@@ -11,6 +11,15 @@
 import { DiskError } from '../../../base/errors.ts';
 import { utf8 } from '../../../codec/bytes.ts';
 import { SLOTS } from '../../../codec/slots.ts';
+import type { Timer } from '../../../io/clock.ts';
+import type { ReadFile } from '../../../io/disk.ts';
+import { SYSTEM_BUCKET } from '../../../kv/requests/request.ts';
+import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
+import type { HeldTables } from '../../../lsm/store.ts';
+import { tablePath } from '../../../lsm/store_files.ts';
+import { plainAnswer } from '../../../protocol/answer.ts';
+import { integerIn } from '../../../protocol/arguments.ts';
+import { errorReply, failureReply, type Reply, replyOf } from '../../../protocol/reply.ts';
 import {
   HAS_SHARDS,
   type HeldShard,
@@ -21,16 +30,7 @@ import {
   PIECE_BYTES_MAX,
   pieceDigest,
   type TransferAnswer,
-} from '../../../embedded/backup/table_transfer.ts';
-import type { Timer } from '../../../io/clock.ts';
-import type { ReadFile } from '../../../io/disk.ts';
-import { SYSTEM_BUCKET } from '../../../kv/requests/request.ts';
-import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
-import type { HeldTables } from '../../../lsm/store.ts';
-import { tablePath } from '../../../lsm/store_files.ts';
-import { plainAnswer } from '../../../protocol/answer.ts';
-import { integerIn } from '../../../protocol/arguments.ts';
-import { errorReply, failureReply, type Reply, replyOf } from '../../../protocol/reply.ts';
+} from '../../../wire/backup/table_transfer.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import { directoryOf } from '../../cluster/groups/node_opening.ts';

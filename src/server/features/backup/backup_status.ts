@@ -5,12 +5,12 @@
 
 import type { BackupState } from '../../../base/backup_state.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
-import { HISTORY_KEY, NO_MOMENT } from '../../../embedded/backup/history_transfer.ts';
 import { bytesOf, itemsOf } from '../../../kv/requests/division.ts';
 import { type RequestOf, SYSTEM_BUCKET } from '../../../kv/requests/request.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
 import { integerIn } from '../../../protocol/arguments.ts';
 import { errorReply, type Reply } from '../../../protocol/reply.ts';
+import { HISTORY_KEY, NO_MOMENT } from '../../../wire/backup/history_transfer.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { routeAside } from '../../cluster/pipeline.ts';
 import { FORBIDDEN, transferReply } from './transfer_reply.ts';

@@ -1,5 +1,5 @@
 /**
- * The node's side of a continuous backup. MARK and CONFIRM make a cut through all groups (`tools/history/cut_taker.ts` says why
+ * The node's side of a continuous backup. MARK and CONFIRM make a cut through all groups (`backup/cluster/cut_taker.ts` says why
  * it is one moment), and LOG sends committed entries.
  *
  * The node only keeps its log up to `log-bytes` while a backup is around, so a backup that
@@ -11,6 +11,12 @@ import { size } from '../../../base/sizes.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { crc32 } from '../../../codec/crc32.ts';
 import { SLOTS } from '../../../codec/slots.ts';
+import type { Timer } from '../../../io/clock.ts';
+import { decodeWrite } from '../../../kv/operations/write_codec.ts';
+import { SYSTEM_BUCKET } from '../../../kv/requests/request.ts';
+import { EntryKind, type GroupId, type Index } from '../../../log/entry.ts';
+import { integerIn } from '../../../protocol/arguments.ts';
+import { errorReply, failureReply, type Reply } from '../../../protocol/reply.ts';
 import {
   COMMIT_DELAY_MS_MAX,
   HISTORY_KEY,
@@ -18,13 +24,7 @@ import {
   type MarkedEntry,
   ORIGIN_KEY,
   packEntries,
-} from '../../../embedded/backup/history_transfer.ts';
-import type { Timer } from '../../../io/clock.ts';
-import { decodeWrite } from '../../../kv/operations/write_codec.ts';
-import { SYSTEM_BUCKET } from '../../../kv/requests/request.ts';
-import { EntryKind, type GroupId, type Index } from '../../../log/entry.ts';
-import { integerIn } from '../../../protocol/arguments.ts';
-import { errorReply, failureReply, type Reply } from '../../../protocol/reply.ts';
+} from '../../../wire/backup/history_transfer.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import type { ShardContext } from '../../cluster/shards/shard_context.ts';

@@ -1,6 +1,7 @@
 /** What all BACKUP subcommands share: who may send them, and the form of their answers. */
-import { encodeAnswer, type TransferAnswer } from '../../../embedded/backup/table_transfer.ts';
+
 import { codedReply, type Reply, replyOf } from '../../../protocol/reply.ts';
+import { encodeAnswer, type TransferAnswer } from '../../../wire/backup/table_transfer.ts';
 import { type NodeOptions, secretsOf } from '../../options/node_options.ts';
 
 export const FORBIDDEN = codedReply('NOPERM', 'a backup needs a user who may read all keys of all buckets');

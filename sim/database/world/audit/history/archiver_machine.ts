@@ -1,7 +1,8 @@
 /** A machine beside the cluster that runs an `Archiver`, and the faults that only it meets. */
+
+import { Archiver, type ArchiverEvent, type Following } from '../../../../../src/backup/archiver/archiver.ts';
 import { sometimes } from '../../../../../src/base/rare.ts';
 import { nodeSecrets } from '../../../../../src/io/node/secrets.ts';
-import { Archiver, type ArchiverEvent, type Following } from '../../../../../src/tools/history/archiver.ts';
 import { SimClock } from '../../../../env/clock.ts';
 import type { SimObjectStore } from '../../../../env/object_store.ts';
 import { SimProcess } from '../../../../env/process.ts';

@@ -7,21 +7,22 @@
  * - The moments are one line of writes, so a restore never has to ask for a history.
  * - In the calm the archivers catch up without a restart, and a verification finds nothing wrong.
  */
+
+import type { ArchiverEvent, Following } from '../../../../../src/backup/archiver/archiver.ts';
+import { LOG_DIVERGED } from '../../../../../src/backup/archiver/log_shipper.ts';
+import { chooseMoment, momentNamed } from '../../../../../src/backup/history/choose_moment.ts';
+import { decodeContent, type LogObject } from '../../../../../src/backup/history/contents.ts';
+import { HistoryStore } from '../../../../../src/backup/history/history_store.ts';
+import { logName, parseLogName, parsePieceName, stampText } from '../../../../../src/backup/history/names.ts';
+import { type Outline, readOutline } from '../../../../../src/backup/history/outline.ts';
+import { GRACE_MS } from '../../../../../src/backup/history/pieces.ts';
+import { verifyHistory } from '../../../../../src/backup/history/verify_history.ts';
+import { restoreMoment } from '../../../../../src/backup/restore/restore_moment.ts';
+import { Waits } from '../../../../../src/backup/waits.ts';
 import { sometimes } from '../../../../../src/base/rare.ts';
 import { compareBytes } from '../../../../../src/codec/bytes.ts';
-import { runSteps, type Steps } from '../../../../../src/embedded/backup/steps.ts';
 import type { Disk } from '../../../../../src/io/disk.ts';
-import type { ArchiverEvent, Following } from '../../../../../src/tools/history/archiver.ts';
-import { chooseMoment, momentNamed } from '../../../../../src/tools/history/choose_moment.ts';
-import { decodeContent, type LogObject } from '../../../../../src/tools/history/contents.ts';
-import { HistoryStore } from '../../../../../src/tools/history/history_store.ts';
-import { LOG_DIVERGED } from '../../../../../src/tools/history/log_shipper.ts';
-import { logName, parseLogName, parsePieceName, stampText } from '../../../../../src/tools/history/names.ts';
-import { type Outline, readOutline } from '../../../../../src/tools/history/outline.ts';
-import { GRACE_MS } from '../../../../../src/tools/history/pieces.ts';
-import { restoreMoment } from '../../../../../src/tools/history/restore_moment.ts';
-import { verifyHistory } from '../../../../../src/tools/history/verify_history.ts';
-import { Waits } from '../../../../../src/tools/history/waits.ts';
+import { runSteps, type Steps } from '../../../../../src/io/steps.ts';
 import { SimClock } from '../../../../env/clock.ts';
 import { SimDisk } from '../../../../env/disk.ts';
 import { SimObjectStore } from '../../../../env/object_store.ts';

@@ -9,10 +9,11 @@
  * The moment before a drop on shards is no cut: groups that the drop leaves alone may be further. It must have every write of
  * keys that was applied before the drop's transaction began to commit.
  */
+
+import { droppedBy } from '../../../../../src/backup/archiver/drops.ts';
 import { rarely } from '../../../../../src/base/rare.ts';
 import type { Write } from '../../../../../src/kv/requests/request.ts';
 import { shardOfGroup } from '../../../../../src/kv/shard/shard_group.ts';
-import { droppedBy } from '../../../../../src/tools/history/drops.ts';
 import type { Records } from '../../../model/database.ts';
 import type { LogWatcher } from '../../oracle/commit_order.ts';
 import type { Timeline } from '../../oracle/timeline.ts';

@@ -1,10 +1,10 @@
 /** Compares the backup that a restore has made with the model: each key's revision and expiry, and the values of strings. */
 import { hasKey } from '../../../../../src/codec/slots.ts';
-import { shardDirectory, shardsWithDirectory } from '../../../../../src/embedded/backup/paths.ts';
-import { resultOf, type Steps } from '../../../../../src/embedded/backup/steps.ts';
+import { shardDirectory, shardsWithDirectory } from '../../../../../src/directory/paths.ts';
 import type { Clock } from '../../../../../src/io/clock.ts';
 import type { Disk } from '../../../../../src/io/disk.ts';
 import { silentLogger } from '../../../../../src/io/logger.ts';
+import { resultOf, type Steps } from '../../../../../src/io/steps.ts';
 import { storeKey } from '../../../../../src/kv/records/key_space.ts';
 import { decodeStored, NEVER, PLAIN, type StoredValue } from '../../../../../src/kv/records/stored_value.ts';
 import { StateMachine } from '../../../../../src/kv/state_machine.ts';

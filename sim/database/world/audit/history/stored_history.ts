@@ -2,7 +2,11 @@
  * Looks into a simulated object store without calling it, so that a check takes no time and meets no fault. It follows each
  * log object back by itself, and so is a model for the tool's outline.
  */
-import { type BaseObject, decodeContent, type LogObject } from '../../../../../src/tools/history/contents.ts';
+import {
+  type BaseObject,
+  decodeContent,
+  type LogObject,
+} from '../../../../../src/backup/history/contents.ts';
 import {
   type BaseName,
   baseName,
@@ -11,7 +15,7 @@ import {
   parseBaseName,
   parseLogName,
   type Stamp,
-} from '../../../../../src/tools/history/names.ts';
+} from '../../../../../src/backup/history/names.ts';
 import type { SimObjectStore } from '../../../../env/object_store.ts';
 import type { Ends } from './entry_order.ts';
 

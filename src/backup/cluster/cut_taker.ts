@@ -1,0 +1,287 @@
+/**
+ * Takes **cuts**: for each group an index, such that the entries up to there are the cluster at one instant. No clock is used.
+ *
+ * 1. MARK asks every leader for its last index, committed or not.
+ * 2. When all have answered, CONFIRM asks whether any later entry has been committed yet.
+ *
+ * If none has, then at an instant between the two steps every write in the cut had begun, and no other one had been
+ * acknowledged or read. So the cut has every write that one of its writes came after, and every step of a transaction that one
+ * of its steps relies on. It is a state in which a power cut could have left the cluster.
+ *
+ * Writes go on meanwhile, and may overtake the cut, which is then tried again. If they keep doing so, MARK makes the leaders put
+ * off later commits until CONFIRM. That takes one round trip, during which those entries replicate as usual. Leaders that
+ * share no follower have no other way to order their writes. A single group needs none of this, since any index is a cut.
+ */
+
+import { type Address, formatAddress, parseAddress } from '../../base/address.ts';
+import { EnvelopeError, type Outcome } from '../../base/errors.ts';
+import { assertKnownMark } from '../../base/peer_revision.ts';
+import { sometimes } from '../../base/rare.ts';
+import { SLOTS } from '../../codec/slots.ts';
+import type { Clock } from '../../io/clock.ts';
+import { runSteps, type Steps } from '../../io/steps.ts';
+import { shardOfGroup } from '../../kv/shard/shard_group.ts';
+import type { GroupId } from '../../log/entry.ts';
+import {
+  COMMIT_DELAY_MS_MAX,
+  type Confirmed,
+  type GroupSlots,
+  type Marked,
+  type MarkedEntry,
+  type NO_MOMENT,
+} from '../../wire/backup/history_transfer.ts';
+import type { TransferAnswer } from '../../wire/backup/table_transfer.ts';
+import type { Waits } from '../waits.ts';
+import { type RemoteOptions, RemoteTables } from './remote_tables.ts';
+
+/** For how long each attempt at one cut may put off commits. */
+const DELAYS_MS = [0, 0, 0, 20, COMMIT_DELAY_MS_MAX];
+/** If this machine's clock differs by more from the nodes', theirs names the moments. */
+export const CLOCK_DIFFERENCE_MS_MAX = 10_000;
+const REPLY_MS = 3000;
+/** A node that has not answered MARK by then may hang, and another may lead in its place. */
+const MARK_MS = 1000;
+const REPORT_MS = 100;
+
+export interface Cut {
+  readonly history: string;
+  /** On the wall clock. No write of the cut began later. */
+  readonly timeMs: number;
+  /** How far that clock is ahead of the one that stamps the first group's entries. */
+  readonly aheadOfLeaderMs: number;
+  /** The largest difference between the clocks of two nodes. */
+  readonly clockSpreadMs: number;
+  /** On the monotonic clock. The cut has every write that was acknowledged before. */
+  readonly beganAtMs: number;
+  /** See `ManifestState`. */
+  readonly mark: number;
+  /** In the order of the groups, so parents come before their children. */
+  readonly entries: readonly MarkedEntry[];
+}
+
+export interface Replica {
+  readonly node: number;
+  readonly address: Address;
+  readonly leads: boolean;
+}
+
+interface Member {
+  readonly link: RemoteTables;
+  isBusy: boolean;
+  /** The last answer to MARK, or why there was none. */
+  marked: Outcome<Marked> | null;
+  /** How far this machine's clock was ahead of the node's then. */
+  aheadMs: number;
+}
+
+type Answered = Member & { readonly marked: { readonly value: Marked } };
+
+export class CutTaker {
+  /** As the node that the user named has last reported it. */
+  history: string | null = null;
+  readonly #options: RemoteOptions & { readonly clock: Clock };
+  readonly #waits: Waits;
+  /** The node that the user named. It may be a service that leads to any member. */
+  readonly #seed: Member;
+  /** The other members, by address. */
+  readonly #members = new Map<string, Member>();
+  #known: Marked['members'] = [];
+
+  constructor(options: RemoteOptions & { readonly clock: Clock }, waits: Waits) {
+    this.#options = options;
+    this.#waits = waits;
+    this.#seed = this.#memberAt(options.from);
+  }
+
+  /** How far this machine's clock is ahead of the median of the nodes'. */
+  get clockAheadMs(): number {
+    const all = this.#answered([this.#seed, ...this.#members.values()]).map(({ aheadMs }) => aheadMs);
+    return all.sort((a, b) => Math.abs(a) - Math.abs(b))[(all.length - 1) >> 1] ?? 0;
+  }
+
+  /** The clock that names the moments. */
+  wallMs(): number {
+    const aheadMs = this.clockAheadMs;
+    return this.#options.clock.wallMs() - (Math.abs(aheadMs) > CLOCK_DIFFERENCE_MS_MAX ? aheadMs : 0);
+  }
+
+  /**
+   * @param isKnown Whether the marked entries are those of the last cut, so that no new one is needed.
+   * @throws EnvelopeError `CONNECTION` if a later call may succeed; `REPLY`
+   */
+  *take(isKnown: (history: string, entries: readonly MarkedEntry[]) => boolean): Steps<Cut | 'unchanged'> {
+    const { clock } = this.#options;
+    for (const delayMs of DELAYS_MS) {
+      const beganAtMs = clock.monotonicMs();
+      const { history, leaders, entries } = yield* this.#mark(delayMs);
+      if (delayMs === 0 && isKnown(history, entries)) return 'unchanged';
+      const answers = yield* this.#confirm(leaders);
+      if (!answers.every(({ holds }) => holds)) throw again('a group has just split or changed its leader');
+      if (entries.length > 1 && answers.some(({ isOvertaken }) => isOvertaken)) {
+        sometimes('a write overtakes a cut');
+        continue;
+      }
+      if (delayMs > 0) sometimes('commits are put off for a cut');
+      const mark = Math.max(...answers.map((answer) => answer.mark));
+      assertKnownMark(formatAddress(this.#options.from), mark);
+      const timeMs = Math.ceil(this.wallMs());
+      const aheadOfLeaderMs = Math.ceil(timeMs - clock.wallMs() + leaders[0].aheadMs);
+      const aheadsMs = this.#answered([this.#seed, ...this.#members.values()]).map(({ aheadMs }) => aheadMs);
+      const clockSpreadMs = Math.ceil(Math.max(0, Math.max(...aheadsMs) - Math.min(...aheadsMs)));
+      return { history, timeMs, aheadOfLeaderMs, clockSpreadMs, beganAtMs, mark, entries };
+    }
+    throw again(`the leaders are more than ${COMMIT_DELAY_MS_MAX} ms away, or too busy to answer`);
+  }
+
+  /** Tells the nodes the age of the newest restorable moment, that there is none, or only that the backup runs. It does not wait for a slow node. */
+  *report(ageMs: () => number | typeof NO_MOMENT | null): Steps<void> {
+    const members = this.#answered([this.#seed, ...this.#members.values()]);
+    const areIdle = (): boolean => members.every(({ isBusy }) => !isBusy);
+    yield* this.#waits.until(areIdle, REPORT_MS);
+    const age = ageMs();
+    const words = age === null ? [] : [typeof age === 'number' ? Math.max(0, Math.round(age)) : age];
+    for (const member of members) if (!member.isBusy) this.#ask(member, ['REPORT', ...words], () => {});
+    yield* this.#waits.until(areIdle, REPORT_MS);
+  }
+
+  /** The reachable replicas of the group, as of the last MARK. */
+  replicasOf(group: GroupId): Replica[] {
+    return this.#answered([this.#seed, ...this.#members.values()]).flatMap(({ link, marked: { value } }) => {
+      const leads = value.led.some((entry) => entry.group === group);
+      return value.hosted.includes(group) ? { node: value.node, address: link.address, leads } : [];
+    });
+  }
+
+  close(): void {
+    for (const { link } of [this.#seed, ...this.#members.values()]) link.close();
+  }
+
+  *#mark(delayMs: number): Steps<{ history: string; leaders: Member[]; entries: MarkedEntry[] }> {
+    this.#followMembers();
+    const fresh: Member[] = [];
+    const asked = [this.#seed, ...this.#members.values()].filter(({ isBusy }) => !isBusy);
+    for (const member of asked) {
+      this.#ask<Marked>(member, ['MARK', delayMs], (outcome) => {
+        this.#onMarked(member, outcome);
+        fresh.push(member);
+      });
+    }
+    const isWhole = (): boolean => coversAllSlots(newestLeaders(this.#answered(fresh)).entries);
+    yield* this.#waits.until(() => fresh.length === asked.length || isWhole(), MARK_MS);
+    if (this.history === null || !isWhole()) throw this.#whyIncomplete();
+    return { history: this.history, ...newestLeaders(this.#answered(fresh)) };
+  }
+
+  *#confirm(leaders: readonly Member[]): Steps<Confirmed[]> {
+    const outcomes: Outcome<Confirmed>[] = [];
+    for (const member of leaders)
+      this.#ask<Confirmed>(member, ['CONFIRM'], (outcome) => outcomes.push(outcome));
+    yield* this.#waits.until(() => outcomes.length === leaders.length);
+    return outcomes.map((outcome) => {
+      if (!outcome.ok) throw outcome.error;
+      return outcome.value;
+    });
+  }
+
+  #onMarked(member: Member, outcome: Outcome<Marked>): void {
+    member.marked = outcome;
+    if (!outcome.ok) return;
+    const { history, members, wallMs, led } = outcome.value;
+    // A seed that has no replica of the history's name yet leaves the decision to the members that it lists.
+    if (member === this.#seed || this.history === null) {
+      this.history = history ?? this.history;
+    }
+    member.aheadMs = this.#options.clock.wallMs() - wallMs;
+    const leadsFirst = history === this.history && led.some(({ group }) => shardOfGroup(group) === null);
+    if (members.length > 0 && (member === this.#seed || leadsFirst)) this.#known = members;
+  }
+
+  /** The seed's own address is not dialled while it answers: a standalone server has none that works. */
+  #followMembers(): void {
+    const seed = this.#seed.marked?.ok && !this.#seed.isBusy ? this.#seed.marked.value.node : null;
+    const wanted = new Set(this.#known.filter(({ id }) => id !== seed).map(({ address }) => address));
+    for (const [address, { link }] of this.#members) {
+      if (wanted.has(address)) continue;
+      this.#members.delete(address);
+      link.close();
+    }
+    for (const address of wanted) {
+      const parsed = parseAddress(address);
+      if (parsed.ok && !this.#members.has(address)) this.#members.set(address, this.#memberAt(parsed.value));
+    }
+  }
+
+  #answered(members: readonly Member[]): Answered[] {
+    return members.filter(
+      (member): member is Answered =>
+        member.marked?.ok === true && this.history !== null && member.marked.value.history === this.history,
+    );
+  }
+
+  #whyIncomplete(): Error {
+    const seed = this.#seed.marked;
+    if (seed?.ok === false && this.#known.length === 0) return seed.error;
+    const reasons = [this.#seed, ...this.#members.values()].flatMap(({ link, marked, isBusy }) => {
+      const address = formatAddress(link.address);
+      if (isBusy) return `${address} does not answer`;
+      if (marked?.ok === false) return `${address}: ${marked.error.message}`;
+      const history = marked?.value.history ?? this.history;
+      return history === this.history ? [] : `${address} belongs to another cluster`;
+    });
+    return again(['not all keys have a leader that answers', ...reasons].join('; '));
+  }
+
+  #ask<Value extends TransferAnswer>(
+    member: Member,
+    words: readonly (string | number)[],
+    done: (outcome: Outcome<Value>) => void,
+  ): void {
+    member.isBusy = true;
+    runSteps(member.link.ask<Value>(...words), this.#options.clock, never, (outcome) => {
+      member.isBusy = false;
+      done(outcome);
+      this.#waits.wake();
+    });
+  }
+
+  #memberAt(from: Address): Member {
+    return {
+      link: new RemoteTables({ ...this.#options, from }, REPLY_MS),
+      isBusy: false,
+      marked: null,
+      aheadMs: 0,
+    };
+  }
+}
+
+/** Whether the groups, in order, are the first group and shards that have each slot once. */
+export function coversAllSlots([first, ...shards]: readonly GroupSlots[]): boolean {
+  if (first === undefined || shardOfGroup(first.group) !== null) return false;
+  let end = first.end;
+  for (const shard of shards) {
+    if (shardOfGroup(shard.group) !== end) return false;
+    end = shard.end;
+  }
+  return end === SLOTS;
+}
+
+/** A deposed leader may answer too, so the highest term of each group counts. */
+function newestLeaders(members: readonly Answered[]): { leaders: Member[]; entries: MarkedEntry[] } {
+  const newest = new Map<GroupId, { member: Member; entry: MarkedEntry }>();
+  for (const member of members)
+    for (const entry of member.marked.value.led)
+      if (entry.term > (newest.get(entry.group)?.entry.term ?? 0)) newest.set(entry.group, { member, entry });
+  const found = [...newest.values()].sort((a, b) => a.entry.group - b.entry.group);
+  return {
+    leaders: [...new Set(found.map(({ member }) => member))],
+    entries: found.map(({ entry }) => entry),
+  };
+}
+
+export function again(why: string): Error {
+  return new EnvelopeError('CONNECTION', why);
+}
+
+function never(): null {
+  return null;
+}

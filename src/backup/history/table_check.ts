@@ -1,0 +1,32 @@
+/** Checks every byte of a table that is held in memory, so that a backup needs no disk. */
+
+import type { Compression } from '../../io/compression.ts';
+import type { Disk, ReadFile } from '../../io/disk.ts';
+import type { Steps } from '../../io/steps.ts';
+import { openTable } from '../../lsm/table_reader.ts';
+
+/** Only an unusual `table-bytes` makes larger tables. They are checked when they are restored. */
+export const CHECKED_TABLE_BYTES_MAX = 128 * 1024 * 1024;
+const BLOCKS_PER_STEP = 256;
+
+/** @param path Names the table in an error. @throws CorruptionError */
+export function* checkTable(
+  bytes: Uint8Array,
+  path: string,
+  number: number,
+  compressions: readonly Compression[],
+): Steps<void> {
+  const view = (offset: number, length: number): Uint8Array => bytes.subarray(offset, offset + length);
+  const file: ReadFile = { path, size: bytes.length, mapped: null, view, close: () => {} };
+  const disk: Pick<Disk, 'exists' | 'open'> = { exists: () => true, open: () => file };
+  const table = openTable(disk as Disk, path, number, { cache: null, compressions });
+  try {
+    for (let block = 0; block < table.blocks; block++) {
+      table.verifyRecords(block);
+      if (block % BLOCKS_PER_STEP === BLOCKS_PER_STEP - 1) yield null;
+    }
+    table.verifySections();
+  } finally {
+    table.close();
+  }
+}

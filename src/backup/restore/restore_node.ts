@@ -1,0 +1,209 @@
+/**
+ * Turns a backup into a node of a new cluster, or into a standalone server.
+ *
+ * The backup may contain the old cluster's members. One extra table, at the next index, replaces them with the new ones. The
+ * new cluster id is derived from the backup, the addresses and the attempt. So the new nodes refuse a peer that belongs to the
+ * old cluster, comes from another restore, or has no data. Such a peer's log could otherwise appear to match.
+ * It also deletes the name of the old cluster's history, so that a continuous backup begins a new one.
+ *
+ * Each shard gets such a table too, which also deletes the backup's own lock. A node copies only the shards placed on it.
+ */
+
+import { type Address, storedAddress } from '../../base/address.ts';
+import { EnvelopeError } from '../../base/errors.ts';
+import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { piecesOf } from '../../directory/file_copy.ts';
+import { readList } from '../../directory/file_list.ts';
+import { MOMENT_FILE, SHARDS_FILE, shardDirectory, shardsWithDirectory } from '../../directory/paths.ts';
+import { readShardsFile } from '../../directory/shards_file.ts';
+import type { Target } from '../../directory/target.ts';
+import type { Clock } from '../../io/clock.ts';
+import type { Disk } from '../../io/disk.ts';
+import type { Secrets } from '../../io/secrets.ts';
+import type { Steps } from '../../io/steps.ts';
+import { configurationKey, Owner, storeKey } from '../../kv/records/key_space.ts';
+import { transactionKey } from '../../kv/records/shard_state.ts';
+import { encodeStored, NEVER } from '../../kv/records/stored_value.ts';
+import { SYSTEM_BUCKET } from '../../kv/requests/request.ts';
+import { groupOfShard } from '../../kv/shard/shard_group.ts';
+import type { Index } from '../../log/entry.ts';
+import { recoverLog } from '../../log/recovery.ts';
+import { RecordKind } from '../../lsm/record.ts';
+import { readState, tablePath } from '../../lsm/store_files.ts';
+import { DEFAULTS } from '../../lsm/store_options.ts';
+import { openTable } from '../../lsm/table_reader.ts';
+import { TableWriter } from '../../lsm/table_writer.ts';
+import {
+  encodeConfiguration,
+  foundingConfiguration,
+  MEMBERS_MAX,
+  type Member,
+} from '../../raft/configuration.ts';
+import { GROUP, STANDALONE, writeVotes } from '../../tools/inspect/new_store.ts';
+import { readWhole } from '../../tools/inspect/read_around.ts';
+import { isNodeDirectory } from '../../tools/inspect/repair.ts';
+import { copyStore, type StoreCopy, type StoreCopyOptions } from '../../tools/inspect/store_copy.ts';
+import { HISTORY_KEY, ORIGIN_KEY } from '../../wire/backup/history_transfer.ts';
+import { placeShards, restoredSettings } from './restored_shards.ts';
+import { type GroupTables, writeFile, writeStore } from './store_writing.ts';
+
+/** The key of `server/cluster/shards/shard_settings.ts`. */
+export const SETTINGS_KEY = storeKey(SYSTEM_BUCKET, utf8('shards'));
+
+/** Records in key order. A null value deletes the key. */
+type Records = readonly (readonly [key: Uint8Array, value: Uint8Array | null])[];
+
+export interface RestoreOptions extends Pick<StoreCopyOptions, 'compressions' | 'onProgress'> {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly secrets: Pick<Secrets, 'sha256'>;
+  /** Null for a standalone server. */
+  readonly member: {
+    readonly peers: readonly Address[];
+    readonly node: number;
+    readonly identity: number;
+    /** Tells this restore from others of the same backup at the same addresses. */
+    readonly attempt?: string;
+  } | null;
+}
+
+/** Builds the node's data directory from a backup and renames it into place. On an error nothing is left behind. */
+export function* restoreNode(backup: string, target: Target, options: RestoreOptions): Steps<StoreCopy> {
+  const { disk, member } = options;
+  const { partial } = target;
+  if (readList(disk, backup) === null || isNodeDirectory(disk, backup)) throw notClusterBackupError();
+  const members =
+    member?.peers.map((address, at) => ({ id: at + 1, address: storedAddress(address), identity: 0 })) ?? [];
+  if (members.length > MEMBERS_MAX)
+    throw new EnvelopeError('USAGE', `a cluster has at most ${MEMBERS_MAX} members`);
+  const node = member?.node ?? 1;
+  const sharding = readShardsFile(disk, backup);
+  const settings = sharding && restoredSettings(sharding, members.length);
+  const all = shardsWithDirectory(disk, backup);
+  const placed = placeShards(all, member === null ? [STANDALONE] : members, settings?.replicas ?? 1);
+  const own = new Map([...placed].filter(([, voters]) => voters.some(({ id }) => id === node)));
+  const [moment, origin] = readMomentFile(disk, backup);
+  const firstRecords = (index: Index): Records => [
+    [configurationKey, member && configurationOf(members)],
+    [storeKey(SYSTEM_BUCKET, utf8(HISTORY_KEY)), null],
+    [
+      storeKey(SYSTEM_BUCKET, utf8(ORIGIN_KEY)),
+      origin ? encodeStored(utf8(origin), index, NEVER).slice() : null,
+    ],
+    ...(settings === null
+      ? []
+      : [[SETTINGS_KEY, encodeStored(utf8(JSON.stringify(settings)), index, NEVER).slice()] as const]),
+  ];
+  function* finish(): Steps<void> {
+    assertHasNoEntries(disk, partial);
+    const groups = [yield* addTable(disk, partial, null, firstRecords)];
+    for (const [shard, voters] of own) {
+      const records: Records = [
+        [configurationKey, configurationOf(voters)],
+        ...unlocking(sharding?.id ?? ''),
+      ];
+      groups.push(yield* addTable(disk, partial, shard, () => records));
+      yield* writeVotes(disk, shardDirectory(partial, shard), node, null, groupOfShard(shard));
+    }
+    yield* writeStore(options, partial, groups);
+    yield* writeVotes(disk, partial, node, null);
+    if (sharding !== null) disk.remove(`${partial}/${SHARDS_FILE}`);
+    if (member === null) return;
+    const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]));
+    const attempt = member.attempt ?? '';
+    const cluster =
+      moment === undefined
+        ? yield* clusterNumber(options, `${partial}/tables`, (sharding?.id ?? '') + attempt)
+        : clusterNumberOfMoment(options, moment + attempt, addresses);
+    const identity = JSON.stringify({ identity: member.identity, node, cluster, addresses });
+    yield* writeFile(disk, `${partial}/identity.json`, (file) => file.append(utf8(`${identity}\n`)));
+  }
+  const hasShard = (shard: number): boolean => own.has(shard);
+  return yield* copyStore(disk, backup, target, { ...options, purpose: 'restore', hasShard, finish });
+}
+
+function configurationOf(members: readonly Member[]): Uint8Array {
+  return encodeConfiguration(foundingConfiguration(members));
+}
+
+function unlocking(txn: string): Records {
+  return [Owner.Intent, Owner.IntentWrites].map((owner) => [transactionKey(owner, txn), null]);
+}
+
+/**
+ * Hashes the tables, which hold the data, the index and the new addresses. The CRCs in the backup's list would not work:
+ * each block ends with its own CRC, so a CRC over the whole file does not depend on the block's contents.
+ * @param id Stands for the shards, which differ from node to node.
+ */
+function* clusterNumber({ disk, secrets }: RestoreOptions, directory: string, id: string): Steps<number> {
+  let digest = id;
+  for (const { number } of readState(disk, directory).tables) {
+    const file = disk.open(tablePath(directory, number));
+    try {
+      yield* piecesOf(file, (piece) => {
+        digest = secrets.sha256(utf8(digest + secrets.sha256(piece)));
+      });
+    } finally {
+      file.close();
+    }
+  }
+  return Number.parseInt(digest.slice(0, 8), 16);
+}
+
+/** Each machine replays a history into other tables, so the moment's name stands for them. */
+function clusterNumberOfMoment(
+  { secrets }: RestoreOptions,
+  moment: string,
+  addresses: Readonly<Record<number, string>>,
+): number {
+  const text = `${moment} ${JSON.stringify(addresses)}`;
+  return Number.parseInt(secrets.sha256(utf8(text)).slice(0, 8), 16);
+}
+
+/** Empty unless the backup was made from a history. */
+function readMomentFile(disk: Disk, backup: string): [moment?: string, origin?: string] {
+  const path = `${backup}/${MOMENT_FILE}`;
+  return disk.exists(path) ? (fromUtf8(readWhole(disk, path)).split(' ') as [string, string?]) : [];
+}
+
+/** Only a backup of a running cluster has all of its state in tables. */
+function assertHasNoEntries(disk: Disk, directory: string): void {
+  const { flushedIndex } = readState(disk, `${directory}/tables`);
+  if ((recoverLog(disk, `${directory}/log`).groups.get(GROUP)?.lastIndex ?? 0) > flushedIndex)
+    throw notClusterBackupError();
+}
+
+/** Writes a table at the group's next index. Returns all of the group's tables. */
+function* addTable(
+  disk: Disk,
+  store: string,
+  shard: number | null,
+  recordsAt: (index: Index) => Records,
+): Steps<GroupTables> {
+  const directory = `${shardDirectory(store, shard)}/tables`;
+  const { flushedIndex, nextFile: number, tables, mark = 0 } = readState(disk, directory);
+  const index = flushedIndex + 1;
+  const path = tablePath(directory, number);
+  yield* writeFile(disk, path, (file) => {
+    const writer = new TableWriter(file, number, { ...DEFAULTS, compression: null });
+    for (const [key, value] of recordsAt(index))
+      writer.add(
+        key,
+        index,
+        value === null ? RecordKind.Tombstone : RecordKind.Put,
+        value ?? new Uint8Array(0),
+      );
+    Array.from(writer.finish());
+  });
+  const table = openTable(disk, path, number);
+  const { low, end } = table;
+  table.close();
+  return { shard, index, mark, tables: [...tables, { number, level: 0, run: number, low, end }] };
+}
+
+function notClusterBackupError(): Error {
+  return new EnvelopeError(
+    'USAGE',
+    '--peers and --as server take what envelopedb backup --from has made: restore this one without them',
+  );
+}

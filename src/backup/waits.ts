@@ -1,0 +1,62 @@
+/** The ways in which the concurrent tasks of a backup wait: for time, for each other, and for work begun earlier. */
+import type { Outcome } from '../base/errors.ts';
+import type { Clock } from '../io/clock.ts';
+import type { Steps } from '../io/steps.ts';
+
+export class Waits {
+  readonly #clock: Clock;
+  readonly #wakers = new Set<() => void>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Makes each waiting task check its condition again, or notice that it must stop. */
+  wake(): void {
+    for (const waker of [...this.#wakers]) waker();
+  }
+
+  /** Returns whether the condition came true in time. Whoever changes it must call `wake`. */
+  *until(condition: () => boolean, timeoutMs = Number.POSITIVE_INFINITY): Steps<boolean> {
+    const clock = this.#clock;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    while (!condition()) {
+      const leftMs = deadlineMs - clock.monotonicMs();
+      if (leftMs <= 0) return false;
+      yield (done) => {
+        const waker = (): void => {
+          this.#wakers.delete(waker);
+          timer?.cancel();
+          clock.later(() => done(null));
+        };
+        const timer = Number.isFinite(leftMs) ? clock.after(Math.ceil(leftMs), waker) : null;
+        this.#wakers.add(waker);
+      };
+    }
+    return true;
+  }
+
+  *pause(ms: number): Steps<void> {
+    yield* this.until(() => false, ms);
+  }
+}
+
+/** Begins an operation at once. The steps wait for its outcome, and need not be run. */
+export function begin<Value>(
+  start: (done: (outcome: Outcome<Value>) => void) => void,
+): Steps<Outcome<Value>> {
+  let outcome: Outcome<Value> | null = null;
+  let onOutcome = (): void => {};
+  start((found) => {
+    outcome = found;
+    onOutcome();
+  });
+  return (function* (): Steps<Outcome<Value>> {
+    while (outcome === null) {
+      yield (done) => {
+        onOutcome = () => done(null);
+      };
+    }
+    return outcome;
+  })();
+}
