@@ -1,6 +1,6 @@
 /**
  * The step and memory budget of the running script. Steps are counted, not timed, so a script ends the same way on every
- * machine. A step is about 50 instructions of Lua 5.1 (`lua51/machine.ts`), or as much work in a library.
+ * machine. A step is about 50 instructions of Lua 5.1 (`sandbox/machine.ts`), or as much work in a library.
  */
 
 import { TooLongInPlace } from '../kv/evaluation/evaluation.ts';
@@ -79,8 +79,8 @@ export class Budget {
   }
 
   /**
-   * Values begin to leave Lua 5.1: the arguments of a command or library, or the result. Their copies lie outside its memory, so
-   * each transfer has a limit of its own. The deprecated interpreter never calls this: there all new strings count together.
+   * Values begin to leave Lua: the arguments of a command or library, or the result. Their copies lie outside its memory, so
+   * each transfer has a limit of its own.
    */
   beginTransfer(): void {
     this.#bytes = 0;

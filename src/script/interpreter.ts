@@ -9,7 +9,6 @@ import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/evalua
 import { isWork } from '../kv/slices.ts';
 import { cancel, finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
-import { withoutForms } from '../protocol/script_forms.ts';
 import type { Share } from './budget.ts';
 import { type LuaEnding, type LuaJob, loadLua, runLuaInSlices } from './lua.ts';
 import { type LuaRunner, SAME_THREAD } from './lua_runner.ts';
@@ -61,8 +60,7 @@ export function luaInterpreter(options: InterpreterOptions): Interpreter {
       });
     }
     store.spend(ending.steps + source.length / 8);
-    const result = script.knowsForms === true ? ending.result : withoutForms(ending.result);
-    return { end: ending.end, result: calls.cursors.attachTo(result) };
+    return { end: ending.end, result: calls.cursors.attachTo(ending.result) };
   };
 }
 

@@ -3,7 +3,7 @@
  * library, which registers its functions. It then calls the one that its first argument names. Without arguments it lists them.
  *
  * So a library's variables last for one call. Keeping them would not be safe: a call may be rolled back or run twice, and each shard's
- * leader would have its own. The sandbox fails a call that changes one. A leader of an earlier version lacks `__watch`.
+ * leader would have its own. The sandbox fails a call that changes one.
  */
 import { REDIS } from './libraries/redis.ts';
 
@@ -17,19 +17,22 @@ export const FUNCTION_FLAGS = [
 
 /** What a library may use of `redis` while it is loaded. */
 const WHILE_LOADING = /^(log|LOG_.*|REDIS_VERSION.*)$/;
-const NAMES = ['call', 'pcall', ...Object.keys(REDIS).filter((name) => name !== '__watch')];
+const LOADING_FIELDS = Object.keys(REDIS)
+  .filter((name) => WHILE_LOADING.test(name))
+  .map((name) => `${name} = __redis.${name}`);
 
-function copies(names: readonly string[]): string {
-  return names.map((name) => `redis.${name} = __redis.${name}`).join(' ');
-}
+/** The start of a library's script. It holds the library's name. */
+const NAMED = /^local __name = '(\w*)'/;
 
 /**
  * It takes the place of the library's first line, so errors name the right lines. A call registers only its own function: the others
- * were checked when the library was loaded.
+ * were checked when the library was loaded. The library's `redis` is read-only. It shows `__loading` first, and then the real table.
  */
-const HEAD = `local __redis, __functions, __called, redis = redis, {}, ARGV[1], {}
-${copies(NAMES.filter((name) => WHILE_LOADING.test(name)))}
-function redis.register_function(name, callback)
+const HEAD = `local __redis, __functions, __called = redis, {}, ARGV[1]
+local __loading = {${LOADING_FIELDS.join(', ')}}
+local __meta = {__index = __loading, __newindex = function() error('Attempt to modify a readonly table', 2) end, __metatable = false}
+local redis = setmetatable({}, __meta)
+function __loading.register_function(name, callback)
   if __called and name ~= __called and (callback or name.function_name ~= __called) then return end
   local given = type(name) == 'table' and name or {function_name = name, callback = callback}
   name = given.function_name
@@ -40,14 +43,13 @@ function redis.register_function(name, callback)
 end
 local function __library()`.replaceAll(/\s+/g, ' ');
 
-const tailOf = (library: string): string => `
+const TAIL = `
 end
 __library()
-redis.register_function = nil
-${copies(NAMES.filter((name) => !WHILE_LOADING.test(name)))}
+__meta.__index = __redis
 if #ARGV > 0 then
   local callback = __functions[table.remove(ARGV, 1)].callback
-  if __redis.__watch then __redis.__watch('${library}', callback, redis, KEYS, ARGV) end
+  __redis.__watch(__name, callback, __meta, KEYS, ARGV)
   return callback(KEYS, ARGV)
 end
 local listed = {}
@@ -70,5 +72,11 @@ export function parseLibraryHead(code: string): { readonly name: string } | stri
 
 export function scriptOfLibrary(code: string): string {
   const head = parseLibraryHead(code);
-  return `${HEAD} ${code.replace(/^[^\r\n]*/, '')}${tailOf(typeof head === 'string' ? '' : head.name)}`;
+  const name = typeof head === 'string' ? '' : head.name;
+  return `local __name = '${name}' ${HEAD} ${code.replace(/^[^\r\n]*/, '')}${TAIL}`;
+}
+
+/** The name of the library that this script was made from, or null for any other script. */
+export function libraryOfScript(source: string): string | null {
+  return NAMED.exec(source)?.[1] ?? null;
 }

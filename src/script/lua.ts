@@ -1,11 +1,9 @@
 /**
  * Runs a script's source and turns its outcome into a result. Commands are only words and replies here.
  *
- * Scripts run in Lua 5.1 (`lua51`). A few need the deprecated interpreter (`dialect.ts`). Each thread loads an interpreter
- * for the first script that needs it.
+ * Scripts run in Lua 5.1, as in Redis (`sandbox`). Each thread loads the interpreter for its first script.
  */
 
-import { assert } from '../base/assert.ts';
 import { toError } from '../base/errors.ts';
 import { fractions } from '../base/fractions.ts';
 import { type ScriptEnding, TooLongInPlace } from '../kv/evaluation/evaluation.ts';
@@ -16,13 +14,12 @@ import { errorResult, type Result } from '../kv/requests/result.ts';
 import { isWork } from '../kv/slices.ts';
 import { finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
-import { type Budget, type FixedSteps, type LuaLimits, OverBudget, type Share, WHOLE } from './budget.ts';
+import { type Budget, type FixedSteps, type LuaLimits, OverBudget, type Share } from './budget.ts';
 import { resultInSlices, resultOfValue, tagged } from './conversion.ts';
-import { codeOf, hasSyntaxOf53 } from './dialect.ts';
-import { readBinary } from './lua51/machine.ts';
-import { cachedSource, Lua51Sandbox } from './lua51/sandbox.ts';
-import { LUA53_STEPS, Lua53Sandbox } from './lua53/sandbox.ts';
+import { libraryOfScript } from './library_source.ts';
 import type { Call, Purpose, ReplyOrWork, RunningScript } from './running_script.ts';
+import { readBinary } from './sandbox/machine.ts';
+import { cachedSource, Sandbox } from './sandbox/sandbox.ts';
 import { LuaError, textOf } from './values.ts';
 
 export interface LuaJob {
@@ -57,12 +54,13 @@ const RECENT_SOURCES = 8;
 const COMPARED_SOURCE_BYTES = 2048;
 const SHEBANG = /^#!lua\b.*/;
 const COMPILED: LuaEnding = { end: 'returned', result: { type: 'ok' }, steps: 0 };
+const NO_WEB_ASSEMBLY =
+  'scripts need WebAssembly, which this node cannot run: start Node without --jitless, and without a limit on its address space (ulimit -v)';
 
 /** The sandbox for the next script. A paused script keeps its own, so another one may be needed meanwhile. */
-let idle: Lua51Sandbox | null = null;
+let idle: Sandbox | null = null;
 /** Cached, because V8 runs several full collections before it refuses a WebAssembly memory. */
 let webAssembly: 'untried' | 'works' | 'lacking' = 'WebAssembly' in globalThis ? 'untried' : 'lacking';
-let lua53: Lua53Sandbox | null = null;
 /** The latest sources, newest first, each with the arrays that are known to hold it. */
 const recentSources: {
   readonly bytes: Uint8Array;
@@ -70,7 +68,7 @@ const recentSources: {
   readonly holders: WeakSet<Uint8Array>;
 }[] = [];
 
-/** Loads Lua 5.1 in two turns of some tens of milliseconds each. It yields twice even if already loaded. */
+/** Loads Lua in two turns of some tens of milliseconds each. It yields twice even if already loaded. */
 export function* loadLua(): Work<void> {
   for (const load of [readBinary, () => (idle ??= newSandbox())]) {
     try {
@@ -82,18 +80,20 @@ export function* loadLua(): Work<void> {
   }
 }
 
-/** Null if this process cannot run WebAssembly, as with `--jitless` or a low `ulimit -v`. Lua 5.3 then runs all scripts. */
-function newSandbox(): Lua51Sandbox | null {
-  if (webAssembly === 'lacking') return null;
-  try {
-    const sandbox = new Lua51Sandbox();
-    webAssembly = 'works';
-    return sandbox;
-  } catch (error) {
-    if (webAssembly === 'works' || !(error instanceof RangeError)) throw error;
-    webAssembly = 'lacking';
-    return null;
+/** @throws LuaError if this process cannot run WebAssembly. */
+function newSandbox(): Sandbox {
+  if (webAssembly !== 'lacking') {
+    try {
+      const sandbox = new Sandbox();
+      webAssembly = 'works';
+      return sandbox;
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      // If an earlier sandbox had room, the collector may free its address space.
+      if (webAssembly === 'untried') webAssembly = 'lacking';
+    }
   }
+  throw new LuaError(NO_WEB_ASSEMBLY);
 }
 
 /** Runs a script to its end. Errors thrown by `call` propagate. */
@@ -103,7 +103,7 @@ export function runLua(job: LuaJob, call: Call<Reply>): LuaEnding {
 
 /**
  * Runs a script, pausing at its commands. Their errors propagate.
- * @throws TooLongInPlace if the script cannot pause in time, or needs the deprecated interpreter.
+ * @throws TooLongInPlace if the script cannot pause in time.
  */
 export function runLuaInSlices(job: LuaJob, slicing: Slicing): Work<LuaEnding> {
   return new Attempt(job, slicing.callAtOnce, slicing).run();
@@ -132,21 +132,12 @@ class Attempt {
     idle = null;
     try {
       sandbox ??= newSandbox();
-      sandbox?.budget.renew(slicing?.share, this.#job.limits, COMPILING_STEPS);
+      sandbox.budget.renew(slicing?.share, this.#job.limits, COMPILING_STEPS);
       const source = sourceText(this.#job.source);
-      const compiled = sandbox?.compile(source) ?? '';
-      if (typeof compiled === 'string' || compiled.needsLua53) {
-        const inLua53 = this.#runInLua53(source);
-        if (typeof inLua53 !== 'string') return inLua53;
-        if (typeof compiled === 'string') {
-          // Both refuse the source. Lua 5.1 would blame the first operator that it does not know.
-          const isFor53 = sandbox === null || hasSyntaxOf53(codeOf(source));
-          throw new LuaError(`Error compiling script (new function): ${isFor53 ? inLua53 : compiled}`);
-        }
-      }
-      assert(sandbox !== null, 'Lua 5.1 has compiled the source');
+      const compiled = sandbox.compile(source);
+      if (typeof compiled === 'string') throw new LuaError(compileError(source, compiled, this.#job));
       if (this.#job.action === 'compile') return COMPILED;
-      const script = this.#begin(sandbox.budget, null);
+      const script = this.#begin(sandbox.budget);
       const call = slicing && ((words: readonly Uint8Array[]) => this.#callInSlices(slicing, words));
       const value = yield* sandbox.run(compiled, script, call);
       const { protocol } = script;
@@ -164,26 +155,7 @@ class Attempt {
     return ending;
   }
 
-  /** Returns Lua's message if Lua 5.3 refuses the source. */
-  #runInLua53(source: string): LuaEnding | string {
-    if (this.#slicing !== null) throw new TooLongInPlace();
-    lua53 ??= new Lua53Sandbox();
-    try {
-      lua53.budget.renew(WHOLE, this.#job.limits, LUA53_STEPS);
-      const compiled = lua53.compile(source);
-      if (typeof compiled === 'string') return compiled;
-      if (this.#job.action === 'compile') return COMPILED;
-      const script = this.#begin(lua53.budget, LUA53_STEPS);
-      const value = lua53.run(compiled, script);
-      return returned(resultOfValue(value, script.protocol), script);
-    } catch (error) {
-      // The interpreter was interrupted at an arbitrary point, so discard it.
-      if (!(error instanceof LuaError)) lua53 = null;
-      throw error;
-    }
-  }
-
-  #begin(budget: Budget, fixed: FixedSteps | null): RunningScript {
+  #begin(budget: Budget): RunningScript {
     const { keys, args, seed, limits } = this.#job;
     const call: Call<Reply> = (words, purpose) => {
       this.#isInCommand = true;
@@ -191,7 +163,7 @@ class Attempt {
       this.#isInCommand = false;
       return reply;
     };
-    budget.renew(this.#slicing?.share, limits, fixed);
+    budget.renew(this.#slicing?.share, limits);
     this.#script = { keys, args, budget, call, random: fractions(seed), protocol: 2, jsonSettings: null };
     return this.#script;
   }
@@ -224,6 +196,16 @@ function sourceText(source: Uint8Array): string {
   recentSources.unshift({ bytes: new Uint8Array(source), text, holders: new WeakSet() });
   if (recentSources.length > RECENT_SOURCES) recentSources.pop();
   return text;
+}
+
+/** A library that fails at a call was stored without this check, so the caller must learn which one it is. */
+function compileError(source: string, message: string, { args }: LuaJob): string {
+  const library = libraryOfScript(source);
+  if (library === null) return `Error compiling script (new function): ${message}`;
+  const error = `Error compiling function: ${message}`;
+  return args.length === 0
+    ? error
+    : `${error}. The library '${library}' is not valid Lua 5.1: correct it, and load it with FUNCTION LOAD REPLACE`;
 }
 
 function returned(result: Result, { budget: { steps } }: RunningScript): LuaEnding {

@@ -39,9 +39,6 @@ export interface ScriptEnvironment {
 
 const NOT_ALLOWED = errorReply('This Redis command is not allowed from script');
 const READ_ONLY = errorReply('Write commands are not allowed from read-only scripts.');
-const OLD_NODE = errorReply(
-  "the client's node runs an earlier version that lacks this command: upgrade all nodes first",
-);
 const PUBLISH_STEPS = 10;
 /** A whole turn of the event loop. */
 const COSTLY_STEPS = 30_000;
@@ -54,7 +51,6 @@ export class ScriptCalls {
   readonly #store: ScriptStore;
   readonly #mode: Script['mode'];
   readonly #rights: Rights | null;
-  readonly #takesMessages: boolean;
   readonly #context: CommandContext & { bucket: string; used: FoundCommand[] };
 
   constructor(script: Script, store: ScriptStore, setting: ScriptEnvironment, seed: number) {
@@ -66,7 +62,6 @@ export class ScriptCalls {
     this.#store = store;
     this.#mode = mode;
     this.#rights = rules === undefined ? null : new Rights(applyRules('', rules));
-    this.#takesMessages = script.takesMessages === true;
     const { keyBytes, valueBytes, lineBytes, answers, databases, commonRevision = () => 0 } = setting.limits;
     this.#context = {
       commands: setting.commands,
@@ -141,7 +136,6 @@ export class ScriptCalls {
   /** A read-only script may run twice, since clients repeat it freely. So it may not publish, as in Redis. */
   *#publish(message: Message): Work<Reply> {
     if (this.#mode === 'read') return READ_ONLY;
-    if (!this.#takesMessages) return OLD_NODE;
     this.#store.publish(message);
     yield PUBLISH_STEPS;
     const { audienceOf } = this.#setting;

@@ -4,8 +4,6 @@
  *
  * The client may be connected to another node. So a request carries the keys of the cursors that it mentions, and a result
  * carries the keys of the script's latest cursors. Both nodes can then resolve them.
- *
- * Requests from older nodes name no user. Their scripts get long cursors, which those nodes understand.
  */
 import { fromUtf8 } from '../codec/bytes.ts';
 import type { Request, Script } from '../kv/requests/request.ts';
@@ -71,29 +69,26 @@ export function takeCursors(request: Request, result: Result, memory: CursorMemo
 /** At the leader: the cursors of one run of a script. */
 export class ScriptCursors {
   readonly #memory: () => CursorMemory;
-  readonly #user: string | undefined;
+  readonly #user: string;
   readonly #given = new RecentCursors();
 
-  constructor({ user, cursors = [] }: Script, memory: () => CursorMemory) {
+  constructor({ user = '', cursors = [] }: Script, memory: () => CursorMemory) {
     this.#memory = memory;
     this.#user = user;
-    if (user === undefined) return;
     for (const { cursor, key } of cursors) memory().learn(BigInt(cursor), key, user);
   }
 
-  /** Null if the script must use long cursors. */
-  get remember(): ((key: Uint8Array) => bigint) | null {
-    const user = this.#user;
-    if (user === undefined) return null;
+  /** The function that gives a key its short cursor. */
+  get remember(): (key: Uint8Array) => bigint {
     return (key) => {
-      const cursor = this.#memory().rememberForScript(key, user);
+      const cursor = this.#memory().rememberForScript(key, this.#user);
       this.#given.add(cursor, key);
       return cursor;
     };
   }
 
   find(cursor: bigint): Uint8Array | null {
-    return this.#user === undefined ? null : this.#memory().find(cursor, this.#user);
+    return this.#memory().find(cursor, this.#user);
   }
 
   /** Wraps the result in a map: the result under `ok`, then each cursor with its key. */

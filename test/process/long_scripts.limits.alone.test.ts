@@ -44,7 +44,6 @@ it.each([
   ['table.sort({1, 2, 3}, function() while true do end end)', OUT_OF_STEPS],
   ["('a'):gsub('.', function() while true do end end)", OUT_OF_STEPS],
   ["return ('a'):rep(50):find(('a*'):rep(20) .. 'b')", OUT_OF_STEPS],
-  ['::old:: while true do end', OUT_OF_STEPS],
   ['local t = {} for i = 1, 2e5 do t[i] = -i end table.sort(t) return #t', { value: 200_000 }],
   ["return #cjson.decode('[' .. ('[1],'):rep(30000) .. '1]')", { value: 30_001 }],
   ["return #('x'):rep(4096):rep(8192)", { value: 32 * 1024 * 1024 }],

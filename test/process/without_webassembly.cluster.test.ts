@@ -1,4 +1,4 @@
-/** A process that cannot run WebAssembly still runs scripts, in the deprecated interpreter. */
+/** A process that cannot run WebAssembly refuses scripts, and says why. */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -6,11 +6,11 @@ import { buildSync } from 'esbuild';
 import { describe, expect, it } from 'vitest';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** Lua 5.1 has no `math.type` of its own, so it knows no integers. */
+const REFUSAL = /scripts need WebAssembly.*--jitless.*ulimit -v/;
 const PROGRAM = `
   import './src/kinds/index.ts';
   import { runLua } from './src/script/lua.ts';
-  const job = { action: 'run', source: Buffer.from("return math.type(#'a')"), keys: [], args: [], seed: 1 };
+  const job = { action: 'run', source: Buffer.from('return _VERSION'), keys: [], args: [], seed: 1 };
   const { result } = runLua(job, () => {});
   process.stdout.write(result.value ?? result.message);`;
 
@@ -28,17 +28,17 @@ function outputOf(command: string, input: string): string {
   return execFileSync('sh', ['-c', command, process.execPath], { input, encoding: 'utf8', stdio: 'pipe' });
 }
 
-describe.skipIf(process.platform !== 'linux')('a script runs', () => {
+describe.skipIf(process.platform !== 'linux')('a script is run or refused', () => {
   it.each([
-    ['exec "$0"', 'float'],
-    ['exec "$0" --jitless', 'integer'],
-  ])('after `%s`', (command, type) => {
-    expect(outputOf(command, text)).toBe(type);
+    ['exec "$0"', /^Lua 5.1$/],
+    ['exec "$0" --jitless', REFUSAL],
+  ])('after `%s`', (command, output) => {
+    expect(outputOf(command, text)).toMatch(output);
   });
 
   it('in a small address space, where only newer versions of Node have WebAssembly', () => {
     const command = 'ulimit -v 4000000; exec "$0"';
     const probe = "try { new WebAssembly.Memory({ initial: 1 }); process.stdout.write('yes'); } catch {}";
-    expect(outputOf(command, text)).toBe(outputOf(command, probe) === 'yes' ? 'float' : 'integer');
+    expect(outputOf(command, text)).toMatch(outputOf(command, probe) === 'yes' ? 'Lua 5.1' : REFUSAL);
   });
 });

@@ -1,6 +1,8 @@
 /** FUNCTION and FCALL. */
 import { expect, it } from 'vitest';
+import { utf8 } from '../../src/codec/bytes.ts';
 import { payloadOfLibraries } from '../../src/kinds/rdb/payload.ts';
+import { SYSTEM_BUCKET } from '../../src/kv/requests/request.ts';
 import { compareWithRedis, type Parsed, sorted } from '../kinds/beside_redis.ts';
 import { ProxyRig } from '../proxy/rig.ts';
 import { keyIn, ShardClient, ShardRig } from '../shards/rig.ts';
@@ -35,6 +37,26 @@ it('a library is stored once: each node calls its latest version, also after a r
   for (const { id } of rig.machines) rig.boot(id);
   rig.run(3000);
   expect(rig.client(2).pipeline('MULTI', 'FCALL version 0', 'EXEC')[2]).toEqual([5]);
+});
+
+it('a stored library that does not compile fails its own calls, and can be listed and deleted', () => {
+  const rig = new ShardRig(1);
+  const code = "#!lua name=halves\nredis.register_function('half', function() return 7 // 2 end)";
+  const stored = { name: 'halves', code, functions: [{ name: 'half', description: null, flags: [] }] };
+  const value = utf8(JSON.stringify([stored]));
+  const { router } = rig.machines[0].node?.groups.get(1) ?? expect.unreachable();
+  router.route([{ type: 'set', bucket: SYSTEM_BUCKET, key: utf8('functions'), value }], () => {});
+  rig.run(100);
+  rig.crash(1);
+  rig.boot(1);
+  rig.run(3000);
+  const client = rig.client();
+  expect(client.ask('FCALL half 0')).toMatch(
+    /user_function:2: unexpected symbol near '\/'.* 'halves' is not valid Lua 5.1/,
+  );
+  expect(client.pipeline(version(1), 'FCALL version 0')).toEqual(['v', 1]);
+  expect(client.ask('FUNCTION LIST WITHCODE')).toContainEqual(expect.arrayContaining([code]));
+  expect(client.ask('FUNCTION DELETE halves')).toBe('OK');
 });
 
 it('a function works across shards and through the proxy, and takes effect once while nodes restart', () => {
@@ -109,7 +131,8 @@ it('a function has the rights of its caller', () => {
 it.each([
   ['while true do end', 'max script steps'],
   ["_G.redis.call('SET', 'k', 'v')", 'cannot execute commands'],
-  ['\n\nlocal x = nil + 1', ':4:'],
+  ['\n\nlocal x = nil + 1', 'user_function:4:'],
+  ['local x = 7 // 2', "ERR Error compiling function: user_function:2: unexpected symbol near '/'"],
   ["redis.register_function{function_name = 'f', callback = type, flags = 1}", 'unknown flag'],
 ])('the library %j is refused', (code, error) => {
   const client = new ShardRig(1).client();

@@ -41,6 +41,7 @@ const CASES = [
   ['list[1], list[2] = list[2], list[1]', 'list'],
   ['config.limits.max = 2', 'config'],
   ['object.seen.key = true', 'object'],
+  ['table.insert(redis, 1)', 'redis'],
   ['config = nil return collectgarbage()', 'config'],
   ["bump() return redis.error_reply('ERR no')", 'count'],
   ['local count = 1 count = count + #list args[1] = config', undefined],
@@ -53,9 +54,13 @@ it.each(CASES)('%s changes %s', (body, names) => {
   expect(changedBy(libraryWith(body))).toBe(names);
 });
 
-it.each(CASES)('in Lua 5.3, %s changes the first of %s', (body, names) => {
-  const library = libraryWith(body.replace('return collectgarbage()', ''), 'local half = 1 // 2');
-  expect(changedBy(library)).toBe(names?.split(' ')[0]);
+it.each([
+  'redis.count = 1',
+  'redis.call = nil',
+  "rawset(redis, 'count', 1)",
+])('%s is refused, in a call and while loading', (line) => {
+  for (const library of [libraryWith(line), libraryWith('', line)])
+    expect(changedBy(library)).toContain('Attempt to modify a readonly table');
 });
 
 const GENERATORS = `local G = _G

@@ -1,4 +1,3 @@
-import { createRequire } from 'node:module';
 import { describe, expect, it } from 'vitest';
 import { format } from '../../sim/database/world/clients/dialect.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -30,11 +29,18 @@ describe('a script', () => {
     ["return ('a'):rep(3e5):find(('a?'):rep(3e5))", 'stack overflow'],
     ["return ('x'):rep(1e12)", 'memory'],
     ['while true do pcall(coroutine.wrap(function() while true do end end)) end', 'steps'],
-    // A label selects the deprecated interpreter.
-    ['::old:: while true do pcall(function() while true do end end) end', 'steps'],
-    ["::old:: return ('a'):rep(50):find(('a*'):rep(20) .. 'b')", 'steps'],
-    ["::old:: local s = 'x' while true do s = s .. s end", 'memory'],
-    ['::old:: local function f() return 1 + f() end f()', 'stack overflow'],
+    [
+      'local m = {__eq = function() while true do end end} return setmetatable({}, m) == setmetatable({}, m)',
+      'steps',
+    ],
+    [
+      'local m = {__lt = function(a, b) return a < b end} return setmetatable({}, m) < setmetatable({}, m)',
+      'stack overflow',
+    ],
+    [
+      "local m = {__le = function() return ('x'):rep(1e12) end} return setmetatable({}, m) <= setmetatable({}, m)",
+      'memory',
+    ],
     [
       `${MIB} redis.call('set', 'k', s) for i = 1, 200 do redis.call('pexpire', 'k', 1e6 + i) end`,
       'value bytes',
@@ -43,7 +49,6 @@ describe('a script', () => {
       `local s = '"' .. ('\\226\\130\\172'):rep(1000):rep(4000) .. '"' for i = 1, 3 do redis.call('set', i, '{}') redis.call('jset', i, 'a', s) end`,
       'write bytes',
     ],
-    ['table.move({}, 1, 1e9, 2)', 'steps'],
     ['local t = {} for i = 1, 50 do t = {t, t} end return t', 'steps'],
     ["while true do redis.call('incr', 'n') end", 'steps'],
     ["while true do redis.call('get', 'n') end", 'steps'],
@@ -76,9 +81,6 @@ describe('a script', () => {
     'return host',
     'assert(loadstring(string.dump(function() end)))',
     'local code = string.dump(function() end) assert(load(function() local piece = code code = nil return piece end))',
-    '::old:: table.insert(math, 1)',
-    '::old:: return load',
-    "::old:: return (''):dump()",
     '\x1bLua',
     "#!lua flags=no-writes\nredis.call('del', 'k')",
   ])('cannot do %j', (source) => {
@@ -86,15 +88,13 @@ describe('a script', () => {
     expect(run("return string.len('a') + ('b'):len()")).toBe(':2');
   });
 
-  it('leaves no state for its next run, or for other users of fengari', () => {
-    const source = 'local n = #KEYS KEYS[1] = 1 _ENV = {KEYS = {1}} return n';
+  it('leaves no state for its next run', () => {
+    const source = 'local n = #KEYS KEYS[1] = 1 return n';
     expect([run(source), run(source)]).toEqual([':0', ':0']);
-    expect(createRequire(import.meta.url)('fengari').luaconf.LUA_COMPAT_FLOATSTRING).toBe(false);
   });
 
   it('is refused when it would take long to compile', () => {
-    for (const start of ['', '::old::'])
-      expect(run(`${start} local a return ${'a or '.repeat(50_000)} a`)).toContain('max script steps');
+    expect(run(`local a return ${'a or '.repeat(50_000)} a`)).toContain('max script steps');
   });
 
   it('scans and deletes thousands of keys by small pages', () => {
@@ -156,10 +156,6 @@ it('keeps the order of deletes and other writes, and their buckets', () => {
     redis.call('set', 'd1', 2) redis.call('del', 'd2')`;
   expect(run(source)).toBe('$-1');
   expect(run("return table.concat(redis.call('keys', 'd*'), ' ')")).toBe('$8\r\nd1 d2500');
-});
-
-it('gives the deprecated interpreter 1,000,000 steps', () => {
-  expect(run('::old:: while true do end')).toContain('more than 1000000 steps');
 });
 
 it('bounds the memory of a result or an argument, however many steps a script may take', () => {

@@ -165,13 +165,6 @@ describe('a long script', () => {
     ]);
   });
 
-  it('runs on the thread if it needs the deprecated interpreter', () => {
-    expect([ask(other, 'EVAL', "return redis.call('get', 'n') // 3", '0'), runs]).toEqual([':3', 1]);
-    expect(ask(other, 'EVAL', 'return nonsense(', '0')).toContain(
-      "user_script:1: unexpected symbol near '<eof>'",
-    );
-  });
-
   it('takes and returns long lists, which a transaction handles key by key', () => {
     const keys = Array.from({ length: 3000 }, (_none, n) => `key:${String(n).padStart(4, '0')}`);
     const fill = `${LONG} for i, key in ipairs(KEYS) do redis.call('set', key, i) end return redis.call('keys', 'key:*')`;

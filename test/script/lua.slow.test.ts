@@ -7,7 +7,7 @@ import { bulkReply, errorReply, type Reply, replyOf } from '../../src/protocol/r
 import { Budget, type Share, WHOLE } from '../../src/script/budget.ts';
 import { IN_PLACE } from '../../src/script/interpreter.ts';
 import { type LuaEnding, type LuaJob, runLua, runLuaInSlices } from '../../src/script/lua.ts';
-import { Machine } from '../../src/script/lua51/machine.ts';
+import { Machine } from '../../src/script/sandbox/machine.ts';
 import '../../src/kinds/index.ts';
 
 function jobOf(source: string): LuaJob {

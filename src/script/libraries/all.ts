@@ -1,10 +1,10 @@
-/** The libraries that are written in TypeScript, by their global names. Both interpreters use them. */
+/** The libraries that are written in TypeScript, by their global names. */
 import type { Library, Native } from '../running_script.ts';
 import type { Value } from '../values.ts';
 import { BIT } from './bit.ts';
 import { CJSON } from './cjson.ts';
 import { CMSGPACK } from './cmsgpack.ts';
-import { HOST } from './globals.ts';
+import { HOST } from './host.ts';
 import { REDIS } from './redis.ts';
 import { STRUCT } from './struct.ts';
 

@@ -1,5 +1,5 @@
 /**
- * `string.format` with the output of C on a 64-bit machine. Both interpreters would cut `%d` and `%x` to 32 bits.
+ * `string.format` with the output of C on a 64-bit machine. Lua's own would cut `%d` and `%x` to 32 bits.
  */
 import { formatGeneral, LuaError, numberIn, stringIn, type Value, withLongExponent } from '../values.ts';
 

@@ -1,4 +1,4 @@
-/** The `redis` library. `redis.call` and `redis.pcall` are written in Lua (`globals.ts`), around `command`. */
+/** The `redis` library. `redis.call` and `redis.pcall` are written in Lua (`sandbox/prelude.ts`), around `command`. */
 import { createHash } from 'node:crypto';
 import { isWord } from '../../protocol/arguments.ts';
 import { formatDouble } from '../../protocol/double_text.ts';
@@ -50,7 +50,7 @@ export const command: Native = (script, args) => {
   return [valueOfReply(reply, script), reply.type === 'error'];
 };
 
-/** For `library_source.ts`. It takes a library's name, a function, and the tables that are not the library's own. Each sandbox executes it itself. */
+/** For `library_source.ts`. It takes a library's name, a function, and the tables that are not the library's own. The sandbox executes it itself. */
 export const watchVariables: Native = () => [];
 
 /** The error of a call that has changed these variables of its library. */

@@ -14,14 +14,13 @@ import { size } from '../../base/sizes.ts';
 import { isWork } from '../../kv/slices.ts';
 import { cancel, type Work } from '../../kv/work.ts';
 import { Budget } from '../budget.ts';
-import { codeOf, hasIndexMetamethods, needsLua53, withDecimalEscapes } from '../dialect.ts';
 import { LIBRARIES, VIEWED_ARGUMENTS } from '../libraries/all.ts';
 import { changedVariablesError, command, watchVariables, wordsOf } from '../libraries/redis.ts';
+import { libraryOfScript } from '../library_source.ts';
 import type { Call, Native, ReplyOrWork, RunningScript } from '../running_script.ts';
 import { LuaError, type Value } from '../values.ts';
 import { FUNCTION, STATE_AT, STRING } from './layout.ts';
 import { type Api, type Image, Machine } from './machine.ts';
-import { PATTERN_FUNCTIONS, Patterns } from './patterns.ts';
 import { PRELUDE } from './prelude.ts';
 import { isLongReply, Replies } from './replies.ts';
 import { Stack } from './stack.ts';
@@ -35,8 +34,6 @@ export interface Compiled {
   readonly coroutine: number;
   /** The cost of compiling it. */
   readonly steps: number;
-  /** Lua 5.3 would read the source differently. */
-  readonly needsLua53: boolean;
 }
 
 interface Pause {
@@ -48,8 +45,8 @@ interface Pause {
 
 const [GLOBALS_INDEX, FIRST_UPVALUE_INDEX, YIELDED, COLLECT_GARBAGE] = [-10_002, -10_003, 1, 2];
 const REGISTRY_INDEX = -10_000;
-/** Stack positions of the prelude's results, which stay at the bottom of the main state's stack. */
-const [GLOBALS, EXTEND_TABLES] = [1, 2];
+/** The stack position of the prelude's result, which stays at the bottom of the main state's stack. */
+const GLOBALS = 1;
 /** A script's stack starts with this much room, so that few runs have to move it. */
 const STACK_SLOTS = 160;
 /** An image has about 90 KiB, plus the script. */
@@ -59,7 +56,7 @@ const CACHE_BYTES = size('compiled-script-bytes', 8 * 1024 * 1024, 200 * 1024);
 const cache = new Map<string, Compiled>();
 let cachedBytes = 0;
 
-export class Lua51Sandbox {
+export class Sandbox {
   readonly budget = new Budget();
   readonly #machine: Machine;
   readonly #api: Api;
@@ -97,9 +94,8 @@ export class Lua51Sandbox {
       open(main);
     api.lua_settop(main, 0);
     this.#addLibraries();
-    this.#wrapPatternFunctions();
     assert(this.#load(main, PRELUDE, '=library'), 'the prelude compiles');
-    assert(api.lua_pcall(main, 0, EXTEND_TABLES, 0) === 0, 'the prelude runs');
+    assert(api.lua_pcall(main, 0, 1, 0) === 0, 'the prelude runs');
     api.lua_gc(main, COLLECT_GARBAGE, 0);
     this.#empty = machine.save();
   }
@@ -119,26 +115,14 @@ export class Lua51Sandbox {
     const [api, main] = [this.#api, this.#main];
     this.#machine.restore(this.#empty);
     const before = this.budget.steps;
-    const text = withDecimalEscapes(source);
-    const code = codeOf(source);
-    if (hasIndexMetamethods(code)) {
-      api.lua_pushvalue(main, EXTEND_TABLES);
-      api.lua_call(main, 0, 0);
-    }
     const coroutine = api.lua_newthread(main);
-    if (!this.#load(coroutine, text, '@user_script'))
+    if (!this.#load(coroutine, source, libraryOfScript(source) === null ? '@user_script' : '@user_function'))
       return String(this.#stack.read(coroutine, api.lua_gettop(coroutine)));
     // Otherwise every run would continue the collection that compiling has begun.
     api.lua_gc(main, COLLECT_GARBAGE, 0);
     this.#stack.reserve(coroutine, STACK_SLOTS);
     const image = this.#machine.save();
-    return remember({
-      source,
-      image,
-      coroutine,
-      steps: this.budget.steps - before,
-      needsLua53: needsLua53(code),
-    });
+    return remember({ source, image, coroutine, steps: this.budget.steps - before });
   }
 
   /**
@@ -259,26 +243,6 @@ export class Lua51Sandbox {
       }
       api.lua_rawset(main, GLOBALS_INDEX);
     }
-  }
-
-  #wrapPatternFunctions(): void {
-    const [api, stack, main] = [this.#api, this.#stack, this.#main];
-    const patterns = new Patterns(this.#machine, stack, this.budget);
-    stack.push(main, 'string');
-    api.lua_rawget(main, GLOBALS_INDEX);
-    for (const name of PATTERN_FUNCTIONS) {
-      stack.push(main, name);
-      api.lua_rawget(main, 1);
-      const original = this.#machine.functionAt(api.lua_tocfunction(main, -1));
-      api.lua_settop(main, 1);
-      stack.push(main, name);
-      this.#pushFunction((state) => {
-        patterns.adapt(state, name);
-        return original(state);
-      });
-      api.lua_rawset(main, 1);
-    }
-    api.lua_settop(main, 0);
   }
 
   #pushFunction(onCall: (state: number) => number): void {

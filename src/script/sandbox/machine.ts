@@ -17,7 +17,6 @@ const API_NAMES = [
   'luaL_loadbuffer',
   'luaL_newstate',
   'luaL_where',
-  'lua_call',
   'lua_checkstack',
   'lua_concat',
   'lua_createtable',
@@ -25,7 +24,6 @@ const API_NAMES = [
   'lua_gc',
   'lua_gettop',
   'lua_newthread',
-  'lua_objlen',
   'lua_pcall',
   'lua_pushboolean',
   'lua_pushcclosure',
@@ -33,17 +31,11 @@ const API_NAMES = [
   'lua_pushlstring',
   'lua_pushnil',
   'lua_pushnumber',
-  'lua_pushvalue',
-  'lua_rawget',
   'lua_rawset',
   'lua_rawseti',
-  'lua_replace',
   'lua_resume',
   'lua_sethook',
   'lua_settop',
-  'lua_toboolean',
-  'lua_tocfunction',
-  'lua_tolstring',
   'lua_tonumber',
   'lua_topointer',
   'lua_type',
@@ -175,12 +167,6 @@ export class Machine {
     this.#exports.free(address);
   }
 
-  /** The function behind a C function pointer. */
-  functionAt(pointer: number): (...args: number[]) => number {
-    this.#functions[pointer] ??= this.#exports.__indirect_function_table.get(pointer);
-    return this.#functions[pointer];
-  }
-
   /** No C function may be running. */
   save(): Image {
     const end = this.words[this.#heapEndAt];
@@ -202,6 +188,12 @@ export class Machine {
     this.bytes.set(statics, 0);
     this.bytes.set(heap, this.#stackBase);
     this.#exports.stackRestore(this.#stackBase);
+  }
+
+  /** The function behind a C function pointer. */
+  #functionAt(pointer: number): (...args: number[]) => number {
+    this.#functions[pointer] ??= this.#exports.__indirect_function_table.get(pointer);
+    return this.#functions[pointer];
   }
 
   #refill(): void {
@@ -236,7 +228,7 @@ export class Machine {
         const exports = this.#exports;
         const stack = exports.stackSave();
         try {
-          this.functionAt(pointer)(a, b);
+          this.#functionAt(pointer)(a, b);
         } catch (error) {
           if (error !== LONG_JUMP) throw error;
           exports.stackRestore(stack);

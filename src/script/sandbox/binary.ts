@@ -7,7 +7,7 @@
  *
  * Three functions are also changed, so that they behave as in Redis:
  * - `luaS_newlstr` hashes every byte of a string;
- * - `lua_checkstack` allows more values, which `unpack` of a long list needs;
+ * - `read_long_string` accepts `[[` inside a long string or comment;
  * - `lua_tointeger` does not wrap around at 32 bits.
  */
 import { assert } from '../../base/assert.ts';
@@ -18,9 +18,6 @@ export const TICKS_ADDRESS = 16;
 export const OUT_OF_TICKS = '_emscripten_get_now_is_monotonic';
 /** The import that hashes a long string, given its address and length. Lua never calls this one either. */
 export const HASH_LONG_STRING = '__syscall_dup3';
-/** The most values that a library function takes or returns, as in `unpack`. Lua's default is 8,000. */
-const C_STACK_SLOTS = 32_000;
-const DEFAULT_C_STACK_SLOTS = 8000;
 
 const PINNED = 'the binary is the one that package.json pins';
 
@@ -50,9 +47,11 @@ const SAMPLING = Buffer.from('2002200241057622054b', 'hex');
 const [TEXT, LENGTH, HASH] = [1, 2, 4];
 /** Lua's loop hashes strings up to this length, as in Redis. The host is much faster for longer ones. */
 const SHORT_STRING_BYTES = 1024;
+/** The end of `if (sep == 0) luaX_lexerror(ls, "nesting of [[...]] is deprecated")`. It begins by loading `sep`. */
+const NESTING_CHECK = Buffer.from('20020d032000419627', 'hex');
 
 export function adaptBinary(binary: Uint8Array): Uint8Array {
-  const reader = new Reader(binary, HEADER_BYTES);
+  const reader = new Reader(withoutNestingCheck(binary), HEADER_BYTES);
   const imports: string[] = [];
   const exported = new Map<string, number>();
   for (;;) {
@@ -90,11 +89,19 @@ function adaptFunctions(reader: Reader, imports: string[], exported: Map<string,
   const parts: Uint8Array[] = [Uint8Array.from(leb128(count))];
   for (let index = imports.length; index < imports.length + count; index++) {
     const body = withoutSampling(reader.take(reader.number()), hash);
-    const stackSlots = index === exported.get('lua_checkstack') ? C_STACK_SLOTS : null;
     const isToInteger = index === exported.get('lua_tointeger');
-    parts.push(sized(isToInteger ? Uint8Array.from(toInteger) : adaptBody(body, tick, stackSlots)));
+    parts.push(sized(isToInteger ? Uint8Array.from(toInteger) : withTicks(body, tick)));
   }
   return parts;
+}
+
+/** Puts 1 in the place of `sep`, which takes as many bytes. */
+function withoutNestingCheck(binary: Uint8Array): Uint8Array {
+  const copy = Buffer.from(binary);
+  const at = copy.indexOf(NESTING_CHECK);
+  assert(at >= 0, PINNED);
+  copy.set([CONSTANT, 1], at);
+  return copy;
 }
 
 /** Leaves `step` at zero, and skips the loop for empty and long strings. Other functions are returned as they are. */
@@ -110,30 +117,24 @@ function withoutSampling(body: Uint8Array, hashImport: number): Uint8Array {
   return Buffer.concat([body.subarray(0, at), code, body.subarray(at + SAMPLING.length)]);
 }
 
-/** Inserts the ticks. With `stackSlots`, also replaces Lua's default for that limit. */
-function adaptBody(body: Uint8Array, tick: Uint8Array, stackSlots: number | null): Uint8Array {
+function withTicks(body: Uint8Array, tick: Uint8Array): Uint8Array {
   const reader = new Reader(body, 0);
   const parts: Uint8Array[] = [];
   let copied = 0;
-  const replace = (from: number, bytes: Uint8Array): void => {
-    parts.push(body.subarray(copied, from), bytes);
+  const insertTick = (): void => {
+    parts.push(body.subarray(copied, reader.at), tick);
     copied = reader.at;
   };
   // Each group of locals has a count and a type.
   reader.skip(2 * reader.number());
-  replace(reader.at, tick);
+  insertTick();
   while (reader.at < body.length) {
     const opcode = body[reader.at++];
     // A branch table lists its targets, then a default one.
     if (opcode === BRANCH_TABLE) reader.skip(reader.number() + 1);
     else if (opcode === FLOAT || opcode === DOUBLE) reader.at += opcode === FLOAT ? 4 : 8;
-    else if (opcode === CONSTANT && stackSlots !== null) {
-      const from = reader.at;
-      // The compiler has turned some comparisons around, which adds one to their constant.
-      const excess = reader.number() - DEFAULT_C_STACK_SLOTS;
-      if (excess === 0 || excess === 1) replace(from, Uint8Array.from(leb128(stackSlots + excess)));
-    } else reader.skip(OPERANDS[opcode]);
-    if (opcode === LOOP) replace(reader.at, tick);
+    else reader.skip(OPERANDS[opcode]);
+    if (opcode === LOOP) insertTick();
     assert(opcode <= LAST_PLAIN_OPCODE, 'the binary has no instruction with a prefix');
   }
   parts.push(body.subarray(copied));
