@@ -17,8 +17,16 @@ export interface Release {
   readonly isBuilt: boolean;
 }
 
-/** Their peer revisions are 11, 16, 19 and 20. */
-const COMMITS = { '0.1.0': '1313660f', '1.0.0': 'fe50d9d5', '1.1.0': '3580d459', '1.2.0': '7b33cfd0' };
+/** Oldest first. The first two had no version number of their own. */
+const COMMITS = {
+  aa4d4d2: 'aa4d4d2',
+  '86155f7': '86155f7',
+  '0.1.0': '1313660f',
+  '1.0.0': 'fe50d9d5',
+  '1.1.0': '3580d459',
+  '1.2.0': '7b33cfd0',
+};
+export const VERSIONS = Object.keys(COMMITS) as (keyof typeof COMMITS)[];
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
 const run = promisify(execFile);
