@@ -79,7 +79,7 @@ func (k keyInTransaction) read(w *words) (*pb.Value, error) {
 	if err != nil {
 		return nil, err
 	}
-	tx.batch.IfRevision(k.key, result.Revision)
+	tx.batch.check(k.key, &pb.Guard{Operand: &pb.Guard_Revision{Revision: result.Revision}, UntilMs: uint64(result.Number)})
 	if !result.Ok {
 		// A missing key is not read: it could be created and deleted again, which its guard would not notice.
 		return nil, nil

@@ -370,6 +370,8 @@ pub struct Guard {
     pub key: ::prost::bytes::Bytes,
     #[prost(enumeration = "Comparison", tag = "3")]
     pub comparison: i32,
+    #[prost(uint64, tag = "6")]
+    pub until_ms: u64,
     #[prost(oneof = "guard::Operand", tags = "4, 5")]
     pub operand: ::core::option::Option<guard::Operand>,
 }

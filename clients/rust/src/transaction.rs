@@ -108,7 +108,8 @@ impl Transaction {
             return Err(Error::invalid(READ_AFTER_WRITE));
         }
         let result = self.reader().operate(owned(key), Kind::Revision(proto::Revision {})).await?;
-        locked(&self.log).guards.push(equals(place.0, place.1, Operand::Revision(result.revision)));
+        let guard = equals(place.0, place.1, Operand::Revision(result.revision));
+        locked(&self.log).guards.push(proto::Guard { until_ms: result.number.unsigned_abs(), ..guard });
         Ok(result.ok)
     }
 

@@ -189,7 +189,8 @@ class Run implements Transaction {
   async #fetch(operation: Keyed): Promise<Result> {
     const result = await this.#caller.call({ case: 'operation', value: operation }, this.#remaining());
     const { bucket = '', key } = operation;
-    this.#guards.push({ bucket, key, operand: { case: 'revision', value: result.revision } });
+    const untilMs = result.number;
+    this.#guards.push({ bucket, key, operand: { case: 'revision', value: result.revision }, untilMs });
     return result;
   }
 

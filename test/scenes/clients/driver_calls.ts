@@ -1,5 +1,6 @@
 /** What a node answers to the single requests of a driver or a proxy (docs/protocol.md, and the schema). */
 
+import assert from 'node:assert';
 import { createHash } from 'node:crypto';
 import { VALUE_BYTES } from '../../../sim/database/explore/run/settings.ts';
 import { wordsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
@@ -80,6 +81,7 @@ const NARROW = { splits: [8000], tiny: ['driver-run', 'driver-turn'] };
 export const SCENES = [
   visit("a node checks a driver's greeting, and closes the connection after a broken frame", greet),
   visit('each request of a driver gets its typed answer', answer),
+  visit("a driver's guard sees a field of a hash expire", seeFieldExpire),
   visit('a driver searches vector sets and indexes', search),
   visit('an invalid request of a driver is refused, and writes nothing', refuse),
   visit("a driver's keys and values are refused one byte past their limits", meetLimits),
@@ -497,6 +499,19 @@ function repeat(v: Visit, firstAttempt: 'arrived' | 'lost'): void {
   );
   v.compare(v.run('MGET a b c d e f g h j', 'GET n', 'LRANGE l 0 -1'), [Array(9).fill('1'), null, ['y']]);
   listener.expectPushes(Array(8).fill(['message', 'v:a', 'm']));
+}
+
+function seeFieldExpire(v: Visit): void {
+  v.run('HSET k f v g v', 'HPEXPIRE k 3000 FIELDS 1 f');
+  const line = new DriverLine(v);
+  const read = line.nextBody(line.send(operation('k', { case: 'revision', value: {} })));
+  assert(read.case === 'result');
+  const operand = { case: 'revision', value: read.value.revision } as const;
+  const untilMs = read.value.number;
+  line.expect(guarded({ operand, untilMs }), [1]);
+  line.expect(guarded({ operand, untilMs, comparison: Comparison.LESS }), INVALID);
+  v.waitFor('the expiry of the field', () => v.run('HEXISTS k f')[0] === 0, 10_000);
+  line.expect(guarded({ operand, untilMs }), [0]);
 }
 
 /** However many calls of one kind come together, each gets its own answer, even if the client has closed its side. */

@@ -2236,7 +2236,8 @@ func (*Exists) Descriptor() ([]byte, []int) {
 	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{19}
 }
 
-// `ok`: the key exists, with this `revision`. Unlike Get, it also reads a collection's.
+// `ok`: the key exists, with this `revision`. Unlike Get, it also reads a collection's. Outside a transaction,
+// `number` is the Unix time in milliseconds at which the next field of a hash expires, or 0.
 type Revision struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3055,7 +3056,10 @@ type Guard struct {
 	//
 	//	*Guard_Revision
 	//	*Guard_Value
-	Operand       isGuard_Operand `protobuf_oneof:"operand"`
+	Operand isGuard_Operand `protobuf_oneof:"operand"`
+	// With an equal revision: the guard fails from this time on, unless it is 0. A field that expires leaves the revision as
+	// it is, so pass the `number` of Revision.
+	UntilMs       uint64 `protobuf:"varint,6,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3134,6 +3138,13 @@ func (x *Guard) GetValue() []byte {
 		}
 	}
 	return nil
+}
+
+func (x *Guard) GetUntilMs() uint64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
 }
 
 type isGuard_Operand interface {
@@ -4949,7 +4960,7 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\vTransaction\x12,\n" +
 	"\x06guards\x18\x01 \x03(\v2\x14.envelopedb.v1.GuardR\x06guards\x122\n" +
 	"\asuccess\x18\x02 \x03(\v2\x18.envelopedb.v1.OperationR\asuccess\x122\n" +
-	"\afailure\x18\x03 \x03(\v2\x18.envelopedb.v1.OperationR\afailure\"\xad\x01\n" +
+	"\afailure\x18\x03 \x03(\v2\x18.envelopedb.v1.OperationR\afailure\"\xc8\x01\n" +
 	"\x05Guard\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x129\n" +
@@ -4957,7 +4968,8 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"comparison\x18\x03 \x01(\x0e2\x19.envelopedb.v1.ComparisonR\n" +
 	"comparison\x12\x1c\n" +
 	"\brevision\x18\x04 \x01(\x04H\x00R\brevision\x12\x16\n" +
-	"\x05value\x18\x05 \x01(\fH\x00R\x05valueB\t\n" +
+	"\x05value\x18\x05 \x01(\fH\x00R\x05value\x12\x19\n" +
+	"\buntil_ms\x18\x06 \x01(\x04R\auntilMsB\t\n" +
 	"\aoperand\"b\n" +
 	"\x11TransactionResult\x12\x1c\n" +
 	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\x12/\n" +

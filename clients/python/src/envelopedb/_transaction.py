@@ -73,7 +73,8 @@ class AsyncTransaction(AsyncCollectionsInTransaction):
             raise error_of("INVALID", _READ_AFTER_WRITE)
         request = pb.Request(operation=pb.Operation(bucket=at.bucket, key=at.key, revision=pb.Revision()))
         result = (await self._runtime.call(self._deadline, request, "result", at.key)).result
-        self._collection_guards.append(pb.Guard(bucket=at.bucket, key=at.key, revision=result.revision))
+        guard = pb.Guard(bucket=at.bucket, key=at.key, revision=result.revision, until_ms=result.number)
+        self._collection_guards.append(guard)
         # A missing key is not read: it could be created and deleted again, which its guard would not notice.
         return await at.send(words, pb.Request(), self._deadline, writes=False) if result.ok else pb.Value()
 

@@ -29,8 +29,11 @@ export function resultOf(kind: Operation['kind']['case'], result: Result): Resul
     case 'put':
       return { ok: result.type === 'count', revision: revisionIn(result) };
     case 'revision': {
-      const revision = revisionIn(itemsOf(result)[0]);
-      return { ok: revision > 0n, revision };
+      const [found] = itemsOf(result);
+      if (found?.type !== 'list') return { ok: revisionIn(found) > 0n, revision: revisionIn(found) };
+      // The answer of `watch`: for a missing key only an index, and otherwise the revision and the next expiry.
+      const [revision, untilMs] = found.items.map(revisionIn);
+      return untilMs === undefined ? {} : { ok: true, revision, number: untilMs };
     }
     case 'edit':
       return {};

@@ -3,6 +3,7 @@
  * become requests directly, and the others go through the table's parsers. Rights and statistics are those of the other protocols.
  */
 import { assert } from '../../../base/assert.ts';
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { utf8 } from '../../../codec/bytes.ts';
 import { isPoint, isPointWrite, isWrite } from '../../../kv/operations/operation.ts';
 import { plainPut } from '../../../kv/requests/plain_put.ts';
@@ -77,7 +78,7 @@ export class Translator {
         case 'operation': {
           const { kind } = body.value;
           const respond = kind.case === 'get' ? getBody : kind.case === 'put' ? putBody : null;
-          const command = ask(this.#operation(body.value));
+          const command = ask(this.#withNextExpiry(this.#operation(body.value)));
           return [command, respond ?? ((result) => ({ case: 'result', value: resultOf(kind.case, result) }))];
         }
         case 'transaction':
@@ -189,6 +190,12 @@ export class Translator {
     }
   }
 
+  /** A hash keeps its revision when a field expires, so a driver's guard also needs the time of that. */
+  #withNextExpiry(point: Point): Point {
+    if (point.type !== 'revisions' || !mayUse(this.#context, PeerRevision.WatchedFields)) return point;
+    return { ...point, type: 'watch', since: null, withTimes: true };
+  }
+
   #put(bucket: string, key: Uint8Array, { value, ttlMs, condition }: wire.Put): Point {
     this.#useKey('SET', key);
     refuseIf(checkValue(value, this.#context));
@@ -239,10 +246,15 @@ export class Translator {
     return [ask({ type: 'transaction', guards, success, failure }), respond];
   }
 
-  #guard({ bucket: name, key, comparison, operand }: wire.Guard): Guard {
+  #guard({ bucket: name, key, comparison, operand, untilMs }: wire.Guard): Guard {
     const bucket = this.#useBucket(name);
     refuseIf(checkKeys([key], this.#context));
     const is = COMPARISONS.get(comparison);
+    if (untilMs > 0n) {
+      if (operand.case !== 'revision' || is !== '=' || untilMs > Number.MAX_SAFE_INTEGER)
+        return refuse(invalid("a guard's time needs an equal revision, and is at most 2^53 - 1"));
+      return { type: 'timed', bucket, key, revision: revisionOf(operand.value), untilMs: Number(untilMs) };
+    }
     if (operand.case === 'revision' && is !== undefined)
       return { type: 'revision', bucket, key, is, revision: revisionOf(operand.value) };
     if (operand.case !== 'value' || (is !== '=' && is !== '!='))

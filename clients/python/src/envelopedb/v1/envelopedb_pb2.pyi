@@ -462,18 +462,20 @@ class Transaction(_message.Message):
     def __init__(self, guards: _Optional[_Iterable[_Union[Guard, _Mapping]]] = ..., success: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ..., failure: _Optional[_Iterable[_Union[Operation, _Mapping]]] = ...) -> None: ...
 
 class Guard(_message.Message):
-    __slots__ = ("bucket", "key", "comparison", "revision", "value")
+    __slots__ = ("bucket", "key", "comparison", "revision", "value", "until_ms")
     BUCKET_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     COMPARISON_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
     bucket: str
     key: bytes
     comparison: Comparison
     revision: int
     value: bytes
-    def __init__(self, bucket: _Optional[str] = ..., key: _Optional[bytes] = ..., comparison: _Optional[_Union[Comparison, str]] = ..., revision: _Optional[int] = ..., value: _Optional[bytes] = ...) -> None: ...
+    until_ms: int
+    def __init__(self, bucket: _Optional[str] = ..., key: _Optional[bytes] = ..., comparison: _Optional[_Union[Comparison, str]] = ..., revision: _Optional[int] = ..., value: _Optional[bytes] = ..., until_ms: _Optional[int] = ...) -> None: ...
 
 class TransactionResult(_message.Message):
     __slots__ = ("succeeded", "results")
