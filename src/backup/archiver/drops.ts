@@ -5,7 +5,7 @@ import type { Write } from '../../kv/requests/request.ts';
 import { decodeIntentWrites } from '../../kv/shard/intents.ts';
 import { unpackWrites } from '../../kv/transactions/packed_writes.ts';
 import { type Entry, EntryKind } from '../../log/entry.ts';
-import '../../kinds/index.ts';
+import '../../migrate/index.ts';
 
 /** Null stands for all buckets. */
 export type Buckets = readonly (string | null)[];

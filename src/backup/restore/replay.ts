@@ -27,7 +27,7 @@ import { unpackEntries } from '../../wire/backup/history_transfer.ts';
 import { titleOf } from '../archiver/log_shipper.ts';
 import type { EntryRun, Position } from '../history/contents.ts';
 import type { GroupTables } from './store_writing.ts';
-import '../../kinds/index.ts';
+import '../../migrate/index.ts';
 
 /** The groups share this much for their memtables. */
 const MEMTABLES_BYTES = 128 * 1024 * 1024;

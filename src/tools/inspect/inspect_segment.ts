@@ -13,7 +13,7 @@ import { RecordReader } from '../../log/record_reader.ts';
 import { readSegmentHeader, SEGMENT_HEADER_BYTES } from '../../log/segment_header.ts';
 import { damageAt, type Field, type Fields, type InspectOptions, type Item, part, record } from './item.ts';
 import { nextRecord } from './salvage_log.ts';
-import '../../kinds/index.ts';
+import '../../migrate/index.ts';
 
 const KIND_NAMES = ['no-op', 'command', 'configuration'] as const;
 const BAD_PAYLOAD = 'the payload does not match its checksum, or is cut off';

@@ -12,7 +12,7 @@ import { FixedSequenceCursor, LiveRecords } from '../../lsm/live_records.ts';
 import type { Cursor } from '../../lsm/record.ts';
 import { Store, type StoreOptions } from '../../lsm/store.ts';
 import type { StoreIterator } from '../../lsm/store_iterator.ts';
-import '../../kinds/index.ts';
+import '../../migrate/index.ts';
 
 /**
  * Repairs the salvaged collections in memory, and passes all records to `rewrite`. Returns null if the store has none.

@@ -40,7 +40,7 @@ import {
 import { ResolvingCursor, SalvagedValues } from './salvage_values.ts';
 import { storedVotes } from './stored_votes.ts';
 import { tablesIn } from './verify.ts';
-import '../../kinds/index.ts';
+import '../../migrate/index.ts';
 
 /** The level of the merged run. The store compacts it further when it is opened. */
 const LEVEL = 1;

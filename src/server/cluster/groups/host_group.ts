@@ -12,6 +12,7 @@ import type { Message } from '../../../kv/transactions/messages.ts';
 import type { Work } from '../../../kv/work.ts';
 import type { Entry, GroupId } from '../../../log/entry.ts';
 import type { Log } from '../../../log/log.ts';
+import '../../../migrate/index.ts';
 import { type Commands, DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import { type Configuration, foundingConfiguration } from '../../../raft/configuration.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../../../raft/core.ts';
