@@ -15,6 +15,7 @@ import { checkDiscoveryFlags, otherNodesOf } from './discovery_settings.ts';
 import { given } from './given.ts';
 import { type CommonHostOptions, type HostOptions, type Start, startNode } from './host.ts';
 import { type Identity, readIdentity } from './identity.ts';
+import { checkPeerTls } from './security_flags.ts';
 
 export interface NodeCommand extends Omit<CommonHostOptions, 'directory' | 'listen'> {
   readonly port: string;
@@ -43,6 +44,7 @@ export function hostOptionsOf(command: NodeCommand): HostOptions {
   const common = { ...rest, directory, listen };
   const { flags = {} } = command;
   checkDiscoveryFlags(flags);
+  checkPeerTls(flags, self.host);
   const startOf = (joined: Identity | null, address: Address): Start => {
     if (join !== '' || joined !== null) {
       assertStoredAddress(joined, self, directory);

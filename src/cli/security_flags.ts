@@ -1,6 +1,7 @@
 /** Declares and interprets the options for TLS, the cluster secret and logins. */
 
 import { readFileSync } from 'node:fs';
+import { isLoopback } from '../base/address.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { decodeText } from '../codec/text_encoding.ts';
@@ -134,7 +135,7 @@ export function securityOf(flags: SecurityFlags): SecurityOptions | null {
   for (const [given, needed] of clients === 'certificate'
     ? [...NEEDS, ['tls-clients', 'tls-ca'] as const]
     : NEEDS)
-    if (flags[given] && !flags[needed])
+    if (flags[given] && !flags[needed] && !(given === 'tls-peers' && flags[given] === 'accept'))
       throw new EnvelopeError('USAGE', `--${given} ${flags[given]} needs --${needed}`);
   const secret = readOptionFile(flags, 'cluster-secret-file');
   const trustsNetwork = flags['trusted-network'] === true;
@@ -152,6 +153,19 @@ export function securityOf(flags: SecurityFlags): SecurityOptions | null {
     ...(trustsNetwork && { trustsNetwork }),
     ...(flags['tls-port'] ? { tlsPort: Number(flags['tls-port']) } : {}),
   };
+}
+
+/**
+ * A certificate alone protects only the clients, while the same data passes between the nodes.
+ * @param host Under which the other nodes reach this one.
+ * @throws EnvelopeError `USAGE`
+ */
+export function checkPeerTls(flags: SecurityFlags, host: string): void {
+  if (!flags['tls-cert'] || flags['tls-ca'] || flags['tls-peers'] || isLoopback(host)) return;
+  throw new EnvelopeError(
+    'USAGE',
+    'without --tls-ca, traffic between the nodes is not encrypted: add --tls-ca, or allow that with --tls-peers accept',
+  );
 }
 
 /**

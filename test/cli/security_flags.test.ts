@@ -1,6 +1,6 @@
 import { afterAll, describe, expect, it } from 'vitest';
 import { describeExposure, networkOf } from '../../src/cli/node_security.ts';
-import { securityOf } from '../../src/cli/security_flags.ts';
+import { checkPeerTls, securityOf } from '../../src/cli/security_flags.ts';
 import { silentLogger } from '../../src/io/logger.ts';
 import type { Node } from '../../src/server/node/node.ts';
 import { makeAuthority } from '../process/certificates.ts';
@@ -45,6 +45,15 @@ describe('the security options', () => {
   ])('refuse invalid combination %# and name the cause', (change, why) => {
     const flags = { ...flagsOf(), ...change };
     expect(() => [securityOf(flags), networkOf(flags, silentLogger)]).toThrow(why);
+  });
+
+  it('refuse TLS that would leave the traffic between machines unencrypted, unless that is asked for', () => {
+    const flags = { ...flagsOf(), 'tls-ca': '' };
+    expect(() => checkPeerTls(flags, 'db1.example')).toThrow('not encrypted');
+    expect(() => checkPeerTls(flags, '127.0.0.1')).not.toThrow();
+    const asked = { ...flags, 'tls-peers': 'accept' };
+    expect(() => [checkPeerTls(asked, 'db1.example'), securityOf(asked)]).not.toThrow();
+    expect(() => securityOf({ ...flags, 'tls-peers': 'send' })).toThrow('needs --tls-ca');
   });
 
   it('warn about missing protection when a node listens beyond loopback', () => {
