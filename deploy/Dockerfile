@@ -1,5 +1,5 @@
 # In a clone, or in the directory of the installed package:
-#   docker build --file deploy/Dockerfile --tag envelopedb:1.2.0 .
+#   docker build --file deploy/Dockerfile --tag envelopedb:2.0.0 .
 
 FROM node:24-bookworm-slim AS build
 WORKDIR /build

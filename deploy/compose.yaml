@@ -2,7 +2,7 @@
 name: envelopedb
 
 x-node: &node
-  image: envelopedb:1.2.0
+  image: envelopedb:2.0.0
   # The image is built locally: never take one of this name from a registry.
   pull_policy: never
   secrets: [ca.crt, node.crt, node.key]

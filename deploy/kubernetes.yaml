@@ -146,7 +146,7 @@ spec:
       containers:
         - name: envelopedb
           # Replace it with the name under which you have pushed the image.
-          image: registry.example/envelopedb:1.2.0
+          image: registry.example/envelopedb:2.0.0
           args: [node, "9001", --config, /etc/envelopedb/pods/$(POD).toml]
           env:
             - name: POD

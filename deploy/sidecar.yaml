@@ -5,7 +5,7 @@ spec:
     spec:
       initContainers:
         - name: envelopedb-proxy
-          image: envelopedb:1.2.0
+          image: envelopedb:2.0.0
           # This makes it a sidecar, which starts before the application and stops after it.
           restartPolicy: Always
           args: [proxy]

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	version = "1.2.0"
+	version = "2.0.0"
 	// closeTimeout is how long Close waits for the cluster to drop the session.
 	closeTimeout = time.Second
 )

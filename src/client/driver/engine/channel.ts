@@ -24,7 +24,7 @@ import { decodeResponse, encodeRequest, type RequestInit } from '../../../wire/m
 import { type Failure, failureOf } from '../driver_error.ts';
 import { type DriverSeams, TICK_MS } from './seams.ts';
 
-export const LIBRARY = { libraryName: 'envelopedb-js', libraryVersion: '1.2.0' };
+export const LIBRARY = { libraryName: 'envelopedb-js', libraryVersion: '2.0.0' };
 
 const PING_MS = 1000;
 const SILENCE_MS_MAX = 3000;
