@@ -27,6 +27,7 @@ import { HELD as LATER_TYPES } from '../fixtures/with_later_types.ts';
 import { HELD as LONG_STRINGS } from '../fixtures/with_long_strings.ts';
 import { HELD as NARROW_PATHS } from '../fixtures/with_narrow_paths.ts';
 import { HELD as ORIGINS } from '../fixtures/with_origins.ts';
+import { HELD as OWN_ANSWERS } from '../fixtures/with_own_answers.ts';
 import { HELD as REDIS_8_COMMANDS } from '../fixtures/with_redis_8_commands.ts';
 import { HELD as RESIDENT_VALUES } from '../fixtures/with_resident_values.ts';
 import { HELD as SEARCH } from '../fixtures/with_search.ts';
@@ -132,6 +133,7 @@ it.each([
   ['with-redis-8-commands', '86d87749', REDIS_8_COMMANDS],
   ['with-long-strings', '91b80617', LONG_STRINGS],
   ['with-search', '0ada1514', SEARCH],
+  ['with-own-answers', '7b33cfd0', OWN_ANSWERS],
   ['with-jumps', 'd292347e', JUMPS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
