@@ -1,17 +1,13 @@
 /**
- * Parses the command line. One table of commands and options drives parsing, `--help` and usage errors, which exit with code
- * 2.
- *
- * Node's `parseArgs` only splits the words. Options may come before or after positionals, as `--name value` or
- * `--name=value`. If an option is repeated, the last value wins. Everything after `--`, or from the start of a command's
- * `rest`, is positional.
+ * Hands the tables of commands and options to `commander`, which parses the command line and writes `--help`. Usage errors
+ * exit with code 2. `optionValue` checks the values, because they may also come from a file or a variable.
  */
 
-import { parseArgs } from 'node:util';
-import { closest } from 'fastest-levenshtein';
-import { fill } from '../display/fill.ts';
+import { Command, CommanderError, Option } from 'commander';
+import { assert } from '../base/assert.ts';
+import { toError } from '../base/errors.ts';
 import type { OptionSpec } from './options.ts';
-import { formatAmount, parseAmount, unitsOf } from './units.ts';
+import { amountHint, formatAmount, parseAmount } from './units.ts';
 
 interface Positional {
   readonly name: string;
@@ -62,130 +58,123 @@ export type Parsed =
     }
   | { readonly kind: 'print'; readonly text: string; readonly exitCode: 0 | 2 };
 
-/** @param argv The arguments after the program's name. */
-export function parse(argv: readonly string[], specs: readonly CommandSpec[], program: Program): Parsed {
-  const [first, second] = argv;
-  if (first === undefined) return { kind: 'print', text: overview(specs, program), exitCode: 2 };
-  if (first === '--version') return { kind: 'print', text: `${program.version}\n`, exitCode: 0 };
-  const asksForHelp = first === 'help' || HELP.includes(first);
-  if (asksForHelp && second === undefined) {
-    return { kind: 'print', text: overview(specs, program), exitCode: 0 };
-  }
-  const name = asksForHelp ? second : first;
-  const spec = specs.find((one) => one.name === name);
-  if (spec === undefined) {
-    const known = specs.map((one) => one.name).join(', ');
-    const what = name?.startsWith('-') ? 'option' : 'command';
-    const hint = what === 'option' ? 'a command comes first' : 'there are';
-    return usageError(program, `unknown ${what} '${name}'; ${hint}: ${known}`, `${program.name} --help`);
-  }
-  if (asksForHelp) return { kind: 'print', text: commandHelp(spec), exitCode: 0 };
-  try {
-    return parseCommand(argv.slice(1), spec);
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    return usageError(program, withoutPasswords(error.message), `${program.name} ${spec.name} --help`);
-  }
-}
-
-/** A message may quote a misplaced argument, and that may be a URL. */
-function withoutPasswords(message: string): string {
-  return message.replace(/:\/\/.*@/s, '://***@');
-}
-
-/** An error lists the valid options only if there are at most this many. */
-const LISTED_MAX = 12;
-const HELP: readonly string[] = ['--help', '-h'];
-
 /** A mistake on the command line. */
 export class UsageError extends Error {}
 
-/** Splits the arguments into options, positional arguments, and the trailing words that stay unparsed. */
-function tokenize(argv: readonly string[], spec: CommandSpec) {
-  const options: Record<string, { type: 'string' | 'boolean'; short?: string }> = {};
-  for (const [name, option] of Object.entries(spec.options)) {
-    const short = shortAliasOf(option);
-    options[name] = { type: option.type === 'flag' ? 'boolean' : 'string', ...(short && { short }) };
-    const alias = longAliasOf(option);
-    if (alias !== undefined) options[alias] = { type: 'string' };
-  }
-  const { tokens } = parseArgs({ args: [...argv], options, strict: false, tokens: true });
-  const { rest, positionals } = spec;
-  const first = tokens
-    .filter((token) => token.kind === 'positional')
-    .find(({ value }, at) => rest !== undefined && (at === positionals.length || rest.startsWith(value)));
-  if (first === undefined) return { tokens, rest: [] };
-  return { tokens: tokens.slice(0, tokens.indexOf(first)), rest: argv.slice(first.index) };
-}
+const HELP_WIDTH = 100;
 
-function shortAliasOf(option: OptionSpec): string | undefined {
-  return option.type === 'string' ? option.short : undefined;
-}
-
-function longAliasOf(option: OptionSpec): string | undefined {
-  return option.type === 'string' ? option.alias : undefined;
-}
-
-/** All the ways to write an option. */
-function spellingsOf(name: string, option: OptionSpec): string[] {
-  const [short, alias] = [shortAliasOf(option), longAliasOf(option)];
-  return [...(short ? [`-${short}`] : []), `--${name}`, ...(alias ? [`--${alias}`] : [])];
-}
-
-/** A word that starts with a dash is a value only if `=` joins it to its option. */
-function optionValueText(token: {
-  value: string | undefined;
-  inlineValue: boolean | undefined;
-}): string | undefined {
-  return token.value?.startsWith('-') === true && !token.inlineValue ? undefined : token.value;
-}
-
-function parseCommand(argv: readonly string[], spec: CommandSpec): Parsed {
-  const { tokens, rest } = tokenize(argv, spec);
-  // A request for help wins over any usage error.
-  const asksForHelp = tokens.some(
-    (token) =>
-      token.kind === 'option' &&
-      (token.rawName === '--help' || (token.rawName === '-h' && optionValueText(token) === undefined)),
-  );
-  if (asksForHelp) return { kind: 'print', text: commandHelp(spec), exitCode: 0 };
-  const values: Record<string, string | number | boolean> = {};
-  const positionals: string[] = [];
-  for (const token of tokens) {
-    if (token.kind === 'positional') positionals.push(token.value);
-    if (token.kind !== 'option') continue;
-    const found = Object.entries(spec.options).find((entry) => spellingsOf(...entry).includes(token.rawName));
-    if (found === undefined) throw unknownOption(token.rawName, spec);
-    const [name, option] = found;
-    values[name] = optionValue(token.rawName, option, optionValueText(token));
-  }
-  const missing = spec.positionals[positionals.length];
-  if (missing !== undefined && missing.optional !== true) throw new UsageError(`${missing.name} is missing`);
-  const extra = positionals[spec.positionals.length];
-  const hint = 'at' in values || 'restore-at' in values ? ': put a time with blanks in quotes' : '';
-  if (extra !== undefined) throw new UsageError(`unexpected argument '${extra}'${hint}`);
-  return {
-    kind: 'run',
-    command: spec.name,
-    values: { ...defaultsOf(spec.options), ...values },
-    given: Object.keys(values),
-    positionals: [...positionals, ...rest],
+/** @param argv The arguments after the program's name. */
+export function parse(argv: readonly string[], specs: readonly CommandSpec[], program: Program): Parsed {
+  let text = '';
+  const write = (more: string): void => {
+    text += more;
   };
+  const root = new Command(program.name)
+    .usage('COMMAND [options]')
+    .description('A replicated key-value store.')
+    .version(program.version, '--version', 'Print the version')
+    .helpOption('-h, --help', 'Print this')
+    .helpCommand('help [COMMAND]', 'List the options of a command')
+    .enablePositionalOptions()
+    .exitOverride()
+    .showHelpAfterError(`See: ${program.name} --help`)
+    .configureHelp({ helpWidth: HELP_WIDTH, subcommandTerm: (command) => command.name() })
+    .configureOutput({
+      writeOut: write,
+      writeErr: write,
+      outputError: (message) => write(withoutPasswords(message).replace(/^error/, program.name)),
+    });
+  let parsed: Parsed | undefined;
+  for (const spec of specs) {
+    declare(root, spec, (line) => {
+      parsed = line;
+    });
+  }
+  try {
+    root.parse(argv, { from: 'user' });
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error;
+    return { kind: 'print', text, exitCode: error.exitCode === 0 ? 0 : 2 };
+  }
+  assert(parsed !== undefined, 'a command line that is accepted names a command');
+  return parsed;
+}
+
+/** A message may quote a misplaced URL, or an unknown option with its value. */
+function withoutPasswords(message: string): string {
+  return message.replace(/(unknown option '[^=']*=).*'/s, "$1***'").replace(/:\/\/.*@/s, '://***@');
+}
+
+function declare(root: Command, spec: CommandSpec, onParsed: (parsed: Parsed) => void): void {
+  const { positionals, rest } = spec;
+  const command = root
+    .command(spec.name)
+    .summary(spec.summary)
+    .description(`${spec.summary}.`)
+    .showHelpAfterError(`See: ${root.name()} ${spec.name} --help`)
+    .configureHelp({ helpWidth: HELP_WIDTH, commandUsage: () => spec.usage });
+  for (const { name, description, optional } of positionals)
+    command.argument(optional ? `[${name}]` : `<${name}>`, description);
+  if (rest !== undefined) command.argument(`[${rest.name}...]`, rest.description).passThroughOptions();
+
+  // Values are checked at the end, so that a request for help wins over a wrong one.
+  const given: [name: string, text: string | undefined][] = [];
+  for (const [name, option] of Object.entries(spec.options)) {
+    command.addOption(optionOf(name, option)).on(`option:${name}`, (text?: string | null) => {
+      // `-h` names a host as in redis-cli, but without one it asks for help.
+      if (text === null && option.type === 'string' && option.short === 'h') command.help();
+      given.push([name, text ?? undefined]);
+    });
+  }
+
+  const before: string[] = [];
+  command.action(() => {
+    const [first, ...others] = command.args;
+    // The parser stops at the first argument. Unless that begins the rest, more options may follow.
+    if (
+      rest !== undefined &&
+      first !== undefined &&
+      before.length < positionals.length &&
+      !rest.startsWith(first)
+    ) {
+      before.push(first);
+      command.parse(others, { from: 'user' });
+      return;
+    }
+    try {
+      const values = Object.fromEntries(
+        given.map(([name, text]) => [name, optionValue(`--${name}`, spec.options[name], text)]),
+      );
+      onParsed({
+        kind: 'run',
+        command: spec.name,
+        values: { ...defaultsOf(spec.options), ...values },
+        given: Object.keys(values),
+        positionals: [...before, ...command.args],
+      });
+    } catch (error) {
+      command.error(`error: ${toError(error).message}`);
+    }
+  });
+}
+
+function optionOf(name: string, spec: OptionSpec): Option {
+  if (spec.type === 'flag') return new Option(`--${name}`, spec.description);
+  const { short, alias, choices } = spec.type === 'string' ? spec : {};
+  const flags = [short && `-${short}`, alias && `--${alias}`, `--${name}`].filter(Boolean).join(', ');
+  const description = choices === undefined ? spec.description : `${spec.description}: ${choices.join(', ')}`;
+  const option = new Option(`${flags} <${spec.valueName}>`, description);
+  // A required value would take the next word even if it is an option, as in `--data $UNSET --clear`.
+  option.required = false;
+  option.optional = true;
+  const usual = spec.type === 'integer' ? formatAmount(spec.default, spec.valueName) : spec.default;
+  return usual === '' ? option : option.default(spec.default, usual);
 }
 
 export function defaultsOf(options: CommandSpec['options']): Values {
   return Object.fromEntries(
     Object.entries(options).map(([name, option]) => [name, option.type === 'flag' ? false : option.default]),
   );
-}
-
-function unknownOption(rawName: string, spec: CommandSpec): UsageError {
-  const known = [...Object.keys(spec.options), 'help'].map((name) => `--${name}`);
-  const hint =
-    known.length > LISTED_MAX
-      ? `did you mean ${closest(rawName, known)}?`
-      : `${spec.name} takes: ${known.join(', ')}`;
-  return new UsageError(`unknown option '${rawName}'; ${hint}`);
 }
 
 /**
@@ -197,10 +186,7 @@ export function optionValue(
   option: OptionSpec,
   text: string | undefined,
 ): string | number | boolean {
-  if (option.type === 'flag') {
-    if (text !== undefined) throw new UsageError(`${name} takes no value, but got '${text}'`);
-    return true;
-  }
+  if (option.type === 'flag') return true;
   const given = text?.trim();
   if (text === undefined || given === undefined || given === '') {
     throw new UsageError(
@@ -211,9 +197,8 @@ export function optionValue(
     const value = parseAmount(given, option.valueName);
     if (value === null || value < option.min || value > option.max) {
       const range = `from ${option.min} to ${option.max}`;
-      const units = unitsOf(option.valueName).join(', ');
       throw new UsageError(
-        `${name} takes a whole number ${range}, not '${given}'${units && `; it may have a unit: ${units}`}`,
+        `${name} takes a whole number ${range}, not '${given}'${amountHint(option.valueName)}`,
       );
     }
     return value;
@@ -223,65 +208,4 @@ export function optionValue(
   }
   // Spaces may be part of a path, so the caller decides whether to trim.
   return option.choices === undefined ? text : given.toLowerCase();
-}
-
-function usageError(program: Program, message: string, help: string): Parsed {
-  return { kind: 'print', text: `${program.name}: ${message}\nSee: ${help}\n`, exitCode: 2 };
-}
-
-function overview(specs: readonly CommandSpec[], program: Program): string {
-  const rows = specs.map(({ name, summary }): [string, string] => [name, summary]);
-  return [
-    `Usage: ${program.name} COMMAND [options]`,
-    '',
-    'A replicated key-value store.',
-    '',
-    'Commands:',
-    ...formatColumns(rows),
-    '',
-    `${program.name} COMMAND --help lists the options of a command; ${program.name} --version the version.`,
-    '',
-  ].join('\n');
-}
-
-function commandHelp(spec: CommandSpec): string {
-  const positionals = [...spec.positionals, ...(spec.rest === undefined ? [] : [spec.rest])].map(
-    ({ name, description }): [string, string] => [name, description],
-  );
-  const options = Object.entries(spec.options).map(([name, option]): [string, string] => {
-    const names = spellingsOf(name, option).join(', ');
-    return [option.type === 'flag' ? names : `${names} ${option.valueName}`, describe(option)];
-  });
-  const isShortTaken = Object.values(spec.options).some((option) => shortAliasOf(option) === 'h');
-  return [
-    `Usage: ${spec.usage}`,
-    '',
-    `${spec.summary}.`,
-    ...(positionals.length > 0 ? ['', 'Arguments:', ...formatColumns(positionals)] : []),
-    '',
-    'Options:',
-    ...formatColumns([...options, [isShortTaken ? '--help' : '-h, --help', 'Print this']]),
-    '',
-  ].join('\n');
-}
-
-function describe(option: OptionSpec): string {
-  if (option.type === 'flag') return option.description;
-  const choices =
-    option.type === 'string' && option.choices !== undefined ? `: ${option.choices.join(', ')}` : '';
-  const usual = option.type === 'integer' ? formatAmount(option.default, option.valueName) : option.default;
-  const given = usual === '' ? '' : ` (default ${usual})`;
-  return `${option.description}${choices}${given}`;
-}
-
-const WIDTH = 100;
-
-/** Formats two columns, and wraps the second at `WIDTH`. */
-function formatColumns(rows: readonly (readonly [string, string])[]): string[] {
-  const left = Math.max(...rows.map(([name]) => name.length)) + 4;
-  return rows.flatMap(([name, text]) =>
-    fill(text.split(' '), WIDTH - left).map(
-      (line, row) => (row === 0 ? `  ${name}` : '').padEnd(left) + line,
-    ),
-  );
 }

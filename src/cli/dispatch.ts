@@ -1,17 +1,12 @@
 /** Picks the subcommand of `envelopedb`, gathers its options and runs it. */
 import { parsePort } from '../base/address.ts';
 import { toError } from '../base/errors.ts';
-import { type CommandSpec, parse, UsageError } from './args.ts';
-import { configure, describeConfiguration } from './config.ts';
-import { CONSOLE_COMMANDS } from './console_commands.ts';
-import { EXCHANGE_COMMANDS } from './exchange_commands.ts';
+import { type CommandSpec, parse, type Subcommand, UsageError } from './args.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given } from './given.ts';
-import { checkNode, NODE_COMMANDS } from './node_commands.ts';
-import { TOOL_COMMANDS } from './tool_commands.ts';
 import { version } from './version.ts';
 
-const COMMANDS = [...NODE_COMMANDS, ...CONSOLE_COMMANDS, ...TOOL_COMMANDS, ...EXCHANGE_COMMANDS];
+const NODE_NAMES = ['cluster', 'node', 'server', 'proxy'];
 
 /** Used only for help. The arguments of `envelopedb config node ...` are parsed with the spec of `node`, and so on. */
 const CONFIG: CommandSpec = {
@@ -38,19 +33,33 @@ async function runSimulator(): Promise<void> {
   await import(new URL(`../../sim/${program}`, import.meta.url).href);
 }
 
+/** Loads the tables that a command line with this first word needs. All of them take some tenths of a second. */
+async function commandsFor(first: string): Promise<readonly Subcommand[]> {
+  if (first === '--version') return [];
+  const nodes = async () => (await import('./node_commands.ts')).NODE_COMMANDS;
+  if (NODE_NAMES.includes(first)) return await nodes();
+  const { CONSOLE_COMMANDS } = await import('./console_commands.ts');
+  const { TOOL_COMMANDS } = await import('./tool_commands.ts');
+  const { EXCHANGE_COMMANDS } = await import('./exchange_commands.ts');
+  const tools = [...CONSOLE_COMMANDS, ...TOOL_COMMANDS, ...EXCHANGE_COMMANDS];
+  return tools.some(({ name }) => name === first) ? tools : [...(await nodes()), ...tools];
+}
+
 async function main(argv: readonly string[]): Promise<void> {
   if (argv[0] === 'sim') return await runSimulator();
   const isDry = argv[0] === 'config' && !['-h', '--help'].includes(argv[1]);
   const words = argv.slice(isDry ? 1 : 0);
-  if (isDry && !NODE_COMMANDS.some(({ name }) => name === words[0])) words.unshift('node');
-  const parsed = parse(words, [...COMMANDS, CONFIG, SIM], { name: 'envelopedb', version: version() });
+  if (isDry && !NODE_NAMES.includes(words[0])) words.unshift('node');
+  const commands = await commandsFor(words[0]);
+  const parsed = parse(words, [...commands, CONFIG, SIM], { name: 'envelopedb', version: version() });
   if (parsed.kind === 'print') {
     (parsed.exitCode === 0 ? process.stdout : process.stderr).write(parsed.text);
     process.exitCode = parsed.exitCode;
     return;
   }
-  const [command] = COMMANDS.filter(({ name }) => name === parsed.command);
-  if (!NODE_COMMANDS.includes(command)) return await command.run(parsed.values, parsed.positionals);
+  const [command] = commands.filter(({ name }) => name === parsed.command);
+  if (!NODE_NAMES.includes(command.name)) return await command.run(parsed.values, parsed.positionals);
+  const { configure, describeConfiguration } = await import('./config.ts');
   const [port] = parsed.positionals;
   const flags =
     port === undefined
@@ -62,6 +71,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const configured = configure(command, flags, process.env);
   for (const warning of configured.warnings) process.stderr.write(`envelopedb: ${warning}\n`);
   if (!isDry) return await command.run(configured.values, []);
+  const { checkNode } = await import('./node_commands.ts');
   checkNode(command, configured.values);
   process.stdout.write(describeConfiguration(command, configured));
 }

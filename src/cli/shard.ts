@@ -17,7 +17,7 @@ import { ClusterLink } from './cluster_link.ts';
 import { warnOfMissingClusterPorts } from './cluster_ports.ts';
 import { given } from './given.ts';
 import { describeBytes, Progress } from './progress.ts';
-import { formatAmount, parseAmount, unitsOf } from './units.ts';
+import { amountHint, formatAmount, parseAmount } from './units.ts';
 
 export interface ShardOptions {
   /** host:port of any node of the cluster. */
@@ -113,10 +113,7 @@ function settingOf([word, text]: readonly string[]): string[] {
   const kind = name === 'split-bytes' ? 'BYTES' : name === 'dead-ms' ? 'MS' : 'N';
   const value = parseAmount(text, kind);
   if (value !== null) return [name, String(value)];
-  const units = unitsOf(kind).join(', ');
-  throw new UsageError(
-    `${name} takes a whole number, not '${text}'${units && `; it may have a unit: ${units}`}`,
-  );
+  throw new UsageError(`${name} takes a whole number, not '${text}'${amountHint(kind)}`);
 }
 
 async function statusOf(link: ClusterLink): Promise<ShardStatus> {

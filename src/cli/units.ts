@@ -1,34 +1,43 @@
-/** Parses and formats amounts with units: `256MiB`, `1.5 GB`, `2s`. */
+/** Parses and formats the amounts of options: `256MiB`, `1.5 GB`, `2s`. An amount's kind is its option's `valueName`. */
+import ms from 'ms';
+import prettyBytes from 'pretty-bytes';
+import xbytes from 'xbytes';
 
-/** Units by the option's `valueName`, largest first. */
-const UNITS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
+interface Kind {
+  readonly units: string;
+  readonly parse: (text: string) => number | null | undefined;
+  /** May round. */
+  readonly format: (amount: number) => string;
+}
+
+const KINDS: Readonly<Partial<Record<string, Kind>>> = {
   BYTES: {
-    TiB: 2 ** 40,
-    GiB: 2 ** 30,
-    MiB: 2 ** 20,
-    KiB: 2 ** 10,
-    TB: 1e12,
-    GB: 1e9,
-    MB: 1e6,
-    kB: 1e3,
-    B: 1,
+    units: 'TiB, GiB, MiB, KiB, TB, GB, MB, kB, B',
+    parse: (text) => xbytes.parseSize(text, { bits: false }),
+    format: (amount) => prettyBytes(amount, { binary: amount % 1024 === 0, space: false }),
   },
-  MS: { h: 3_600_000, min: 60_000, s: 1000, ms: 1 },
+  MS: {
+    units: 'h, min, s, ms',
+    parse: (text) => ms(text as ms.StringValue),
+    // The manual writes `min`, which nobody takes for milliseconds.
+    format: (amount) => ms(amount).replace(/m$/, 'min'),
+  },
 };
 
-export function unitsOf(kind: string): string[] {
-  return Object.keys(UNITS[kind] ?? {});
+/** The end of a message that asks for a whole number. */
+export function amountHint(kind: string): string {
+  return KINDS[kind] === undefined ? '' : `; it may have a unit: ${KINDS[kind].units}`;
 }
 
-/** Returns null unless the text is a whole number, or a number with a unit of this kind. */
+/** Returns null unless the text is a whole number, or one number with a unit of this kind. */
 export function parseAmount(text: string, kind: string): number | null {
   if (/^\d+$/.test(text)) return Number(text);
-  const [, number, written = ''] = /^(\d+(?:\.\d+)?)\s*([a-z]+)$/i.exec(text) ?? [];
-  const unit = unitsOf(kind).find((one) => one.toLowerCase() === written.toLowerCase());
-  return unit === undefined ? null : Math.round(Number(number) * UNITS[kind][unit]);
+  const amount = /^[\d.]+\s*[a-z]+$/i.test(text) ? KINDS[kind]?.parse(text) : null;
+  return typeof amount === 'number' ? Math.round(amount) : null;
 }
 
+/** Uses a unit only if the text parses to the same amount. */
 export function formatAmount(amount: number, kind: string): string {
-  const unit = unitsOf(kind).find((one) => amount > 0 && amount % UNITS[kind][one] === 0);
-  return unit === undefined ? String(amount) : `${amount / UNITS[kind][unit]}${unit}`;
+  const text = amount > 0 ? KINDS[kind]?.format(amount) : undefined;
+  return text !== undefined && parseAmount(text, kind) === amount ? text : String(amount);
 }

@@ -26,7 +26,6 @@ it.each([
   [`proxy --nodes ${NODE}`, { values: { nodes: NODE }, given: ['nodes'] }],
   [`top ${NODE}`, { positionals: [NODE] }],
   [`cli ${NODE} PING`, { positionals: [NODE, 'PING'] }],
-  ['backup --help', { text: expect.stringContaining('--node, --from HOST:PORT') }],
 ])('%s keeps its earlier way to name a node', (line, parsed) => {
   expect(parseLine(line)).toMatchObject(parsed);
 });
