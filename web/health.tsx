@@ -1,7 +1,7 @@
 /** Is the cluster healthy, and if not, what is to be done? */
 import { useState } from 'preact/hooks';
 import { backupHealth } from '../src/display/backup_health.ts';
-import { formatBytes, formatMs, formatUptime } from '../src/display/figures.ts';
+import { formatBytes, formatMs } from '../src/display/figures.ts';
 import type { NodeView, Overview, ShardView } from '../src/server/admin/console/views.ts';
 import { useCall } from './api.ts';
 import { Pager } from './pager.tsx';
@@ -69,7 +69,7 @@ function NodeCard({ node, overview }: { node: NodeView; overview: Overview }) {
   const committed = Math.max(...overview.nodes.map((other) => Number(other.fields.commit_index ?? 0)));
   const facts = [
     ['version', `${version}, peer revision ${peerRevision}`],
-    ['up for', formatUptime(number('uptime_seconds'))],
+    ['up for', formatMs(1000 * number('uptime_seconds'))],
     ['log', `term ${fields.term}, lag ${Math.max(0, committed - number('applied_index'))}`],
     ...(fields.shards ? [['shards', `${fields.shards_hosted}, leads ${fields.shards_led}`]] : []),
     ['memory', formatBytes(number('memory_bytes'))],

@@ -1,7 +1,7 @@
 /** Who causes the load? Hot keys, big keys, slow commands and clients, of all nodes together. */
 import type { ComponentChildren } from 'preact';
 import { useContext, useState } from 'preact/hooks';
-import { formatBytes, formatCount, formatMs, formatTime, formatUptime } from '../src/display/figures.ts';
+import { formatBytes, formatCount, formatMs, formatTime } from '../src/display/figures.ts';
 import type { Gathered, NodeLists } from '../src/server/admin/console/views.ts';
 import { linkTo } from './address.ts';
 import { useCall } from './api.ts';
@@ -71,7 +71,7 @@ export function Traffic() {
           node,
           fields.user,
           fields.cmd,
-          formatUptime(Number(fields.idle)),
+          formatMs(1000 * Number(fields.idle)),
           formatBytes(Number(fields['tot-mem'])),
         ]}
       />

@@ -1,17 +1,13 @@
 /** Shows progress: a bar on a terminal, and elsewhere an occasional line, so that logs stay short. */
+import ProgressBar from 'progress';
+import { formatBytes, formatMs } from '../display/figures.ts';
 
-export interface ProgressOutput {
-  readonly isTTY?: boolean;
-  readonly columns?: number;
-  write(text: string): unknown;
-}
-
-const BAR_CELLS = 24;
+const BAR = { total: 100, width: 24, complete: '#', incomplete: '.', renderThrottle: 0 };
 const REDRAW_MS = 100;
 const LINE_MS = 5000;
 
 export class Progress {
-  readonly #output: ProgressOutput;
+  readonly #output: NodeJS.WriteStream;
   readonly #nowMs: () => number;
   #label = '';
   #beganMs = 0;
@@ -20,7 +16,7 @@ export class Progress {
   #isDrawn = false;
 
   /** @param nowMs A monotonic clock. */
-  constructor(output: ProgressOutput, nowMs: () => number = () => performance.now()) {
+  constructor(output: NodeJS.WriteStream, nowMs: () => number = () => performance.now()) {
     this.#output = output;
     this.#nowMs = nowMs;
   }
@@ -34,29 +30,28 @@ export class Progress {
       // A phase that ends quickly prints nothing.
       this.#shownMs = now;
     }
-    const isTerminal = this.#output.isTTY === true;
+    const isTerminal = this.#output.isTTY;
     if (now - this.#shownMs < (isTerminal ? REDRAW_MS : LINE_MS)) return;
     this.#shownMs = now;
     const share = of === 0 ? 1 : Math.min(1, done / of);
-    const percent = `${Math.floor(100 * share)} %`;
     const shown = Math.min(done, of);
     const amount =
-      unit === 'bytes' ? `${describeBytes(shown)} of ${describeBytes(of)}` : `${shown} of ${of} ${unit}`;
+      unit === 'bytes' ? `${formatBytes(shown)} of ${formatBytes(of)}` : `${shown} of ${of} ${unit}`;
     if (!isTerminal) {
-      this.#output.write(`${label}: ${percent}, ${amount}\n`);
+      this.#output.write(`${label}: ${Math.floor(100 * share)}%, ${amount}\n`);
       return;
     }
-    const cells = Math.round(BAR_CELLS * share);
-    const bar = `${'#'.repeat(cells)}${'.'.repeat(BAR_CELLS - cells)}`;
-    const rest = share === 0 ? '' : `, ${describeMs(((now - this.#beganMs) * (1 - share)) / share)} left`;
-    this.#output.write(`\r\x1b[K${label} [${bar}] ${percent}, ${amount}${rest}`);
+    const leftMs = ((now - this.#beganMs) * (1 - share)) / share;
+    const left = share === 0 ? '' : `, ${formatMs(1000 * Math.ceil(leftMs / 1000))} left`;
+    const options = { ...BAR, curr: 100 * share, stream: this.#output };
+    new ProgressBar(`${label} [:bar] :percent, ${amount}${left}`, options).render();
     this.#isDrawn = true;
   };
 
   /** Shows a line of text, for work whose total is not known. Elsewhere than on a terminal, the first comes at once. */
   note(text: string): void {
     const now = this.#nowMs();
-    if (this.#output.isTTY === true) {
+    if (this.#output.isTTY) {
       // A line that wraps could not be erased.
       this.#output.write(`\r\x1b[K${text.slice(0, (this.#output.columns || 80) - 1)}`);
       this.#isDrawn = true;
@@ -73,20 +68,4 @@ export class Progress {
   }
 }
 
-export function describeBytes(bytes: number): string {
-  const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
-  let unit = 0;
-  let amount = bytes;
-  while (amount >= 1024 && unit < units.length - 1) {
-    amount /= 1024;
-    unit++;
-  }
-  return `${unit === 0 ? amount : amount.toFixed(1)} ${units[unit]}`;
-}
-
-function describeMs(ms: number): string {
-  const seconds = Math.ceil(ms / 1000);
-  if (seconds < 100) return `${seconds} s`;
-  const minutes = Math.ceil(seconds / 60);
-  return minutes < 100 ? `${minutes} min` : `${Math.ceil(minutes / 60)} h`;
-}
+export const describeBytes = formatBytes;

@@ -1,4 +1,7 @@
-/** Joins words into lines of at most `width` characters. A longer word gets a line of its own. */
+/**
+ * Joins words into lines of at most `width` characters. A longer word gets a line of its own. `wrap-ansi` would add 35 ms to
+ * each `envelopedb cli`, and it normalizes the text, which may be a user's value.
+ */
 export function fill(words: readonly string[], width: number): string[] {
   const lines: string[] = [];
   for (const word of words) {

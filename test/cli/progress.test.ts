@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { describeBytes, Progress } from '../../src/cli/progress.ts';
+import { Progress } from '../../src/cli/progress.ts';
 
 function shown(isTTY: boolean): {
   readonly written: string[];
@@ -8,7 +8,14 @@ function shown(isTTY: boolean): {
 } {
   const written: string[] = [];
   let nowMs = 1000;
-  const progress = new Progress({ isTTY, write: (text) => written.push(text) }, () => nowMs);
+  const output = {
+    isTTY,
+    columns: 80,
+    write: (text: string) => written.push(text),
+    cursorTo() {},
+    clearLine() {},
+  };
+  const progress = new Progress(output as unknown as NodeJS.WriteStream, () => nowMs);
   const at = (ms: number): void => {
     nowMs = 1000 + ms;
   };
@@ -25,9 +32,7 @@ describe('progress', () => {
       progress.show('copying', ms * MIB, 2000 * MIB);
     }
     expect(written).toHaveLength(10);
-    expect(written.at(-1)).toBe(
-      '\r\x1b[Kcopying [############............] 50 %, 1000.0 MiB of 2.0 GiB, 1 s left',
-    );
+    expect(written.at(-1)).toBe('copying [############............] 50%, 1000MiB of 1.95GiB, 1s left');
     progress.end();
     expect(written.at(-1)).toBe('\r\x1b[K');
     progress.end();
@@ -41,10 +46,7 @@ describe('progress', () => {
       progress.show('checking', ms, 20_000);
     }
     progress.end();
-    expect(written).toEqual([
-      'checking: 25 %, 4.9 KiB of 19.5 KiB\n',
-      'checking: 50 %, 9.8 KiB of 19.5 KiB\n',
-    ]);
+    expect(written).toEqual(['checking: 25%, 4.88KiB of 19.5KiB\n', 'checking: 50%, 9.77KiB of 19.5KiB\n']);
     at(20_000);
     progress.show('copying', 1, 10);
     expect(written).toHaveLength(2);
@@ -57,15 +59,6 @@ describe('progress', () => {
     progress.show('checking', 0, 0);
     at(5200);
     progress.show('checking', 0, 0);
-    expect(written).toEqual([
-      '\r\x1b[Kchecking [########################] 100 %, 0 bytes of 0 bytes, 0 s left',
-    ]);
-    expect([0, 1023, 1024, 3 * MIB, 5 * 1024 ** 4].map(describeBytes)).toEqual([
-      '0 bytes',
-      '1023 bytes',
-      '1.0 KiB',
-      '3.0 MiB',
-      '5.0 TiB',
-    ]);
+    expect(written).toEqual(['checking [########################] 100%, 0B of 0B, 0ms left']);
   });
 });

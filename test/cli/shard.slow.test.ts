@@ -43,7 +43,7 @@ it('warns of scripts before the first split only, waits for the shards, and pass
   expect(await runShard(['split', 'at', '100'], { ...options, waits: false })).toContain('carries on');
   expect(said()).toMatch(/^warning: these nodes have no cluster port[^\n]*\n$/);
   expect(await shard('set split-bytes 2GiB')).toBe('split-bytes is 2GiB\n');
-  expect(await shard('status')).toContain('split-bytes 2.0 GiB, dead-ms 10min');
+  expect(await shard('status')).toContain('split-bytes 2GiB, dead-ms 10min');
   await expect(shard('move 0 1 2')).rejects.toThrow('there is no node 2');
   await expect(runDrain('1', { ...options, cancels: false })).rejects.toThrow('only 0 nodes would remain');
 });

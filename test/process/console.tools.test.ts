@@ -241,8 +241,8 @@ describe.skipIf(!HAS_PTY)('in a terminal', PATIENT, () => {
   it('top shows the process and the vector indexes, and explains its keys', async () => {
     const top = open(['top', '--interval-ms', '100']);
     await top.shows(
-      /CPU +MEMORY +STATE *\n1 .* \d+% +\d+MiB +ok/,
-      /up [\dm]+s, memory \d+MiB, processor \d+%/,
+      /CPU +MEMORY +STATE *\n1 .* \d+% +[\d.]+MiB +ok/,
+      /up [\dm ]+s?, memory [\d.]+MiB, processor \d+%/,
     );
     await top.type('?', '100% is one core', 'Every screen');
     await top.type(

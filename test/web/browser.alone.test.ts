@@ -194,7 +194,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
     await page.getByRole('heading', { name: 'A backup that falls behind' }).waitFor();
     await cluster.run([['BACKUP', 'REPORT', '1000']]);
     await open();
-    await see('Problems', /restorable moment is [\d.]+(s|min) old/);
+    await see('Problems', /restorable moment is [\d. ms]+ old/);
   });
 
   it('leads to the hot key and the big key with two clicks', async () => {

@@ -6,7 +6,6 @@ import {
   formatCount,
   formatMs,
   formatPercent,
-  formatUptime,
   peakOf,
   sparkline,
 } from '../../../display/figures.ts';
@@ -131,7 +130,7 @@ export function backupLines(nodes: Parameters<typeof backupHealth>[0]): Line[] {
 }
 
 function uptimeOf(node: NodeMonitor): string {
-  return formatUptime(node.number('uptime_in_seconds'));
+  return formatMs(1000 * node.number('uptime_in_seconds'));
 }
 
 function versionOf(node: NodeMonitor): string {

@@ -1,4 +1,5 @@
 /** Lines of styled text, measured in terminal cells. Spans may hold any text: `fitCells` escapes it before it is drawn. */
+import stringWidth from 'string-width';
 import { escapeCharacter, escapeText } from '../../../display/escape.ts';
 
 export type Style = 'plain' | 'heading' | 'selected' | 'accent' | 'good' | 'bad';
@@ -14,9 +15,6 @@ export interface Size {
 
 /** Terminals disagree about the width of characters that join others, so these are escaped. */
 const JOINING = /[\p{M}\p{Emoji_Modifier}\p{Regional_Indicator}\u1160-\u11ff\ud7b0-\ud7ff]/gu;
-/** The characters that take two cells: Wide and Fullwidth in Unicode's Annex 11. */
-const WIDE =
-  /[\p{Emoji_Presentation}\u1100-\u115f\u2329\u232a\u2e80-\u303e\u3041-\u3247\u3250-\u4dbf\u4e00-\ua4c6\ua960-\ua97c\uac00-\ud7a3\uf900-\ufaff\ufe10-\ufe19\ufe30-\ufe6b\uff01-\uff60\uffe0-\uffe6\u{16fe0}-\u{1b2fb}\u{1f200}-\u{1f265}\u{20000}-\u{3fffd}]/u;
 
 export function span(text: string, style: Style = 'plain'): Span {
   return { text, style };
@@ -26,22 +24,15 @@ function drawable(text: string): string {
   return escapeText(text).replace(JOINING, escapeCharacter);
 }
 
-/** The width of drawable text. */
-function cellsOf(text: string): number {
-  let cells = 0;
-  for (const character of text) cells += character > '~' && WIDE.test(character) ? 2 : 1;
-  return cells;
-}
-
 export function widthOf(text: string): number {
-  return cellsOf(drawable(text));
+  return stringWidth(drawable(text));
 }
 
 export function wrap(text: string, width: number): string[] {
   const rows = [''];
   let used = 0;
   for (const character of drawable(text)) {
-    const cells = cellsOf(character);
+    const cells = stringWidth(character);
     if (used + cells > width) {
       rows.push('');
       used = 0;
@@ -56,8 +47,8 @@ export function wrap(text: string, width: number): string[] {
 export function fitCells(text: string, width: number): string {
   if (width <= 0) return '';
   const head = drawable(text.slice(0, 2 * width + 2));
-  const shown = cellsOf(head) > width ? `${wrap(head, width - 1)[0]}…` : head;
-  return shown + ' '.repeat(width - cellsOf(shown));
+  const shown = stringWidth(head) > width ? `${wrap(head, width - 1)[0]}…` : head;
+  return shown + ' '.repeat(width - stringWidth(shown));
 }
 
 export function paragraph(text: string, width: number, style: Style): Line[] {
