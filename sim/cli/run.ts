@@ -9,7 +9,7 @@ import { Comparison } from './comparison.ts';
 import { formatFigure } from './format_figure.ts';
 import { declaredMarks } from './marks.ts';
 import { REPORT_OPTIONS, type ReportOptions, runWithReport } from './outputs.ts';
-import { SUBJECT_HELP, SUBJECT_OPTIONS, type Subject, subjectOf, warnOfRetiredProfile } from './subject.ts';
+import { SUBJECT_HELP, SUBJECT_OPTIONS, type Subject, subjectOf } from './subject.ts';
 import { formatSummary, labCounts } from './summary.ts';
 
 export const RUN_HELP = `Usage: ${SIM} [run] [options]
@@ -100,7 +100,6 @@ export async function runCommand(args: readonly string[]): Promise<number> {
   if (values.seed !== undefined) {
     if (values.seed === '') throw new UsageError('--seed takes a text that is not empty');
     refuse(values, OF_A_CAMPAIGN, 'is for many seeds, not for the one of --seed');
-    if (values.lab === undefined) warnOfRetiredProfile(values.seed);
     const replay = `--seed ${quoted(values.seed)}${isUsualStorm ? '' : ` --storm-ms ${stormMs}`}${subject.flags}`;
     if (values.twice === true) {
       refuse(values, OF_A_RECORD, 'does not go with --twice');

@@ -6,13 +6,11 @@ import { toCalls } from '../check/linearizability.ts';
 import { playShortScenario, SHORT_SEED, scriptOf } from '../database/explore/run/short_run.ts';
 import {
   encodeShortScenario,
-  hasRetiredTalks,
   isShortScenario,
   parseShortScenario,
 } from '../database/explore/scenario_file.ts';
 import { eventCountOf, shrinkShortScenario } from '../database/explore/search/smaller.ts';
 import { describeShortScenario, type ShortScenario } from '../database/explore/short_scenario.ts';
-import { RETIRED_PROFILES } from '../database/world/profiles/all.ts';
 import type { ShrinkOptions, Shrunk } from '../database/world/reducer.ts';
 import type { RunResult } from '../database/world/result.ts';
 import { recordSeed, runScenario, runSeed } from '../database/world/run.ts';
@@ -86,18 +84,7 @@ export async function openScenario(
   const general = await subjectOf({ ...chosen, lab });
   const subject =
     lab === undefined && isShortScenario(text) ? (shortSubject(general.flags) as Subject) : general;
-  const scenario = subject.parse(text, file);
-  if (subject !== general && hasRetiredTalks(text))
-    process.stderr.write(`sim: ${file} has talks that this version leaves out, so it checks less\n`);
-  if (lab === undefined && 'seed' in scenario) warnOfRetiredProfile(String(scenario.seed));
-  return { subject, scenario };
-}
-
-/** Otherwise a failure of an earlier version would seem fixed. */
-export function warnOfRetiredProfile(seed: string): void {
-  const name = RETIRED_PROFILES.find((one) => seed.endsWith(`/${one}`));
-  if (name !== undefined)
-    process.stderr.write(`sim: this version has no profile ${name}, so ${seed} runs the general world\n`);
+  return { subject, scenario: subject.parse(text, file) };
 }
 
 function worldSubject(flags: string): Subject<worldScenario.Scenario> {

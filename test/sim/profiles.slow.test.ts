@@ -76,14 +76,12 @@ describe.each(
     });
 });
 
-it('a scenario of release 1.1.0 whose profile is retired still replays', () => {
-  const text = readFileSync(new URL('../fixtures/scenario_of_3580d459.json', import.meta.url), 'utf8');
-  expect(runScenario(parseScenario(text))).toMatchObject({ seed: '1/backup', failure: null });
+it('a seed that names a retired profile is refused', () => {
+  expect(() => recordSeed('1/backup', 0)).toThrow('seed 1/backup: the profile backup is retired; there are');
 });
 
 it('a scenario with an unknown profile is refused', () => {
-  const text = encodeScenario(recordSeed('1/membership', 0).scenario);
-  expect(() => parseScenario(text.replace('"membership"', '"other"'))).toThrow(
-    '`options.profile` is not one of',
-  );
+  const file = new URL('scenarios/reads_of_a_follower_ask_the_leader.json', import.meta.url);
+  const text = readFileSync(file, 'utf8').replace('"options": {', '"options": { "profile": "backup",');
+  expect(() => parseScenario(text)).toThrow('there is no profile "backup": `options.profile` is one of');
 });

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { FaultAction, TimedFault } from '../../sim/database/world/faults/faults.ts';
-import { recordSeed, runScenario, runWorld } from '../../sim/database/world/run.ts';
+import { recordSeed, runScenario } from '../../sim/database/world/run.ts';
 import {
   describeScenario,
   encodeScenario,
@@ -14,7 +14,6 @@ import {
   parseScenario,
 } from '../../sim/database/world/scenario.ts';
 import { withoutNode } from '../../sim/database/world/shrink.ts';
-import { World } from '../../sim/database/world/world.ts';
 import { ROOT } from '../../sim/root.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { IS_LONG, runs } from '../long.ts';
@@ -164,6 +163,7 @@ describe('a scenario', () => {
     }
     expect(isRefused({ options: { ...options, maybes: { 'low-probe': 'often' } } })).toBe(true);
     expect(isRefused({ options: { ...options, damage: 'some' } })).toBe(true);
+    expect(isRefused({ options: { ...options, explorers: 1 } })).toBe(true);
   });
 
   it('passes with any subset of its events, and in a smaller cluster', () => {
@@ -182,21 +182,4 @@ describe('a scenario', () => {
       { numRuns: runs(2), seed: 1 },
     );
   });
-});
-
-it('a scenario of an earlier version still sends the commands of its explorers', () => {
-  const file = new URL('scenarios/reads_of_a_follower_ask_the_leader.json', import.meta.url);
-  const plain = parseScenario(readFileSync(file, 'utf8'));
-  const requests = [{ as: 'text', words: ['SET', 'explored', '<main>'] }];
-  const batch = { atUs: 1_600_000, client: plain.options.clients + 1, node: 2, requests };
-  const old = { ...plain, options: { ...plain.options, explorers: 1 }, batches: [...plain.batches, batch] };
-  const world = new World(plain.seed, parseScenario(JSON.stringify(old)), null);
-  let answer = '';
-  world.scheduler.at(2_000_000, () =>
-    world.operate(2, 'LIST BUCKETS', (text) => {
-      answer = text;
-    }),
-  );
-  expect(runWorld(world, plain.stormMs).failure).toBeNull();
-  expect(answer).toContain('e1.main');
 });

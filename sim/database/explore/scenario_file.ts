@@ -18,9 +18,6 @@ import {
 import { parseTalk } from './talks/all.ts';
 
 const MACHINES_MAX = 7;
-/** Files of release 1.1.0 may have these talks. They are left out: `test/scenes` has their checks. */
-const RETIRED_TALK =
-  /^(ADMINISTER|ARRANGE|ATOMIC|DRIVER|EDGES|EXACT|FREEING|HEAR|HINDER|HOLDING|JSON-TEXTS|KEY-PAGES|KEYSPACE|LOSE|MISSET|MOVED-VALUE|NODEDISK|NUMBERED|OUTLIVE|OVERFILL|PEERS|PORTS|RDB|ROUND-TRIP|SALVAGE|SAME-THROUGH|SIGTERM|SWEEP|UPGRADE|VECTORS|WAITERS|WATCH-UNAPPLIED)\b/;
 
 export function encodeShortScenario({ noise, setup, steps }: ShortScenario): string {
   const shorten = (_name: string, value: unknown): unknown =>
@@ -41,20 +38,6 @@ export function isShortScenario(text: string): boolean {
 
 /** For a text that `encodeShortScenario` has written, or that `parseShortScenario` has accepted. */
 export function decodeShortScenario(text: string): ShortScenario {
-  const scenario = expanded(text);
-  return { ...scenario, steps: scenario.steps.filter((step) => !isRetired(step)) };
-}
-
-/** For a text that `parseShortScenario` has accepted. */
-export function hasRetiredTalks(text: string): boolean {
-  return expanded(text).steps.some(isRetired);
-}
-
-function isRetired(step: Step): boolean {
-  return 'say' in step && RETIRED_TALK.test(step.say[0]);
-}
-
-function expanded(text: string): ShortScenario {
   const expand = (_name: string, value: unknown): unknown =>
     typeof value === 'string'
       ? value.replaceAll(/(.)…(\d{1,8})…/gs, (_all, one, count) => one.repeat(Number(count)))
@@ -66,7 +49,7 @@ function expanded(text: string): ShortScenario {
 export function parseShortScenario(text: string, file: string): ShortScenario {
   let place = '';
   try {
-    const { noise, setup, steps } = expanded(text);
+    const { noise, setup, steps } = decodeShortScenario(text);
     expect(isCount(noise), '`noise` is not a whole number');
     checkSetup(setup ?? {});
     expect(Array.isArray(steps), '`steps` is not a list');
@@ -74,7 +57,7 @@ export function parseShortScenario(text: string, file: string): ShortScenario {
       place = `\`steps[${at}]\`: `;
       checkStep(step);
     }
-    return decodeShortScenario(text);
+    return { noise, setup, steps };
   } catch (error) {
     throw new EnvelopeError('FORMAT', `${file} is not a short scenario: ${place}${toError(error).message}`);
   }
@@ -133,9 +116,8 @@ function checkStep(step: Step): void {
       );
       for (const words of commandsIn(request.action)) parse(words);
     }
-  } else if ('say' in step) {
-    if (!isRetired(step)) parseTalk(step.say);
-  } else if ('ask' in step)
+  } else if ('say' in step) parseTalk(step.say);
+  else if ('ask' in step)
     expect(Array.isArray(step.ask) && step.ask.every(isCommand), '`ask` is not a list of lists of words');
   else if ('act' in step)
     expect(CLIENT_ACTS.includes(step.act), `\`act\` is not one of ${CLIENT_ACTS.join(', ')}`);

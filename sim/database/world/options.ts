@@ -17,8 +17,6 @@ export interface WorldOptions {
   /** Machines that an operator may add to the group. */
   readonly spares: number;
   readonly clients: number;
-  /** Only in the scenarios of earlier versions; see `explorer_replay.ts`. */
-  readonly explorers?: number;
   /** The number of further clients that a report draws. */
   readonly profileClients?: number;
   /** The clients whose answers the oracle checks. */
@@ -275,7 +273,7 @@ export const PLAIN_WORKLOAD: Workload = {
   respPermille: 0,
 };
 
-/** Fills in plain values for options that an older scenario lacks. */
+/** Fills in plain values for options that a scenario's file leaves out. */
 export function completeOptions(options: WorldOptions): WorldOptions {
   return {
     ...options,

@@ -1,6 +1,6 @@
 /** Validates the options of a saved scenario, except the counts of machines and clients. */
 import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING, PLAIN_WORKLOAD, type WorldOptions } from './options.ts';
-import { PROFILES, RETIRED_PROFILES } from './profiles/all.ts';
+import { PROFILES } from './profiles/all.ts';
 
 const PROFILE_NAMES = PROFILES.map(({ name }) => name);
 const PLAIN = {
@@ -11,6 +11,10 @@ const PLAIN = {
   damage: 'recoverable',
   powerCutPermille: 0,
 };
+const NAMES: ReadonlySet<string> = new Set([
+  ...['profile', 'nodes', 'spares', 'clients', 'profileClients', 'audit', 'timing', 'maybes', 'tinySizes'],
+  ...Object.keys(PLAIN),
+]);
 const TEXTS: Readonly<Record<string, readonly string[]>> = {
   damage: ['recoverable', 'unrecoverable'],
   compaction: ['levelled', 'size-tiered'],
@@ -24,8 +28,11 @@ const OPTIONAL: ReadonlySet<string> = new Set(['logBytesMax', 'appendEntriesMax'
 
 /** Describes the first invalid field, or returns null. */
 export function optionsProblem(options: WorldOptions): string | null {
-  if (options.profile !== undefined && ![...PROFILE_NAMES, ...RETIRED_PROFILES].includes(options.profile))
-    return `\`options.profile\` is not one of ${PROFILE_NAMES.join(', ')}`;
+  if (options.profile !== undefined && !PROFILE_NAMES.includes(options.profile))
+    return `there is no profile ${JSON.stringify(options.profile)}: \`options.profile\` is one of ${PROFILE_NAMES.join(', ')}`;
+  // A run without it would check less than its file says.
+  const unknown = Object.keys(options).find((name) => !NAMES.has(name));
+  if (unknown !== undefined) return `\`options.${unknown}\` is not known`;
   for (const [name, permille] of Object.entries(options.maybes)) {
     if (!isCount(permille)) return `\`options.maybes.${name}\` is not a whole number`;
   }

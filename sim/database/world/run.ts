@@ -2,7 +2,6 @@
 import { runTrials } from '../trials/all.ts';
 import { startAudit } from './audit/profiles.ts';
 import { checkIdleActivity } from './checks/rest.ts';
-import { replayExplorers } from './clients/explorer_replay.ts';
 import type { FaultAction } from './faults/faults.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { featuresOf } from './features.ts';
@@ -88,7 +87,6 @@ function runExtras(world: World): void {
 function storm(world: World, stormMs: number): void {
   for (const machine of world.machines) if (world.members.isWanted(machine.id)) world.lifecycle.boot(machine);
   for (const client of world.clients) client.start();
-  const explorers = replayExplorers(world);
   const nemesis = world.script === null ? new Nemesis(world) : null;
   nemesis?.start();
   for (const { atUs, ...action } of world.script?.strokes ?? []) {
@@ -97,7 +95,6 @@ function storm(world: World, stormMs: number): void {
   }
   world.advance(stormMs);
   nemesis?.stop();
-  explorers.stop();
   // Heal every disk, even on machines that the calm skips. A node cannot stop while its disk hangs.
   for (const { disk } of world.machines) disk.setSickness(null);
   world.isStorm = false;

@@ -16,7 +16,7 @@ import { completeOptions, type WorldOptions } from './options.ts';
 import { optionsProblem } from './options_shape.ts';
 
 export const SCENARIO_FORMAT = 1;
-/** The limit on each of nodes, spares, clients and explorers. */
+/** The limit on each of nodes, spares and clients. */
 const COUNT_MAX = 7;
 
 export type { ClientRequest };
@@ -114,9 +114,9 @@ export function parseScenario(text: string, file = 'the text'): Scenario {
 
 /** Describes a field that would break the world, or returns null. Faults without effect are allowed. */
 function problemOf({ options, strokes, batches }: Scenario): string | null {
-  for (const name of ['nodes', 'spares', 'clients', 'explorers'] as const) {
+  for (const name of ['nodes', 'spares', 'clients'] as const) {
     const min = name === 'nodes' ? 1 : 0;
-    if (!isWithin(name === 'explorers' ? (options[name] ?? 0) : options[name], min, COUNT_MAX))
+    if (!isWithin(options[name], min, COUNT_MAX))
       return `\`options.${name}\` is not a whole number from ${min} to ${COUNT_MAX}`;
   }
   for (const name of ['heartbeatMs', 'electionTimeoutMs'] as const) {
@@ -147,7 +147,6 @@ function problemOf({ options, strokes, batches }: Scenario): string | null {
 
 /** @throws Error if the request is malformed. */
 function describe(request: ClientRequest): string {
-  if ('words' in request) return request.words.join(' ');
   if ('action' in request) return describeAudited(request);
   assert(isCount(request.bucket), 'a request names its bucket');
   return describeRequest(request);

@@ -8,7 +8,6 @@ export function unavailable(): never {
 }
 
 export const PROFILES = [];
-export const RETIRED_PROFILES = [];
 
 export {
   unavailable as createRequire,

@@ -54,14 +54,6 @@ it.each([
   );
 });
 
-it('a file of release 1.1.0 is read without the talks that have become scenes', () => {
-  const text = encodeShortScenario({
-    ...SAMPLE,
-    steps: [say('a@1', 'DRIVER-SCAN REVERSE'), ...SAMPLE.steps],
-  });
-  expect(parseShortScenario(text, 'f')).toEqual(SAMPLE);
-});
-
 it('a file that is cut short is refused', () => {
   for (let end = 0; end < TEXT.length - 1; end++)
     expect(() => parseShortScenario(TEXT.slice(0, end), 'f')).toThrow(EnvelopeError);

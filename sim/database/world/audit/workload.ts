@@ -61,7 +61,6 @@ export class AuditedWorkload implements Actor {
   constructor(world: WorldState, audited: AuditOptions) {
     const { clients, drivers, isSplit, upgrade, requestMs = REQUEST_MS, userPermille = 0 } = audited;
     const { options, scheduler } = world;
-    const others = options.clients + (options.explorers ?? 0);
     const oracle = new Oracle({
       nowUs: () => scheduler.nowUs,
       onFlushedAll: () => {
@@ -73,7 +72,7 @@ export class AuditedWorkload implements Actor {
     const without: Trait[] = isSplit ? ['unsplit'] : [];
     if (upgrade !== undefined) without.push('newest');
     // A proxy may still execute a command in the calm, when others write.
-    if (others + drivers > 0 || audited.hasProxy) without.push('flushes-all');
+    if (options.clients + drivers > 0 || audited.hasProxy) without.push('flushes-all');
     const generator = new Generator({
       random: world.random.fork('generator'),
       latest: oracle.latest,
@@ -101,7 +100,7 @@ export class AuditedWorkload implements Actor {
     setWitness(oracle.commitOrder);
     this.#clients = Array.from(
       { length: clients },
-      (_none, at) => new AuditedClient(this.audit, others + at + 1, at === 1 ? 'chaser' : 'client'),
+      (_none, at) => new AuditedClient(this.audit, options.clients + at + 1, at === 1 ? 'chaser' : 'client'),
     );
     this.#reader = new AuditedClient(this.audit, 0, 'reader');
     this.messages = new Messages(this.audit);

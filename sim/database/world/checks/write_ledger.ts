@@ -50,9 +50,9 @@ export class WriteLedger {
   }
 }
 
-/** Audited clients, explorers and changes of users repeat their values. */
+/** Audited clients and changes of users repeat their values. */
 function isSearchedBucket(bucket: string): boolean {
-  return bucket !== SYSTEM_BUCKET && !/^(db|e)\d/.test(bucket);
+  return bucket !== SYSTEM_BUCKET && !/^db\d/.test(bucket);
 }
 
 /** Identifies a write by its bucket, key and unique value. Returns null if it has no unique value. */

@@ -1,5 +1,6 @@
 /** The list of profiles. */
 
+import { EnvelopeError } from '../../../../src/base/errors.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import { AUDITED_PROFILES } from '../audit/profiles.ts';
 import { CATCH_UP } from './catch_up.ts';
@@ -23,12 +24,14 @@ export function drawProfiles(random: SimRandom): Profile[] {
   return PROFILES.filter(({ name, permille }) => random.fork(name).chance(permille));
 }
 
-export function profileOfSeed(seed: string): Profile | undefined {
-  return PROFILES.find(({ name }) => seed.endsWith(`/${name}`));
-}
+/** A seed that ends in one of these is refused. If it ran the general world instead, its failure would seem fixed. */
+const RETIRED_NAME =
+  /\/(access|backup|bulk|divergence|drift|limits|login|long-work|lost-disk|operator|pipelines|retries|scripts|slow-link)$/;
 
-/** Scenarios of earlier releases may name these. They replay in the general world. */
-export const RETIRED_PROFILES: readonly string[] =
-  'access backup bulk divergence drift limits login long-work lost-disk operator pipelines retries scripts slow-link'.split(
-    ' ',
-  );
+/** @throws EnvelopeError `USAGE` */
+export function profileOfSeed(seed: string): Profile | undefined {
+  const retired = RETIRED_NAME.exec(seed)?.[1];
+  if (retired === undefined) return PROFILES.find(({ name }) => seed.endsWith(`/${name}`));
+  const names = PROFILES.map(({ name }) => name).join(', ');
+  throw new EnvelopeError('USAGE', `seed ${seed}: the profile ${retired} is retired; there are ${names}`);
+}
