@@ -16,6 +16,10 @@ const LIMIT = '[LIMIT offset:start count:signedCount]';
 /** A slot matches any word, so the place of the direction tells these two apart. Only the second reads other keys. */
 const PLAIN = `[ASC|DESC] [ALPHA|ALPHA|BY by:fixed] ${LIMIT} [(GET get:fixed)...]`;
 const WITH_PATTERNS = `(BY by:lookup [(GET get)...]|(GET get)...) (ASC|DESC) ${LIMIT}`;
+/** The manual's limits. Each GET multiplies the items, and STORE feeds them back, so short lists can reach these. */
+const ANSWER_BYTES_MAX = 24 * 1024 * 1024;
+const BUILT_BYTES_MAX = 32 * 1024 * 1024;
+const ITEM_BYTES = 16;
 const NUMBER = /^\s*[+-]?((\d+\.?\d*|\.\d+)(e[+-]?\d+)?|inf(inity)?)$/i;
 
 export const SORT: Family = {
@@ -51,6 +55,7 @@ function answer(args: Arguments, db: Database): Expected {
   const rows = sortedRows(args, db);
   const wanted = withinLimit(rows, args);
   const items = wanted.flatMap((row) => row.items);
+  if (ITEM_BYTES + bytesOf(items) > ANSWER_BYTES_MAX) throw new Refusal('max answer bytes');
   if (!args.has('ALPHA') || wanted.length === 0 || !args.optional('by')?.includes('*')) return items;
   return new Matcher(
     () => `${describe(items)}, or with other elements of the same weights`,
@@ -69,7 +74,12 @@ function store(args: Arguments, db: Database): number {
   const content = withinLimit(sortedRows(args, db), args).flatMap(({ items }) =>
     items.map((item) => item ?? ''),
   );
+  if (bytesOf(content) > BUILT_BYTES_MAX) throw new Refusal('max built collection bytes');
   return save(db, args.one('destination'), { type: 'list', content }, null);
+}
+
+function bytesOf(items: readonly (string | null)[]): number {
+  return items.reduce((bytes, item) => bytes + ITEM_BYTES + (item?.length ?? 0), 0);
 }
 
 function withinLimit(rows: readonly Row[], args: Arguments): Row[] {
