@@ -30,8 +30,6 @@ x-environment: &environment
   ENVELOPEDB_LISTEN: 0.0.0.0
   # Redis' cluster clients are sent on to this port of each node.
   ENVELOPEDB_CLUSTER_PORT: "10001"
-  # For a new cluster. Programs written for an earlier one may rely on the default: see docs/cli.md.
-  ENVELOPEDB_ANSWERS: redis
   ENVELOPEDB_ADMIN_HOST: 0.0.0.0
   ENVELOPEDB_ADMIN_PORT: "9101"
   ENVELOPEDB_TLS_CA: /run/secrets/ca.crt

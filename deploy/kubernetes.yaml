@@ -170,9 +170,6 @@ spec:
             # Redis' cluster clients are sent on to this port of each pod.
             - name: ENVELOPEDB_CLUSTER_PORT
               value: "10001"
-            # For a new cluster. Programs written for an earlier one may rely on the default: see docs/cli.md.
-            - name: ENVELOPEDB_ANSWERS
-              value: redis
             # Probes come to the pod's address.
             - name: ENVELOPEDB_ADMIN_HOST
               value: "::"

@@ -12,9 +12,6 @@ spec:
           env:
             - name: ENVELOPEDB_NODES
               value: envelopedb:9001
-            # As on the nodes.
-            - name: ENVELOPEDB_ANSWERS
-              value: redis
             # Probes come to the pod's address.
             - name: ENVELOPEDB_ADMIN_HOST
               value: "::"

@@ -78,6 +78,8 @@ export const PeerRevision = {
   WatchedFields: 21,
   /** A scan of all shards shows one instant. */
   InstantScans: 21,
+  /** Redis' answers are the only ones, and `JSET` and its relatives use the engine of `JSON.*`. */
+  RedisAnswers: 21,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];

@@ -10,7 +10,6 @@ import { NodeNetwork } from '../io/node/network.ts';
 import { containerLimitBytes } from '../io/node/process_memory.ts';
 import { NodeRandom } from '../io/node/random.ts';
 import { notifySystemd } from '../io/node/systemd.ts';
-import type { Answers } from '../protocol/command.ts';
 import { RedisProxy } from '../proxy/proxy.ts';
 import { PROXY_TIMEOUT_MS } from '../proxy/proxy_options.ts';
 import { budgetWithin, clientShareOf, PROXY_BYTES_MIN } from '../server/options/memory_plan.ts';
@@ -22,7 +21,7 @@ import { loggerOf, warnOfBudget } from './host.ts';
 import { guardMemory } from './memory_guard.ts';
 import { bytes, ms, port, textOption } from './options.ts';
 import { accessOf, TLS_FLAGS } from './security_flags.ts';
-import { SETTINGS, sentinelNamesOf } from './settings.ts';
+import { checkAnswers, SETTINGS, sentinelNamesOf } from './settings.ts';
 import { setStopper } from './stop_request.ts';
 import { version } from './version.ts';
 
@@ -78,6 +77,7 @@ export const PROXY_COMMAND: Subcommand = {
 
 /** Validates the options as far as possible without starting. */
 export function checkProxy(values: Values): { nodes: readonly Address[]; listen: Address[] } {
+  checkAnswers(values);
   const host = given('--host', parseHost(String(values.host)));
   if (!isLoopback(host))
     throw new UsageError(
@@ -119,7 +119,7 @@ async function runProxy(values: Values): Promise<void> {
     random: new NodeRandom(),
     logger,
     timeoutMs: Number(values['timeout-ms']),
-    limits: { keyBytes, valueBytes, lineBytes: keyBytes + valueBytes, answers: values.answers as Answers },
+    limits: { keyBytes, valueBytes, lineBytes: keyBytes + valueBytes },
     connectionsMax: Number(values['connections-max']),
     idleTimeoutSeconds: Number(values['idle-timeout-seconds']),
     memoryBytes: clientShareOf(budgetBytes),

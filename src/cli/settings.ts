@@ -9,8 +9,9 @@ import { SETTLING_MS } from '../kv/expiry/steady_time.ts';
 import { CACHE_BYTES_DEFAULT } from '../log/log.ts';
 import { LIMITS } from '../lsm/option_limits.ts';
 import { type CompactionStrategy, DEFAULTS } from '../lsm/store_options.ts';
-import { type Answers, DEFAULT_LIMITS } from '../protocol/command.ts';
+import { DEFAULT_LIMITS } from '../protocol/command.ts';
 import { DATABASES, DATABASES_MAX } from '../protocol/databases.ts';
+import { SERVER_NAME } from '../protocol/redis_version.ts';
 import { DEFAULT_SENTINEL_NAMES } from '../protocol/sentinel_command.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
@@ -102,11 +103,8 @@ export const SETTINGS = {
     DEFAULT_SENTINEL_NAMES.join(),
   ),
   databases: count(DATABASES, DATABASES, DATABASES_MAX, 'How many numbered databases SELECT can choose'),
-  answers: choice(
-    ['envelopedb', 'redis'],
-    'Whose answers clients get where the two differ, as in the role of INFO',
-  ),
-  'server-name': textOption('NAME', 'What HELLO calls the server; by default the value of answers', ''),
+  answers: textOption('NAME', "Has no effect: the answers are always Redis'", 'redis'),
+  'server-name': textOption('NAME', 'What HELLO calls the server', SERVER_NAME),
   'hold-revision': count(
     0,
     0,
@@ -270,6 +268,7 @@ export function tuningOf(given: Values, limitBytes: number | null = null): Parti
   const number = (name: keyof typeof SETTINGS): number => Number(values[name]);
   const numbers = (fields: readonly string[]): Record<string, number> =>
     Object.fromEntries(fields.map((field) => [field, Number(values[flagOf(field)])]));
+  checkAnswers(values);
   const [heartbeatMs, electionTimeoutMs] = [number('heartbeat-ms'), number('election-timeout-ms')];
   if (electionTimeoutMs < HEARTBEATS_MIN * heartbeatMs)
     throw new UsageError(
@@ -300,8 +299,7 @@ export function tuningOf(given: Values, limitBytes: number | null = null): Parti
     holdRevision: holdOf(number('hold-revision')),
     sentinelPort: number('sentinel-port'),
     sentinelNames: sentinelNamesOf(values),
-    answers: values.answers as Answers,
-    serverName: String(values['server-name'] || values.answers),
+    serverName: String(values['server-name'] || SERVER_NAME),
     slowLog: { slowMs: number('slowlog-ms'), entriesMax: number('slowlog-entries') },
     log: {
       segmentBytes: Math.min(SEGMENT_BYTES_MAX, Math.floor(number('log-bytes') / SEGMENTS)),
@@ -333,6 +331,14 @@ export function tuningOf(given: Values, limitBytes: number | null = null): Parti
     throw new UsageError(toError(error).message);
   }
   return tuning;
+}
+
+/** @throws UsageError */
+export function checkAnswers({ answers = 'redis' }: Values): void {
+  if (String(answers).toLowerCase() === 'redis') return;
+  throw new UsageError(
+    `answers is '${answers}', but only Redis' answers are given: adapt programs that rely on the others, as CHANGELOG.md says under 2.0.0, and remove the setting`,
+  );
 }
 
 export function sentinelNamesOf(values: Values): string[] {

@@ -38,7 +38,7 @@ const PREFIXES = [
 export type ErrorReason = (typeof PREFIXES)[number][0] | 'other';
 
 export function reasonOf(error: string): ErrorReason {
-  // With `--answers redis`, the same messages have Redis' codes.
+  // The same messages come with Redis' codes, where those apply.
   const text = error.replace(/^(TRYAGAIN|CLUSTERDOWN|OOM) /, 'ERR ');
   return PREFIXES.find(([, prefixes]) => prefixes.some((prefix) => text.startsWith(prefix)))?.[0] ?? 'other';
 }

@@ -185,14 +185,9 @@ export interface ProtocolLimits {
   readonly commonRevision?: () => number;
   /** How many databases SELECT can choose. Default: 16. */
   readonly databases?: number | undefined;
-  /** Default: `envelopedb`. */
-  readonly answers?: Answers | undefined;
   /** MONITOR sets it when the node starts. */
   tap?: WordTap;
 }
-
-/** Selects Redis' answer or ours where they differ. Programs written for EnvelopeDB rely on ours. */
-export type Answers = 'envelopedb' | 'redis';
 
 /** Gets the words of each command while it is on, for MONITOR. */
 export interface WordTap {

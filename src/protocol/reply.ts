@@ -72,7 +72,7 @@ export function withCodes(reply: Reply): Reply {
 }
 
 /**
- * Replaces `ERR` by a Redis error code, for RESP3. Clients retry after TRYAGAIN and CLUSTERDOWN, so only a command that
+ * Replaces `ERR` by a Redis error code. Clients retry after TRYAGAIN and CLUSTERDOWN, so only a command that
  * certainly did not execute gets those. An unknown outcome stays ERR.
  * @param retry The code for `unavailable`.
  */

@@ -185,7 +185,7 @@ export class OwnCommands {
         client.protocol = asked.protocol ?? client.protocol;
         client.name = asked.name ?? client.name;
       }
-      done(refusal ?? helloReply(client, 'standalone', this.#parts.options.limits?.answers));
+      done(refusal ?? helloReply(client, 'standalone'));
     };
     if (asked.login !== undefined) this.#logIn(credentialsOf(asked.login), WRONG_PASSWORD, greet);
     else if (client.login === null) this.confirm(greet);

@@ -62,7 +62,7 @@ export class ScriptCalls {
     this.#store = store;
     this.#mode = mode;
     this.#rights = rules === undefined ? null : new Rights(applyRules('', rules));
-    const { keyBytes, valueBytes, lineBytes, answers, databases, commonRevision = () => 0 } = setting.limits;
+    const { keyBytes, valueBytes, lineBytes, databases, commonRevision = () => 0 } = setting.limits;
     this.#context = {
       commands: setting.commands,
       bucket,
@@ -71,7 +71,6 @@ export class ScriptCalls {
       valueBytes,
       lineBytes,
       commonRevision,
-      answers,
       databases,
     };
   }

@@ -33,6 +33,12 @@ describe('settings', () => {
     expect(Object.fromEntries(sources)).toEqual({ data: '--data', host: 'ENVELOPEDB_HOST', listen: file });
   });
 
+  it("accept `answers` only as 'redis'", () => {
+    const tuningWith = (answers: string) => () => tuningOf(load('', {}, '--answers', answers).values);
+    expect(tuningWith('redis')).not.toThrow();
+    expect(tuningWith('envelopedb')).toThrow(/only Redis' answers.*remove the setting/);
+  });
+
   const TEXT =
     'peers = ["a:1", "ä:2"]\nmemory_bytes = "1.5 GiB"\nanswerTimeoutMs = "2s"\n[Log]\nlevel = "WARN"';
   it.each([
@@ -109,7 +115,7 @@ describe('settings', () => {
     for (const [name, option] of Object.entries(SETTINGS)) {
       expect(manual).toContain(`\`${name}\``);
       // The process tests cover these.
-      if (/^(admin-|log-(level|format))/.test(name) || option.type === 'flag') continue;
+      if (/^(admin-|log-(level|format))/.test(name) || option.type === 'flag' || name === 'answers') continue;
       const other =
         option.type === 'integer' ? option.default + 1 : String('choices' in option && option.choices?.[1]);
       expect(

@@ -149,7 +149,7 @@ describe.skipIf(!HAS_KUBERNETES)(`the chart${NO_KUBERNETES}`, () => {
     ['the longest name that stays whole', 'b'.repeat(35), EVERYTHING],
     ['a release whose name suits no service', '1.0', EVERYTHING],
     ['existing secrets', 'existing', EXISTING_SECRETS],
-    ['one node', 'one', { replicas: 1, founders: 1, shards: 2, settings: { answers: null } }],
+    ['one node', 'one', { replicas: 1, founders: 1, shards: 2, settings: { answers: 'redis' } }],
     [
       'an issuer of the user',
       'issuer',

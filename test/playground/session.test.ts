@@ -102,7 +102,7 @@ describe('the guided scenarios', () => {
   it('refuse the stale read unless the bug is planted', () => {
     const session = play('v1/stale-read');
     toStep(session, 4);
-    expect(repliesOf(session)).toEqual(['OK', 'OK', '(error) ERR no leader']);
+    expect(repliesOf(session)).toEqual(['OK', 'OK', '(error) CLUSTERDOWN no leader']);
     expect(session.verdict().failure).toBeNull();
     expect(() => play('v1/stale-read/bug=reads-of-a-follower-unasked')).toThrow(
       'only a checkout can compile',

@@ -163,7 +163,7 @@ export class ProcessCluster {
     try {
       const client = await this.connect(port);
       try {
-        const reply = await client.command('INFO');
+        const reply = await client.command('INFO', 'all', 'envelopedb');
         if (reply.type !== 'error' || !reply.text.includes(NOT_A_MEMBER)) this.#starting.delete(port);
         if (reply.type !== 'bulk' || reply.value === null) return null;
         const lines = new TextDecoder().decode(reply.value).split('\r\n');

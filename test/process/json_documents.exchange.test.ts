@@ -1,4 +1,4 @@
-/** Documents stay documents through every export and copy. A node with `--answers redis` stands in for a Redis with RedisJSON. */
+/** Documents stay documents through every export and copy. A second node stands in for a Redis with RedisJSON. */
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -45,7 +45,7 @@ const contentOf = (cluster: ProcessCluster) =>
 
 beforeAll(async () => {
   own = await start();
-  other = await start('--answers', 'redis');
+  other = await start();
   path = join(own.directory, 'file');
 });
 

@@ -9,9 +9,9 @@ const EXPORTER = ['prometheus-redis-exporter', 'redis_exporter'].find(
 );
 
 it.skipIf(EXPORTER === undefined)(
-  `redis_exporter sees a master with --answers redis${EXPORTER ? '' : ' (left out: needs redis_exporter)'}`,
+  `redis_exporter sees a master${EXPORTER ? '' : ' (left out: needs redis_exporter)'}`,
   async () => {
-    const cluster = await ProcessCluster.start(['--answers', 'redis']);
+    const cluster = await ProcessCluster.start();
     onTestFinished(() => cluster.stop());
     await cluster.leader();
     const [port] = await freePorts(1);

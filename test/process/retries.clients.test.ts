@@ -82,7 +82,9 @@ it('a leader without a quorum refuses a whole pipeline before the client times o
   const socket = send('SET x 1\nDBSIZE\nINCR n\nGET x\nINCR n\nQUIT\n');
   const answers = await Promise.race([text(socket), delay(PATIENCE_MS, 'timed out', { ref: false })]);
   socket.destroy();
-  expect(answers).toMatch(/^-ERR (unknown outcome|no leader).*\r\n(-ERR no leader\r\n){4}\+OK\r\n$/);
+  expect(answers).toMatch(
+    /^-(ERR unknown outcome|(ERR|CLUSTERDOWN) no leader).*\r\n(-(ERR|CLUSTERDOWN) no leader\r\n){4}\+OK\r\n$/,
+  );
   setFollowers('thaw');
   expect(await count('n')).toBe(0);
 });

@@ -238,7 +238,7 @@ describe.runIf(canPreload)('a hung or slow disk', () => {
       await client.set('a', '1');
       sicken(port, 'sync', '', HANGS);
       await soon(async () => expect(await get(port, '/readyz')).toBe('503 disk hung\n'));
-      expect(await ask(client, 'SET', 'a', '2')).toMatch(/^ERR the disk of the leader hangs/);
+      expect(await ask(client, 'SET', 'a', '2')).toMatch(/^TRYAGAIN the disk of the leader hangs/);
       expect(await ask(client, 'GET', 'a')).toBe('1');
       heal(port);
       await soon(async () => expect(await ask(client, 'SET', 'b', '1')).toBe('OK'));

@@ -67,7 +67,7 @@ it('the proxy starts a long reply again when its node dies', () => {
 it('the proxy refuses a reply that outgrows its memory, and keeps the connection', () => {
   const rig = new ProxyRig(1, { memoryBytes: 8 * MIB });
   const replies = fill(rig.application()).pipeline(MGET, 'GET value');
-  expect(named(replies)).toEqual([expect.stringMatching(/^-ERR overloaded.*memory-bytes/), 'value']);
+  expect(named(replies)).toEqual([expect.stringMatching(/^-OOM overloaded.*memory-bytes/), 'value']);
   expectNothingHeld(rig);
 });
 

@@ -1,25 +1,22 @@
-/** The settings `answers` and `databases`, and the advice for missing commands. */
+/** Redis' answers, the setting `databases`, and the advice for missing commands. */
 import { expect, it } from 'vitest';
 import { reasonOf } from '../../src/client/error_reason.ts';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { MISSING_COMMANDS } from '../../src/protocol/missing_commands.ts';
 import { ShardRig } from '../shards/rig.ts';
 
-it.each([
-  ['envelopedb', 'leader', ['# EnvelopeDB', '# Memory'], 'ERR'],
-  ['redis', 'master', ['# Memory'], 'CLUSTERDOWN'],
-] as const)('answers as %s', (answers, role, sections, code) => {
-  const rig = new ShardRig(2, { answers });
+it("has Redis' role, sections, name and error codes", () => {
+  const rig = new ShardRig(2);
   const leader = Number(rig.client().fields('INFO').leader);
   const client = rig.client(leader);
-  expect(['INFO', 'INFO', 'INFO all'].map((info) => client.fields(info).role)).toEqual([role, role, role]);
+  expect(client.fields('INFO')).toMatchObject({ role: 'master', raft_role: 'leader' });
   expect(client.fields('INFO envelopedb').role).toBe('leader');
-  expect(client.ask('INFO memory').match(/^#.*/gm)).toEqual(sections);
-  expect(client.ask('HELLO').slice(0, 2)).toEqual(['server', answers]);
+  expect(client.ask('INFO memory').match(/^#.*/gm)).toEqual(['# Memory']);
+  expect(client.ask('HELLO').slice(0, 2)).toEqual(['server', 'redis']);
   rig.kill(3 - leader);
   rig.run(2000);
-  expect(client.ask('SET k v')).toBe(`-${code} no leader`);
-  expect(reasonOf(`${code} no leader`)).toBe('unavailable');
+  expect(client.ask('SET k v')).toBe('-CLUSTERDOWN no leader');
+  expect(reasonOf('CLUSTERDOWN no leader')).toBe('unavailable');
 });
 
 it('says what to use instead of a command that is missing on purpose', () => {

@@ -40,7 +40,7 @@ class Banker {
     }
     const lines = this.#received.split('\r\n');
     if (lines.length < 2) return;
-    if (lines.some((line) => /^-ERR (no leader|unknown outcome)/.test(line))) {
+    if (lines.some((line) => /^-(ERR|CLUSTERDOWN) (no leader|unknown outcome)/.test(line))) {
       // The outcome is unknown. A new connection starts without watches or queued commands.
       this.#client.end();
       this.#client = null;

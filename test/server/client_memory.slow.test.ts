@@ -7,7 +7,7 @@ import { ProxyRig } from '../proxy/rig.ts';
 import { ServerRig } from './rig.ts';
 
 const LONG = 'v'.repeat(20_000);
-const FULL = /^-ERR overloaded: the memory for clients is used up/;
+const FULL = /^-OOM overloaded: the memory for clients is used up/;
 
 /** @param shares The unread bytes of each client, as shares of the budget. */
 function withUnread(...shares: number[]) {

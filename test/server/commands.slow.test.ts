@@ -361,7 +361,7 @@ describe('commands', () => {
     rig.run(5000);
     client.send('WATCH a\n');
     rig.run(5000);
-    expect(client.take()).toBe('-ERR no leader\r\n');
+    expect(client.take()).toBe('-CLUSTERDOWN no leader\r\n');
     for (const id of followers) rig.boot(id);
     rig.leader();
     rig.run(2000);
@@ -505,7 +505,7 @@ describe('commands', () => {
     for (const { id } of rig.machines) {
       if (id !== follower) rig.network.block(`node${id}`, `node${follower}`);
     }
-    expect(client.ask('', 8000)).toBe('-ERR no leader\r\n');
+    expect(client.ask('', 8000)).toBe('-CLUSTERDOWN no leader\r\n');
   });
 
   it('report an expired key as deleted in FEED, even if no client accesses it', () => {
@@ -534,7 +534,7 @@ describe('commands', () => {
     });
     rig.run(5000);
     expect(timers).toBe(0);
-    expect(waiting.take()).toBe('-ERR the node is stopping\r\n');
+    expect(waiting.take()).toBe('-TRYAGAIN the node is stopping\r\n');
     expect(waiting.isClosed).toBe(true);
   });
 });

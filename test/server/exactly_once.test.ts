@@ -48,7 +48,7 @@ class Incrementer {
       return;
     }
     // No leader, or an unknown outcome: retry with the same number.
-    expect(line).toMatch(/^-ERR (no leader|unknown outcome|the node is stopping)/);
+    expect(line).toMatch(/^-(ERR|CLUSTERDOWN|TRYAGAIN) (no leader|unknown outcome|the node is stopping)/);
     this.#turnElsewhere(nowMs);
   }
 

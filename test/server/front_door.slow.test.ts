@@ -127,7 +127,7 @@ describe('users', () => {
     expect(ann.ask('AUTH ann x\nFEED $ WAIT 5000\n')).toBe('+OK\r\n');
     say('ACL SETUSER ann resetkeys');
     say('SET hidden 1');
-    expect(ann.ask('')).toMatch(/^-ERR the user was changed/);
+    expect(ann.ask('')).toMatch(/^-TRYAGAIN the user was changed/);
   });
 });
 
@@ -179,9 +179,8 @@ describe('a node', () => {
     expect(['READONLY', 'READWRITE', 'ASKING', 'WAIT 1 0'].map(say)).toEqual(['+OK', '+OK', '+OK', ':1']);
   });
 
-  it('sends a retryable error in RESP3 only when nothing that was sent can take effect', () => {
+  it('sends a retryable error only when nothing that was sent can take effect', () => {
     const { rig, leader, say } = started(3);
-    say('HELLO 3');
     for (const node of [1, 2, 3]) if (node !== leader) rig.kill(node);
     expect(say('INCR n')).toMatch(/^-ERR unknown outcome/);
     expect(say('INCR n')).toBe('-CLUSTERDOWN no leader');
@@ -204,14 +203,14 @@ describe('a node', () => {
       say(line);
     rig.run(100);
     expect(say('INFO Stats')).toMatch(
-      /role:leader .* # Stats .*processed:8 .*replies:1 .*hits:2 keyspace_misses:1 .* cross_slot_scripts:0 cross_shard_scripts:0 cross_shard_digests:$/,
+      /^\$\d+ # Stats .*processed:8 .*replies:1 .*hits:2 keyspace_misses:1 .* cross_slot_scripts:0 cross_shard_scripts:0 cross_shard_digests:$/,
     );
     expect(say('INFO')).toMatch(
-      /connected_clients:1 .*# Keyspace db0:keys=2,expires=1,avg_ttl=0 db2:keys=1,expires=0,avg_ttl=0$/,
+      /connected_clients:1 .*# Keyspace db0:keys=2,expires=1,avg_ttl=0 db2:keys=1,expires=0,avg_ttl=0 +# EnvelopeDB /,
     );
     expect(Number(say('TIME').split(' ')[2])).toBeCloseTo(rig.machine(1).clock.wallMs() / 1000, -0.5);
     say('ACL SETUSER default resetkeys ~a');
-    expect(say('INFO all')).toMatch(/# Keyspace$/);
+    expect(say('INFO all')).toMatch(/# Keyspace +# EnvelopeDB /);
     expect(say('CONFIG SET maxclients 1 appendonly no')).toMatch(/^-ERR .* always 'yes'/);
     expect(say('CONFIG SET maxclients 1')).toBe('+OK');
     expect(talker(rig)('PING')).toMatch(/^-ERR max number of clients reached/);
@@ -225,13 +224,13 @@ describe('a node', () => {
     for (const one of [say, talker(rig, leader)]) {
       expect(one('HELLO')).toContain('role $6 master');
       expect(one('INFO Replication')).toMatch(
-        /^\$\d+ # Replication role:master connected_slaves:2 (slave\d:ip=node\d,port=9000,state=online,\S+ ){2}master_repl_offset:\d+ /,
+        /^\$\d+ # Replication role:master connected_slaves:2 (slave\d:ip=node\d,port=9000,state=online,\S+ ){2}master_repl_offset:\d+/,
       );
       expect(one('INFO')).toMatch(/redis_mode:standalone .* cluster_enabled:0 /);
     }
-    for (const line of ['INFO', 'INFO all replication', 'INFO stats', 'INFO envelopedb replication'])
+    for (const line of ['INFO all envelopedb', 'INFO envelopedb replication'])
       expect(say(line).match(/ role:\w+/g)).toEqual([' role:follower']);
-    expect(say('INFO replication')).toMatch(
+    expect(say('INFO')).toMatch(
       new RegExp(
         ` leader:${leader} .* term:\\d+ commit_index:\\d+ applied_index:\\d+ .* raft_role:follower$`,
       ),

@@ -140,7 +140,7 @@ describe('clients of a node that shuts down gracefully', () => {
     rig.run(400);
     expect(progress.tookMs).toBeNull();
     expect(client.isClosed).toBe(false);
-    expect(client.ask('SET k 2\r\n', 50)).toBe('-ERR the node is stopping\r\n');
+    expect(client.ask('SET k 2\r\n', 50)).toBe('-TRYAGAIN the node is stopping\r\n');
     rig.run(100);
     expect(client.isClosed).toBe(true);
     expect(progress.tookMs).toBeLessThan(700);
@@ -167,7 +167,7 @@ describe('clients of a node that shuts down gracefully', () => {
     const progress = stop();
     rig.run(300);
     expect(progress.tookMs).toBeNull();
-    expect(newcomer.ask('SET k 2\r\n', 50)).toBe('-ERR the node is stopping\r\n');
+    expect(newcomer.ask('SET k 2\r\n', 50)).toBe('-TRYAGAIN the node is stopping\r\n');
     rig.run(100);
     expect(progress.tookMs).toBeLessThan(600);
   });
@@ -186,7 +186,7 @@ describe('clients of a node that shuts down gracefully', () => {
     rig.run(100);
     expect(client.take()).toBe('+OK\r\n');
     rig.run(300);
-    expect(client.ask('SET k 3\r\n', 50)).toBe('-ERR the node is stopping\r\n');
+    expect(client.ask('SET k 3\r\n', 50)).toBe('-TRYAGAIN the node is stopping\r\n');
     rig.run(100);
     expect(progress.tookMs).toBeLessThan(1000);
   });
@@ -205,7 +205,7 @@ describe('clients of a node that shuts down gracefully', () => {
     const progress = stop();
     rig.run(1500);
     expect(progress.tookMs).toBeLessThan(1200);
-    expect(client.take()).toBe('-ERR the node is stopping\r\n'.repeat(3));
+    expect(client.take()).toBe('-CLUSTERDOWN the node is stopping\r\n'.repeat(3));
     expect(client.isClosed).toBe(true);
   });
 
@@ -226,7 +226,7 @@ describe('clients of a node that shuts down gracefully', () => {
     const admitted = newcomers.filter(({ isOpened }) => isOpened);
     expect(admitted.length).toBeGreaterThan(100);
     expect(new Set(admitted.map((newcomer) => newcomer.take()))).toEqual(
-      new Set(['-ERR the node is stopping\r\n']),
+      new Set(['-TRYAGAIN the node is stopping\r\n']),
     );
     expect(newcomers.every(({ isClosed }) => isClosed)).toBe(true);
   });

@@ -195,8 +195,8 @@ describe('a new leader with a damaged entry', () => {
       mending_unheard: `${leader}`,
     });
     const client = rig.connect(id);
-    expect(client.ask('GET last\r\n', 12_000)).toMatch(/^-ERR the leader waits/);
-    expect(client.ask('SET more two\r\n', 12_000)).toMatch(/^-ERR the leader waits/);
+    expect(client.ask('GET last\r\n', 12_000)).toMatch(/^-TRYAGAIN the leader waits/);
+    expect(client.ask('SET more two\r\n', 12_000)).toMatch(/^-TRYAGAIN the leader waits/);
     rig.boot(leader);
     rig.run(3000);
     expect(client.ask('GET last\r\n', 1000)).toContain('one');

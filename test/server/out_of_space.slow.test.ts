@@ -20,7 +20,7 @@ it('a standalone node refuses writes with the reason, answers reads, and takes w
   lackSpace(rig, 1);
   const waiting = rig.connect(1);
   expect(waiting.ask('SET b 2\r\n')).toBe('');
-  expect(client.ask('SET c 3\r\n', 4000)).toMatch(/^-ERR .*no space/);
+  expect(client.ask('SET c 3\r\n', 4000)).toMatch(/^-TRYAGAIN .*no space/);
   expect(client.ask('GET a\r\n')).toBe('$1\r\n1\r\n');
   expect(info(rig, 1, 'out_of_space')).toMatch(/EDQUOT/);
   rig.machine(1).disk.restoreSpace();
@@ -84,10 +84,10 @@ it('a standalone node that cannot apply for lack of space reports that to reader
   rig.leader();
   const writer = fillMemory(rig, 1, 1);
   const client = rig.connect(1);
-  expect(client.ask('GET key0\r\n', 4000)).toMatch(/^-ERR .*no space/);
+  expect(client.ask('GET key0\r\n', 4000)).toMatch(/^-TRYAGAIN .*no space/);
   rig.machine(1).disk.restoreSpace();
   rig.run(2000);
-  expect(writer.take()).toMatch(/^(\+OK\r\n|-ERR .*no space.*\r\n)+$/);
+  expect(writer.take()).toMatch(/^(\+OK\r\n|-(ERR|TRYAGAIN) .*no space.*\r\n)+$/);
   expect(client.ask('GET key0\r\n')).toMatch(/^\$1000\r\n/);
 });
 

@@ -149,7 +149,7 @@ describe('a cluster that needs a login', () => {
     const { node } = rig.machine(3);
     expect(node?.status().last_index).toBe(0);
     expect(node?.readiness().text).toMatch(/refuses this node: give it --user and --password-file/);
-    expect(rig.connect(3).ask('INFO\r\n', 2500)).toMatch(/^-ERR this node is refused/);
+    expect(rig.connect(3).ask('INFO\r\n', 2500)).toMatch(/^-CLUSTERDOWN this node is refused/);
     expectServing(rig, [1, 2]);
   });
 
@@ -175,7 +175,7 @@ describe('a cluster that needs a login', () => {
     rig.run(100);
     for (const hello of hellos) expect(greet(rig, hello)).toMatchObject([{ kind: 'turned-away' }]);
     expect(rig.connect(1).ask('CONFIG SET slowlog-max-len 1\r\n')).toMatch(
-      /^-ERR this node has just started/,
+      /^-CLUSTERDOWN this node has just started/,
     );
   });
 
@@ -269,11 +269,11 @@ describe('a node that does not know the users', () => {
     const rig = lock(started());
     rig.join(44);
     rig.run(100);
-    expectClosed(rig, 4, /^-ERR this node does not know the users/);
+    expectClosed(rig, 4, /^-CLUSTERDOWN this node does not know the users/);
     rig.kill(4);
     rig.boot(4, 44);
     rig.run(100);
-    expectClosed(rig, 4, /^-ERR this node does not know the users/);
+    expectClosed(rig, 4, /^-CLUSTERDOWN this node does not know the users/);
   });
 
   it('keeps the bucket and the transaction that a client has begun meanwhile', () => {
@@ -282,7 +282,7 @@ describe('a node that does not know the users', () => {
     rig.run(100);
     const client = rig.connect(4);
     expect(client.ask('CLIENT SETNAME a\r\nSELECT 1\r\nMULTI\r\nINCR a\r\n', 2500)).toMatch(
-      /^(\+OK\r\n){3}-ERR this node/,
+      /^(\+OK\r\n){3}-CLUSTERDOWN this node/,
     );
     expect(rig.connect(rig.leader()).ask('MEMBER ADD node4:9000 44\r\n', 3000)).toBe(':4\r\n');
     expect(client.ask('INCR b\r\nEXEC\r\n')).toMatch(/^\+QUEUED\r\n-EXECABORT/);
@@ -297,7 +297,7 @@ describe('a node that does not know the users', () => {
     lock(rig);
     if (state === 'down') rig.boot(removed);
     rig.run(1000);
-    expectClosed(rig, removed, /^-ERR this node is not a member/);
+    expectClosed(rig, removed, /^-CLUSTERDOWN this node is not a member/);
   });
 
   it('shows a founder without a majority, but lets nobody change it', () => {
@@ -306,7 +306,7 @@ describe('a node that does not know the users', () => {
     rig.run(100);
     expect(rig.connect(1).ask('INFO\r\n')).toContain('leader:none');
     expect(rig.connect(1).ask('CONFIG SET loglevel silent\r\n', 2500)).toMatch(
-      /^-ERR this node does not know/,
+      /^-CLUSTERDOWN this node does not know/,
     );
   });
 

@@ -75,7 +75,7 @@ it('full memory closes a stalled subscriber, spares an idle one, and refuses man
   busy.bufferedBytes = 0.8 * clients.memory.bytesMax;
   busy.send('PING');
   expect([idle.isDestroyed, stalled.isDestroyed]).toEqual([false, true]);
-  expect(connect(`SUBSCRIBE ${names(200, 'c')}`).text).toMatch(/^-ERR overloaded/);
+  expect(connect(`SUBSCRIBE ${names(200, 'c')}`).text).toMatch(/^-OOM overloaded/);
   expect(connect('SUBSCRIBE c').text).toContain('subscribe');
 });
 

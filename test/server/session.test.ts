@@ -79,7 +79,7 @@ describe('a session', () => {
     expect(say('LIST', 'BUCKETS')).toBe('*2\r\n$3\r\ndb2\r\n$7\r\ndefault\r\n');
     expect(say('ECHO', 'hello')).toBe('$5\r\nhello\r\n');
     expect(say('PING')).toBe('+PONG\r\n');
-    expect(say('INFO')).toMatch(/^\$\d+\r\n# EnvelopeDB\r\nnode:2\r\nnodes:3\r\n/);
+    expect(say('INFO', 'envelopedb')).toMatch(/^\$\d+\r\n# EnvelopeDB\r\nnode:2\r\nnodes:3\r\n/);
     expect(client.ask('*1\r\n$x\r\n')).toBe('-ERR Protocol error: invalid bulk length\r\n');
     expect(client.isClosed).toBe(true);
   });
@@ -133,8 +133,8 @@ describe('a session', () => {
     rig.crash(3);
     const client = rig.connect(1);
     rig.run(2000);
-    expect(client.ask('SET k v\r\n', 4000)).toBe('-ERR no leader\r\n');
-    expect(client.ask('GET k\r\n', 4000)).toBe('-ERR no leader\r\n');
+    expect(client.ask('SET k v\r\n', 4000)).toBe('-CLUSTERDOWN no leader\r\n');
+    expect(client.ask('GET k\r\n', 4000)).toBe('-CLUSTERDOWN no leader\r\n');
     rig.boot(2);
     rig.boot(3);
     rig.leader();
@@ -181,8 +181,12 @@ describe('damage', () => {
     rig.run(1000);
     expect(rig.machine(1).node?.status()).toMatchObject({ damaged_entries: 1, mending_unheard: 'none' });
     const after = rig.connect(1);
-    expect(after.ask('GET k0\n', 12_000)).toMatch(/^-ERR the leader waits for damaged entries of its log/);
-    expect(after.ask('SET k0 v\n', 12_000)).toMatch(/^-ERR the leader waits for damaged entries of its log/);
+    expect(after.ask('GET k0\n', 12_000)).toMatch(
+      /^-TRYAGAIN the leader waits for damaged entries of its log/,
+    );
+    expect(after.ask('SET k0 v\n', 12_000)).toMatch(
+      /^-TRYAGAIN the leader waits for damaged entries of its log/,
+    );
   });
 
   it('is reported when a log exists but term and vote are missing', () => {

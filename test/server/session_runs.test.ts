@@ -223,7 +223,7 @@ describe('a connection that asks for error codes', () => {
     const rig = new Waiting();
     rig.ask('SET k v\nERRORS CODES\nSET k v\nERRORS PLAIN\nSET k v\n');
     rig.answer(NO_LEADER);
-    expect(rig.written.match(/-\w+/g)).toEqual(['-ERR', '-UNAVAILABLE', '-ERR']);
+    expect(rig.written.match(/-\w+/g)).toEqual(['-TRYAGAIN', '-UNAVAILABLE', '-TRYAGAIN']);
   });
 
   it('gets them for failures at any depth of a reply, but not for invalid commands', () => {
@@ -239,14 +239,14 @@ describe('a connection that asks for error codes', () => {
     rig.answer(NO_LEADER);
     rig.ask('ERRORS LOUD\n');
     expect(rig.written.split('\r\n')).toEqual([
-      '-ERR no leader',
+      '-TRYAGAIN no leader',
       '+OK',
       '-UNKNOWN unknown outcome: the leader was lost',
       '*2',
       '-UNAVAILABLE no leader',
       '-ERR not an integer',
       '+OK',
-      '-ERR no leader',
+      '-TRYAGAIN no leader',
       "-ERR 'LOUD' is not CODES or PLAIN",
       '',
     ]);

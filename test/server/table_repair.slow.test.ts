@@ -259,7 +259,7 @@ describe('a node with damaged tables', () => {
     client.send('SET counter 2\r\n');
     const last = info(rig, rig.leader(), 'last_index');
     // They cannot even read the users.
-    const rebuilt = /^-ERR what this node holds is being rebuilt from another node/;
+    const rebuilt = /^-TRYAGAIN what this node holds is being rebuilt from another node/;
     expect(follower.ask('SET counter 2\r\n', 3500)).toMatch(rebuilt);
     expect(client.take()).toMatch(rebuilt);
     const told: unknown[] = [];
@@ -273,7 +273,7 @@ describe('a node with damaged tables', () => {
     expect(client.ask('MEMBER REMOVE 3\r\n', 3500)).toMatch(rebuilt);
     expect(client.ask('MEMBER LIST\r\n')).toContain('3 ');
     expect(client.ask('GET counter\r\n', 3500)).toMatch(
-      /^-ERR what this node holds is being rebuilt from another node/,
+      /^-TRYAGAIN what this node holds is being rebuilt from another node/,
     );
     rig.boot(3);
     rig.run(10_000);
@@ -382,6 +382,6 @@ it('serves neither a peer nor a backup while its state must be rebuilt', () => {
   for (const tableRepair of [one, other]) tableRepair?.rebuild();
   rig.run(10_000);
   expect([one?.mustRebuild, other?.mustRebuild]).toEqual([true, true]);
-  expect(rig.connect(follower).ask(`BACKUP OPEN ${PEER_REVISION}\n`, 5000)).toMatch(/^-ERR/);
+  expect(rig.connect(follower).ask(`BACKUP OPEN ${PEER_REVISION}\n`, 5000)).toMatch(/^-TRYAGAIN/);
   expect(rig.machine(follower).node?.whyNotReady()).toContain('rebuilding');
 });

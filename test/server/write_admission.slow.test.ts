@@ -47,7 +47,7 @@ it('refuses a large write that has queued for the whole answer timeout', { timeo
   expect(clients.map((client) => client.take())).toEqual([
     expect.stringContaining('unknown outcome'),
     '',
-    '-ERR overloaded: too many large writes wait\r\n',
+    '-OOM overloaded: too many large writes wait\r\n',
   ]);
   expect(proposed()).toBe(2);
 });

@@ -117,7 +117,7 @@ describe('when shards change their leaders', () => {
     expect([...new Set([...seen, ...page, ...scan(second, cursor)])].sort()).toEqual(KEYS);
     rig.kill(2);
     rig.run(2000);
-    expect(first.ask('DBSIZE')).toMatch(/^-ERR no leader in shard/);
+    expect(first.ask('DBSIZE')).toMatch(/^-CLUSTERDOWN no leader in shard/);
   });
 
   it('a node that leads no shard has no keys', () => {

@@ -166,7 +166,7 @@ it('a write of unknown outcome holds up its connection in the other shards, and 
   const deliver = router.onQuestion.bind(router);
   router.onQuestion = () => {};
   expect(client.ask(`SET ${A} 1`)).toMatch(/^-ERR unknown outcome/);
-  expect(client.ask(`SET ${B} 1`)).toMatch(/^-ERR no leader in the shard of an earlier write/);
+  expect(client.ask(`SET ${B} 1`)).toMatch(/^-TRYAGAIN no leader in the shard of an earlier write/);
   expect(other.pipeline(`GET ${B}`, `SET ${B} 2`)).toEqual([null, 'OK']);
   router.onQuestion = deliver;
   expect(client.ask(`INCR ${B}`)).toBe(3);

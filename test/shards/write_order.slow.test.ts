@@ -83,7 +83,7 @@ describe.each([1, 2])('with %i shards, a write of unknown outcome', (shards) => 
     expect(client.ask('SET k 1')).toMatch(UNKNOWN);
     expect(other.ask('GET k')).toBeNull();
     expect(client.ask('READ STALE GET k')).toBeNull();
-    expect(client.ask('GET k')).toMatch(/^-ERR no leader/);
+    expect(client.ask('GET k')).toMatch(/^-TRYAGAIN no leader/);
     for (const { disk } of followers) disk.setSickness(null);
     rig.run(3000);
     expect(client.ask('GET k')).toBe('1');

@@ -23,8 +23,7 @@ holdRevision: 0
 # They need Kubernetes 1.30, and the right to create objects outside the namespace.
 guards: true
 # Further settings of the nodes, as in docs/cli.md.
-settings:
-  answers: redis
+settings: {}
 
 # A node's memory budget is three quarters of this limit. No limit on the processor: a throttled leader misses heartbeats.
 resources:

@@ -97,8 +97,6 @@ export interface KeyEvent {
 export class Draft {
   /** Null unless somebody listens. */
   events: KeyEvent[] | null = null;
-  /** The nodes run with `--answers redis`. */
-  answersAsRedis = false;
   /** The request is a script or a transaction. */
   isNested = false;
   /** Undefined: deleted. */

@@ -20,7 +20,6 @@ export const ANY_ERROR = new Refusal('');
 export function execute(request: Request, draft: Draft, shards: 'one' | 'several'): Expected {
   const { database, action, rules, isText } = request;
   draft.rights = Rights.of(rules);
-  draft.answersAsRedis = request.answersAsRedis === true;
   draft.isNested = !isWords(action);
   const answer = draft.attempt(() => run(action, new Database(draft, database)));
   if (isText && isWords(action) && action.length === 2 && /^(DEL|UNLINK)$/.test(action[0])) return 'OK';

@@ -55,8 +55,6 @@ export interface Request {
   readonly isText?: boolean;
   /** The rules of its user, unless that is the default user. */
   readonly rules?: Words;
-  /** Its node runs with `--answers redis`. */
-  readonly answersAsRedis?: boolean;
 }
 
 export const SCRIPT_ERROR = 'the script ends with an error';

@@ -44,5 +44,5 @@ export function withLatestRules<Some extends { readonly type: string }>(
 ): Some {
   if (!knowsCorrections(limits)) return request;
   const type = isVersion2(request) ? request.type : version2Of(request.type);
-  return limits.answers === 'redis' ? { ...request, type, answers: 'redis' } : { ...request, type };
+  return { ...request, type, answers: 'redis' };
 }

@@ -108,7 +108,7 @@ export const KEYS = [
         help: ['key', 'The type of the value, or none'],
         args: [1, 1],
         parse([key], context) {
-          const type = context.answers === 'redis' && knowsCorrections(context) ? 'redis-type' : 'kind';
+          const type = knowsCorrections(context) ? 'redis-type' : 'kind';
           return checkKeys([key], context) ?? ask({ type, bucket: context.bucket, key });
         },
       },

@@ -208,10 +208,8 @@ function parseScan(args: readonly Uint8Array[], context: CommandContext): Client
 function parseType(word: Uint8Array, context: CommandContext): string | undefined {
   const kind = valueKinds().find(({ name }) => isWord(word, name.toUpperCase()))?.name;
   if (!knowsCorrections(context)) return kind;
-  const isExact = context.answers === 'redis';
-  if (printable(word).toUpperCase() === JSON_TYPE.toUpperCase())
-    return isExact ? 'document' : 'possible-document';
-  return isExact && kind === 'string' ? 'plain-string' : kind;
+  if (printable(word).toUpperCase() === JSON_TYPE.toUpperCase()) return 'document';
+  return kind === 'string' ? 'plain-string' : kind;
 }
 
 function parseKeys([word]: readonly Uint8Array[], context: CommandContext): ClientCommand {

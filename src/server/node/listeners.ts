@@ -2,7 +2,7 @@
 
 import { toError } from '../../base/errors.ts';
 import type { Address, Connection, ConnectionHandler, Listener } from '../../io/network.ts';
-import { CODECS, RESP_CODEC } from '../../protocol/codecs.ts';
+import { RESP_CODEC } from '../../protocol/codecs.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { errorReply, type Reply } from '../../protocol/reply.ts';
 import type { NodeId } from '../../raft/message.ts';
@@ -213,7 +213,7 @@ export class Listeners {
   }
 
   #acceptClient(connection: Connection, firstByte: number, rules: PortRules): ConnectionHandler {
-    const { options, clients, frontends, refusals } = this.#parts;
+    const { clients, frontends, refusals } = this.#parts;
     const isDriver = firstByte === DRIVER_PREAMBLE[0];
     let code: ErrorCode = ErrorCode.OVERLOADED;
     let why = `too many connections: this node takes ${this.#connections.limit} at a time`;
@@ -225,11 +225,7 @@ export class Listeners {
       }
       if (refusal === null && isDriver) return frontends.openDriverSession(connection);
       if (refusal === null)
-        return frontends.openSession(
-          connection,
-          CODECS[options.answers ?? 'envelopedb'],
-          rules.isClusterPort ? 'cluster' : 'first',
-        );
+        return frontends.openSession(connection, RESP_CODEC, rules.isClusterPort ? 'cluster' : 'first');
       refusals.onStranger(connection.remote, refusal);
       code = ErrorCode.UNAUTHENTICATED;
       why = refusal;

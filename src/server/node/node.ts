@@ -377,7 +377,7 @@ export class Node {
 
   #startFeatures(): Frontends {
     const [options, peers] = [this.#options, this.#peers];
-    const { clock, limits = DEFAULT_LIMITS, answers } = options;
+    const { clock, limits = DEFAULT_LIMITS } = options;
     const services = {
       options,
       clock,
@@ -388,7 +388,7 @@ export class Node {
       disk: this.diskMonitor,
       clients: this.#clients,
       commands: this.#commands,
-      limits: { ...limits, commonRevision: () => peers.commonRevision(), answers },
+      limits: { ...limits, commonRevision: () => peers.commonRevision() },
       status: () => this.status(),
       onFailure: (error: Error) => this.#fail(error),
     };

@@ -12,7 +12,7 @@ import type { ScriptLimits } from '../../kv/transactions/script_limits.ts';
 import type { GroupId } from '../../log/entry.ts';
 import type { LogOptions } from '../../log/log.ts';
 import type { StoreOptions } from '../../lsm/store_options.ts';
-import type { Answers, Commands, ProtocolLimits } from '../../protocol/command.ts';
+import type { Commands, ProtocolLimits } from '../../protocol/command.ts';
 import type { Addresses } from '../../raft/configuration.ts';
 import type { RaftTiming } from '../../raft/core.ts';
 import type { FlowLimits } from '../../raft/flow.ts';
@@ -85,9 +85,7 @@ export interface NodeOptions {
   readonly sentinelPort?: number;
   /** The masters that SENTINEL MASTERS lists. */
   readonly sentinelNames?: readonly string[];
-  /** Default: `envelopedb`. */
-  readonly answers?: Answers;
-  /** What HELLO calls the server. Default: the value of `answers`. */
+  /** What HELLO calls the server. Default: `redis`. */
   readonly serverName?: string;
   readonly slowLog?: SlowLogLimits;
   /** The private memory of the process; see `memory_plan.ts`. By default clients get 1 GiB. */

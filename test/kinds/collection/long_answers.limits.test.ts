@@ -240,7 +240,7 @@ describe('a client that does not read', () => {
 
   it('is refused while the memory for clients is used up', () => {
     const isFull = vi.spyOn(clientsOf(rig, stranger).memory, 'isFull', 'get').mockReturnValue(true);
-    expect(new Reader(rig, stranger, read).readAll()).toMatch(/^-ERR overloaded/);
+    expect(new Reader(rig, stranger, read).readAll()).toMatch(/^-OOM overloaded/);
     isFull.mockRestore();
     expect(openAnswers(rig)).toBe(0);
   });

@@ -10,23 +10,21 @@ import { LiveKeys } from '../../../src/kv/records/live_keys.ts';
 import { type Point, VALUE_BYTES_MAX } from '../../../src/kv/requests/request.ts';
 import { StateDigest } from '../../../src/kv/state_digest.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
-import { DEFAULT_LIMITS, type ProtocolLimits } from '../../../src/protocol/command.ts';
+import { DEFAULT_LIMITS } from '../../../src/protocol/command.ts';
 import { makeCommand } from '../../../src/protocol/command_table.ts';
 import { Rig, TINY } from '../../lsm/rig.ts';
 import { memoryKeys } from '../collection/memory_keys.ts';
 
 type Words = readonly (string | number)[];
 
-export function request(
-  words: Words,
-  revision = 17,
-  answers: ProtocolLimits['answers'] = 'envelopedb',
-): Point {
+export function request(words: Words, revision = 17, answers: 'envelopedb' | 'redis' = 'envelopedb'): Point {
   const [verb, ...args] = words.map((word) => utf8(String(word)));
-  const limits = { ...DEFAULT_LIMITS, valueBytes: VALUE_BYTES_MAX, answers, commonRevision: () => revision };
+  const limits = { ...DEFAULT_LIMITS, valueBytes: VALUE_BYTES_MAX, commonRevision: () => revision };
   const command = makeCommand(verb, args, { ...limits, commands: DATA_COMMANDS, bucket: 'b', used: [] });
   if (command.verb !== 'ask') throw new Error(`${words.join(' ')} is no request`);
-  return command.request as Point;
+  const { answers: _redis, ...without } = command.request as Point & { answers?: string };
+  if (answers !== 'redis' && without.type === 'redis-type') return { ...without, type: 'kind' };
+  return (answers === 'redis' ? command.request : without) as Point;
 }
 
 export function openNode(residentBytes = 32 * 1024 * 1024) {

@@ -10,25 +10,13 @@ const KEYS = [
   'SET n 1',
   'SADD set 1',
 ];
-const rig = new ShardRig(1, { answers: 'redis' });
+const rig = new ShardRig(1);
 rig.operate('SHARD SPLIT INTO 2');
 const client = rig.client();
 const [a, b] = [keyIn(0, 2), keyIn(1, 2)];
 const scan = (one: ShardClient, type: string) => one.ask(`SCAN 0 COUNT 100 TYPE ${type}`)[1].sort();
 
-it('by default a document is a string too, and SCAN also finds those from before the mark', () => {
-  const own = new ShardRig(1).client();
-  own.pipeline(...KEYS);
-  expect(own.pipeline('TYPE doc', 'JSON.DEBUG TYPE doc', 'JSON.DEBUG TYPE old')).toEqual([
-    'string',
-    'ReJSON-RL',
-    'string',
-  ]);
-  expect(scan(own, 'ReJSON-RL')).toEqual(['doc', 'old', 'scalar']);
-  expect(scan(own, 'string')).toEqual(['doc', 'n', 'old', 'scalar', 'text']);
-});
-
-it('with --answers redis, a key has one type', () => {
+it('a key has one type', () => {
   client.pipeline('FLUSHALL', ...KEYS);
   expect(scan(client, 'rejson-rl')).toEqual(['doc', 'scalar']);
   expect(scan(client, 'string')).toEqual(['n', 'old', 'text']);

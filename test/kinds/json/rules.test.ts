@@ -5,10 +5,9 @@
 import { describe, expect, it } from 'vitest';
 import { ShardRig } from '../../shards/rig.ts';
 
-const first = new ShardRig(1, { peerRevision: 16, answers: 'redis' }).client();
+const first = new ShardRig(1, { peerRevision: 16 }).client();
 const rig = new ShardRig(1);
 const corrected = rig.client();
-const redis = new ShardRig(1, { answers: 'redis' }).client();
 
 /** The reply, and the document afterwards if it has changed. */
 function outcome(client: typeof first, json: string, command: string): unknown[] {
@@ -45,11 +44,7 @@ const CORRECTIONS: Row[] = [
 ];
 
 it.each(CORRECTIONS)('on %s, %s is corrected, and its old request is not', (json, command, before, after) =>
-  expect([first, corrected, redis].map((client) => outcome(client, json, command))).toEqual([
-    before,
-    after,
-    after,
-  ]));
+  expect([first, corrected].map((client) => outcome(client, json, command))).toEqual([before, after]));
 
 const MEMBERS = '{"a":1,"b":2,"c":3,"d":4}';
 const SPELLED = '[1.50,1E2,1e+30,-0,"\\u00e9\\/\\n"]';
@@ -74,14 +69,8 @@ const SPELLINGS: Row[] = [
   ],
 ];
 
-it.each(
-  SPELLINGS,
-)('on %s, %s has the spelling of Redis only with --answers redis', (json, command, before, after) =>
-  expect([first, corrected, redis].map((client) => outcome(client, json, command))).toEqual([
-    before,
-    before,
-    after,
-  ]));
+it.each(SPELLINGS)('on %s, %s has the spelling of Redis', (json, command, before, after) =>
+  expect([first, corrected].map((client) => outcome(client, json, command))).toEqual([before, after]));
 
 it.each([
   ['{}', 'DEL k $.a', [0]],

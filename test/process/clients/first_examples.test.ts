@@ -27,7 +27,7 @@ async function example(program: string, ...args: string[]): Promise<string[]> {
 }
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.startWithClusterPorts(['--server-name', 'redis']);
+  cluster = await ProcessCluster.startWithClusterPorts();
   await cluster.allAnswer();
   await cluster.leader();
   await cluster.split(4);

@@ -55,8 +55,7 @@ describe.skipIf(!hasJava)("JedisSentinelPool, Lettuce's MasterReplica and Rediss
     for (const [at, port] of cluster.ports.entries()) {
       // The start of Java must not cause an election.
       cluster.options = ['--election-timeout-ms', '1500'];
-      if (password !== '')
-        cluster.options = [...cluster.options, '--answers', 'redis', '--sentinel-port', `${sentinels[at]}`];
+      if (password !== '') cluster.options = [...cluster.options, '--sentinel-port', `${sentinels[at]}`];
       cluster.start(port);
     }
     await cluster.leader();

@@ -87,7 +87,7 @@ function outcomeOf(reply: ClientReply, isTooLong: boolean): 'written' | 'refused
   if (text.startsWith('ERR unknown outcome: ')) return 'unknown';
   const refusal = isTooLong
     ? /^ERR (key|value|line) is \d+ bytes, the limit is \d+ \(max \1 bytes\)$/
-    : /^ERR (overloaded: |no leader$)/;
+    : /^(OOM overloaded: |(ERR|CLUSTERDOWN) no leader$)/;
   if (refusal.test(text) || text.startsWith('ERR max number of clients reached')) return 'refused';
   throw new Error(`a write ${isTooLong ? 'that is too long ' : ''}was answered ${JSON.stringify(reply)}`);
 }

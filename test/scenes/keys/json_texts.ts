@@ -1,7 +1,6 @@
 /** JSON that the model does not draw: odd spellings, names and numbers, the corners of paths, and the limits (`docs/types/json.md`). */
 
 import { isDeepStrictEqual } from 'node:util';
-import { hasSetting } from '../../../sim/database/explore/run/settings.ts';
 import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
 import { satisfying, type Talk } from '../../../sim/database/explore/talks/talk.ts';
 import { ANY_ERROR } from '../../../sim/database/model/execute.ts';
@@ -106,11 +105,11 @@ const BAD_PATHS = [
   `$[?${'!'.repeat(40)}@]`,
 ];
 
-/** A value, a command without its key, the answer (`-` for an error), the value after it, and that with `--answers redis`. */
+/** A value, a command without its key, the answer (`-` for an error), and the value after it. */
 const EDITS = cellsOf(String.raw`
-  {"a":1,"b":2,"c":3,"d":4,"e":5}  JSON.DEL $["b","a"]  2  {"c":3,"d":4,"e":5}  {"e":5,"d":4,"c":3}
-  {"9":1,"10":2,"a":3,"x":4,"y":5,"z":6}  JSON.DEL $["9","10","a"]  3  {"x":4,"y":5,"z":6}  {"x":4,"y":5,"z":6}
-  {"a":1,"b":2,"c":3,"d":4}  JSON.MERGE $ {"x":null,"a":null,"b":0,"e":5,"d":null}  OK  {"b":0,"c":3,"e":5}  {"e":5,"b":0,"c":3}
+  {"a":1,"b":2,"c":3,"d":4,"e":5}  JSON.DEL $["b","a"]  2  {"e":5,"d":4,"c":3}
+  {"9":1,"10":2,"a":3,"x":4,"y":5,"z":6}  JSON.DEL $["9","10","a"]  3  {"x":4,"y":5,"z":6}
+  {"a":1,"b":2,"c":3,"d":4}  JSON.MERGE $ {"x":null,"a":null,"b":0,"e":5,"d":null}  OK  {"e":5,"b":0,"c":3}
   {"a":{"b":{"c":1}},"d":1}  JSON.MERGE $.* {"b":{"e":[null],"f":null}}  OK  {"a":{"b":{"c":1,"e":[null]}},"d":{"b":{"e":[null]}}}
   [0,1,2,3,4,5,6,7,8,9,10]  JSON.DEL $[10,2,2,-1,4:9]  7  [0,1,3,9]
   [[1],[2,3],4]  JSON.ARRPOP .[*]  1  [[],[2],4]
@@ -180,9 +179,6 @@ export const SCENES = [
   ]),
   answering('two integers give an exact result, and other numbers a double', arithmeticAnswers),
   answering('an edit changes only what it names', editAnswers),
-  answering('an edit answers as RedisJSON does with --answers redis', editAnswers, {
-    settings: ['redis-answers'],
-  }),
   answering('a document past a limit is refused', limitAnswers),
   answering('a long document that stays parsed is the same on every replica', longAnswers, { nodes: 3 }),
   scene(
@@ -340,9 +336,8 @@ function arithmeticAnswers(): Case[] {
   );
 }
 
-function editAnswers(t: Talk): Case[] {
-  const isRedis = hasSetting(t.state.setup, 'redis-answers');
-  const edits = EDITS.flatMap(([before, command, answer, after = before, inRedis = after]): Case[] => {
+function editAnswers(): Case[] {
+  const edits = EDITS.flatMap(([before, command, answer, after = before]): Case[] => {
     const words = command.split(' ').map((word) => (word === 'KEY' ? KEY : word));
     return [
       answered('OK', 'SET', before),
@@ -350,12 +345,12 @@ function editAnswers(t: Talk): Case[] {
         words.toSpliced(words[0] === 'JSON.DEBUG' ? 2 : 1, 0, KEY),
         answer === '-' ? ANY_ERROR : satisfying(answer, (reply) => `${reply}` === answer),
       ],
-      answered(isRedis ? inRedis : after, 'GET'),
+      answered(after, 'GET'),
     ];
   });
   const spellings = SPELLINGS.flatMap(([text, inRedis = text]) => [
     answered('OK', 'JSON.SET', '$', text),
-    answered(isRedis ? inRedis : text, 'GET'),
+    answered(inRedis, 'GET'),
   ]);
   const marks = [
     'SET [1]',
@@ -376,11 +371,11 @@ function editAnswers(t: Talk): Case[] {
     return [
       answered(ANYTHING, verb, ...words),
       [['JSON.DEBUG', 'TYPE', KEY], isMarked ? 'ReJSON-RL' : 'string'],
-      scanned('rejson-rl', isMarked || (at < 2 && !isRedis) ? [KEY] : []),
-      scanned('string', isMarked && isRedis ? [] : [KEY]),
+      scanned('rejson-rl', isMarked ? [KEY] : []),
+      scanned('string', isMarked ? [] : [KEY]),
     ];
   });
-  return [...edits, ...spellings, answered(isRedis ? ANY_ERROR : 'OK', 'JSON.SET', '$', '-1e999'), ...types];
+  return [...edits, ...spellings, answered(ANY_ERROR, 'JSON.SET', '$', '-1e999'), ...types];
 }
 
 function limitAnswers(): Case[] {

@@ -130,7 +130,7 @@ function sickDisk(site: Installation): void {
     0,
   );
   site.advance(1700);
-  site.expectInfo(1, { ready: textLike(/disk slow/), role: 'follower' }, 0);
+  site.expectInfo(1, { ready: textLike(/disk slow/), raft_role: 'follower' }, 0);
   site.expectInfo(1, { ready: 'disk hung', problems: 1, problem_1: textLike(/^disk-hung .*: \/data: /) });
   site.expect(2, ['MEMBER TRANSFER 1', new Refusal('cannot lead')], WRITTEN);
   disk.setSickness(null);

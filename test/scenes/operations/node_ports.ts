@@ -170,14 +170,11 @@ function failover(site: Installation): void {
   });
   const sentinel = (id: number) => site.connect(id, PORTS.sentinel + id);
   site.found(optionsOf);
-  site.expectInfo(1, { role: 'leader' }, 0);
   site.expect(2, [`${WHERE} early`, ['node1', '9000']]);
   site.expectInfo(1, { role: 'master', raft_role: 'leader' }, 0);
   site.start(3, optionsOf(3));
   site.advance(2100);
-  site.expectInfo(1, { role: 'leader' }, 0);
   site.expect(1, [`${WHERE} late`, ['node1', '9000']]);
-  site.expectInfo(1, { role: 'master' }, 0);
   site.expect(sentinel(3), [
     'SENTINEL SENTINELS late',
     [1, 2].map((id) => withFields({ port: PORTS.sentinel + id })),

@@ -261,7 +261,7 @@ class Operator {
       for (const { answers } of staying) {
         const replies = answers.slice(1).map(answerOfReply);
         const isExpected = (reply: Answer) =>
-          /^(OK$|!ERR the node is stopping$|!ERR unknown outcome: )/.test(`${reply}`);
+          /^(OK$|!(ERR|TRYAGAIN) the node is stopping$|!ERR unknown outcome: )/.test(`${reply}`);
         if (replies.length !== 2 || !replies.every(isExpected))
           throw new Error(`a stopping node answered FLUSH and MERGE with ${replies.join(', ')}`);
       }
@@ -288,7 +288,7 @@ class Operator {
     const { node } = machine;
     if (node?.whyNotReady().includes('not a member'))
       return new Map(Object.entries(node.status()).map(([name, value]) => [name, String(value)]));
-    return parseInfo(this.#ask(machine, ['INFO'])[0]);
+    return parseInfo(this.#ask(machine, ['INFO all envelopedb'])[0]);
   }
 
   #waitFor(machine: Machine, what: string, isExpected: (info: Info) => boolean): void {

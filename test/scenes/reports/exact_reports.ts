@@ -154,7 +154,7 @@ function sections(t: Talk): void {
         used_cpu_sys: 1,
         used_cpu_user: 2,
         connected_clients: 1,
-        role: 'leader',
+        role: undefined,
         loading: undefined,
       }),
     ],
@@ -162,9 +162,9 @@ function sections(t: Talk): void {
       'INFO',
       withFields({ total_system_memory_human: '1.00G', maxmemory_human: '0B', aof_last_write_status: 'ok' }),
     ],
-    ['INFO replication', textLike(/^# Replication\r\nrole:master\r.*raft_role:leader/s)],
+    ['INFO replication', textLike(/^# Replication\r\nrole:master\r[^#]*$/)],
     ['INFO replication envelopedb', withFields({ role: 'leader', raft_role: undefined })],
-    ['INFO replication all', withFields({ role: 'leader' })],
+    ['INFO replication all', withFields({ role: 'master', raft_role: 'leader' })],
   ]);
 }
 

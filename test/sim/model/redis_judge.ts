@@ -105,7 +105,7 @@ class Model {
   /** @param reply Tells a write that picks at random what it has picked. */
   execute(words: Words, reply: Reply = null): Expected {
     const draft = this.draft([reply].flat().filter((item) => typeof item === 'string'));
-    const expected = execute({ database: DATABASES[0], action: words, answersAsRedis: true }, draft, 'one');
+    const expected = execute({ database: DATABASES[0], action: words }, draft, 'one');
     this.#records = draft.records();
     return expected;
   }

@@ -48,7 +48,7 @@ spec:
             - --tls-ca=/etc/envelopedb/authority/ca.crt
             - "--admin-host=::"
             - --admin-port=9179
-            {{- $shared := pick .Values.settings "answers" "log-format" "sentinel-names" "key-bytes-max" "value-bytes-max" }}
+            {{- $shared := pick .Values.settings "log-format" "sentinel-names" "key-bytes-max" "value-bytes-max" }}
             {{- include "envelopedb.flags" (mergeOverwrite $shared .Values.proxy.settings) | indent 12 }}
           ports:
             - name: admin

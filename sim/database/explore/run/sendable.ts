@@ -49,7 +49,6 @@ export function sendableOf(harness: Harness, { way }: Entrance, given: Request):
     action,
     // With shards, a revision makes a read linearizable.
     ...(setup.splits !== undefined && { hasMinRevision: false }),
-    ...(hasSetting(setup, 'redis-answers') && { answersAsRedis: true }),
   };
   return { request, wire: request };
 }

@@ -32,7 +32,7 @@ import { TRANSFERS } from './keys.ts';
 const CHARACTERS_MAX = 2000;
 const NO_KEY = new Refusal("key that doesn't exist");
 const NO_PATH = new Refusal('does not exist');
-/** Its text depends on `--answers`. */
+/** Its text depends on the command. */
 const NO_VALUE = new Refusal('');
 const SPACED: Layout = { indent: '\t', newline: '\r\n', space: ' ' };
 const FORMAT = 'FORMAT (EXPAND|EXPAND1)';
@@ -66,7 +66,7 @@ export const JSON_PATHS: Family = {
     write('JSON.SET key path:root json:document', set),
     write('JSON.MSET (key path:root json:document)...', (args, db) => {
       for (const [at, key] of args.all('key').entries())
-        new Document(db, key, operandOf(db, args.all('json')[at])).save();
+        new Document(db, key, operandOf(args.all('json')[at])).save();
       return 'OK';
     }),
     write('JSON.MERGE key path json', set),
@@ -107,12 +107,12 @@ export const JSON_PATHS: Family = {
     changes('JSON.STRAPPEND key (path|[path]) text', 'string', (value: string, args) =>
       withLength(value + JSON.parse(args.one('text'))),
     ),
-    changes('JSON.ARRAPPEND key path json...', 'array', (array: Json[], args, db) =>
-      withLength([...array, ...operandsOf(args, db)]),
+    changes('JSON.ARRAPPEND key path json...', 'array', (array: Json[], args) =>
+      withLength([...array, ...operandsOf(args)]),
     ),
-    changes('JSON.ARRINSERT key path integer json...', 'array', (array: Json[], args, db) => {
+    changes('JSON.ARRINSERT key path integer json...', 'array', (array: Json[], args) => {
       if (Math.abs(args.number('integer')) > array.length) throw new Refusal('out of bounds');
-      return withLength(array.toSpliced(args.number('integer'), 0, ...operandsOf(args, db)));
+      return withLength(array.toSpliced(args.number('integer'), 0, ...operandsOf(args)));
     }),
     changes('JSON.ARRTRIM key path start:integer stop:integer', 'array', (array: Json[], args) => {
       const [start, stop] = ['start', 'stop'].map((name) => clamped(args.number(name), array));
@@ -208,7 +208,7 @@ function get(args: Arguments, db: Database): Expected {
 
 function set(args: Arguments, db: Database): Expected {
   const [key, path] = [args.one('key'), args.one('path')];
-  const operand = (): Json => operandOf(db, args.one('json'));
+  const operand = (): Json => operandOf(args.one('json'));
   const segments = segmentsOf(path);
   const found = open(db, key);
   if (found === null) {
@@ -223,8 +223,7 @@ function set(args: Arguments, db: Database): Expected {
   const merges = args.has('JSON.MERGE') && places.length > 0;
   if (places.length === 0) places.push(...newMember(found, segments));
   if (places.length === 0) return null;
-  for (const { parent, step } of places)
-    parent[step] = merges ? merged(db, parent[step], operand()) : operand();
+  for (const { parent, step } of places) parent[step] = merges ? merged(parent[step], operand()) : operand();
   found.save();
   return 'OK';
 }
@@ -243,21 +242,21 @@ function newMember({ root }: Document, segments: readonly string[]): Place[] {
 }
 
 /** RFC 7396. */
-function merged(db: Database, target: Json | undefined, patch: Json): Json {
+function merged(target: Json | undefined, patch: Json): Json {
   if (typeOfJson(patch) !== 'object') return patch;
   const object = typeOfJson(target ?? null) === 'object' ? (target as Container) : {};
   for (const [name, value] of Object.entries(patch as Container))
-    if (value === null) deleteMember(db, object, name);
-    else object[name] = merged(db, object[name], value);
+    if (value === null) deleteMember(object, name);
+    else object[name] = merged(object[name], value);
   return object;
 }
 
 /** In RedisJSON, the last member takes the place of the deleted one. */
-function deleteMember({ draft }: Database, object: Container, name: string): void {
+function deleteMember(object: Container, name: string): void {
   const members = Object.entries(object);
   const at = members.findIndex(([own]) => own === name);
   delete object[name];
-  for (const [moved, value] of draft.answersAsRedis && at >= 0 ? members.slice(at + 1, -1) : []) {
+  for (const [moved, value] of at >= 0 ? members.slice(at + 1, -1) : []) {
     delete object[moved];
     object[moved] = value;
   }
@@ -276,7 +275,7 @@ function remove(args: Arguments, db: Database): number {
   const rankOf = ({ step }: Place): number => (typeof step === 'number' ? -step : step.charCodeAt(0));
   for (const { parent, step } of places.sort((one, other) => rankOf(one) - rankOf(other)))
     if (Array.isArray(parent)) parent.splice(Number(step), 1);
-    else deleteMember(db, parent, `${step}`);
+    else deleteMember(parent, `${step}`);
   if (places.length === 0) return 0;
   if (document.values('$.*').length === 0) db.delete(args.one('key'));
   else document.save();
@@ -310,7 +309,7 @@ function change<Some extends Json, Answer>(
 function changes<Some extends Json>(
   syntax: string,
   type: string,
-  apply: (value: Some, args: Arguments, db: Database) => Changed,
+  apply: (value: Some, args: Arguments) => Changed,
 ): Command {
   return write(syntax, (args, db) =>
     answerOf(
@@ -319,7 +318,7 @@ function changes<Some extends Json>(
         args,
         db,
         (value) => typeOfJson(value) === type,
-        (value: Some) => apply(value, args, db),
+        (value: Some) => apply(value, args),
       ),
     ),
   );
@@ -331,10 +330,7 @@ function arithmetic(syntax: string, compute: (value: number, by: number) => numb
     const numbers = change(args, db, isNumeric, (value): Changed<Json> => {
       const result = compute(Number(value), Number(by));
       // Adding 0 turns -0 into 0.
-      const after =
-        value instanceof Real || by instanceof Real
-          ? Real.of(db.draft.answersAsRedis ? result : result + 0)
-          : result + 0;
+      const after = value instanceof Real || by instanceof Real ? Real.of(result) : result + 0;
       return [after, after];
     });
     return inEitherProtocol(
@@ -356,7 +352,7 @@ function inspects<Some extends Json>(
       (values === undefined ? !args.has('json') : values.length === 0 && type === 'object')
     )
       return null;
-    if (values === undefined) throw db.draft.answersAsRedis ? new Refusal('t exist') : NO_KEY;
+    if (values === undefined) throw new Refusal('t exist');
     return answerOf(
       args,
       values.map((value) => (typeOfJson(value) === type ? about(value as Some, args) : undefined)),
@@ -395,12 +391,12 @@ function expanded(value: Json, args: Arguments): Expected {
   return items;
 }
 
-function operandOf({ draft }: Database, text: string): Json {
-  return parseJson(text, draft.answersAsRedis ? 'redis' : 'kept');
+function operandOf(text: string): Json {
+  return parseJson(text, 'redis');
 }
 
-function operandsOf(args: Arguments, db: Database): Json[] {
-  return args.all('json').map((text) => operandOf(db, text));
+function operandsOf(args: Arguments): Json[] {
+  return args.all('json').map(operandOf);
 }
 
 function withLength(value: string | Json[]): Changed {

@@ -58,7 +58,7 @@ export const KEYS: Family = {
   commands: [
     write('(DEL|UNLINK) anyKey...', (args, db) => args.all('anyKey').filter((key) => db.delete(key)).length),
     read('(EXISTS|TOUCH) anyKey...', (args, db) => args.all('anyKey').filter((key) => db.find(key)).length),
-    inspect('TYPE anyKey', 'none', (stored, _args, db) => typeOf(stored, db)),
+    inspect('TYPE anyKey', 'none', typeOf),
     inspect('OBJECT ENCODING anyKey', null, encodingOf),
     inspect('MEMORY USAGE anyKey [SAMPLES count]', null, usageOf),
     // `execute.ts` gives the script's later commands that database.
@@ -97,8 +97,8 @@ export const KEYS: Family = {
 };
 
 /** What TYPE answers. To the product a HyperLogLog is a string. */
-export function typeOf({ type, isDocument }: Stored, { draft }: Database): string {
-  if (isDocument && draft.answersAsRedis) return 'ReJSON-RL';
+export function typeOf({ type, isDocument }: Stored): string {
+  if (isDocument) return 'ReJSON-RL';
   return type === 'sketch' ? 'string' : type;
 }
 

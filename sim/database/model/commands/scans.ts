@@ -69,7 +69,7 @@ function scan(args: Arguments, db: Database): Expected {
   const prefix = /^(\\.|[^*?[])*/s.exec(pattern)?.[0] ?? '';
   const [isRead, isMatch] = [globOf(`${prefix}*`), globOf(pattern)];
   const isWanted = (stored: Stored): boolean =>
-    isMatch(stored.key) && (!args.has('type') || typeOf(stored, db) === args.one('type'));
+    isMatch(stored.key) && (!args.has('type') || typeOf(stored) === args.one('type'));
   const records = db.visible().filter(({ key }) => isRead(key));
   const wanted = keysOf(records.filter(isWanted));
   if (records.length <= count) return ['0', wanted];

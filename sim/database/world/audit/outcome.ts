@@ -7,7 +7,7 @@ import type { WorldState } from '../state.ts';
 /** `answered` includes the errors that the model must explain. `no-session` is a refusal too. */
 export type Outcome = 'answered' | 'refused' | 'unknown' | 'no-session';
 
-/** RESP3 has Redis' codes. */
+/** Without `ERRORS CODES`, a reply has Redis' codes. */
 const NOT_EXECUTED =
   /^(UNAVAILABLE|OVERLOADED|NOSCRIPT|TRYAGAIN|CLUSTERDOWN) |max number of clients|^ERR no answer within|serves nobody/;
 const NEEDS_UPGRADE = /upgrade all nodes first|finish the upgrade first|a vector set cannot be copied/;

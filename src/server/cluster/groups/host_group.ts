@@ -157,7 +157,6 @@ export function interpreterOf({ options, commands, peers, cursors, audienceOf }:
     commands,
     limits: {
       ...(options.limits ?? DEFAULT_LIMITS),
-      answers: options.answers,
       commonRevision: () => peers.commonRevision(),
     },
     runner: options.luaRunner,

@@ -6,7 +6,7 @@ import { MODULES } from '../../../protocol/redis_version.ts';
 import { replyOf, timeReply } from '../../../protocol/reply.ts';
 import { feature } from '../feature.ts';
 import { CommandLines } from './command_lines.ts';
-import { type ClientTest, info } from './info.ts';
+import { info } from './info.ts';
 import { askingOf, KeyCounts } from './key_counts.ts';
 import { RateMeter } from './rate_meter.ts';
 
@@ -18,8 +18,6 @@ export const INFO = feature({
     commandLines: new CommandLines(clients.statistics),
     startedAtMs: clock.monotonicMs(),
     startedAtWallMs: clock.wallMs(),
-    /** Other features add to these. A client that passes one gets Redis' `role` in its first INFO. */
-    redisClientTests: [] as ClientTest[],
   }),
   commands: {
     INFO: {

@@ -1,4 +1,4 @@
-/** The INFO command: this node's own fields, then sections with Redis' field names for Redis tools. */
+/** The INFO command: sections with Redis' field names for Redis tools, and one with this node's own fields. */
 
 import { utf8 } from '../../../codec/bytes.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
@@ -25,13 +25,10 @@ interface InfoParts
   readonly commandLines: CommandLines;
   readonly startedAtMs: number;
   readonly startedAtWallMs: number;
-  readonly redisClientTests: readonly ClientTest[];
 }
 
 const NO_COUNTS: Counts = new Map();
 const NOT_COUNTED = errorReply('the keys cannot be counted at once: send INFO keyspace outside MULTI');
-
-export type ClientTest = (client: ClientState) => boolean;
 
 export const info: Handler<InfoParts> = (args, client, parts) => {
   const asked = new Set(args.map((word) => printable(word).toLowerCase()));
@@ -40,18 +37,14 @@ export const info: Handler<InfoParts> = (args, client, parts) => {
   const counts = asking === 'not' || !client.rights?.seesAll ? NO_COUNTS : parts.keyCounts.countsFor(client);
   if (asking === 'by-name' && !(counts instanceof Map))
     return counts === null ? NOT_COUNTED : plainAnswer(counts);
-  const isRedisClient =
-    parts.limits.answers === 'redis' ||
-    client.isRelaying ||
-    (!client.hasAskedInfo && parts.redisClientTests.some((test) => test(client)));
   client.hasAskedInfo = true;
   // Our section and the Replication section both define `role`. A reply contains only one of the two.
-  const hasRedisRole = !asked.has('envelopedb') && (isAll ? isRedisClient : asked.has('replication'));
+  const hasRedisRole = !asked.has('envelopedb') && (isAll || asked.has('replication'));
   const sections = redisSections(client, parts, (name) => isAll || asked.has(name.toLowerCase()));
   if (counts instanceof Map && asking !== 'not') sections.set('Keyspace', keyspace(counts, parts));
   if (hasRedisRole) sections.set('Replication', { role: ROLE, ...sections.get('Replication') });
   const all: [string, Layout][] = [...sections];
-  if (parts.limits.answers !== 'redis' || isAll || asked.has('envelopedb')) {
+  if (isAll || asked.has('envelopedb')) {
     const own = parts.status();
     // Some clients take the first field of this reply for the role.
     if (hasRedisRole) all.push(['EnvelopeDB', { ...own, role: null, raft_role: own.role }]);

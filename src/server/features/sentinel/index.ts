@@ -3,7 +3,6 @@
 import { ANY } from '../../../protocol/definition.ts';
 import { immediateCommand, PLAIN } from '../../../protocol/node_commands.ts';
 import { feature } from '../feature.ts';
-import { INFO } from '../info/index.ts';
 import { PUBSUB } from '../pubsub/index.ts';
 import { USERS } from '../users/index.ts';
 import { Sentinel } from './sentinel.ts';
@@ -11,16 +10,13 @@ import { SentinelSession } from './sentinel_session.ts';
 
 export const SENTINEL = feature({
   needs: ['options', 'bus', 'shards', 'clients', 'commands', 'onFailure'],
-  uses: [USERS, PUBSUB, INFO],
-  start({ options, bus, shards: { first }, clients, pubsub, redisClientTests }) {
+  uses: [USERS, PUBSUB],
+  start({ options, bus, shards: { first }, clients, pubsub }) {
     const sentinel = new Sentinel(
       { options, first, bus, port: () => clients.firstPort },
       pubsub.subscriptions,
     );
     pubsub.onSubscribed = (connection) => sentinel.onSubscribed(connection);
-    redisClientTests.push(({ connection, connectedAtMs }) =>
-      sentinel.peers.askers.hasAsked(connection, connectedAtMs),
-    );
     return { sentinel };
   },
   commands: {

@@ -1,17 +1,17 @@
 /**
  * What the sentinels of a cluster share. A client asks one node, connects to the master that it names, and listens at any of
- * them. So the master must learn which host has asked, and every node under which name.
+ * them. So every node must learn under which name it has asked.
  *
  * The message is `[64, sentinel port or 0, names, host or null]`.
  */
 
+import { PeerRevision } from '../../../base/peer_revision.ts';
 import type { Connection } from '../../../io/network.ts';
 import { decodeList, decodeNumber, decodeText } from '../../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { NodeOptions } from '../../options/node_options.ts';
 import type { Bus } from '../../peers/bus.ts';
 import { messageTypes, type NodeMessage } from '../../peers/node_messages.ts';
-import { hostOf, SentinelAskers } from './sentinel_askers.ts';
 
 const MessageType = messageTypes({ Sentinel: 64 });
 
@@ -19,7 +19,6 @@ const MessageType = messageTypes({ Sentinel: 64 });
 const NAMES_MAX = 32;
 
 export class SentinelPeers {
-  readonly askers = new SentinelAskers();
   /** The names that clients have asked any node for, the most recent last. */
   readonly askedNames = new Set<string>();
   readonly #options: NodeOptions;
@@ -43,20 +42,19 @@ export class SentinelPeers {
     if (isNew) for (const peer of this.#bus.peers) this.#send(peer, [name], null);
   }
 
-  onAddressAsked(connection: Connection, master: NodeId): void {
-    const { id, clock } = this.#options;
-    if (master === id) this.askers.onAsked(hostOf(connection), clock.monotonicMs());
-    else this.#send(master, [], hostOf(connection));
+  /** A master of 1.2.0 gives `role:master`, which ioredis demands, only to a host that it knows has asked. */
+  onAddressAsked({ remote }: Connection, master: NodeId): void {
+    if (master !== this.#options.id && !this.#bus.knows(master, PeerRevision.RedisAnswers))
+      this.#send(master, [], remote.replace(/:\d+$/, ''));
   }
 
   onLinkUp(peer: NodeId): void {
     if (this.#options.sentinelPort || this.askedNames.size > 0) this.#send(peer, [...this.askedNames], null);
   }
 
-  #onMessage(from: NodeId, [, port, names, host]: NodeMessage): void {
+  #onMessage(from: NodeId, [, port, names]: NodeMessage): void {
     this.#ports.set(from, decodeNumber(port));
     for (const name of decodeList(names)) this.#remember(decodeText(name));
-    if (host !== null) this.askers.onAsked(decodeText(host), this.#options.clock.monotonicMs());
   }
 
   #remember(name: string): void {

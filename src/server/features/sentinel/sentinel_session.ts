@@ -168,9 +168,8 @@ export class SentinelSession implements ConnectionHandler {
   #hello(args: readonly Uint8Array[]): Reply {
     const asked = parseHello(args);
     if ('type' in asked) return asked;
-    const { serverName, answers } = this.#parts.options;
     this.protocol = asked.protocol ?? this.protocol;
-    return helloReply(this, 'sentinel', serverName ?? answers);
+    return helloReply(this, 'sentinel', this.#parts.options.serverName);
   }
 
   #subscribe(verb: 'subscribe' | 'psubscribe', names: readonly Uint8Array[]): Reply {

@@ -104,7 +104,7 @@ export const hello: TaskHandler<LoginParts> = (args, client, parts, done) => {
     }
     client.protocol = asked.protocol ?? client.protocol;
     client.name = asked.name ?? client.name;
-    done(helloReply(client, modeOf(client), parts.options.serverName ?? parts.options.answers));
+    done(helloReply(client, modeOf(client), parts.options.serverName));
   };
   if (asked.login === undefined) greet(client.rights === null ? NO_AUTH : OK);
   else auth(asked.login, client, parts, greet);

@@ -3,7 +3,6 @@
 import { ANY_ERROR } from '../../../model/execute.ts';
 import { bytesOf, type Expected, Refusal, type Reply } from '../../../model/reply.ts';
 import type { Line } from '../../run/line.ts';
-import { hasSetting } from '../../run/settings.ts';
 import { ANYWHERE, fieldsOf, type Talk, type Topic, talk, textLike, withFields } from '../talk.ts';
 
 /** What a transaction may queue besides requests, and its answer. Null: it discards the transaction. */
@@ -114,15 +113,14 @@ export const CONNECTIONS: Topic = {
 };
 
 function hello(t: Talk): void {
-  const { line, args, state } = t;
+  const { line, args } = t;
   const { way } = line.entrance;
   const proto = Number(t.words[1] ?? line.protocol);
-  const server = hasSetting(state.setup, 'redis-answers') ? 'redis' : 'envelopedb';
   // A push just after the reply would be read in the wrong protocol.
   if (proto !== line.protocol && line.subscriptions.length + line.caches.size > 0) return;
   t.expect(
     withFields({
-      server,
+      server: 'redis',
       proto,
       mode: way === 'cluster' || way === 'sentinel' ? way : 'standalone',
       role: 'master',

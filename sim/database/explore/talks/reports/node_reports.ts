@@ -120,7 +120,7 @@ function info(t: Talk): void {
         envelopedb_version: has('SERVER') ? '1.2.3' : undefined,
         used_memory_peak_human: has('MEMORY') ? '1.50M' : undefined,
         ...(has('SERVER') && { tcp_port: PORTS[way] }),
-        ...(t.args.has('REPLICATION') && { role: 'master' }),
+        ...(has('REPLICATION') && { role: 'master' }),
         ...(has('REPLICATION') && way !== 'cluster' && { connected_slaves: runningNodes(t).length - 1 }),
         ...(has('ENVELOPEDB') && {
           leader: t.state.world.leader(),
