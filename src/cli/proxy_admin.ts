@@ -1,25 +1,24 @@
 /** The proxy's admin port. It shows counts and no data, so it needs no login. */
 import { AggregatorRegistry } from 'prom-client';
 import type { RedisProxy } from '../proxy/proxy.ts';
-import { type Answer, HttpPort } from '../server/admin/http_port.ts';
-import { Metrics, requests } from '../server/admin/metrics.ts';
+import { type Answer, HttpPort, metricsAnswer, statusAnswer } from '../server/admin/http_port.ts';
+import { requests } from '../server/admin/metrics.ts';
 import { ProcessMetrics } from '../server/admin/process_metrics.ts';
 import { by, Families } from '../server/features/families.ts';
 import { version } from './version.ts';
 
 export function proxyAdminPort(proxy: RedisProxy): HttpPort {
   const process = new ProcessMetrics();
-  const answer = async (path: string): Promise<Answer> => {
-    if (path === '/readyz') {
-      const problem = await new Promise<string | null>((resolve) => proxy.probe(resolve));
-      return problem === null ? [200, 'ready'] : [503, problem];
-    }
-    if (path === '/status')
-      return [200, JSON.stringify(statusOf(proxy), null, 2), { 'content-type': 'application/json' }];
-    const text = await AggregatorRegistry.aggregate([familiesOf(proxy).all, process.collect()]).metrics();
-    return [200, text, { 'content-type': Metrics.contentType }];
+  const readiness = async (): Promise<Answer> => {
+    const problem = await new Promise<string | null>((resolve) => proxy.probe(resolve));
+    return problem === null ? [200, 'ready'] : [503, problem];
   };
-  return new HttpPort(answer, undefined);
+  const metrics = () => AggregatorRegistry.aggregate([familiesOf(proxy).all, process.collect()]).metrics();
+  return new HttpPort({
+    '/readyz': { answer: readiness },
+    '/status': { answer: () => statusAnswer(statusOf(proxy)) },
+    '/metrics': { answer: async () => metricsAnswer(await metrics()) },
+  });
 }
 
 function statusOf({ connections, logins, memory, counts }: RedisProxy): Record<string, string | number> {

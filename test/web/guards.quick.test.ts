@@ -31,7 +31,10 @@ it('a node checks the credentials that another node has accepted', async () => {
 it('the admin port executes only the first request of a connection', async () => {
   let calls = 0;
   const [port] = await freePorts(1);
-  await new HttpPort(async () => [200, `${++calls}`], undefined).listen({ host: '127.0.0.1', port });
+  await new HttpPort({ '/status': { answer: () => [200, `${++calls}`] } }).listen({
+    host: '127.0.0.1',
+    port,
+  });
   const socket = connect(port, '127.0.0.1');
   socket.write('GET /status HTTP/1.1\r\nHost: localhost\r\n\r\n'.repeat(50));
   expect(Buffer.concat(await socket.toArray()).toString()).toMatch(/^HTTP.1.1 200/);

@@ -4,16 +4,21 @@
  * The two health probes need neither TLS nor a login. The other paths follow the rules of the client port, and need a user
  * who may run INFO. The port opens before the node recovers, so that a long start does not look like a dead process.
  */
-import type { IncomingMessage } from 'node:http';
 import { type Address, isLoopback } from '../../base/address.ts';
-import type { TlsIdentity } from '../../io/network.ts';
 import type { NodeTls } from '../../io/node/tls.ts';
 import type { Node } from '../node/node.ts';
 import { callerOf, mayRun, requestRefusal } from './caller.ts';
 import type { NodeQuestions } from './console/node_questions.ts';
 import { isKnownHost, UNKNOWN_HOST } from './console/other_sites.ts';
 import { type ConsoleOptions, WebConsole } from './console/web_console.ts';
-import { type Answer, HttpPort } from './http_port.ts';
+import {
+  type Answer,
+  type HttpCall,
+  HttpPort,
+  metricsAnswer,
+  type Routes,
+  statusAnswer,
+} from './http_port.ts';
 import { type MetricSources, Metrics } from './metrics.ts';
 
 export class AdminServer {
@@ -24,19 +29,22 @@ export class AdminServer {
   readonly #consoleOptions: ConsoleOptions | null;
   /** Null if /status and /metrics answer to any host name. */
   #names: readonly string[] | null = null;
-  readonly #metrics: Metrics;
   readonly #port: HttpPort;
 
   /** @param consoleOptions Null: the port has no console. */
   constructor(sources: MetricSources, tls: NodeTls | undefined, consoleOptions: ConsoleOptions | null) {
     this.#console = consoleOptions && new WebConsole(consoleOptions);
     this.#consoleOptions = consoleOptions;
-    this.#metrics = new Metrics(sources, tls);
-    this.#port = new HttpPort(
-      (path, request, identity) => this.#answer(path, request, identity),
-      tls,
-      this.#console,
-    );
+    const metrics = new Metrics(sources, tls);
+    const routes: Routes = {
+      '/readyz': { answer: () => this.#readiness() },
+      '/status': { answer: (call) => this.#ifAllowed(call, (node) => statusAnswer(node.status())) },
+      '/metrics': {
+        answer: (call) => this.#ifAllowed(call, async (node) => metricsAnswer(await metrics.render(node))),
+      },
+      ...this.#console?.routes,
+    };
+    this.#port = new HttpPort(routes, tls);
   }
 
   /** Call it once the node has started. */
@@ -58,28 +66,23 @@ export class AdminServer {
     return this.#port.listen(address);
   }
 
-  async #answer(path: string, request: IncomingMessage, identity: TlsIdentity | undefined): Promise<Answer> {
+  #readiness(): Answer {
+    if (this.#node === null) return [503, this.#whyWaiting];
+    const { isReady, text } = this.#node.readiness();
+    return [isReady ? 200 : 503, text];
+  }
+
+  async #ifAllowed(call: HttpCall, answer: (node: Node) => Answer | Promise<Answer>): Promise<Answer> {
     const node = this.#node;
-    if (node === null) return [503, path === '/readyz' ? this.#whyWaiting : 'starting'];
-    if (path === '/readyz') {
-      const { isReady, text } = node.readiness();
-      return [isReady ? 200 : 503, text];
-    }
-    if (this.#names !== null && !isKnownHost(request.headers, this.#names)) return UNKNOWN_HOST;
-    const refusal = await refusalOf(request, identity, node);
+    if (node === null) return [503, 'starting'];
+    if (this.#names !== null && !isKnownHost(call.request.headers, this.#names)) return UNKNOWN_HOST;
+    const refusal = await refusalOf(call, node);
     if (refusal !== null) return refusal;
-    if (node.isStopped) return [503, 'stopping'];
-    if (path === '/metrics')
-      return [200, await this.#metrics.render(node), { 'content-type': Metrics.contentType }];
-    return [200, JSON.stringify(node.status(), null, 2), { 'content-type': 'application/json' }];
+    return node.isStopped ? [503, 'stopping'] : await answer(node);
   }
 }
 
-async function refusalOf(
-  request: IncomingMessage,
-  tls: TlsIdentity | undefined,
-  node: Node,
-): Promise<Answer | null> {
+async function refusalOf({ request, tls }: HttpCall, node: Node): Promise<Answer | null> {
   const why = requestRefusal(request, tls, node.internals);
   if (why !== null) return [403, why];
   const closed = node.whyClosed();

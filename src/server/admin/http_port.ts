@@ -1,6 +1,8 @@
-/** An HTTP port with the read-only paths /livez, /readyz, /status and /metrics. Its owner answers all but the first. */
+/** An HTTP port for probes, metrics and the console. It has /livez, and the routes that its owner gives it. */
 import { createServer as createHttpServer, type IncomingMessage } from 'node:http';
 import { createServer, type Socket } from 'node:net';
+import { prometheusContentType } from 'prom-client';
+import { addRoute, createRouter, findRoute } from 'rou3';
 import { type Address, formatAddress } from '../../base/address.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
 import type { TlsIdentity } from '../../io/network.ts';
@@ -11,25 +13,37 @@ import type { NodeTls } from '../../io/node/tls.ts';
 const CONNECTIONS_MAX = 32;
 /** Each connection serves one request, and is closed after this time at the latest. */
 const CONNECTION_MS = 15_000;
-const PATHS = ['/livez', '/readyz', '/status', '/metrics'];
 
 export type Answer = readonly [status: number, body: string, headers?: Readonly<Record<string, string>>];
 
-export type Answerer = (
-  path: string,
-  request: IncomingMessage,
-  tls: TlsIdentity | undefined,
-) => Promise<Answer>;
+export interface HttpCall {
+  readonly request: IncomingMessage;
+  readonly tls: TlsIdentity | undefined;
+  /** The parts of the path that the route names, such as `:name`. */
+  readonly params: Readonly<Record<string, string>>;
+}
 
-/** Further paths of a port. */
-export interface Site {
-  has(path: string): boolean;
-  answer: Answerer;
+export interface Route {
+  /** Default: GET and HEAD. */
+  readonly methods?: readonly string[];
+  readonly answer: (call: HttpCall) => Answer | Promise<Answer>;
+}
+
+/** By path, in the patterns of `rou3`. */
+export type Routes = Readonly<Record<string, Route>>;
+
+const LIVE: Routes = { '/livez': { answer: () => [200, 'ok'] } };
+
+export function statusAnswer(status: object): Answer {
+  return [200, JSON.stringify(status, null, 2), { 'content-type': 'application/json' }];
+}
+
+export function metricsAnswer(text: string): Answer {
+  return [200, text, { 'content-type': prometheusContentType }];
 }
 
 export class HttpPort {
-  readonly #site: Site | null;
-  readonly #answerer: Answerer;
+  readonly #router = createRouter<Route>();
   readonly #tls: NodeTls | undefined;
   readonly #sockets = new Set<Socket>();
   readonly #identities = new WeakMap<Socket, TlsIdentity | undefined>();
@@ -50,9 +64,9 @@ export class HttpPort {
     response.end(`${body.trimEnd()}\n`);
   });
 
-  constructor(answerer: Answerer, tls: NodeTls | undefined, site: Site | null = null) {
-    this.#site = site;
-    this.#answerer = answerer;
+  constructor(routes: Routes, tls?: NodeTls) {
+    for (const [path, route] of Object.entries({ ...LIVE, ...routes }))
+      addRoute(this.#router, '', path, route);
     this.#tls = tls;
   }
 
@@ -86,13 +100,11 @@ export class HttpPort {
   }
 
   async #answer(request: IncomingMessage): Promise<Answer> {
-    const path = (request.url ?? '').split('?')[0].replace(/\/$/, '');
-    if (this.#site?.has(path))
-      return await this.#site.answer(path, request, this.#identities.get(request.socket));
-    if (!PATHS.includes(path)) return [404, `there are: ${PATHS.join(' ')}`];
-    if (request.method !== 'GET' && request.method !== 'HEAD')
-      return [405, 'use GET', { allow: 'GET, HEAD' }];
-    if (path === '/livez') return [200, 'ok'];
-    return await this.#answerer(path, request, this.#identities.get(request.socket));
+    const found = findRoute(this.#router, '', (request.url ?? '').split('?')[0]);
+    if (found === undefined) return [404, 'there are: /livez /readyz /status /metrics'];
+    const { methods = ['GET', 'HEAD'], answer } = found.data;
+    if (!methods.includes(request.method ?? ''))
+      return [405, `use ${methods[0]}`, { allow: methods.join(', ') }];
+    return await answer({ request, tls: this.#identities.get(request.socket), params: found.params ?? {} });
   }
 }

@@ -1,6 +1,6 @@
 /** The metrics that /metrics exposes. They are sums over the node's groups, so that no label grows with the shards. */
 
-import { AggregatorRegistry, Registry } from 'prom-client';
+import { AggregatorRegistry } from 'prom-client';
 import type { PageCache } from '../../io/node/page_cache.ts';
 import type { NodeTls } from '../../io/node/tls.ts';
 import type { Clients } from '../clients/clients.ts';
@@ -27,7 +27,6 @@ export interface MetricSources {
 const ERROR_CODES = ['rejected', 'unavailable', 'overloaded', 'unknown', 'corruption', 'internal'] as const;
 
 export class Metrics {
-  static readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
   readonly #process = new ProcessMetrics();
   readonly #totals = new GroupTotals();
   readonly #sources: MetricSources;

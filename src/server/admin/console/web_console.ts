@@ -3,13 +3,13 @@
  * posts JSON to `/console/api/NAME`, with the user's login in each request: there is no cookie and no session to steal.
  */
 import type { IncomingMessage } from 'node:http';
+import { json } from 'node:stream/consumers';
 import { EnvelopeError, toError } from '../../../base/errors.ts';
 import { fromLatin1 } from '../../../display/escape.ts';
 import { itemsOf, textOf } from '../../../display/replies.ts';
-import type { TlsIdentity } from '../../../io/network.ts';
 import type { Node } from '../../node/node.ts';
 import { type Caller, callerOf, mayRun, requestRefusal } from '../caller.ts';
-import type { Answer, Site } from '../http_port.ts';
+import type { Answer, HttpCall, Routes } from '../http_port.ts';
 import { enterableBuckets, identityOf, startBucket } from './access.ts';
 import { listKeys, readValuePage } from './browse.ts';
 import { History, TICK_MS } from './history.ts';
@@ -39,10 +39,9 @@ interface Call {
   readonly field: (name: string) => string;
 }
 
+type Served = Pick<Call, 'node' | 'questions'>;
 type Route = (call: Call) => unknown;
 
-const FILES = '/console/';
-const API = '/console/api/';
 const NOT_BUILT =
   'this package was installed without being built, so it has no console: install a release, or use a clone';
 /** With more shards, listings read this node's copies: a linearizable scan wakes every idle shard, which takes seconds. */
@@ -112,13 +111,21 @@ const DATA_ROUTES = new Map<string, Route>([
   ],
 ]);
 
-export class WebConsole implements Site {
+export class WebConsole {
+  readonly routes: Routes = {
+    '/': { answer: this.#guarded(() => serveFile('index.html')) },
+    '/console/**:file': { answer: this.#guarded(({ params }) => serveFile(params.file)) },
+    '/console/api/:name': {
+      methods: ['POST'],
+      answer: this.#guarded((call, served) => this.#call(call, served)),
+    },
+  };
   readonly #options: ConsoleOptions;
   readonly #history = new History();
   /** In flight. A call outlives its connection. */
   #calls = 0;
   /** Null while the node starts. */
-  #served: Pick<Call, 'node' | 'questions'> | null = null;
+  #served: Served | null = null;
 
   constructor(options: ConsoleOptions) {
     this.#options = options;
@@ -146,30 +153,28 @@ export class WebConsole implements Site {
     ).unref();
   }
 
-  has(path: string): boolean {
-    return path === '' || path.startsWith(FILES);
+  /** Adds the checks and headers that all paths of the console have. */
+  #guarded(answer: (call: HttpCall, served: Served) => Promise<Answer>): (call: HttpCall) => Promise<Answer> {
+    const checked = async (call: HttpCall): Promise<Answer> => {
+      if (!isKnownHost(call.request.headers, this.#options.names)) return UNKNOWN_HOST;
+      if (this.#served === null) return [503, 'the node is starting'];
+      const refusal = requestRefusal(call.request, call.tls, this.#served.node.internals);
+      return refusal === null ? await answer(call, this.#served) : [403, refusal];
+    };
+    return async (call) => {
+      const [status, body, headers] = await checked(call);
+      return [status, body, { ...PROTECTIVE_HEADERS, ...headers }];
+    };
   }
 
-  async answer(path: string, request: IncomingMessage, tls: TlsIdentity | undefined): Promise<Answer> {
-    const [status, body, headers] = await this.#answer(path, request, tls);
-    return [status, body, { ...PROTECTIVE_HEADERS, ...headers }];
-  }
-
-  async #answer(path: string, request: IncomingMessage, tls: TlsIdentity | undefined): Promise<Answer> {
-    if (!isKnownHost(request.headers, this.#options.names)) return UNKNOWN_HOST;
-    if (this.#served === null) return [503, 'the node is starting'];
-    const { node } = this.#served;
-    const refusal = requestRefusal(request, tls, node.internals);
-    if (refusal !== null) return [403, refusal];
-    if (!path.startsWith(API)) return await serveFile(path.slice(FILES.length) || 'index.html', request);
-    if (request.method !== 'POST') return [405, 'use POST', { allow: 'POST' }];
+  async #call({ request, tls, params: { name } }: HttpCall, served: Served): Promise<Answer> {
+    const { node } = served;
     if (!isFromOwnPage(request.headers)) return [403, "only the console's own page may call this"];
     const closed = node.whyClosed();
     if (closed !== null) return [503, closed];
     const caller = await callerOf(request, tls, node.internals);
     // Without `www-authenticate` the browser neither asks for the password nor keeps it.
     if (caller === null) return [401, 'a user and its password are required'];
-    const name = path.slice(API.length);
     const { showsData } = this.#options;
     const identity: Identity = { ...identityOf({ node, caller }), showsData };
     const route = name === 'identity' ? () => identity : (STATUS_ROUTES.get(name) ?? DATA_ROUTES.get(name));
@@ -182,7 +187,7 @@ export class WebConsole implements Site {
     try {
       const field = await readFields(request);
       if (node.isStopped) return [503, 'the node is stopping'];
-      const value = await route({ ...this.#served, history: this.#history, caller, field });
+      const value = await route({ ...served, history: this.#history, caller, field });
       return [200, JSON.stringify(value), { 'content-type': 'application/json' }];
     } catch (error) {
       return [400, toError(error).message];
@@ -192,8 +197,7 @@ export class WebConsole implements Site {
   }
 }
 
-async function serveFile(name: string, { method }: IncomingMessage): Promise<Answer> {
-  if (method !== 'GET' && method !== 'HEAD') return [405, 'use GET', { allow: 'GET, HEAD' }];
+async function serveFile(name: string): Promise<Answer> {
   const file = await readSiteFile(name);
   if (file !== null) return [200, file.text, { 'content-type': file.type }];
   return [404, name === 'index.html' ? NOT_BUILT : 'the console has no such file'];
@@ -274,9 +278,6 @@ function scanAsUser(call: Call, work: (client: LocalClient) => Promise<unknown>)
 async function readFields(request: IncomingMessage): Promise<Call['field']> {
   if (!(Number(request.headers['content-length']) <= BODY_BYTES_MAX))
     throw new EnvelopeError('USAGE', `a call needs a length, of at most ${BODY_BYTES_MAX} bytes`);
-  const fields = JSON.parse(Buffer.concat(await request.toArray()).toString()) as Record<
-    string,
-    unknown
-  > | null;
+  const fields = (await json(request)) as Record<string, unknown> | null;
   return (name) => (typeof fields?.[name] === 'string' ? fields[name] : '');
 }
