@@ -6,6 +6,9 @@
  *
  * The first is for people and for tools that read logfmt: a value with a space, a quote, an equals sign or a control
  * character is quoted as a JSON string, so that an event is one line whatever its fields hold.
+ *
+ * The logger is our own because we found no library that writes the first format. `pino` could write the second, which takes
+ * a few lines here, but it adds 13 packages and 15 ms to each start of a node and each import of the embedded store.
  */
 import type { LogFields, Logger, LogLevel } from '../logger.ts';
 import { wallMs } from './timers.ts';
