@@ -1,8 +1,12 @@
-/** Decodes text from files and pipes: UTF-8 or UTF-16, with or without a byte order mark. */
+/**
+ * The one place that turns the bytes of a file or a pipe into text: UTF-8 or UTF-16, with or without a byte order mark.
+ * `TextDecoder` decodes, and drops the mark. Only the choice of the encoding is our own: `iconv-lite` does not tell UTF-8 from
+ * UTF-16, and `@exodus/bytes` does not support Node 20.15.
+ */
 import { EnvelopeError } from '../base/errors.ts';
-import { concatBytes, strictUtf8, utf8 } from './bytes.ts';
+import { concatBytes, utf8 } from './bytes.ts';
 
-export type Utf16 = 'UTF-16LE' | 'UTF-16BE';
+type Utf16 = 'UTF-16LE' | 'UTF-16BE';
 
 /** U+FEFF in UTF-8, which some editors write before the text. */
 export const UTF8_MARK: Uint8Array = new Uint8Array([0xef, 0xbb, 0xbf]);
@@ -16,44 +20,49 @@ export function detectUtf16(bytes: Uint8Array): Utf16 | null {
   return null;
 }
 
-/** Bytes of UTF-16 converted at a time. Even, so that no code unit is split. */
-const PIECE_BYTES = 1 << 20;
+/** Returns null unless the bytes are text. */
+export function decodeText(bytes: Uint8Array): string | null {
+  try {
+    return new TextDecoder(detectUtf16(bytes) ?? 'UTF-8', { fatal: true }).decode(bytes);
+  } catch {
+    return null;
+  }
+}
+
+/** Converts the next chunk. No chunk means the end. @throws EnvelopeError `ENCODING` if UTF-16 is malformed */
+export type ToUtf8 = (chunk?: Uint8Array) => Uint8Array;
 
 /**
- * Converts text to UTF-8 without a byte order mark. Text that is not UTF-16 is not validated.
- *
- * @throws EnvelopeError `ENCODING` when the text starts as UTF-16 but is malformed
+ * For input that is too long for a string, or that may hold binary values: bytes that are not UTF-16 pass unchecked. The
+ * caller drops the mark of UTF-8, since each part of joined files may have one.
+ * @param head At least the first two bytes, unless the input is shorter.
  */
-export function utf8Of(bytes: Uint8Array): Uint8Array {
-  const encoding = detectUtf16(bytes);
-  if (encoding === null) {
-    const isMarked = UTF8_MARK.every((byte, at) => byte === bytes[at]);
-    return isMarked ? bytes.subarray(UTF8_MARK.length) : bytes;
-  }
-  const decoder = new TextDecoder('utf-16le', { fatal: true });
-  const pieces: Uint8Array[] = [];
-  try {
-    for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
-      const piece = bytes.subarray(at, at + PIECE_BYTES);
-      const units = encoding === 'UTF-16LE' ? piece : swapBytePairs(piece);
-      pieces.push(utf8(decoder.decode(units, { stream: at + PIECE_BYTES < bytes.length })));
+export function utf8Converter(head: Uint8Array): ToUtf8 {
+  const encoding = detectUtf16(head);
+  if (encoding === null) return (chunk) => chunk ?? new Uint8Array(0);
+  const decoder = new TextDecoder(encoding, { fatal: true });
+  return (chunk) => {
+    try {
+      return utf8(decoder.decode(chunk, { stream: chunk !== undefined }));
+    } catch {
+      throw new EnvelopeError('ENCODING', `begins as ${encoding} text, but is damaged: save it as UTF-8`);
     }
-  } catch {
-    throw new EnvelopeError('ENCODING', `begins as ${encoding} text, but is damaged: save it as UTF-8`);
-  }
-  return concatBytes(pieces);
+  };
 }
 
-/** Returns null if the text is neither UTF-8 nor UTF-16. @throws EnvelopeError as `utf8Of` */
-export function decodeText(bytes: Uint8Array): string | null {
-  return strictUtf8(utf8Of(bytes));
+export function withoutMark(bytes: Uint8Array): Uint8Array {
+  return UTF8_MARK.every((byte, at) => byte === bytes[at]) ? bytes.subarray(UTF8_MARK.length) : bytes;
 }
 
-function swapBytePairs(bytes: Uint8Array): Uint8Array {
-  const units = new Uint8Array(bytes);
-  for (let at = 0; at + 1 < units.length; at += 2) {
-    units[at] = bytes[at + 1];
-    units[at + 1] = bytes[at];
-  }
-  return units;
+/** Keeps each decoded string far below the longest that V8 allows. */
+const PIECE_BYTES = 1 << 20;
+
+/** Converts all of a file, without its mark. @throws EnvelopeError as `ToUtf8` */
+export function utf8Of(bytes: Uint8Array): Uint8Array {
+  if (detectUtf16(bytes) === null) return withoutMark(bytes);
+  const convert = utf8Converter(bytes);
+  const pieces: Uint8Array[] = [];
+  for (let at = 0; at < bytes.length; at += PIECE_BYTES)
+    pieces.push(convert(bytes.subarray(at, at + PIECE_BYTES)));
+  return concatBytes([...pieces, convert()]);
 }

@@ -3,7 +3,7 @@
  * unchanged, because RESP may hold binary values. Known binary formats are refused by name.
  */
 import { EnvelopeError } from '../../base/errors.ts';
-import { detectUtf16, UTF8_MARK, type Utf16 } from '../../codec/text_encoding.ts';
+import { type ToUtf8, utf8Converter, withoutMark } from '../../codec/text_encoding.ts';
 
 /** How many leading bytes it takes to recognize any of the file signatures below. */
 const HEAD_BYTES = 6;
@@ -17,18 +17,19 @@ const SIGNATURES = [
   ['\0\0\xfe\xff', 'UTF-32; save it as UTF-8'],
 ] as const;
 
-/** Converts the next chunk; no chunk means the end. */
-type Decode = (chunk?: Buffer) => Buffer;
-
 /** @throws EnvelopeError `ENCODING` */
 export async function* decodeInput(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  let decode: Decode | null = null;
+  let convert: ToUtf8 | null = null;
   for await (const chunk of withWholeHead(chunks)) {
-    const isMarked = decode === null && chunk.subarray(0, UTF8_MARK.length).equals(UTF8_MARK);
-    decode ??= decoderFor(chunk);
-    yield decode(isMarked ? chunk.subarray(UTF8_MARK.length) : chunk);
+    const bytes = convert === null ? withoutMark(chunk) : chunk;
+    convert ??= converterFor(chunk);
+    yield bufferOf(convert(bytes));
   }
-  if (decode !== null) yield decode();
+  if (convert !== null) yield bufferOf(convert());
+}
+
+function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, length);
 }
 
 /** Joins the first chunks until they hold `bytes`. There is always a first chunk. */
@@ -47,25 +48,10 @@ export async function* withWholeHead(
   if (head.length < bytes) yield head;
 }
 
-function decoderFor(head: Buffer): Decode {
+function converterFor(head: Buffer): ToUtf8 {
   const start = head.toString('latin1', 0, HEAD_BYTES);
   for (const [signature, what] of SIGNATURES) {
     if (start.startsWith(signature)) throw new EnvelopeError('ENCODING', `the input is ${what}`);
   }
-  const encoding = detectUtf16(head);
-  return encoding === null ? (chunk) => chunk ?? Buffer.alloc(0) : utf16Decoder(encoding);
-}
-
-function utf16Decoder(encoding: Utf16): Decode {
-  const decoder = new TextDecoder(encoding, { fatal: true });
-  return (chunk) => {
-    try {
-      return Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined }));
-    } catch {
-      throw new EnvelopeError(
-        'ENCODING',
-        `the ${encoding} text is damaged here or further on; save it as UTF-8`,
-      );
-    }
-  };
+  return utf8Converter(head);
 }

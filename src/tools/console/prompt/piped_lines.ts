@@ -1,6 +1,6 @@
 /** Cuts piped input into lines as it arrives. It drops byte order marks and keeps a last line that has no end. */
-import { concatBytes, equalBytes } from '../../../codec/bytes.ts';
-import { detectUtf16, UTF8_MARK, utf8Of } from '../../../codec/text_encoding.ts';
+import { concatBytes } from '../../../codec/bytes.ts';
+import { type ToUtf8, utf8Converter, withoutMark } from '../../../codec/text_encoding.ts';
 
 const LF = 0x0a;
 
@@ -19,18 +19,21 @@ export async function* pipedLines(input: AsyncIterable<Uint8Array>): AsyncGenera
 }
 
 function lineOf(pieces: readonly Uint8Array[]): Uint8Array {
-  const line = concatBytes(pieces);
-  return equalBytes(line.subarray(0, UTF8_MARK.length), UTF8_MARK) ? line.subarray(UTF8_MARK.length) : line;
+  return withoutMark(concatBytes(pieces));
 }
 
-/** UTF-16 is held back and converted as a whole. Anything else passes through. */
+/** The first two bytes tell the encoding. */
 async function* asUtf8(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const held: Uint8Array[] = [];
+  let convert: ToUtf8 | null = null;
   let head: Uint8Array = new Uint8Array(0);
   for await (const chunk of input) {
-    held.push(chunk);
-    if (head.length < 2) head = concatBytes(held);
-    if (head.length >= 2 && detectUtf16(head) === null) yield* held.splice(0);
+    if (convert !== null) yield convert(chunk);
+    else {
+      head = concatBytes([head, chunk]);
+      if (head.length < 2) continue;
+      convert = utf8Converter(head);
+      yield convert(head);
+    }
   }
-  yield utf8Of(concatBytes(held));
+  yield convert === null ? head : convert();
 }
