@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import Module from 'node:module';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
+import { Command } from 'commander';
 import { bundle, compiled, planting } from './cli/compile.ts';
 import { ROOT } from './root.ts';
 
@@ -32,13 +32,10 @@ function run(program: string): void {
 
 /** Reads only `--mutant`. The command validates the other arguments. */
 function mutantIn(all: string[]): string | undefined {
-  const { values } = parseArgs({
-    args: all,
-    strict: false,
-    allowPositionals: true,
-    options: { mutant: { type: 'string' } },
-  });
-  return typeof values.mutant === 'string' ? values.mutant : undefined;
+  const line = new Command().option('--mutant [name]');
+  line.parseOptions(all);
+  const { mutant } = line.opts();
+  return typeof mutant === 'string' ? mutant : undefined;
 }
 
 async function runPlanted(name: string): Promise<void> {

@@ -2,10 +2,9 @@
 
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { parseArgs } from 'node:util';
 import { EnvelopeError, toError } from '../../src/base/errors.ts';
 import { readBytes, UsageError } from '../cli/arguments.ts';
-import { SIM } from '../root.ts';
+import { choiceOption, commandLine } from '../cli/command_line.ts';
 import { checkCalls, wasAnswered } from './check_calls.ts';
 import { EmptyHistoryError } from './empty_history.ts';
 import { explain } from './explain.ts';
@@ -14,18 +13,13 @@ import { checkModel, expectModel, type Model, ModelError } from './own_model.ts'
 import { formatModelCalls } from './own_model_explain.ts';
 import type { Order } from './problem.ts';
 
-const HELP = `Usage: ${SIM} check FILE [options]
-
-Checks whether the history in a file is linearizable: JSON lines with one operation a line, or Jepsen's EDN or
-JSON, plain or gzip, as docs/histories.md says. With - for a file it reads standard input.
-
-  --model FILE       a module whose default export is your own model  (default: keys that hold strings)
-  --timeout SECONDS  stop after so long      (default: none)
-  --order ORDER      real-time (default), or program: a process's operations on the same or joined keys must
-                     also take effect in the order of their calls, as in a pipeline
-
-Exit code: 0 linearizable, 1 not, 2 bad input, no operation that succeeded, or wrong usage, 3 not decided in time.
-`;
+const ABOUT =
+  "Checks whether the history in a file is linearizable: JSON lines with one operation a line, or Jepsen's EDN or " +
+  'JSON, plain or gzip, as docs/histories.md says.';
+const EXIT_CODES =
+  '0 linearizable, 1 not, 2 bad input, no operation that succeeded, or wrong usage, 3 not decided in time';
+const PROGRAM_ORDER =
+  "program: a process's operations on the same or joined keys also take effect in the order of their calls, as in a pipeline";
 
 /** The command's input, output and clock. */
 export interface CheckSurroundings {
@@ -60,28 +54,19 @@ export function checkWith(
   args: readonly string[],
   { read, write, writeError, nowMs }: CheckSurroundings,
 ): number | Promise<number> {
-  const { values, positionals } = parseArgs({
-    args: [...args],
-    allowPositionals: true,
-    options: {
-      model: { type: 'string' },
-      timeout: { type: 'string' },
-      order: { type: 'string' },
-      help: { type: 'boolean' },
-    },
-  });
-  if (values.help === true) {
-    write(HELP);
-    return 0;
-  }
-  const [file, ...rest] = positionals;
-  if (file === undefined || rest.length > 0) throw new UsageError('check takes one file');
-  const order = values.order ?? 'real-time';
-  if (order !== 'real-time' && order !== 'program')
-    throw new UsageError('--order takes real-time or program');
-  const until = nowMs() + seconds(values.timeout) * 1000;
+  const line = commandLine('check', ABOUT, EXIT_CODES)
+    .argument('<file>', '- is standard input')
+    .option(
+      '--model <file>',
+      'a module whose default export is your own model (default: keys that hold strings)',
+    )
+    .option('--timeout <seconds>', 'stop after so long', seconds)
+    .addOption(choiceOption('--order <order>', PROGRAM_ORDER, ['real-time', 'program']))
+    .parse(args, { from: 'user' });
+  const [file] = line.args;
+  const { model, timeout, order } = line.opts<{ model?: string; timeout?: number; order: Order }>();
+  const until = nowMs() + (timeout ?? Number.POSITIVE_INFINITY) * 1000;
   const isOver = (): boolean => nowMs() > until;
-  const { model } = values;
   const report = ({ code, text }: Outcome): number => {
     write(text);
     return code;
@@ -170,8 +155,7 @@ async function importModel(file: string): Promise<Model> {
 }
 
 /** @throws UsageError */
-function seconds(text: string | undefined): number {
-  if (text === undefined) return Number.POSITIVE_INFINITY;
+function seconds(text: string): number {
   if (!/^\d{1,9}(\.\d+)?$/.test(text)) throw new UsageError(`--timeout takes seconds, not '${text}'`);
   return Number(text);
 }

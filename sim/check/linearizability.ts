@@ -7,7 +7,9 @@
  * One client's operations on one key take effect in the order of their calls, even in a pipeline. The server promises that,
  * and it keeps the search small.
  */
+
 import { CHECK_DEFAULTS, checkPiece, wasAnswered } from './check_calls.ts';
+import { alignColumns } from './describe.ts';
 import { EmptyHistoryError } from './empty_history.ts';
 import { explain } from './explain.ts';
 import type { Operation, OperationKind, Part } from './history.ts';
@@ -188,18 +190,7 @@ export function formatOperations(operations: readonly Operation[]): string {
         : `${kind} ${shorten(argument)}${expected === null || expected === undefined ? '' : ` for ${shorten(expected)}`}`,
       returnedAt === null || BLIND.has(kind) ? '' : `-> ${result === null ? 'none' : shorten(result)}`,
     ]);
-  const header = ['invoked', 'returned', 'client', 'operation', 'answer'];
-  const widths = header.map((title, at) =>
-    Math.max(title.length, ...rows.map((row) => row[at]?.length ?? 0)),
-  );
-  return [header, ...rows]
-    .map((row) =>
-      row
-        .map((cell, at) => cell.padEnd(widths[at] ?? 0))
-        .join('  ')
-        .trimEnd(),
-    )
-    .join('\n');
+  return alignColumns([['invoked', 'returned', 'client', 'operation', 'answer'], ...rows]);
 }
 
 const BLIND: ReadonlySet<OperationKind> = new Set(['set', 'delete', 'append', 'drop']);

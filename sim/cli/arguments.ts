@@ -1,4 +1,4 @@
-/** Parses the arguments of the simulator's commands, and reads the files that they name. */
+/** Checks the arguments of the simulator's commands, and reads the files that they name. */
 import { closeSync, existsSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { decodeText } from '../../src/codec/text_encoding.ts';
@@ -11,22 +11,18 @@ export class UsageError extends EnvelopeError {
   }
 }
 
-/** A whole number from `min` to 999,999,999. @throws UsageError */
-export function count(text: string | undefined, name: string, fallback: number, min = 0): number {
+/** A whole number from `min` to `max`. @throws UsageError */
+export function count(
+  text: string | undefined,
+  name: string,
+  fallback: number,
+  min = 0,
+  max = COUNT_MAX,
+): number {
   if (text === undefined) return fallback;
-  if (!/^\d{1,9}$/.test(text) || Number(text) < min)
-    throw new UsageError(`--${name} takes a whole number from ${min} to ${COUNT_MAX}, not '${text}'`);
+  if (!/^\d+$/.test(text) || Number(text) < min || Number(text) > max)
+    throw new UsageError(`--${name} takes a whole number from ${min} to ${max}, not '${text}'`);
   return Number(text);
-}
-
-/** Rejects options that would be ignored. @throws UsageError naming the first one */
-export function refuse(
-  values: Readonly<Record<string, unknown>>,
-  names: readonly string[],
-  why: string,
-): void {
-  const given = names.find((name) => values[name] !== undefined);
-  if (given !== undefined) throw new UsageError(`--${given} ${why}`);
 }
 
 /** The text of a file, in UTF-8 or UTF-16. @throws UsageError that names it when it cannot be read */

@@ -1,9 +1,8 @@
 /** `npm run sim -- explore`: replays the corpus of short scenarios, grows it, and reports the branches that it does not reach. */
 
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { availableParallelism, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { parseArgs } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { CORPUS_FILE, isCompressed, linesOfCorpus, writeCorpus } from '../database/explore/corpus_file.ts';
 import { parseShortScenario } from '../database/explore/scenario_file.ts';
@@ -25,8 +24,8 @@ import {
   worthsOf,
 } from '../database/explore/search/reach.ts';
 import { HuntThread, ThreadFailure } from '../database/mutants/hunt_thread.ts';
-import { SIM } from '../root.ts';
-import { count, expectWritable, readBytes, readInput, UsageError } from './arguments.ts';
+import { expectWritable, readBytes, readInput, UsageError } from './arguments.ts';
+import { commandLine, countOption, jobsOption } from './command_line.ts';
 import { bundle } from './compile.ts';
 import { FailedScenarios } from './failed_scenarios.ts';
 import { ProgressLine } from './progress_line.ts';
@@ -37,43 +36,44 @@ const SAVE_EVERY_MS = 60_000;
 /** Thousands of function calls. It bounds the time of a replay. */
 const CORPUS_COST_MAX = 400_000;
 
-const HELP = `Usage: ${SIM} explore [options]
+const ABOUT =
+  'Replays the corpus of short scenarios, then makes new ones and keeps those that reach new branches and cases of ' +
+  'src. The branches that test/scenes reaches count towards the gate too, except with another corpus.';
 
-Replays the corpus of short scenarios, then makes new ones and keeps those that reach new branches and cases of src.
-The branches that test/scenes reaches count towards the gate too, except with another corpus.
-
-  --minutes M      how long to explore; 0 only replays, and changes no file   (default 10)
-  --corpus FILE    another corpus; a missing file is an empty one             (default sim/database/explore/corpus.jsonl.gz)
-  --failures DIR   where failing scenarios are saved                          (default failures)
-  --gate P         the percent of each folder's branches that must be reached (default ${GATE_PERCENT})
-  --unreached FILE write the places that are not reached
-  --seed S         any text                                                   (default: the time)
-  --jobs J         threads                                                    (default: cores)
-
-Exit code: 0 when every check and gate held, 1 when one did not, 2 for wrong usage.
-`;
-
-const TEXT = { type: 'string' } as const;
-const OPTIONS = {
-  minutes: TEXT,
-  corpus: TEXT,
-  failures: TEXT,
-  gate: TEXT,
-  unreached: TEXT,
-  seed: TEXT,
-  jobs: TEXT,
-  help: { type: 'boolean' },
-} as const;
+interface Values {
+  readonly minutes: number;
+  readonly corpus?: string;
+  readonly failures: string;
+  readonly gate: number;
+  readonly unreached?: string;
+  readonly seed?: string;
+  readonly jobs: number;
+}
 
 export async function exploreCommand(args: readonly string[]): Promise<number> {
-  const { values } = parseArgs({ args: [...args], options: OPTIONS });
-  if (values.help === true) {
-    process.stdout.write(HELP);
-    return 0;
-  }
-  const { corpus: file = CORPUS_FILE, failures = 'failures', seed = `${Date.now()}` } = values;
-  const [minutes, gate] = [count(values.minutes, 'minutes', 10), count(values.gate, 'gate', GATE_PERCENT)];
-  const jobs = count(values.jobs, 'jobs', availableParallelism(), 1);
+  const values = commandLine(
+    'explore',
+    ABOUT,
+    '0 when every check and gate held, 1 when one did not, 2 for wrong usage',
+  )
+    .addOption(
+      countOption('--minutes <n>', 'how long to explore; 0 only replays, and changes no file', {
+        fallback: 10,
+      }),
+    )
+    .option('--corpus <file>', 'another corpus; a missing file is an empty one')
+    .option('--failures <dir>', 'where failing scenarios are saved', 'failures')
+    .addOption(
+      countOption('--gate <percent>', "of each folder's branches that must be reached", {
+        fallback: GATE_PERCENT,
+      }),
+    )
+    .option('--unreached <file>', 'write the places that are not reached')
+    .option('--seed <seed>', 'any text (default: the time)')
+    .addOption(jobsOption())
+    .parse(args, { from: 'user' })
+    .opts<Values>();
+  const { corpus: file = CORPUS_FILE, seed = `${Date.now()}`, minutes, failures, gate, jobs } = values;
   const lines = minutes === 0 || existsSync(file) ? linesOfCorpus(readCorpus(file)) : [];
   for (const [at, line] of lines.entries()) parseShortScenario(line, `line ${at + 1} of ${file}`);
   if (minutes > 0) expectWritable(file);

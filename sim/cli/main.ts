@@ -64,9 +64,8 @@ const COMMANDS: Readonly<Record<string, Entry>> = {
 async function main(): Promise<number> {
   const [name = '', ...rest] = process.argv.slice(2);
   if (name === '--help' || name === '-h' || name === 'help') {
-    const { RUN_HELP } = await import('./run.ts');
-    process.stdout.write(`${RUN_HELP}\nCommands, each with a --help of its own:\n${listCommands()}`);
-    return 0;
+    const { runLine } = await import('./run.ts');
+    runLine().addHelpText('after', `\nCommands, each with a --help of its own:\n${listCommands()}`).help();
   }
   // The default command is `run`.
   if (name === '' || name.startsWith('-')) return (await RUN.load())(process.argv.slice(2));
@@ -85,14 +84,13 @@ const BROKEN_PIPE_EXIT_CODE = 141;
 function listCommands(): string {
   return Object.entries(COMMANDS)
     .filter(([, { needsClone }]) => !(IS_BUILT && needsClone))
-    .map(([name, { what }]) => `  ${name.padEnd(10)}  ${what}\n`)
-    .join('');
+    .map(([name, { what }]) => `  ${name.padEnd(10)}  ${what}`)
+    .join('\n');
 }
 
 function isUsage(error: unknown): boolean {
-  if (error instanceof UsageError) return true;
   const code = error instanceof Error && 'code' in error ? String(error.code) : '';
-  return code.startsWith('ERR_PARSE_ARGS') || code === 'FORMAT' || code === 'USAGE';
+  return code === 'FORMAT' || code === 'USAGE';
 }
 
 // The reader of the output, such as `head`, has closed it: the run ends quietly, as other programs do.

@@ -1,10 +1,10 @@
 /** `npm run sim -- model`: bounded model checking of the consensus core. */
 
 import { writeFileSync } from 'node:fs';
-import { parseArgs } from 'node:util';
-import { BOUND_MAX, type Bounds, DEFAULT_BOUNDS, KINDS } from '../database/model_check/bounds.ts';
+import type { Command } from 'commander';
+import { BOUND_MAX, type Bounds, DEFAULT_BOUNDS, KINDS, type Kind } from '../database/model_check/bounds.ts';
+import { type CommitBounds, checkCommit } from '../database/model_check/commit.ts';
 import { Model } from '../database/model_check/model.ts';
-import type { Persistence } from '../database/model_check/model_node.ts';
 import { RAFT_MUTANTS } from '../database/model_check/mutants.ts';
 import { loadOpenedRaft } from '../database/model_check/opened_raft.ts';
 import {
@@ -28,123 +28,125 @@ import {
 import { type Progress, type SearchResult, type Strategy, search } from '../database/model_check/search.ts';
 import { begin, STARTS, type StartingPoint } from '../database/model_check/start.ts';
 import type { Mutant } from '../database/mutants/mutant.ts';
-import { count, expectWritable, readInput, refuse, UsageError } from './arguments.ts';
-import { COMMIT_HELP, commitModelCommand } from './commit_model.ts';
+import { expectWritable, readInput, UsageError } from './arguments.ts';
+import { choiceOption, collect, commandLine, countOption, namesUnder, refuse } from './command_line.ts';
 import { ProgressLine } from './progress_line.ts';
 
-const HELP = `Usage: npm run sim -- model [options]
+const ABOUT =
+  'Drives the consensus core through every order of messages, timeouts, crashes and requests within bounds, and ' +
+  "checks Raft's safety properties in each state. See docs/model_checking.md.";
+const EXIT_CODES =
+  '0 when no violation was found, 1 when one was (with --scoreboard: when a bug was not found), 2 for wrong usage';
+const BOUNDED: Readonly<Record<Kind, string>> = {
+  entries: 'proposals',
+  reads: 'reads',
+  crashes: 'crashes with a restart',
+  drops: 'messages lost',
+  duplicates: 'messages repeated',
+  timeouts: 'election timeouts',
+  beats: 'heartbeats',
+  lapses: 'leaders forgotten',
+  resets: 'connections made anew',
+};
+const OF_COMMIT = 'The commit over several shards, in place of the consensus core:';
 
-Drives the consensus core through every order of messages, timeouts, crashes and requests within bounds, and checks
-Raft's safety properties in each state. See docs/model_checking.md.
+interface Values extends Omit<Setup, 'bounds' | 'rarePaths'>, Bounds, CommitBounds {
+  readonly rare?: string[];
+  readonly mutant?: string;
+  readonly list?: true;
+  readonly search: Strategy;
+  readonly depth: number;
+  readonly maxStates: number;
+  readonly seconds: number;
+  readonly seed: string;
+  readonly portfolio?: true;
+  readonly scoreboard?: true;
+  readonly json?: true;
+  readonly save?: string;
+  readonly path?: string;
+  readonly commit?: true;
+}
 
-The model
-  --nodes N          voters, 1 to 7                                       (default 3)
-  --start S          'empty'; 'elected': node 1 leads in term 1;
-                     'diverged': where figure 8 of the Raft paper begins   (default empty)
-  --persistence P    'steps': saves and syncs are steps; 'at-once'         (default steps)
-  --max-term T       nobody campaigns for a later term                     (default 3)
-  --letters M        messages on their way, at most                        (default 12)
-  --copies C         equal messages on their way, at most                  (default 1)
-  --rare NAME        take the rarer way at maybe(NAME), such as 'short-append'; may be repeated
-  --mutant NAME      plant a known bug of the core; --list names them
-
-Bounds on a way through it, each from 0 to ${BOUND_MAX}
-  --entries N        proposals            (default ${DEFAULT_BOUNDS.entries})    --timeouts N    election timeouts     (default ${DEFAULT_BOUNDS.timeouts})
-  --reads N          reads                (default ${DEFAULT_BOUNDS.reads})    --beats N       heartbeats            (default ${DEFAULT_BOUNDS.beats})
-  --crashes N        crash and restart    (default ${DEFAULT_BOUNDS.crashes})    --lapses N      leaders forgotten     (default ${DEFAULT_BOUNDS.lapses})
-  --drops N          messages lost        (default ${DEFAULT_BOUNDS.drops})    --resets N      connections made anew (default ${DEFAULT_BOUNDS.resets})
-  --duplicates N     messages repeated    (default ${DEFAULT_BOUNDS.duplicates})
-
-The search
-  --search S         'breadth', 'depth' or 'walk' (random, proves nothing) (default breadth)
-  --depth N          steps, at most                                       (default 100)
-  --max-states N     distinct states, at most                             (default 2000000)
-  --seconds S        time, at most                                        (default 600)
-  --seed TEXT        of a walk                                            (default 1)
-  --portfolio        search a list of models instead, up to the first violation
-  --scoreboard       the same for each known bug of the core, or that of --mutant
-  --json             the result as JSON
-  --save FILE        write the path to a violation there
-  --path FILE        play such a path instead of a search
-
-${COMMIT_HELP}
-Exit code: 0 when no violation was found, 1 when one was (with --scoreboard: when a bug was not found), 2 for wrong usage.
-`;
+function modelLine(): Command {
+  const within = ([min, max]: readonly [number, number], fallback: number) => ({ min, max, fallback });
+  const starts = 'elected: node 1 leads in term 1; diverged: where figure 8 of the Raft paper begins';
+  const line = commandLine('model', ABOUT, EXIT_CODES)
+    .optionsGroup('The model:')
+    .addOption(countOption('--nodes <n>', 'voters', within(SETUP_RANGES.nodes, 3)))
+    .addOption(choiceOption('--start <state>', starts, STARTS))
+    .addOption(choiceOption('--persistence <kind>', 'whether saves and syncs are steps', PERSISTENCES))
+    .addOption(
+      countOption('--max-term <n>', 'nobody campaigns for a later term', within(SETUP_RANGES.maxTerm, 3)),
+    )
+    .addOption(
+      countOption('--letters <n>', 'messages on their way, at most', within(SETUP_RANGES.letters, 12)),
+    )
+    .addOption(
+      countOption('--copies <n>', 'equal messages on their way, at most', within(SETUP_RANGES.copies, 1)),
+    )
+    .option(
+      '--rare <name>',
+      'take the rarer way at maybe(name), such as short-append; may be repeated',
+      collect,
+    )
+    .option('--mutant <name>', 'plant a known bug of the core')
+    .option('--list', 'print the known bugs')
+    .optionsGroup(`Bounds on a way through it, each from 0 to ${BOUND_MAX}:`);
+  for (const kind of KINDS)
+    line.addOption(countOption(`--${kind} <n>`, BOUNDED[kind], within([0, BOUND_MAX], DEFAULT_BOUNDS[kind])));
+  return line
+    .optionsGroup('The search:')
+    .addOption(
+      choiceOption('--search <kind>', 'a walk is random, and proves nothing', ['breadth', 'depth', 'walk']),
+    )
+    .addOption(countOption('--depth <n>', 'steps, at most', { fallback: 100, min: 1 }))
+    .addOption(countOption('--max-states <n>', 'distinct states, at most', { fallback: 2_000_000, min: 1 }))
+    .addOption(countOption('--seconds <n>', 'time, at most', { fallback: 600, min: 1 }))
+    .option('--seed <text>', 'of a walk', '1')
+    .option('--portfolio', 'search a list of models instead, up to the first violation')
+    .option('--scoreboard', 'the same for each known bug of the core, or that of --mutant')
+    .option('--json', 'the result as JSON')
+    .option('--save <file>', 'write the path to a violation there')
+    .option('--path <file>', 'play such a path instead of a search')
+    .optionsGroup(OF_COMMIT)
+    .option('--commit', 'check that model')
+    .addOption(countOption('--transactions <n>', 'that run at once', { fallback: 2, min: 1 }))
+    .addOption(countOption('--faults <n>', 'refusals, timeouts and dead coordinators', { fallback: 1 }))
+    .addOption(countOption('--suspicions <n>', 'inquiries while the coordinator may live', { fallback: 0 }));
+}
 
 export async function modelCommand(args: readonly string[]): Promise<number> {
-  if (args.includes('--commit') && !args.includes('--help')) return commitModelCommand(args);
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      nodes: { type: 'string' },
-      start: { type: 'string' },
-      persistence: { type: 'string' },
-      'max-term': { type: 'string' },
-      letters: { type: 'string' },
-      copies: { type: 'string' },
-      rare: { type: 'string', multiple: true },
-      portfolio: { type: 'boolean' },
-      scoreboard: { type: 'boolean' },
-      mutant: { type: 'string' },
-      list: { type: 'boolean' },
-      entries: { type: 'string' },
-      reads: { type: 'string' },
-      crashes: { type: 'string' },
-      drops: { type: 'string' },
-      duplicates: { type: 'string' },
-      timeouts: { type: 'string' },
-      beats: { type: 'string' },
-      lapses: { type: 'string' },
-      resets: { type: 'string' },
-      search: { type: 'string' },
-      depth: { type: 'string' },
-      'max-states': { type: 'string' },
-      seconds: { type: 'string' },
-      seed: { type: 'string' },
-      json: { type: 'boolean' },
-      save: { type: 'string' },
-      path: { type: 'string' },
-      help: { type: 'boolean' },
-    },
-  });
-  if (values.help === true) return print(HELP);
+  const line = modelLine().parse(args, { from: 'user' });
+  const values = line.opts<Values>();
+  const ofCommit = namesUnder(line, OF_COMMIT);
+  const ofCore = line.options.map((option) => option.name()).filter((name) => !ofCommit.includes(name));
+  if (values.commit) {
+    refuse(line, ofCore, 'does not go with --commit');
+    return searchCommit(values);
+  }
+  refuse(line, ofCommit, 'needs --commit');
   if (values.list === true) {
     return print(RAFT_MUTANTS.map(({ name, what }) => `${name.padEnd(34)}  ${what}\n`).join(''));
   }
   const mutant = values.mutant === undefined ? null : findMutant(values.mutant);
   if (values.path !== undefined) {
-    refuse(values, ['save', 'portfolio', 'scoreboard'], 'does not go with --path');
+    refuse(line, ['save', 'portfolio', 'scoreboard'], 'does not go with --path');
     return playFile(values.path, mutant);
   }
   expectWritable(values.save);
-  const setup: Setup = {
-    nodes: inRange(count(values.nodes, 'nodes', 3), 'nodes', ...SETUP_RANGES.nodes),
-    start: oneOf(values.start, 'start', STARTS),
-    persistence: oneOf<Persistence>(values.persistence, 'persistence', PERSISTENCES),
-    maxTerm: inRange(count(values['max-term'], 'max-term', 3), 'max-term', ...SETUP_RANGES.maxTerm),
-    letters: inRange(count(values.letters, 'letters', 12), 'letters', ...SETUP_RANGES.letters),
-    copies: inRange(count(values.copies, 'copies', 1), 'copies', ...SETUP_RANGES.copies),
-    rarePaths: values.rare ?? [],
-    bounds: boundsFrom(values),
-  };
+  const { nodes, start, persistence, maxTerm, letters, copies, rare: rarePaths = [] } = values;
+  const bounds = { ...DEFAULT_BOUNDS, ...Object.fromEntries(KINDS.map((kind) => [kind, values[kind]])) };
+  const setup: Setup = { nodes, start, persistence, maxTerm, letters, copies, rarePaths, bounds };
   if (setup.start === 'diverged' && setup.nodes < 3) {
     throw new UsageError("--start 'diverged' needs 3 nodes or more");
   }
-  const strategy = oneOf<Strategy>(values.search, 'search', ['breadth', 'depth', 'walk']);
-  const limits = {
-    depth: count(values.depth, 'depth', 100, 1),
-    states: count(values['max-states'], 'max-states', 2_000_000, 1),
-    seconds: count(values.seconds, 'seconds', 600, 1),
-  };
+  const { search: strategy, depth, maxStates: states, seconds, seed } = values;
   if (values.scoreboard === true) return scoreboard(mutant === null ? RAFT_MUTANTS : [mutant]);
   const shows = values.json !== true;
   const planned: readonly PlannedSearch[] =
-    values.portfolio === true
-      ? PORTFOLIO
-      : [{ name: '', setup, strategy, depth: limits.depth, states: limits.states }];
-  const seed = values.seed ?? '1';
+    values.portfolio === true ? PORTFOLIO : [{ name: '', setup, strategy, depth, states }];
   for (const plan of planned) {
-    const found = await runSearch(plan, { mutant, seconds: limits.seconds, seed, shows });
+    const found = await runSearch(plan, { mutant, seconds, seed, shows });
     if (plan.name !== '' && values.json !== true) print(`${plan.name}: `);
     if (values.json === true) print(`${JSON.stringify(summaryOf(plan, found))}\n`);
     else print(describeFound(found));
@@ -164,6 +166,14 @@ export async function modelCommand(args: readonly string[]): Promise<number> {
     return 1;
   }
   return 0;
+}
+
+function searchCommit({ transactions, faults, suspicions }: CommitBounds): number {
+  const { states, endings, violation } = checkCommit({ transactions, faults, suspicions });
+  if (violation !== null)
+    return print(`${[...violation.path, `violated: ${violation.what}`].join('\n')}\n`) + 1;
+  const ends = endings.map((number, committed) => `${number} with ${committed} committed`).join(', ');
+  return print(`exhausted: ${states} states, no violation. Ends: ${ends}\n`);
 }
 
 interface Found {
@@ -342,33 +352,6 @@ function summaryOf(
     seconds,
     steps: steps.length,
   };
-}
-
-function boundsFrom(values: Readonly<Record<string, unknown>>): Bounds {
-  const bounds: Record<string, number> = {};
-  for (const kind of KINDS) {
-    const value = values[kind];
-    const text = typeof value === 'string' ? value : undefined;
-    bounds[kind] = inRange(count(text, kind, DEFAULT_BOUNDS[kind]), kind, 0, BOUND_MAX);
-  }
-  return { ...DEFAULT_BOUNDS, ...bounds };
-}
-
-function inRange(value: number, name: string, min: number, max: number): number {
-  if (value >= min && value <= max) return value;
-  throw new UsageError(`--${name} is from ${min} to ${max}, not ${value}`);
-}
-
-/** The first of `choices` is the default. */
-function oneOf<Choice extends string>(
-  text: string | undefined,
-  name: string,
-  choices: readonly Choice[],
-): Choice {
-  if (text === undefined) return choices[0];
-  const found = choices.find((choice) => choice === text);
-  if (found === undefined) throw new UsageError(`--${name} is one of ${choices.join(', ')}, not '${text}'`);
-  return found;
 }
 
 function findMutant(name: string): Mutant {

@@ -1,7 +1,6 @@
 /** `npm run mutants`: plants known bugs, and counts how long the simulator takes to find each. */
 
-import { availableParallelism } from 'node:os';
-import { parseArgs } from 'node:util';
+import type { Command } from 'commander';
 import { partsWithShortOnes, sceneParts } from '../database/explore/hunt_parts.ts';
 import { drawFunctions } from '../database/mutants/blind_draw.ts';
 import { findMutant, readMutants } from '../database/mutants/find.ts';
@@ -19,83 +18,91 @@ import {
 } from '../database/mutants/runner.ts';
 import { PROFILES } from '../database/world/profiles/all.ts';
 import { median } from '../percentile.ts';
-import { count, refuse, UsageError } from './arguments.ts';
+import { UsageError } from './arguments.ts';
+import { collect, commandLine, countOption, jobsOption, refuse } from './command_line.ts';
 import { generatedCommand } from './generated.ts';
 import { ProgressLine } from './progress_line.ts';
 
-const HELP = `Usage: npm run mutants -- [NAME ...] [options]
+const ABOUT =
+  'Plants known bugs, and runs the corpus, the scenes and then seeds until one fails. The part that is known to find ' +
+  'a bug goes first (sim/database/mutants/finders.ts), and all parts then get the same limits again. Bugs share the ' +
+  'runs of their part, and pool their time there. One counts as found only when it fails alone.\n\n' +
+  'Generated bugs are small changes drawn from the sources. What the simulator does not find is left to the tests ' +
+  'that reach the place, for the same time again.\n\n' +
+  'To look at a run that fails: npm run sim -- --seed 1 --mutant NAME --report run.html';
 
-Plants known bugs, and runs the corpus, the scenes and then seeds until one fails. Without names: all of them.
-The part that is known to find a bug goes first (sim/database/mutants/finders.ts), and all parts then get the same limits again.
-Bugs share the runs of their part, and pool their time there. One counts as found only when it fails alone.
+interface Values {
+  readonly list?: true;
+  readonly file?: string[];
+  readonly seeds: number;
+  readonly seconds: number;
+  readonly stormMs: number;
+  readonly trials: boolean;
+  readonly only?: string;
+  readonly jobs: number;
+  readonly shrink?: number;
+  readonly json?: true;
+  readonly functions?: number;
+  readonly needingFaults?: true;
+  readonly blind?: true;
+  readonly generated?: number;
+  readonly draw: string;
+  readonly tests: boolean;
+  readonly results?: string;
+}
 
-  --list           print the names, one a line
-  --file FILE      hunt the bugs of a JSON file instead: a list of {name, file, find, replace}; may be repeated
-  --seeds N        seeds per bug, at most                  (default 500)
-  --seconds S      time per bug, at most                   (default 60)
-  --storm-ms MS    as in a run                             (default 20000)
-  --no-trials      only the general world, without short scenarios, scenes, profiles and trials
-  --only WORD      only the parts whose names have this word, such as recoveries, corpus, trial or scenes
-  --jobs J         bugs hunted at a time                   (default: cores)
-  --shrink S       make the schedule of each run that failed small, for S seconds  (default: do not)
-  --json           the scoreboard as JSON
-
-To measure the simulator with bugs that it was not built for:
-
-  --functions N    print so many random functions for a reviewer to write bugs into; --draw says which
-  --needing-faults only the bugs that their file marks with needsFault
-  --blind          give each bug exactly the runs that take --seconds of processor time without a bug, and no scene
-
-With --generated, bugs that nobody thought of: small changes drawn from the sources. What the simulator does not find is
-left to the tests that reach the place, for the same time again. In the simulator they run together and pool their time.
-
-  --generated N    so many
-  --draw D         which: the same ones each time for a D (any text)  (default 1)
-  --no-tests       only the simulator hunts
-  --results FILE   keep what came of each there, and go on from it    (default: under node_modules/.cache)
-
-To look at a run that fails, name its seed and the bug: npm run sim -- --seed 1 --mutant NAME --report run.html
-
-Exit code: 0 when all were found, 1 when one was not, 2 for wrong usage.
-`;
+function mutantsLine(): Command {
+  return commandLine('mutants', ABOUT, '0 when all were found, 1 when one was not, 2 for wrong usage')
+    .argument('[name...]', 'all of them by default')
+    .option('--list', 'print the names, one a line')
+    .option(
+      '--file <file>',
+      'hunt a JSON list of {name, file, find, replace} instead; may be repeated',
+      collect,
+    )
+    .addOption(countOption('--seeds <n>', 'seeds per bug, at most', { fallback: 500, min: 1 }))
+    .addOption(countOption('--seconds <n>', 'time per bug, at most', { fallback: 60 }))
+    .addOption(countOption('--storm-ms <ms>', 'as in a run', { fallback: 20_000 }))
+    .option('--no-trials', 'only the general world, without short scenarios, scenes, profiles and trials')
+    .option(
+      '--only <word>',
+      'only the parts whose names have it, such as recoveries, corpus, trial or scenes',
+    )
+    .addOption(jobsOption('bugs hunted at a time'))
+    .addOption(countOption('--shrink <seconds>', 'make the schedule of each run that failed small'))
+    .option('--json', 'the scoreboard as JSON')
+    .optionsGroup('To measure the simulator with bugs that it was not built for:')
+    .addOption(
+      countOption('--functions <n>', 'print random functions to write bugs into; --draw says which', {
+        min: 1,
+      }),
+    )
+    .option('--needing-faults', 'only the bugs that their file marks with needsFault')
+    .option(
+      '--blind',
+      'give each bug the runs that take --seconds of processor time without a bug, and no scene',
+    )
+    .optionsGroup('Generated bugs:')
+    .addOption(countOption('--generated <n>', 'hunt so many', { min: 1 }))
+    .option('--draw <text>', 'which: the same text draws the same ones', '1')
+    .option('--no-tests', 'only the simulator hunts')
+    .option(
+      '--results <file>',
+      'keep what came of each, and go on from it (default: under node_modules/.cache)',
+    );
+}
 
 export async function mutantsCommand(args: readonly string[]): Promise<number> {
-  const { values, positionals } = parseArgs({
-    args: [...args],
-    allowPositionals: true,
-    options: {
-      list: { type: 'boolean' },
-      file: { type: 'string', multiple: true },
-      'needing-faults': { type: 'boolean' },
-      only: { type: 'string' },
-      functions: { type: 'string' },
-      blind: { type: 'boolean' },
-      seeds: { type: 'string' },
-      seconds: { type: 'string' },
-      'storm-ms': { type: 'string' },
-      'no-trials': { type: 'boolean' },
-      jobs: { type: 'string' },
-      shrink: { type: 'string' },
-      json: { type: 'boolean' },
-      generated: { type: 'string' },
-      draw: { type: 'string' },
-      'no-tests': { type: 'boolean' },
-      results: { type: 'string' },
-      help: { type: 'boolean' },
-    },
-  });
-  if (values.help === true) {
-    process.stdout.write(HELP);
-    return 0;
-  }
+  const line = mutantsLine().parse(args, { from: 'user' });
+  const values = line.opts<Values>();
+  const { seeds, seconds, stormMs, jobs, draw } = values;
+  const positionals = line.args;
   if (values.list === true) {
     process.stdout.write(`${MUTANTS.map(({ name }) => name).join('\n')}\n`);
     return 0;
   }
   if (values.functions !== undefined) {
-    process.stdout.write(
-      `${drawFunctions(count(values.functions, 'functions', 0, 1), values.draw ?? '1').join('\n')}\n`,
-    );
+    process.stdout.write(`${drawFunctions(values.functions, draw).join('\n')}\n`);
     return 0;
   }
   const limits = {
@@ -103,35 +110,33 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
     hasShortScenarios: values.shrink === undefined,
     only: values.only,
     isBlind: values.blind === true,
-    seeds: count(values.seeds, 'seeds', 500, 1),
-    seconds: count(values.seconds, 'seconds', 60),
-    stormMs: count(values['storm-ms'], 'storm-ms', 20_000),
-    trials: values['no-trials'] === true ? ('none' as const) : ('all' as const),
-    shrinkSeconds: values.shrink === undefined ? null : count(values.shrink, 'shrink', 0),
+    seeds,
+    seconds,
+    stormMs,
+    trials: values.trials ? ('all' as const) : ('none' as const),
+    shrinkSeconds: values.shrink ?? null,
   };
   if (values.only !== undefined) {
-    refuse(values, ['shrink', 'no-trials'], 'hunts only in the general world, so it does not go with --only');
+    refuse(line, ['shrink', 'no-trials'], 'hunts only in the general world, so it does not go with --only');
     checkOnly(values.only);
   }
-  const jobs = count(values.jobs, 'jobs', availableParallelism(), 1);
   const names = positionals.filter((name) => fileOfName(name) !== null);
   if (values.generated !== undefined || names.length > 0) {
-    refuse(values, ['shrink', 'needing-faults'], 'is for known bugs');
+    refuse(line, ['shrink', 'needing-faults'], 'is for known bugs');
     if (names.length < positionals.length || (values.generated !== undefined && names.length > 0))
       throw new UsageError('generated bugs are hunted by themselves: give either --generated or their names');
-    const drawn = { count: count(values.generated, 'generated', 0, 1), draw: values.draw ?? '1' };
     return generatedCommand({
-      choice: names.length > 0 ? names : drawn,
+      choice: values.generated === undefined ? names : { count: values.generated, draw },
       limits,
       jobs,
-      hunters: values['no-tests'] === true ? 'simulator' : 'simulator and tests',
+      hunters: values.tests ? 'simulator and tests' : 'simulator',
       results: values.results,
       isJson: values.json === true,
     });
   }
-  refuse(values, ['draw', 'results', 'no-tests'], 'is for generated bugs: say how many with --generated');
+  refuse(line, ['draw', 'results', 'no-tests'], 'is for generated bugs: say how many with --generated');
   const named = values.file === undefined ? choose(positionals) : readMutants(values.file, positionals);
-  const chosen = named.filter(({ needsFault }) => needsFault || !values['needing-faults']);
+  const chosen = named.filter(({ needsFault }) => needsFault || !values.needingFaults);
   if (chosen.length === 0) throw new UsageError('none of these bugs is marked with needsFault');
   const hunter = new Hunter(chosen);
   const startedAt = performance.now();

@@ -1,5 +1,6 @@
 /** `--report FILE`, `--transcript FILE` and `--history FILE`: records a run and writes it to files. */
 import { writeFileSync } from 'node:fs';
+import type { Command } from 'commander';
 import type { RunResult } from '../database/world/result.ts';
 import { readCommit } from '../report/commit.ts';
 import { renderReport } from '../report/render.ts';
@@ -8,30 +9,32 @@ import { SIM } from '../root.ts';
 import { expectWritable } from './arguments.ts';
 import type { Subject } from './subject.ts';
 
-export interface ReportOptions {
+/** The values of `outputOptions`. */
+export interface Outputs {
+  readonly trace?: true;
+  readonly output?: true;
+  readonly commands?: string;
+  readonly report?: string;
+  readonly transcript?: string;
+  readonly history?: string;
+}
+
+export interface ReportOptions extends Outputs {
   /** How long faults are injected when running a seed. A saved scenario has its own length. */
   readonly stormMs: number;
   /** The arguments of the simulator that repeat the run. */
   readonly replay: string;
-  /** Output paths. An undefined one is not written. */
-  readonly report: string | undefined;
-  readonly transcript: string | undefined;
-  readonly history: string | undefined;
-  /** Prints what a lab's processes have printed, and the faults between. */
-  readonly output?: boolean | undefined;
-  /** Prints the commands of this host. */
-  readonly commands?: string | undefined;
-  readonly onLine: ((line: string) => void) | null;
 }
 
-/** How the arguments are declared, for `parseArgs`. */
-export const REPORT_OPTIONS = {
-  report: { type: 'string' },
-  transcript: { type: 'string' },
-  history: { type: 'string' },
-  output: { type: 'boolean' },
-  commands: { type: 'string' },
-} as const;
+export function outputOptions(line: Command): Command {
+  return line
+    .option('--trace', 'print one line per event to standard output')
+    .option('--output', "print all that the lab's processes have printed")
+    .option('--commands <host>', 'print the commands, queries and requests of one host, with their answers')
+    .option('--report <file>', 'draw the run, as one HTML page')
+    .option('--transcript <file>', 'write one line for each thing that happened')
+    .option('--history <file>', 'write what the clients saw, for `sim check --order program`');
+}
 
 /**
  * Runs a seed or a scenario, and writes the requested files.
@@ -42,7 +45,8 @@ export async function runWithReport(
   what: string | object,
   options: ReportOptions,
 ): Promise<RunResult> {
-  const { stormMs, replay, report, transcript, history, output, commands, onLine } = options;
+  const { stormMs, replay, report, transcript, history, output, commands, trace } = options;
+  const onLine = trace ? (line: string) => process.stdout.write(`${line}\n`) : null;
   if ([report, transcript, history, commands].every((wanted) => wanted === undefined) && !output)
     return await subject.play(what, stormMs, onLine);
   for (const file of [report, transcript, history]) expectWritable(file);

@@ -1,7 +1,6 @@
 /** `npm run sim -- recoveries`: interrupts each recovery at each of its packets and syncs, with each second event. */
 
-import { availableParallelism } from 'node:os';
-import { parseArgs } from 'node:util';
+import { Argument } from 'commander';
 import { CONDITIONS } from '../database/explore/recoveries/conditions.ts';
 import { INTERRUPTIONS } from '../database/explore/recoveries/interruptions.ts';
 import { RECOVERIES } from '../database/explore/recoveries/recoveries.ts';
@@ -9,8 +8,8 @@ import type { RecoveryAnswer, RecoveryOrder } from '../database/explore/recoveri
 import { HuntThread, ThreadFailure } from '../database/mutants/hunt_thread.ts';
 import { runInParallel } from '../database/mutants/in_parallel.ts';
 import { SimRandom } from '../env/random.ts';
-import { SIM } from '../root.ts';
-import { count, UsageError } from './arguments.ts';
+import { UsageError } from './arguments.ts';
+import { commandLine, countOption, jobsOption } from './command_line.ts';
 import { bundle } from './compile.ts';
 import { FailedScenarios } from './failed_scenarios.ts';
 import { ProgressLine } from './progress_line.ts';
@@ -20,61 +19,40 @@ const NAMES = RECOVERIES.map(({ name }) => name);
 const CONDITION_NAMES = CONDITIONS.map(({ name }) => name);
 const NAME_WIDTH = Math.max(...NAMES.map(({ length }) => length));
 
-const HELP = `Usage: ${SIM} recoveries [NAME ...] [options]
-
-Sets off each recovery, and interrupts it at each of its packets and syncs with each second event. Without names: all of them.
-
-  recoveries     ${NAMES.join(', ')}
-  second events  ${INTERRUPTIONS.map(({ name }) => name).join(', ')}
-  conditions     ${CONDITION_NAMES.join(', ')}
-
-  --seed S         any text; it draws the clients' requests and the latencies   (default 1)
-  --under LIST     these conditions hold in every run, with commas between them (default: none)
-  --sample N       only so many interruptions of each recovery, drawn by the seed
-  --failures DIR   where failing scenarios are saved                            (default failures)
-  --jobs J         threads                                                      (default: cores)
-
-Exit code: 0 when every check held, 1 when one did not, 2 for wrong usage.
-`;
-
-const TEXT = { type: 'string' } as const;
-const OPTIONS = {
-  seed: TEXT,
-  under: TEXT,
-  sample: TEXT,
-  failures: TEXT,
-  jobs: TEXT,
-  help: { type: 'boolean' },
-} as const;
+const ABOUT =
+  'Sets off each recovery, and interrupts it at each of its packets and syncs with each second event: ' +
+  `${INTERRUPTIONS.map(({ name }) => name).join(', ')}.`;
 
 export async function recoveriesCommand(args: readonly string[]): Promise<number> {
-  const { values, positionals } = parseArgs({ args: [...args], allowPositionals: true, options: OPTIONS });
-  if (values.help === true) {
-    process.stdout.write(HELP);
-    return 0;
-  }
-  const unknown = positionals.find((name) => !NAMES.includes(name));
-  if (unknown !== undefined) throw new UsageError(`no recovery '${unknown}'; there are ${NAMES.join(', ')}`);
-  const conditions = values.under?.split(',').map((name) => name.trim()) ?? [];
-  const wrong = conditions.find((name) => !CONDITION_NAMES.includes(name));
-  if (wrong !== undefined)
-    throw new UsageError(`no condition '${wrong}'; there are ${CONDITION_NAMES.join(', ')}`);
-  const options = {
-    seed: values.seed ?? '1',
-    conditions,
-    sample: count(values.sample, 'sample', Number.POSITIVE_INFINITY),
-    failures: values.failures ?? 'failures',
-    jobs: count(values.jobs, 'jobs', availableParallelism(), 1),
-  };
-  const sweep = new Sweep(await bundle(WORKER), options);
+  const line = commandLine('recoveries', ABOUT)
+    .addArgument(new Argument('[name...]', 'all of them by default').choices(NAMES))
+    .option('--seed <seed>', "any text; it draws the clients' requests and the latencies", '1')
+    .option(
+      '--under <list>',
+      `conditions for every run, with commas: ${CONDITION_NAMES.join(', ')}`,
+      conditionsIn,
+    )
+    .addOption(countOption('--sample <n>', 'only so many interruptions of each recovery, drawn by the seed'))
+    .option('--failures <dir>', 'where failing scenarios are saved', 'failures')
+    .addOption(jobsOption())
+    .parse(args, { from: 'user' });
+  const { seed, under: conditions = [], sample = Number.POSITIVE_INFINITY, failures, jobs } = line.opts();
+  const sweep = new Sweep(await bundle(WORKER), { seed, conditions, sample, failures, jobs });
   try {
-    for (const name of positionals.length > 0 ? positionals : NAMES) await sweep.interrupt(name);
+    for (const name of line.args.length > 0 ? line.args : NAMES) await sweep.interrupt(name);
   } finally {
     sweep.end();
   }
   const { runs, failed } = sweep;
   process.stdout.write(`${runs} scenarios: ${runs - failed} held, ${failed} failed\n`);
   return failed === 0 ? 0 : 1;
+}
+
+function conditionsIn(list: string): string[] {
+  const names = list.split(',').map((name) => name.trim());
+  const wrong = names.find((name) => !CONDITION_NAMES.includes(name));
+  if (wrong === undefined) return names;
+  throw new UsageError(`no condition '${wrong}'; there are ${CONDITION_NAMES.join(', ')}`);
 }
 
 interface SweepOptions {

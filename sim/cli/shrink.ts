@@ -2,63 +2,46 @@
 
 import { statSync, writeFileSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
 import type { Shrunk } from '../database/world/reducer.ts';
 import { isTrialOrProfileFailure } from '../database/world/result.ts';
 import { printable } from '../report/short_line.ts';
 import { formatStory } from '../report/story.ts';
 import { SIM } from '../root.ts';
-import { count, expectWritable, quoted, UsageError } from './arguments.ts';
+import { expectWritable, quoted, UsageError } from './arguments.ts';
+import { commandLine, countOption } from './command_line.ts';
 import { counted } from './counted.ts';
 import { ProgressLine } from './progress_line.ts';
-import { openScenario, SUBJECT_HELP, SUBJECT_OPTIONS, type Subject, subjectOf } from './subject.ts';
+import { type Chosen, openScenario, type Subject, subjectOf, subjectOptions } from './subject.ts';
 
 const LINES_SHOWN_MAX = 60;
 const PROGRESS_LINE_MS = 10_000;
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
-const HELP = `Usage: ${SIM} shrink SEED|FILE [options]
-
-Finds a short schedule that fails as the run of the seed, or the scenario in the file, does: leaves out faults, requests,
-nodes and options as long as the same check still fails. Prints what is left, and saves it. Ctrl-C, SIGTERM and
-the end of its time keep the shortest schedule so far. They wait for the current run. If that never ends,
-kill the process with SIGKILL: the file is up to date.
-
-  --out FILE       where to save it          (default failure-SEED.json)
-  --seconds S      stop after so long        (default 120)
-  --noises N       runs per candidate, each with other latencies  (default 6)
-  --storm-ms MS    as in a run
-${SUBJECT_HELP}
-Exit code: 0 when a schedule was saved, 1 when the run does not fail, 2 for wrong usage.
-`;
+const ABOUT =
+  'Finds a short schedule that fails as the run of the seed, or the scenario in the file, does: leaves out faults, ' +
+  'requests, nodes and options as long as the same check still fails. Prints what is left, and saves it.\n\n' +
+  'Ctrl-C, SIGTERM and the end of its time keep the shortest schedule so far. They wait for the current run. If that ' +
+  'never ends, kill the process with SIGKILL: the file is up to date.';
+const EXIT_CODES = '0 when a schedule was saved, 1 when the run does not fail, 2 for wrong usage';
 
 export async function shrinkCommand(args: readonly string[]): Promise<number> {
-  const { values, positionals } = parseArgs({
-    args: [...args],
-    allowPositionals: true,
-    options: {
-      out: { type: 'string' },
-      seconds: { type: 'string' },
-      noises: { type: 'string' },
-      'storm-ms': { type: 'string' },
-      ...SUBJECT_OPTIONS,
-      help: { type: 'boolean' },
-    },
-  });
-  if (values.help === true) {
-    process.stdout.write(HELP);
-    return 0;
-  }
-  const [name, ...rest] = positionals;
-  if (name === undefined || rest.length > 0) throw new UsageError('shrink takes one seed or file');
+  const line = commandLine('shrink', ABOUT, EXIT_CODES)
+    .argument('<seed|file>')
+    .option('--out <file>', 'where to save it (default: failure-SEED.json)')
+    .addOption(countOption('--seconds <n>', 'stop after so long', { fallback: 120 }))
+    .addOption(
+      countOption('--noises <n>', 'runs per candidate, each with other latencies', { fallback: 6, min: 1 }),
+    )
+    .addOption(countOption('--storm-ms <ms>', 'as in a run'));
+  subjectOptions(line).parse(args, { from: 'user' });
+  const values = line.opts<Chosen & { out?: string; seconds: number; noises: number; stormMs?: number }>();
+  const [name] = line.args;
   if (name === '') throw new UsageError('a seed is a text that is not empty');
   if (/\.[cm]?[jt]s$/.test(name))
     throw new UsageError(`shrink takes a seed: shrink SEED --lab ${quoted(name)}`);
-  const seconds = count(values.seconds, 'seconds', 120);
-  const noises = count(values.noises, 'noises', 6, 1);
   const saved = name.endsWith('.json') ? await openScenario(name, values) : null;
   const subject = saved?.subject ?? (await subjectOf(values));
-  const stormMs = count(values['storm-ms'], 'storm-ms', subject.stormMs);
+  const { seconds, noises, stormMs = subject.stormMs } = values;
   const { scenario, result } =
     saved === null
       ? await subject.scenarioOf(name, stormMs)

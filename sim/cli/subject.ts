@@ -1,6 +1,7 @@
 /** What the commands run: EnvelopeDB's own world, a short scenario, or a user's lab. */
 
 import { dirname, relative, resolve } from 'node:path';
+import { type Command, Option } from 'commander';
 import { formatHistory } from '../check/history_file.ts';
 import { toCalls } from '../check/linearizability.ts';
 import { playShortScenario, SHORT_SEED, scriptOf } from '../database/explore/run/short_run.ts';
@@ -30,7 +31,12 @@ import { quoted, readInput, UsageError } from './arguments.ts';
 import { counted } from './counted.ts';
 
 type OnLine = ((line: string) => void) | null;
-type Chosen = { readonly [Option in keyof typeof SUBJECT_OPTIONS]?: string | undefined };
+
+/** The values of `subjectOptions`. */
+export interface Chosen {
+  readonly lab?: string | undefined;
+  readonly mutant?: string | undefined;
+}
 
 /** `S` is its kind of scenario. Where `what` is a text, it is a seed. */
 export interface Subject<S = object> {
@@ -58,10 +64,16 @@ export interface Subject<S = object> {
   hostsOf(scenario: S): string;
 }
 
-/** How `--lab` and `--mutant` are declared, for `parseArgs`. */
-export const SUBJECT_OPTIONS = { lab: { type: 'string' }, mutant: { type: 'string' } } as const;
-export const SUBJECT_HELP = `  --lab FILE       your own lab instead of EnvelopeDB's world; see docs/lab.md
-${IS_BUILT ? '' : '  --mutant NAME    with a known bug planted; npm run mutants -- --list names them\n'}`;
+export function subjectOptions(line: Command): Command {
+  const mutant = new Option(
+    '--mutant <name>',
+    'with a known bug planted; npm run mutants -- --list names them',
+  );
+  return line
+    .option('--lab <file>', "your own lab instead of EnvelopeDB's world; see docs/lab.md")
+    .addOption(mutant.hideHelp(IS_BUILT));
+}
+
 export const WORLD_STORM_MS = 20_000;
 
 /** `sim/main.ts` has already planted the bug. @throws UsageError, LabError */

@@ -1,35 +1,20 @@
 /** `npm run sim -- play LINK`: replays a link of the playground, and prints the hash and verdict that the page shows. */
 import { writeFileSync } from 'node:fs';
-import { parseArgs } from 'node:util';
-import { expectWritable, UsageError } from '../cli/arguments.ts';
+import { expectWritable } from '../cli/arguments.ts';
+import { commandLine } from '../cli/command_line.ts';
 import { readCommit } from '../report/commit.ts';
 import { renderReport } from '../report/render.ts';
-import { SIM } from '../root.ts';
 import { parseLink } from './link.ts';
 import { seconds } from './seconds.ts';
 import { Session } from './session.ts';
 
-const HELP = `Usage: ${SIM} play LINK [options]
-
-Replays a link of the playground: the whole address, or the part after '#'.
-
-  --report FILE    draw the run, as one HTML page
-
-Exit code: 0 when every check held, 1 when one did not, 2 for wrong usage.
-`;
-
 export function playCommand(args: readonly string[]): number {
-  const { values, positionals } = parseArgs({
-    args: [...args],
-    allowPositionals: true,
-    options: { report: { type: 'string' }, help: { type: 'boolean' } },
-  });
-  if (values.help === true) {
-    process.stdout.write(HELP);
-    return 0;
-  }
-  if (positionals.length !== 1) throw new UsageError('play takes one link');
-  const link = parseLink(positionals[0]);
+  const line = commandLine('play', 'Replays a link of the playground.')
+    .argument('<link>', "the whole address, or the part after '#'")
+    .option('--report <file>', 'draw the run, as one HTML page')
+    .parse(args, { from: 'user' });
+  const values = line.opts<{ report?: string }>();
+  const link = parseLink(line.args[0]);
   expectWritable(values.report);
   const session = new Session(link);
   session.advanceTo(link.atUs);

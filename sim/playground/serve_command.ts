@@ -4,8 +4,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { extname, join } from 'node:path';
-import { parseArgs } from 'node:util';
+import { Option } from 'commander';
 import { messageOf, UsageError } from '../cli/arguments.ts';
+import { commandLine, countOption } from '../cli/command_line.ts';
 import { IS_BUILT, ROOT, SIM } from '../root.ts';
 
 const DEFAULT_PORT = 8038;
@@ -19,23 +20,22 @@ const TYPES: Readonly<Record<string, string>> = {
   '.js': 'text/javascript',
 };
 
-const HELP = `Usage: ${SIM} playground [options]
-
-Serves a page in which a cluster runs, to be broken by hand.
-
-  --port N       the port on ${HOST} (default ${DEFAULT_PORT}; 0 takes a free one)
-  --out FOLDER   write the static files there instead, for any web server
-`;
-
 export async function serveCommand(args: readonly string[]): Promise<number> {
-  const { values } = parseArgs({
-    args: [...args],
-    options: { port: { type: 'string' }, out: { type: 'string' }, help: { type: 'boolean' } },
-  });
-  if (values.help === true) process.stdout.write(HELP);
-  else if (values.out === undefined) await serve(portOf(values.port));
-  else if (values.port === undefined) await write(values.out);
-  else throw new UsageError('--out writes files and serves nothing, so it takes no --port');
+  const ports = { fallback: DEFAULT_PORT, max: PORT_MAX };
+  const { port, out } = commandLine(
+    'playground',
+    'Serves a page in which a cluster runs, to be broken by hand.',
+    '2 for wrong usage',
+  )
+    .addOption(countOption('--port <n>', `the port on ${HOST}; 0 takes a free one`, ports))
+    .addOption(
+      new Option('--out <folder>', 'write the static files there instead, for any web server').conflicts(
+        'port',
+      ),
+    )
+    .parse(args, { from: 'user' })
+    .opts<{ port: number; out?: string }>();
+  await (out === undefined ? serve(port) : write(out));
   return 0;
 }
 
@@ -50,11 +50,6 @@ async function pageFiles(): Promise<Map<string, string>> {
   const read = (name: string): string =>
     readFileSync(join(SITE, name), 'utf8').replaceAll('npm run sim --', SIM);
   return new Map(readdirSync(SITE).map((name) => [name, read(name)]));
-}
-
-function portOf(text = String(DEFAULT_PORT)): number {
-  if (/^\d+$/.test(text) && Number(text) <= PORT_MAX) return Number(text);
-  throw new UsageError(`--port takes a number from 0 to ${PORT_MAX}, not '${text}'`);
 }
 
 async function write(folder: string): Promise<void> {

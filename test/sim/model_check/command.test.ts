@@ -75,12 +75,14 @@ describe('sim model', () => {
 
   it.each([
     [['--path', FIGURE_8, '--save', 'x'], '--save does not go with --path'],
-    [['--nodes', '9'], '--nodes is from 1 to 7, not 9'],
+    [['--nodes', '9'], '--nodes takes a whole number from 1 to 7'],
     [['--rare', 'nosuch'], "the core has no rarer way 'nosuch'; there are "],
     [['--depth', '0'], "--depth takes a whole number from 1 to 999999999, not '0'"],
     [['--nodes', '2', '--start', 'diverged'], "--start 'diverged' needs 3 nodes or more"],
-    [['--crashes', '8'], '--crashes is from 0 to 7, not 8'],
-    [['--search', 'best'], '--search is one of breadth, depth, walk'],
+    [['--crashes', '8'], '--crashes takes a whole number from 0 to 7'],
+    [['--search', 'best'], 'Allowed choices are breadth, depth, walk'],
+    [['--commit', '--nodes', '3'], '--nodes does not go with --commit'],
+    [['--faults', '1'], '--faults needs --commit'],
     [['--mutant', 'none'], "no mutant 'none' of the core"],
   ])('refuses %j', async (args, message) => {
     await expect(modelCommand(args)).rejects.toThrow(message);
