@@ -10,7 +10,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   base: [],
   io: ['base'],
   codec: ['base'],
-  'io/node': ['base', 'io'],
+  'io/node': ['base', 'io', 'codec'],
   log: ['base', 'io', 'codec'],
   raft: ['base', 'io', 'codec', 'log'],
   lsm: ['base', 'io', 'codec', 'log'],

@@ -6,6 +6,7 @@ import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { EnvelopeError, toError } from '../../../base/errors.ts';
+import { decodeText } from '../../../codec/text_encoding.ts';
 
 const KEY_BYTES = 32;
 const FILE_BYTES_MAX = 4096;
@@ -21,7 +22,7 @@ export async function readKeyFile(path: string): Promise<Uint8Array> {
     }
     throw new EnvelopeError('USAGE', `cannot read the key file ${path}: ${toError(error).message}`);
   });
-  const key = fromText(decode(file)) ?? fromRaw(file);
+  const key = fromText(decodeText(file) ?? '') ?? fromRaw(file);
   if (key === null) {
     const found = file.length === 0 ? 'is empty' : 'holds no key';
     const forms = '64 hex digits, 44 characters of base64, or 32 random bytes';
@@ -29,14 +30,6 @@ export async function readKeyFile(path: string): Promise<Uint8Array> {
   }
   if (!looksRandom(key)) throw new EnvelopeError('USAGE', `the key in ${path} is not random. ${ADVICE}`);
   return key;
-}
-
-/** Keys are ASCII, so UTF-16 in either byte order only adds a mark and zero bytes. */
-function decode(file: Buffer): string {
-  return file
-    .toString('latin1')
-    .replace(/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)/, '')
-    .replaceAll('\0', '');
 }
 
 function fromText(text: string): Buffer | null {
