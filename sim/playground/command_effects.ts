@@ -52,5 +52,5 @@ function keysChangedBy(command: ClientCommand): Effects['keys'] {
 function changesConnection(command: ClientCommand): boolean {
   if (command.verb === 'task') return command.name.endsWith('subscribe');
   if (command.verb === 'use') return command.bucket !== DEFAULT_BUCKET;
-  return command.verb === 'group' || (command.verb === 'consistency' && command.terms !== null);
+  return command.verb === 'consistency' && command.terms !== null;
 }

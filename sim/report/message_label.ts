@@ -107,19 +107,11 @@ function labelContent(frame: PeerFrame): MessageLabel {
           text,
         };
       }
-      const isReply = message.type === 'chunk' || message.type === 'range-chunk';
+      const isReply = message.type === 'range-chunk';
       const text = isReply
         ? `chunk ${message.number} of the state at ${message.index}, ${message.records.length} bytes`
-        : `chunk ${message.number} please`;
+        : `chunk ${message.type === 'range-fetch' ? message.number : 0} please`;
       return { kind: 'forward', isReply, term: 0, name: message.type, text };
-    }
-    case 'request': {
-      const text = `#${frame.id} ${describeRequest(decodeRequest(frame.request))}`;
-      return { kind: 'forward', isReply: false, term: 0, name: 'forward', text: shorten(text) };
-    }
-    case 'response': {
-      const text = `#${frame.id} ${describeResult(decodeResult(frame.result))}`;
-      return { kind: 'forward', isReply: true, term: 0, name: 'result', text: shorten(text) };
     }
     case 'batch': {
       const text = `#${frame.id} ${frame.requests.map((each) => describeRequest(decodeRequest(each))).join('; ')}`;

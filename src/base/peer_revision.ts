@@ -86,8 +86,13 @@ export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];
 
 /** The peer revision of this release: the highest of `PeerRevision`. */
 export const PEER_REVISION = 21;
-/** Files hold nothing newer than this revision, unless they carry a later one as their **mark**. */
-export const UNMARKED_REVISION = 16;
+/**
+ * The peer revision of the last release. Every node uses at least this one, and refuses a peer that does not. So nothing up to
+ * it is a capability.
+ */
+export const OLDEST_PEER_REVISION = 20;
+/** The release that brought `OLDEST_PEER_REVISION`. */
+export const LAST_RELEASE = '1.2.0';
 
 /** @throws EnvelopeError `FORMAT` if the file's mark is above the revision that its reader knows. */
 export function assertKnownMark(path: string, mark: number, known = PEER_REVISION): void {
@@ -103,7 +108,7 @@ export function knows(revision: number, capability: Capability): boolean {
   return revision >= capability;
 }
 
-/** Whether all members have the capability, so that a request or a log entry may use it. Without a common revision, none may. */
+/** Whether all members have the capability, so that a request or a log entry may use it. */
 export function mayUse(cluster: { readonly commonRevision?: () => number }, capability: Capability): boolean {
-  return knows(cluster.commonRevision?.() ?? 0, capability);
+  return knows(cluster.commonRevision?.() ?? OLDEST_PEER_REVISION, capability);
 }

@@ -4,12 +4,7 @@ import type { Result } from '../kv/requests/result.ts';
 import { shardStatus } from '../server/cluster/placement/shard_status.ts';
 import type { Settings } from '../server/cluster/shards/shard_settings.ts';
 import type { Shards } from '../server/cluster/shards.ts';
-import {
-  evenSplits,
-  pendingSplits,
-  plannedStarts,
-  tooOld,
-} from '../server/features/maintenance/shard_commands.ts';
+import { evenSplits, pendingSplits, plannedStarts } from '../server/features/maintenance/shard_commands.ts';
 import type { Node } from '../server/node/node.ts';
 
 export interface WantedShards {
@@ -40,12 +35,10 @@ function changesFor(wanted: WantedShards, settings: Settings, shards: Shards): P
   // After a restart this node knows only the shards that it hosts. Splits that are planned from those would be too many.
   if (!map.all.every(({ report, end }) => report?.end === end)) return 'a shard has no leader';
   const starts = plannedStarts(settings, map);
-  return (
-    tooOld(shards) ?? {
-      splits: pendingSplits([...starts, ...evenSplits(starts, wanted.shards)], map),
-      replicas: wanted.replicas || settings.replicas || Math.min(DEFAULT_REPLICAS, shards.nodes().length),
-    }
-  );
+  return {
+    splits: pendingSplits([...starts, ...evenSplits(starts, wanted.shards)], map),
+    replicas: wanted.replicas || settings.replicas || Math.min(DEFAULT_REPLICAS, shards.nodes().length),
+  };
 }
 
 /** @param attempt Returns why it must be repeated, or null. */

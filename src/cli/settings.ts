@@ -1,7 +1,7 @@
 /** Declares and interprets the options that tune a node. Most are named after the field that they set. */
 
 import { toError } from '../base/errors.ts';
-import { PEER_REVISION, UNMARKED_REVISION } from '../base/peer_revision.ts';
+import { OLDEST_PEER_REVISION, PEER_REVISION } from '../base/peer_revision.ts';
 import { LOG_LEVELS } from '../io/logger.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import type { NodeDiskOptions } from '../io/node/disk.ts';
@@ -253,9 +253,9 @@ function zoneOf(text: string): string {
 }
 
 function holdOf(revision: number): number {
-  if (revision === 0 || revision >= UNMARKED_REVISION) return revision;
+  if (revision === 0 || revision >= OLDEST_PEER_REVISION) return revision;
   throw new UsageError(
-    `hold-revision must be at least ${UNMARKED_REVISION}: only a backup leads back to an earlier version`,
+    `hold-revision must be at least ${OLDEST_PEER_REVISION}: only a backup leads back to an earlier version`,
   );
 }
 

@@ -51,7 +51,7 @@ export interface VersionEdit {
 }
 
 export interface ManifestState {
-  /** The peer revision that a reader of the tables and their log must know. Absent or 0: see `UNMARKED_REVISION`. */
+  /** The peer revision that a reader of the tables and their log must know. Absent or 0: any release reads them. */
   readonly mark?: number;
   readonly flushedIndex: Index;
   readonly nextFile: number;

@@ -28,7 +28,6 @@ export type ClientCommand =
     }
   | { readonly verb: 'use'; readonly bucket: string }
   /** From now on this connection addresses that group. */
-  | { readonly verb: 'group'; readonly group: number }
   /** Sets the consistency level of this connection's reads. Null asks for the current level. */
   | { readonly verb: 'consistency'; readonly terms: ReadTerms | null }
   /** Sets whether error replies begin with a code. */

@@ -1,13 +1,12 @@
 /** The commands that a connection executes by itself, at a node or at the proxy. */
 
-import { integerIn, invalid, isWord, printable } from './arguments.ts';
+import { invalid, isWord, printable } from './arguments.ts';
 import type { ClientCommand } from './command.ts';
 import { parseCommandInfo } from './command_info.ts';
 import { ANY, type Documented, fast } from './definition.ts';
 import { OWN, say } from './node_commands.ts';
 import { bulkReply, PONG } from './reply.ts';
 
-const GROUP_MAX = 2 ** 32 - 1;
 const CONNECTION = { group: 'connection', ...fast(OWN), keys: 'none' } as const;
 
 export const CONNECTION_COMMANDS: Readonly<Record<string, Documented>> = {
@@ -16,12 +15,6 @@ export const CONNECTION_COMMANDS: Readonly<Record<string, Documented>> = {
     help: ['CODES|PLAIN', 'Whether errors begin with a code'],
     args: [1, 1],
     parse: ([form]) => errors(form),
-  },
-  GROUP: {
-    ...CONNECTION,
-    help: ['n', 'Chooses the group'],
-    args: [1, 1],
-    parse: ([number]) => group(number),
   },
   PING: {
     ...CONNECTION,
@@ -57,11 +50,4 @@ function errors(form: Uint8Array): ClientCommand {
   return isWord(form, 'PLAIN')
     ? { verb: 'errors', form: 'plain' }
     : invalid(`'${printable(form)}' is not CODES or PLAIN`);
-}
-
-function group(word: Uint8Array): ClientCommand {
-  const number = integerIn(word, 1, GROUP_MAX);
-  if (number === null)
-    return invalid(`group '${printable(word)}' is not a whole number from 1 to ${GROUP_MAX}`);
-  return { verb: 'group', group: number };
 }

@@ -44,8 +44,8 @@ export interface PartOwner {
   readBytes: number;
   /** Null until there is one. */
   lagging: LaggingMessages | null;
-  /** These units have got their replies, which are not sent yet. */
-  onRelayed(units: readonly Unit[], answer: Relayed): void;
+  /** Some units have got their replies, which are not sent yet. */
+  onRelayed(answer: Relayed): void;
   /** A unit that went alone has got its reply. */
   onAnswered(unit: Unit, answer: Relayed): void;
   /** Counts more or fewer bytes of an unfinished reply. Returns the reply that refuses it if memory is full. */
@@ -220,7 +220,7 @@ export class Part {
       this.#singles = units.length;
     } else if (!isWaiting) {
       const answered = this.#take(units, replies);
-      owner.onRelayed(answered === units.length ? units : units.slice(0, answered), outcome.value);
+      owner.onRelayed(outcome.value);
       if (answered === 1 && !units[0].isPlain) owner.onAnswered(units[0], outcome.value);
       this.#units = this.#units.slice(answered);
       this.#singles = Math.max(0, this.#singles - answered);

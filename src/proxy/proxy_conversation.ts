@@ -1,6 +1,5 @@
 /** Decides for each command of a client whether the proxy answers it or a node does, and follows what changes the connection. */
 
-import { declaredKeys } from '../kv/transactions/touched_keys.ts';
 import type { ClientCommand } from '../protocol/command.ts';
 import { codedReply, errorReply, failureReply, OK, type Reply } from '../protocol/reply.ts';
 import { breaksIfRefused, DISCARD_WITHOUT_MULTI } from '../server/connection/multi.ts';
@@ -17,7 +16,6 @@ import { TransactionBlock } from './transaction_block.ts';
 import { Unit } from './unit.ts';
 
 const NO_SCRIPT = codedReply('NOSCRIPT', 'No matching script. Please use EVAL.');
-const NO_GROUPS = errorReply("'group' does not work through the proxy: connect to a node");
 const BEFORE_LOGIN = /^(auth|hello|quit|reset)$/;
 
 export class ProxyConversation {
@@ -81,8 +79,6 @@ export class ProxyConversation {
         if (!block.isOpen) return DISCARD_WITHOUT_MULTI;
         block.end();
         return OK;
-      case 'group':
-        return this.refuse(parsed, NO_GROUPS);
     }
     const source = this.#sourceOf(parsed);
     if (command.verb === 'evalsha' && source === null) return this.refuse(parsed, NO_SCRIPT);
@@ -122,15 +118,9 @@ export class ProxyConversation {
     }
   }
 
-  /** A node has answered these units. One of an earlier version does not name the keys of their scripts. */
-  onRelayed(units: readonly Unit[], { touched }: Relayed): void {
-    const { tracker } = this.#client;
-    if (tracker === null) return;
-    if (touched !== undefined) tracker.onScript(touched);
-    else
-      for (const { command } of units.flatMap(({ commands }) => commands))
-        if ('request' in command && command.request.type === 'script')
-          tracker.onScript(declaredKeys(command.request));
+  /** A node has answered some units, and names the keys of their scripts. */
+  onRelayed({ touched }: Relayed): void {
+    if (touched !== undefined) this.#client.tracker?.onScript(touched);
   }
 
   /** The proxy has answered a command itself, which may end the effect of CLIENT CACHING. */

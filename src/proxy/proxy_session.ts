@@ -213,8 +213,8 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
     this.#proxy.memory.update(this);
   }
 
-  onRelayed(units: readonly Unit[], answer: Relayed): void {
-    this.#conversation.onRelayed(units, answer);
+  onRelayed(answer: Relayed): void {
+    this.#conversation.onRelayed(answer);
   }
 
   onAnswered(unit: Unit, answer: Relayed): void {

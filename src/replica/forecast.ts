@@ -9,13 +9,11 @@
  */
 
 import { CorruptionError, DiskError } from '../base/errors.ts';
-import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import { maybe, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import { type Effects, evaluate } from '../kv/evaluation/evaluation.ts';
 import type { Attempt } from '../kv/evaluation/workspace.ts';
 import { decodeWrite } from '../kv/operations/write_codec.ts';
-import { SCRIPT_SPANS_SHARDS } from '../kv/requests/division.ts';
 import type { Evaluated, PointRead, Write } from '../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../kv/requests/result.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
@@ -53,7 +51,6 @@ type ForecastOptions = Pick<
   | 'clock'
   | 'onCrossSlot'
   | 'scriptLimits'
-  | 'commonRevision'
   | 'answerTimeoutMs'
 >;
 
@@ -117,8 +114,8 @@ export class Forecast {
         interpret,
         clock,
         limits,
-        mayPack: this.#mayPack,
-        mayFlush: this.#mayFlush,
+        mayPack: () => true,
+        mayFlush: () => true,
       };
       const { write, result, crossesSlots, attempt } = yield* evaluate(fork.machine, request, options);
       this.#latest =
@@ -126,8 +123,7 @@ export class Forecast {
       if (crossesSlots === true) this.#options.onCrossSlot?.();
       if (hasReason(result, 'wrong-shard') || hasReason(result, 'locked')) return result;
       // An error ends the batch, so no later command overtakes the script while it runs across shards.
-      if (hasReason(result, 'leaves-shard'))
-        return this.#maySpan ? result : { result: SCRIPT_SPANS_SHARDS, write, needsTime };
+      if (hasReason(result, 'leaves-shard')) return result;
       return { result, write, needsTime };
     } catch (error) {
       return this.#failureOf(error);
@@ -136,14 +132,6 @@ export class Forecast {
       this.startedAtMs = null;
     }
   }
-
-  get #maySpan(): boolean {
-    return mayUse(this.#options, PeerRevision.SpanningScripts);
-  }
-
-  readonly #mayFlush = (): boolean => mayUse(this.#options, PeerRevision.Corrections);
-
-  readonly #mayPack = (): boolean => mayUse(this.#options, PeerRevision.PackedWrites);
 
   /** A script has run, or a slice of a long entry was applied. */
   onBusy(): void {

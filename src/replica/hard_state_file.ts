@@ -25,9 +25,7 @@ import type { HardState } from '../raft/output.ts';
 const RECORD_BYTES = 48;
 const MAGIC = 0x54534845; // "EHST"
 const VERSION = 1;
-/** The same layout, in the first group of a node with shards. Releases that know no shards refuse it. */
-const SHARDED_VERSION = 2;
-/** The same layout, with the node's mark as its common revision. Releases that know no marks refuse it. */
+/** The same layout, with the node's mark as its common revision. Version 2 is read like version 1. */
 const MARKED_VERSION = 3;
 const NAMES = ['vote-a', 'vote-b'] as const;
 /** Retry interval while the disk is full. */
@@ -99,7 +97,7 @@ export class HardStateFile {
     return this.#durable;
   }
 
-  /** The peer revision that all members are presumed to understand, or 0. */
+  /** The mark, or without one the revision with which this node has founded its cluster. */
   get commonRevision(): number {
     return this.#commonRevision;
   }
@@ -169,20 +167,6 @@ export class HardStateFile {
       this.#next.done.push(done);
     }
     if (this.#saving === null) this.#startSave();
-  }
-
-  /** Raises the format version for good, by saving the newest state again. */
-  markSharded(done: SaveCallback): void {
-    const isRaised = this.#version >= SHARDED_VERSION;
-    this.#version = Math.max(this.#version, SHARDED_VERSION);
-    if (isRaised) done(null);
-    else this.#saveAgain(done);
-  }
-
-  saveCommonRevision(revision: number, done: SaveCallback): void {
-    assert(this.mark === 0, 'only a higher mark replaces a mark', { revision });
-    this.#commonRevision = revision;
-    this.#saveAgain(done);
   }
 
   /** Also ends a hold at a lower revision. */

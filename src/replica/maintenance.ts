@@ -72,7 +72,6 @@ export class Maintenance {
       store,
       clock,
       termAt: (index) => log.termAt(index),
-      firstIndex: () => log.firstIndex,
       isSound: () => !this.snapshots.isInstalling && !this.tableRepair.mustRebuild,
       isPeer: (node) => this.#peers().includes(node) || options.raft.followers.has(node),
       chunkBytes: limits.chunkBytes,
@@ -98,8 +97,7 @@ export class Maintenance {
   onMessage(from: NodeId, message: SnapshotMessage): void {
     const { sendSnapshot } = this.#options.replica;
     if (message.type === 'range-fetch') sendSnapshot(from, this.#ranges.answer(from, message));
-    else if (message.type === 'fetch') sendSnapshot(from, this.#ranges.answerEarlier(from, message));
-    else if (message.type === 'chunk') this.snapshots.onChunk(from, message);
+    else if (message.type === 'plain-fetch') sendSnapshot(from, { type: 'plain-fetch-refused' });
     else if (message.type === 'range-chunk') {
       // Each receiver ignores chunks with another request id.
       this.tableRepair.onChunk(from, message);

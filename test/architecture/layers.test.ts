@@ -152,7 +152,7 @@ const CORE = [
 
 /** The files that open a store or replay a log. No other may know what earlier releases stored. */
 const MAY_MIGRATE =
-  /\/(host_group|engine|replay|drops|inspect_segment|repair_members|repair_shards|salvage_group)\.ts$/;
+  /\/(node_opening|host_group|engine|replay|drops|inspect_segment|repair_members|repair_shards|salvage_group)\.ts$/;
 
 interface SourceFile {
   readonly path: string;

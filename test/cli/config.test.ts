@@ -119,7 +119,7 @@ describe('settings', () => {
       const other =
         option.type === 'integer' ? option.default + 1 : String('choices' in option && option.choices?.[1]);
       expect(
-        made({ [name]: { 'hold-revision': 16, 'memory-bytes': 2 ** 31 }[name] ?? other }),
+        made({ [name]: { 'hold-revision': 20, 'memory-bytes': 2 ** 31 }[name] ?? other }),
         name,
       ).not.toEqual(made({}));
     }

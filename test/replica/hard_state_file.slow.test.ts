@@ -183,10 +183,8 @@ describe('term and vote', () => {
   });
 
   it.each<[string, (file: HardStateFile, done: () => void) => void]>([
-    ['a common revision', (file, done) => file.saveCommonRevision(16, done)],
     ['a mark', (file, done) => file.saveMark(17, done)],
     ['a hold', (file, done) => file.saveHold(17, done)],
-    ['the format of shards', (file, done) => file.markSharded(done)],
   ])('are kept when %s is saved while they are being saved, or wait for that', (_what, saveOther) => {
     for (const terms of [[1], [1, 2]]) {
       const machine = new Machine('other');

@@ -10,12 +10,12 @@ import { put, Rig } from '../lsm/rig.ts';
 const PEER = 2;
 const IDLE_MS = 1000;
 const EMPTY = new Uint8Array(0);
+const WHOLE = { type: 'range-fetch', request: 1, low: EMPTY, end: null, atLeast: 0 } as const;
 
 class Bench {
   readonly rig = new Rig('ranges');
   readonly store: Store = this.rig.open();
   readonly source: RangeSource;
-  firstIndex = 1;
 
   constructor(keys: number) {
     const { scheduler, process } = this.rig;
@@ -24,7 +24,6 @@ class Bench {
       store: this.store,
       clock: new SimClock(scheduler, process, { offsetMs: 0, driftPpm: 0 }),
       termAt: () => 7,
-      firstIndex: () => this.firstIndex,
       isSound: () => true,
       isPeer: () => true,
       chunkBytes: 30,
@@ -37,47 +36,36 @@ class Bench {
     put(this.store, key, 'value');
   }
 
-  /** Fetches all chunks as an older node does. Calls `between` once, after the first chunk. */
-  fetchEarlier(between = (): void => {}): { index: number; keys: string[] } {
+  /** Fetches all chunks. Calls `between` once, after the first chunk. */
+  fetchAll(between = (): void => {}): { index: number; keys: string[] } {
     const keys: string[] = [];
-    let index = 0;
     let after: Uint8Array = EMPTY;
     for (let number = 0; ; number++) {
-      const chunk = this.source.answerEarlier(PEER, { type: 'fetch', index, number, after });
-      expect(chunk).toMatchObject({ type: 'chunk', term: 7, number });
-      index = chunk.index;
+      const chunk = this.source.answer(PEER, { ...WHOLE, number, after });
+      expect(chunk).toMatchObject({ term: 7, number });
       const records = new RecordUnpacker(chunk.records);
       while (records.next()) keys.push(fromUtf8(records.key));
       after = utf8(keys[keys.length - 1]);
-      if (chunk.isLast) return { index, keys };
+      if (chunk.isLast) return { index: chunk.index, keys };
       if (number === 0) between();
     }
   }
 }
 
 describe('a served snapshot', () => {
-  it('reaches an older node complete and consistent', () => {
+  it('is complete and consistent', () => {
     const bench = new Bench(9);
     const expected = Array.from({ length: 9 }, (_none, n) => `key${n}`);
-    expect(bench.fetchEarlier(() => bench.put('key5x'))).toEqual({ index: 9, keys: expected });
-  });
-
-  it('stays the same when an older node repeats its first request, unless the log was compacted past it', () => {
-    const bench = new Bench(9);
-    bench.fetchEarlier(() => bench.put('key5x'));
-    bench.firstIndex = 10;
-    expect(bench.fetchEarlier().index).toBe(9);
-    bench.firstIndex = 11;
-    expect(bench.fetchEarlier().index).toBe(10);
+    expect(bench.fetchAll(() => bench.put('key5x'))).toEqual({ index: 9, keys: expected });
   });
 
   it('must be fetched again once it was replaced or released', () => {
     const bench = new Bench(9);
-    const ask = { type: 'fetch', number: 1, after: utf8('key2') } as const;
-    expect(bench.source.answerEarlier(PEER, { ...ask, index: 9 })).toMatchObject({ number: -1 });
-    bench.source.answerEarlier(PEER, { ...ask, index: 0, number: 0, after: EMPTY });
-    expect(bench.source.answerEarlier(PEER, { ...ask, index: 9 })).toMatchObject({ number: 1, index: 9 });
-    expect(bench.source.answerEarlier(PEER, { ...ask, index: 8 })).toMatchObject({ number: -1, index: 8 });
+    const ask = { ...WHOLE, number: 1, after: utf8('key2') };
+    expect(bench.source.answer(PEER, ask)).toMatchObject({ number: -1 });
+    bench.source.answer(PEER, { ...ask, number: 0, after: EMPTY });
+    expect(bench.source.answer(PEER, ask)).toMatchObject({ number: 1, index: 9 });
+    expect(bench.source.answer(PEER, { ...ask, request: 2 })).toMatchObject({ number: -1 });
   });
 
   it('keeps the log entries after its index while a peer fetches the whole state', () => {

@@ -1,4 +1,3 @@
-import { decode, encode } from '@msgpack/msgpack';
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { SimDisk } from '../../sim/env/disk.ts';
@@ -11,12 +10,9 @@ import type { Disk } from '../../src/io/disk.ts';
 import { type Cursor, RecordKind } from '../../src/lsm/record.ts';
 import {
   decodeSnapshotMessage,
-  encodeSnapshotMessage,
-  isAboutDigests,
   lastKeyIn,
   packRecords,
   RecordUnpacker,
-  type SnapshotMessage,
 } from '../../src/replica/transfer/codec.ts';
 import {
   readSnapshotIdentity,
@@ -280,57 +276,6 @@ describe('chunks', () => {
         },
       ),
       { numRuns: 100 },
-    );
-  });
-
-  it('and their requests round-trip', () => {
-    const message: fc.Arbitrary<SnapshotMessage> = fc.oneof(
-      fc.record({
-        type: fc.constant('fetch' as const),
-        index: fc.maxSafeNat(),
-        number: fc.nat(),
-        after: fc.uint8Array().map((bytes) => new Uint8Array(bytes)),
-      }),
-      fc.record({
-        type: fc.constant('chunk' as const),
-        index: fc.maxSafeNat(),
-        term: fc.maxSafeNat(),
-        number: fc.integer({ min: -1 }),
-        records: fc.uint8Array().map((bytes) => new Uint8Array(bytes)),
-        isLast: fc.boolean(),
-      }),
-      fc.record({
-        type: fc.constant('state-digests' as const),
-        windowEntries: fc.maxSafeNat(),
-        windows: fc.array(fc.record({ index: fc.maxSafeNat(), digest: fc.maxSafeNat() }), { maxLength: 64 }),
-      }),
-      fc.record({
-        type: fc.constant('state-differs' as const),
-        index: fc.maxSafeNat(),
-        digest: fc.maxSafeNat(),
-        told: fc.maxSafeNat(),
-      }),
-      fc.record({
-        type: fc.constant('state-question' as const),
-        windowEntries: fc.maxSafeNat(),
-        index: fc.maxSafeNat(),
-      }),
-      fc.record({
-        type: fc.constant('state-answer' as const),
-        windowEntries: fc.maxSafeNat(),
-        index: fc.maxSafeNat(),
-        digest: fc.maxSafeNat(),
-      }),
-    );
-    fc.assert(
-      fc.property(message, (sent) => {
-        const fields = decode(encode(encodeSnapshotMessage(sent))) as unknown[];
-        const received = decodeSnapshotMessage(fields);
-        if (received === null) throw new Error('it is known');
-        expect(encode(encodeSnapshotMessage(received))).toEqual(encode(encodeSnapshotMessage(sent)));
-        expect(received.type).toBe(sent.type);
-        if (isAboutDigests(sent)) expect(received).toEqual(sent);
-      }),
     );
   });
 

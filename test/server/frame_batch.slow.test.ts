@@ -17,12 +17,11 @@ const frameOf = (bytes: number, group: number): PeerFrame => ({
 });
 
 /** Sends the frames in one turn, and returns them as they are bundled. */
-function send(frames: readonly PeerFrame[], peerRevision: number): PeerFrame[][] {
+function send(frames: readonly PeerFrame[]): PeerFrame[][] {
   const written: Uint8Array[] = [];
   const clock = { later() {}, monotonicMs: () => 0 };
   const connection = { bufferedBytes: 0, write: (bytes: Uint8Array) => written.push(bytes) > 0 };
   const batch = new FrameBatch(clock as never, connection as never, () => {});
-  batch.peerRevision = peerRevision;
   for (const frame of frames) batch.push(frame);
   batch.flush();
   const reader = new FrameReader(1024 * 1024);
@@ -32,27 +31,24 @@ function send(frames: readonly PeerFrame[], peerRevision: number): PeerFrame[][]
   return bundles;
 }
 
-const lengthsOf = (sizes: number[], peerRevision: number): number[] =>
-  send(sizes.map(frameOf), peerRevision).map(({ length }) => length);
+const lengthsOf = (sizes: number[]): number[] => send(sizes.map(frameOf)).map(({ length }) => length);
 
-it('short frames share one bundle', () => expect(lengthsOf([1, 2, 300], 14)).toEqual([3]));
-
-it('a peer of revision 13 gets no bundle', () => expect(lengthsOf([1, 2, 300], 13)).toEqual([1, 1, 1]));
+it('short frames share one bundle', () => expect(lengthsOf([1, 2, 300])).toEqual([3]));
 
 it.each([20_000, 200_000])('short frames do not wait for the end of a frame of %d bytes', (bytes) => {
-  expect(lengthsOf([1, 2, bytes, 3, 4], 14)).toEqual([2, 1, 2]);
+  expect(lengthsOf([1, 2, bytes, 3, 4])).toEqual([2, 1, 2]);
 });
 
 it('frames of any sizes arrive whole and in order', () => {
   const size = fc.oneof(fc.nat(50), fc.nat(9000), fc.constantFrom(65_535, 65_536));
   fc.assert(
-    fc.property(fc.array(size, { maxLength: 8 }), fc.constantFrom(13, 14), (sizes, peerRevision) => {
+    fc.property(fc.array(size, { maxLength: 8 }), (sizes) => {
       const frames = sizes.map(frameOf);
       const shown = (all: PeerFrame[]) =>
         JSON.stringify(all, (_name, field) =>
           field instanceof Uint8Array ? Buffer.from(field).toString('hex') : field,
         );
-      expect(shown(send(frames, peerRevision).flat())).toBe(shown(frames));
+      expect(shown(send(frames).flat())).toBe(shown(frames));
     }),
     { numRuns: runs(100) },
   );

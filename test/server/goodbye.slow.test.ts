@@ -8,7 +8,6 @@ import { RESP_CODEC } from '../../src/protocol/codecs.ts';
 import { loneFrontends } from './lone_frontends.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
-const GROUPS = [1, 2] as const;
 /** Covers transfer, drain and close, and is shorter than a request's wait for a leader. */
 const STOP_MS = 1500;
 
@@ -18,8 +17,8 @@ interface Stopping {
   readonly follower: number;
 }
 
-function settle(groups: readonly number[] = [1]): Stopping {
-  const rig = new ServerRig(3, { groups });
+function settle(): Stopping {
+  const rig = new ServerRig(3);
   const leader = rig.leader();
   rig.run(500);
   return { rig, leader, follower: (leader % 3) + 1 };
@@ -42,12 +41,6 @@ function restart({ rig, leader, follower }: Stopping): void {
   rig.boot(leader);
 }
 
-function inGroup(rig: ServerRig, id: number, group: number): TestClient {
-  const client = rig.connect(id);
-  expect(client.ask(`GROUP ${group}\r\n`)).toBe('+OK\r\n');
-  return client;
-}
-
 describe('a leader that shuts down gracefully', () => {
   it('lets the next leader execute the writes that it did not read, once and in order', () => {
     const stopping = settle();
@@ -64,21 +57,6 @@ describe('a leader that shuts down gracefully', () => {
     restart(stopping);
     rig.run(2000);
     expect(rig.connect(leader).ask('GET k\r\n')).toBe('$4\r\nabcd\r\n');
-  });
-
-  it('tells its peers the last request that it read in each Raft group, so that they can resend the rest', () => {
-    const stopping = settle(GROUPS);
-    const { rig, leader, follower } = stopping;
-    const operator = inGroup(rig, follower, 2);
-    operator.ask(`MEMBER TRANSFER ${leader}\r\n`, 1000);
-    const clients = GROUPS.map((group) => inGroup(rig, follower, group));
-    expect(clients[0].ask('APPEND k a\r\n')).toBe(':1\r\n');
-    holdUp(stopping);
-    for (const client of clients) client.send('APPEND k b\r\n');
-    rig.run(50);
-    stop(stopping);
-    rig.run(STOP_MS);
-    expect(clients.map((client) => client.take())).toEqual([':2\r\n', ':1\r\n']);
   });
 
   it('lets forwarded writes take effect once when its final goodbye frame is lost', () => {

@@ -1,5 +1,6 @@
 /** Nodes whose logs were damaged while they were down. */
 import { describe, expect, it } from 'vitest';
+import { groupOfShard } from '../../src/kv/shard/shard_group.ts';
 import type { NodeOptions } from '../../src/server/node/node.ts';
 import { type LogRecord, recordsOf, rotHeader, rotPayload } from './log_records.ts';
 import { ServerRig, type TestMachine } from './rig.ts';
@@ -14,12 +15,14 @@ interface Written {
   readonly followers: readonly [number, number];
 }
 
-function written(options = LONG_LOG): Written {
+/** @param groups `split`: shard 0 gets all writes, and the first group stays idle. */
+function written(options = LONG_LOG, groups: 'one' | 'split' = 'one'): Written {
   const rig = new ServerRig(3, options);
   const leader = rig.leader();
   const [a, b] = rig.machines.map(({ id }) => id).filter((id) => id !== leader);
   if (a === undefined || b === undefined) throw new Error('three nodes');
   const client = rig.connect(leader);
+  if (groups === 'split') expect(client.ask('SHARD SPLIT AT 16383\r\n', 5000)).toBe('+OK\r\n');
   for (let n = 0; n < WRITES; n++) {
     expect(client.ask(`SET key${n} ${'x'.repeat(100)}${n}\r\n`, 20)).toBe('+OK\r\n');
   }
@@ -372,7 +375,7 @@ describe('log damage that is found while a node runs', () => {
 
 describe('a record with a damaged header', () => {
   it('causes exactly one election in a Raft group that has no later records in the shared log', () => {
-    const { rig, followers } = written({ ...LONG_LOG, groups: [1, 2] });
+    const { rig, followers } = written(LONG_LOG, 'split');
     const [id] = followers;
     const machine = rig.machine(id);
     rig.kill(id);
@@ -382,8 +385,8 @@ describe('a record with a damaged header', () => {
     rotHeader(machine, lost);
     rig.boot(id);
     rig.run(50);
-    const silent = nodeOf(rig, id).groups.get(2);
-    const busy = nodeOf(rig, id).groups.get(1);
+    const silent = nodeOf(rig, id).groups.get(1);
+    const busy = nodeOf(rig, id).groups.get(groupOfShard(0));
     // Later records identify the entry for the busy group. The idle group has no later records.
     expect([busy?.log.isFenced, silent?.log.isFenced]).toEqual([false, true]);
     expect(silent?.replica.raft.term).toBe((silent?.log.fenceTerm ?? 0) + 1);
@@ -393,8 +396,8 @@ describe('a record with a damaged header', () => {
     rig.kill(id);
     rig.boot(id);
     rig.run(3000);
-    expect(nodeOf(rig, id).groups.get(2)?.log.isFenced).toBe(false);
-    expect(nodeOf(rig, id).groups.get(2)?.replica.raft.term).toBe(term);
+    expect(nodeOf(rig, id).groups.get(1)?.log.isFenced).toBe(false);
+    expect(nodeOf(rig, id).groups.get(1)?.replica.raft.term).toBe(term);
     expectAllWritten(rig, id);
   });
 });
@@ -466,7 +469,7 @@ describe('a segment whose file is missing', () => {
   });
 
   it('is named in the error if the neighbouring segments do not show its entries', () => {
-    const { rig, followers } = written({ ...SMALL_SEGMENTS, groups: [1, 2] });
+    const { rig, followers } = written(SMALL_SEGMENTS, 'split');
     const [id] = followers;
     const machine = rig.machine(id);
     rig.kill(id);

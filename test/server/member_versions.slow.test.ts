@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { decodeVersion } from '../../src/server/peers/member_versions.ts';
 import { PEER_REVISION } from '../../src/server/peers/peer_protocol.ts';
 import { ServerRig } from './rig.ts';
@@ -11,14 +12,15 @@ function restart(rig: ServerRig, id: number, version: string): void {
 
 const statusOf = (rig: ServerRig, id: number) => rig.machine(id).node?.status();
 
-it.each([11, 15])('the status follows an upgrade from revision %i, node by node', (earlier) => {
-  const rig = new ServerRig(3, { peerRevision: earlier });
+it('the status follows an upgrade, node by node', () => {
+  const earlier = OLDEST_PEER_REVISION;
+  const rig = new ServerRig(3, { peerRevision: earlier, version: '0.9.0' });
   rig.leader();
   for (const id of [1, 2]) restart(rig, id, '1.0.0');
   expect(statusOf(rig, 1)).toMatchObject({
     peer_revision: PEER_REVISION,
     common_peer_revision: earlier,
-    versions: '1=1.0.0 2=1.0.0 3=0.1.0',
+    versions: '1=1.0.0 2=1.0.0 3=0.9.0',
     peer_revisions: `1=${PEER_REVISION} 2=${PEER_REVISION} 3=${earlier}`,
     upgrade: 'incomplete',
   });

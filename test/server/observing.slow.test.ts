@@ -112,9 +112,9 @@ it('answers more long scans than it can run concurrently', () => {
   expect(new Set(scanners.map((scanner) => scanner.take()))).toEqual(new Set(['*1\r\n$5\r\nk4999\r\n']));
 });
 
-it('refuses SLOWLOG without a subcommand and GROUP 0, and accepts an ACL category that has no commands', () => {
-  expect(started(1).client.ask('SLOWLOG\nGROUP 0\nACL SETUSER ann -@pubsub\n')).toMatch(
-    /^-ERR wrong number.*\r\n-ERR group '0' is not.*\r\n\+OK/,
+it('refuses SLOWLOG without a subcommand, and accepts an ACL category that has no commands', () => {
+  expect(started(1).client.ask('SLOWLOG\nACL SETUSER ann -@pubsub\n')).toMatch(
+    /^-ERR wrong number.*\r\n\+OK/,
   );
 });
 

@@ -37,7 +37,11 @@ const US_PER_MS = 1000;
 const DOUBT_MS = 400;
 
 function request(group: number, id: number): PeerFrame {
-  return { kind: 'request', group, id, request: ['get', 'b', new Uint8Array(0)] };
+  return { kind: 'batch', group, id, requests: [['get', 'b', new Uint8Array(0)]] };
+}
+
+function response(id: number): PeerFrame {
+  return { kind: 'outcome', group: 1, id, results: [['ok']], refusal: null, isLast: true };
 }
 
 /** Node 1 has dialled node 2. */
@@ -137,13 +141,13 @@ class Pair {
       logger: silentLogger,
       onHeard: () => {},
       onFrame: (_from, frame, answer) => {
-        if (frame.kind !== 'request') return;
+        if (frame.kind !== 'batch') return;
         this.read.push(frame.id);
         this.answer = answer;
       },
       answerByLink: (to, response) => {
         expect(to).toBe(1);
-        if (response.kind === 'response') this.answeredByLink.push(response.id);
+        if (response.kind === 'outcome') this.answeredByLink.push(response.id);
       },
       onClose: () => {},
     });
@@ -320,7 +324,7 @@ describe('a link whose peer is silent', () => {
     expect(pair.downs).toEqual([null]);
     pair.send(1, 1);
     pair.run(50);
-    pair.answer({ kind: 'response', group: 1, id: 1, result: ['ok'] });
+    pair.answer(response(1));
     pair.run(50);
     expect(pair.answers).toEqual([1]);
   });
@@ -341,8 +345,6 @@ describe('a link whose peer is silent', () => {
 });
 
 describe('a response', () => {
-  const response = (id: number): PeerFrame => ({ kind: 'response', group: 1, id, result: ['ok'] });
-
   it('returns on the connection of its request', () => {
     const pair = new Pair();
     pair.send(1, 10);
@@ -413,7 +415,7 @@ describe('the accepting side of a peer connection', () => {
       logger: silentLogger,
       onHeard: () => {},
       onFrame: (_from, frame) => {
-        if (frame.kind === 'request') delivered.push(frame.id);
+        if (frame.kind === 'batch') delivered.push(frame.id);
       },
       answerByLink: () => {},
       onClose: () => {},
@@ -499,10 +501,6 @@ describe('the hello frame', () => {
   function decoded(fields: unknown[]): PeerFrame {
     return decodePeerFrames(encode(fields))[0];
   }
-
-  it('has revision 0 when it lacks the revision field', () => {
-    expect(decoded([0, 1, 1, 2, 'node1:9000', 1])).toEqual({ ...HELLO, revision: 0 });
-  });
 
   it('may have fields of a later version at its end', () => {
     expect(decoded([0, 1, 1, 2, 'node1:9000', 1, 1, '', 'more', ['more']])).toEqual(HELLO);

@@ -18,7 +18,7 @@ import { Router } from '../../src/server/cluster/routing/router.ts';
 import type { RoutedReplica } from '../../src/server/cluster/routing/router_job.ts';
 import { NONE_READ } from '../../src/server/peers/last_read.ts';
 import type { PeerFrame } from '../../src/server/peers/peer_protocol.ts';
-import { isQuestion } from '../../src/server/peers/peer_protocol.ts';
+import { PEER_REVISION } from '../../src/server/peers/peer_protocol.ts';
 
 const READ: Request = { type: 'get', bucket: 'b', key: utf8('k') };
 const STOPPING = errorResult('unavailable', 'the node is stopping');
@@ -39,8 +39,6 @@ class Bench {
   leader: number | null = 2;
   /** The batches that node 1 executes itself, or null if it serves no reads. */
   here: BatchDone[] | null = null;
-  /** Nodes that are too old for runs. */
-  readonly earlier = new Set<number>();
   /** The last batch that was sent or executed. */
   lastBatch: RequestBatch = [];
   readonly unreachable = new Set<number>();
@@ -79,9 +77,8 @@ class Bench {
       timeouts: { noLeaderMs: 3000, answerMs: 10_000 },
       waitingMax: 100,
       send: (to, frame) => this.#send(to, frame),
-      peerRevisionOf: (peer) => (this.earlier.has(peer) ? 2 : 4),
-      earliestMember: () => [...this.earlier].map((id) => ({ id, revision: 2 }))[0] ?? null,
-      commonRevision: () => 4,
+      peerRevisionOf: () => PEER_REVISION,
+      earliestMember: () => null,
       doubt: (peer) => this.doubted.push(peer),
     });
   }
@@ -114,14 +111,11 @@ class Bench {
   }
 
   answer(from: number, id: number, result: Result = COUNT): void {
-    if (this.earlier.has(from)) {
-      this.router.onResponse(from, { kind: 'response', group: 1, id, result: encodeResult(result) });
-    } else
-      this.reply(
-        from,
-        id,
-        result.type === 'error' ? { results: [], refusal: result } : { results: [result], refusal: null },
-      );
+    this.reply(
+      from,
+      id,
+      result.type === 'error' ? { results: [], refusal: result } : { results: [result], refusal: null },
+    );
   }
 
   reply(from: number, id: number, { results, refusal }: BatchOutcome, what: 'all' | 'more' = 'all'): void {
@@ -145,8 +139,7 @@ class Bench {
   }
 
   #send(to: number, frame: PeerFrame): boolean {
-    if (this.unreachable.has(to) || !isQuestion(frame)) return false;
-    expect(frame.kind).toBe(this.earlier.has(to) ? 'request' : 'batch');
+    if (this.unreachable.has(to) || frame.kind !== 'batch') return false;
     this.#sent.push({ to, id: frame.id });
     this.lastBatch = batchOf(frame);
     return true;
@@ -300,23 +293,6 @@ describe('a batch of requests', () => {
     expect(bench.answers).toEqual([[1, 'count unknown unknown']]);
   });
 
-  it('is sent one request at a time to a node too old for batches, and the rest to the next leader', () => {
-    const bench = new Bench();
-    bench.earlier.add(2);
-    bench.ask(...RUN);
-    const [first] = bench.takeSent(2);
-    bench.answer(2, first);
-    const [second] = bench.takeSent(2);
-    expect(bench.lastBatch).toEqual([RUN[1]]);
-    bench.lose(2, null);
-    bench.move(3);
-    bench.run(300);
-    expect(bench.lastBatch).toEqual([RUN[2]]);
-    expect(second).toBeGreaterThan(first);
-    bench.reply(3, bench.takeSent(3)[0], { results: [COUNT], refusal: null });
-    expect(bench.answers).toEqual([[1, 'count unknown count']]);
-  });
-
   it('fails with the reason of the last refusal when no node accepts it in time', () => {
     const bench = new Bench();
     const received: Result[] = [];
@@ -326,22 +302,6 @@ describe('a batch of requests', () => {
       bench.run(50);
     }
     expect(received).toEqual(RUN.map(() => LEADER_OUT_OF_SPACE));
-  });
-
-  it('from a node too old for batches is answered in the old format', () => {
-    const bench = new Bench();
-    bench.leader = 1;
-    const answers: PeerFrame[] = [];
-    const request = encodeRequest(READ);
-    bench.here = [];
-    for (const id of [1, 2])
-      bench.router.onQuestion({ kind: 'request', group: 1, id, request }, (frame) => answers.push(frame));
-    bench.here[0]({ results: [COUNT], refusal: null });
-    bench.here[1]({ results: [], refusal: STOPPING });
-    expect(answers).toEqual([
-      { kind: 'response', group: 1, id: 1, result: encodeResult(COUNT) },
-      { kind: 'response', group: 1, id: 2, result: encodeResult(STOPPING) },
-    ]);
   });
 
   it('with long results is answered in several frames', () => {
@@ -574,53 +534,6 @@ describe('a batch of writes and reads', () => {
     bench.router.onLeaderChange();
     bench.here?.at(-1)?.({ results: [COUNT], refusal: null });
     expect(bench.answers).toEqual([[1, 'unavailable unknown count']]);
-  });
-});
-
-describe('while a member runs an earlier version', () => {
-  it('sends a leader that cannot mix requests only the reads or only the writes', () => {
-    const bench = new Bench();
-    bench.ask(READ, READ, write(1), READ);
-    expect(bench.lastBatch).toEqual([READ, READ]);
-    bench.ask(write(1), write(2), READ, write(3));
-    expect(bench.lastBatch).toEqual([write(1), write(2)]);
-  });
-
-  const of = { bucket: 'b', key: new Uint8Array(1) };
-  const known = { type: 'persist', ...of } as const;
-  const recent = { type: 'add-decimal', by: of.key, ...of } as const;
-
-  it.each<Request>([
-    recent,
-    { type: 'transaction', guards: [], success: [known], failure: [recent] },
-    { type: 'session-write', session: 1, number: 1, write: recent },
-    { type: 'session-open', idleMs: 1000, owner: 'ann' },
-    { type: 'expire', ...of, expiry: { type: 'at', ms: 1 }, when: 'expires-and-sooner' },
-    {
-      type: 'set-if',
-      ...of,
-      bucket: ' system',
-      value: of.key,
-      condition: { type: 'always' },
-      expiry: { type: 'never' },
-      answer: 'flag',
-    },
-  ])('the leader stops a batch before a $type that the member would not understand', (write) => {
-    const bench = new Bench();
-    bench.earlier.add(3);
-    bench.here = [];
-    bench.move(1);
-    bench.ask(known, write);
-    expect(bench.lastBatch).toEqual([known]);
-    bench.here[0]({ results: [COUNT], refusal: null });
-    expect(bench.answers).toEqual([[1, 'count invalid']]);
-  });
-
-  it('the router never sends it a key pattern, because it would ignore the pattern', () => {
-    const bench = new Bench();
-    bench.earlier.add(2);
-    bench.ask({ type: 'keys', bucket: 'b', prefix: of.key, match: of.key });
-    expect([bench.takeSent(2), bench.answers]).toEqual([[], [[1, 'invalid']]]);
   });
 });
 

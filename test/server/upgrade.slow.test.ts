@@ -1,12 +1,12 @@
 import { describe, expect, it, vi } from 'vitest';
-import { PEER_REVISION, UNMARKED_REVISION } from '../../src/base/peer_revision.ts';
+import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
 import type { NodeOptions } from '../../src/server/node/node.ts';
 import { ServerRig } from './rig.ts';
 
-const OLD = { peerRevision: UNMARKED_REVISION };
+const OLD = { peerRevision: OLDEST_PEER_REVISION };
 const NEW = { peerRevision: PEER_REVISION, version: '2.0.0' };
-const HELD = { ...NEW, holdRevision: UNMARKED_REVISION };
-const AT_HOLD = { common: UNMARKED_REVISION, marks: [0, 0] };
+const HELD = { ...NEW, holdRevision: OLDEST_PEER_REVISION };
+const AT_HOLD = { common: OLDEST_PEER_REVISION, marks: [OLDEST_PEER_REVISION, OLDEST_PEER_REVISION] };
 const FINISHED = { common: PEER_REVISION, marks: [PEER_REVISION, PEER_REVISION] };
 const NEWEST_COMMAND = 'ZUNIONSTORE d 1 a AGGREGATE COUNT\r\n';
 const FINISH = 'MEMBER FINISHUPGRADE\r\n';
@@ -55,7 +55,10 @@ describe('a hold', () => {
     rig.crash(1);
     rig.run(3000);
     expectAll(rig, AT_HOLD, [2, 3, 4]);
-    expect(nodeOf(rig, 4).status()).toMatchObject({ upgrade: 'held', held_peer_revision: UNMARKED_REVISION });
+    expect(nodeOf(rig, 4).status()).toMatchObject({
+      upgrade: 'held',
+      held_peer_revision: OLDEST_PEER_REVISION,
+    });
   });
 
   it('counts when only the last upgraded node brings it', () => {
@@ -88,8 +91,10 @@ describe('MEMBER FINISHUPGRADE', () => {
   it.each([1, 3])('marks %i nodes for good, even if the setting stays', (nodes) => {
     const rig = heldCluster(nodes);
     const client = rig.connect((rig.leader() % nodes) + 1);
+    expect(client.ask(NEWEST_COMMAND)).toContain('finish the upgrade first');
     expect(client.ask(FINISH + FINISH)).toBe('+OK\r\n+OK\r\n');
     expectAll(rig, FINISHED);
+    expect(client.ask(NEWEST_COMMAND)).toBe(':0\r\n');
     restart(rig, [1], HELD);
     expectAll(rig, FINISHED);
     expect(nodeOf(rig, 1).status()).toMatchObject({ upgrade: 'complete', held_peer_revision: 0 });
@@ -114,7 +119,7 @@ describe('MEMBER FINISHUPGRADE', () => {
       rig.leader();
       isAnswered = rig.connect(2).ask(FINISH, ms) === '+OK\r\n';
       restart(rig, [1, 2, 3], HELD);
-      const end = isAnswered || nodeOf(rig, 2).store.mark > 0 ? FINISHED : AT_HOLD;
+      const end = isAnswered || nodeOf(rig, 2).store.mark === PEER_REVISION ? FINISHED : AT_HOLD;
       expectAll(rig, end);
       ends.add(end);
     }
@@ -123,34 +128,6 @@ describe('MEMBER FINISHUPGRADE', () => {
 });
 
 describe('a finished cluster', () => {
-  it('can hold its next upgrade, go back, and finish it', () => {
-    const last = PEER_REVISION - 1;
-    const rig = new ServerRig(3, { peerRevision: last });
-    rig.leader();
-    const held = { ...NEW, holdRevision: last };
-    for (const options of [held, { peerRevision: last }, held]) {
-      for (const { id } of rig.machines) restart(rig, [id], options);
-      if (options === held) expect(rig.connect(1).ask(NEWEST_COMMAND)).toContain('finish the upgrade first');
-      expectAll(rig, { common: last, marks: [last, last] });
-    }
-    expect(rig.connect(1).ask(FINISH)).toBe('+OK\r\n');
-    expectAll(rig, FINISHED);
-    expect(rig.connect(1).ask(NEWEST_COMMAND)).toBe(':0\r\n');
-    restart(rig, [1], { peerRevision: last });
-    expect(rig.machine(1).failure?.message).toContain(`holds data of peer revision ${PEER_REVISION}`);
-  });
-
-  it('rises with its earliest member, one mark after the other', () => {
-    const last = PEER_REVISION - 1;
-    const rig = new ServerRig(3, OLD);
-    rig.leader();
-    restart(rig, [1, 2], NEW);
-    restart(rig, [3], { peerRevision: last });
-    expectAll(rig, { common: last, marks: [last, last] });
-    restart(rig, [3], NEW);
-    expectAll(rig, FINISHED);
-  });
-
   it('gives a joining node no entry before its mark is durable', () => {
     const rig = new ServerRig(3);
     join(rig, HELD);

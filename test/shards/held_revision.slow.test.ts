@@ -1,11 +1,11 @@
 /** What a split cluster must keep as it was while the last release may still be a member. */
 import { expect, it } from 'vitest';
-import { UNMARKED_REVISION } from '../../src/base/peer_revision.ts';
+import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { changeOf } from '../../src/kv/reads/change_pages.ts';
 import { itemsOf } from '../../src/kv/requests/division.ts';
 import { keyIn, ShardRig } from './rig.ts';
 
-const HELD = { holdRevision: UNMARKED_REVISION };
+const HELD = { holdRevision: OLDEST_PEER_REVISION };
 const REFUSAL = 'finish the upgrade first';
 const [A, B] = [keyIn(0, 2, 'a'), keyIn(1, 2, 'b')];
 
@@ -13,14 +13,16 @@ function split() {
   const rig = new ShardRig(1, HELD);
   rig.operate('SHARD SPLIT INTO 2');
   const client = rig.client();
-  expect(client.ask(`JSON.SET ${A} $ 3`)).toBe('OK');
+  expect(client.ask(`ZADD ${A} 3 m`)).toBe(1);
   return { rig, client };
 }
 
 it('a session cannot write a newer request', () => {
   const { client } = split();
-  expect(client.ask(`SESSION DO ${client.ask('SESSION OPEN')} 1 JSON.NUMPOWBY ${A} $ 2`)).toContain(REFUSAL);
-  expect(client.ask(`GET ${A}`)).toBe('3');
+  expect(
+    client.ask(`SESSION DO ${client.ask('SESSION OPEN')} 1 ZUNIONSTORE ${A} 1 ${A} AGGREGATE COUNT`),
+  ).toContain(REFUSAL);
+  expect(client.ask(`ZSCORE ${A} m`)).toBe('3');
 });
 
 it('a script with a newer request fails alone in its round', () => {
@@ -30,7 +32,13 @@ it('a script with a newer request fails alone in its round', () => {
   rig.client().send(['EVAL', 'return 1', '2', A, B]);
   rig.run(5);
   const other = rig.client();
-  client.send(['EVAL', "return redis.call('JSON.NUMPOWBY', KEYS[1], '$', 2)", '2', A, B]);
+  client.send([
+    'EVAL',
+    "return redis.call('ZUNIONSTORE', KEYS[1], 1, KEYS[1], 'AGGREGATE', 'COUNT')",
+    '2',
+    A,
+    B,
+  ]);
   other.send(['EVAL', "return redis.call('INCR', KEYS[2])", '2', A, B]);
   expect([client.next(), other.next()]).toEqual([expect.stringContaining(REFUSAL), 1]);
 });

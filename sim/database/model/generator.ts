@@ -40,8 +40,6 @@ export interface GeneratorOptions {
   readonly latest: () => Draft;
   /** Commands with these traits are never sent. */
   readonly without: readonly Trait[];
-  /** The cluster refuses these verbs until it is upgraded. The model cannot know when, so no script goes on after them by `pcall`. */
-  readonly laterVerbs?: readonly string[];
   /** The families that may take part. Default: all. */
   readonly families?: readonly Family[];
   /** If given, exactly the families of these names take part, and get large collections. */
@@ -71,7 +69,6 @@ const BULK = /^\(?(HSET|HDEL|SADD|SREM|ZADD|ZREM|[LR]PUSH|[LR]POP|XADD|XDEL|VADD
 const BULK_COMMANDS_MAX = 80;
 
 export class Generator {
-  readonly #laterVerbs: readonly string[];
   readonly #mix: Mix;
   readonly #families: readonly Family[];
   /** A replay draws only the requests of drivers anew, so they must not depend on those of other clients. */
@@ -94,16 +91,7 @@ export class Generator {
   #draws: CommandDraws;
   #rules: Words | undefined;
 
-  constructor({
-    random,
-    latest,
-    without,
-    families = FAMILIES,
-    subjects = [],
-    chosen,
-    laterVerbs = [],
-  }: GeneratorOptions) {
-    this.#laterVerbs = laterVerbs;
+  constructor({ random, latest, without, families = FAMILIES, subjects = [], chosen }: GeneratorOptions) {
     const mix = drawMix(families, subjects, without, random, chosen);
     this.#mix = mix;
     this.#families = families;
@@ -369,13 +357,12 @@ export class Generator {
     if (random.chance(100) && !/^(MOVE|COPY|PUBLISH)$/.test(last[0]))
       script.push(['SELECT', `${other}`], last);
     draws.db = first;
-    const mayBeRefused = script.some(([name]) => this.#laterVerbs.includes(name));
     const onlyReads = script.every((words) => parse(words).row.access === 'read');
     const verb = random.pick(['EVAL', 'EVAL', 'EVALSHA'] as const);
     return {
       script,
       verb: onlyReads && random.chance(500) ? `${verb}_RO` : verb,
-      through: random.pick(['call', mayBeRefused ? 'call' : 'pcall']),
+      through: random.pick(['call', 'pcall']),
       ending: random.chance(850) ? 'return' : random.pick(['raise', 'error']),
       ...(random.chance(300) && { declares: random.below(2) }),
     };

@@ -19,7 +19,6 @@ const MAYBES = [
   'slow-script',
   'unpredicted-read',
   'short-append',
-  'earlier-fetch',
   'equal-election-timeout',
   'low-probe',
   'read-by-lease',

@@ -61,8 +61,6 @@ export interface AuditOptions {
 }
 
 export interface UpgradeOptions {
-  /** The peer revision at which the nodes begin. */
-  readonly from: number;
   /** A node that starts after this time is upgraded. */
   readonly atMs: number;
   /** The upgrade is held until the calm, and every third start goes back. */

@@ -9,18 +9,11 @@ import type { WindowDigest } from '../../kv/state_digest.ts';
 import type { Index, Term } from '../../log/entry.ts';
 import { type Cursor, RecordKind } from '../../lsm/record.ts';
 
-export type SnapshotMessage = RangeFetch | RangeChunk | EarlierFetch | EarlierChunk | DigestMessage;
+type CommonMessage = RangeFetch | RangeChunk | DigestMessage;
 
-/** The snapshot request of protocol revisions before 3. `index` identifies the snapshot, and is 0 in the first request. */
-export interface EarlierFetch {
-  readonly type: 'fetch';
-  readonly index: Index;
-  readonly number: number;
-  readonly after: Uint8Array;
-}
-
-/** A snapshot chunk in the protocol before revision 3. If `number` is -1, the snapshot is gone: fetch it again. */
-export type EarlierChunk = Omit<RangeChunk, 'type' | 'request'> & { readonly type: 'chunk' };
+/** 1.2.0 asks for a snapshot by a **plain fetch** if its link has had no pong yet. After the refusal it sends a `RangeFetch`. */
+export type SnapshotMessage = CommonMessage | { readonly type: 'plain-fetch' };
+export type SentMessage = CommonMessage | { readonly type: 'plain-fetch-refused' };
 
 /** Requests chunk `number` of the live keys in `[low, end)`, starting after the key `after`. */
 export interface RangeFetch {
@@ -80,11 +73,10 @@ export function isAboutDigests(message: SnapshotMessage): message is DigestMessa
   return message.type.startsWith('state-');
 }
 
-const FETCH = 1;
-const CHUNK = 2;
+const PLAIN_FETCH = 1;
+const PLAIN_CHUNK = 2;
 const RANGE_FETCH = 12;
 const RANGE_CHUNK = 13;
-// Earlier versions compute other digests, and send them as the types 14 to 17. Each side ignores the other's.
 const STATE_DIGESTS = 18;
 const STATE_DIFFERS = 19;
 const STATE_QUESTION = 20;
@@ -92,12 +84,10 @@ const STATE_ANSWER = 21;
 /** The most digests that one message may carry. */
 const WINDOWS_MAX = 64;
 
-export function encodeSnapshotMessage(message: SnapshotMessage): unknown[] {
+export function encodeSnapshotMessage(message: SentMessage): unknown[] {
   switch (message.type) {
-    case 'fetch':
-      return [FETCH, message.index, message.number, message.after];
-    case 'chunk':
-      return [CHUNK, message.index, message.term, message.number + 1, message.records, message.isLast];
+    case 'plain-fetch-refused':
+      return [PLAIN_CHUNK, 0, 0, 0, new Uint8Array(0), false];
     case 'range-fetch': {
       const { request, low, end, atLeast, number, after } = message;
       return [RANGE_FETCH, request, low, end, atLeast, number, after];
@@ -120,25 +110,14 @@ export function encodeSnapshotMessage(message: SnapshotMessage): unknown[] {
 }
 
 /**
- * @returns null for a message type of another version. Raft needs none of those, so they must not break the connection.
+ * @returns null for a message type of a later version. Raft needs none of those, so they must not break the connection.
  * @throws EnvelopeError `FORMAT`
  */
 export function decodeSnapshotMessage(fields: readonly unknown[]): SnapshotMessage | null {
   const [type] = fields;
-  if (typeof type === 'number' && type > RANGE_CHUNK && (type < STATE_DIGESTS || type > STATE_ANSWER))
-    return null;
+  if (typeof type === 'number' && type > STATE_ANSWER) return null;
   const uint = (at: number): number => unsigned(fields[at]);
-  /** The fields that both types of chunk end with. */
-  const chunkAt = (at: number): Omit<EarlierChunk, 'type'> => ({
-    index: uint(at),
-    term: uint(at + 1),
-    number: uint(at + 2) - 1,
-    records: bytes(fields[at + 3]),
-    isLast: fields[at + 4] === true,
-  });
-  if (type === FETCH && fields.length === 4)
-    return { type: 'fetch', index: uint(1), number: uint(2), after: bytes(fields[3]) };
-  if (type === CHUNK && fields.length === 6) return { type: 'chunk', ...chunkAt(1) };
+  if (type === PLAIN_FETCH) return { type: 'plain-fetch' };
   if (type === RANGE_FETCH && fields.length === 7) {
     return {
       type: 'range-fetch',
@@ -150,8 +129,17 @@ export function decodeSnapshotMessage(fields: readonly unknown[]): SnapshotMessa
       after: bytes(fields[6]),
     };
   }
-  if (type === RANGE_CHUNK && fields.length === 7)
-    return { type: 'range-chunk', request: uint(1), ...chunkAt(2) };
+  if (type === RANGE_CHUNK && fields.length === 7) {
+    return {
+      type: 'range-chunk',
+      request: uint(1),
+      index: uint(2),
+      term: uint(3),
+      number: uint(4) - 1,
+      records: bytes(fields[5]),
+      isLast: fields[6] === true,
+    };
+  }
   if (type === STATE_DIGESTS && fields.length === 4) {
     const indices = integers(fields[2]);
     const digests = integers(fields[3]);

@@ -10,13 +10,7 @@ import type { Disk } from '../../io/disk.ts';
 import type { Index } from '../../log/entry.ts';
 import type { KeySpan } from '../../lsm/table.ts';
 import type { NodeId } from '../../raft/message.ts';
-import {
-  type EarlierChunk,
-  type EarlierFetch,
-  lastKeyIn,
-  type RangeChunk,
-  type RangeFetch,
-} from './codec.ts';
+import { lastKeyIn, type RangeChunk, type RangeFetch } from './codec.ts';
 import { SnapshotFileWriter, type SnapshotIdentity } from './snapshot_file.ts';
 
 export interface RangeFetcherOptions {
@@ -33,8 +27,6 @@ export interface RangeFetcherOptions {
   /** The state must cover at least this index. */
   readonly atLeast: Index;
   readonly send: (to: NodeId, message: RangeFetch) => void;
-  /** Replaces `send` when fetching a whole state from a node older than protocol revision 3. */
-  readonly sendEarlier?: (to: NodeId, message: EarlierFetch) => void;
   readonly bytesPerSecondMax: number;
   /** An unanswered request is repeated after this long. */
   readonly retryMs: number;
@@ -72,18 +64,18 @@ export class RangeFetcher {
 
   readonly ask = (): void => {
     if (this.#state !== 'fetching') return;
-    const { send, sendEarlier, from, range, request, atLeast, retryMs, clock } = this.#options;
+    const { send, from, range, request, atLeast, retryMs, clock } = this.#options;
     this.#askedAtMs = clock.monotonicMs();
     const next = { number: this.#number, after: this.#lastKey };
     const keys = { low: range?.low ?? EMPTY, end: range?.end ?? null };
-    if (sendEarlier === undefined) send(from, { type: 'range-fetch', request, atLeast, ...keys, ...next });
-    else sendEarlier(from, { type: 'fetch', index: this.#identity?.index ?? 0, ...next });
+    send(from, { type: 'range-fetch', request, atLeast, ...keys, ...next });
     this.#askIn(retryMs);
   };
 
   /** @throws EnvelopeError `FORMAT` when the records are malformed. */
-  onChunk(message: RangeChunk | EarlierChunk): void {
-    if (this.#state !== 'fetching' || !this.#isAnswer(message)) return;
+  onChunk(message: RangeChunk): void {
+    // A late chunk of a previous attempt has another request id.
+    if (this.#state !== 'fetching' || message.request !== this.#options.request) return;
     if (message.number === -1) {
       this.#options.onRefused();
       return;
@@ -103,14 +95,7 @@ export class RangeFetcher {
     this.#file?.file.close();
   }
 
-  /** False for late chunks of a previous attempt. */
-  #isAnswer(message: RangeChunk | EarlierChunk): boolean {
-    if (message.type === 'range-chunk') return message.request === this.#options.request;
-    const isOfState = this.#identity === null || message.index === this.#identity.index;
-    return this.#options.sendEarlier !== undefined && isOfState;
-  }
-
-  #take({ index, term, records, isLast }: RangeChunk | EarlierChunk): void {
+  #take({ index, term, records, isLast }: RangeChunk): void {
     const { disk, path, bytesPerSecondMax } = this.#options;
     // This also validates every record before any is written.
     const lastKey = lastKeyIn(records) ?? this.#lastKey;

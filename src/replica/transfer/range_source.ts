@@ -14,20 +14,12 @@ import { LiveRecords } from '../../lsm/live_records.ts';
 import type { ReadSnapshot, Store } from '../../lsm/store.ts';
 import type { StoreIterator } from '../../lsm/store_iterator.ts';
 import type { NodeId } from '../../raft/message.ts';
-import {
-  type EarlierChunk,
-  type EarlierFetch,
-  packRecords,
-  type RangeChunk,
-  type RangeFetch,
-} from './codec.ts';
+import { packRecords, type RangeChunk, type RangeFetch } from './codec.ts';
 
 export interface RangeSourceOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly termAt: (index: Index) => Term;
-  /** The first index in the log. */
-  readonly firstIndex: () => Index;
   /** Whether this replica's state may be served. */
   readonly isSound: () => boolean;
   /** False for a node that has left the group. It hears no answer, so it would have a snapshot held for it for ever. */
@@ -47,8 +39,6 @@ interface HeldSnapshot {
 }
 
 const NOTHING = new Uint8Array(0);
-/** The request id used for peers older than protocol revision 3, whose requests have none. */
-const EARLIER_REQUEST = -1;
 
 export class RangeSource {
   readonly #options: RangeSourceOptions;
@@ -66,18 +56,6 @@ export class RangeSource {
       if (isWhole) index = Math.min(index ?? snapshot.sequence, snapshot.sequence);
     }
     return index;
-  }
-
-  /** Serves a node older than protocol revision 3. @throws DiskError when tables can't be read. */
-  answerEarlier(from: NodeId, { index, number, after }: EarlierFetch): EarlierChunk {
-    // A repeated first request gets the same snapshot, unless the log was compacted past it.
-    const heldIndex = this.#held.get(from)?.snapshot.sequence ?? 0;
-    if (number === 0 && heldIndex < this.#options.firstIndex() - 1) this.#releasePeer(from);
-    const fetch = { low: NOTHING, end: null, atLeast: 0, number, after } as const;
-    const chunk = this.answer(from, { type: 'range-fetch', request: EARLIER_REQUEST, ...fetch });
-    const { request: _request, ...rest } = chunk;
-    const isOther = number > 0 && chunk.index !== index;
-    return { ...rest, type: 'chunk', ...(isOther && { index, number: -1 }) };
   }
 
   /** @throws DiskError when tables can't be read. */

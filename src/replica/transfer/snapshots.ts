@@ -17,7 +17,7 @@ import type { Index, Term } from '../../log/entry.ts';
 import type { GroupLog } from '../../log/group_log.ts';
 import type { Store } from '../../lsm/store.ts';
 import type { NodeId } from '../../raft/message.ts';
-import type { EarlierChunk, EarlierFetch, RangeChunk, RangeFetch } from './codec.ts';
+import type { RangeChunk, RangeFetch } from './codec.ts';
 import { RangeFetcher } from './range_fetcher.ts';
 import { readSnapshotIdentity, SnapshotFileCursor, type SnapshotIdentity } from './snapshot_file.ts';
 
@@ -51,9 +51,7 @@ export interface SnapshotsOptions {
   readonly directory: string;
   readonly limits: SnapshotLimits;
   readonly random: Pick<Random, 'below'>;
-  readonly send: (to: NodeId, message: RangeFetch | EarlierFetch) => void;
-  /** Whether the peer predates protocol revision 3. Such a leader retains its log only for `EarlierFetch` requests. */
-  readonly isEarlier: (peer: NodeId) => boolean;
+  readonly send: (to: NodeId, message: RangeFetch) => void;
   /** Called before the store switches. All store snapshots must be released. */
   readonly onInstall: () => void;
   /** Called when the store durably holds the state at `index`. */
@@ -115,7 +113,7 @@ export class Snapshots {
     if (this.#options.clock.monotonicMs() < this.#notBeforeMs) return;
     this.#fetch?.cancel();
     this.#hasFile = true;
-    const { disk, clock, directory, random, send, isEarlier, limits, onFailure } = this.#options;
+    const { disk, clock, directory, random, send, limits, onFailure } = this.#options;
     this.#fetch = new RangeFetcher({
       disk,
       clock,
@@ -125,7 +123,6 @@ export class Snapshots {
       range: null,
       request: random.below(2 ** 32),
       atLeast: index,
-      ...((isEarlier(from) || maybe('earlier-fetch')) && { sendEarlier: send }),
       send,
       bytesPerSecondMax: limits.bytesPerSecondMax,
       retryMs: RETRY_MS,
@@ -166,7 +163,7 @@ export class Snapshots {
   }
 
   /** @throws EnvelopeError `FORMAT` when the records are malformed. */
-  onChunk(from: NodeId, chunk: RangeChunk | EarlierChunk): void {
+  onChunk(from: NodeId, chunk: RangeChunk): void {
     if (this.#fetch?.from === from) this.#fetch.onChunk(chunk);
   }
 

@@ -8,14 +8,13 @@ import type { ReadTerms, Request } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { KeyCollector } from '../../kv/transactions/touched_keys.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
-import type { HostedGroup } from '../cluster/groups/hosted_group.ts';
 import { Pipeline } from '../cluster/pipeline.ts';
 import type { Done, Requester } from '../cluster/routing/router_job.ts';
 import type { Task } from '../cluster/shards/shard_calls.ts';
 import type { Shards } from '../cluster/shards.ts';
 import { ConnectionState, type ParserState } from '../connection/connection_state.ts';
 import type { Subscriber } from '../connection/subscriber.ts';
-import { DEFAULT_TIMEOUTS, FIRST_GROUP } from '../options/node_options.ts';
+import { DEFAULT_TIMEOUTS } from '../options/node_options.ts';
 import { LeaderWait } from './leader_wait.ts';
 
 export interface Login {
@@ -38,7 +37,6 @@ export interface Share {
 export class ClientState<Parser extends ParserState = ParserState> extends ConnectionState<Parser> {
   readonly wait: LeaderWait;
   readonly #pipeline: Pipeline;
-  group: HostedGroup;
   /** The default consistency of reads. Undefined means linearizable. */
   terms: ReadTerms | undefined;
   hasAskedInfo = false;
@@ -62,7 +60,6 @@ export class ClientState<Parser extends ParserState = ParserState> extends Conne
     super(id, connection, parser, nowMs);
     const { clock, timeouts = DEFAULT_TIMEOUTS } = shards.options;
     this.wait = new LeaderWait(clock, timeouts.noLeaderMs);
-    this.group = shards.first;
     this.#pipeline = new Pipeline(shards);
   }
 
@@ -84,13 +81,11 @@ export class ClientState<Parser extends ParserState = ParserState> extends Conne
     );
   }
 
-  /** Like `Pipeline.route`, in the group that the connection addresses or its shards. One batch at a time. */
+  /** Like `Pipeline.route`. One batch at a time. */
   route(batch: RequestBatch, done: Done, requester: Requester = this.wait, writtenBytes = 0): void {
-    this.#pipeline.group = this.group;
     if (this.share !== null) this.#pipeline.scope = 'shard';
     const task = this.share?.taskFor(batch, requester) ?? null;
-    if (task === null || this.group.group !== FIRST_GROUP)
-      this.#pipeline.route(batch, done, requester, writtenBytes);
+    if (task === null) this.#pipeline.route(batch, done, requester, writtenBytes);
     else this.#pipeline.performOnEach(batch[0], task, done, requester);
   }
 

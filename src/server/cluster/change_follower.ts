@@ -3,7 +3,6 @@
  * whichever node leads, so it passes on each committed change once, also through a failover or a split.
  */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import { changeOf, type FollowedChange, isLastPage } from '../../kv/reads/change_pages.ts';
@@ -42,10 +41,6 @@ const PAGE_CHANGES = size('followed-page-changes', 1000, 3);
 const PAUSE_MS = { least: 10, perShard: 2, most: 250 };
 const IDLE_REREAD_MS = 1000;
 const NOW = { since: null } as const;
-const NOT_UPGRADED = errorResult(
-  'invalid',
-  'a node runs an earlier version that lacks this command: upgrade all nodes first',
-);
 
 export class ChangeFollower {
   readonly #options: FollowerOptions;
@@ -65,14 +60,9 @@ export class ChangeFollower {
     this.#options = options;
   }
 
-  get isPossible(): boolean {
-    return mayUse(this.#options.shards.peers, PeerRevision.Notifications);
-  }
-
   /** After `done(null)`, which may come at once, every change that is committed later is passed on. */
   join(done: Done): void {
     if (this.#place !== null) done(null);
-    else if (!this.isPossible) done(NOT_UPGRADED);
     else {
       this.#joining.push(done);
       if (!this.#isReading) this.#read();
@@ -99,7 +89,7 @@ export class ChangeFollower {
 
   #read(): void {
     const { of, shards, clock } = this.#options;
-    const [asked, atMs, progress] = [this.#place, clock.monotonicMs(), progressOf(shards.map, shards.first)];
+    const [asked, atMs, progress] = [this.#place, clock.monotonicMs(), progressOf(shards)];
     const read = {
       type: 'feed',
       bucket: DEFAULT_BUCKET,
@@ -111,7 +101,7 @@ export class ChangeFollower {
     const earlierCallers = this.#catchingUp.length;
     this.#isReading = true;
     this.#plan();
-    routeAside(shards, shards.first, { ...read, ...(asked ?? NOW) }, (result) =>
+    routeAside(shards, { ...read, ...(asked ?? NOW) }, (result) =>
       // Continue later, so that clients do not re-enter the router or the replica.
       clock.later(() => {
         this.#isReading = false;
@@ -169,8 +159,7 @@ export class ChangeFollower {
     else if (this.#isReading || this.#options.isBusy()) this.#plan();
     else if (this.#catchingUp.length > 0) this.#read();
     else if (ageMs < IDLE_REREAD_MS && this.#options.isIdle?.()) this.#plan();
-    else if (ageMs >= rereadMsOf(shards.map) || progressOf(shards.map, shards.first) !== this.#progress)
-      this.#read();
+    else if (ageMs >= rereadMsOf(shards.map) || progressOf(shards) !== this.#progress) this.#read();
     else this.#plan();
   };
 

@@ -5,8 +5,8 @@ import { bytesOf } from '../../kv/requests/division.ts';
 import { parsePosition, UNREACHED } from '../../kv/requests/position.ts';
 import type { LongRead } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import type { HostedGroup } from './groups/hosted_group.ts';
 import type { ShardMap } from './shards/shard_map.ts';
+import type { Shards } from './shards.ts';
 
 /** A waiting feed is read again at least this often, because a lagging or partitioned node sees no new entries. */
 const REREAD_MS = 1000;
@@ -18,9 +18,12 @@ export type Feed = Extract<LongRead, { type: 'feed' }>;
 
 export type FeedPlace = Pick<Feed, 'since' | 'position'>;
 
-/** Changes whenever this node applies an entry that a feed of the group may show. */
-export function progressOf(map: ShardMap, { store }: HostedGroup): number {
-  return map.all.reduce((sum, { hosted }) => sum + (hosted?.store.appliedIndex ?? 0), store.appliedIndex);
+/** Changes whenever this node applies an entry that a feed may show. */
+export function progressOf({ map, first }: Pick<Shards, 'map' | 'first'>): number {
+  return map.all.reduce(
+    (sum, { hosted }) => sum + (hosted?.store.appliedIndex ?? 0),
+    first.store.appliedIndex,
+  );
 }
 
 export function rereadMsOf(map: ShardMap): number {

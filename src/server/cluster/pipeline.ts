@@ -12,7 +12,6 @@
  */
 
 import { addTo } from '../../base/add_to.ts';
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { footprintOf } from '../../kv/operations/footprint.ts';
 import { isWrite } from '../../kv/operations/operation.ts';
@@ -64,8 +63,6 @@ type Parts = Map<Target, { readonly at: number; readonly request: Request }[]>;
 export class Pipeline {
   readonly #shards: Shards;
   readonly #order: WriteOrder;
-  /** The group that the connection addresses. Only the first one can be split. */
-  group: Target;
   /** Among which requests the order holds. */
   scope: 'connection' | 'shard' = 'connection';
   #batch = NO_BATCH;
@@ -90,7 +87,6 @@ export class Pipeline {
   constructor(shards: Shards, order = new WriteOrder()) {
     this.#shards = shards;
     this.#order = order;
-    this.group = shards.first;
     this.#target = shards.first;
   }
 
@@ -114,7 +110,7 @@ export class Pipeline {
 
   /** Continues after a prefix, and calls the batch's `done` again. */
   resume(): void {
-    const target = this.#isSplit() ? this.#onlyTarget() : this.group;
+    const target = this.#shards.map.isSplit ? this.#onlyTarget() : this.#shards.first;
     if (target === null) this.#advance();
     else {
       this.#target = target;
@@ -143,7 +139,7 @@ export class Pipeline {
   /** Calls `done` with null once `isSettled` holds, or with the error for the command that has waited. */
   settle(requester: Requester, done: (refusal: Result | null) => void): void {
     this.#order.fence('all', requester, (refusal) =>
-      done(refusal === NO_LEADER && this.#isSplit() ? UNDECIDED : refusal),
+      done(refusal === NO_LEADER && this.#shards.map.isSplit ? UNDECIDED : refusal),
     );
   }
 
@@ -152,7 +148,7 @@ export class Pipeline {
     const { clock, timeouts = DEFAULT_TIMEOUTS } = options;
     writes.add({
       bytes,
-      target: this.#isSplit() ? targetOf(this.#shards, batch[0]) : this.group,
+      target: this.#shards.map.isSplit ? targetOf(this.#shards, batch[0]) : first,
       deadlineMs: requester.waitingSinceMs + timeouts.answerMs,
       start: (release, hasWaited) => {
         const finish: Done = (results) => {
@@ -176,14 +172,10 @@ export class Pipeline {
     return !this.#order.isSettled && !this.#mayOvertake();
   }
 
-  #isSplit(): boolean {
-    return this.#shards.map.isSplit && this.group === this.#shards.first;
-  }
-
   /** The routers of the groups that the request touches, in slot order. */
   #routersOf(request: Request): Router[] {
     const { map, first } = this.#shards;
-    if (!this.#isSplit()) return [this.group.router];
+    if (!map.isSplit) return [first.router];
     const footprint = footprintOf(request);
     if (footprint === 'all') return map.all.map(({ router }) => router);
     if (footprint.length === 0) return [(targetOf(this.#shards, request) ?? first).router];
@@ -304,7 +296,6 @@ export class Pipeline {
   #runAcross(): void {
     const {
       map,
-      peers,
       coordinators: { rounds },
     } = this.#shards;
     const [first] = this.#batch;
@@ -325,9 +316,7 @@ export class Pipeline {
     const read = first.type === 'lane-write' ? first.write : first;
     const short = this.#order.isSettled ? firstKeyPop(map, first) : null;
     if (short !== null) this.#popFirstKey(short.shard, short.pop, withLocks);
-    else if (readsOf(read) === null || !needsOneMoment(read) || !mayUse(peers, PeerRevision.SharedRounds))
-      withLocks();
-    else if (rounds.isContended(read)) withLocks();
+    else if (readsOf(read) === null || !needsOneMoment(read) || rounds.isContended(read)) withLocks();
     else
       this.#perform(first, readWithoutLocks(map, read, this.#requester), this.#requester, (result) => {
         if (result !== null) return onResult(result);
@@ -347,11 +336,10 @@ export class Pipeline {
   }
 
   #mayJoinRound(request: Request): request is RoundRequest {
-    const { peers } = this.#shards;
-    if (isEvaluated(request)) return mayUse(peers, PeerRevision.SpanningScripts);
+    if (isEvaluated(request)) return true;
     // A blocked client's transaction may pass the gate that holds back all others, and must not start once that client has left.
     if (this.#requester.isCalledWaiter !== undefined || !needsOneMoment(request)) return false;
-    return mayUse(peers, PeerRevision.SharedRounds) && isRoundRequest(request);
+    return isRoundRequest(request);
   }
 
   /** Gives a round the first request, and the writes after it that need one too. */
@@ -483,15 +471,8 @@ export class Pipeline {
 }
 
 /** Routes a request that the node makes for a client, outside the order of its connection. */
-export function routeAside(
-  shards: Shards,
-  group: Target,
-  request: Request,
-  done: (result: Result) => void,
-): void {
-  const pipeline = new Pipeline(shards);
-  pipeline.group = group;
-  pipeline.route([request], ([result]) => done(result), {
+export function routeAside(shards: Shards, request: Request, done: (result: Result) => void): void {
+  new Pipeline(shards).route([request], ([result]) => done(result), {
     waitingSinceMs: shards.options.clock.monotonicMs(),
     hasGivenUp: false,
   });

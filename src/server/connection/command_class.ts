@@ -30,7 +30,6 @@ export function classOf(command: ClientCommand): CommandClass {
     case 'watch':
     case 'task':
     case 'reset':
-    case 'group':
       return 'alone';
     case 'node':
       // INFO counts the keys that earlier commands have written.

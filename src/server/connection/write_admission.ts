@@ -3,7 +3,7 @@
  * and returns it with its answer. Without credit it waits, and its connection soon stops reading (`command_loop.ts`).
  *
  * So a burst neither overflows the link to a leader nor meets the leader's own limit, and a write that waits here cannot become
- * unknown. A leader admits what its peers forward in the same way, since earlier versions send without credit.
+ * unknown. A leader admits what its peers forward in the same way, since each peer has credit of its own.
  *
  * Small batches never wait. The others wait in order, but only behind those of a similar size for the same shard, which may be
  * stuck. The shards in use divide the credit. A batch takes its credit before any lock, and its later steps need none, so waiting

@@ -36,10 +36,10 @@ export interface Frontends {
   openDriverSession(connection: Connection): DriverSession;
 }
 
-type Needed = Pick<Services, 'clock' | 'shards' | 'groups' | 'clients' | 'limits' | 'commands' | 'onFailure'>;
+type Needed = Pick<Services, 'clock' | 'shards' | 'clients' | 'limits' | 'commands' | 'onFailure'>;
 
 export function assembleFrontends(
-  { clock, shards, groups, clients, limits, commands, onFailure }: Needed,
+  { clock, shards, clients, limits, commands, onFailure }: Needed,
   features: RunningFeatures,
   pieces: PieceExchange,
 ): Frontends {
@@ -52,7 +52,6 @@ export function assembleFrontends(
 
   const conversation: ConversationParts = {
     shards,
-    groups,
     limits,
     counts: clients.counts,
     features,
@@ -64,13 +63,12 @@ export function assembleFrontends(
   };
   const openConversation: OpenConversation = (client, sink = pubsub) =>
     new Conversation(client, conversation, sink);
-  const common = { clock, clients, features, waits, openConversation };
+  const common = { clock, shards, clients, features, waits, openConversation };
   const session: SessionParts = { ...common, limits, commands, pieces, users, onFailure };
   const runId = `${shards.options.id}@${clock.wallMs()}`;
   const relay: RelayParts = {
     ...common,
     runId,
-    shards,
     limits,
     commands,
     pieces,
@@ -78,7 +76,7 @@ export function assembleFrontends(
     pubsub,
     notifications,
   };
-  const executor: ExecutorParts = { ...common, shards, pubsub };
+  const executor: ExecutorParts = { ...common, pubsub };
   const driver: DriverParts = {
     clock,
     shards,

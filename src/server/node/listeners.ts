@@ -287,7 +287,8 @@ export class Listeners {
         else answerInquiry(shards, inquiry, reply);
       },
       onDenied: (why) => refusals.onStranger(connection.remote, why),
-      refusalOf: (hello, proved) => peers.refusalOf(hello, proved),
+      needsReport: ({ from, revision }) => peers.needsReport(from, revision),
+      refusalOf: (hello, proved, report) => peers.refusalOf(hello, proved, report),
       frameBytesMax: frameBytesMax(limits.valueBytes),
       clock,
       logger,

@@ -11,7 +11,6 @@ import { assert } from '../../base/assert.ts';
 import { type Outcome, toError } from '../../base/errors.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import type { Timer } from '../../io/clock.ts';
-import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { GroupId } from '../../log/entry.ts';
 import type { GroupLog } from '../../log/group_log.ts';
 import type { Log } from '../../log/log.ts';
@@ -158,8 +157,7 @@ export class Node {
     this.diskMonitor = diskMonitor;
     this.#log = log;
     const onFailure = (error: Error): void => this.#fail(error);
-    const firstParts = groups.find(({ group }) => group === FIRST_GROUP);
-    assert(firstParts !== undefined, 'every node has the files of the first group');
+    const [firstParts, ...shardParts] = groups;
     const peers = new Peers(options, this.#groups, this.#routers, firstParts, keyring, onFailure);
     this.#peers = peers;
     log.onFailure = onFailure;
@@ -190,27 +188,18 @@ export class Node {
       first: () => first,
       onHosted: (hosted) => events.group(hosted),
       onCrossSlot: () => this.#clients.counts.crossSlotScripts++,
-      prepareSplit: (parent, entry, at) => {
-        this.#markSharded();
-        return this.#shards.prepareSplit(parent, entry, at);
-      },
+      prepareSplit: (parent, entry, at) => this.#shards.prepareSplit(parent, entry, at),
       turns: new Turns(options.clock, (what) => this.#flush(what), onFailure),
     };
-    for (const parts of groups.filter(({ group }) => shardOfGroup(group) === null)) {
-      const hosted = hostGroup(parts, shared);
-      hosted.replica.onLeaderChange = () => {
-        hosted.router.onLeaderChange();
-        if (parts.group !== FIRST_GROUP) return;
-        events.leaderChange();
-        peers.onLeaderChange();
-      };
-      hosted.replica.onMembersChange = () => this.#onMembersChange();
-      this.#groups.set(parts.group, hosted);
-      this.#routers.set(parts.group, hosted.router);
-    }
-    const found = this.#groups.get(FIRST_GROUP);
-    assert(found !== undefined, 'every node hosts the first group');
-    const first: HostedGroup = found;
+    const first: HostedGroup = hostGroup(firstParts, shared);
+    first.replica.onLeaderChange = () => {
+      first.router.onLeaderChange();
+      events.leaderChange();
+      peers.upgrade.review();
+    };
+    first.replica.onMembersChange = () => this.#onMembersChange();
+    this.#groups.set(FIRST_GROUP, first);
+    this.#routers.set(FIRST_GROUP, first.router);
     this.store = first.store;
     this.hardState = first.hardState;
     this.groupLog = first.log;
@@ -245,8 +234,7 @@ export class Node {
       onFailure,
     });
     this.#followSystemValues(users);
-    shards.open(groups.filter(({ group }) => shardOfGroup(group) !== null));
-    if (shards.map.isSplit) this.#markSharded();
+    shards.open(shardParts);
     this.#peers.linkMembers();
   }
 
@@ -301,9 +289,7 @@ export class Node {
     const { status } = this.diskMonitor;
     const reasons = new Set(
       [...this.#groups.values()].flatMap((hosted) =>
-        whyNotReady(hosted, status).filter(
-          (why) => shardOfGroup(hosted.group) === null || why === 'disk full',
-        ),
+        whyNotReady(hosted, status).filter((why) => hosted.group === FIRST_GROUP || why === 'disk full'),
       ),
     );
     if (this.#shardReadiness.isCatchingUp) reasons.add('catching up');
@@ -393,8 +379,8 @@ export class Node {
       onFailure: (error: Error) => this.#fail(error),
     };
     this.#features.start(services);
-    // These groups have started before the features, which need the first.
-    for (const hosted of this.#groups.values()) this.#features.events.group(hosted);
+    // The first group has started before the features, which need it.
+    this.#features.events.group(this.#shards.first);
     return assembleFrontends(services, this.#features, this.#pieces);
   }
 
@@ -423,7 +409,6 @@ export class Node {
     shards.first.stateMachine.onSystemChange = () => {
       users.load();
       shards.onSystemChange();
-      if (shards.map.isSplit) this.#markSharded();
     };
   }
 
@@ -444,13 +429,6 @@ export class Node {
     });
     const nodes = this.replica.raft.configuration.members.length;
     logger.log('info', 'node-started', { node: id, address: formatAddress(address), nodes });
-  }
-
-  /** A release without shards would serve an empty first group from this directory, so make it refuse to start. */
-  #markSharded(): void {
-    this.hardState.markSharded((error) => {
-      if (error !== null) this.#fail(error);
-    });
   }
 
   #flush(what: Flush): void {

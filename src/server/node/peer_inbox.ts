@@ -44,11 +44,9 @@ export function deliverFrame(
     case 'pubsub':
       peers.onPubSub(from, frame, answer);
       return;
-    case 'request':
     case 'batch':
       (routers.get(frame.group) ?? shards.learnGroup(frame.group)?.router)?.onQuestion(frame, answer);
       return;
-    case 'response':
     case 'outcome':
       routers.get(frame.group)?.onResponse(from, frame);
       return;

@@ -38,7 +38,7 @@ export type MemoryPlan = Readonly<
     number
   >
 >;
-type Planned = Pick<NodeOptions, 'memoryBytes' | 'store' | 'log' | 'groups'>;
+type Planned = Pick<NodeOptions, 'memoryBytes' | 'store' | 'log'>;
 
 /** What clients get of the bytes that they share with the runtime. In a small budget the runtime gets less than it needs. */
 export function clientShareOf(bytes: number): number {
@@ -78,12 +78,11 @@ export function memoryPlan(options: Planned): MemoryPlan {
   );
 }
 
-function fixedShares({ memoryBytes, store = {}, log, groups }: Planned) {
+function fixedShares({ memoryBytes, store = {}, log }: Planned) {
   const { memtableBytes, immutableMemtablesMax } = { ...DEFAULTS, ...store };
-  const stores = groups?.length ?? 1;
   const fixed = {
-    memtables: stores * memtableBytes * (immutableMemtablesMax + 1),
-    block_cache: stores * blockCacheBytesOf(store),
+    memtables: memtableBytes * (immutableMemtablesMax + 1),
+    block_cache: blockCacheBytesOf(store),
     log_cache: log?.cacheBytes ?? CACHE_BYTES_DEFAULT,
     cursors: CURSOR_BYTES_MAX,
     scripts: SCRIPT_CACHE_BYTES,

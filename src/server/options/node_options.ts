@@ -49,11 +49,6 @@ export interface NodeOptions {
   readonly retiredClusters?: readonly number[];
   /** A random number that identifies the data directory, or 0. Peers refuse this node if it returns with another one. */
   readonly identity?: number;
-  /**
-   * The groups that this node hosts, the same on all nodes. Default: only group 1. Each group has its own leader, members
-   * and data. They share the log, its syncs and the peer connections.
-   */
-  readonly groups?: readonly GroupId[];
   /** Nodes that fail together, such as those of one machine, share a zone. Default: a zone of its own. */
   readonly zone?: string;
   readonly directory: string;
@@ -99,10 +94,8 @@ export interface NodeOptions {
   readonly clockSettlingMs?: number;
   /** For tests of upgrades: the node announces this earlier peer revision, and proposes no later kind of entry. */
   readonly peerRevision?: number;
-  /** The common revision does not rise above this one until `MEMBER FINISHUPGRADE`. At least `UNMARKED_REVISION`; 0: no hold. */
+  /** The common revision does not rise above this one until `MEMBER FINISHUPGRADE`. At least `OLDEST_PEER_REVISION`; 0: no hold. */
   readonly holdRevision?: number;
-  /** The least common revision with which the node starts, up to `UNMARKED_REVISION`. @deprecated A node stores its common revision. */
-  readonly presumedRevision?: number;
   /** See `StateDigest`. Default: 1024. Nodes with different values do not compare their states. */
   readonly digestWindowEntries?: number;
   readonly limits?: ProtocolLimits;
@@ -131,7 +124,7 @@ export function secretsOf(options: Pick<NodeOptions, 'secrets'>): Secrets {
 
 export type Tuning<Options> = Omit<Options, 'disk' | 'directory' | 'clock' | 'logger'>;
 
-/** Every node hosts this group, and connections address it by default. */
+/** Every node hosts this group. It has the members, the users and the settings, and all keys until the first split. */
 export const FIRST_GROUP: GroupId = 1;
 
 export interface RouterTimeouts {

@@ -4,7 +4,7 @@
  *
  * What `send` sends arrives at most once, and unless it is urgent, in order with the sender's forwarded batches. It is lost
  * while the link is down.
- * Every version ignores the types that it does not know, so an earlier node is simply silent.
+ * A node ignores the types that it does not know, so a new type needs no peer revision.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -94,7 +94,7 @@ export class Bus {
    * @param order `urgent`: it may overtake bulk data, and other messages.
    */
   send(to: NodeId, message: NodeMessage, order: 'in-order' | 'urgent' = 'in-order'): boolean {
-    // This is the one kind of frame in which all released versions ignore unknown content.
+    // This is the one kind of frame in which a node ignores unknown content.
     return this.#links.send(to, {
       kind: 'snapshot',
       group: FIRST_GROUP,

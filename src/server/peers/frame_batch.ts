@@ -1,10 +1,3 @@
-/**
- * Batches the outgoing frames of a connection: all frames of one event loop turn are written together. Short ones are bundled,
- * so the shards and clients of a node share a header and a checksum.
- *
- * Raft's frames wait for the `flush` of the replicas' turn (`replica/turns.ts`). Planning another would cost a pass of the event loop.
- */
-import { knows, PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { FRAME_HEADER_BYTES, writeFrame, writeFrameInParts, writeFrameInPlace } from '../../codec/frame.ts';
@@ -25,8 +18,6 @@ const SLOW_BYTES_PER_MS = 1250;
 const CONGESTED_MS = 20;
 
 export class FrameBatch {
-  /** The peer revision of the other end, or 0 while it is unknown. */
-  peerRevision = 0;
   readonly #clock: Clock;
   readonly #connection: Connection;
   readonly #onOverflow: () => void;
@@ -95,11 +86,7 @@ export class FrameBatch {
     const bundle = this.#bundle;
     const start = bundle.length;
     bundle.write(fieldsOf(frame));
-    if (
-      bundle.hasLongPart ||
-      bundle.length >= BUNDLE_BYTES.value ||
-      !knows(this.peerRevision, PeerRevision.Bundles)
-    ) {
+    if (bundle.hasLongPart || bundle.length >= BUNDLE_BYTES.value) {
       const parts = bundle.takeParts();
       if (start > 0) {
         this.#addFrame([parts[0].subarray(0, start)]);

@@ -1,5 +1,4 @@
 /** Reports which version each member runs, and whether an upgrade is complete. Nothing but the status depends on it. */
-import { knows, PeerRevision } from '../../base/peer_revision.ts';
 import type { NodeId } from '../../raft/message.ts';
 
 export interface MemberVersion {
@@ -11,22 +10,12 @@ export interface MemberVersion {
 
 export type UpgradeStage = 'held' | 'incomplete' | 'complete';
 
-/** Every build that announces no version has this one. */
-export const UNANNOUNCED = '0.1.0';
-const UNKNOWN = 'unknown';
+export const UNKNOWN = 'unknown';
 /** A version appears in INFO, where spaces and line ends separate fields. */
 const VERSION = /^[\w.+-]{1,64}$/;
 
-/** Reads the last field of the message `Revisions`. */
 export function decodeVersion(field: unknown): string {
-  if (field === undefined) return UNANNOUNCED;
   return typeof field === 'string' && VERSION.test(field) ? field : UNKNOWN;
-}
-
-/** A member from before revision 12 sends no such message, so its revision shows its version. */
-export function memberVersion(id: NodeId, announced: string | null, revision: number | null): MemberVersion {
-  const isSilent = revision !== null && !knows(revision, PeerRevision.SecondVersions);
-  return { id, version: isSilent ? UNANNOUNCED : announced, revision };
 }
 
 /** @param stage The verdict if all members run one version. */

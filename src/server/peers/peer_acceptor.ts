@@ -3,7 +3,6 @@
  * return on this connection. All other frames go out on this node's own link to the peer.
  */
 
-import { knows, PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Logger, LogLevel } from '../../io/logger.ts';
@@ -17,13 +16,13 @@ import { ReadRequests } from './last_read.ts';
 import {
   encodePeerFrame,
   type Hello,
-  isQuestion,
   PEER_REVISION,
   type PeerFrame,
   PeerFrameReader,
   PREAMBLE,
   type RefusalReason,
 } from './peer_protocol.ts';
+import { decodeUpgradeReport, UPGRADE_REPORT, type UpgradeReport } from './upgrade_report.ts';
 
 export interface Refusal {
   readonly why: string;
@@ -41,8 +40,10 @@ export interface PeerAcceptorOptions {
   readonly self: NodeId;
   /** Default: `PEER_REVISION`. */
   readonly revision?: number;
+  /** Whether the hello is judged only together with the report that follows it. */
+  readonly needsReport?: (hello: Hello) => boolean;
   /** Returns why the peer is refused, or null. */
-  readonly refusalOf: (hello: Hello, proved: Proved) => Refusal | null;
+  readonly refusalOf: (hello: Hello, proved: Proved, report: UpgradeReport | null) => Refusal | null;
   /** Returns undefined if this node has no cluster secret, or is not the one that was dialled. */
   readonly exchangeFor?: (dialled: Dialled) => SecretExchange | undefined;
   /** Returns why the peer's authentication is insufficient, or null. Checked before any field of the hello is trusted. */
@@ -70,7 +71,7 @@ export interface PeerAcceptorOptions {
   readonly onHeard: (from: NodeId) => void;
   /** The owner handles errors, and closes the connection after a malformed message. */
   readonly onFrame: (from: NodeId, frame: PeerFrame, answer: Answer) => void;
-  /** Sends a response on the outbound link, when this connection has ended or the peer is too old to expect it here. */
+  /** Sends a response on the outbound link, when this connection has ended. */
   readonly answerByLink: (to: NodeId, response: PeerFrame) => void;
   /** @param from The peer, or null if none was admitted. */
   readonly onClose: (connection: Connection, from: NodeId | null) => void;
@@ -91,14 +92,14 @@ export class PeerAcceptor implements ConnectionHandler {
   readonly #pong: Uint8Array;
   #preambleSeen = 0;
   #from: NodeId | null = null;
-  /** The peer accepts responses on this connection. */
-  #takesAnswers = false;
   #isOpen = true;
   #secret: 'proved' | 'not-proved' = 'not-proved';
   #exchange: SecretExchange | undefined;
   #greeting: Greeting | null = null;
   /** Set while the dialler's proof of its key is awaited. */
   #keys: KeyExchange | null = null;
+  /** Set while the dialler's report is awaited. */
+  #hello: Hello | null = null;
   /** The offer whose key the dialler has proved. */
   #offer: Offer | null = null;
   #strangerBytes = 0;
@@ -197,12 +198,14 @@ export class PeerAcceptor implements ConnectionHandler {
 
   #onFrame(frame: PeerFrame): void {
     if (this.#from === null) {
-      if (this.#keys !== null && this.#greeting !== null) this.#onKeyProof(this.#keys, this.#greeting, frame);
+      if (this.#hello !== null) this.#onReport(this.#hello, frame);
+      else if (this.#keys !== null && this.#greeting !== null)
+        this.#onKeyProof(this.#keys, this.#greeting, frame);
       else if (frame.kind === 'challenge' || frame.kind === 'proof') this.#onExchange(frame);
       else this.#greet(frame);
     } else if (frame.kind === 'ping') {
       this.#connection.write(this.#pong);
-    } else if (isQuestion(frame) && !this.#requests.note(frame.group, frame.id)) {
+    } else if (frame.kind === 'batch' && !this.#requests.note(frame.group, frame.id)) {
       this.#refuse(`its request ${frame.id} of group ${frame.group} follows one of a higher id`);
     } else {
       this.#options.onFrame(this.#from, frame, this.#answer);
@@ -210,7 +213,7 @@ export class PeerAcceptor implements ConnectionHandler {
   }
 
   readonly #answer: Answer = (response) => {
-    if (this.#isOpen && this.#takesAnswers) this.#answers.push(response);
+    if (this.#isOpen) this.#answers.push(response);
     else if (this.#from !== null) this.#options.answerByLink(this.#from, response);
   };
 
@@ -286,7 +289,19 @@ export class PeerAcceptor implements ConnectionHandler {
   #admit(greeting: Greeting): void {
     if (!this.#isTrusted(greeting)) return;
     if (greeting.kind === 'inquiry') this.#onInquiry(greeting.inquiry);
-    else this.#onHello(greeting);
+    else if (this.#options.needsReport?.(greeting) === true) this.#hello = greeting;
+    else this.#onHello(greeting, null);
+  }
+
+  #onReport(hello: Hello, frame: PeerFrame): void {
+    // A pong would tell the dialler that it is admitted.
+    if (frame.kind === 'ping') return;
+    const report = reportIn(frame);
+    if (report === null) this.#refuse('its hello is not followed by its revisions');
+    else this.#onHello(hello, report);
+    if (!this.#isOpen) return;
+    this.#connection.write(this.#pong);
+    this.#onFrame(frame);
   }
 
   #onInquiry(inquiry: Inquiry): void {
@@ -297,12 +312,10 @@ export class PeerAcceptor implements ConnectionHandler {
     });
   }
 
-  #onHello(frame: Hello): void {
-    const refusal = this.#options.refusalOf(frame, this.#proved);
+  #onHello(frame: Hello, report: UpgradeReport | null): void {
+    const refusal = this.#options.refusalOf(frame, this.#proved, report);
     if (refusal === null) {
       this.#from = frame.from;
-      this.#takesAnswers = knows(frame.revision, PeerRevision.AnswersInPlace);
-      this.#answers.peerRevision = frame.revision;
       this.#options.onGreeted(frame.from);
       return;
     }
@@ -312,14 +325,14 @@ export class PeerAcceptor implements ConnectionHandler {
       this.#refuse(why, 'debug');
       return;
     }
-    if (holds === 'for-good') this.#log(why);
-    else this.#options.onTurnedAway(frame, why);
-    if (holds === 'for-now' && knows(frame.revision, PeerRevision.TurnedAway)) {
+    if (holds === 'for-now') {
+      this.#options.onTurnedAway(frame, why);
       this.#turnAway(refusal);
       return;
     }
+    this.#log(why);
     this.#isOpen = false;
-    if (holds === 'for-good') this.#connection.write(encodePeerFrame({ kind: 'refused', why }));
+    this.#connection.write(encodePeerFrame({ kind: 'refused', why }));
     this.#connection.close();
   }
 
@@ -332,5 +345,14 @@ export class PeerAcceptor implements ConnectionHandler {
   #log(why: string, level: LogLevel = 'warn'): void {
     const { logger, self } = this.#options;
     logger.log(level, 'peer-refused', { node: self, remote: this.#connection.remote, why });
+  }
+}
+
+function reportIn(frame: PeerFrame): UpgradeReport | null {
+  if (frame.kind !== 'snapshot' || frame.message[0] !== UPGRADE_REPORT) return null;
+  try {
+    return decodeUpgradeReport(frame.message);
+  } catch {
+    return null;
   }
 }

@@ -11,6 +11,7 @@
  * The goodbye is valid only for that connection, so `onDown` reports both together.
  */
 
+import { OLDEST_PEER_REVISION } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
@@ -25,7 +26,6 @@ import type { LastRead } from './last_read.ts';
 import {
   encodePeerFrame,
   type Hello,
-  isResponse,
   type PeerFrame,
   PeerFrameReader,
   PREAMBLE,
@@ -78,6 +78,8 @@ export interface PeerLinkOptions {
   readonly onRevision?: () => void;
   /** Returns why a peer of this revision is refused, or null. */
   readonly revisionRefusal?: (revision: number) => string | null;
+  /** Whether a peer of this revision must first be admitted on its own link: see `Peers.needsReport`. */
+  readonly needsReport?: (revision: number) => boolean;
 }
 
 const PING_MS = 1000;
@@ -108,6 +110,8 @@ export class PeerLink {
   #isDoubted = false;
   /** The peer has admitted the current connection. */
   #isAnswered = false;
+  /** The revision that the peer announced on the current connection, or the oldest until then. */
+  revision = OLDEST_PEER_REVISION;
   /** The last revision that the peer announced on any connection, or null. */
   lastRevision: number | null = null;
   /** The challenge-response in progress. Null once the peer has proved that it knows the cluster secret, or need not. */
@@ -140,11 +144,6 @@ export class PeerLink {
   /** See `FrameBatch.isCongested`. */
   get isCongested(): boolean {
     return this.#frames?.isCongested === true;
-  }
-
-  /** The peer revision that the peer announced on the current connection, or 0. */
-  get revision(): number {
-    return this.#frames?.peerRevision ?? 0;
   }
 
   start(): void {
@@ -227,6 +226,7 @@ export class PeerLink {
     });
     this.#connection = connection;
     this.#isAnswered = false;
+    this.revision = OLDEST_PEER_REVISION;
     this.#proved = null;
     this.#failure = null;
     this.#frames = new FrameBatch(this.#options.clock, connection, () => this.#drop(null));
@@ -279,6 +279,7 @@ export class PeerLink {
     if (!this.#isTrusted()) return false;
     if (proof !== null)
       this.#connection?.write(concatBytes([encodePeerFrame({ kind: 'key-proof', proof }), PING]));
+    if (frame.kind === 'pong' && !this.#accepts(frame.revision)) return false;
     if (proof !== null || frame.kind === 'pong') this.#goUp();
     return true;
   }
@@ -335,10 +336,10 @@ export class PeerLink {
       if (frame.kind === 'refused') this.#options.onRefused(frame.why);
       else if (frame.kind === 'pong') {
         if (this.revision === frame.revision && this.lastRevision === frame.revision) continue;
-        if (this.#frames !== null) this.#frames.peerRevision = frame.revision;
+        this.revision = frame.revision;
         this.lastRevision = frame.revision;
         this.#options.onRevision?.();
-      } else if ((isResponse(frame) || frame.kind === 'tally') && !this.#options.onAnswer(frame)) {
+      } else if ((frame.kind === 'outcome' || frame.kind === 'tally') && !this.#options.onAnswer(frame)) {
         this.#drop(null);
         return;
       } else if (frame.kind === 'goodbye') {
@@ -349,10 +350,11 @@ export class PeerLink {
     }
   }
 
-  /** Drops the connection if the peer is too old. */
+  /** Drops the connection if the peer is too old, or may be. */
   #accepts(revision: number): boolean {
-    const why = this.#options.revisionRefusal?.(revision) ?? null;
-    if (why === null) return true;
+    const { revisionRefusal, needsReport } = this.#options;
+    const why = revisionRefusal?.(revision) ?? null;
+    if (why === null && needsReport?.(revision) !== true) return true;
     this.lastRevision = revision;
     this.#failure = why;
     this.#drop(null);

@@ -6,7 +6,7 @@
  *
  * Such a message may overtake appends, or be lost alone. Raft allows both: a heartbeat's commit index is capped at the
  * receiver's match index, and unanswered messages are repeated. Appends stay in order, and so do forwarded batches, as
- * `goodbye` requires. The receiver cannot tell the links apart, so earlier versions accept both.
+ * `goodbye` requires. The receiver cannot tell the links apart.
  */
 
 import { maybe, sometimes } from '../../base/rare.ts';

@@ -2,10 +2,9 @@
  * The peer protocol: frames (`codec/frame.ts`) of MessagePack arrays whose first element is the kind. The dialling node
  * sends messages and requests. The accepting node sends only pongs, responses, a refusal, or a goodbye.
  *
- * From peer revision 14 on, short frames may be **bundled**: their bodies follow one another under one header.
+ * Short frames may be **bundled**: their bodies follow one another under one header.
  *
- * A frame may gain fields at its end, since nodes ignore unknown ones. `base/peer_revision.ts` lists what each
- * peer revision has added.
+ * A frame may gain fields at its end, since nodes ignore unknown ones.
  *
  * The dialling node starts with `PREAMBLE`, whose first byte no client protocol uses, and then a `hello`. With a cluster
  * secret, challenges and proofs come between the two; see `security.ts`. Discovery sends an inquiry in place of the hello.
@@ -34,7 +33,6 @@ export const FrameKind = {
   Hello: 0,
   Raft: 1,
   Request: 2,
-  Response: 3,
   Ping: 4,
   Pong: 5,
   Snapshot: 6,
@@ -70,7 +68,7 @@ export interface Hello {
   readonly identity: number;
   /** See `PEER_REVISION`. */
   readonly revision: number;
-  /** The list that `cluster` was computed from. Empty if the sender joined later or is too old to send it. */
+  /** The list that `cluster` was computed from. Empty if the sender joined later. */
   readonly founders: string;
   readonly offer?: Offer;
 }
@@ -87,8 +85,6 @@ export type IdRange = readonly [first: number, last: number];
 export type PeerFrame =
   | Hello
   | { readonly kind: 'raft'; readonly group: number; readonly message: Fields }
-  | { readonly kind: 'request'; readonly group: number; readonly id: number; readonly request: Fields }
-  | { readonly kind: 'response'; readonly group: number; readonly id: number; readonly result: Fields }
   /** Requests that execute in order; see `batch_frames.ts`. */
   | {
       readonly kind: 'batch';
@@ -124,8 +120,8 @@ export type PeerFrame =
       readonly sender: number;
       readonly id: number;
       readonly questions: readonly Fields[];
-      /** The number of the sender's last message up to here. Earlier versions send none. */
-      readonly last?: number | undefined;
+      /** The number of the sender's last message up to here. */
+      readonly last: number;
     }
   | { readonly kind: 'tally'; readonly id: number; readonly answers: readonly Fields[] }
   /** Refuses a hello permanently. */
@@ -201,16 +197,15 @@ function frameOf(fields: unknown): PeerFrame {
         to: unsigned(c),
         address: text(d),
         identity: unsigned(e),
-        revision: f === undefined ? 0 : unsigned(f),
-        founders: g === undefined ? '' : text(g),
+        revision: unsigned(f),
+        founders: text(g),
         ...offerIn(h),
       };
     case FrameKind.Raft:
       return { kind: 'raft', group: unsigned(a), message: array(b) };
     case FrameKind.Request:
-      return { kind: 'request', group: unsigned(a), id: unsigned(b), request: array(c) };
-    case FrameKind.Response:
-      return { kind: 'response', group: unsigned(a), id: unsigned(b), result: array(c) };
+      // 1.2.0 forwards a read like this until its link has had a pong. It takes the answer to a batch for it.
+      return { kind: 'batch', group: unsigned(a), id: unsigned(b), requests: [array(c)] };
     case FrameKind.Snapshot:
       return { kind: 'snapshot', group: unsigned(a), message: array(b) };
     case FrameKind.RequestBatch:
@@ -234,7 +229,7 @@ function frameOf(fields: unknown): PeerFrame {
         sender: unsigned(a),
         id: unsigned(b),
         questions: array(c).map(array),
-        last: d === undefined || d === null ? undefined : unsigned(d),
+        last: unsigned(d),
       };
     case FrameKind.Tally:
       return { kind: 'tally', id: unsigned(a), answers: array(b).map(array) };
@@ -262,7 +257,7 @@ function frameOf(fields: unknown): PeerFrame {
     case FrameKind.Ping:
       return { kind: 'ping' };
     case FrameKind.Pong:
-      return { kind: 'pong', revision: a === undefined ? 0 : unsigned(a) };
+      return { kind: 'pong', revision: unsigned(a) };
     default:
       throw malformed(`unknown kind ${String(kind)}`);
   }
@@ -286,10 +281,6 @@ export function fieldsOf(frame: PeerFrame): unknown[] {
     }
     case 'raft':
       return [FrameKind.Raft, frame.group, frame.message];
-    case 'request':
-      return [FrameKind.Request, frame.group, frame.id, frame.request];
-    case 'response':
-      return [FrameKind.Response, frame.group, frame.id, frame.result];
     case 'snapshot':
       return [FrameKind.Snapshot, frame.group, frame.message];
     case 'batch': {
@@ -312,7 +303,7 @@ export function fieldsOf(frame: PeerFrame): unknown[] {
     case 'outcome':
       return [FrameKind.Outcome, frame.group, frame.id, frame.results, frame.refusal, frame.isLast];
     case 'pubsub':
-      return [FrameKind.PubSub, frame.sender, frame.id, frame.questions, frame.last ?? null];
+      return [FrameKind.PubSub, frame.sender, frame.id, frame.questions, frame.last];
     case 'tally':
       return [FrameKind.Tally, frame.id, frame.answers];
     case 'refused':
@@ -389,14 +380,6 @@ function malformed(what: string): EnvelopeError {
   return new EnvelopeError('FORMAT', `a peer frame is malformed: ${what}`);
 }
 
-export type Question = PeerFrame & { readonly kind: 'request' | 'batch' };
+export type Question = PeerFrame & { readonly kind: 'batch' };
 
-export type Response = PeerFrame & { readonly kind: 'response' | 'outcome' };
-
-export function isQuestion(frame: PeerFrame): frame is Question {
-  return frame.kind === 'request' || frame.kind === 'batch';
-}
-
-export function isResponse(frame: PeerFrame): frame is Response {
-  return frame.kind === 'response' || frame.kind === 'outcome';
-}
+export type Response = PeerFrame & { readonly kind: 'outcome' };

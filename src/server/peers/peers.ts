@@ -3,12 +3,9 @@
 import { isSameAddress, isSameStored, parseAddress, storedAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
-import { knows, mayUse, PeerRevision, UNMARKED_REVISION } from '../../base/peer_revision.ts';
+import { LAST_RELEASE, OLDEST_PEER_REVISION } from '../../base/peer_revision.ts';
 import { rarely } from '../../base/rare.ts';
 import type { Address } from '../../io/network.ts';
-import { decodeList, decodeNumber } from '../../kv/requests/field_codecs.ts';
-import { shardOfGroup } from '../../kv/shard/shard_group.ts';
-import type { StateMachine } from '../../kv/state_machine.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { type Member, memberOf } from '../../raft/configuration.ts';
@@ -18,22 +15,13 @@ import type { Replica } from '../../replica/replica.ts';
 import { FIRST_GROUP, type NodeOptions, secretsOf } from '../options/node_options.ts';
 import { checksDialled, SecretExchange } from '../options/security.ts';
 import { Bus } from './bus.ts';
-import { CommonRevision } from './common_revision.ts';
 import { clusterChecksum, describeClusterMismatch } from './founders.ts';
 import { IdentityRegistry } from './identity_registry.ts';
 import type { Proved } from './key_exchange.ts';
 import type { Keyring } from './keyring.ts';
 import { lastReadOf } from './last_read.ts';
 import { type MarkedFiles, markFiles } from './mark_files.ts';
-import type { OutdatedMember } from './member_versions.ts';
-import {
-  decodeVersion,
-  type MemberVersion,
-  memberVersion,
-  UNANNOUNCED,
-  type UpgradeStage,
-} from './member_versions.ts';
-import { messageTypes } from './node_messages.ts';
+import type { MemberVersion, OutdatedMember, UpgradeStage } from './member_versions.ts';
 import type { Answer, Greeting, Refusal } from './peer_acceptor.ts';
 import { PeerLinks } from './peer_links.ts';
 import type { Response } from './peer_protocol.ts';
@@ -47,15 +35,13 @@ import {
 } from './peer_protocol.ts';
 import { PeerTrust, WARY } from './peer_trust.ts';
 import { PeerWatch } from './peer_watch.ts';
-import { Upgrade } from './upgrade.ts';
-
-const MessageType = messageTypes({ Revisions: 34 });
+import { outdatedRevision, Upgrade, type UpgradeState } from './upgrade.ts';
+import { decodeUpgradeReport, encodeUpgradeReport, UPGRADE_REPORT } from './upgrade_report.ts';
 
 /** What the links need of a group on this node. */
 interface LinkedGroup extends MarkedFiles {
   readonly group: GroupId;
   readonly replica: Replica;
-  readonly stateMachine: StateMachine;
 }
 
 /** What the links tell the router that forwards a group's batches. */
@@ -89,14 +75,13 @@ export class Peers {
   readonly #onFailure: (error: Error) => void;
   readonly #links = new Map<NodeId, PeerLinks>();
   readonly #identities: IdentityRegistry;
-  readonly #common: CommonRevision;
   /** The address that each peer announced in its hello. */
   readonly #announcedAddresses = new Map<NodeId, string>();
   /** The version that each peer announced last. */
   readonly #versions = new Map<NodeId, string>();
+  /** The peers of an earlier release that this node has admitted: see `needsReport`. */
+  readonly #admitted = new Set<NodeId>();
   #hasStarted = false;
-  /** When drivers' scripts got lanes: Infinity until then, and -Infinity if they had them at this node's start. */
-  #scriptLanesSinceMs: number;
 
   /**
    * @param groups The hosted groups. The owner fills this map and `routers` before it calls any method.
@@ -116,13 +101,16 @@ export class Peers {
     this.#groups = groups;
     this.#routers = routers;
     this.bus = new Bus(this, options.clock);
-    this.bus.on(MessageType.Revisions, (from, message) => this.#onRevisions(from, message));
+    this.bus.on(UPGRADE_REPORT, (from, message) => {
+      const report = decodeUpgradeReport(message);
+      this.#versions.set(from, report.version);
+      this.upgrade.onReport(from, report);
+    });
     this.#onFailure = onFailure;
     this.#identities = new IdentityRegistry(options.disk, options.directory, options.clock, onFailure);
     this.revision = options.peerRevision ?? PEER_REVISION;
     const { hardState } = first;
     const onSaved = (error: Error | null): void => void (error && onFailure(error));
-    const isLeader = (): boolean => this.#firstGroup.replica.isLeader;
     this.upgrade = new Upgrade(
       {
         own: this.revision,
@@ -132,13 +120,15 @@ export class Peers {
             id: peer,
             revision: this.isUp(peer) ? this.peerRevisionOf(peer) : 0,
           })),
-        isLeader: () => this.#hasStarted && isLeader(),
+        isLeader: () => this.#hasStarted && this.#firstGroup.replica.isLeader,
+        leadsAlone: () =>
+          this.#hasStarted &&
+          [...groups.values()].some(({ replica }) => replica.raft.configuration.voters.join() === `${id}`),
         saveMark: (revision, done) =>
           markFiles(first, revision, (error) => (error ? onFailure(error) : done())),
         saveHold: (revision) => hardState.saveHold(revision, onSaved),
-        onLateFounder: () => hardState.saveCommonRevision(this.#common.presumed, onSaved),
         onChange: () => {
-          this.#broadcastRevisions();
+          for (const peer of this.#links.keys()) this.#sendReport(peer);
           this.trust.onChange();
         },
         logger: options.logger,
@@ -155,22 +145,6 @@ export class Peers {
       isRemoved: (peer) => this.removalOf(peer) !== null,
       isFounder: (peer) => this.#known().some((member) => member.id === peer && member.identity === 0),
     });
-    this.#common = new CommonRevision(
-      {
-        own: Math.min(this.revision, UNMARKED_REVISION),
-        announced: () => this.#others().map((peer) => this.lastPeerRevisionOf(peer)),
-        isLeader,
-        onPresumed: (revision) => {
-          if (this.upgrade.decided > 0) return;
-          hardState.saveCommonRevision(revision, onSaved);
-          this.#broadcastRevisions();
-        },
-      },
-      Math.max(hardState.commonRevision, options.presumedRevision ?? 0),
-    );
-    // A node that joins knows no revision yet, like one whose files are from before it was stored. Only the latter has a term.
-    const isNew = hardState.initial.term === 0;
-    this.#scriptLanesSinceMs = isNew || mayUse(this, PeerRevision.SpanningScripts) ? -Infinity : Infinity;
     this.address = address === undefined ? '' : storedAddress(address);
     this.watch = new PeerWatch({
       node: id,
@@ -213,14 +187,9 @@ export class Peers {
     for (const link of this.#links.values()) link.flush();
   }
 
-  /** The protocol revision that the peer announced on the main link's current connection. */
+  /** The revision that the peer announced on the main link's current connection, or the oldest until then. */
   peerRevisionOf(peer: NodeId): number {
-    return this.#links.get(peer)?.main.revision ?? 0;
-  }
-
-  /** The revision that the peer announced last, or null if it never has. */
-  lastPeerRevisionOf(peer: NodeId): number | null {
-    return this.#links.get(peer)?.main.lastRevision ?? null;
+    return this.#links.get(peer)?.main.revision ?? OLDEST_PEER_REVISION;
   }
 
   isUp(peer: NodeId): boolean {
@@ -232,29 +201,14 @@ export class Peers {
     return this.watch.inboundAtMs(peer);
   }
 
-  /** See `CommonRevision` and `Upgrade`. */
+  /** See `Upgrade`. */
   commonRevision(): number {
-    return this.upgrade.common || this.#common.value;
-  }
-
-  /** For how long drivers' scripts have had lanes. It is negative while they have none. */
-  scriptLanesAgeMs(): number {
-    this.#noteScriptLanes();
-    return this.#options.clock.monotonicMs() - this.#scriptLanesSinceMs;
+    return this.upgrade.common;
   }
 
   get upgradeStage(): UpgradeStage {
     if (this.commonRevision() === this.revision) return 'complete';
     return this.commonRevision() === this.upgrade.hold ? 'held' : 'incomplete';
-  }
-
-  onLeaderChange(): void {
-    this.#reviewRevisions();
-  }
-
-  #reviewRevisions(): void {
-    this.#common.review();
-    this.upgrade.review();
   }
 
   /** What this node has last heard of each member, itself included. */
@@ -263,53 +217,16 @@ export class Peers {
     return this.#firstGroup.replica.raft.configuration.members.map(({ id }) =>
       id === self
         ? { id, version, revision: this.revision }
-        : memberVersion(id, this.#versions.get(id) ?? null, this.lastPeerRevisionOf(id)),
+        : {
+            id,
+            version: this.#versions.get(id) ?? null,
+            revision: this.#links.get(id)?.main.lastRevision ?? null,
+          },
     );
   }
 
-  /** Takes a peer's version and the revisions that it knows. @throws EnvelopeError `FORMAT` */
-  #onRevisions(from: NodeId, [, rows, common = 0, version, mark, hold]: readonly unknown[]): void {
-    this.#versions.set(from, decodeVersion(version));
-    for (const [id, revision] of decodeList(rows).map(decodeList)) {
-      const link = this.#links.get(decodeNumber(id));
-      // A lower revision was heard before that member's upgrade.
-      if (link !== undefined && decodeNumber(revision) >= this.#common.presumed)
-        link.main.lastRevision ??= decodeNumber(revision);
-    }
-    this.#common.review(decodeNumber(common));
-    if (mark !== undefined)
-      this.upgrade.onReport(from, {
-        common: decodeNumber(common),
-        mark: decodeNumber(mark),
-        hold: decodeNumber(hold),
-      });
-  }
-
-  #noteScriptLanes(): void {
-    if (this.commonRevision() === 0) return;
-    if (!mayUse(this, PeerRevision.SpanningScripts)) this.#scriptLanesSinceMs = Infinity;
-    else if (this.#scriptLanesSinceMs === Infinity)
-      this.#scriptLanesSinceMs = this.#options.clock.monotonicMs();
-  }
-
-  #broadcastRevisions(): void {
-    this.#noteScriptLanes();
-    for (const peer of this.#links.keys()) this.#sendRevisions(peer);
-  }
-
-  #sendRevisions(to: NodeId): void {
-    const rows = [...this.#links].flatMap(([id, { main }]) =>
-      id === to || main.lastRevision === null ? [] : [[id, main.lastRevision]],
-    );
-    const { common, mark, hold } = this.upgrade;
-    const message = [
-      MessageType.Revisions,
-      rows,
-      common || this.#common.presumed,
-      this.#options.version || UNANNOUNCED,
-    ];
-    if (this.revision > UNMARKED_REVISION) message.push(mark, hold);
-    this.bus.send(to, message);
+  #sendReport(to: NodeId): void {
+    this.bus.send(to, encodeUpgradeReport(this.upgrade, this.#options.version));
   }
 
   /** The identity of a member's data directory, or 0 if this node does not know it. */
@@ -324,20 +241,8 @@ export class Peers {
   earliestMember(): OutdatedMember | null {
     const { common } = this.upgrade;
     if (common === PEER_REVISION) return null;
-    // An unheard member is not blamed while nothing is presumed: the directory may be from a release that did not store it.
-    const { presumed } = this.#common;
-    const links = [...this.#links].map(([id, { main }]) => ({ id, revision: main.lastRevision }));
-    const heard = links.flatMap(({ id, revision }) => (revision === null ? [] : { id, revision }));
-    const unheard = links.flatMap(({ id, revision }) =>
-      revision === null && presumed > 0 ? { id, revision: presumed } : [],
-    );
-    const self = { id: this.#options.id, revision: this.revision };
-    const earliest = [...heard, self, ...unheard].reduce((one, other) =>
-      other.revision < one.revision ? other : one,
-    );
-    const allowed = common || UNMARKED_REVISION;
-    if (earliest.revision > allowed) return { id: null, revision: allowed };
-    return { id: earliest.id, revision: Math.max(earliest.revision, common) };
+    const earliest = this.memberVersions().find(({ revision }) => revision !== null && revision <= common);
+    return { id: earliest?.id ?? null, revision: common };
   }
 
   /**
@@ -365,7 +270,7 @@ export class Peers {
       this.watch.remove(peer);
       link.close('at-once');
     }
-    this.#reviewRevisions();
+    this.upgrade.review();
     this.trust.onChange();
   }
 
@@ -414,7 +319,7 @@ export class Peers {
     this.watch.onInboundOpened(peer);
     if (this.#hasStarted) this.#links.get(peer)?.main.hurry();
     // See `Upgrade.onLinkDown`.
-    if (this.upgrade.common < this.revision) this.#sendRevisions(peer);
+    if (this.upgrade.common < this.revision) this.#sendReport(peer);
   }
 
   onInboundClosed(peer: NodeId): void {
@@ -422,10 +327,21 @@ export class Peers {
     for (const { replica } of this.#groups.values()) replica.onPeerLost(peer);
   }
 
-  /** Returns why the sender of this hello is refused, or null. */
+  /**
+   * A peer of an earlier release may use a lower revision than it knows, which only its first report shows. Until then this node
+   * sends it nothing either: a report of a mark would end the hold of that peer's cluster.
+   */
+  needsReport(peer: NodeId, revision: number): boolean {
+    return (
+      revision < this.revision && this.#revisionRefusal(peer, revision) === null && !this.#admitted.has(peer)
+    );
+  }
+
+  /** Returns why the sender of this hello is refused, or null. @param report Null unless `needsReport`. */
   refusalOf(
     { cluster, from, to, address, identity, founders, revision }: Hello,
     proved: Proved,
+    report: UpgradeState | null,
   ): Refusal | null {
     const { id } = this.#options;
     const mismatch = this.mismatchWith({ cluster, from, address, founders });
@@ -435,11 +351,7 @@ export class Peers {
         `node ${from} checks for node ${to} at the address of node ${id}: one of the two has moved`,
       );
     }
-    if (!knows(revision, PeerRevision.Shards) && this.#firstGroup.stateMachine.shard !== null)
-      return temporaryRefusal(
-        `node ${from} runs a version without shards, and this cluster has some: upgrade it`,
-      );
-    const tooOld = this.#revisionRefusal(from, revision);
+    const tooOld = this.#revisionRefusal(from, (report && outdatedRevision(report)) ?? revision);
     if (tooOld !== null) return temporaryRefusal(tooOld);
     const member = this.#known().find((one) => one.id === from);
     // The configuration records the identity of members that joined later. For founding members, ask the registry.
@@ -469,6 +381,7 @@ export class Peers {
     // A removed member is admitted while its link exists, so that it can learn of its removal.
     if (member === undefined && !this.#links.has(from))
       return this.removalOf(from) ?? temporaryRefusal(`node ${from} is not a member`);
+    if (report !== null) this.#admitted.add(from);
     this.upgrade.onPeerRevision(revision);
     return null;
   }
@@ -483,8 +396,15 @@ export class Peers {
 
   #revisionRefusal(peer: NodeId, revision: number): string | null {
     const { decided } = this.upgrade;
-    if (revision >= decided) return null;
-    return `node ${peer} has peer revision ${revision}, and this cluster has finished its upgrade to ${decided}: upgrade that node`;
+    if (revision >= Math.max(decided, OLDEST_PEER_REVISION)) return null;
+    if (decided >= OLDEST_PEER_REVISION)
+      return `node ${peer} has peer revision ${revision}, and this cluster has finished its upgrade to ${decided}: upgrade that node`;
+    const { id } = this.#options;
+    return (
+      `node ${peer} has peer revision ${revision}, and the version of node ${id} needs ${OLDEST_PEER_REVISION}: ` +
+      `start node ${id} with its previous version and finish an upgrade to ${LAST_RELEASE} first, ` +
+      'or stop all nodes and start them with the new version'
+    );
   }
 
   #reviewMembership(): void {
@@ -492,7 +412,7 @@ export class Peers {
     const isMember = memberOf(configuration, this.#options.id) !== undefined;
     const hasConfiguration = configuration.members.length > 0;
     this.watch.onMembership(isMember ? 'member' : hasConfiguration ? 'no-member' : 'unknown');
-    this.#reviewRevisions();
+    this.upgrade.review();
   }
 
   /** The other members, and the nodes that may be joining. */
@@ -503,13 +423,9 @@ export class Peers {
   /** The other members of the committed configuration and of all later ones. */
   #known(): readonly Member[] {
     const known = new Map<NodeId, Member>();
-    for (const { replica, group } of this.#groups.values()) {
-      // A node that has left the first group is cut off from its shards too, since not all nodes could reach it there.
-      if (shardOfGroup(group) !== null) continue;
-      for (const { members } of replica.raft.configurations) {
-        for (const member of members) if (member.id !== this.#options.id) known.set(member.id, member);
-      }
-    }
+    // A node that has left the first group is cut off from its shards too, since not all nodes could reach it there.
+    for (const { members } of this.#firstGroup.replica.raft.configurations)
+      for (const member of members) if (member.id !== this.#options.id) known.set(member.id, member);
     return [...known.values()];
   }
 
@@ -612,8 +528,9 @@ export class Peers {
       logger,
       onRefused: (why) =>
         this.#onFailure(new EnvelopeError('REFUSED', `the group refuses this node: ${why}`)),
-      onRevision: () => this.#reviewRevisions(),
+      onRevision: () => this.upgrade.review(),
       revisionRefusal: (revision) => this.#revisionRefusal(peer, revision),
+      needsReport: (revision) => this.needsReport(peer, revision),
       onHeard: () => this.watch.onHeard(peer),
       onAnswered: () => {
         this.watch.onAnswered(peer);
@@ -622,8 +539,8 @@ export class Peers {
       onFailed: (why) => this.#onLinkFailed(peer, why),
       onAnswer: (response) => this.#onAnswer(peer, response),
       onUp: () => {
+        this.#sendReport(peer);
         this.trust.sendKeys(peer);
-        this.#sendRevisions(peer);
         for (const { replica } of this.#groups.values()) replica.onPeerReset(peer);
         this.onLinkUp(peer);
         this.bus.onLinkUp(peer);

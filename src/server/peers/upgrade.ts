@@ -1,5 +1,5 @@
 /**
- * Raises the common revision beyond `UNMARKED_REVISION`, which cannot be undone.
+ * Raises the **common revision**, which decides what nodes may write and send. That cannot be undone.
  *
  * 1. The leader decides once every member answers with the new revision, unless a **hold** stands. `finish` decides despite a
  *    hold. Nodes store a hold and pass it on, so it outlasts the node that was started with it.
@@ -12,16 +12,19 @@
  *
  * A new founder presumes its own revision, but marks only when a majority is as new. Otherwise a founder that starts late would
  * end the hold of a running cluster.
+ *
+ * The common revision is never below `OLDEST_PEER_REVISION`, whatever the files say. A node with a lower mark raises it once it
+ * has met a peer, or needs none. So a node that was started among peers that are too old can still go back to their version.
  */
 
-import { UNMARKED_REVISION } from '../../base/peer_revision.ts';
+import { OLDEST_PEER_REVISION } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import type { Logger } from '../../io/logger.ts';
 import type { NodeId } from '../../raft/message.ts';
 
 /** What a node stores and reports. Each field is a peer revision, or 0. */
 export interface UpgradeState {
-  /** The common revision. Only a new founder's is above both `mark` and `UNMARKED_REVISION`. */
+  /** The common revision. Only a new founder's is above both `mark` and `OLDEST_PEER_REVISION`. */
   readonly common: number;
   readonly mark: number;
   readonly hold: number;
@@ -34,22 +37,26 @@ export interface UpgradeOptions {
   /** The revision of each other member, or 0 while it does not answer. */
   readonly peers: () => readonly { readonly id: NodeId; readonly revision: number }[];
   readonly isLeader: () => boolean;
+  /** Whether this node is the only voter of one of its groups. */
+  readonly leadsAlone: () => boolean;
   /** Calls `done` when the mark is durable. */
   readonly saveMark: (revision: number, done: () => void) => void;
   readonly saveHold: (revision: number) => void;
-  /** This new founder has met a cluster of an earlier revision. */
-  readonly onLateFounder: () => void;
   /** The peers must get a new report, before any other frame. */
   readonly onChange: () => void;
   readonly logger: Logger;
 }
 
 export function isFounding({ common, mark }: UpgradeState): boolean {
-  return common > Math.max(mark, UNMARKED_REVISION);
+  return common > Math.max(mark, OLDEST_PEER_REVISION);
+}
+
+/** The revision that the sender of a report uses or is held at, if that is too old. A node that joins reports 0. */
+export function outdatedRevision({ common, hold }: UpgradeState): number | null {
+  return [hold, common].find((revision) => revision > 0 && revision < OLDEST_PEER_REVISION) ?? null;
 }
 
 export class Upgrade implements UpgradeState {
-  /** 0 while `CommonRevision` decides. */
   common: number;
   /** Durable. */
   mark: number;
@@ -67,8 +74,9 @@ export class Upgrade implements UpgradeState {
     this.#options = options;
     this.mark = stored.mark;
     this.decided = stored.mark;
-    this.hold = stored.hold;
-    this.common = isFounding(stored) && stored.common <= options.own ? stored.common : stored.mark;
+    this.hold = stored.hold < OLDEST_PEER_REVISION ? 0 : stored.hold;
+    const isNew = isFounding(stored) && stored.common <= options.own;
+    this.common = isNew ? stored.common : Math.max(stored.mark, OLDEST_PEER_REVISION);
   }
 
   /** False while entries or raft snapshots could bring something newer than this node's mark. */
@@ -83,7 +91,8 @@ export class Upgrade implements UpgradeState {
 
   /** The lowest hold counts, and one below the mark has no effect. */
   holdAt(revision: number): void {
-    if (revision === 0 || revision < this.decided || (this.hold !== 0 && this.hold <= revision)) return;
+    if (revision < Math.max(this.decided, OLDEST_PEER_REVISION)) return;
+    if (this.hold !== 0 && this.hold <= revision) return;
     this.hold = revision;
     this.onPeerRevision(revision);
     this.#options.saveHold(revision);
@@ -91,20 +100,18 @@ export class Upgrade implements UpgradeState {
     this.#options.onChange();
   }
 
-  /** A peer knows or uses no more than this revision. */
+  /** A peer knows or uses no more than this revision. If this node is a new founder, its cluster may be running already. */
   onPeerRevision(revision: number): void {
-    if (this.decided > 0 || revision >= this.common) return;
-    this.common = 0;
-    this.#options.onLateFounder();
+    if (!isFounding(this) || this.decided >= this.common || revision >= this.common) return;
+    this.common = OLDEST_PEER_REVISION;
+    this.decide(this.common);
     this.#options.onChange();
   }
 
   onReport(from: NodeId, report: UpgradeState): void {
-    if (this.#options.own <= UNMARKED_REVISION) return;
     this.#reports.set(from, report);
     this.onPeerRevision(report.common);
-    if (report.common > UNMARKED_REVISION && !isFounding(report))
-      this.#usedByPeers = Math.max(this.#usedByPeers, report.common);
+    if (!isFounding(report)) this.#usedByPeers = Math.max(this.#usedByPeers, report.common);
     if (report.mark <= this.#options.own) this.decide(report.mark);
     this.holdAt(report.hold);
     this.review();
@@ -118,10 +125,12 @@ export class Upgrade implements UpgradeState {
 
   /** Call it whenever the leader, the members or their revisions have changed. */
   review(): void {
-    const { own, founders, peers, isLeader } = this.#options;
+    const { own, founders, peers, isLeader, leadsAlone } = this.#options;
     if (isFounding(this)) {
       if (2 * (1 + [...this.#reports.values()].filter(isFounding).length) > founders)
         this.decide(this.common);
+    } else if (this.decided < OLDEST_PEER_REVISION) {
+      if (this.#reports.size > 0 || leadsAlone()) this.decide(OLDEST_PEER_REVISION);
     } else if (this.common < this.mark) {
       const areMarked = peers().every(({ id, revision }) => revision === 0 || this.isMarked(id));
       if (areMarked || this.#usedByPeers >= this.mark) this.#use();
@@ -143,7 +152,7 @@ export class Upgrade implements UpgradeState {
   }
 
   decide(revision: number): void {
-    if (revision <= Math.max(this.decided, UNMARKED_REVISION)) return;
+    if (revision <= this.decided || revision < OLDEST_PEER_REVISION) return;
     this.decided = revision;
     if (this.hold < revision) this.hold = 0;
     this.#options.saveMark(revision, () => {

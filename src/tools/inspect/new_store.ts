@@ -1,5 +1,3 @@
-/** Writes the manifest and the vote files of a store that a repair or a restore creates. */
-import { shardsWithDirectory } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
 import { resultOf, type Steps } from '../../io/steps.ts';
 import { type OpenedFiles, readState, renewManifest } from '../../lsm/store_files.ts';
@@ -23,7 +21,7 @@ export function* writeManifest(
   );
 }
 
-/** For the first group, call it after its manifest and the shards' directories are made. */
+/** For the first group, call it after its manifest is made. */
 export function* writeVotes(
   disk: Disk,
   directory: string,
@@ -37,7 +35,6 @@ export function* writeVotes(
   );
   try {
     yield (done) => file.save({ term: TERM, vote }, done);
-    if (shardsWithDirectory(disk, directory).length > 0) yield (done) => file.markSharded(done);
     const { mark } = group === GROUP ? readState(disk, `${directory}/tables`) : {};
     if (mark !== undefined) yield (done) => file.saveMark(mark, done);
   } finally {

@@ -25,6 +25,7 @@ import { readState, tablePath } from '../../lsm/store_files.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
 import { openTable } from '../../lsm/table_reader.ts';
 import { entryOf } from '../../lsm/table_set.ts';
+import { fixedGroupIn } from '../../migrate/fixed_groups.ts';
 import { causeOf } from './item.ts';
 import { ANY_KEY, covers, type Loss } from './loss.ts';
 import { GROUP, TERM, writeManifest } from './new_store.ts';
@@ -119,9 +120,10 @@ class GroupSalvage {
   ) {
     this.#disk = disk;
     this.#directory = shardDirectory(directory, shard);
-    this.#logDirectory = `${directory}/log`;
+    const fixed = fixedGroupIn(disk, directory);
+    this.#logDirectory = fixed?.logDirectory ?? `${directory}/log`;
     this.#partial = shardDirectory(partial, shard);
-    this.#group = shard === null ? GROUP : groupOfShard(shard);
+    this.#group = shard === null ? (fixed?.group ?? GROUP) : groupOfShard(shard);
     this.#options = options;
   }
 

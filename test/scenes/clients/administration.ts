@@ -43,7 +43,6 @@ const INVALID: Readonly<Record<string, string>> = {
   LATENCY: 'GRAPH x',
   WAIT: 'x 0|0 -1',
   WAITAOF: '2 0 0|0 x 0|0 0 -1',
-  GROUP: '99',
 };
 
 export const SCENES = [
@@ -89,7 +88,6 @@ function connection(t: Talk): void {
     ['EXEC', aborted],
     ['CLIENT INFO', withFields({ name, resp: 2, db: SOLO_DATABASE, 'lib-ver': '' })],
     ['WATCH k', 'OK'],
-    ['GROUP 1', ANY_ERROR],
     ['DISCARD', ANY_ERROR],
     ['EXEC', ANY_ERROR],
     ['SET k v', 'OK'],

@@ -251,7 +251,7 @@ function search(v: Visit): void {
 
 function refuse(v: Visit): void {
   const ofConnections =
-    'MULTI,EXEC,DISCARD,WATCH k,UNWATCH,USE b,SELECT 1,GROUP 1,CONSISTENCY LEASE,ERRORS CODES,RESET,QUIT,AUTH a b,HELLO 2,SESSION OPEN,MONITOR,SUBSCRIBE c,PSUBSCRIBE c,SSUBSCRIBE c,UNSUBSCRIBE,CLIENT TRACKING ON,BLPOP k 1';
+    'MULTI,EXEC,DISCARD,WATCH k,UNWATCH,USE b,SELECT 1,CONSISTENCY LEASE,ERRORS CODES,RESET,QUIT,AUTH a b,HELLO 2,SESSION OPEN,MONITOR,SUBSCRIBE c,PSUBSCRIBE c,SSUBSCRIBE c,UNSUBSCRIBE,CLIENT TRACKING ON,BLPOP k 1';
   const wrong: Body[] = [
     ...[...ofConnections.split(','), 'GET', 'WHAT', []].map((words) => command(words)),
     ...['GET k', 'BLPOP k 1', 'FLUSHDB', 'PING', 'SADD k'].map((text) => transaction(step('k', edit(text)))),

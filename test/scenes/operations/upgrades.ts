@@ -2,47 +2,26 @@
 
 import { textLike } from '../../../sim/database/explore/talks/talk.ts';
 import { Refusal } from '../../../sim/database/model/reply.ts';
-import { PEER_REVISION, UNMARKED_REVISION } from '../../../src/base/peer_revision.ts';
-import type { Case } from '../rigs/cases.ts';
+import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { type Installation, installing, type Options } from '../rigs/installation.ts';
 
-const OLD: Options = { peerRevision: UNMARKED_REVISION, version: '1.0.0' };
+const OLD: Options = { peerRevision: OLDEST_PEER_REVISION, version: '1.0.0' };
 const NEW: Options = { version: '1.1.0-rc.1+b7' };
-const HOLDING: Options = { ...NEW, holdRevision: UNMARKED_REVISION };
+const HOLDING: Options = { ...NEW, holdRevision: OLDEST_PEER_REVISION };
 const HELD = {
   upgrade: 'held',
-  common_peer_revision: UNMARKED_REVISION,
-  held_peer_revision: UNMARKED_REVISION,
+  common_peer_revision: OLDEST_PEER_REVISION,
+  held_peer_revision: OLDEST_PEER_REVISION,
 };
 const COMPLETE = { upgrade: 'complete', common_peer_revision: PEER_REVISION, held_peer_revision: 0 };
 const TOO_NEW = /peer revision/;
 const BLAMES_NODE_2 = new Refusal('node 2 runs an earlier version');
 
-/** The revision that brought a command, and its answer in an empty cluster. */
-const COMMANDS: readonly (readonly [number, ...Case])[] = [
-  [0, 'INCR counter', 1],
-  [5, 'VADD vectors VALUES 2 1 0 a', 1],
-  [11, 'HSET hash f v', 1],
-  [11, 'RPUSH list a', 1],
-  [11, 'SADD set a', 1],
-  [11, 'ZADD sorted 1 a', 1],
-  [11, 'XADD stream 1-1 f v', '1-1'],
-  [11, 'SETBIT bits 9 1', 0],
-  [11, 'PFADD sketch a', 1],
-  [11, "EVAL return(redis.call('SADD',KEYS[1],'a')) 1 scripted", 1],
-  [16, 'JSON.SET json $ 1', 'OK'],
-  [16, 'HEXPIRE hash 1000 FIELDS 1 f', [1]],
-  [16, 'GEOSEARCHSTORE near places FROMLONLAT 0 0 BYRADIUS 1 km', 0],
-  [8, 'SHARD SPLIT AT 8000', 'OK'],
-];
+const NEWEST_COMMAND = 'ZUNIONSTORE d 1 sorted AGGREGATE COUNT';
 
 export const SCENES = [
   installing('a held upgrade can be rolled back until the operator finishes it', 3, heldUpgrade),
-  ...[2, 7, 11, 15, 17].map((revision) =>
-    installing(`exactly the commands that a member of revision ${revision} lacks are refused`, 2, (site) =>
-      upgradeFrom(site, revision),
-    ),
-  ),
+  installing('a command that a member lacks is refused until it is upgraded', 2, refuseNewest),
   installing('a new founder that starts late joins an old cluster', 3, (site) => lateFounder(site, OLD, NEW)),
   installing('an old founder that starts late is kept out of a new cluster', 3, (site) =>
     lateFounder(site, NEW, OLD),
@@ -88,26 +67,21 @@ function heldUpgrade(site: Installation): void {
   site.talk.compare(site.logged(3, /^(hold-ignored|upgrade-finished)/), ['upgrade-finished', 'hold-ignored']);
 }
 
-/** Exactly the commands that a member lacks are refused, without an effect, until it is upgraded. */
-function upgradeFrom(site: Installation, revision: number): void {
-  const refused = COMMANDS.flatMap(([since, ...row]) => (since > revision ? [row] : []));
-  site.found(() => ({ ...OLD, peerRevision: revision }));
+function refuseNewest(site: Installation): void {
+  site.found(() => OLD);
   site.start(1, NEW);
   site.lead(2);
   site.expectInfo(1, {
     upgrade: 'incomplete',
-    common_peer_revision: revision,
-    peer_revisions: `1=${PEER_REVISION} 2=${revision}`,
+    common_peer_revision: OLDEST_PEER_REVISION,
+    peer_revisions: `1=${PEER_REVISION} 2=${OLDEST_PEER_REVISION}`,
   });
-  site.expect(1, ['SET a 1', 'OK'], ['INCR a', 2], ['GET a', '2'], ['DEL a', 1]);
+  site.expect(1, ['ZADD sorted 1 a', 1], [NEWEST_COMMAND, BLAMES_NODE_2]);
   site.lead(1);
-  site.expect(
-    1,
-    ...COMMANDS.map(([since, command, answer]): Case => [command, since > revision ? BLAMES_NODE_2 : answer]),
-  );
+  site.expect(1, [NEWEST_COMMAND, BLAMES_NODE_2], ['EXISTS d', 0]);
   site.start(2, NEW);
   for (const id of site.founders) site.expectInfo(id, { ...COMPLETE, ready: 'yes' });
-  site.expect(2, ...refused);
+  site.expect(2, [NEWEST_COMMAND, 1]);
 }
 
 /** A founder first starts when the others already run another version. */
@@ -117,7 +91,7 @@ function lateFounder(site: Installation, early: Options, late: Options): void {
   site.expect(2, ['HSET hash f v', 1]);
   site.start(3, late);
   if (late === NEW)
-    site.expectInfo(3, { ready: 'yes', upgrade: 'incomplete', common_peer_revision: UNMARKED_REVISION });
+    site.expectInfo(3, { ready: 'yes', upgrade: 'incomplete', common_peer_revision: OLDEST_PEER_REVISION });
   else site.expectInfo(3, { last_index: 0, problem_1: textLike(/has finished its upgrade/) });
   site.start(3, early);
   site.expectInfo(3, { ready: 'yes', upgrade: 'complete' });

@@ -34,6 +34,7 @@ import {
   lastKeyIn,
   packRecords,
   RecordUnpacker,
+  type SentMessage,
   type SnapshotMessage,
 } from '../../../src/replica/transfer/codec.ts';
 import { batchFrame, batchOf } from '../../../src/server/cluster/routing/batch_frames.ts';
@@ -41,7 +42,6 @@ import { Origins } from '../../../src/server/cluster/routing/origins.ts';
 import {
   encodePeerFrame,
   frameBytesMax,
-  isQuestion,
   PEER_REVISION,
   type PeerFrame,
   PeerFrameReader,
@@ -162,9 +162,7 @@ function sendRaftMessages(t: Talk, { numbers: [a, b, c, d, term], bytes, flag }:
 
 function sendTransfers(t: Talk, { numbers: [a, b, c, index, term], bytes, flag }: Sample): void {
   const chunk = { index, term, number: a - 1, records: bytes, isLast: flag };
-  const messages: SnapshotMessage[] = [
-    { type: 'fetch', index, number: a, after: bytes },
-    { type: 'chunk', ...chunk },
+  const messages: (SnapshotMessage & SentMessage)[] = [
     { type: 'range-chunk', request: b, ...chunk },
     {
       type: 'range-fetch',
@@ -247,8 +245,6 @@ function sendFrames(t: Talk, { numbers: [a, b, c, id, group], bytes, flag }: Sam
     },
     { kind: 'raft', group, message: [bytes] },
     { kind: 'snapshot', group, message: fields },
-    { kind: 'request', group, id, request: fields },
-    { kind: 'response', group, id, result: fields },
     { ...batch, term: flag ? c : undefined },
     { ...batch, abandoned: [a, b] },
     {
@@ -257,7 +253,7 @@ function sendFrames(t: Talk, { numbers: [a, b, c, id, group], bytes, flag }: Sam
     },
     { kind: 'outcome', group, id, results: [], refusal: null, isLast: false },
     { kind: 'outcome', group, id, results: [['ok']], refusal: fields, isLast: true },
-    { kind: 'pubsub', sender: b, id, questions: [fields, []], last: flag ? a : undefined },
+    { kind: 'pubsub', sender: b, id, questions: [fields, []], last: a },
     { kind: 'tally', id, answers: [[], fields] },
     { kind: flag ? 'refused' : 'turned-away', why: 'a reason' },
     {
@@ -292,7 +288,7 @@ function sendScripts(t: Talk, { bytes }: Sample): void {
     { ...c, args: [SHORT] },
   ];
   const frame = batchFrame(1, 1, withSharedSources(batch));
-  expectSame(t, isQuestion(frame) && batchOf(frame), batch);
+  expectSame(t, frame.kind === 'batch' && batchOf(frame), batch);
 }
 
 function logResults(t: Talk, { numbers: [a, b, c], bytes, flag }: Sample): void {

@@ -1,5 +1,4 @@
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { CommandDraws } from '../../../sim/database/model/command_draws.ts';
+import { describe, expect, it } from 'vitest';
 import { Draft, type Records, TIMELESS } from '../../../sim/database/model/database.ts';
 import { execute } from '../../../sim/database/model/execute.ts';
 import { Generator } from '../../../sim/database/model/generator.ts';
@@ -7,10 +6,7 @@ import { UNPARSABLE } from '../../../sim/database/model/reply.ts';
 import { commandsIn, type Request, wireOf } from '../../../sim/database/model/request.ts';
 import { Syntax } from '../../../sim/database/model/syntax.ts';
 import { TABLE } from '../../../sim/database/model/table.ts';
-import { AuditedWorkload } from '../../../sim/database/world/audit/workload.ts';
-import { World } from '../../../sim/database/world/world.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { COMMAND_TABLE } from '../../../src/server/features/command_table.ts';
 
 /** The commands that the generator does not draw, by the start of their verb. The first reason that matches counts. */
@@ -29,7 +25,7 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
   'it does not touch the records of an index': /^FT\.(DEL|EXPLAIN)$/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
   'a scene or a trial sends it':
-    /^(ACL|BACKUP|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG|WAIT|GROUP|TIME|COMMAND )/,
+    /^(ACL|BACKUP|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG|WAIT|TIME|COMMAND )/,
 };
 
 function draw(seed: number, count: number): Request[] {
@@ -76,30 +72,6 @@ describe('the generator', () => {
       return unsent.map((word) => `${syntax}: ${word}`);
     });
     expect(missing).toEqual([]);
-  });
-
-  it.each([
-    ['never catch the refusal of a cluster that lacks it', PeerRevision.Payloads - 1, ['call']],
-    ['may catch its errors once the cluster has it', PeerRevision.Payloads, ['call', 'pcall']],
-  ])('draws scripts with RESTORE that %s', (_what, from, expected) => {
-    const drawn = vi
-      .spyOn(CommandDraws.prototype, 'command')
-      .mockReturnValue(['RESTORE', 'k', '0', 'payload']);
-    onTestFinished(() => drawn.mockRestore());
-    const audit = { clients: 0, drivers: 0, isSplit: true, upgrade: { from, atMs: 1000 } };
-    const calls: string[] = [];
-    for (let seed = 0; seed < 20 && calls.length < 30; seed++) {
-      const world = new World(`${seed}/one-node`, null, null);
-      world.enter(() => {
-        const { generator } = new AuditedWorkload(world, audit).audit;
-        for (let count = 0; count < 400; count++) {
-          const { action } = generator.request('connection');
-          if ('script' in action && action.script.some(([verb]) => verb === 'RESTORE'))
-            calls.push(action.through);
-        }
-      });
-    }
-    expect([...new Set(calls)].sort()).toEqual(expected);
   });
 });
 

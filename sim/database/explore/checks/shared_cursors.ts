@@ -1,6 +1,5 @@
 /** A node that starts learns the open cursors of the others, so that a scan survives a rolling restart. */
 
-import { knows, PeerRevision } from '../../../../src/base/peer_revision.ts';
 import { CURSORS } from '../../../../src/server/features/cursors/index.ts';
 import type { Node } from '../../../../src/server/node/node.ts';
 import type { Failure } from '../../world/result.ts';
@@ -19,9 +18,7 @@ export class SharedCursors {
     this.#world = world;
     hooks.onOpen = (machine, node) => {
       onOpen(machine, node);
-      const sharing = this.#running().filter(({ internals }) =>
-        knows(Math.min(internals.peers.revision, node.internals.peers.revision), PeerRevision.SharedCursors),
-      );
+      const sharing = this.#running();
       this.#due.set(
         node,
         new Map(sharing.map((peer) => [peer, cursorsOf(peer).unused.map(({ number }) => number)])),

@@ -3,6 +3,7 @@
  * one off. It states no expected answer: the oracle and the world's checks judge it.
  */
 
+import { OLDEST_PEER_REVISION } from '../../../../src/base/peer_revision.ts';
 import { groupOfShard } from '../../../../src/kv/shard/shard_group.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import type { FaultAction, OperatorCommand } from '../../world/faults/faults.ts';
@@ -189,7 +190,7 @@ export const RECOVERIES: readonly Recovery[] = [
   },
   {
     name: 'upgrade',
-    setups: [13, 15, 19].map((revision) => ({ nodes: 3, revision })),
+    setups: [{ nodes: 3, revision: OLDEST_PEER_REVISION }],
     marks: ['a node finishes an upgrade'],
     *cause(traffic, _world, random) {
       const last = random.between(1, 3);
@@ -279,7 +280,11 @@ export const RECOVERIES: readonly Recovery[] = [
   },
   {
     name: 'late-founder',
-    setups: [{}, { revision: 15 }, { revision: 19, settings: ['held'] }].map(({ settings = [], ...age }) => ({
+    setups: [
+      {},
+      { revision: OLDEST_PEER_REVISION },
+      { revision: OLDEST_PEER_REVISION, settings: ['held'] },
+    ].map(({ settings = [], ...age }) => ({
       nodes: 3,
       settings: [...settings, 'late-founder'],
       ...age,

@@ -52,9 +52,9 @@ export class Harness {
   /** Whether the cluster has this client's way in. */
   admits(client: string): boolean {
     const { way, node } = entranceOf(client);
-    const { world, oracle } = this.state;
-    if (way === 'proxy') return !oracle.isBeforeUpgrade;
-    return way === 'driver' || (node <= world.machines.length && world.members.isWanted(node));
+    const { world } = this.state;
+    if (way === 'proxy' || way === 'driver') return true;
+    return node <= world.machines.length && world.members.isWanted(node);
   }
 
   /** Connects the client unless it is connected. */

@@ -12,7 +12,6 @@ import {
 } from '../../model/request.ts';
 import type { Words } from '../../model/syntax.ts';
 import { parse } from '../../model/table.ts';
-import { MODELLED_FROM } from '../../world/audit/workload.ts';
 import type { Entrance } from '../short_scenario.ts';
 import type { Harness } from './harness.ts';
 import { hasSetting, VALUE_BYTES } from './settings.ts';
@@ -72,7 +71,7 @@ export function withLastIds({ oracle }: RunState, request: Request): Request {
   };
 }
 
-function isModelled({ setup, oracle }: RunState, action: Action): boolean {
+function isModelled({ setup }: RunState, action: Action): boolean {
   const words = commandsIn(action).flat();
   // The model knows no limit on a transaction. That of these nodes is about twice this.
   if (words.reduce((bytes, { length }) => bytes + length, 0) > VALUE_BYTES) return false;
@@ -80,9 +79,7 @@ function isModelled({ setup, oracle }: RunState, action: Action): boolean {
   if (hasSetting(setup, 'locks') && hasTrait(action, 'flushes-all')) return false;
   // Only a marked store refuses a backup tool that states no revision.
   const isUnmarked = setup.revision !== undefined || setup.lastIndex !== undefined;
-  if (isUnmarked && 'inert' in action && action.inert.some(([verb]) => verb === 'BACKUP')) return false;
-  const revision = (oracle.isBeforeUpgrade && setup.revision) || Number.POSITIVE_INFINITY;
-  return commandsIn(action).every((one) => revision >= (MODELLED_FROM[parse(one).row.family.name] ?? 0));
+  return !(isUnmarked && 'inert' in action && action.inert.some(([verb]) => verb === 'BACKUP'));
 }
 
 export function mapCommands(action: Action, change: (words: Words) => Words): Action {

@@ -1,6 +1,5 @@
 /** The world of a short scenario, and the named settings that change it. */
 
-import { UNMARKED_REVISION } from '../../../../src/base/peer_revision.ts';
 import { sizeNames } from '../../../../src/base/sizes.ts';
 import { DEFAULT_SCRIPT_LIMITS } from '../../../../src/kv/transactions/script_limits.ts';
 import { DEFAULT_LIMITS } from '../../../../src/protocol/command.ts';
@@ -146,7 +145,6 @@ export const HARMLESS_MAYBES = [
   'express-link',
   'prompt-forget',
   'slow-script',
-  'earlier-fetch',
   'low-probe',
   'lone-round',
 ];
@@ -174,7 +172,7 @@ export function settingsOf({ settings = [] }: Setup): Setting[] {
 export function worldOptionsOf(setup: Setup): WorldOptions {
   const { nodes, spares = 0, splits, revision, tiny = [], maybes = {} } = setup;
   const settings = settingsOf(setup);
-  const isHeld = hasSetting(setup, 'held') && (revision ?? 0) >= UNMARKED_REVISION;
+  const isHeld = hasSetting(setup, 'held');
   return {
     nodes,
     spares,
@@ -183,7 +181,7 @@ export function worldOptionsOf(setup: Setup): WorldOptions {
       clients: 0,
       drivers: 0,
       isSplit: splits !== undefined,
-      ...(revision !== undefined && { upgrade: { from: revision, atMs: 1, isHeld } }),
+      ...(revision !== undefined && { upgrade: { atMs: 1, isHeld } }),
     },
     timing: { heartbeatMs: 70, electionTimeoutMs: 280 },
     tuning: Object.assign({ ...TUNING }, ...settings.map(({ tuning }) => tuning)),

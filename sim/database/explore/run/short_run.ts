@@ -249,7 +249,7 @@ class ShortRun {
   #say(name: string, words: Words): void {
     const client = this.#clientOf(name);
     if (!(client instanceof DriverClient)) say(this.harness, name, words);
-    else if (!this.#state.oracle.isBeforeUpgrade) client.say(words);
+    else client.say(words);
   }
 
   #act(name: string, act: (typeof CLIENT_ACTS)[number]): void {

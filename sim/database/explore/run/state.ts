@@ -98,7 +98,7 @@ export class RunState implements Audited {
 
   /** The flags of `notify-keyspace-events`, which earlier revisions lack. */
   get eventFlags(): string {
-    return this.setup.revision === undefined ? (this.setup.events ?? '') : '';
+    return this.setup.events ?? '';
   }
 
   get hasTrueClocks(): boolean {

@@ -1,5 +1,6 @@
 /** Draws the cluster of a short scenario. */
 
+import { OLDEST_PEER_REVISION } from '../../../../src/base/peer_revision.ts';
 import { sizeNames } from '../../../../src/base/sizes.ts';
 import { SLOTS } from '../../../../src/codec/slots.ts';
 import type { SimRandom } from '../../../env/random.ts';
@@ -12,7 +13,6 @@ import type { Setup } from '../short_scenario.ts';
 export type Speed = 'fast' | 'full';
 
 const EVENT_FLAGS = ['KAn', 'EAn', 'KEA', 'Kg$x', 'Elshztd'];
-const EARLIER_REVISIONS = [9, 10, 11, 12, 13, 14, 15, 16, 16, 17];
 
 export function drawSetup(random: SimRandom, speed: Speed): Setup {
   const isFast = speed === 'fast';
@@ -35,7 +35,7 @@ export function drawSetup(random: SimRandom, speed: Speed): Setup {
     ...(!isFast && nodes < 5 && random.chance(120) && { spares: random.between(1, 2) }),
     ...(random.chance(450) && { splits: [...splits] }),
     ...(random.chance(300) && { events: random.pick(EVENT_FLAGS) }),
-    ...(random.chance(50) && { revision: random.pick(EARLIER_REVISIONS) }),
+    ...(random.chance(50) && { revision: OLDEST_PEER_REVISION }),
     ...(settings.length > 0 && { settings }),
     ...(tiny.length > 0 && { tiny }),
     ...(maybes.length > 0 && { maybes: Object.fromEntries(maybes) }),

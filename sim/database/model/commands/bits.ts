@@ -51,11 +51,7 @@ export const BITS: Family = {
     }),
     write('BITOP (AND|OR|XOR) destination source...', combine),
     write('BITOP NOT destination source', combine),
-    write(
-      'BITOP ((DIFF|DIFF1|ANDOR) destination source source...|ONE destination source...)',
-      combine,
-      'newest',
-    ),
+    write('BITOP ((DIFF|DIFF1|ANDOR) destination source source...|ONE destination source...)', combine),
     read('BITFIELD_RO key [(GET type place)...]', accessFields),
     // Without a change the product takes it for a read.
     write(`BITFIELD key [(GET type place|${OVERFLOW})...]`, accessFields, 'not-in-session'),

@@ -89,21 +89,18 @@ export const GROUP_COMMANDS: readonly Command[] = [
       return args.all('pendingId').filter((word) => pending?.delete(idOf(word))).length;
     }),
   ),
-  write(
-    'XNACK key group (SILENT|FAIL|FATAL) IDS #(pendingId...) [RETRYCOUNT counter] [FORCE]',
-    (args, db) =>
-      edit(db, args.one('key'), (stream) => {
-        const { pending } = groupOf(stream, args);
-        const ids = args.all('pendingId').map((word) => idOf(word));
-        const released = ids.filter((id) => pending.has(id) || (args.has('FORCE') && stream.entries.has(id)));
-        for (const id of released) {
-          const before = pending.get(id)?.deliveries ?? 0;
-          const counted = args.has('FATAL') ? COUNTER_MAX : Math.max(0, before - Number(args.has('SILENT')));
-          pending.set(id, { consumer: null, deliveredAtMs: 0, deliveries: args.number('counter', counted) });
-        }
-        return released.length;
-      }),
-    'newest',
+  write('XNACK key group (SILENT|FAIL|FATAL) IDS #(pendingId...) [RETRYCOUNT counter] [FORCE]', (args, db) =>
+    edit(db, args.one('key'), (stream) => {
+      const { pending } = groupOf(stream, args);
+      const ids = args.all('pendingId').map((word) => idOf(word));
+      const released = ids.filter((id) => pending.has(id) || (args.has('FORCE') && stream.entries.has(id)));
+      for (const id of released) {
+        const before = pending.get(id)?.deliveries ?? 0;
+        const counted = args.has('FATAL') ? COUNTER_MAX : Math.max(0, before - Number(args.has('SILENT')));
+        pending.set(id, { consumer: null, deliveredAtMs: 0, deliveries: args.number('counter', counted) });
+      }
+      return released.length;
+    }),
   ),
   claiming(
     'XCLAIM key group consumer minIdle:ms pendingId... [IDLE idle:msOrNone|TIME timeMs] [RETRYCOUNT counterOrNone] [FORCE] [JUSTID] [LASTID id]',

@@ -24,35 +24,27 @@ export const PRODUCER_SLOTS: Slots = {
 };
 
 export const PRODUCER_COMMANDS: readonly Command[] = [
-  write(
-    'XCFGSET key (IDMP-DURATION keptSeconds [IDMP-MAXSIZE keptIds]|IDMP-MAXSIZE keptIds)',
-    (args, db) => {
-      const before = existingStream(db, args.one('key')).idempotency ?? UNUSED;
-      const seconds = args.number('keptSeconds', before.seconds);
-      const idsMax = args.number('keptIds', before.idsMax);
-      return edit(db, args.one('key'), (stream) => {
-        if (seconds !== before.seconds || idsMax !== before.idsMax)
-          stream.idempotency = { seconds, idsMax, messages: [] };
-        return 'OK';
-      });
-    },
-    'newest',
-  ),
-  write(
-    'XIDMPRECORD key producer idempotencyId id',
-    (args, db) => {
-      const [key, id] = [args.one('key'), idOf(args.one('id'))];
-      const content = { ...existingStream(db, key) };
-      const known = knownId(content, args, db.toWallMs(key));
-      if (known !== undefined && known !== id) refuse('IID already exists');
-      if (known !== undefined || !isLive(content, id, db.toWallMs(key))) return 'OK';
-      remember(content, args, id);
-      // It is a write even if the id is its producer's oldest, and is dropped at once.
-      db.put(key, { type: 'stream', content });
+  write('XCFGSET key (IDMP-DURATION keptSeconds [IDMP-MAXSIZE keptIds]|IDMP-MAXSIZE keptIds)', (args, db) => {
+    const before = existingStream(db, args.one('key')).idempotency ?? UNUSED;
+    const seconds = args.number('keptSeconds', before.seconds);
+    const idsMax = args.number('keptIds', before.idsMax);
+    return edit(db, args.one('key'), (stream) => {
+      if (seconds !== before.seconds || idsMax !== before.idsMax)
+        stream.idempotency = { seconds, idsMax, messages: [] };
       return 'OK';
-    },
-    'newest',
-  ),
+    });
+  }),
+  write('XIDMPRECORD key producer idempotencyId id', (args, db) => {
+    const [key, id] = [args.one('key'), idOf(args.one('id'))];
+    const content = { ...existingStream(db, key) };
+    const known = knownId(content, args, db.toWallMs(key));
+    if (known !== undefined && known !== id) refuse('IID already exists');
+    if (known !== undefined || !isLive(content, id, db.toWallMs(key))) return 'OK';
+    remember(content, args, id);
+    // It is a write even if the id is its producer's oldest, and is dropped at once.
+    db.put(key, { type: 'stream', content });
+    return 'OK';
+  }),
 ];
 
 /** The entry that the command's message has added before. */

@@ -108,13 +108,8 @@ export const STREAMS: Family = {
     write(
       `XADD key (IDMP producer idempotencyId|IDMPAUTO deriver) [${trimming('capacity', 'oldId')}] newId:generatedId (word:field word:value)...`,
       add,
-      'newest',
     ),
-    write(
-      `XADD key (${trimming('capacity', 'oldId')}) (${POLICIES}) newId (word:field word:value)...`,
-      add,
-      'newest',
-    ),
+    write(`XADD key (${trimming('capacity', 'oldId')}) (${POLICIES}) newId (word:field word:value)...`, add),
     // Two rows, because most other commands need entries.
     write(`XADD key [NOMKSTREAM] [${trimming('capacity', 'oldId')}] newId (word:field word:value)...`, add),
     write('XADD key newId (word:field word:value)...', add),
@@ -148,8 +143,8 @@ export const STREAMS: Family = {
     read('XREVRANGE key end start [COUNT limit]', readRange),
     read(`XREAD [COUNT limit] ${streamsSyntax('readId')}`, readStreams),
     read(`XREAD [COUNT limit] BLOCK blockMs ${streamsSyntax('awaitedId')}`, readStreams, 'blocks'),
-    write(`XTRIM key (${trimming('length', 'id')}) (${POLICIES})`, trimKey, 'newest'),
-    write(`(XDELEX key|XACKDEL key group) [${POLICIES}] IDS #(pendingId...)`, deleteEach, 'newest'),
+    write(`XTRIM key (${trimming('length', 'id')}) (${POLICIES})`, trimKey),
+    write(`(XDELEX key|XACKDEL key group) [${POLICIES}] IDS #(pendingId...)`, deleteEach),
     ...PRODUCER_COMMANDS,
     ...GROUP_COMMANDS,
     ...INFO_COMMANDS,

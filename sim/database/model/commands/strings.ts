@@ -95,21 +95,16 @@ export const STRINGS: Family = {
       return getString(db, key).length;
     }),
     read('LCS key key [LEN|IDX] [MINMATCHLEN count] [WITHMATCHLEN]', lcs),
-    write(`SET key value:text (${COMPARISONS}) [${EXPIRIES}|KEEPTTL] [GET|REV]`, set, 'newest'),
+    write(`SET key value:text (${COMPARISONS}) [${EXPIRIES}|KEEPTTL] [GET|REV]`, set),
     write(
       `MSETEX (1 ${PAIR}|2 ${PAIR} ${PAIR}|3 ${PAIR} ${PAIR} ${PAIR}) [NX|XX] [${EXPIRIES}|KEEPTTL]`,
       setAllExpiring,
-      'newest',
     ),
-    write(`DELEX key [IFEQ current|${COMPARISONS}]`, deleteCompared, 'newest'),
-    read(
-      'DIGEST key',
-      (args, db) => {
-        const value = db.get(args.one('key'), 'string');
-        return value === undefined ? null : (DIGESTS.get(value) ?? ANY_DIGEST);
-      },
-      'newest',
-    ),
+    write(`DELEX key [IFEQ current|${COMPARISONS}]`, deleteCompared),
+    read('DIGEST key', (args, db) => {
+      const value = db.get(args.one('key'), 'string');
+      return value === undefined ? null : (DIGESTS.get(value) ?? ANY_DIGEST);
+    }),
   ],
 };
 

@@ -218,7 +218,6 @@ class InstallTrial {
   ): Snapshots {
     const { process, disk, clock } = this.#machine;
     const given = new RangeSource({
-      firstIndex: () => source.appliedIndex + 1,
       store: source,
       clock,
       termAt: () => TERM,
@@ -228,7 +227,6 @@ class InstallTrial {
       idleMs: 1000,
     });
     const snapshots = new Snapshots({
-      isEarlier: () => this.#random.chance(300),
       store,
       log: group,
       disk: disk.attach(process),
@@ -238,10 +236,7 @@ class InstallTrial {
       limits: { ...LIMITS, chunkBytes: this.#chunkBytes },
       send: (_to, message) => {
         this.#later(() => {
-          const chunk =
-            message.type === 'fetch'
-              ? given.answerEarlier(FOLLOWER, message)
-              : given.answer(FOLLOWER, message);
+          const chunk = given.answer(FOLLOWER, message);
           this.#later(() => {
             snapshots.onChunk(LEADER, chunk);
             this.#checkFile(store, group);

@@ -17,6 +17,8 @@ const REFUSED = errorResult('unavailable', 'this node does not lead');
 const ROTTEN = errorResult('corruption', 'a table of this node is damaged');
 const OPEN = errorResult('unknown', 'not decided in time');
 /** Stands for the id of a fence, which no client has sent. */
+/** These replicas have no log. The world tests how lost answers are recalled. */
+const ALL_FORGOTTEN: Result = { type: 'list', items: [{ type: 'count', count: 1 }] };
 const FENCE_ID = 0;
 
 /** A client's identity. A client has one batch ("run") of requests in flight at a time. */
@@ -60,8 +62,6 @@ export class FakeRaftGroup {
   #revision = 0;
   #leader: number | null = null;
   #term = 0;
-  /** Whether a write of unknown outcome may take effect after later ones, because some node is too old for fences. */
-  allowsLateWrites = false;
 
   constructor(
     nodes: number,
@@ -174,7 +174,8 @@ export class FakeRaftGroup {
       servesReads: false,
       isAlone: false,
       execute: (batch, done) => {
-        if (isWrite(batch[0])) this.#write(id, batch, done);
+        if (batch[0].type === 'recall') done({ results: [ALL_FORGOTTEN], refusal: null });
+        else if (isWrite(batch[0])) this.#write(id, batch, done);
         else this.#read(id, batch, done);
       },
     };
@@ -268,7 +269,7 @@ export class FakeRaftGroup {
     const before = this.#lastOfClient.get(asked.client) ?? 0;
     const lastRead = this.#seenByClient.get(asked.client)?.at(-1)?.id ?? 0;
     const later = Math.max(before, lastRead);
-    if (later > id && !(asked.answer === 'open' && this.allowsLateWrites))
+    if (later > id)
       throw new Error(`write ${id} is executed after request ${later}, which its client sent later`);
     this.#lastOfClient.set(asked.client, id);
   }

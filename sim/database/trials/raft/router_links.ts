@@ -10,7 +10,6 @@
 import { lastReadOf, ReadRequests } from '../../../../src/server/peers/last_read.ts';
 import type { Answer } from '../../../../src/server/peers/peer_acceptor.ts';
 import type { PeerFrame } from '../../../../src/server/peers/peer_protocol.ts';
-import { isQuestion } from '../../../../src/server/peers/peer_protocol.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import type { Scheduler } from '../../../env/scheduler.ts';
 
@@ -21,8 +20,6 @@ export interface RouterLinksOptions {
   readonly random: SimRandom;
   readonly delayUsMax: number;
   readonly isRunning: (node: number) => boolean;
-  /** Answers return over the connection of their request. */
-  readonly answersThere: boolean;
   /** Called when a frame arrives. `answer` sends the reply to a request. */
   readonly onFrame: (from: number, to: number, frame: PeerFrame, answer: Answer) => void;
   /** Called when a sender sees its connection close. See `Router.onPeerDown`. */
@@ -71,7 +68,7 @@ export class RouterLinks {
     if (line.isWhole && !isRunning(to)) return false;
     route.lastUs = Math.max(route.lastUs, scheduler.nowUs) + this.#delayUs();
     const deliver = (): void => {
-      if (isQuestion(frame) && !line.requests.note(frame.group, frame.id))
+      if (frame.kind === 'batch' && !line.requests.note(frame.group, frame.id))
         throw new Error(`node ${from} sends request ${frame.id} behind one of a higher id`);
       this.#options.onFrame(from, to, frame, (response) => this.#answer(line, to, from, response));
     };
@@ -83,8 +80,8 @@ export class RouterLinks {
   }
 
   #answer(line: Line, from: number, to: number, response: PeerFrame): void {
-    const { scheduler, answersThere, onFrame } = this.#options;
-    if (!answersThere || !line.isWhole) {
+    const { scheduler, onFrame } = this.#options;
+    if (!line.isWhole) {
       this.send(from, to, response);
       return;
     }

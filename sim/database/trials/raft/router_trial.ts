@@ -7,7 +7,6 @@
  * an unknown outcome.
  */
 
-import { PeerRevision } from '../../../../src/base/peer_revision.ts';
 import { fromUtf8, utf8 } from '../../../../src/codec/bytes.ts';
 import { isWrite } from '../../../../src/kv/operations/operation.ts';
 import type { RequestBatch } from '../../../../src/kv/operations/request_batch.ts';
@@ -16,7 +15,7 @@ import type { Result } from '../../../../src/kv/requests/result.ts';
 import { Router } from '../../../../src/server/cluster/routing/router.ts';
 import { type Done, isUnknown } from '../../../../src/server/cluster/routing/router_job.ts';
 import { WriteOrder } from '../../../../src/server/cluster/routing/write_order.ts';
-import { isQuestion, isResponse, PEER_REVISION } from '../../../../src/server/peers/peer_protocol.ts';
+import { PEER_REVISION } from '../../../../src/server/peers/peer_protocol.ts';
 import { SimClock } from '../../../env/clock.ts';
 import { SimProcess } from '../../../env/process.ts';
 import type { SimRandom } from '../../../env/random.ts';
@@ -97,8 +96,6 @@ class RouterTrial {
   readonly #crashPermille: number;
   readonly #resetPermille: number;
   readonly #movePermille: number;
-  /** The id of a node that runs an older version, which cannot forward requests in batches. 0 if there is none. */
-  readonly #earlier: number;
   /** Nodes that may lead. */
   readonly #rivals: readonly number[];
   #requests = 0;
@@ -113,7 +110,6 @@ class RouterTrial {
     this.#crashPermille = random.pick([0, 30, 100, 300]);
     this.#resetPermille = random.pick([0, 30, 100]);
     this.#movePermille = random.pick([10, 50, 200]);
-    this.#earlier = random.fork('earlier').pick([0, 0, 1]);
     const flapping = random.fork('flapping');
     const ids = Array.from({ length: NODES }, (_none, at) => at + 1);
     const isFlapping = flapping.chance(FLAPPING_PERMILLE);
@@ -146,7 +142,6 @@ class RouterTrial {
       this.#delayUsMax,
       this.#isOrderly ? 1000 : KNOWN_PERMILLE,
     );
-    this.#group.allowsLateWrites = this.#earlier !== 0;
     this.#nodes = Array.from({ length: NODES }, (_none, at) => this.#makeNode(at + 1));
     this.#links = new RouterLinks({
       nodes: NODES,
@@ -155,11 +150,10 @@ class RouterTrial {
       random: random.fork('links'),
       delayUsMax: this.#delayUsMax,
       isRunning: (id) => this.#nodes[id - 1].router !== null,
-      answersThere: random.fork('answers').chance(700),
       onFrame: (from, to, frame, answer) =>
         this.#run(to, (router) => {
-          if (isQuestion(frame)) router.onQuestion(frame, answer);
-          else if (isResponse(frame)) router.onResponse(from, frame);
+          if (frame.kind === 'batch') router.onQuestion(frame, answer);
+          else if (frame.kind === 'outcome') router.onResponse(from, frame);
         }),
       onDown: (from, to, lastRead) => this.#run(from, (router) => router.onPeerDown(to, lastRead)),
     });
@@ -201,10 +195,8 @@ class RouterTrial {
       timeouts: TIMEOUTS,
       waitingMax: WAITING_MAX,
       send: (to, frame) => this.#links.send(id, to, frame),
-      peerRevisionOf: (peer) => (peer === this.#earlier ? 2 : PEER_REVISION),
+      peerRevisionOf: () => PEER_REVISION,
       earliestMember: () => null,
-      // Its replicas have no log. The world tests how lost answers are recalled.
-      commonRevision: () => PeerRevision.Origins - 1,
       // No node hangs in this trial.
       doubt: () => {},
     });

@@ -4,7 +4,7 @@
  * corrupt copy nothing may be lost. With two, the start must either be refused or lose nothing.
  */
 import { CorruptionError, DiskError } from '../../../../src/base/errors.ts';
-import { PEER_REVISION, UNMARKED_REVISION } from '../../../../src/base/peer_revision.ts';
+import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../../../src/base/peer_revision.ts';
 import type { HardState } from '../../../../src/raft/output.ts';
 import { HardStateFile } from '../../../../src/replica/hard_state_file.ts';
 import type { SimRandom } from '../../../env/random.ts';
@@ -23,9 +23,7 @@ const OTHER_FIELD_PERMILLE = 400;
 type Saved = (error: Error | null) => void;
 
 const OTHER_FIELDS: readonly ((file: HardStateFile, done: Saved) => void)[] = [
-  (file, done) =>
-    file.mark === 0 ? file.saveCommonRevision(UNMARKED_REVISION, done) : file.saveMark(PEER_REVISION, done),
-  (file, done) => file.saveHold(UNMARKED_REVISION, done),
+  (file, done) => file.saveHold(OLDEST_PEER_REVISION, done),
   (file, done) => file.saveMark(PEER_REVISION, done),
 ];
 

@@ -1,8 +1,3 @@
-/**
- * The audited world, and the profiles that weight it. Clients and drivers send the generator's requests under the general faults,
- * perhaps while an operator splits and moves shards. Blocked clients, subscribers and a feed reader run beside them.
- */
-import { UNMARKED_REVISION } from '../../../../src/base/peer_revision.ts';
 import { DEFAULT_FLOW } from '../../../../src/raft/flow.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import { DOCUMENTS } from '../../model/commands/documents.ts';
@@ -29,7 +24,7 @@ interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
   readonly clients: number;
   readonly splitPermille: number;
   readonly driversPermille: number;
-  /** The share of runs in which the drivers use collections and subscribe. It applies to those without an upgrade. */
+  /** The share of runs in which the drivers use collections and subscribe. */
   readonly driverCollectionsPermille: number;
   readonly proxyPermille: number;
   /** The share of runs with the general world's slow machines and long outages. They have little time with leaders. */
@@ -103,8 +98,6 @@ const HISTORY_PERMILLE = 150;
 const REPAIRS_PERMILLE = 300;
 const REPEATED_SCRIPTS_PERMILLE = 400;
 const UPGRADE_PERMILLE = 100;
-/** Drivers need revision 9, and collections 11. */
-const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14, 15, 16, 16, 18, 17, 19];
 
 export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
   name: weights.name,
@@ -116,8 +109,8 @@ export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
 }));
 
 function auditOf(weights: Weights, random: SimRandom): AuditOptions {
-  const [from, atMs] = [random.pick(EARLIER_REVISIONS), random.between(1, weights.stormMs / 2)];
-  const upgrade = { from, atMs, isHeld: from >= UNMARKED_REVISION && atMs % 2 === 0 };
+  const atMs = random.between(1, weights.stormMs / 2);
+  const upgrade = { atMs, isHeld: atMs % 2 === 0 };
   const audit: AuditOptions = {
     clients: weights.clients,
     isSplit: random.chance(weights.splitPermille),
@@ -131,7 +124,6 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
   };
   const hasCollections = random.fork('driver collections').chance(weights.driverCollectionsPermille);
   const hasScripts = audit.isSplit && random.fork('repeated scripts').chance(REPEATED_SCRIPTS_PERMILLE);
-  if (audit.upgrade !== undefined) return audit;
   return {
     ...audit,
     ...(hasCollections && { hasDriverCollections: true }),

@@ -52,7 +52,7 @@ export class UnknownOutcomes {
 
   check(call: Call, { text }: ErrorReply, machine: Machine): void {
     const { options, scheduler } = this.#world;
-    if (!text.startsWith('UNKNOWN ') || call.isBeforeUpgrade) return;
+    if (!text.startsWith('UNKNOWN ')) return;
     // A message needs links to most voters. A leader is not enough.
     if (text.includes('not confirmed the message')) return;
     this.look();

@@ -1,8 +1,9 @@
 /**
- * The nodes begin at an earlier peer revision. From a drawn time on, a node that starts is upgraded, and the calm upgrades the
+ * The nodes begin at the peer revision of the last release. From a drawn time on, a node that starts is upgraded, and the calm upgrades the
  * rest. No node may use a revision, and no leader propose an entry, that a member does not know. A held upgrade also lets nodes go back, which fails at
  * their start if they were marked, and the calm finishes it.
  */
+import { OLDEST_PEER_REVISION } from '../../../../src/base/peer_revision.ts';
 import { peerRevisionNeeded } from '../../../../src/kv/operations/operation.ts';
 import { PEER_REVISION } from '../../../../src/server/peers/peer_protocol.ts';
 import { isFounding } from '../../../../src/server/peers/upgrade.ts';
@@ -16,8 +17,9 @@ const FINISH_RETRY_US = 100_000;
 export function startUpgrade(
   world: WorldState,
   oracle: Oracle,
-  { from, atMs, isHeld = false }: UpgradeOptions,
+  { atMs, isHeld = false }: UpgradeOptions,
 ): Actor {
+  const from = OLDEST_PEER_REVISION;
   const earlier = new Set<number>();
   let isCalm = false;
   let starts = 0;

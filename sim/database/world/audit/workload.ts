@@ -3,13 +3,11 @@
  * and again after the blackout, every key is read whole, and those answers are checked like any other.
  */
 
-import { knows, PeerRevision } from '../../../../src/base/peer_revision.ts';
 import { setWitness } from '../../../../src/base/witness.ts';
 import { DATABASES, type Trait } from '../../model/command.ts';
 import { CHANNELS } from '../../model/commands/messages.ts';
 import { Generator } from '../../model/generator.ts';
 import type { Request } from '../../model/request.ts';
-import { FAMILIES } from '../../model/table.ts';
 import type { AuditOptions, WorldOptions } from '../options.ts';
 import { Oracle } from '../oracle/oracle.ts';
 import { readsOfAll } from '../oracle/reads_of_all.ts';
@@ -34,15 +32,6 @@ const SLOW_HEARTBEAT_MS = 50;
 const IDLE_SPELL_PERMILLE = 300;
 const LISTENERS_PERMILLE = 250;
 const BUSY_EVENTS_MAX = 25_000;
-/** Before these peer revisions, some commands of a family are refused, or mean something else than in the model. */
-export const MODELLED_FROM: Readonly<Record<string, number>> = {
-  vector: 10,
-  stream: 12,
-  'json-path': 17,
-  'timed-hash': 16,
-  geo: 16,
-  search: 20,
-};
 const ATTEMPTS_MAX = 20;
 const PATIENCE_MS = 20_000;
 
@@ -77,12 +66,7 @@ export class AuditedWorkload implements Actor {
       random: world.random.fork('generator'),
       latest: oracle.latest,
       without,
-      laterVerbs:
-        upgrade && !knows(upgrade.from, PeerRevision.Payloads) ? ['DUMP', 'RESTORE', 'RESTORE-ASKING'] : [],
       subjects: audited.subjects,
-      families: FAMILIES.filter(
-        ({ name }) => (upgrade?.from ?? Number.POSITIVE_INFINITY) >= (MODELLED_FROM[name] ?? 0),
-      ),
     });
     const isQuiet = quietTimes(world);
     this.audit = {
@@ -91,8 +75,7 @@ export class AuditedWorkload implements Actor {
       oracle,
       generator,
       keys: generator.keys,
-      // A proxy needs all nodes upgraded.
-      proxy: audited.hasProxy && upgrade === undefined ? new SimProxy(world) : null,
+      proxy: audited.hasProxy ? new SimProxy(world) : null,
       unknownOutcomes: new UnknownOutcomes(world),
       blocked: new Map(),
       options: { requestMs, userPermille },
@@ -117,8 +100,6 @@ export class AuditedWorkload implements Actor {
       repeat(world, Math.max(FOLLOWER_MS_MIN, FOLLOWER_REQUESTS * requestMs), () => {
         if (isQuiet()) return;
         for (const follower of this.#followers) follower.step();
-        // Earlier revisions promise subscribers and blocked clients less.
-        if (upgrade !== undefined) return;
         this.messages.step();
         this.#waiters?.step();
         this.#listeners?.step();

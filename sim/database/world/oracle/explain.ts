@@ -161,7 +161,6 @@ export function changedWatch(call: Call, timeline: Timeline, { position, moment 
       const name = nameOf(request.database, key);
       const draft = new Draft(timeline.at(position).records, moment);
       const last = draft.written(name);
-      if (last === undefined && isBeforeUpgrade) continue;
       for (let at = Math.max(timeline.oldest, end ?? position); at < position; at++) {
         const state = timeline.at(at);
         // A transaction across shards has locked the key at an earlier time than that of the state.

@@ -104,12 +104,12 @@ export class Oracle implements EntryListener {
   }
 
   /** Whether the shards explain this CROSSSLOT error. */
-  mayCrossSlots({ request: { action }, keys, isBeforeUpgrade }: Call, error: string): boolean {
+  mayCrossSlots({ request: { action }, keys }: Call, error: string): boolean {
     const isEvaluated =
       hasScript(action) || (!isWords(action) && (keys === null || hasTrait(action, 'evaluated')));
     // A script that declares no key starts in the first shard.
     const isSpread = this.timeline.shardsOf(isEvaluated ? null : keys).length > 1;
-    return isSpread && (error.includes('a vector set') || (isEvaluated && isBeforeUpgrade));
+    return isSpread && error.includes('a vector set');
   }
 
   /** The call's outcome is unknown, and its connection goes on. */

@@ -13,7 +13,7 @@ export const PROMPT_REPLY_BYTES_MAX = 256 * 1024;
 const LINES_MAX = 100;
 const WIDTH = 100;
 /** The lines after these depend on them. */
-const SETS_STATE = /^(USE|SELECT|GROUP|MULTI|WATCH)$/;
+const SETS_STATE = /^(USE|SELECT|MULTI|WATCH)$/;
 
 /** @param bucket The lines begin in this one. */
 export async function runLines(client: LocalClient, text: string, bucket: string): Promise<PromptAnswer> {

@@ -6,7 +6,7 @@
  * - `hung`: no sync has completed for three seconds, or one has waited for ten, whatever the other disks do.
  *
  * The comparison is cautious on both sides: a node is judged by its sustained waits, against the others' peaks. A node that
- * sends no report counts as fast, which is true of a healthy one and assumed of an earlier version.
+ * sends no report counts as fast, as a healthy one sends none.
  *
  * The same checks and reports serve `disk_reserve.ts`, which watches the free space.
  */

@@ -1,11 +1,9 @@
 /** Assembles the state machine, the replica and the router of one group from its opened files. */
 
 import { storedAddress } from '../../../base/address.ts';
-import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { withFields } from '../../../io/logger.ts';
 import type { Interpreter } from '../../../kv/evaluation/evaluation.ts';
 import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../../kv/journal.ts';
-import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
 import { StateDigest } from '../../../kv/state_digest.ts';
 import { StateMachine } from '../../../kv/state_machine.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
@@ -31,7 +29,7 @@ import type { Turns } from '../../../replica/turns.ts';
 import { luaInterpreter } from '../../../script/interpreter.ts';
 import type { CursorMemory } from '../../../script/script_cursors.ts';
 import type { WriteAdmission } from '../../connection/write_admission.ts';
-import { DEFAULT_TIMEOUTS, type NodeOptions } from '../../options/node_options.ts';
+import { DEFAULT_TIMEOUTS, FIRST_GROUP, type NodeOptions } from '../../options/node_options.ts';
 import type { VectorMemory } from '../../options/vector_memory.ts';
 import type { Peers } from '../../peers/peers.ts';
 import type { DiskMonitor } from '../disk/disk_monitor.ts';
@@ -72,7 +70,7 @@ export interface SharedParts {
   readonly onFailure: (error: Error) => void;
 }
 
-/** What a shard has that other groups do not. Its router outlives its replica. */
+/** What a shard has that the first group does not. Its router outlives its replica. */
 export interface ShardParts {
   readonly router: Router;
   readonly hooks: ShardHooks;
@@ -141,7 +139,6 @@ export function hostGroup(
       const fields = encodeSnapshotMessage(message);
       peers.send(to, { kind: 'snapshot', group, message: fields });
     },
-    isEarlier: (peer) => !knows(peers.peerRevisionOf(peer), PeerRevision.Batches),
     commonRevision: () => peers.commonRevision(),
     turns: shared.turns,
     onFailure,
@@ -168,7 +165,7 @@ export function interpreterOf({ options, commands, peers, cursors, audienceOf }:
 
 /** A shard has no founders: its first configuration is an entry of its log, so an empty replica takes itself for no voter. */
 export function foundersOf(group: GroupId, { members }: NodeOptions): Configuration {
-  const founders = shardOfGroup(group) === null ? members : [];
+  const founders = group === FIRST_GROUP ? members : [];
   return foundingConfiguration(
     founders.map((address, at) => ({ id: at + 1, address: storedAddress(address), identity: 0 })),
   );
@@ -191,7 +188,6 @@ export function makeRouter(
     send: (to, frame) => peers.send(to, frame),
     peerRevisionOf: (peer) => peers.peerRevisionOf(peer),
     earliestMember: () => peers.earliestMember(),
-    commonRevision: () => peers.commonRevision(),
     doubt: (peer) => peers.doubt(peer),
   });
 }

@@ -1,16 +1,15 @@
 /** Opens a node's files in this order: each group's term and vote, the log, each group's tables. */
 
-import { assert } from '../../../base/assert.ts';
 import { CorruptionError, type Outcome, toError } from '../../../base/errors.ts';
 import { assertComplete } from '../../../directory/paths.ts';
 import { groupOfShard, shardOfGroup } from '../../../kv/shard/shard_group.ts';
 import type { GroupId } from '../../../log/entry.ts';
 import { Log } from '../../../log/log.ts';
 import { holdsLog } from '../../../log/log_presence.ts';
-import { recoverLog } from '../../../log/recovery.ts';
 import { Store, type StoreOptions } from '../../../lsm/store.ts';
 import { blockCacheBytesOf } from '../../../lsm/store_options.ts';
 import type { LinkedReaders } from '../../../lsm/table_reader.ts';
+import { assertNoFixedGroups } from '../../../migrate/fixed_groups.ts';
 import { HardStateFile } from '../../../replica/hard_state_file.ts';
 import { FIRST_GROUP, type NodeOptions, type Tuning } from '../../options/node_options.ts';
 import { markFiles } from '../../peers/mark_files.ts';
@@ -21,23 +20,21 @@ import { hasReplica, removeLeftovers, shardsIn } from './shard_files.ts';
 
 export interface NodeParts {
   readonly log: Log;
+  /** The first group, and then the shards. */
   readonly groups: readonly GroupParts[];
 }
 
 /** Fails if a file cannot be opened, or if the files are inconsistent with each other. */
 export function openParts(options: NodeOptions, done: (outcome: Outcome<NodeParts>) => void): void {
-  const { disk, directory, clock, logger, groups: configured = [FIRST_GROUP] } = options;
-  assert(configured.includes(FIRST_GROUP), 'every node hosts the first group', {
-    groups: configured.join(' '),
-  });
-  let groups = configured;
+  const { disk, directory, clock, logger } = options;
+  const groups = [FIRST_GROUP];
   const fail = (error: Error): void => done({ ok: false, error });
   try {
     assertComplete(disk, directory);
-    groups = [
-      ...configured,
+    assertNoFixedGroups(disk, directory);
+    groups.push(
       ...shardGroupsOnDisk(options).filter((group) => hasReplica(disk, directoryOf(directory, group))),
-    ];
+    );
   } catch (error) {
     clock.later(() => fail(toError(error)));
     return;
@@ -58,9 +55,8 @@ export function openParts(options: NodeOptions, done: (outcome: Outcome<NodePart
       const logOptions = { disk, directory: `${directory}/log`, clock, logger, ...options.log };
       Log.open({ damage: 'name', ...logOptions }, (log) => {
         if (!log.ok) return fail(log.error);
-        // What the log has of a shard without a replica is left from a removal, or from a creation that was interrupted.
-        for (const group of log.value.knownGroups())
-          if (shardOfGroup(group) !== null && !groups.includes(group)) log.value.forget(group);
+        // What the log has of a group without a replica is left from a removal, or from a creation that was interrupted.
+        for (const group of log.value.knownGroups()) if (!groups.includes(group)) log.value.forget(group);
         openEach<Store>(
           groups,
           (group, opened) => openStore(options, group, groups.length, opened),
@@ -72,7 +68,7 @@ export function openParts(options: NodeOptions, done: (outcome: Outcome<NodePart
               store: stores[at],
             }));
             const value = { log: log.value, groups: parts };
-            markLoneFounder(options, parts[groups.indexOf(FIRST_GROUP)], (error) => {
+            markLoneFounder(options, parts[0], (error) => {
               if (error === null) return done({ ok: true, value });
               releaseParts(value);
               fail(error);
@@ -106,7 +102,7 @@ export function openHardState(
 ): void {
   const { disk, clock, directory, id: node } = options;
   const assertMayBeNew = (): void => {
-    if (state === 'as-found') assertHasNoEntries(options, group);
+    if (state === 'as-found') assertHasNoLog(options, group);
   };
   // The founders of a cluster run one version. A node that joins learns the common revision from its peers.
   const isFounder = group === FIRST_GROUP && options.members.length > 0;
@@ -138,7 +134,7 @@ export function openStore(
   const { disk, clock, logger, directory } = options;
   const store: Tuning<StoreOptions> = { damagedTables: 'quarantine', ...options.store };
   const share = (amount = 0): number => Math.ceil(amount / sharers);
-  const shares = shardOfGroup(group) !== null && {
+  const shares = group !== FIRST_GROUP && {
     blockCacheBytes: share(blockCacheBytesOf(store)),
     scrubBytesPerSecond: share(store.scrubBytesPerSecond),
   };
@@ -208,17 +204,12 @@ function missingLog({ disk, directory }: NodeOptions, hardStates: readonly HardS
 }
 
 /**
- * Checks that a group without term and vote files is really new. The first group writes those files before the log is
- * created, so no log may exist. A group that is added later may find a log, but no entries of its own.
- * @throws CorruptionError if the group is not new; EnvelopeError or DiskError if the log cannot be read.
+ * Checks that a group without term and vote files is really new. Those files are written before the log is
+ * created, so no log may exist.
+ * @throws CorruptionError if the group is not new; DiskError
  */
-function assertHasNoEntries({ disk, directory }: NodeOptions, group: GroupId): void {
-  const path = `${directory}/log`;
-  if (!holdsLog(disk, path)) return;
-  if (group !== FIRST_GROUP && shardOfGroup(group) === null) {
-    const state = recoverLog(disk, path, 'name').groups.get(group);
-    if (state === undefined || (state.lastIndex === 0 && !state.isOpen)) return;
-  }
+function assertHasNoLog({ disk, directory }: NodeOptions, group: GroupId): void {
+  if (!holdsLog(disk, `${directory}/log`)) return;
   throw new CorruptionError(
     directoryOf(directory, group),
     0,
@@ -229,6 +220,5 @@ function assertHasNoEntries({ disk, directory }: NodeOptions, group: GroupId): v
 /** The first group uses the node's directory itself. */
 export function directoryOf(directory: string, group: GroupId): string {
   const first = shardOfGroup(group);
-  if (first !== null) return `${directory}/shard-${first}`;
-  return group === FIRST_GROUP ? directory : `${directory}/group-${group}`;
+  return first === null ? directory : `${directory}/shard-${first}`;
 }

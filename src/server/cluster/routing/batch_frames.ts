@@ -1,17 +1,9 @@
-/**
- * Encodes batches and their outcomes as peer frames. A node before protocol revision 3 understands only single requests, so it
- * gets the requests of a batch one at a time.
- */
+/** Encodes batches and their outcomes as peer frames. */
 
 import { EnvelopeError } from '../../../base/errors.ts';
 import { size } from '../../../base/sizes.ts';
 import { peerRevisionNeeded } from '../../../kv/operations/operation.ts';
-import {
-  type BatchOutcome,
-  type RequestBatch,
-  singleRequestOutcome,
-  valueBytes,
-} from '../../../kv/operations/request_batch.ts';
+import { type BatchOutcome, type RequestBatch, valueBytes } from '../../../kv/operations/request_batch.ts';
 import { decodeRequest, encodeRequest } from '../../../kv/operations/request_codec.ts';
 import { withOwnSources } from '../../../kv/operations/shared_sources.ts';
 import type { Origin } from '../../../kv/requests/origin.ts';
@@ -51,23 +43,13 @@ export function batchFrame(
   return { kind: 'batch', group, id, requests: batch.map(encodeRequest), term, abandoned, origin };
 }
 
-/** Encodes only the first request, for a peer too old to accept several in one frame (see `PeerRevision.Batches`). */
-export function requestFrame(group: GroupId, id: number, [first]: RequestBatch): PeerFrame {
-  return { kind: 'request', group, id, request: encodeRequest(first) };
-}
-
 /** @throws EnvelopeError `FORMAT` */
 export function batchOf(frame: Question): RequestBatch {
-  return frame.kind === 'request'
-    ? [decodeRequest(frame.request)]
-    : withOwnSources(frame.requests.map(decodeRequest));
+  return withOwnSources(frame.requests.map(decodeRequest));
 }
 
 /** Splits an outcome with long values into several frames, since it may exceed the frame limit. */
-export function responsesTo({ kind, group, id }: Question, { results, refusal }: BatchOutcome): PeerFrame[] {
-  if (kind === 'request') {
-    return [{ kind: 'response', group, id, result: encodeResult(results[0] ?? (refusal as Result)) }];
-  }
+export function responsesTo({ group, id }: Question, { results, refusal }: BatchOutcome): PeerFrame[] {
   const frames: PeerFrame[] = [];
   let part: (readonly unknown[])[] = [];
   let bytes = 0;
@@ -90,7 +72,6 @@ export function responsesTo({ kind, group, id }: Question, { results, refusal }:
  * @throws EnvelopeError `FORMAT`
  */
 export function outcomeOf(frame: Response, batch: RequestBatch): BatchOutcome {
-  if (frame.kind === 'response') return singleRequestOutcome(batch[0], decodeResult(frame.result));
   const { results, refusal, isLast } = frame;
   const isMalformed = isLast ? results.length === 0 && refusal === null : results.length === batch.length;
   if (isMalformed || results.length > batch.length) {

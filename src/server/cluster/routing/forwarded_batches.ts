@@ -6,7 +6,6 @@
  * proposed it yet (`received_batches.ts`). Reads may always be sent again.
  */
 
-import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { witness } from '../../../base/witness.ts';
@@ -16,7 +15,7 @@ import { withSharedSources } from '../../../kv/operations/shared_sources.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { IdRange, Response } from '../../peers/peer_protocol.ts';
-import { batchFrame, outcomeOf, requestFrame } from './batch_frames.ts';
+import { batchFrame, outcomeOf } from './batch_frames.ts';
 import { needsOrigin } from './origins.ts';
 import type { RouterOptions } from './router_job.ts';
 import { isWriting, type Job, LOST } from './router_job.ts';
@@ -68,21 +67,17 @@ export class ForwardedBatches {
    * @param batch The prefix of the job's batch that the leader understands.
    */
   send(job: Job, batch: RequestBatch, leader: NodeId): boolean {
-    const { send, peerRevisionOf, group, replica } = this.#options;
+    const { send, group, replica } = this.#options;
     const id = this.#nextId++;
-    const isWhole = knows(peerRevisionOf(leader), PeerRevision.Batches);
     const term = isWriting(job) ? replica.leaderTerm : undefined;
     const abandoned = batch[0].type === 'tick' ? this.#abandoned : undefined;
-    const sent = knows(peerRevisionOf(leader), PeerRevision.SharedSources) ? withSharedSources(batch) : batch;
-    const frame = isWhole
-      ? batchFrame(group, id, sent, term, abandoned, job.origin ?? undefined)
-      : requestFrame(group, id, batch);
+    const frame = batchFrame(group, id, withSharedSources(batch), term, abandoned, job.origin ?? undefined);
     witness?.onSent(id, batch);
     if (!send(leader, frame)) return false;
     job.peer = leader;
     job.isCutOff = false;
     job.peerDeadlineMs = job.answerDeadlineMs;
-    job.sent = isWhole ? batch.length : 1;
+    job.sent = batch.length;
     this.#jobs.set(id, job);
     return true;
   }
@@ -93,7 +88,7 @@ export class ForwardedBatches {
     // Ignore a late response to a batch that was abandoned.
     if (job === undefined || job.peer !== from) return;
     const outcome = outcomeOf(frame, job.batch.slice(job.results.length));
-    if (frame.kind === 'outcome' && !frame.isLast) {
+    if (!frame.isLast) {
       job.results.push(...outcome.results);
       // The peer still works on the batch: see `received_batches.ts`. One that was deposed or cut off gets no more time.
       const untilMs = this.#options.clock.monotonicMs() + this.#options.timeouts.answerMs;

@@ -3,7 +3,7 @@
  * never forwarded again, so batches cannot loop.
  *
  * A batch may wait for a long script or a long entry, beyond its sender's timeout. So the sender regularly gets an empty part of
- * the outcome, which restarts that timeout. Earlier versions ignore an empty part.
+ * the outcome, which restarts that timeout.
  *
  * This is also the leader's side of a fence (`write_order.ts`). A write that its sender has abandoned may still be on a broken
  * connection, or wait in one of the leader's queues. It names the term of the leader that it was sent to, and is proposed in no
@@ -11,7 +11,6 @@
  * writes is before it in the log, or will never be in it.
  */
 
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { witness } from '../../../base/witness.ts';
 import type { Timer } from '../../../io/clock.ts';
@@ -24,7 +23,7 @@ import { bytesOfRequest } from '../../connection/command_class.ts';
 import { needsCredit } from '../../connection/write_admission.ts';
 import type { IdRange, PeerFrame, Question } from '../../peers/peer_protocol.ts';
 import { batchOf, responsesTo } from './batch_frames.ts';
-import { executeOnReplica, NO_ORIGINS, type RouterOptions, STOPPING } from './router_job.ts';
+import { executeOnReplica, type RouterOptions, STOPPING } from './router_job.ts';
 
 /** The sender's timeout may be shorter than this node's. */
 const REPORT_MS_MAX = 1000;
@@ -44,12 +43,12 @@ class Received implements Caller {
   }
 
   get origin(): Origin | undefined {
-    return this.frame.kind === 'batch' ? this.frame.origin : undefined;
+    return this.frame.origin;
   }
 
   get hasGivenUp(): boolean {
     const { frame } = this;
-    return frame.kind === 'batch' && frame.term !== undefined && this.#all.isLate(frame.id, frame.term);
+    return frame.term !== undefined && this.#all.isLate(frame.id, frame.term);
   }
 }
 
@@ -72,8 +71,7 @@ export class ReceivedBatches {
     const batch = batchOf(frame);
     witness?.onReceived(frame.id, batch);
     const received = new Received(this, frame, answer);
-    // The outcome of a single request has no parts.
-    const pendingId = frame.kind === 'batch' ? this.#unanswered.add(received) : 0;
+    const pendingId = this.#unanswered.add(received);
     const done: BatchDone = (outcome) => {
       this.#unanswered.delete(pendingId);
       for (const response of responsesTo(frame, outcome)) answer(response);
@@ -84,7 +82,7 @@ export class ReceivedBatches {
     }
 
     if (this.#timer === null) this.#planReport();
-    if (frame.kind === 'batch' && frame.abandoned !== undefined) this.#onFence(frame.abandoned);
+    if (frame.abandoned !== undefined) this.#onFence(frame.abandoned);
     this.#admit(batch, done, received);
   }
 
@@ -132,8 +130,6 @@ export class ReceivedBatches {
 
   #executeUnlessLate(batch: RequestBatch, done: BatchDone, caller: Caller): void {
     if (caller.hasGivenUp) done({ results: [], refusal: CALLER_GONE });
-    else if (caller.origin && !mayUse(this.#options, PeerRevision.Origins))
-      done({ results: [], refusal: NO_ORIGINS });
     else executeOnReplica(this.#options, batch, done, caller);
   }
 

@@ -15,7 +15,6 @@
  */
 
 import { assert } from '../../../base/assert.ts';
-import { knows, mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { rarely, sometimes } from '../../../base/rare.ts';
 import type { Timer } from '../../../io/clock.ts';
@@ -238,7 +237,6 @@ export class Router {
   /** Returns false if the job was neither sent nor answered. */
   #forward(job: Job, leader: NodeId): boolean {
     const { peerRevisionOf, earliestMember } = this.#options;
-    if (!knows(peerRevisionOf(leader), PeerRevision.MixedBatches)) job.batch = unmixedPrefix(job.batch);
     const batch = prefixUnderstoodBy(peerRevisionOf(leader), job.batch);
     if (batch.length === 0) {
       const refused = upgradeRefusal(job.batch[0], earliestMember());
@@ -246,13 +244,6 @@ export class Router {
       return refused !== null;
     }
     this.#beginAttempt(job, null);
-    // An entry without its origin would be recalled as not executed, and sent again.
-    if (job.origin !== null && !knows(peerRevisionOf(leader), PeerRevision.Origins)) {
-      // A new link learns the leader's revision after a round trip.
-      if (peerRevisionOf(leader) === 0) return false;
-      // An older leader logs no origins. Without one, a lost answer is reported as unknown.
-      job.settle();
-    }
     if (!this.#forwarded.send(job, batch, leader)) return false;
     // The leader waits for the lock. If it is lost meanwhile, the job lacks only a leader.
     if (hasReason(job.refusal, 'locked')) job.refusal = NO_LEADER;
@@ -263,12 +254,8 @@ export class Router {
   /** @param predictions See `Origin`. */
   #beginAttempt(job: Job, predictions: Result[] | null): void {
     const { replica } = this.#options;
-    const hasOrigin =
-      job.mayHaveOrigin &&
-      job.batch.some(needsOrigin) &&
-      mayUse(this.#options, PeerRevision.Origins) &&
-      !replica.isAlone;
-    if (hasOrigin) job.origin = this.#origins.next(replica.decidedIndex, predictions);
+    if (job.batch.some(needsOrigin) && !replica.isAlone)
+      job.origin = this.#origins.next(replica.decidedIndex, predictions);
   }
 
   #onOutcome(job: Job, { results, refusal }: BatchOutcome): void {
@@ -331,9 +318,6 @@ export class Router {
       if (hasReason(refusal, 'wrong-shard') || hasReason(refusal, 'locked')) this.#finish(job, [refusal]);
       else this.#giveUp(job, refusal);
       return;
-    } else if (hasReason(refusal, 'no-origins')) {
-      job.mayHaveOrigin = false;
-      job.refusal = NO_LEADER;
     } else {
       // Keep a refusal that names a cause: an election will not end that cause, so it says more than "no leader".
       job.refusal = refusal.type === 'error' && refusal.reason !== undefined ? refusal : NO_LEADER;

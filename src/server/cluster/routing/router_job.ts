@@ -5,7 +5,7 @@ import type { Random } from '../../../io/random.ts';
 import { isWrite, peerRevisionNeeded } from '../../../kv/operations/operation.ts';
 import type { BatchDone, Caller, RequestBatch } from '../../../kv/operations/request_batch.ts';
 import type { Request } from '../../../kv/requests/request.ts';
-import { errorResult, failure, type Result } from '../../../kv/requests/result.ts';
+import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { GroupId } from '../../../log/entry.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { Replica } from '../../../replica/replica.ts';
@@ -38,12 +38,10 @@ export interface RouterOptions {
   readonly forwardedWrites?: WriteAdmission;
   /** Returns false if the frame was certainly not sent. */
   readonly send: (to: NodeId, frame: PeerFrame) => boolean;
-  /** The protocol revision that the peer announced on the current connection, or 0 before that. */
+  /** See `Peers.peerRevisionOf`. */
   readonly peerRevisionOf: (peer: NodeId) => number;
   /** The member with the oldest protocol revision, or null if none is older than this node. */
   readonly earliestMember: () => OutdatedMember | null;
-  /** The peer revision that every member is known to understand. */
-  readonly commonRevision: () => number;
   /** Probes a deposed leader. If it does not respond soon, the owner calls `onPeerDown`. */
   readonly doubt: (peer: NodeId) => void;
 }
@@ -54,9 +52,6 @@ export const LOST = errorResult(
   'unknown',
   'the leader was lost before it answered: the write may or may not take effect',
 );
-
-/** The leader has heard of a member that is too old, and the sender has not. */
-export const NO_ORIGINS = failure('no-origins');
 
 /** The client that waits for a batch. */
 export interface Requester {
@@ -116,8 +111,6 @@ export class Job implements Caller {
   dispatchedAtMs = 0;
   /** The origin of the current attempt. Null if its results cannot be recalled. */
   origin: OwnOrigin | null = null;
-  /** False once a leader has refused an origin. */
-  mayHaveOrigin = true;
 
   constructor(
     batch: RequestBatch,

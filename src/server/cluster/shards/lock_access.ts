@@ -4,7 +4,6 @@
  */
 
 import { CorruptionError, DiskError, toError } from '../../../base/errors.ts';
-import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import type { LockedReplica } from '../../../kv/evaluation/locked_shard.ts';
 import { type Action, LockedShard, LockLost, type Outcome } from '../../../kv/evaluation/locked_shard.ts';
@@ -128,8 +127,7 @@ function open(hosted: HostedGroup, txn: string, { scriptLimits }: NodeOptions): 
 function replicaOf({ stateMachine, replica }: HostedGroup): LockedReplica {
   const isReadable = (): boolean =>
     !replica.isStopped && !replica.isInstalling && replica.maintenance.refusal === null;
-  const mayFlush = (): boolean => knows(replica.commonRevision, PeerRevision.Corrections);
-  return { stateMachine, isReadable, mayFlush };
+  return { stateMachine, isReadable, mayFlush: () => true };
 }
 
 /** A later attempt may find the damage repaired, or ask another replica. */

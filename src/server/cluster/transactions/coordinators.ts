@@ -8,7 +8,6 @@
  * A write travels in a lane. If its coordinator is lost, this node repeats it at the next, and at last in a round of its own.
  */
 
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { footprintOf } from '../../../kv/operations/footprint.ts';
 import { isWrite } from '../../../kv/operations/operation.ts';
@@ -83,13 +82,10 @@ export class Coordinators {
   }
 
   pulse(nowMs: number): void {
-    const { peers, isFit, map } = this.#parts;
+    const { isFit, map } = this.#parts;
     if (this.#inFlight > 0) this.#offersUntilMs = nowMs + OFFER_MS;
     const offers =
-      nowMs < this.#offersUntilMs &&
-      isFit() &&
-      mayUse(peers, PeerRevision.SharedRounds) &&
-      !map.all.some(({ router }) => router.isLongLeaderless);
+      nowMs < this.#offersUntilMs && isFit() && !map.all.some(({ router }) => router.isLongLeaderless);
     this.#exchange.pulse(offers ? 'offers' : 'declines');
   }
 

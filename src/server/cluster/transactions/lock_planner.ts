@@ -7,7 +7,6 @@
  * All of this is a guess. A round undoes a script that touches a key without its lock.
  */
 
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import type { CommandTarget } from '../../../kv/evaluation/evaluation.ts';
@@ -60,7 +59,7 @@ export class LockPlanner {
 
   /** It leaves the rest of a long pipeline to a later round. */
   plan(member: RoundMember): void {
-    const { options, peers, map } = this.#parts;
+    const { options, map } = this.#parts;
     for (const [at, request] of member.requests.entries()) {
       if (at > 0 && member.locks.bytes > KEY_BYTES_MAX.value / 2) {
         member.requests = member.requests.slice(0, at);
@@ -71,7 +70,7 @@ export class LockPlanner {
       const isWide = habits.some(
         ({ wholeShardsUntilMs }) => options.clock.monotonicMs() < wholeShardsUntilMs,
       );
-      if (isWide || keys === 'all' || !mayUse(peers, PeerRevision.SharedRounds)) {
+      if (isWide || keys === 'all') {
         member.locks.widen(keys);
         continue;
       }
@@ -93,9 +92,9 @@ export class LockPlanner {
 
   /** The request has touched these keys without their locks. */
   onMiss(member: RoundMember, request: RoundRequest, keys: Footprint): void {
-    const { options, peers } = this.#parts;
+    const { options } = this.#parts;
     const nowMs = options.clock.monotonicMs();
-    let isWide = ++member.misses >= WHOLE_SHARDS_MISSES || !mayUse(peers, PeerRevision.SharedRounds);
+    let isWide = ++member.misses >= WHOLE_SHARDS_MISSES;
     for (const source of sourcesOf(request)) {
       const habit = this.#habits.get(source);
       if (habit === undefined)

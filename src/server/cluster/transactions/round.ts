@@ -9,7 +9,6 @@
  */
 
 import { addTo } from '../../../base/add_to.ts';
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { witness } from '../../../base/witness.ts';
@@ -152,9 +151,6 @@ export class Round {
   *#open({ txn, shards }: Attempt, locked: readonly Omit<Locked, 'access'>[]): Task<LockedShards> {
     const { options, peers, calls } = this.#parts;
     const isBehind = (shard: Shard): boolean => shard.state?.intents.has(txn) !== true && shard.servesReads;
-    // An earlier leader does not answer its commit index. A linearizable read fetches that.
-    if (!mayUse(peers, PeerRevision.SharedRounds))
-      yield shards.filter(isBehind).map((target) => ({ target, batch: [{ type: 'shard-mark' }] }));
     const untilMs = this.#nowMs + (options.timing ?? DEFAULT_TIMING).heartbeatMs;
     while (shards.some(isBehind) && this.#nowMs < untilMs && !calls.isStopped)
       yield { pauseMs: Math.max(WAIT_MS, Math.ceil(untilMs - this.#nowMs)), alarm: this.applied };
@@ -329,9 +325,8 @@ export class Round {
 
   /** A shard cannot refuse carried writes, so they must not endanger the reserve of a disk. */
   #mayCarry({ writes, bytes }: LockedShards): boolean {
-    const { peers, hasSpace } = this.#parts;
-    if (writes.size === 0 || bytes > CARRIED_BYTES_MAX.value || !mayUse(peers, PeerRevision.SharedRounds))
-      return false;
+    const { hasSpace } = this.#parts;
+    if (writes.size === 0 || bytes > CARRIED_BYTES_MAX.value) return false;
     return hasSpace() && ![...writes.values()].some((own) => own.some(mayBuild));
   }
 }

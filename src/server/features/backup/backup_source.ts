@@ -85,7 +85,7 @@ export class BackupSource {
   /** @param args The tool's peer revision, if it knows marks. */
   open(client: ClientState, args: readonly Uint8Array[], done: Done): void {
     this.close(client);
-    const { group } = client;
+    const group = this.#shards.first;
     const known = revisionIn(args);
     const end = this.#closingOnError(client, done);
     const isSplit = (): boolean => group.stateMachine.shard !== null;

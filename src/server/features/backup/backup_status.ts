@@ -75,7 +75,7 @@ export class BackupStatus {
   forget(done: (reply: Reply) => void): void {
     const shards = this.#shards;
     const write = storing(`forgotten ${shards.options.random.below(2 ** 32)}`);
-    routeAside(shards, shards.first, write, (result) => done(plainAnswer(result)));
+    routeAside(shards, write, (result) => done(plainAnswer(result)));
   }
 
   #refresh(): void {

@@ -8,12 +8,12 @@
  */
 
 import { addTo } from '../../../base/add_to.ts';
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import type { Timer } from '../../../io/clock.ts';
 import type { Random } from '../../../io/random.ts';
 import { isWrite, keysOf, operationOf } from '../../../kv/operations/operation.ts';
 import { isUnavailable } from '../../../kv/operations/request_batch.ts';
+import { nameOf } from '../../../kv/records/key_name.ts';
 import { storeKey } from '../../../kv/records/key_space.ts';
 import { countOf, itemsOf } from '../../../kv/requests/division.ts';
 import type { Point, Read } from '../../../kv/requests/request.ts';
@@ -23,10 +23,11 @@ import type { NodeId } from '../../../raft/message.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { type Done, type Requester, STOPPING } from '../../cluster/routing/router_job.ts';
 import { awaitedKeys } from '../../cluster/shards/key_effects.ts';
+import type { Shard } from '../../cluster/shards/shard.ts';
 import { reportsRevision } from '../../connection/command_class.ts';
 import { KeyChecks } from './key_checks.ts';
 import { KeyLocator, type KeyLocatorOptions } from './key_locator.ts';
-import { type KeyWatches, watchName } from './key_watches.ts';
+import type { KeyWatches } from './key_watches.ts';
 import { MissingKeys, mayEndByRead } from './missing_keys.ts';
 import { readinessOf } from './readiness_check.ts';
 import { Tickets } from './tickets.ts';
@@ -48,8 +49,8 @@ const TOO_MANY_KEYS = errorResult(
   `a command waits for at most ${BLOCKED_KEYS_MAX} keys (max blocked keys)`,
 );
 
-/** Clients that time out together share one read of each shard or group. These callbacks get its result. */
-type SharedReads = Map<object, ((result: Result) => void)[]>;
+/** Clients that time out together share one read of each shard. These callbacks get its result. */
+type SharedReads = Map<Shard | null, ((result: Result) => void)[]>;
 
 export interface BlockedClientsOptions extends KeyLocatorOptions {
   readonly random: Random;
@@ -120,7 +121,7 @@ export class BlockedClients {
     const waiter: Waiter = {
       from,
       request,
-      isInLine: isWrite(request) && mayUse(this.#options.shards.peers, PeerRevision.WaitingLines),
+      isInLine: isWrite(request),
       queues: [],
       sinceMs: clock.monotonicMs(),
       isAttempting: false,
@@ -184,9 +185,9 @@ export class BlockedClients {
    * A guess from this node's replicas. It saves a busy worker the round trip of a call, and an idle one the log entry of an empty
    * attempt. Without a leader the attempt decides, so that the client gets its error as soon as any other.
    */
-  #mayFindElement({ from, queues }: Waiter): boolean {
+  #mayFindElement({ queues }: Waiter): boolean {
     return queues.some(({ bucket, key }) => {
-      const replica = this.#locator.replicaOf(from.client.group, key);
+      const replica = this.#locator.replicaOf(key);
       if (replica === null) return true;
       const found = replica.stateMachine.readAt({ type: 'revisions', bucket, keys: [key] }, 0);
       return found !== null && countOf(itemsOf(found)[0]) > 0;
@@ -198,7 +199,7 @@ export class BlockedClients {
   }
 
   #enqueue(waiter: Waiter, bucket: string, key: Uint8Array): void {
-    const name = watchName(waiter.from.client.group.group, storeKey(bucket, key));
+    const name = nameOf(storeKey(bucket, key));
     let queue = this.#queuesOf(waiter).get(name);
     if (queue === undefined) {
       const [waiters, copy] = [new Set<Waiter>(), new Uint8Array(key)];
@@ -328,10 +329,7 @@ export class BlockedClients {
   };
 
   #confirmOne(waiter: Waiter, nowMs: number, shared: SharedReads): void {
-    const { group } = waiter.from.client;
-    const oneForEachShard = new Map(
-      waiter.queues.map((queue) => [this.#locator.shardOf(group, queue.key), queue]),
-    );
+    const oneForEachShard = new Map(waiter.queues.map((queue) => [this.#locator.shardOf(queue.key), queue]));
     let [left, failure] = [oneForEachShard.size, null as Result | null];
     this.#confirming.add(waiter);
     // It moves to the end, so that all get their turn if there are many.
@@ -348,12 +346,11 @@ export class BlockedClients {
         this.#finish(waiter, failure);
     };
     // A leader calls those in line itself. They need to know only that it can be reached.
-    const mayShare = waiter.isInLine && mayUse(this.#options.shards.peers, PeerRevision.WaitingLines);
     for (const [shard, queue] of oneForEachShard) {
-      const readers = (mayShare && shared.get(shard ?? group)) || [];
+      const readers = (waiter.isInLine && shared.get(shard)) || [];
       if (readers.push(onResult) > 1) continue;
-      if (mayShare) shared.set(shard ?? group, readers);
-      this.#locator.route(group, readinessOf(queue, [waiter]), (result) => {
+      if (waiter.isInLine) shared.set(shard, readers);
+      this.#locator.route(readinessOf(queue, [waiter]), (result) => {
         for (const reader of readers) reader(result);
       });
     }
@@ -361,16 +358,13 @@ export class BlockedClients {
 
   #onReady(waiter: Waiter): void {
     if (!waiter.isInLine) for (const queue of waiter.queues) this.#checks.plan(queue, 'leader');
-    // After a downgrade the leader may keep no lines.
-    else if (!mayUse(this.#options.shards.peers, PeerRevision.WaitingLines) && this.#isSleeping(waiter))
-      this.#attempt(waiter);
   }
 
   #watchRemotely(waiters: readonly Waiter[]): void {
     const byLeader = new Map<NodeId, string[]>();
-    for (const { from, queues } of waiters) {
+    for (const { queues } of waiters) {
       for (const { key, name } of queues) {
-        const { leader } = this.#locator.homeOf(from.client.group, key);
+        const { leader } = this.#locator.homeOf(key);
         if (leader !== null && leader !== this.#options.shards.options.id) addTo(byLeader, leader, name);
       }
     }

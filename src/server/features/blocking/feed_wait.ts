@@ -15,7 +15,7 @@ import {
   rereadMsOf,
 } from '../../cluster/feed_progress.ts';
 import type { Requester } from '../../cluster/routing/router_job.ts';
-import type { ShardMap } from '../../cluster/shards/shard_map.ts';
+import type { Shards } from '../../cluster/shards.ts';
 
 /** Interval between checks of the applied index. */
 const POLL_MS = 20;
@@ -29,29 +29,29 @@ interface FeedWait {
 
 export class FeedWaits {
   readonly #clock: Clock;
-  readonly #map: ShardMap;
+  readonly #shards: Shards;
   readonly #sleeping = new Map<ClientState, { readonly timer: Timer; readonly poll: () => void }>();
 
-  constructor(clock: Clock, map: ShardMap) {
-    this.#map = map;
+  constructor(clock: Clock, shards: Shards) {
+    this.#shards = shards;
     this.#clock = clock;
   }
 
   start(request: Feed, wait: FeedWait, requester: Requester = wait.client.wait): void {
     const clock = this.#clock;
     const { client, deadlineMs } = wait;
-    const { router } = client.group;
-    const progress = progressOf(this.#map, client.group);
+    const { router } = this.#shards.first;
+    const progress = progressOf(this.#shards);
     const onResults = (results: readonly Result[]): void => {
       const place = placeOfEmptyFeed(results[0]);
       if (place === null || clock.monotonicMs() >= deadlineMs || wait.isEnding()) {
         wait.done(results);
         return;
       }
-      const rereadAtMs = Math.min(deadlineMs, clock.monotonicMs() + rereadMsOf(this.#map));
+      const rereadAtMs = Math.min(deadlineMs, clock.monotonicMs() + rereadMsOf(this.#shards.map));
       const poll = (): void => {
         this.cancel(client);
-        const isDue = progressOf(this.#map, client.group) !== progress || clock.monotonicMs() >= rereadAtMs;
+        const isDue = progressOf(this.#shards) !== progress || clock.monotonicMs() >= rereadAtMs;
         // The wait for a leader starts anew with each read.
         if (isDue || router.isStopped)
           this.start({ ...request, ...place }, wait, {

@@ -18,7 +18,7 @@ export const BLOCKING = feature({
     return {
       watches,
       blocked: new BlockedClients({ clock, shards, random, watches, onFailure }),
-      feedWaits: new FeedWaits(clock, shards.map),
+      feedWaits: new FeedWaits(clock, shards),
     };
   },
   info: ({ blocked }) => ({ Clients: { blocked_clients: blocked.count } }),

@@ -79,8 +79,7 @@ export class KeyChecks {
       (check.next > 0 && queue.isStale) || queue.isChecking || queue.sleepers < queue.waiters.size;
     if (queue.isChecking || queue.sleepers === 0) return;
     check.waiters ??= [...queue.waiters];
-    const { client } = check.waiters[0].from;
-    const replica = this.#locator.replicaOf(client.group, queue.key);
+    const replica = this.#locator.replicaOf(queue.key);
     const hosted = queue.asksLeader && replica?.replica.isLeader !== true ? null : replica;
     queue.asksLeader = false;
     const mark = `${this.#turns} ${hosted?.group}`;
@@ -95,7 +94,7 @@ export class KeyChecks {
     else {
       sometimes('another node checks for a blocked client');
       queue.isChecking = true;
-      this.#locator.route(client.group, request, (answer) => {
+      this.#locator.route(request, (answer) => {
         queue.isChecking = false;
         // If attempts are in flight, their ends plan the next check.
         check.repeats ||= queue.isStale && queue.sleepers === queue.waiters.size;

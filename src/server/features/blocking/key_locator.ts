@@ -10,7 +10,6 @@ import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import { routeAside } from '../../cluster/pipeline.ts';
 import type { Shard } from '../../cluster/shards/shard.ts';
 import type { Shards } from '../../cluster/shards.ts';
-import { FIRST_GROUP } from '../../options/node_options.ts';
 
 export interface KeyLocatorOptions {
   readonly clock: Clock;
@@ -31,26 +30,28 @@ export class KeyLocator {
     this.#options = options;
   }
 
-  homeOf(group: HostedGroup, key: Uint8Array): KeyHome {
-    const shard = this.shardOf(group, key);
-    return { group: (shard ?? group).group, leader: (shard ?? group.replica).leader };
+  homeOf(key: Uint8Array): KeyHome {
+    const shard = this.shardOf(key);
+    const { first } = this.#options.shards;
+    return { group: (shard ?? first).group, leader: (shard ?? first.replica).leader };
   }
 
-  shardOf(group: HostedGroup, key: Uint8Array): Shard | null {
+  shardOf(key: Uint8Array): Shard | null {
     const { map } = this.#options.shards;
-    return group.group === FIRST_GROUP && map.isSplit ? map.ofKey(key) : null;
+    return map.isSplit ? map.ofKey(key) : null;
   }
 
   /** This node's replica of the key, if it has one that can be read. */
-  replicaOf(group: HostedGroup, key: Uint8Array): HostedGroup | null {
-    const shard = this.shardOf(group, key);
+  replicaOf(key: Uint8Array): HostedGroup | null {
+    const shard = this.shardOf(key);
     if (shard !== null) return shard.servesReads ? shard.hosted : null;
-    return group.replica.servesReads ? group : null;
+    const { first } = this.#options.shards;
+    return first.replica.servesReads ? first : null;
   }
 
   /** Calls `done` in a later turn, so that it may route again. */
-  route(group: HostedGroup, request: Point, done: (result: Result) => void): void {
-    routeAside(this.#options.shards, group, request, (result) => this.later(() => done(result)));
+  route(request: Point, done: (result: Result) => void): void {
+    routeAside(this.#options.shards, request, (result) => this.later(() => done(result)));
   }
 
   later(task: () => void): void {

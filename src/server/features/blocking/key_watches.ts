@@ -10,11 +10,9 @@ import { addTo } from '../../../base/add_to.ts';
 import type { Timer } from '../../../io/clock.ts';
 import { nameOf } from '../../../kv/records/key_name.ts';
 import { decodeList, decodeText } from '../../../kv/requests/field_codecs.ts';
-import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
 import type { GroupId, Index } from '../../../log/entry.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
-import { FIRST_GROUP } from '../../options/node_options.ts';
 import { messageTypes } from '../../peers/node_messages.ts';
 import { LinePost, type LinePostOptions } from './line_post.ts';
 
@@ -26,13 +24,6 @@ const FRAME_NAMES = 64;
 
 export interface KeyWatchOptions extends LinePostOptions {
   readonly groups: ReadonlyMap<GroupId, HostedGroup>;
-}
-
-/** A key's name among all groups. Shards share the first group's keys. */
-export function watchName(group: GroupId, storeKey: Uint8Array): string {
-  return group === FIRST_GROUP || shardOfGroup(group) !== null
-    ? nameOf(storeKey)
-    : `${group}${nameOf(storeKey)}`;
 }
 
 export class KeyWatches {
@@ -65,7 +56,7 @@ export class KeyWatches {
   /** Called while entry `index` is applied, so it must be cheap and must not read the store. */
   noteWrite(group: GroupId, storeKey: Uint8Array, index: Index): void {
     if (this.local.size === 0 && this.#remote.size === 0) return;
-    const name = watchName(group, storeKey);
+    const name = nameOf(storeKey);
     if (!this.local.has(name) && !this.#remote.has(name)) return;
     this.#written.set(name, { group, index });
     if (this.#isReportPlanned) return;

@@ -43,7 +43,7 @@ export class MissingKeys {
 
   #begin(waiter: Waiter, way: Way): Waiter[] {
     const { locator, attempt } = this.#options;
-    const { from, queues } = waiter;
+    const { queues } = waiter;
     const [served, due] = [this.#servedWith(waiter), [] as Waiter[]];
     for (const other of served) this.#due.set(other, due);
     const done = (result: Result): void => {
@@ -56,8 +56,7 @@ export class MissingKeys {
       for (const other of due) this.#continue(other, way, result);
     };
     const keys = queues.map(({ key }) => key);
-    if (way === 'read')
-      locator.route(from.client.group, { type: 'exists', bucket: queues[0].bucket, keys }, done);
+    if (way === 'read') locator.route({ type: 'exists', bucket: queues[0].bucket, keys }, done);
     else attempt(waiter, (result) => locator.later(() => done(result)));
     return due;
   }

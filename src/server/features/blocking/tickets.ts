@@ -39,11 +39,11 @@ export class Tickets {
   /** Takes or renews the places of a sleeping waiter. */
   join(waiter: Waiter): void {
     const { clock, locator, post } = this.#options;
-    const { from, request, queues, sinceMs } = waiter;
+    const { request, queues, sinceMs } = waiter;
     const ticket = this.#tickets.get(waiter) ?? this.#issue(waiter);
     const homes: KeyHome[] = [];
     for (const queue of queues) {
-      const home = locator.homeOf(from.client.group, queue.key);
+      const home = locator.homeOf(queue.key);
       queue.home ??= home;
       if (!homes.some((other) => isSame(other, home))) homes.push(home);
     }
@@ -73,8 +73,7 @@ export class Tickets {
   followLeaders(queues: Iterable<KeyQueue>): void {
     const moved = new Set<Waiter>();
     for (const queue of queues) {
-      const [first] = queue.waiters;
-      const home = this.#options.locator.homeOf(first.from.client.group, queue.key);
+      const home = this.#options.locator.homeOf(queue.key);
       if (queue.home === null || isSame(queue.home, home)) continue;
       queue.home = home;
       for (const waiter of queue.waiters) if (!waiter.isAttempting) moved.add(waiter);

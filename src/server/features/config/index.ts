@@ -1,10 +1,9 @@
 /** CONFIG, for the settings of the node and those that other features declare. */
 
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { EVENTS_SETTING, parseFlags } from '../../../kv/events/event_flags.ts';
 import { nameOf } from '../../../kv/records/key_name.ts';
 import { invalid, printable } from '../../../protocol/arguments.ts';
-import { ask, type ClientCommand, type CommandContext } from '../../../protocol/command.ts';
+import { ask, type ClientCommand } from '../../../protocol/command.ts';
 import { ANY } from '../../../protocol/definition.ts';
 import { ADMIN, familyWithHelp, immediateCommand, PATTERNS_MAX } from '../../../protocol/node_commands.ts';
 import { feature } from '../feature.ts';
@@ -27,8 +26,8 @@ export const CONFIG = feature({
 });
 
 /** The cluster stores the setting for keyspace events, so a command about it alone is a request. */
-function parseConfigGet(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
-  const isStored = args.length === 1 && namesEvents(args[0]) && mayUse(context, PeerRevision.Notifications);
+function parseConfigGet(args: readonly Uint8Array[]): ClientCommand {
+  const isStored = args.length === 1 && namesEvents(args[0]);
   return isStored ? ask({ type: 'get-notified' }) : { verb: 'node', name: 'config|get', args };
 }
 

@@ -6,7 +6,6 @@
  * refuses. Cursors are not logged, which keeps a scan a read.
  */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
 import type { Clock } from '../../../io/clock.ts';
 import { decodeBytes, decodeList, decodeNumber, decodeText } from '../../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../../raft/message.ts';
@@ -74,8 +73,7 @@ export class CursorExchange {
     const bus = this.#bus;
     const up = bus.peers.filter((peer) => bus.isUp(peer));
     // A node that has just started waits for its links.
-    const asked =
-      up.length === 0 ? bus.peers : up.filter((peer) => bus.knows(peer, PeerRevision.SharedCursors));
+    const asked = up.length === 0 ? bus.peers : up;
     if (asked.length === 0 || this.#isStopped) {
       done();
       return;

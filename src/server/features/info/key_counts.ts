@@ -124,7 +124,7 @@ export class KeyCounts {
           clock.later(() => next(rest, refusal ?? (rows.type === 'error' ? rows : more)));
         });
     };
-    if (led === null) routeAside(shards, shards.first, CENSUS, done);
+    if (led === null) routeAside(shards, CENSUS, done);
     else next(led, NO_ROWS);
   }
 

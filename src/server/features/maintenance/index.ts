@@ -48,8 +48,8 @@ export const MAINTENANCE = feature({
 
 /** Acts only on this node's stores, one after the other, and is not replicated. */
 function onEachStore(verb: 'merge' | 'flush'): TaskHandler<Pick<Services, 'shards'>> {
-  return (_none, { group }, { shards: { first, map } }, done) => {
-    const shards = group === first ? [...map.all] : [];
+  return (_none, _client, { shards: { first, map } }, done) => {
+    const shards = [...map.all];
     const next = (error: Error | null): void => {
       let shard = shards.shift();
       while (shard?.hosted === null) shard = shards.shift();
@@ -57,6 +57,6 @@ function onEachStore(verb: 'merge' | 'flush'): TaskHandler<Pick<Services, 'shard
       else if (shard === undefined) done(OK);
       else shard.hosted?.store[verb](next);
     };
-    group.store[verb](next);
+    first.store[verb](next);
   };
 }

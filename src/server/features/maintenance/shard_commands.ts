@@ -3,7 +3,6 @@
  * cluster then does the work, and SHARD STATUS shows what is left of it.
  */
 
-import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { formatSlots, SLOTS } from '../../../codec/slots.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
@@ -68,10 +67,9 @@ export const SHARD_TASKS = {
   ),
   'shard|set': editing(set),
   'member|drain': editing(drain),
-  'member|shrink': ([word], client, { shards, stopCheck }, done) => {
+  'member|shrink': ([word], _client, { shards, stopCheck }, done) => {
     const count = integerIn(word, 1, NODES_MAX);
-    if (client.group !== shards.first) done(errorReply('only group 1 can shrink'));
-    else if (count === null)
+    if (count === null)
       done(errorReply(`'${printable(word)}' is not a number of members from 1 to ${NODES_MAX}`));
     else shards.calls.start(shrink(shards, stopCheck, count), (result) => done(plainAnswer(result)));
   },
@@ -83,27 +81,11 @@ export const SHARD_TASKS = {
 } satisfies Record<string, TaskHandler<ShardCommandParts>>;
 
 function editing(edit: Edit): TaskHandler<ShardCommandParts> {
-  return (args, client, { shards }, done) => {
-    if (client.group !== shards.first) return done(errorReply('only group 1 can have shards'));
+  return (args, _client, { shards }, done) => {
     const copied = args.map((word) => word.slice());
-    const change: Task<Result> = shards.settings.change(
-      (settings) => tooOld(shards) ?? edit(copied, settings, shards),
-    );
+    const change: Task<Result> = shards.settings.change((settings) => edit(copied, settings, shards));
     shards.calls.start(change, (result) => done(plainAnswer(result)));
   };
-}
-
-/** A node of an earlier version would stop at the first entry of a split. */
-export function tooOld({ peers, map, first, options }: Shards): string | null {
-  if (map.isSplit) return null;
-  for (const { id } of first.replica.raft.configuration.members) {
-    const revision = id === options.id ? PeerRevision.Shards : peers.lastPeerRevisionOf(id);
-    if (revision === null)
-      return `the version of node ${id} is not known, since it is unreachable: start it or remove it first`;
-    if (!knows(revision, PeerRevision.Shards))
-      return `node ${id} runs an earlier version that has no shards: upgrade all nodes first`;
-  }
-  return null;
 }
 
 /** `INTO count`, `AT slot`, or a shard to halve. */

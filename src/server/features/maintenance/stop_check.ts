@@ -6,7 +6,6 @@
  * check began.
  */
 
-import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import * as field from '../../../kv/requests/field_codecs.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
@@ -99,7 +98,7 @@ export class StopCheck {
   /** Those of the nodes that answer, and have caught up in the first group. */
   *healthyAmong(nodes: readonly NodeId[]): Task<NodeId[]> {
     const unfit = yield* this.#findProblems((check) =>
-      nodes.filter((id) => !this.#isEarlier(id) && !check.hasCaughtUp(id, FIRST_GROUP)),
+      nodes.filter((id) => !check.hasCaughtUp(id, FIRST_GROUP)),
     );
     return nodes.filter((id) => !unfit.includes(id));
   }
@@ -113,7 +112,7 @@ export class StopCheck {
     const patienceMs = PATIENCE_TIMEOUTS * timing.electionTimeoutMs;
     const deadlineMs = clock.monotonicMs() + patienceMs;
     for (;;) {
-      const asked = members.filter((peer) => peers.isUp(peer) && !this.#isEarlier(peer));
+      const asked = members.filter((peer) => peers.isUp(peer));
       // All rounds have one id, so that a slow answer counts in a later one.
       const cancel = peers.bus.ask(STANDING, {
         id,
@@ -143,13 +142,13 @@ export class StopCheck {
   }
 
   #votings(): Voting[] {
-    const fixed = [...this.#groups.values()].filter(({ group }) => shardOfGroup(group) === null);
+    const { configuration, configurations } = this.#shards.first.replica.raft;
     return [
-      ...fixed.map(({ group, replica: { raft } }) => ({
-        group,
-        voters: raft.configuration.voters,
-        isChanging: raft.configurations.length > 1 || isJoint(raft.configuration),
-      })),
+      {
+        group: FIRST_GROUP,
+        voters: configuration.voters,
+        isChanging: configurations.length > 1 || isJoint(configuration),
+      },
       ...this.#shards.map.all.map(({ group, report, end }) => ({
         group,
         voters: report?.end === end ? report.voters : null,
@@ -174,7 +173,7 @@ export class StopCheck {
     if (isChanging) return 'must first finish a change of members';
     if (!voters.includes(node)) return null;
     const others = voters.filter((id) => id !== node);
-    const fit = others.filter((id) => this.#isEarlier(id) || check.hasCaughtUp(id, group));
+    const fit = others.filter((id) => check.hasCaughtUp(id, group));
     const couldLead = (leader: NodeId): boolean =>
       isMajority(
         voters,
@@ -187,19 +186,11 @@ export class StopCheck {
     if (isMajority(voters, (id) => fit.includes(id))) causes.push('the others do not reach each other');
     return `would lose the majority (${[`voters ${voters.join()}`, ...causes].join(', ')})`;
   }
-
-  /** A member of an earlier version cannot answer. It counts while it is connected, so that the check serves an upgrade. */
-  #isEarlier(peer: NodeId): boolean {
-    const { peers } = this.#shards;
-    return peers.isUp(peer) && !knows(peers.peerRevisionOf(peer), PeerRevision.StopChecks);
-  }
 }
 
 function describeGroups(groups: readonly GroupId[]): string {
   const shards = groups.flatMap((group) => shardOfGroup(group) ?? []);
-  const names = groups
-    .filter((group) => shardOfGroup(group) === null)
-    .map((group) => (group === FIRST_GROUP ? 'the cluster' : `group ${group}`));
+  const names = groups.includes(FIRST_GROUP) ? ['the cluster'] : [];
   const more = shards.length > SHARDS_NAMED_MAX ? ` and ${shards.length - SHARDS_NAMED_MAX} more` : '';
   if (shards.length > 0)
     names.push(`shard${shards.length > 1 ? 's' : ''} ${shards.slice(0, SHARDS_NAMED_MAX).join(' ')}${more}`);

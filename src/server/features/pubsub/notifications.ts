@@ -97,7 +97,7 @@ export class Notifications {
   prepare(scope: Scope, names: readonly Uint8Array[], done: (failure: Result | null) => void): void {
     const interests = new Set(names.map((name) => interestOf(scope, name)));
     const waits = interests.has('named') || (interests.has('matched') && this.#states.some(sendsEvents));
-    if (waits && this.#follower.isPossible) this.#follower.join(done);
+    if (waits) this.#follower.join(done);
     else {
       if (interests.has('matched')) this.#follower.join(() => {});
       done(null);
@@ -107,7 +107,7 @@ export class Notifications {
   /** Calls `done` once the subscriber was sent the messages that wait now, and all its events that are committed by now. */
   catchUp(subscriber: Subscriber, done: (failure: Result | null) => void): void {
     const finish = (failure: Result | null): void => this.#pubsub.delivery.afterWaiting(() => done(failure));
-    if (this.#isIdle || !this.#follower.isPossible || !hearsEvents(subscriber)) finish(null);
+    if (this.#isIdle || !hearsEvents(subscriber)) finish(null);
     else this.#follower.catchUp(finish);
   }
 

@@ -7,7 +7,6 @@
  * publisher gets an error if a subscriber may have missed its message unawares (`confirmations.ts`).
  */
 
-import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { Queue } from '../../../base/queue.ts';
 import { utf8 } from '../../../codec/bytes.ts';
 import type { Timer } from '../../../io/clock.ts';
@@ -175,7 +174,6 @@ export class PubSub {
     const nowMs = clock.monotonicMs();
     const { published } = this.counts;
     if (question.type === 'publish') this.gaps.onMessages(id, this.#sender, published, 1, nowMs);
-    const needed = question.type === 'last' ? PeerRevision.NumberedMessages : PeerRevision.PubSub;
     const poll: Poll | null = done && {
       answers: [],
       nodes: [],
@@ -191,7 +189,7 @@ export class PubSub {
       published,
     );
     for (const peer of peers.linked()) {
-      if (!peers.isUp(peer) || !knows(peers.peerRevisionOf(peer), needed)) continue;
+      if (!peers.isUp(peer)) continue;
       const queue = this.#queueOf(peer);
       const waiting = queue.isSilentSince(nowMs - WAIT_MS) ? null : poll;
       const asked = variantFor?.(peer) ?? question;
@@ -214,15 +212,14 @@ export class PubSub {
     if (last?.sender === sender && id <= last.id) return;
     this.#received.set(from, { sender, id });
     const count = questions.reduce((sum, { type }) => sum + Number(type === 'publish'), 0);
-    const lostThrough = frame.last === undefined ? Number.NEGATIVE_INFINITY : this.gaps.numberOf(sender);
-    if (frame.last !== undefined)
-      this.gaps.onMessages(from, sender, frame.last, count, this.#options.clock.monotonicMs());
+    const lostThrough = this.gaps.numberOf(sender);
+    this.gaps.onMessages(from, sender, frame.last, count, this.#options.clock.monotonicMs());
     if (this.subscriptions.subscribers > 0) this.#options.onTraffic();
     const answers: unknown[][] = [];
     const onAnswer = (result: Result): void => {
       if (answers.push(encodeResult(result)) === questions.length) answer({ kind: 'tally', id, answers });
     };
-    let number = (frame.last ?? 0) - count;
+    let number = frame.last - count;
     for (const question of questions) {
       if (question.type !== 'publish') this.delivery.add(question, onAnswer, sender);
       // Later messages of its connection may have been delivered since it was given up.
@@ -326,8 +323,7 @@ export class PubSub {
     this.#isSendPlanned = false;
     if (this.#isStopped) return;
     for (const [peer, queue] of this.#queues) {
-      if (knows(peers.peerRevisionOf(peer), PeerRevision.NumberedMessages))
-        queue.announce(this.counts.published);
+      queue.announce(this.counts.published);
       for (;;) {
         const id = this.#nextId++;
         const frame = queue.takeFrame(id, clock.monotonicMs());

@@ -3,7 +3,6 @@
  * run on any node, so all nodes are asked too.
  */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
 import { codedReply, OK } from '../../../protocol/reply.ts';
@@ -31,7 +30,6 @@ export function startRoundKills({ peers: { bus }, calls, coordinators }: Shards)
   return (done) =>
     calls.start(coordinators.rounds.kill(), (hasKilled) =>
       bus.ask(KILL, {
-        to: bus.peers.filter((peer) => bus.isUp(peer) && bus.knows(peer, PeerRevision.SharedRounds)),
         waitMs: 2 * KILL_AFTER_MS,
         done: (answers) => done([{ type: 'flag', value: hasKilled || [...answers.values()].includes(true) }]),
       }),
@@ -40,10 +38,9 @@ export function startRoundKills({ peers: { bus }, calls, coordinators }: Shards)
 
 type KillParts = Pick<Services, 'shards'> & { readonly killInRounds: (done: Done) => void };
 
-export const killScript: TaskHandler<KillParts> = (_none, { group }, { shards, killInRounds }, done) => {
-  const { map } = shards;
-  const isSplit = map.isSplit && group === shards.first;
-  const targets = isSplit ? [...map.all] : [group];
+export const killScript: TaskHandler<KillParts> = (_none, _client, { shards, killInRounds }, done) => {
+  const { isSplit, all } = shards.map;
+  const targets = isSplit ? [...all] : [shards.first];
   const results: Result[] = [];
   const onResult = ([result]: readonly Result[]): void => {
     if (results.push(result) < targets.length + Number(isSplit)) return;

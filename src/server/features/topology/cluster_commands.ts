@@ -13,7 +13,7 @@ const DOWN = codedReply('CLUSTERDOWN', 'The cluster is down: no leader');
 
 /** Returns the members with the leader first, or an empty list if there is no leader. */
 function nodesOf(client: ClientState, parts: TopologyParts): ClusterNode[] {
-  const { leader } = client.group.replica.raft;
+  const { leader } = parts.shards.first.replica.raft;
   const nodes = clusterNodesOf(client, parts).map((node) =>
     node.id === leader ? { ...node, isFailed: false } : node,
   );
@@ -37,13 +37,13 @@ const ONE_SHARD = {
       ip: host,
       endpoint: host,
       role: at === 0 ? 'master' : 'replica',
-      'replication-offset': client.group.replica.raft.commitIndex,
+      'replication-offset': parts.shards.first.replica.raft.commitIndex,
       health: isFailed ? 'failed' : 'online',
     }));
     return nodes.length === 0 ? DOWN : replyOf([{ slots: [0, SLOTS - 1], nodes }]);
   },
   'cluster|nodes': (_none, client, parts) => {
-    const { term } = client.group.replica.raft;
+    const { term } = parts.shards.first.replica.raft;
     const lines = nodesOf(client, parts).map(({ name, host, port, isSelf, isFailed }, at, [master]) => {
       const flags = `${isSelf ? 'myself,' : ''}${at === 0 ? 'master' : 'slave'}${isFailed ? ',fail' : ''}`;
       const link = `${isFailed ? 'disconnected' : 'connected'}${at === 0 ? ` 0-${SLOTS - 1}` : ''}`;
@@ -51,8 +51,8 @@ const ONE_SHARD = {
     });
     return lines.length === 0 ? DOWN : { type: 'verbatim', text: lines.join('') };
   },
-  'cluster|info': (_none, { group }) => {
-    const { leader, term, configuration } = group.replica.raft;
+  'cluster|info': (_none, _client, { shards }) => {
+    const { leader, term, configuration } = shards.first.replica.raft;
     const served = leader === null ? 0 : SLOTS;
     const text = formatFields({
       cluster_state: leader === null ? 'fail' : 'ok',
@@ -101,7 +101,7 @@ export const CLUSTER_HANDLERS = {
 
 function mapHandler(name: keyof typeof ONE_SHARD): Handler<TopologyParts> {
   return (args, client, parts) => {
-    const isSplit = parts.shards.map.isSplit && client.group === parts.shards.first;
+    const { isSplit } = parts.shards.map;
     // People and tools also read CLUSTER NODES and INFO, and might not follow MOVED.
     if (isSplit && (name === 'cluster|slots' || name === 'cluster|shards')) client.followsMoved = true;
     return (isSplit ? SHARD_CLUSTER_HANDLERS : ONE_SHARD)[name](args, client, parts);

@@ -26,12 +26,12 @@ export function nameOf(id: NodeId): string {
 }
 
 export function clusterNodesOf(
-  { group, connection }: ClientState,
+  { connection }: ClientState,
   { options, shards, clients, clusterPorts }: TopologyParts,
 ): ClusterNode[] {
   const { areAdvertised } = clusterPorts;
   const unreachable = String(shards.peers.watch.status().unreachable).split(' ').map(Number);
-  return group.replica.raft.configuration.members.flatMap(({ id, address }) => {
+  return shards.first.replica.raft.configuration.members.flatMap(({ id, address }) => {
     const first = memberAddress(address, connection, clients.firstPort);
     if (first === null) return [];
     const { host, port } = first;

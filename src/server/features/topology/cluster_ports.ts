@@ -7,7 +7,6 @@
  * with a cluster port announces it over each new link, and asks for the peer's: `[63, port or 0, asks]`.
  */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
 import { decodeNumber } from '../../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { NodeOptions } from '../../options/node_options.ts';
@@ -35,12 +34,9 @@ export class ClusterPorts {
   /** The reachable members that are known to have no cluster port. */
   get lacking(): NodeId[] {
     const bus = this.#bus;
+    // Only a node with a cluster port is sure to announce itself unasked.
     const others = bus.peers.filter(
-      (peer) =>
-        bus.isUp(peer) &&
-        (!bus.knows(peer, PeerRevision.ClusterPorts) ||
-          // Only a node with a cluster port is sure to announce itself unasked.
-          (this.#announced.get(peer) ?? this.own) === NONE),
+      (peer) => bus.isUp(peer) && (this.#announced.get(peer) ?? this.own) === NONE,
     );
     return [...(this.own === NONE ? [this.#id] : []), ...others].sort((a, b) => a - b);
   }

@@ -20,13 +20,13 @@ export const role: Handler<TopologyParts> = (_none, client, parts) => {
 };
 
 /** A write is acknowledged only after a majority has synced it, so WAIT returns at once. */
-export const wait: Handler<TopologyParts> = (args, client, parts) =>
-  refuseWait(args) ?? replyOf(syncedFollowers(client, parts));
+export const wait: Handler<TopologyParts> = (args, _client, parts) =>
+  refuseWait(args) ?? replyOf(syncedFollowers(parts));
 
 /** One node of that majority stands for Redis' master, whichever node the client is connected to. */
-export const waitAof: Handler<TopologyParts> = ([local, ...args], client, parts) => {
+export const waitAof: Handler<TopologyParts> = ([local, ...args], _client, parts) => {
   if (integerIn(local, 0, 1) === null) return errorReply('value is out of range, value must between 0 and 1');
-  return refuseWait(args) ?? replyOf([1, syncedFollowers(client, parts)]);
+  return refuseWait(args) ?? replyOf([1, syncedFollowers(parts)]);
 };
 
 function refuseWait(args: readonly Uint8Array[]): Reply | null {
@@ -35,12 +35,11 @@ function refuseWait(args: readonly Uint8Array[]): Reply | null {
 }
 
 /** One less than the smallest majority. */
-function syncedFollowers({ group }: ClientState, { shards }: TopologyParts): number {
+function syncedFollowers({ shards }: TopologyParts): number {
   const { map, first } = shards;
-  const voters =
-    map.isSplit && group === first
-      ? map.all.map(({ report }) => report?.voters.length ?? 0)
-      : [group.replica.raft.configuration.voters.length];
+  const voters = map.isSplit
+    ? map.all.map(({ report }) => report?.voters.length ?? 0)
+    : [first.replica.raft.configuration.voters.length];
   return Math.floor(Math.min(...voters) / 2);
 }
 

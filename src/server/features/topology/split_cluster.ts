@@ -84,7 +84,7 @@ export const SHARD_CLUSTER_HANDLERS = {
 /** The redirection for a request whose keys have one slot that another node leads, or null. */
 export function movedReply(request: Request, client: ClientState, parts: TopologyParts): Reply | null {
   const { shards, options } = parts;
-  if (!shards.map.isSplit || client.group !== shards.first) return null;
+  if (!shards.map.isSplit) return null;
   const footprint = footprintOf(request);
   if (footprint === 'all' || footprint.length === 0) return null;
   if (!isWrite(request) && (request.terms ?? client.terms)?.consistency === 'stale') return null;

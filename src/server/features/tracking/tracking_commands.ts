@@ -20,12 +20,7 @@ const PREFIXES_MAX = 256;
 type Client = Pick<TrackingClient, 'tracker'>;
 type Handler = (args: readonly Uint8Array[], client: Client) => Reply;
 
-export const clientTracking: TaskHandler<TrackingParts> = (
-  args,
-  client,
-  { tracking, clients, shards },
-  done,
-) => {
+export const clientTracking: TaskHandler<TrackingParts> = (args, client, { tracking, clients }, done) => {
   const asked = askedTracking(args, client, () => clients.listed);
   if (asked === 'off') {
     tracking.turnOff(client);
@@ -36,7 +31,6 @@ export const clientTracking: TaskHandler<TrackingParts> = (
   const isProxy = target === client && Boolean(client.subscriber?.outlet);
   if (!isProxy && [client, target].some((one) => clients.sessions.get(one)?.push === undefined))
     return done(errorReply('CLIENT TRACKING needs a connection of a Redis client to a node'));
-  if (client.group !== shards.first) return done(errorReply('CLIENT TRACKING works only in the first group'));
   tracking.turnOn(client, options, target, (failure) => done(failure === null ? OK : plainAnswer(failure)));
 };
 

@@ -1,6 +1,5 @@
 /** Checks that the session of a driver's write is open, and puts the write into its lane (`kv/transactions/lanes.ts`). */
 
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { witness } from '../../../base/witness.ts';
 import { isOnceWrite } from '../../../kv/operations/operation.ts';
 import { type Evaluated, isEvaluated, type OnceWrite, type Request } from '../../../kv/requests/request.ts';
@@ -40,13 +39,6 @@ export class SessionClaims {
 
   onTurnEnd(): void {
     this.#proof = null;
-  }
-
-  /** Whether the cluster can execute the request at most once. */
-  hasLane(request: Request): request is OnceWrite | Evaluated {
-    if (!isEvaluated(request)) return isOnceWrite(request);
-    if (request.type === 'script' && request.mode === 'read') return false;
-    return mayUse(this.#shards.peers, PeerRevision.SpanningScripts);
   }
 
   /** Calls `done` once, possibly before returning. */
@@ -100,6 +92,12 @@ export class SessionClaims {
       this.#wake();
     });
   }
+}
+
+/** Whether a lane can make the request execute at most once. */
+export function hasLane(request: Request): request is OnceWrite | Evaluated {
+  if (!isEvaluated(request)) return isOnceWrite(request);
+  return request.type !== 'script' || request.mode !== 'read';
 }
 
 function placeOf({ session, openIndex }: Once, lane: number, number: number): InLane {

@@ -1,6 +1,5 @@
 /** Fills into a request what only this node knows: the key of a cursor, the source of a script or function, a seed. */
 
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import type { Evaluated, Request, Script } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { type ScriptListener, takeTouchedKeys } from '../../../kv/transactions/touched_keys.ts';
@@ -98,9 +97,12 @@ export class Binder {
   }
 
   #bindScript(client: ClientState, script: Script): Script {
-    const { cursors, shards } = this.#parts;
-    const reportsKeys = scriptListenerOf(client) !== null && mayUse(shards.peers, PeerRevision.Corrections);
-    return withCursors(reportsKeys ? { ...script, reportsKeys } : script, client.userName, cursors);
+    const reportsKeys = scriptListenerOf(client) !== null;
+    return withCursors(
+      reportsKeys ? { ...script, reportsKeys } : script,
+      client.userName,
+      this.#parts.cursors,
+    );
   }
 }
 

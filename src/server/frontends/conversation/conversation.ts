@@ -8,9 +8,7 @@ import { assert, unreachable } from '../../../base/assert.ts';
 import { isRequestType, isStep, isWrite } from '../../../kv/operations/operation.ts';
 import { type Guard, isEvaluated, type Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
-import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
 import { renumbered } from '../../../kv/transactions/transaction.ts';
-import type { GroupId } from '../../../log/entry.ts';
 import { answer, type Dialect } from '../../../protocol/answer.ts';
 import {
   type ClientCommand,
@@ -30,7 +28,6 @@ import {
   replyOf,
 } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import type { Requester } from '../../cluster/routing/router_job.ts';
 import type { Shards } from '../../cluster/shards.ts';
 import { type CommandClass, classOf, reportsRevision } from '../../connection/command_class.ts';
@@ -55,7 +52,6 @@ export function isRequest(value: Request | Reply | null): value is Request {
 
 export interface ConversationParts {
   readonly shards: Shards;
-  readonly groups: ReadonlyMap<GroupId, HostedGroup>;
   readonly limits: ProtocolLimits;
   readonly counts: Record<'hits' | 'misses', number>;
   readonly features: Dispatch;
@@ -83,7 +79,7 @@ export class Conversation {
   constructor(client: ClientState, parts: ConversationParts, sink: MessageSink) {
     this.#client = client;
     this.#parts = parts;
-    this.#renewal = new WatchRenewal(client, parts.shards, () => this.#transaction);
+    this.#renewal = new WatchRenewal(parts.shards, () => this.#transaction);
     this.publisher = new Publisher(sink);
   }
 
@@ -204,8 +200,7 @@ export class Conversation {
     if ((command.verb === 'task' || command.verb === 'node') && command.showsKeys)
       return mayNameKeys(this.#parts);
     if (command.verb === 'task') return command.users !== 'current';
-    // While no user exists, other groups and shards do not depend on the first group.
-    if (users.revision === 0 && this.#client.group !== shards.first) return true;
+    // While no user exists, shards do not depend on the first group.
     if (
       users.revision === 0 &&
       users.wasConfirmed &&
@@ -394,7 +389,6 @@ export class Conversation {
     const client = this.#client;
     this.#endTransaction();
     client.reset();
-    client.group = this.#parts.shards.first;
     client.terms = undefined;
     client.followsMoved = false;
     this.#parts.features.events.clientReset(client);
@@ -417,18 +411,6 @@ export class Conversation {
       case 'unwatch':
         this.#endTransaction();
         return OK;
-      case 'group': {
-        const found = this.#parts.groups.get(command.group);
-        if (found === undefined || shardOfGroup(command.group) !== null)
-          return errorReply(`this node does not host group ${command.group}`);
-        // A watched revision is valid only in the group that it was read from.
-        if (this.#transaction?.isWatching === true)
-          return errorReply('GROUP between WATCH and EXEC: UNWATCH first');
-        if (client.tracker !== null)
-          return errorReply('GROUP while CLIENT TRACKING is on: turn it off first');
-        client.group = found;
-        return OK;
-      }
       case 'consistency':
         if (command.terms === null)
           return replyOf(formatTerms(client.terms ?? { consistency: 'linearizable' }));

@@ -7,7 +7,6 @@
  */
 
 import type { Rights } from '../../../access/rights.ts';
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { Packer } from '../../../codec/message_pack.ts';
 import { unpackAll } from '../../../codec/message_pack_reader.ts';
 import { isPoint, isStep } from '../../../kv/operations/operation.ts';
@@ -66,8 +65,8 @@ const COPY_FACTOR = 2;
 export class TransactionQueue extends Multi<QueuedCommand | PackedCommand, Guard> {
   /** The bucket in use at MULTI, or null before MULTI. */
   bucketBefore: string | null = null;
-  /** The queue's copies of the scripts' sources. Null while a leader may need each source as often as it is used. */
-  readonly #sources: WeakMap<Uint8Array, Uint8Array> | null;
+  /** The queue's copies of the scripts' sources. */
+  readonly #sources = new WeakMap<Uint8Array, Uint8Array>();
   /** EXEC needs its request twice: to see whether it fits into the batch, and to send it. */
   #built: { readonly rights: Rights; readonly request: Transaction | Evaluated } | null = null;
 
@@ -83,7 +82,6 @@ export class TransactionQueue extends Multi<QueuedCommand | PackedCommand, Guard
 
   constructor(limits: ProtocolLimits) {
     super(limits, SPARE_BYTES);
-    this.#sources = mayUse(limits, PeerRevision.SharedSources) ? new WeakMap() : null;
   }
 
   get heldBytes(): number {
@@ -135,7 +133,7 @@ export class TransactionQueue extends Multi<QueuedCommand | PackedCommand, Guard
     const listed = command.verb === 'ask' && 'keys' in command.request ? command.request.keys.length : 0;
     const source =
       command.verb === 'ask' && command.request.type === 'script' ? command.request.source : null;
-    const sharedBytes = source !== null && this.#sources?.has(source) === true ? source.length : 0;
+    const sharedBytes = source !== null && this.#sources.has(source) ? source.length : 0;
     const bytes =
       bytesOfFields(command) -
       sharedBytes +
@@ -147,7 +145,7 @@ export class TransactionQueue extends Multi<QueuedCommand | PackedCommand, Guard
       return QUEUED;
     }
     this.#otherBytes += ENTRY_BYTES + bytes + COPY_FACTOR * heapBytesOf(command);
-    if (source !== null && sharedBytes === 0) this.#sources?.set(source, source.slice());
+    if (source !== null && sharedBytes === 0) this.#sources.set(source, source.slice());
     const copy = deepCopy(command, source === null ? null : this.#sources);
     this.commands.push({ command: copy as ClientCommand, used, ...(called && { called }) });
     return QUEUED;

@@ -7,7 +7,6 @@ import { addTo } from '../../../base/add_to.ts';
 import type { Timer } from '../../../io/clock.ts';
 import { countOf, itemsOf } from '../../../kv/requests/division.ts';
 import type { Guard, RequestOf } from '../../../kv/requests/request.ts';
-import type { ClientState } from '../../clients/client_state.ts';
 import { routeAside } from '../../cluster/pipeline.ts';
 import type { Shards } from '../../cluster/shards.ts';
 import type { TransactionQueue } from './transaction_queue.ts';
@@ -23,15 +22,13 @@ interface Watch {
 }
 
 export class WatchRenewal {
-  readonly #client: ClientState;
   readonly #shards: Shards;
   readonly #current: () => TransactionQueue | null;
   #isPlanned = false;
   #timer: Timer | null = null;
   #isStopped = false;
 
-  constructor(client: ClientState, shards: Shards, current: () => TransactionQueue | null) {
-    this.#client = client;
+  constructor(shards: Shards, current: () => TransactionQueue | null) {
     this.#shards = shards;
     this.#current = current;
   }
@@ -69,7 +66,7 @@ export class WatchRenewal {
       keys: watches.map(({ guard }) => guard.key),
       since,
     };
-    routeAside(this.#shards, this.#client.group, read, (result) => {
+    routeAside(this.#shards, read, (result) => {
       for (const [position, item] of itemsOf(result).entries())
         if (item.type === 'list') queue.renew(watches[position].at, countOf(item.items[0]));
       clock.later(() => this.#renew(queue, reads, next + 1));

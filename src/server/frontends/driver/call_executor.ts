@@ -6,7 +6,7 @@
 import { Queue } from '../../../base/queue.ts';
 import { witness } from '../../../base/witness.ts';
 import { isWrite } from '../../../kv/operations/operation.ts';
-import { type Evaluated, isEvaluated, type OnceWrite, type Request } from '../../../kv/requests/request.ts';
+import type { Evaluated, OnceWrite, Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { InLane } from '../../../kv/shard/lane_writes.ts';
 import { type Message, takeMessages } from '../../../kv/transactions/messages.ts';
@@ -27,15 +27,13 @@ import {
   problemOfReply,
   problemOfResult,
 } from '../calls/errors.ts';
-import { inLane, NO_SESSION, SessionClaims } from '../calls/session_claims.ts';
+import { hasLane, inLane, NO_SESSION, SessionClaims } from '../calls/session_claims.ts';
 import { type Conversation, isRequest, type OpenConversation } from '../conversation/conversation.ts';
 import { type MessageSink, NOT_A_MEMBER } from '../conversation/publisher.ts';
 import { CallQueues, type QueueListener, type Routed } from './call_queues.ts';
 import { type CallWaitParts, CallWaits } from './call_waits.ts';
 import { wireValueOf } from './responses.ts';
 
-/** How long a driver may go on repeating a script that it first sent before scripts had lanes. */
-const LANELESS_REPEATS_MS = 600_000;
 const LATE: Problem = { code: ErrorCode.TIMEOUT, message: 'the time was up before the request started' };
 const CUT_OFF: Problem = { code: ErrorCode.UNAVAILABLE, message: 'no leader' };
 const RIGHTS_CHANGED: Problem = {
@@ -214,8 +212,7 @@ export class CallExecutor implements QueueListener {
     else if (taken !== null && this.#isCutOff() && !isStaleRead(taken)) this.#fail(call, CUT_OFF);
     else if (taken !== null && command.verb === 'ask' && command.waitMs > 0)
       this.#admitWait(call, command, taken);
-    else if (taken !== null && once !== undefined && this.#isDeduplicated(taken, once))
-      this.#admitOnce(call, once, taken);
+    else if (taken !== null && once !== undefined && hasLane(taken)) this.#admitOnce(call, once, taken);
     else if (once?.repeated === true && !isRepeatable(command)) this.#fail(call, NOT_REPEATABLE);
     else if (command.verb === 'publish' && !this.#parts.pubsub.mayPublish) this.#reply(call, NOT_A_MEMBER);
     else if (command.verb === 'publish')
@@ -225,14 +222,6 @@ export class CallExecutor implements QueueListener {
       });
     else if (taken === null) this.#tasks.push(call);
     else this.#route(call, taken);
-  }
-
-  /** An attempt from before the upgrade that gave scripts their lanes has left no record, so a lane would not stop its repeat. */
-  #isDeduplicated(request: Request, { repeated }: WireOnce): request is OnceWrite | Evaluated {
-    if (!this.claims.hasLane(request)) return false;
-    return (
-      !repeated || !isEvaluated(request) || this.#parts.shards.peers.scriptLanesAgeMs() > LANELESS_REPEATS_MS
-    );
   }
 
   #admitOnce(call: Call, once: WireOnce, write: OnceWrite | Evaluated): void {
@@ -262,7 +251,7 @@ export class CallExecutor implements QueueListener {
       });
     };
     const { once } = call;
-    if (once === undefined || !this.claims.hasLane(request)) start(null, request);
+    if (once === undefined || !hasLane(request)) start(null, request);
     else
       this.claims.claim(once, (answer) =>
         'code' in answer ? this.#refuseLane(call, answer) : start(answer, inLane(request, answer, once)),

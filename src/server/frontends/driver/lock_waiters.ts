@@ -6,7 +6,6 @@
  * node cannot remove it, the place lapses and the waiters after it do so.
  */
 
-import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { fromUtf8 } from '../../../codec/bytes.ts';
 import { fromWallMs } from '../../../kv/records/wall_time.ts';
 import type { Request } from '../../../kv/requests/request.ts';
@@ -51,7 +50,6 @@ export class LockWaiters implements TurnHost {
     const isAcquiring = put.type === 'set-if' && condition.case === 'ifExists' && !condition.value;
     if (!isAcquiring || !(isFirst || isTicket(ticket))) return { ...plain, command: BAD_TICKET };
     const respond = (result: Result): Body => {
-      // During an upgrade, the lane may hold the answer to an attempt that ran as a plain put.
       if (result.type !== 'transaction') return putBody(result);
       if (result.branch === 'failure') {
         const value = isFirst
@@ -62,7 +60,6 @@ export class LockWaiters implements TurnHost {
       this.onFollowUp(ticket);
       return putBody(result.results[0] ?? result);
     };
-    if (!this.#isUpgraded) return { ...plain, respond };
     const queue = new WaiterQueue(put);
     const substitute = isFirst ? queue.acquireIfNobodyWaits(put) : queue.acquireAndLeave(put, ticket);
     return { ...plain, respond, substitute };
@@ -70,7 +67,7 @@ export class LockWaiters implements TurnHost {
 
   /** Returns null if the request is to be served as an ordinary `AwaitChange`. */
   wait(request: wire.AwaitChange): Reader | null {
-    return request.ticket.length > 0 && this.#isUpgraded ? new TurnReader(request, this) : null;
+    return request.ticket.length > 0 ? new TurnReader(request, this) : null;
   }
 
   clusterMs(): number {
@@ -97,15 +94,9 @@ export class LockWaiters implements TurnHost {
     this.#shards.options.clock.later(() => this.#send(leave));
   }
 
-  /** An earlier node would read the stored answer of a repeated `Put` as a refusal. So there is no queue until all are new. */
-  get #isUpgraded(): boolean {
-    const earliest = this.#shards.peers.earliestMember();
-    return earliest === null || knows(earliest.revision, PeerRevision.LockQueues);
-  }
-
   /** The connection may be gone, so this bypasses its executor. If the request fails, the place lapses. */
   #send(leave: Request): void {
     const shards = this.#shards;
-    if (!shards.calls.isStopped) routeAside(shards, shards.first, leave, () => {});
+    if (!shards.calls.isStopped) routeAside(shards, leave, () => {});
   }
 }

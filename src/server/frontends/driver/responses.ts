@@ -80,8 +80,7 @@ export function changesBody(result: Result): Body {
     const isCollection = type === ChangeType.PUT && bytesOf(value) === null;
     return {
       type,
-      // An earlier node that served the read does not name the type.
-      collection: isCollection ? fromUtf8(bytesIn(typeName)) || 'unknown' : '',
+      collection: isCollection ? fromUtf8(bytesIn(typeName)) : '',
       key: bytesIn(key),
       value: bytesIn(value),
       revision: BigInt(countOf(revision)),

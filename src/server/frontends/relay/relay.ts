@@ -6,7 +6,6 @@
  * messages carry an id, and a failure of the cluster is an error of the call, never a reply.
  */
 
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { isPoint, isWrite, operationOf } from '../../../kv/operations/operation.ts';
 import { inPiecesIfLong, isInPieces } from '../../../kv/reads/long_answer.ts';
@@ -30,7 +29,7 @@ import { isBlocking } from '../../connection/command_class.ts';
 import type { Subscriber } from '../../connection/subscriber.ts';
 import { type Body, errorBody } from '../calls/call.ts';
 import { isRepeatable, NOT_REPEATABLE, type Problem, problemOfResult, refusal } from '../calls/errors.ts';
-import { inLane, NO_SESSION } from '../calls/session_claims.ts';
+import { hasLane, inLane, NO_SESSION } from '../calls/session_claims.ts';
 import { NO_FUNCTION } from '../conversation/binder.ts';
 import { LongList } from '../conversation/long_list.ts';
 import { SLOT_BYTES, type Slot } from '../conversation/pending_batch.ts';
@@ -55,10 +54,6 @@ const STOPPING: Problem = {
 };
 /** The proxy repeats the call, and a node delivers each of its messages only once. */
 const CUT_OFF: Problem = { code: ErrorCode.UNAVAILABLE, message: 'most nodes have not confirmed a message' };
-const NOT_UPGRADED: Problem = {
-  code: ErrorCode.UNAVAILABLE,
-  message: 'the proxy needs a later version: upgrade all nodes first',
-};
 /** A retry that is refused in these ways may have been allowed before. */
 const CHANGEABLE_REFUSAL = new RegExp(`^(NOPERM |NOAUTH |NOSCRIPT |ERR ${NO_FUNCTION})`);
 const ENDED_EARLY: Problem = { code: ErrorCode.UNAVAILABLE, message: 'a long answer has ended early' };
@@ -105,8 +100,7 @@ export class Relay implements MessageSink {
 
   start(): void {
     const { parts, client } = this.#host;
-    if (!mayUse(parts.shards.peers, PeerRevision.SpanningScripts)) this.#fail(NOT_UPGRADED);
-    else if (!parts.pubsub.mayPublish) this.#fail(STOPPING);
+    if (!parts.pubsub.mayPublish) this.#fail(STOPPING);
     else if (this.#relay.input.length === 0 && client.subscriber !== null)
       this.#startCatchUp(client.subscriber);
     else {
@@ -220,8 +214,8 @@ export class Relay implements MessageSink {
   }
 
   #write(command: ClientCommand, write: Request): void {
-    const hasLane = this.#request.once !== undefined && this.#host.claims.hasLane(write);
-    const mayRepeat = hasLane || write.type === 'session-write' || isRepeatable(command);
+    const isInLane = this.#request.once !== undefined && hasLane(write);
+    const mayRepeat = isInLane || write.type === 'session-write' || isRepeatable(command);
     if (this.#isRepeated() && !mayRepeat) this.#fail(NOT_REPEATABLE);
     else
       this.#route(write, mayRepeat, (result) => {
@@ -264,7 +258,7 @@ export class Relay implements MessageSink {
       };
       this.#client.route([request], onResults, this.#client.wait, this.#commands.batch.writtenBytes);
     };
-    if (once === undefined || !claims.hasLane(write)) send(write);
+    if (once === undefined || !hasLane(write)) send(write);
     else this.#claim(once, (place) => send(inLane(write, place, once)));
   }
 

@@ -16,6 +16,7 @@ import { ANSWER_LAPSE_MS } from '../../../replica/open_answers.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { Clients } from '../../clients/clients.ts';
 import type { PieceExchange } from '../../cluster/piece_exchange.ts';
+import type { Shards } from '../../cluster/shards.ts';
 import type { MemoryHolder } from '../../connection/client_memory.ts';
 import { LongList } from '../conversation/long_list.ts';
 
@@ -36,6 +37,7 @@ interface LongReply {
 export interface SenderParts {
   readonly clock: Clock;
   readonly clients: Clients;
+  readonly shards: Pick<Shards, 'first'>;
   readonly pieces: PieceExchange;
 }
 
@@ -140,13 +142,13 @@ export class ReplySender {
   #write({ list, following }: LongReply, bytes: Uint8Array): void {
     sometimes('an answer is sent in pieces');
     const { clock, clients } = this.#parts;
-    const { connection, group, wait } = this.#client;
+    const { connection, wait } = this.#client;
     clients.counts.bytesOut += bytes.length;
     this.#awaitsDrain = !connection.write(list.isDone ? joinInSlab([bytes, ...following]) : bytes);
     if (list.isDone) this.#replies.shift()?.list.close();
     this.activeAtMs = clock.monotonicMs();
     // The commands after this one have not waited for a leader yet.
-    if (group.replica.leader !== null) wait.onProgress(this.activeAtMs);
+    if (this.#parts.shards.first.replica.leader !== null) wait.onProgress(this.activeAtMs);
     if (this.activeAtMs >= this.#touchedAtMs + TOUCH_MS) {
       this.#touchedAtMs = this.activeAtMs;
       for (const waiting of this.#replies) waiting.list.touch();

@@ -13,7 +13,6 @@ import { sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { witness } from '../../../base/witness.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
-import type { Clock } from '../../../io/clock.ts';
 import type { Connection, ConnectionHandler } from '../../../io/network.ts';
 import { isPoint, isWrite } from '../../../kv/operations/operation.ts';
 import { isUnavailable } from '../../../kv/operations/request_batch.ts';
@@ -38,7 +37,7 @@ import { PendingBatch } from '../conversation/pending_batch.ts';
 import { Responder, type ResponderParts } from '../conversation/responder.ts';
 import { CommandReader } from './command_reader.ts';
 import { Preparation } from './preparation.ts';
-import { ReplySender } from './reply_sender.ts';
+import { ReplySender, type SenderParts } from './reply_sender.ts';
 
 const WAITING_BYTES = size('session-waiting-bytes', WAITING_BYTES_MAX, 256);
 const TURN_BYTES = size('session-turn-bytes', 128 * 1024, 64);
@@ -53,8 +52,7 @@ const INPUT_ENDED = errorResult(
   'a blocking command needs an open connection, and this one is closing',
 );
 
-export interface SessionParts extends ResponderParts {
-  readonly clock: Clock;
+export interface SessionParts extends ResponderParts, SenderParts {
   readonly limits: ProtocolLimits;
   readonly commands: Commands;
   readonly users: Users;
@@ -455,12 +453,12 @@ export class Session implements ConnectionHandler, LoopedSession {
     if (!results.every(isUnavailable) || results.length !== this.#batch.requests.length) return 'unsafe';
     if (this.#blocked !== null || !this.#client.parser.isEmpty) return 'unsafe';
     if (this.#batch.slots.some(({ command }) => command.verb === 'publish')) return 'unsafe';
-    return this.#client.group.replica.leader === null ? 'after-election' : 'now';
+    return this.#parts.shards.first.replica.leader === null ? 'after-election' : 'now';
   }
 
   /** A reply given without a leader, such as that of a stale read, does not restart the wait for a leader. */
   #noteProgress(nowMs: number): void {
-    if (this.#client.group.replica.leader !== null) this.#client.wait.onProgress(nowMs);
+    if (this.#parts.shards.first.replica.leader !== null) this.#client.wait.onProgress(nowMs);
   }
 
   #close(): void {

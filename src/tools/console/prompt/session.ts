@@ -230,7 +230,6 @@ export class Session {
       case 'CLIENT':
         if (keywordOf(args[0]) === 'SETNAME') this.#settings.set(verb, [verb, ...args]);
         break;
-      case 'GROUP':
       case 'CONSISTENCY':
       case 'ERRORS':
         this.#settings.set(verb, [verb, ...args]);

@@ -17,7 +17,6 @@ const QUEUED: Readonly<Record<string, Expected>> = {
   'EVAL return(7) 0': 7,
   FLUSHALL: null,
   'HELLO 2': null,
-  'GROUP 1': null,
   'SUBSCRIBE news': null,
   'READ LEASE GET nothing': null,
   [`EVALSHA ${'0'.repeat(40)} 0`]: null,
@@ -71,12 +70,6 @@ export const CONNECTIONS: Topic = {
       t.expect('OK');
       t.line.hasCodes = false;
     }),
-    talk(
-      'GROUP 1',
-      (t) =>
-        t.line.order.watches.length === 0 &&
-        t.expect(t.line.cache || t.line.order.isToProxy ? ANY_ERROR : 'OK'),
-    ),
     talk('MULTI queued... (EXEC|DISCARD)', transact),
     talk(
       'MULTI MULTI EXEC',
