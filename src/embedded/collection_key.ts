@@ -6,7 +6,7 @@ import { checkSignalAndProgress, describeValue } from '../base/arguments.ts';
 import { assert } from '../base/assert.ts';
 import { EnvelopeError, LimitError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
-import { PeerRevision } from '../base/peer_revision.ts';
+import { PEER_REVISION } from '../base/peer_revision.ts';
 import { type Encodings, type Item, Replies, Words } from '../codec/collection_values.ts';
 import type { Encoding } from '../codec/encoding.ts';
 import { nextTurn } from '../io/node/timers.ts';
@@ -41,7 +41,7 @@ const COMMAND_BYTES_MAX = VALUE_BYTES_MAX + 3 * DEFAULT_LIMITS.keyBytes;
 const CONTEXT = {
   ...DEFAULT_LIMITS,
   commands: DATA_COMMANDS,
-  commonRevision: () => PeerRevision.SecondVersions,
+  commonRevision: () => PEER_REVISION,
 };
 
 export interface CollectionWriteOptions {

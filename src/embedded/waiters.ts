@@ -201,6 +201,6 @@ export class Waiters {
 /** Readers of a stream wait for the same entries if they share a group or an id. All pops of a key share one line. */
 function lineNameOf(request: Point): string {
   if ('consumer' in request && 'group' in request) return `group ${nameOf(request.group)}`;
-  if (request.type !== 'stream-read' && request.type !== 'stream-read-v2') return 'pop';
+  if (request.type !== 'stream-read') return 'pop';
   return `after ${request.after.join()} ${request.fromLast?.join()}`;
 }

@@ -22,7 +22,7 @@ import { bucketPrefix, bucketRange, storeKey, userRange } from './records/key_sp
 import { saveTime } from './records/wall_time.ts';
 import { OK } from './requests/answers.ts';
 import * as field from './requests/field_codecs.ts';
-import type { Evaluated, ScriptLane } from './requests/request.ts';
+import type { ScriptLane } from './requests/request.ts';
 import type { Result } from './requests/result.ts';
 import { sweepForeignKeys } from './shard/split.ts';
 import { applyPackedWrites } from './transactions/packed_writes.ts';
@@ -78,7 +78,6 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('drop-all', {
     is: 'large-write',
     fields: {},
-    peerRevision: 4,
     apply: (applying) => {
       const { store, keys, journal } = applying;
       if (applying.isErasing) {
@@ -169,7 +168,6 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       withTypes: field.optional(field.flag),
       of: field.optional(field.oneOf('events', 'keys')),
     },
-    peerRevision: ({ of }) => (of === undefined ? 0 : PeerRevision.Notifications),
   }),
   operation('script', {
     is: 'evaluated',
@@ -187,26 +185,19 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       once,
       reportsKeys: field.optional(field.flag),
     },
-    peerRevision: (script) =>
-      script.reportsKeys === true ? PeerRevision.Corrections : peerRevisionOfScript(script),
     answersValues: true,
   }),
   operation('program', {
     is: 'evaluated',
     fields: { guards: guardsField, steps: field.list(nested(isStep, 'a program')), once },
     peerRevision: (program) =>
-      Math.max(
-        peerRevisionOfScript(program),
-        peerRevisionOfGuards(program.guards),
-        highestPeerRevision(program.steps),
-      ),
+      Math.max(peerRevisionOfGuards(program.guards), highestPeerRevision(program.steps)),
     answersValues: true,
   }),
-  operation('script-kill', { is: 'administration', fields: {}, peerRevision: 12 }),
+  operation('script-kill', { is: 'administration', fields: {} }),
   operation('recall', {
     is: 'administration',
     fields: { sender: field.number, numbers: field.list(field.number) },
-    peerRevision: PeerRevision.Origins,
   }),
   operation('txn-run', {
     is: 'administration',
@@ -217,8 +208,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       step: field.optional(nested(isStep, 'a locked shard')),
       once,
     },
-    peerRevision: ({ step }) =>
-      Math.max(PeerRevision.SpanningScripts, step === undefined ? 0 : peerRevisionNeeded(step)),
+    peerRevision: ({ step }) => (step === undefined ? 0 : peerRevisionNeeded(step)),
   }),
   operation('member-list', { is: 'administration', fields: {} }),
   operation('member-add', {
@@ -232,10 +222,6 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('member-promote', { is: 'administration', fields: { id: field.number } }),
   operation('member-transfer', { is: 'administration', fields: { id: field.number } }),
 ];
-
-function peerRevisionOfScript({ once }: Evaluated): number {
-  return once === undefined ? PeerRevision.Users : PeerRevision.SpanningScripts;
-}
 
 function drop({ store, keys, journal, isErasing }: ApplyContext, bucket: string): Result {
   if (isErasing) eraseBuckets(store, keys, bucket);

@@ -8,3 +8,7 @@
  */
 
 import '../kinds/index.ts';
+import './pops.ts';
+import './restore.ts';
+import './streams.ts';
+import './strings.ts';

@@ -15,8 +15,6 @@ export const SCRIPT_KEY_BYTES = 5;
 export const REMEMBERED_CURSORS = 2n ** 52n;
 /** The lowest cursor for a key remembered in a script. These cursors have 14 digits. */
 export const SCRIPT_CURSORS = 2n ** 45n;
-/** The lowest cursor that earlier versions issue for a remembered key. */
-const EARLIER_CURSORS = 2n ** 62n;
 /** Decimal digits that a byte takes, rounded up. */
 const DIGITS_PER_BYTE = 2.5;
 const EMPTY: Uint8Array = new Uint8Array(0);
@@ -68,7 +66,7 @@ export function parseCursor(text: Uint8Array, context: CommandContext): Uint8Arr
   const number = decimalIn(text);
   if (number === null) return null;
   if (number === 0n && text.length === 1) return EMPTY;
-  if (isShortCursor(number) || number / EARLIER_CURSORS === 1n) return number;
+  if (isShortCursor(number)) return number;
   const hex = number.toString(16);
   if (hex.length % 2 === 0 || hex[0] !== '1') return null;
   return Uint8Array.from({ length: (hex.length - 1) / 2 }, (_none, at) =>

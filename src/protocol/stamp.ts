@@ -1,6 +1,5 @@
 /** The one request that pub/sub puts into the log. */
 
-import { PeerRevision } from '../base/peer_revision.ts';
 import * as field from '../kv/requests/field_codecs.ts';
 import { define } from './definition.ts';
 
@@ -17,6 +16,5 @@ declare module '../kv/requests/request.ts' {
 export const STAMP = define('stamp', {
   is: 'point-read',
   fields: { ...field.ofKeys, seed: field.number },
-  peerRevision: PeerRevision.PubSub,
   run: (_keys, { seed }) => ({ type: 'count', count: seed }),
 });

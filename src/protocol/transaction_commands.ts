@@ -190,8 +190,6 @@ function parseCommands(words: Words, parse: ParseCommand): Point[] | Invalid {
 
 function parseWatch(keys: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const { bucket } = context;
-  if (!mayUse(context, PeerRevision.WatchOfMissingKeys))
-    return { verb: 'watch', request: { type: 'revisions', bucket, keys } };
   const request = { type: 'watch', bucket, keys, since: null } as const;
   return {
     verb: 'watch',

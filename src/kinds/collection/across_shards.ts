@@ -4,7 +4,6 @@
  * work is done in slices like any other.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import {
   isPoint,
   isPointWrite,
@@ -45,7 +44,6 @@ interface WithCopies extends OfKey {
   readonly point: Point;
 }
 
-const peerRevision = PeerRevision.Collections;
 const WITH_COPIES = {
   fields: {
     ...field.ofKey,
@@ -53,7 +51,7 @@ const WITH_COPIES = {
     dumps: field.list(field.bytesOrNull),
     point: nested(isPoint, 'a command with copies'),
   },
-  peerRevision: ({ point }: { readonly point: Point }) => Math.max(peerRevision, peerRevisionNeeded(point)),
+  peerRevision: ({ point }: { readonly point: Point }) => peerRevisionNeeded(point),
   answersValues: true,
   run: runWithCopies,
 } as const;
@@ -62,7 +60,6 @@ export const ACROSS_SHARDS = [
   define('dump', {
     is: 'point-read',
     fields: field.ofKey,
-    peerRevision,
     answersValues: true,
     *run(keys, read) {
       return { type: 'value', value: yield* dumpValue(keys, read) };
@@ -71,7 +68,6 @@ export const ACROSS_SHARDS = [
   define('restore', {
     is: 'point-write',
     fields: { ...field.ofKey, dump: field.bytes },
-    peerRevision,
     *run(keys, write) {
       yield* restoreValue(keys, write, write.dump);
       return OK;

@@ -102,14 +102,11 @@ export class AnswerList {
 
   /**
    * Adds the item if it fits into the space, and returns whether it did.
-   * @param space Null for requests of the first version, which fail instead.
    * @param overheadBytes What the item needs besides itself.
-   * @throws Refused
    */
-  addIfFits(item: Result, space: AnswerSpace | null, overheadBytes = 0): boolean {
-    if (space === null) this.add(item);
-    else if (space.take(overheadBytes + answerBytes(item))) this.items.push(item);
-    else return false;
+  addIfFits(item: Result, space: AnswerSpace, overheadBytes = 0): boolean {
+    if (!space.take(overheadBytes + answerBytes(item))) return false;
+    this.items.push(item);
     return true;
   }
 

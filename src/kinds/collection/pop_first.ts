@@ -1,6 +1,5 @@
 /** What the commands share that pop from the first of several keys that has a member: BLPOP, LMPOP, BZPOPMIN, ZMPOP and others. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { countOf, type Division, type Grouping, pick, settled } from '../../kv/requests/division.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { Point, RequestOf } from '../../kv/requests/request.ts';
@@ -12,7 +11,6 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { define } from '../../protocol/definition.ts';
 import { countResult, NOTHING } from './answer_list.ts';
 import { parseIndex, parseTimeout, SYNTAX_ERROR } from './member_arguments.ts';
-import { latest } from './version_2.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -24,7 +22,6 @@ declare module '../../kv/requests/request.ts' {
 export const FIRST_EXISTING = define('first-existing', {
   is: 'point-read',
   fields: field.ofKeys,
-  peerRevision: PeerRevision.Collections,
   *run(keys, { bucket, keys: names }): Work<Result> {
     const visit = (name: Uint8Array, at: number) => keys.find(bucket, name) && countResult(at);
     return (yield* eachKey(keys, names, visit)) ?? NOTHING;
@@ -85,11 +82,6 @@ export function parseChoice<Choice extends string>(
   choices: readonly Choice[],
 ): Choice | undefined {
   return choices.find((choice) => isWord(word, choice.toUpperCase()));
-}
-
-/** The request type of a pop. Only one of several members can be too long for an answer, and needs the second version. */
-export function popType<Type extends string>(type: Type, count: number | null, context: CommandContext) {
-  return (count ?? 1) > 1 ? latest(type, context) : type;
 }
 
 /** The optional count of LPOP and ZPOPMIN. */

@@ -8,7 +8,6 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
@@ -43,7 +42,6 @@ export function collectionKind(name: keyof typeof LAYOUTS, encodings: readonly [
   return {
     tag: LAYOUTS[name].tag,
     name,
-    peerRevision: PeerRevision.Collections,
     size: (_keys, _key, found) => storedBytes(found),
     encoding: (found) => encodings[storedBytes(found) === found.length ? 0 : 1],
     // The head begins with the number of records that it has had. A drop leaves an empty one.

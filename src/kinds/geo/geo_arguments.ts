@@ -1,6 +1,5 @@
 /** Parses positions, units, and the options of the commands that search an area. The error messages are Redis'. */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import {
   checkKeys,
   type Invalid,
@@ -151,7 +150,7 @@ function commandOf(options: Options, key: Uint8Array, context: CommandContext, v
   if (destination === undefined)
     return checkKeys([key], context) ?? ask({ type: 'geo-search', key, ...search, extras: [...extras] });
   const keys = [destination, key];
-  const isRadius = verb !== 'GEOSEARCHSTORE' && mayUse(context, PeerRevision.Corrections);
+  const isRadius = verb !== 'GEOSEARCHSTORE';
   return (
     checkKeys(keys, context) ??
     ask({ type: 'geo-store', keys, ...search, stored, ...(isRadius && { isRadius }) })

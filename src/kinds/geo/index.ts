@@ -1,6 +1,5 @@
 /** The geo commands. They work on sorted sets whose scores are places (`geohash.ts`), so this kind has no records of its own. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NO_VALUE } from '../../kv/requests/answers.ts';
@@ -32,7 +31,6 @@ declare module '../../kv/requests/request.ts' {
 
 const READS = readsKey('geo', 'geo');
 const WRITES = writesKey('geo', 'geo');
-const peerRevision = PeerRevision.Geo;
 const AREA = '(FROMMEMBER member|FROMLONLAT longitude latitude) (BYRADIUS radius|BYBOX width height) unit';
 const ORDER = '[ASC|DESC] [COUNT n [ANY]]';
 const SHOWN = `${ORDER} [WITHDIST] [WITHHASH] [WITHCOORD]`;
@@ -79,7 +77,6 @@ export const GEO: Kind = {
         answer: field.oneOf('positions', 'hashes', 'distance'),
         unitMeters: field.double,
       },
-      peerRevision,
       answersValues: true,
       run: lookUp,
     }),
@@ -106,7 +103,6 @@ export const GEO: Kind = {
       },
       is: 'point-read',
       fields: { ...field.ofKey, ...searchFields, extras: field.list(field.oneOf(...EXTRAS)) },
-      peerRevision,
       answersValues: true,
       run: answerSearch,
     }),
@@ -139,7 +135,6 @@ export const GEO: Kind = {
         stored: field.oneOf('scores', 'distances'),
         isRadius: field.optional(field.flag),
       },
-      peerRevision: ({ isRadius }) => (isRadius === undefined ? peerRevision : PeerRevision.Corrections),
       onlyWritesFirstKey: true,
       divide: divideByCopying,
       run: storeSearch,

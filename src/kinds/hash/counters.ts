@@ -1,6 +1,5 @@
 /** Commands that treat the value of a field as a decimal number. A missing field counts as 0. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { INTEGER_MAX, INTEGER_MIN, integerText, parseInteger } from '../../kv/integer.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
@@ -38,7 +37,6 @@ export const HASH_COUNTERS = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, name: field.bytes, by: field.bigInteger },
-    peerRevision: PeerRevision.Collections,
     run: add,
   }),
   define('hash-add-decimal', {
@@ -52,7 +50,6 @@ export const HASH_COUNTERS = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, name: field.bytes, by: field.bytes },
-    peerRevision: PeerRevision.Collections,
     run: addDecimal,
   }),
 ];

@@ -1,6 +1,5 @@
 /** HEXPIRE and its relatives: commands that set or read the expiry of fields, and those that also read, write or delete them. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { expiryField, resolveExpiry } from '../../kv/operations/conditions.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
@@ -44,7 +43,6 @@ const [MISSING, LASTING, UNCHANGED, CHANGED, DELETED] = [-2, -1, 0, 1, 2];
 const FIELDS = 'FIELDS n field...';
 const TIMES = 'EX s|PX ms|EXAT s|PXAT ms';
 const OF_FIELDS = { ...field.ofKey, names: field.list(field.bytes) };
-const peerRevision = PeerRevision.FieldExpiry;
 
 export const HASH_EXPIRY = [
   define('hash-expire', {
@@ -68,7 +66,6 @@ export const HASH_EXPIRY = [
     },
     is: 'point-write',
     fields: { ...OF_FIELDS, expiry: expiryField, when: field.oneOf(...WHENS) },
-    peerRevision,
     isBlind: () => true,
     run: expire,
   }),
@@ -81,7 +78,6 @@ export const HASH_EXPIRY = [
     },
     is: 'point-read',
     fields: { ...OF_FIELDS, from: field.oneOf('now', 'epoch'), unit: field.oneOf('s', 'ms') },
-    peerRevision,
     run: readExpiries,
   }),
   define('hash-get-expire', {
@@ -111,7 +107,6 @@ export const HASH_EXPIRY = [
     },
     is: 'point-write',
     fields: { ...OF_FIELDS, expiry: field.nullable(expiryField) },
-    peerRevision,
     answersValues: true,
     run: getAndExpire,
   }),
@@ -140,7 +135,6 @@ export const HASH_EXPIRY = [
       presence: field.oneOf('any', 'absent', 'present'),
       expiry: expiryField,
     },
-    peerRevision,
     isBlind: () => true,
     run: setAndExpire,
   }),

@@ -1,6 +1,5 @@
 /** Hashes: maps from fields to values. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { HASH_COUNTERS } from './counters.ts';
@@ -23,7 +22,6 @@ export const TIMED_HASH: Kind = {
     ...collectionKind('timedHash', ['listpackex', 'hashtable']),
     name: 'hash',
     isVariant: true,
-    peerRevision: PeerRevision.FieldExpiry,
     sweepMembers: (keys, key, found, membersMax) =>
       new Hash(keys, key, found).sweep(membersMax, found.revision),
     nextExpiry: (keys, key, found) => new Hash(keys, key, found).nextExpiryMs,

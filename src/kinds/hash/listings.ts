@@ -1,6 +1,5 @@
 /** Commands that list the fields of a hash: all, a page, or random ones. A small hash lists them in the order of their insertion. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
@@ -44,7 +43,7 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-const LISTS = { is: 'point-read', peerRevision: PeerRevision.Collections, answersValues: true } as const;
+const LISTS = { is: 'point-read', answersValues: true } as const;
 /** Redis doubles the count of HRANDFIELD WITHVALUES in 64 bits. */
 const PAIRS_MAX = 2n ** 62n - 1n;
 
@@ -89,7 +88,6 @@ export const HASH_LISTINGS = [
   }),
   define('hash-scan-names', {
     ...LISTS,
-    peerRevision: PeerRevision.SecondVersions,
     fields: memberScanFields,
     run: scanFields,
   }),

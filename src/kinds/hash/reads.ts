@@ -1,6 +1,5 @@
 /** Commands that read named fields of a hash, or count them. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -30,7 +29,6 @@ export const HASH_READS = [
     },
     is: 'point-read',
     fields: { ...field.ofKey, name: field.bytes, answer: field.oneOf('value', 'exists', 'length') },
-    peerRevision: PeerRevision.Collections,
     answersValues: ({ answer }) => answer === 'value',
     run: getField,
   }),
@@ -47,7 +45,6 @@ export const HASH_READS = [
     },
     is: 'point-read',
     fields: { ...field.ofKey, names: field.list(field.bytes), ...IN_PIECES },
-    peerRevision: PeerRevision.Collections,
     answersValues: true,
     run: getFields,
     list: getFields,
@@ -63,7 +60,6 @@ export const HASH_READS = [
     },
     is: 'point-read',
     fields: field.ofKey,
-    peerRevision: PeerRevision.Collections,
     run: (keys, read) => countResult(new Hash(keys, read).size),
   }),
 ];

@@ -1,6 +1,5 @@
 /** Commands that set and delete the fields of a hash. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -46,7 +45,6 @@ export const HASH_WRITES = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, pairs: field.list(field.bytes), mode: field.oneOf('count', 'ok', 'absent') },
-    peerRevision: PeerRevision.Collections,
     isBlind: () => true,
     run: setFields,
   }),
@@ -63,7 +61,6 @@ export const HASH_WRITES = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, names: field.list(field.bytes) },
-    peerRevision: PeerRevision.Collections,
     isBlind: () => true,
     run: deleteFields,
   }),

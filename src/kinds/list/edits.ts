@@ -1,6 +1,5 @@
 /** Commands that change a list anywhere: by index, or by the value of an element. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -32,7 +31,7 @@ declare module '../../kv/requests/request.ts' {
 }
 
 const SIDES = ['before', 'after'] as const;
-const WRITE = { is: 'point-write', peerRevision: PeerRevision.Collections, isBlind: () => true } as const;
+const WRITE = { is: 'point-write', isBlind: () => true } as const;
 
 export const EDITS = [
   define('list-set', {

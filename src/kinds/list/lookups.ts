@@ -1,6 +1,5 @@
 /** Commands that read a list. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { mapValues } from '../../codec/value_run.ts';
 import { INTEGER_MAX, INTEGER_MIN, parseInteger } from '../../kv/integer.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
@@ -42,7 +41,7 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-const READ = { is: 'point-read', peerRevision: PeerRevision.Collections } as const;
+const READ = { is: 'point-read' } as const;
 
 export const LOOKUPS = [
   define('list-length', {

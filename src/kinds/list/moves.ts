@@ -1,6 +1,5 @@
 /** Commands that move one element from an end of a list to an end of another, or of the same. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { bytesOf, type Division, settled } from '../../kv/requests/division.ts';
@@ -66,7 +65,6 @@ export const MOVES = define('list-move', {
   },
   is: 'point-write',
   fields: { ...field.ofKeys, from: endField, to: endField },
-  peerRevision: PeerRevision.Collections,
   answersValues: true,
   divide: divideMove,
   run: move,

@@ -1,16 +1,22 @@
 /** Commands that add or take elements at an end of a list. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { recordCost } from '../../kv/slices.ts';
+import { type ResultOrWork, recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, checkValue } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define, fast } from '../../protocol/definition.ts';
-import { AnswerList, countResult, listResult, NOTHING, valueResult } from '../collection/answer_list.ts';
+import {
+  AnswerList,
+  AnswerSpace,
+  countResult,
+  listResult,
+  NOTHING,
+  valueResult,
+} from '../collection/answer_list.ts';
 import {
   blockingMultiPopParser,
   blockingPopParser,
@@ -18,10 +24,8 @@ import {
   multiPopParser,
   type Popper,
   parsePopCount,
-  popType,
 } from '../collection/pop_first.ts';
 import type { StoredCollection } from '../collection/stored_collection.ts';
-import { inTwoVersions, spaceFor } from '../collection/version_2.ts';
 import {
   BLOCKS,
   cursorFrom,
@@ -45,8 +49,6 @@ declare module '../../kv/requests/request.ts' {
     'list-pop': OfKey & Taking;
     /** Pops from the first key that exists, and answers that key too. */
     'list-pop-first': Taking & OfKeys;
-    'list-pop-v2': PointWrites['list-pop'];
-    'list-pop-first-v2': PointWrites['list-pop-first'];
   }
 }
 
@@ -62,7 +64,7 @@ const BLOCKING_POPS = { ...BLOCKS, keys: 'all-but-last', args: [2, ANY] } as con
 const POPPER: Popper<End> = {
   ends: ENDS,
   request: (context, keys, end, count) => ({
-    type: popType('list-pop-first', count, context),
+    type: 'list-pop-first',
     bucket: context.bucket,
     keys,
     end,
@@ -86,63 +88,54 @@ export const PUSH_AND_POP = [
       condition: field.oneOf('always', 'exists'),
       elements: field.list(field.bytes),
     },
-    peerRevision: PeerRevision.Collections,
     isBlind: () => true,
     run: push,
   }),
-  ...inTwoVersions(
-    define('list-pop', {
-      commands: {
-        LPOP: { ...POPS, help: ['key [count]', 'Takes elements from the left'] },
-        RPOP: { ...POPS, help: ['key [count]', 'Takes elements from the right'] },
+  define('list-pop', {
+    tag: 'list-pop-v2',
+    commands: {
+      LPOP: { ...POPS, help: ['key [count]', 'Takes elements from the left'] },
+      RPOP: { ...POPS, help: ['key [count]', 'Takes elements from the right'] },
+    },
+    is: 'point-write',
+    fields: { ...field.ofKey, ...takingFields },
+    answersValues: true,
+    run: pop,
+  }),
+  define('list-pop-first', {
+    tag: 'list-pop-first-v2',
+    commands: {
+      BLPOP: {
+        ...BLOCKING_POPS,
+        help: ['key ... seconds', 'Takes the left element of the first list that has one, or waits'],
+        parse: blockingPopParser(POPPER, 'left'),
       },
-      is: 'point-write',
-      fields: { ...field.ofKey, ...takingFields },
-      peerRevision: PeerRevision.Collections,
-      answersValues: true,
-      run(keys, write) {
-        const list = findList(keys, write);
-        if (list !== null) return take(list, write);
-        return write.count === null ? valueResult(null) : NOTHING;
+      BRPOP: {
+        ...BLOCKING_POPS,
+        help: ['key ... seconds', 'Takes the right element of the first list that has one, or waits'],
+        parse: blockingPopParser(POPPER, 'right'),
       },
-    }),
-  ),
-  ...inTwoVersions(
-    define('list-pop-first', {
-      commands: {
-        BLPOP: {
-          ...BLOCKING_POPS,
-          help: ['key ... seconds', 'Takes the left element of the first list that has one, or waits'],
-          parse: blockingPopParser(POPPER, 'left'),
-        },
-        BRPOP: {
-          ...BLOCKING_POPS,
-          help: ['key ... seconds', 'Takes the right element of the first list that has one, or waits'],
-          parse: blockingPopParser(POPPER, 'right'),
-        },
-        LMPOP: {
-          ...WRITES,
-          keys: 'carried',
-          help: ['numkeys key ... LEFT|RIGHT [COUNT n]', 'Takes elements from the first list that has any'],
-          args: [3, ANY],
-          parse: multiPopParser(POPPER),
-        },
-        BLMPOP: {
-          ...BLOCKS,
-          keys: 'carried',
-          help: ['seconds numkeys key ... LEFT|RIGHT [COUNT n]', 'LMPOP that waits for an element'],
-          args: [4, ANY],
-          parse: blockingMultiPopParser(POPPER),
-        },
+      LMPOP: {
+        ...WRITES,
+        keys: 'carried',
+        help: ['numkeys key ... LEFT|RIGHT [COUNT n]', 'Takes elements from the first list that has any'],
+        args: [3, ANY],
+        parse: multiPopParser(POPPER),
       },
-      is: 'point-write',
-      fields: { ...field.ofKeys, ...takingFields },
-      peerRevision: PeerRevision.Collections,
-      answersValues: true,
-      divide: dividePopFirst,
-      run: popFirst,
-    }),
-  ),
+      BLMPOP: {
+        ...BLOCKS,
+        keys: 'carried',
+        help: ['seconds numkeys key ... LEFT|RIGHT [COUNT n]', 'LMPOP that waits for an element'],
+        args: [4, ANY],
+        parse: blockingMultiPopParser(POPPER),
+      },
+    },
+    is: 'point-write',
+    fields: { ...field.ofKeys, ...takingFields },
+    answersValues: true,
+    divide: dividePopFirst,
+    run: popFirst,
+  }),
 ];
 
 function endOf(verb: string): End {
@@ -176,31 +169,37 @@ function parsePop([key, word]: readonly Uint8Array[], context: CommandContext, v
   const count = parsePopCount(word);
   if (count !== null && typeof count !== 'number') return count;
   const { bucket } = context;
-  return (
-    checkKeys([key], context) ??
-    ask({ type: popType('list-pop', count, context), bucket, key, end: endOf(verb), count })
-  );
+  return checkKeys([key], context) ?? ask({ type: 'list-pop', bucket, key, end: endOf(verb), count });
 }
 
-function* popFirst(keys: LiveKeys, write: RequestOf<'list-pop-first'>): Work<Result> {
+export function pop(keys: LiveKeys, write: RequestOf<'list-pop'>, space = new AnswerSpace()): ResultOrWork {
+  const list = findList(keys, write);
+  if (list !== null) return take(list, write, space);
+  return write.count === null ? valueResult(null) : NOTHING;
+}
+
+export function* popFirst(
+  keys: LiveKeys,
+  write: RequestOf<'list-pop-first'>,
+  space = new AnswerSpace(),
+): Work<Result> {
   for (const key of write.keys) {
     const list = findList(keys, { bucket: write.bucket, key });
     // The key is a view of the log entry, and an answer must own its bytes.
-    if (list !== null) return listResult([valueResult(new Uint8Array(key)), yield* take(list, write)]);
+    if (list !== null) return listResult([valueResult(new Uint8Array(key)), yield* take(list, write, space)]);
     yield recordCost(key.length, 0);
   }
   return NOTHING;
 }
 
-function* take(list: StoredCollection, write: RequestOf<'list-pop' | 'list-pop-first'>): Work<Result> {
-  const { end, count } = write;
+function* take(list: StoredCollection, { end, count }: Taking, space: AnswerSpace): Work<Result> {
   const { members } = list;
   if (count === null) {
     const element = popElement(members, end);
     yield* list.save();
     return valueResult(element);
   }
-  const [answer, space] = [new AnswerList(), spaceFor(write)];
+  const answer = new AnswerList();
   for (const at = cursorFrom(members, end); answer.items.length < count && at.next(); ) {
     if (!answer.addIfFits(valueResult(at.value()), space)) break;
     yield members.takeCost();

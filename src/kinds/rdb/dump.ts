@@ -63,7 +63,7 @@ export function dumpCommand(installed: Installed): Definition {
     },
     is: 'point-read',
     fields: { ...field.ofKey, isWhole: field.optional(field.flag) },
-    peerRevision: ({ isWhole }) => (isWhole === true ? PeerRevision.WholeKeyExports : PeerRevision.Payloads),
+    peerRevision: ({ isWhole }) => (isWhole === true ? PeerRevision.WholeKeyExports : 0),
     answersValues: true,
     run: (keys, read) => dump(keys, read, installed()),
   });
@@ -80,7 +80,7 @@ function* dump(
   const reads = new OwnReads(keys, {
     bucket: read.bucket,
     commands,
-    revision: PeerRevision.Payloads,
+    revision: 0,
     cannotRead: CANNOT_READ,
   });
   let value: readonly [type: number, ...chunks: Uint8Array[]] | null;

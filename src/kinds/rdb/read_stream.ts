@@ -8,7 +8,6 @@
  *     entry   flags | ms | sequence | n values, or: m | m fields with values | the number of its items
  */
 
-import { printable } from '../../protocol/arguments.ts';
 import { DEFAULT_RETENTION } from '../stream/producers.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { STREAM_ID_BYTES } from './layout.ts';
@@ -23,8 +22,6 @@ const FIELDS_MAX = 60_000;
 interface StreamForm {
   readonly version: number;
   readonly nowMs: number | null;
-  /** False if the commands must not include those of Redis 8, such as XNACK. */
-  readonly knowsRedis8: boolean;
 }
 
 export function* readStream(input: RdbInput, writes: KeyWrites, form: StreamForm): KeyReading {
@@ -50,7 +47,7 @@ export function* readStream(input: RdbInput, writes: KeyWrites, form: StreamForm
     yield* writes.command('XGROUP', 'CREATE', key, group, deliveredId, ...option);
     yield* readConsumers(input, writes, group, form);
   }
-  if (version >= 4) yield* readIdempotency(input, writes, form);
+  if (version >= 4) yield* readIdempotency(input, writes);
 }
 
 /** Returns the number of entries. */
@@ -103,7 +100,7 @@ function* readConsumers(
   input: RdbInput,
   writes: KeyWrites,
   group: Buffer,
-  { version, nowMs, knowsRedis8 }: StreamForm,
+  { version, nowMs }: StreamForm,
 ): KeyReading {
   const pending = new Map<string, readonly [deliveredAtMs: number, deliveries: bigint]>();
   for (let left = yield* input.length(); left > 0; left--)
@@ -146,33 +143,25 @@ function* readConsumers(
       );
     }
   }
-  for (let left = version >= 5 ? yield* input.length() : 0; left > 0; left--) {
-    yield* claim(knowsRedis8 ? null : Buffer.alloc(0));
-    if (knowsRedis8) continue;
-    yield* writes.omit(
-      `the group '${printable(group)}' has released entries (XNACK): in the copy a consumer with an empty name holds them`,
-    );
-  }
+  for (let left = version >= 5 ? yield* input.length() : 0; left > 0; left--) yield* claim(null);
 }
 
 /** Two settings, the ids of each producer, and two counters. */
-function* readIdempotency(input: RdbInput, writes: KeyWrites, { knowsRedis8 }: StreamForm): KeyReading {
+function* readIdempotency(input: RdbInput, writes: KeyWrites): KeyReading {
   const { key } = writes;
   const [seconds, idsMax, producers] = [yield* input.length(), yield* input.length(), yield* input.length()];
   const isDefault = seconds === DEFAULT_RETENTION.seconds && idsMax === DEFAULT_RETENTION.idsMax;
-  if (knowsRedis8 && !isDefault)
+  if (!isDefault)
     yield* writes.command('XCFGSET', key, 'IDMP-DURATION', String(seconds), 'IDMP-MAXSIZE', String(idsMax));
   for (let left = producers; left > 0; left--) {
     const producer = yield* input.string();
     for (let ids = yield* input.length(); ids > 0; ids--) {
       const [idempotencyId, id] = [yield* input.string(), yield* readId(input)];
-      if (knowsRedis8) yield* writes.command('XIDMPRECORD', key, producer, idempotencyId, id);
+      yield* writes.command('XIDMPRECORD', key, producer, idempotencyId, id);
     }
   }
   yield* input.length();
   yield* input.length();
-  if (!knowsRedis8 && (producers > 0 || !isDefault))
-    yield* writes.omit('its idempotency ids or settings (XADD IDMP, XCFGSET) are left out');
 }
 
 function* readId(input: RdbInput): Reading<string> {

@@ -3,7 +3,6 @@
  * Log entries depend on those commands: read `restore_packed.ts` before you change them.
  */
 
-import { knows, PEER_REVISION, PeerRevision } from '../../base/peer_revision.ts';
 import { LATEST_EXPIRY_MS } from '../../protocol/kind_exchange.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { FIRST_VALKEY_VERSION, ValueType } from './layout.ts';
@@ -153,8 +152,7 @@ function readerOf({ type, version }: ValueHead): ReadMembers {
 }
 
 function stream(version: number): ReadMembers {
-  return (input, writes, { nowMs, revision = PEER_REVISION }) =>
-    readStream(input, writes, { version, nowMs, knowsRedis8: knows(revision, PeerRevision.Redis8Commands) });
+  return (input, writes, { nowMs }) => readStream(input, writes, { version, nowMs });
 }
 
 function repeated(read: ReadMembers): ReadMembers {

@@ -3,11 +3,10 @@
  * not depend on which encodings a replica can read. That cannot pause, so a large payload goes to `restore_packed.ts`.
  */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import { highestPeerRevision, isPointWrite } from '../../kv/operations/operation.ts';
+import { formOf, highestPeerRevision, isPointWrite } from '../../kv/operations/operation.ts';
 import { nested } from '../../kv/operations/request_codec.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -37,16 +36,15 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-/** A longer payload is not even tried, once all members know `restore-payload-v2`. */
+/** A longer payload is not even tried. */
 const PARSED_BYTES_MAX = size('parsed-payload-bytes', 128 * 1024, 32);
 /** Parsing cannot pause, so these bound a turn of the event loop. */
 const BYTES_MAX = 4 * 1024 * 1024;
 const ITEMS_MAX = 50_000;
 /** Parsing a command takes as long as this many of its words. */
 const COMMAND_ITEMS = 5;
-const TOO_LARGE = invalid(
-  `until all nodes are upgraded, a restored value has at most ${BYTES_MAX} bytes and ${ITEMS_MAX} items; use envelopedb import (max restored bytes)`,
-);
+/** Never reaches a client: such a payload is packed. */
+const TOO_LARGE = invalid('the payload is too large to parse at once');
 /** Expanding and copying this many bytes takes as long as reading an item. */
 const BYTES_PER_ITEM = 128;
 /** A payload is costly if it has this many more items than it could hold without compression. */
@@ -66,9 +64,14 @@ export const RESTORE = define('restore-payload', {
   commands: { RESTORE: COMMAND, 'RESTORE-ASKING': COMMAND },
   is: 'point-write',
   fields: { ...field.ofKey, replaces: field.flag, writes: field.list(nested(isPointWrite, 'RESTORE')) },
-  peerRevision: ({ writes }) => Math.max(PeerRevision.Payloads, highestPeerRevision(writes)),
+  peerRevision: ({ writes }) => highestPeerRevision(writes),
   isBlind: () => true,
-  wholeValueBytes: (_keys, { writes }) => bytesOfFields(writes),
+  // All replicas must count the same, so a write's name counts as the log has it.
+  wholeValueBytes: (_keys, { writes }) =>
+    writes.reduce(
+      (bytes, write) => bytes + formOf(write).tag.length - write.type.length,
+      bytesOfFields(writes),
+    ),
   run: (keys, restore) => replaceKey(keys, restore, (drafted) => build(drafted, restore.writes)),
 });
 
@@ -92,11 +95,10 @@ function parse(
   if (ms < 0) return invalid('Invalid TTL value, must be >= 0');
   const expiry = ms > 0 ? [[utf8(options.expiryVerb), key, time]] : [];
   const budget = { expandedBytes: BYTES_MAX, items: ITEMS_MAX };
-  const mayPack = mayUse(context, PeerRevision.Corrections);
-  const isLong = payload.length > (mayPack ? PARSED_BYTES_MAX.value : BYTES_MAX);
+  const isLong = payload.length > PARSED_BYTES_MAX.value;
   const commands =
     checkKeys([key], context) ?? (isLong ? TOO_LARGE : commandsOf(key, payload, budget, context));
-  const isPacked = mayPack && commands === TOO_LARGE;
+  const isPacked = commands === TOO_LARGE;
   const parsed = isPacked ? (checkType(payload, context) ?? []) : commands;
   const writes = isInvalid(parsed) ? parsed : writesOf([...parsed, ...expiry], context);
   const named = { bucket: context.bucket, key, replaces: options.replaces };
@@ -104,7 +106,7 @@ function parse(
     ? writes
     : ask(
         isPacked
-          ? { type: 'restore-payload-v2', ...named, writes, payload, ...laterRevision(payload, context) }
+          ? { type: 'restore-packed', ...named, writes, payload, ...laterRevision(payload, context) }
           : { type: 'restore-payload', ...named, writes },
       );
   const items = ITEMS_MAX - budget.items + (BYTES_MAX - budget.expandedBytes) / BYTES_PER_ITEM;

@@ -35,15 +35,15 @@ import { BAD_FORMAT, describeDamage, notWhole, replaceKey, writeOf } from './res
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** The writes follow those of the payload, and set the expiry. */
-    'restore-payload-v2': PointWrites['restore-payload'] & {
+    'restore-packed': PointWrites['restore-payload'] & {
       readonly payload: Uint8Array;
-      /** The peer revision by whose rules the payload is read. Default: 17. */
+      /** The peer revision by whose rules the payload is read, for the types whose rules depend on it. */
       readonly revision?: number | undefined;
     };
   }
 }
 
-type Restore = RequestOf<'restore-payload-v2'>;
+type Restore = RequestOf<'restore-packed'>;
 
 /** The most bytes in the arguments of a payload's commands. It leaves room for all that DUMP writes, and for Redis' compression. */
 const BYTES_MAX = 4 * VALUE_BYTES_MAX;
@@ -51,12 +51,14 @@ const BYTES_MAX = 4 * VALUE_BYTES_MAX;
 const STEP_ITEMS_MAX = 200_000;
 const TOO_LARGE = `a restored value expands to at most ${BYTES_MAX} bytes, and a document or node in it has at most ${STEP_ITEMS_MAX} items; use envelopedb import (max restored bytes)`;
 const MODULES = ['ReJSON-RL 2', 'ReJSON-RL 3', 'ReJSON-RL 4', 'vectorset 0'];
-const LATER_TYPES: readonly number[] = [
+/** The request for one of these types always has a `revision`. */
+const REDIS_8_TYPES: readonly number[] = [
   ValueType.stream4,
   ValueType.stream5,
   ValueType.templateListpack,
   ValueType.templateArray,
 ];
+const REDIS_8_REVISION = 20;
 /** From peer revision 21, these keep their pending ids, or are refused for their `M`. */
 const WHOLE_TYPES: readonly number[] = [
   ValueType.module,
@@ -72,7 +74,8 @@ const BYTES_PER_STEP = 128;
 const COMMAND_STEPS = 10;
 
 export function restorePacked(commands: () => Commands): Definition {
-  return define('restore-payload-v2', {
+  return define('restore-packed', {
+    tag: 'restore-payload-v2',
     is: 'point-write',
     fields: {
       ...field.ofKey,
@@ -81,7 +84,7 @@ export function restorePacked(commands: () => Commands): Definition {
       payload: field.bytes,
       revision: field.optional(field.number),
     },
-    peerRevision: ({ revision }) => revision ?? PeerRevision.Corrections,
+    peerRevision: ({ revision }) => revision ?? 0,
     isBlind: () => true,
     wholeValueBytes: (_keys, { payload }) => payload.length,
     run: (keys, restore) => replaceKey(keys, restore, (drafted) => build(drafted, restore, commands())),
@@ -102,17 +105,16 @@ export function checkType(payload: Uint8Array, context: CommandContext): Invalid
     : invalid(notWhole(`its type ${name} (version ${version}) is not supported`));
 }
 
-/** The request's `revision`, if the payload needs one and all members know it. */
+/** The request's `revision`, if the payload needs one. */
 export function laterRevision([type]: Uint8Array, context: CommandContext): { revision: number } | null {
   if (WHOLE_TYPES.includes(type) && mayUse(context, PeerRevision.WholeKeyExports))
     return { revision: PeerRevision.WholeKeyExports };
-  const revision = PeerRevision.Redis8Commands;
-  return LATER_TYPES.includes(type) && mayUse(context, revision) ? { revision } : null;
+  return REDIS_8_TYPES.includes(type) ? { revision: REDIS_8_REVISION } : null;
 }
 
 /** @throws Refused */
-function* build(keys: LiveKeys, restore: Restore, commands: Commands): Work<void> {
-  const { bucket, key, payload, writes, revision = PeerRevision.Corrections } = restore;
+export function* build(keys: LiveKeys, restore: Restore, commands: Commands, parse = writeOf): Work<void> {
+  const { bucket, key, payload, writes, revision = 0 } = restore;
   const context = {
     ...DEFAULT_LIMITS,
     commands,
@@ -129,7 +131,7 @@ function* build(keys: LiveKeys, restore: Restore, commands: Commands): Work<void
     if (part.type === 'omission') throw new Refused(notWhole(part.why));
     bytes += bytesOfFields(part.words) - key.length - part.words[0].length;
     if (bytes > BYTES_MAX) throw new Refused(TOO_LARGE);
-    const write = writeOf(part.words, context);
+    const write = parse(part.words, context);
     if (isInvalid(write)) throw new Refused(write.message);
     isEmpty &&= isWord(part.words[0], 'DEL');
     yield COMMAND_STEPS + part.words.length + recordCost(key.length, 0);

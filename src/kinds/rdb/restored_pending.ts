@@ -43,7 +43,7 @@ export const RESTORE_PENDING = define('restore-pending', {
 
 /** Replaces the XCLAIM or XNACK that the reader of a stream makes for one pending id. Other writes stay. */
 export function keepingDeleted(write: PointWrite): PointWrite {
-  if (write.type !== 'stream-claim-v2' && write.type !== 'stream-release') return write;
+  if (write.type !== 'stream-claim' && write.type !== 'stream-release') return write;
   const { bucket, key, group, ids, deliveries } = write;
   const delivery =
     write.type === 'stream-release'

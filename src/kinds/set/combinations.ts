@@ -1,6 +1,5 @@
 /** Commands that combine several sets, and answer, count or store the result. `algebra.ts` computes it. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -31,7 +30,7 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-const SEVERAL_KEYS = { peerRevision: PeerRevision.Collections, divide: divideByCopying };
+const SEVERAL_KEYS = { divide: divideByCopying };
 const COMBINATION = {
   ...field.ofKeys,
   combination: field.oneOf<Combination>('union', 'intersection', 'difference'),

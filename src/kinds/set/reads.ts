@@ -1,6 +1,5 @@
 /** Commands that read one set. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NO_VALUE, ONE, ZERO } from '../../kv/requests/answers.ts';
@@ -37,7 +36,7 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-const READ = { is: 'point-read', peerRevision: PeerRevision.Collections } as const;
+const READ = { is: 'point-read' } as const;
 const LISTS = { ...READ, answersValues: true } as const;
 
 export const SET_READS = [

@@ -1,6 +1,5 @@
 /** Commands that add, remove and move the members of a set. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NO_VALUE, ONE, ZERO } from '../../kv/requests/answers.ts';
@@ -15,9 +14,8 @@ import { ANY, define, fast } from '../../protocol/definition.ts';
 import { AnswerList, AnswerSpace, countResult, listResult, valueResult } from '../collection/answer_list.ts';
 import { drawRanks, hashedKey, memberOf } from '../collection/hashed_members.ts';
 import { checkMembers, parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { popType } from '../collection/pop_first.ts';
+import type { StoredCollection } from '../collection/stored_collection.ts';
 import type { Tree } from '../collection/tree.ts';
-import { inTwoVersions, spaceFor } from '../collection/version_2.ts';
 import { listMembers, openSet, WRITES } from './stored_set.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -27,14 +25,12 @@ declare module '../../kv/requests/request.ts' {
     /** Without a count, the answer is one member instead of a list. */
     'set-pop': OfKey & { readonly count: number | null; readonly seed: number };
     'set-move': OfKey & { readonly to: Uint8Array; readonly member: Uint8Array };
-    'set-pop-v2': PointWrites['set-pop'];
   }
 }
 
 const CHANGES_MEMBERS = {
   is: 'point-write',
   fields: { ...field.ofKey, members: field.list(field.bytes) },
-  peerRevision: PeerRevision.Collections,
   isBlind: () => true,
   run: changeMembers,
 } as const;
@@ -67,23 +63,21 @@ export const SET_WRITES = [
     },
     ...CHANGES_MEMBERS,
   }),
-  ...inTwoVersions(
-    define('set-pop', {
-      commands: {
-        SPOP: {
-          ...fast(WRITES),
-          help: ['key [count]', 'Removes random members from a set, and answers them'],
-          args: [1, ANY],
-          parse: parsePop,
-        },
+  define('set-pop', {
+    tag: 'set-pop-v2',
+    commands: {
+      SPOP: {
+        ...fast(WRITES),
+        help: ['key [count]', 'Removes random members from a set, and answers them'],
+        args: [1, ANY],
+        parse: parsePop,
       },
-      is: 'point-write',
-      fields: { ...field.ofKey, count: field.numberOrNull, seed: field.number },
-      peerRevision: PeerRevision.Collections,
-      answersValues: true,
-      run: pop,
-    }),
-  ),
+    },
+    is: 'point-write',
+    fields: { ...field.ofKey, count: field.numberOrNull, seed: field.number },
+    answersValues: true,
+    run: pop,
+  }),
   define('set-move', {
     commands: {
       SMOVE: {
@@ -97,7 +91,6 @@ export const SET_WRITES = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, to: field.bytes, member: field.bytes },
-    peerRevision: PeerRevision.Collections,
     keys: ({ bucket, key, to }) => [
       { bucket, key },
       { bucket, key: to },
@@ -126,22 +119,28 @@ function parsePop(args: readonly Uint8Array[], context: CommandContext): ClientC
   if (args.length > 2) return SYNTAX_ERROR;
   const count = amount === undefined ? null : (parseIndex(amount) ?? -1);
   if (count !== null && count < 0) return invalid('value is out of range, must be positive');
-  return (
-    checkKeys([key], context) ??
-    ask({ type: popType('set-pop', count, context), bucket: context.bucket, key, count, seed: 0 })
-  );
+  return checkKeys([key], context) ?? ask({ type: 'set-pop', bucket: context.bucket, key, count, seed: 0 });
 }
 
 function* pop(keys: LiveKeys, write: RequestOf<'set-pop'>): Work<Result> {
-  const { count, seed } = write;
   const set = openSet(keys, write);
+  const takesAll =
+    write.count !== null && write.count >= set.members.size && (yield* fitsIntoAnswer(set.members));
+  return yield* takesAll ? popAll(set) : popSome(set, write, new AnswerSpace());
+}
+
+export function* popAll(set: StoredCollection): Work<Result> {
+  const all = yield* listMembers(set.members);
+  if (all.length > 0) set.remove();
+  return listResult(all, 'set');
+}
+
+export function* popSome(
+  set: StoredCollection,
+  { count, seed }: RequestOf<'set-pop'>,
+  space: AnswerSpace,
+): Work<Result> {
   const tree = set.members;
-  const space = spaceFor(write);
-  if (count !== null && count >= tree.size && (space === null || (yield* fitsIntoAnswer(tree)))) {
-    const all = yield* listMembers(tree);
-    if (all.length > 0) set.remove();
-    return listResult(all, 'set');
-  }
   const answer = new AnswerList();
   const drawn: Uint8Array[] = [];
   for (const rank of drawRanks(seed, tree.size, count ?? 1)) {

@@ -1,6 +1,5 @@
 /** SORT and SORT_RO, over lists, sets and sorted sets. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import { ANY, define, type Kind } from '../../protocol/definition.ts';
 import { divideByCopying } from '../collection/across_shards.ts';
@@ -10,7 +9,7 @@ import { parseSort, readsOtherKeys, sortingFields } from './sorting.ts';
 const USAGE = 'key [BY pattern] [LIMIT offset count] [GET pattern]... [ASC|DESC] [ALPHA]';
 const CATEGORIES = ['set', 'sortedset', 'list', 'dangerous'];
 const COMMAND = { group: 'keyspace', keys: 'first', args: [1, ANY], parse: parseSort } as const;
-const TRAITS = { peerRevision: PeerRevision.Collections, readsUnnamedKeys: readsOtherKeys };
+const TRAITS = { readsUnnamedKeys: readsOtherKeys };
 
 export const SORT: Kind = {
   definitions: [

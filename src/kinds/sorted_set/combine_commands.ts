@@ -94,7 +94,7 @@ export const COMBINE_COMMANDS = [
 ];
 
 function revisionOf({ aggregate }: Combination): number {
-  return aggregate === 'count' ? PeerRevision.CountingAggregate : PeerRevision.Collections;
+  return aggregate === 'count' ? PeerRevision.CountingAggregate : 0;
 }
 
 /** Parses `numkeys key ...`, and leaves the options. */

@@ -1,6 +1,5 @@
 /** Commands that read the size of a sorted set, members by name, random members, or all members page by page. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { INTEGER_MAX, INTEGER_MIN, parseInteger } from '../../kv/integer.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
@@ -105,7 +104,6 @@ export const LOOKUPS = [
   }),
   define('zset-rank-and-score', {
     ...POINT_READ,
-    peerRevision: PeerRevision.SecondVersions,
     fields: RANK_FIELDS,
     run: rank,
   }),

@@ -9,7 +9,14 @@ import type { Work } from '../../kv/work.ts';
 import { checkKeys } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define, fast } from '../../protocol/definition.ts';
-import { AnswerList, doubleResult, listResult, NOTHING, valueResult } from '../collection/answer_list.ts';
+import {
+  AnswerList,
+  AnswerSpace,
+  doubleResult,
+  listResult,
+  NOTHING,
+  valueResult,
+} from '../collection/answer_list.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import {
   blockingMultiPopParser,
@@ -18,9 +25,7 @@ import {
   multiPopParser,
   type Popper,
   parsePopCount,
-  popType,
 } from '../collection/pop_first.ts';
-import { inTwoVersions, spaceFor } from '../collection/version_2.ts';
 import { BLOCKS, POINT_WRITE, WRITES } from './categories.ts';
 import { memberAfterScore, readScore } from './score.ts';
 import { addMember, SortedSet } from './sorted_set.ts';
@@ -30,8 +35,6 @@ declare module '../../kv/requests/request.ts' {
     'zset-pop': OfKey & Taking;
     /** Pops from the first key that exists, and answers that key too. */
     'zset-pop-first': Taking & OfKeys;
-    'zset-pop-v2': PointWrites['zset-pop'];
-    'zset-pop-first-v2': PointWrites['zset-pop-first'];
   }
 }
 
@@ -49,7 +52,7 @@ const BLOCKING_POPS = { ...fast(BLOCKS), keys: 'all-but-last', args: [2, ANY] } 
 const POPPER: Popper<End> = {
   ends: ENDS,
   request: (context, keys, end, count) => ({
-    type: popType('zset-pop-first', count, context),
+    type: 'zset-pop-first',
     bucket: context.bucket,
     keys,
     end,
@@ -59,57 +62,51 @@ const POPPER: Popper<End> = {
 const takingFields = { end: field.oneOf(...ENDS), count: field.numberOrNull };
 
 export const POPS = [
-  ...inTwoVersions(
-    define('zset-pop', {
-      commands: {
-        ZPOPMIN: { ...PLAIN_POPS, help: ['key [count]', 'Takes the members with the lowest scores'] },
-        ZPOPMAX: { ...PLAIN_POPS, help: ['key [count]', 'Takes the members with the highest scores'] },
+  define('zset-pop', {
+    tag: 'zset-pop-v2',
+    commands: {
+      ZPOPMIN: { ...PLAIN_POPS, help: ['key [count]', 'Takes the members with the lowest scores'] },
+      ZPOPMAX: { ...PLAIN_POPS, help: ['key [count]', 'Takes the members with the highest scores'] },
+    },
+    ...POINT_WRITE,
+    fields: { ...field.ofKey, ...takingFields },
+    answersValues: true,
+    run: pop,
+  }),
+  define('zset-pop-first', {
+    tag: 'zset-pop-first-v2',
+    commands: {
+      BZPOPMIN: {
+        ...BLOCKING_POPS,
+        help: ['key ... seconds', 'Takes the lowest member of the first set that has one, or waits'],
+        parse: blockingPopParser(POPPER, 'min'),
       },
-      ...POINT_WRITE,
-      fields: { ...field.ofKey, ...takingFields },
-      answersValues: true,
-      *run(keys, write) {
-        const answer = new AnswerList();
-        yield* take(SortedSet.open(keys, write), write, (key) => addMember(answer, key, 'with-scores'));
-        return write.count === null ? answer.result() : answer.result('pairs');
+      BZPOPMAX: {
+        ...BLOCKING_POPS,
+        help: ['key ... seconds', 'Takes the highest member of the first set that has one, or waits'],
+        parse: blockingPopParser(POPPER, 'max'),
       },
-    }),
-  ),
-  ...inTwoVersions(
-    define('zset-pop-first', {
-      commands: {
-        BZPOPMIN: {
-          ...BLOCKING_POPS,
-          help: ['key ... seconds', 'Takes the lowest member of the first set that has one, or waits'],
-          parse: blockingPopParser(POPPER, 'min'),
-        },
-        BZPOPMAX: {
-          ...BLOCKING_POPS,
-          help: ['key ... seconds', 'Takes the highest member of the first set that has one, or waits'],
-          parse: blockingPopParser(POPPER, 'max'),
-        },
-        ZMPOP: {
-          ...WRITES,
-          keys: 'carried',
-          help: ['numkeys key ... MIN|MAX [COUNT n]', 'Takes members from the first set that has any'],
-          args: [3, ANY],
-          parse: multiPopParser(POPPER),
-        },
-        BZMPOP: {
-          ...BLOCKS,
-          keys: 'carried',
-          help: ['seconds numkeys key ... MIN|MAX [COUNT n]', 'ZMPOP that waits for a member'],
-          args: [4, ANY],
-          parse: blockingMultiPopParser(POPPER),
-        },
+      ZMPOP: {
+        ...WRITES,
+        keys: 'carried',
+        help: ['numkeys key ... MIN|MAX [COUNT n]', 'Takes members from the first set that has any'],
+        args: [3, ANY],
+        parse: multiPopParser(POPPER),
       },
-      ...POINT_WRITE,
-      fields: { ...field.ofKeys, ...takingFields },
-      answersValues: true,
-      divide: dividePopFirst,
-      run: popFirst,
-    }),
-  ),
+      BZMPOP: {
+        ...BLOCKS,
+        keys: 'carried',
+        help: ['seconds numkeys key ... MIN|MAX [COUNT n]', 'ZMPOP that waits for a member'],
+        args: [4, ANY],
+        parse: blockingMultiPopParser(POPPER),
+      },
+    },
+    ...POINT_WRITE,
+    fields: { ...field.ofKeys, ...takingFields },
+    answersValues: true,
+    divide: dividePopFirst,
+    run: popFirst,
+  }),
 ];
 
 function parsePop(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
@@ -118,18 +115,25 @@ function parsePop(args: readonly Uint8Array[], context: CommandContext, verb: st
   const count = parsePopCount(word);
   if (count !== null && typeof count !== 'number') return count;
   const end = verb === 'ZPOPMIN' ? 'min' : 'max';
-  return (
-    checkKeys([key], context) ??
-    ask({ type: popType('zset-pop', count, context), bucket: context.bucket, key, end, count })
-  );
+  return checkKeys([key], context) ?? ask({ type: 'zset-pop', bucket: context.bucket, key, end, count });
 }
 
-function* popFirst(keys: LiveKeys, write: RequestOf<'zset-pop-first'>): Work<Result> {
+export function* pop(keys: LiveKeys, write: RequestOf<'zset-pop'>, space = new AnswerSpace()): Work<Result> {
+  const answer = new AnswerList();
+  yield* take(SortedSet.open(keys, write), write, space, (key) => addMember(answer, key, 'with-scores'));
+  return write.count === null ? answer.result() : answer.result('pairs');
+}
+
+export function* popFirst(
+  keys: LiveKeys,
+  write: RequestOf<'zset-pop-first'>,
+  space = new AnswerSpace(),
+): Work<Result> {
   for (const key of write.keys) {
     const set = SortedSet.open(keys, { bucket: write.bucket, key });
     if (set.size > 0) {
       const answer = new AnswerList();
-      yield* take(set, write, (taken) => {
+      yield* take(set, write, space, (taken) => {
         if (write.count === null) addMember(answer, taken, 'with-scores');
         else answer.add(listResult([valueResult(memberAfterScore(taken)), doubleResult(readScore(taken))]));
       });
@@ -146,17 +150,17 @@ function* popFirst(keys: LiveKeys, write: RequestOf<'zset-pop-first'>): Work<Res
 function* take(
   set: SortedSet,
   write: RequestOf<'zset-pop' | 'zset-pop-first'>,
+  space: AnswerSpace,
   onTaken: (key: Uint8Array) => void,
 ): Work<void> {
   const { end, count } = write;
-  const space = spaceFor(write);
   // ZMPOP puts a list around each member and its score.
   const overheadBytes = ('keys' in write ? 3 : 2) * ITEM_BYTES;
   const at = set.cursor([0, set.size], end === 'min' ? 'ascending' : 'descending');
   let taken = 0;
   for (; taken < (count ?? 1) && at.next(); taken++) {
     const key = at.key();
-    if (space?.take(overheadBytes + memberAfterScore(key).length) === false) break;
+    if (!space.take(overheadBytes + memberAfterScore(key).length)) break;
     onTaken(key);
     yield set.takeCost();
   }

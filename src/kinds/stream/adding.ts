@@ -1,6 +1,5 @@
 /** XADD and XTRIM, which share their options. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { compareBytes } from '../../codec/bytes.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { NO_VALUE, ZERO } from '../../kv/requests/answers.ts';
@@ -23,7 +22,6 @@ import { ANY, define, fast } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import type { Tree } from '../collection/tree.ts';
-import { inTwoVersions, isVersion2, latest } from '../collection/version_2.ts';
 import { ALL, BLIND_WRITE, WRITES } from './command_parts.ts';
 import { packFields } from './entry_fields.ts';
 import { derivedId, parseSender, type Sender } from './idempotency.ts';
@@ -57,8 +55,6 @@ declare module '../../kv/requests/request.ts' {
         readonly createsStream: boolean;
       };
     'stream-trim': OfKey & Trimming;
-    'stream-add-v2': PointWrites['stream-add'];
-    'stream-trim-v2': PointWrites['stream-trim'];
     /** These trim by a policy other than `keep`. */
     'stream-add-by-policy': PointWrites['stream-add'] & { readonly policy: Policy };
     'stream-trim-by-policy': PointWrites['stream-trim'] & { readonly policy: Policy };
@@ -68,6 +64,8 @@ declare module '../../kv/requests/request.ts' {
 }
 
 type Addition = RequestOf<'stream-add' | 'stream-add-by-policy' | 'stream-add-once'>;
+
+type Trim = Addition | RequestOf<'stream-trim'>;
 
 /** At most one of `maxLength` and `minId` is set. */
 interface Trimming {
@@ -86,7 +84,7 @@ interface Options extends Trimming {
 }
 
 // Approximate trimming removes about as many entries at a time as a node of Redis holds. These decide what a log entry does: never change them.
-const NODE_ENTRIES = 100;
+export const NODE_ENTRIES = 100;
 const NODE_BYTES = 4096;
 const ENTRY_OVERHEAD_BYTES = 8;
 const DEFAULT_TRIM_LIMIT = 100 * NODE_ENTRIES;
@@ -103,58 +101,48 @@ const ADDED = {
   createsStream: field.flag,
   ...TRIMMING,
 };
-const OF_REDIS_8 = { ...BLIND_WRITE, peerRevision: PeerRevision.Redis8Commands } as const;
 const TRIM_USAGE = `MAXLEN|MINID [=|~] threshold [LIMIT count] ${POLICY_USAGE}`;
 
 export const ADDING = [
-  ...inTwoVersions(
-    define('stream-add', {
-      commands: {
-        XADD: {
-          ...fast(WRITES),
-          help: [
-            `key [NOMKSTREAM] [IDMP producer id|IDMPAUTO producer] [${TRIM_USAGE}] *|id field value...`,
-            'Appends an entry to a stream',
-          ],
-          args: [4, ANY],
-          parse: parseAdd,
-        },
+  define('stream-add', {
+    tag: 'stream-add-v2',
+    commands: {
+      XADD: {
+        ...fast(WRITES),
+        help: [
+          `key [NOMKSTREAM] [IDMP producer id|IDMPAUTO producer] [${TRIM_USAGE}] *|id field value...`,
+          'Appends an entry to a stream',
+        ],
+        args: [4, ANY],
+        parse: parseAdd,
       },
-      ...BLIND_WRITE,
-      fields: ADDED,
-      run: add,
-    }),
-  ),
-  ...inTwoVersions(
-    define('stream-trim', {
-      commands: {
-        XTRIM: {
-          ...WRITES,
-          help: [`key ${TRIM_USAGE}`, "Removes a stream's oldest entries"],
-          args: [3, ANY],
-          parse: parseTrim,
-        },
+    },
+    ...BLIND_WRITE,
+    fields: ADDED,
+    run: add,
+  }),
+  define('stream-trim', {
+    tag: 'stream-trim-v2',
+    commands: {
+      XTRIM: {
+        ...WRITES,
+        help: [`key ${TRIM_USAGE}`, "Removes a stream's oldest entries"],
+        args: [3, ANY],
+        parse: parseTrim,
       },
-      ...BLIND_WRITE,
-      fields: { ...field.ofKey, ...TRIMMING },
-      *run(keys, write) {
-        const stream = Stream.open(keys, write);
-        const count = countTrimmed(stream.entries, write);
-        if (count === 0) return ZERO;
-        yield* stream.entries.removeRange(0, count);
-        yield* stream.save();
-        return countResult(count);
-      },
-    }),
-  ),
-  define('stream-add-by-policy', { ...OF_REDIS_8, fields: { ...ADDED, policy: policyField }, run: add }),
+    },
+    ...BLIND_WRITE,
+    fields: { ...field.ofKey, ...TRIMMING },
+    run: trim,
+  }),
+  define('stream-add-by-policy', { ...BLIND_WRITE, fields: { ...ADDED, policy: policyField }, run: add }),
   define('stream-add-once', {
-    ...OF_REDIS_8,
+    ...BLIND_WRITE,
     fields: { ...ADDED, policy: policyField, producer: field.bytes, idempotencyId: field.bytesOrNull },
     run: add,
   }),
   define('stream-trim-by-policy', {
-    ...OF_REDIS_8,
+    ...BLIND_WRITE,
     fields: { ...field.ofKey, ...TRIMMING, policy: policyField },
     *run(keys, write) {
       const stream = Stream.open(keys, write);
@@ -181,7 +169,7 @@ function parseAdd(args: readonly Uint8Array[], context: CommandContext, verb: st
   const [key] = args;
   const fields = packFields(args, end + 1);
   const request = {
-    type: approximateLimit === null ? 'stream-add' : latest('stream-add', context),
+    type: 'stream-add',
     bucket: context.bucket,
     key,
     id,
@@ -223,12 +211,15 @@ function parseTrim(args: readonly Uint8Array[], context: CommandContext, verb: s
   if (isInvalid(options)) return options;
   const { maxLength, minId, approximateLimit } = options;
   const [key] = args;
-  const type = approximateLimit === null ? 'stream-trim' : latest('stream-trim', context);
   const trimming = { bucket: context.bucket, key, maxLength, minId, approximateLimit };
   const policy = specialPolicy(options);
   return (
     checkKeys([key], context) ??
-    ask(policy === null ? { type, ...trimming } : { type: 'stream-trim-by-policy', ...trimming, policy })
+    ask(
+      policy === null
+        ? { type: 'stream-trim', ...trimming }
+        : { type: 'stream-trim-by-policy', ...trimming, policy },
+    )
   );
 }
 
@@ -299,7 +290,16 @@ function trims({ maxLength, minId }: Trimming): boolean {
   return maxLength !== null || minId !== null;
 }
 
-function* add(keys: LiveKeys, write: Addition): Work<Result> {
+export function* trim(keys: LiveKeys, write: RequestOf<'stream-trim'>, round = toWholeNodes): Work<Result> {
+  const stream = Stream.open(keys, write);
+  const count = countTrimmed(stream.entries, write, round);
+  if (count === 0) return ZERO;
+  yield* stream.entries.removeRange(0, count);
+  yield* stream.save();
+  return countResult(count);
+}
+
+export function* add(keys: LiveKeys, write: Addition, round = toWholeNodes): Work<Result> {
   const stream = write.createsStream ? Stream.open(keys, write) : Stream.find(keys, write);
   if (stream === null) return NO_VALUE;
   const once = 'producer' in write ? yield* openProducers(stream, write, idTimeOf(keys)) : null;
@@ -311,7 +311,9 @@ function* add(keys: LiveKeys, write: Addition): Work<Result> {
   stream.lastId = id;
   stream.entriesAdded = increased(stream.entriesAdded);
   const isByPolicy = 'policy' in write && write.policy !== 'keep';
-  const trimmed = isByPolicy ? yield* trimByPolicy(stream, write) : countTrimmed(stream.entries, write);
+  const trimmed = isByPolicy
+    ? yield* trimByPolicy(stream, write)
+    : countTrimmed(stream.entries, write, round);
   if (trimmed > 0) {
     if (!isByPolicy) yield* stream.entries.removeRange(0, trimmed);
     stream.noteEvent('xtrim');
@@ -340,13 +342,15 @@ function chooseId(lastId: Id, { id, generatesSequence }: Addition, nowMs: number
 }
 
 /** How many of the oldest entries go. It never depends on the tree's shape. */
-function countTrimmed(entries: Tree, write: Addition | RequestOf<'stream-trim'>): number {
+function countTrimmed(entries: Tree, write: Trim, round: typeof toWholeNodes): number {
   const { maxLength, minId, approximateLimit } = write;
   const excess = minId === null ? Math.max(0, entries.size - (maxLength ?? ALL)) : entries.rankOf(minId);
   if (approximateLimit === null || excess === 0) return excess;
-  const allowed = Math.min(excess, approximateLimit);
-  // `stream-add-once` came after the second versions, and trims as they do.
-  if (!isVersion2(write) && write.type !== 'stream-add-once') return allowed - (allowed % NODE_ENTRIES);
+  return round(Math.min(excess, approximateLimit), entries, write);
+}
+
+/** Rounds down what approximate trimming removes. */
+function toWholeNodes(allowed: number, entries: Tree, write: Trim): number {
   if (allowed === entries.size) return allowed;
   // XADD takes its own entry as typical, which saves a lookup.
   const entryBytes = 'fields' in write ? write.fields.length : entries.at(0).valueLength;

@@ -11,9 +11,8 @@ import type { Work } from '../../kv/work.ts';
 import { type Invalid, invalid, isInvalid, isWord, printable } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define, fast } from '../../protocol/definition.ts';
-import { AnswerList, type AnswerSpace, listResult } from '../collection/answer_list.ts';
+import { AnswerList, AnswerSpace, listResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { inTwoVersions, isVersion2, latest, spaceFor } from '../collection/version_2.ts';
 import { ALL, checkGroup, checkName, OF_GROUP, type OfGroup, WRITE, WRITES } from './command_parts.ts';
 import { entryResult } from './entry_fields.ts';
 import { Group, idleMs, NOBODY, type Pending } from './group.ts';
@@ -24,8 +23,6 @@ declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'stream-claim': Claim & ClaimOptions & { readonly ids: readonly Id[] };
     'stream-auto-claim': Claim & { readonly start: Id; readonly count: number };
-    'stream-claim-v2': PointWrites['stream-claim'];
-    'stream-auto-claim-v2': PointWrites['stream-auto-claim'];
   }
 }
 
@@ -58,50 +55,48 @@ const CLAIM = { ...OF_GROUP, consumer: field.bytes, minIdleMs: field.number, ans
 const TRAITS = { ...WRITE, answersValues: true, isBlind: ({ answersIds }: Claim) => answersIds } as const;
 
 export const CLAIMING = [
-  ...inTwoVersions(
-    define('stream-claim', {
-      commands: {
-        XCLAIM: {
-          ...fast(WRITES),
-          help: [
-            'key group consumer min-idle-ms id... [IDLE ms] [TIME ms] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]',
-            'Gives pending entries to a consumer',
-          ],
-          args: [5, ANY],
-          parse: parseClaim,
-        },
+  define('stream-claim', {
+    tag: 'stream-claim-v2',
+    commands: {
+      XCLAIM: {
+        ...fast(WRITES),
+        help: [
+          'key group consumer min-idle-ms id... [IDLE ms] [TIME ms] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]',
+          'Gives pending entries to a consumer',
+        ],
+        args: [5, ANY],
+        parse: parseClaim,
       },
-      ...TRAITS,
-      fields: {
-        ...CLAIM,
-        ids: field.list(idField),
-        isForced: field.flag,
-        deliveredAtMs: field.numberOrNull,
-        idleMs: field.number,
-        deliveries: field.numberOrNull,
-        lastId: idField,
+    },
+    ...TRAITS,
+    fields: {
+      ...CLAIM,
+      ids: field.list(idField),
+      isForced: field.flag,
+      deliveredAtMs: field.numberOrNull,
+      idleMs: field.number,
+      deliveries: field.numberOrNull,
+      lastId: idField,
+    },
+    run: (keys, write) => claim(new Claims(keys, write), write),
+  }),
+  define('stream-auto-claim', {
+    tag: 'stream-auto-claim-v2',
+    commands: {
+      XAUTOCLAIM: {
+        ...fast(WRITES),
+        help: [
+          'key group consumer min-idle-ms start [COUNT count] [JUSTID]',
+          'Finds idle pending entries, and gives them to a consumer',
+        ],
+        args: [5, ANY],
+        parse: parseAutoClaim,
       },
-      run: claim,
-    }),
-  ),
-  ...inTwoVersions(
-    define('stream-auto-claim', {
-      commands: {
-        XAUTOCLAIM: {
-          ...fast(WRITES),
-          help: [
-            'key group consumer min-idle-ms start [COUNT count] [JUSTID]',
-            'Finds idle pending entries, and gives them to a consumer',
-          ],
-          args: [5, ANY],
-          parse: parseAutoClaim,
-        },
-      },
-      ...TRAITS,
-      fields: { ...CLAIM, start: idField, count: field.number },
-      run: autoClaim,
-    }),
-  ),
+    },
+    ...TRAITS,
+    fields: { ...CLAIM, start: idField, count: field.number },
+    run: (keys, write) => autoClaim(new Claims(keys, write), write),
+  }),
 ];
 
 function parseClaim(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
@@ -120,7 +115,7 @@ function parseClaim(args: readonly Uint8Array[], context: CommandContext): Clien
     checkGroup(key, group, context) ??
     checkName(consumer) ??
     ask({
-      type: latest('stream-claim', context),
+      type: 'stream-claim',
       bucket: context.bucket,
       key,
       group,
@@ -183,7 +178,7 @@ function parseAutoClaim(args: readonly Uint8Array[], context: CommandContext): C
     checkGroup(key, group, context) ??
     checkName(consumer) ??
     ask({
-      type: latest('stream-auto-claim', context),
+      type: 'stream-auto-claim',
       bucket,
       key,
       group,
@@ -196,9 +191,8 @@ function parseAutoClaim(args: readonly Uint8Array[], context: CommandContext): C
   );
 }
 
-function* claim(keys: LiveKeys, write: RequestOf<'stream-claim'>): Work<Result> {
-  const claims = new Claims(keys, write);
-  const { group, nowMs } = claims;
+export function* claim(claims: Claims, write: RequestOf<'stream-claim'>): Work<Result> {
+  const { keys, group, nowMs } = claims;
   const givenMs = write.deliveredAtMs;
   const wantedMs =
     givenMs === null
@@ -215,15 +209,13 @@ function* claim(keys: LiveKeys, write: RequestOf<'stream-claim'>): Work<Result> 
       if (pending !== null) group.removePending(pending);
     } else if (pending === null ? write.isForced : idleMs(pending, nowMs) >= write.minIdleMs)
       yield* claims.take(id, pending, deliveredAtMs, write.deliveries);
-    if (claims.space?.isFull === true) break;
+    if (claims.space.isFull) break;
     yield group.takeCost();
   }
-  yield* claims.save();
-  return claims.answer.result();
+  return yield* claims.finish(claims.answer.result());
 }
 
-function* autoClaim(keys: LiveKeys, write: RequestOf<'stream-auto-claim'>): Work<Result> {
-  const claims = new Claims(keys, write);
+export function* autoClaim(claims: Claims, write: RequestOf<'stream-auto-claim'>): Work<Result> {
   const { group, nowMs, answer, space } = claims;
   const dropped = new AnswerList();
   let pending = group.firstPending(write.start, null);
@@ -233,32 +225,33 @@ function* autoClaim(keys: LiveKeys, write: RequestOf<'stream-auto-claim'>): Work
       if (dropped.addIfFits(idResult(pending.id), space)) group.removePending(pending);
     } else if (idleMs(pending, nowMs) >= write.minIdleMs)
       yield* claims.take(pending.id, pending, nowMs, null);
-    if (space?.isFull === true) break;
+    if (space.isFull) break;
     pending = group.firstPending(adjacentId(pending.id, 1), null);
     yield group.takeCost();
   }
   const parts = [idResult(pending?.id ?? ZERO_ID), answer.result(), dropped.result()];
-  if (space === null) {
-    const whole = new AnswerList();
-    for (const part of parts) whole.add(part);
-  }
-  yield* claims.save();
-  return listResult(parts);
+  return yield* claims.finish(listResult(parts));
 }
 
 /** The entries that one command claims. */
-class Claims {
+export class Claims {
+  readonly keys: LiveKeys;
   readonly group: Group;
   readonly nowMs: number;
   readonly answer = new AnswerList();
-  readonly space: AnswerSpace | null;
+  readonly space: AnswerSpace;
   readonly #claim: RequestOf<'stream-claim' | 'stream-auto-claim'>;
   #owner = NOBODY;
 
-  constructor(keys: LiveKeys, claim: RequestOf<'stream-claim' | 'stream-auto-claim'>) {
+  constructor(
+    keys: LiveKeys,
+    claim: RequestOf<'stream-claim' | 'stream-auto-claim'>,
+    space = new AnswerSpace(),
+  ) {
+    this.keys = keys;
     this.group = Group.require(keys, claim);
     this.nowMs = timeOf(keys);
-    this.space = spaceFor(claim);
+    this.space = space;
     this.#claim = claim;
   }
 
@@ -275,9 +268,10 @@ class Claims {
     group.setPending({ id, owner: this.#owner, deliveredAtMs, deliveries: counted }, before);
   }
 
-  save(): Work<void> {
-    if (this.#owner === NOBODY && isVersion2(this.#claim))
-      this.group.notePoll(this.#claim.consumer, this.nowMs);
-    return this.group.save();
+  /** Saves the group, and returns the result. */
+  *finish(result: Result): Work<Result> {
+    if (this.#owner === NOBODY) this.group.notePoll(this.#claim.consumer, this.nowMs);
+    yield* this.group.save();
+    return result;
   }
 }

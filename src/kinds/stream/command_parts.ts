@@ -1,6 +1,5 @@
 /** What the entries of the stream commands share: categories, traits and checks of arguments. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import { checkKeys, type Invalid, invalid, printable } from '../../protocol/arguments.ts';
@@ -15,8 +14,8 @@ export interface OfGroup extends OfKey {
 export const READS = readsKey('streams', 'stream');
 export const WRITES = writesKey('streams', 'stream');
 
-export const READ = { is: 'point-read', peerRevision: PeerRevision.Collections } as const;
-export const WRITE = { is: 'point-write', peerRevision: PeerRevision.Collections } as const;
+export const READ = { is: 'point-read' } as const;
+export const WRITE = { is: 'point-write' } as const;
 export const BLIND_WRITE = { ...WRITE, isBlind: () => true } as const;
 
 export const OF_GROUP = { ...field.ofKey, group: field.bytes };

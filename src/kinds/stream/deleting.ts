@@ -1,6 +1,5 @@
 /** XDELEX and XACKDEL, which remove entries by a policy for their references (`references.ts`), and answer for each id. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -49,7 +48,6 @@ export const DELETING = define('stream-delete-each', {
     },
   },
   ...BLIND_WRITE,
-  peerRevision: PeerRevision.Redis8Commands,
   fields: { ...field.ofKey, group: field.bytesOrNull, policy: policyField, ids: field.list(idField) },
   run: deleteEach,
 });

@@ -12,7 +12,6 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { ANY, define, fast } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { inTwoVersions, isVersion2, latest } from '../collection/version_2.ts';
 import { BLIND_WRITE, WRITES } from './command_parts.ts';
 import { Stream } from './stream.ts';
 import { type Id, idField, idOrNullField, isZero, parseId, parseIds } from './stream_id.ts';
@@ -26,7 +25,6 @@ declare module '../../kv/requests/request.ts' {
       readonly entriesAdded: number | null;
       readonly maxDeletedId: Id | null;
     };
-    'stream-set-id-v2': PointWrites['stream-set-id'];
   }
 }
 
@@ -51,26 +49,30 @@ export const EDITING = [
     fields: { ...field.ofKey, ids: field.list(idField) },
     run: deleteEntries,
   }),
-  ...inTwoVersions(
-    define('stream-set-id', {
-      commands: {
-        XSETID: {
-          ...fast(WRITES),
-          help: ['key id [ENTRIESADDED count] [MAXDELETEDID id]', "Sets a stream's last id"],
-          args: [2, ANY],
-          parse: parseSetId,
-        },
+  define('stream-set-id', {
+    tag: 'stream-set-id-v2',
+    commands: {
+      XSETID: {
+        ...fast(WRITES),
+        help: ['key id [ENTRIESADDED count] [MAXDELETEDID id]', "Sets a stream's last id"],
+        args: [2, ANY],
+        parse: parseSetId,
       },
-      ...BLIND_WRITE,
-      fields: {
-        ...field.ofKey,
-        lastId: idField,
-        entriesAdded: field.numberOrNull,
-        maxDeletedId: idOrNullField,
-      },
-      run: setId,
-    }),
-  ),
+    },
+    ...BLIND_WRITE,
+    fields: {
+      ...field.ofKey,
+      lastId: idField,
+      entriesAdded: field.numberOrNull,
+      maxDeletedId: idOrNullField,
+    },
+    run(keys, write) {
+      const stream = Stream.require(keys, write);
+      if (compareBytes(write.lastId, stream.maxDeletedId) < 0)
+        throw new Refused('The ID specified in XSETID is smaller than current max_deleted_entry_id');
+      return setId(stream, write);
+    },
+  }),
 ];
 
 function* deleteEntries(keys: LiveKeys, write: RequestOf<'stream-delete'>): Work<Result> {
@@ -108,18 +110,15 @@ function parseSetId(args: readonly Uint8Array[], context: CommandContext): Clien
   const { bucket } = context;
   return (
     checkKeys([key], context) ??
-    ask({ type: latest('stream-set-id', context), bucket, key, lastId, entriesAdded, maxDeletedId })
+    ask({ type: 'stream-set-id', bucket, key, lastId, entriesAdded, maxDeletedId })
   );
 }
 
-function* setId(keys: LiveKeys, write: RequestOf<'stream-set-id'>): Work<Result> {
-  const stream = Stream.require(keys, write);
+export function* setId(stream: Stream, write: RequestOf<'stream-set-id'>): Work<Result> {
   const { size } = stream.entries;
   const { lastId } = write;
   const entriesAdded = write.entriesAdded ?? stream.entriesAdded;
   const maxDeletedId = write.maxDeletedId ?? stream.maxDeletedId;
-  if (isVersion2(write) && compareBytes(lastId, stream.maxDeletedId) < 0)
-    throw new Refused('The ID specified in XSETID is smaller than current max_deleted_entry_id');
   if (stream.rankAfter(lastId) < size)
     throw new Refused('The ID specified in XSETID is smaller than the target stream top item');
   if (entriesAdded < size)

@@ -54,7 +54,7 @@ const PARTS = {
   ],
   consumer(key, { word, option }) {
     const named = [key, word('group'), word('consumer')];
-    // Files of earlier versions have no times.
+    // The times are optional.
     return option('IDLE', 'idle_ms').length === 0
       ? ['XGROUP', 'CREATECONSUMER', ...named]
       : ['XGROUP', 'SETCONSUMER', ...named, word('idle_ms'), word('inactive_ms')];

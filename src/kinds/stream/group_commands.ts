@@ -1,6 +1,5 @@
 /** XGROUP: creates, moves and removes groups and their consumers. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { OK, ONE, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -12,7 +11,6 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { ANY, define } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex } from '../collection/member_arguments.ts';
-import { inTwoVersions, isVersion2, knowsVersion2, latest } from '../collection/version_2.ts';
 import {
   BLIND_WRITE,
   checkGroup,
@@ -36,13 +34,10 @@ declare module '../../kv/requests/request.ts' {
     'stream-delete-consumer': OfConsumer;
     /** A null `inactiveMs`: it was never active. */
     'stream-set-consumer': OfConsumer & { readonly idleMs: number; readonly inactiveMs: number | null };
-    'stream-create-group-v2': PointWrites['stream-create-group'];
-    'stream-move-group-v2': PointWrites['stream-move-group'];
-    'stream-create-consumer-v2': PointWrites['stream-create-consumer'];
   }
 }
 
-interface Placement extends OfGroup {
+export interface Placement extends OfGroup {
   /** Null: the stream's last id. */
   readonly lastId: Id | null;
   readonly entriesRead: number | null;
@@ -99,34 +94,27 @@ const XGROUP = streamFamily('XGROUP', 'write', {
 });
 
 export const GROUP_COMMANDS = [
-  ...inTwoVersions(
-    define('stream-create-group', {
-      commands: {
-        XGROUP: {
-          ...XGROUP,
-          help: [
-            'CREATE|SETID|DESTROY|CREATECONSUMER|SETCONSUMER|DELCONSUMER key group ...',
-            'Manages consumer groups',
-          ],
-        },
+  define('stream-create-group', {
+    tag: 'stream-create-group-v2',
+    commands: {
+      XGROUP: {
+        ...XGROUP,
+        help: [
+          'CREATE|SETID|DESTROY|CREATECONSUMER|SETCONSUMER|DELCONSUMER key group ...',
+          'Manages consumer groups',
+        ],
       },
-      ...BLIND_WRITE,
-      fields: { ...PLACEMENT, createsStream: field.flag },
-      run: createGroup,
-    }),
-  ),
-  ...inTwoVersions(
-    define('stream-move-group', {
-      ...BLIND_WRITE,
-      fields: PLACEMENT,
-      *run(keys, write) {
-        const group = requireGroup(keys, write);
-        group.moveTo(positionIn(group.stream, write));
-        yield* group.save();
-        return OK;
-      },
-    }),
-  ),
+    },
+    ...BLIND_WRITE,
+    fields: { ...PLACEMENT, createsStream: field.flag },
+    run: createGroup,
+  }),
+  define('stream-move-group', {
+    tag: 'stream-move-group-v2',
+    ...BLIND_WRITE,
+    fields: PLACEMENT,
+    run: moveGroup,
+  }),
   define('stream-destroy-group', {
     ...BLIND_WRITE,
     fields: OF_GROUP,
@@ -138,23 +126,14 @@ export const GROUP_COMMANDS = [
       return ONE;
     },
   }),
-  ...inTwoVersions(
-    define('stream-create-consumer', {
-      ...BLIND_WRITE,
-      fields: OF_CONSUMER,
-      *run(keys, write) {
-        const group = requireGroup(keys, write);
-        if (group.findConsumer(write.consumer) !== null) return ZERO;
-        const nowMs = timeOf(keys);
-        group.setConsumer(write.consumer, null, nowMs, isVersion2(write) ? null : nowMs);
-        yield* group.save();
-        return ONE;
-      },
-    }),
-  ),
+  define('stream-create-consumer', {
+    tag: 'stream-create-consumer-v2',
+    ...BLIND_WRITE,
+    fields: OF_CONSUMER,
+    run: createConsumer,
+  }),
   define('stream-set-consumer', {
     ...BLIND_WRITE,
-    peerRevision: PeerRevision.SecondVersions,
     fields: { ...OF_CONSUMER, idleMs: field.number, inactiveMs: field.numberOrNull },
     *run(keys, write) {
       const { consumer, idleMs, inactiveMs } = write;
@@ -202,8 +181,8 @@ function parsePlacement(args: readonly Uint8Array[], context: CommandContext, ve
     checkGroup(key, group, context) ??
     ask(
       isCreate
-        ? { type: latest('stream-create-group', context), ...placement, createsStream }
-        : { type: latest('stream-move-group', context), ...placement },
+        ? { type: 'stream-create-group', ...placement, createsStream }
+        : { type: 'stream-move-group', ...placement },
     )
   );
 }
@@ -213,8 +192,7 @@ function parseConsumer(
   context: CommandContext,
   verb: string,
 ): ClientCommand {
-  const type =
-    verb === 'XGROUP CREATECONSUMER' ? latest('stream-create-consumer', context) : 'stream-delete-consumer';
+  const type = verb === 'XGROUP CREATECONSUMER' ? 'stream-create-consumer' : 'stream-delete-consumer';
   return (
     checkGroup(key, group, context) ??
     checkName(consumer) ??
@@ -222,7 +200,7 @@ function parseConsumer(
   );
 }
 
-/** For imports. While an earlier version is a member, the times are left out, so that the import still succeeds. */
+/** For imports. */
 function parseConsumerTimes(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const [key, group, consumer] = args;
   const [idleMs, inactiveMs] = args.slice(3).map(parseIndex);
@@ -231,26 +209,47 @@ function parseConsumerTimes(args: readonly Uint8Array[], context: CommandContext
   return (
     checkGroup(key, group, context) ??
     checkName(consumer) ??
-    ask(
-      knowsVersion2(context)
-        ? { type: 'stream-set-consumer', ...named, idleMs, inactiveMs: inactiveMs < 0 ? null : inactiveMs }
-        : { type: 'stream-create-consumer', ...named },
-    )
+    ask({ type: 'stream-set-consumer', ...named, idleMs, inactiveMs: inactiveMs < 0 ? null : inactiveMs })
   );
 }
 
-function positionIn(stream: Stream, write: RequestOf<'stream-create-group' | 'stream-move-group'>): Position {
-  const { lastId, entriesRead } = write;
-  const isTooHigh = isVersion2(write) && (entriesRead ?? 0) > stream.entriesAdded;
-  return { lastId: lastId ?? stream.lastId, entriesRead: isTooHigh ? stream.entriesAdded : entriesRead };
+/** A group cannot have read more entries than were added. */
+function positionIn(stream: Stream, { lastId, entriesRead }: Placement): Position {
+  return {
+    lastId: lastId ?? stream.lastId,
+    entriesRead: entriesRead === null ? null : Math.min(entriesRead, stream.entriesAdded),
+  };
 }
 
-function* createGroup(keys: LiveKeys, write: RequestOf<'stream-create-group'>): Work<Result> {
+export function* createGroup(
+  keys: LiveKeys,
+  write: RequestOf<'stream-create-group'>,
+  place = positionIn,
+): Work<Result> {
   const stream = write.createsStream ? Stream.open(keys, write) : Stream.require(keys, write, NO_KEY);
   if (Group.find(stream, write.group) !== null)
     throw new Refused('BUSYGROUP Consumer Group name already exists');
-  yield* Group.create(stream, write.group, positionIn(stream, write)).save();
+  yield* Group.create(stream, write.group, place(stream, write)).save();
   return OK;
+}
+
+export function* moveGroup(keys: LiveKeys, write: Placement, place = positionIn): Work<Result> {
+  const group = requireGroup(keys, write);
+  group.moveTo(place(group.stream, write));
+  yield* group.save();
+  return OK;
+}
+
+export function* createConsumer(
+  keys: LiveKeys,
+  write: OfConsumer,
+  activeAtMs: number | null = null,
+): Work<Result> {
+  const group = requireGroup(keys, write);
+  if (group.findConsumer(write.consumer) !== null) return ZERO;
+  group.setConsumer(write.consumer, null, timeOf(keys), activeAtMs);
+  yield* group.save();
+  return ONE;
 }
 
 function requireGroup(keys: LiveKeys, named: OfGroup): Group {

@@ -1,6 +1,5 @@
 /** XCFGSET and XIDMPRECORD, and the idempotency ids that XADD takes or derives. `producers.ts` stores them. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { compareBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
@@ -49,7 +48,6 @@ const SETTINGS = [
   { word: 'IDMP-DURATION', max: 86_400, unit: 'seconds' },
   { word: 'IDMP-MAXSIZE', max: 10_000, unit: 'entries' },
 ];
-const WRITE = { ...BLIND_WRITE, peerRevision: PeerRevision.Redis8Commands } as const;
 
 export const IDEMPOTENCY = [
   define('stream-set-retention', {
@@ -64,7 +62,7 @@ export const IDEMPOTENCY = [
         parse: parseSettings,
       },
     },
-    ...WRITE,
+    ...BLIND_WRITE,
     fields: { ...field.ofKey, seconds: field.numberOrNull, idsMax: field.numberOrNull },
     run: setRetention,
   }),
@@ -77,7 +75,7 @@ export const IDEMPOTENCY = [
         parse: parseRecord,
       },
     },
-    ...WRITE,
+    ...BLIND_WRITE,
     fields: { ...field.ofKey, producer: field.bytes, idempotencyId: field.bytes, id: idField },
     run: recordMessage,
   }),

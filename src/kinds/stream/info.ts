@@ -12,7 +12,6 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { ANY, define } from '../../protocol/definition.ts';
 import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
 import { parseIndex } from '../collection/member_arguments.ts';
-import { inTwoVersions, isVersion2, latest, type Version, versionOf } from '../collection/version_2.ts';
 import {
   ALL,
   checkGroup,
@@ -36,9 +35,6 @@ declare module '../../kv/requests/request.ts' {
     'stream-info': OfKey & { readonly fullCount: number | null };
     'stream-groups': OfKey;
     'stream-consumers': OfGroup;
-    'stream-info-v2': PointReads['stream-info'];
-    'stream-groups-v2': PointReads['stream-groups'];
-    'stream-consumers-v2': PointReads['stream-consumers'];
   }
 }
 
@@ -65,8 +61,7 @@ const XINFO = streamFamily('XINFO', 'read', {
     help: ['key', "Lists a stream's groups"],
     args: [1, 1],
     parse: ([key], context) =>
-      checkKeys([key], context) ??
-      ask({ type: latest('stream-groups', context), bucket: context.bucket, key }),
+      checkKeys([key], context) ?? ask({ type: 'stream-groups', bucket: context.bucket, key }),
   },
   CONSUMERS: {
     ...READS,
@@ -74,58 +69,55 @@ const XINFO = streamFamily('XINFO', 'read', {
     args: [2, 2],
     parse: ([key, group], context) =>
       checkGroup(key, group, context) ??
-      ask({ type: latest('stream-consumers', context), bucket: context.bucket, key, group }),
+      ask({ type: 'stream-consumers', bucket: context.bucket, key, group }),
   },
 });
 
 export const INFO_COMMANDS = [
-  ...inTwoVersions(
-    define('stream-info', {
-      commands: {
-        XINFO: {
-          ...XINFO,
-          help: ['STREAM|GROUPS|CONSUMERS key ...', 'Describes a stream, or its consumer groups'],
-        },
+  define('stream-info', {
+    tag: 'stream-info-v2',
+    commands: {
+      XINFO: {
+        ...XINFO,
+        help: ['STREAM|GROUPS|CONSUMERS key ...', 'Describes a stream, or its consumer groups'],
       },
-      ...INFO,
-      fields: { ...field.ofKey, fullCount: field.numberOrNull },
-      run: (keys, read) => describeStream(Stream.require(keys, read), read.fullCount, versionOf(read), keys),
-    }),
-  ),
-  ...inTwoVersions(
-    define('stream-groups', {
-      ...INFO,
-      fields: field.ofKey,
-      *run(keys, read) {
-        const answer = new AnswerList();
-        for (const group of Group.all(Stream.require(keys, read))) {
-          const counts = { consumers: group.countConsumers(), pending: group.countPending(null) };
-          answer.add(factsResult({ name: group.name, ...counts, ...progressOf(group, versionOf(read)) }));
-          yield ITEM_COST + group.takeCost();
-        }
-        return answer.result();
-      },
-    }),
-  ),
-  ...inTwoVersions(
-    define('stream-consumers', {
-      ...INFO,
-      fields: OF_GROUP,
-      *run(keys, read) {
-        const group = Group.requireIn(Stream.require(keys, read), read);
-        const nowMs = timeOf(keys);
-        const answer = new AnswerList();
-        for (const consumer of group.consumers()) {
-          const { name, seenAtMs, activeAtMs } = consumer;
-          const facts = { name, pending: group.countPending(consumer), idle: Math.max(0, nowMs - seenAtMs) };
-          const inactive = activeAtMs === null ? NEVER : Math.max(0, nowMs - activeAtMs);
-          answer.add(factsResult(isVersion2(read) ? { ...facts, inactive } : facts));
-          yield ITEM_COST + group.takeCost();
-        }
-        return answer.result();
-      },
-    }),
-  ),
+    },
+    ...INFO,
+    fields: { ...field.ofKey, fullCount: field.numberOrNull },
+    run: (keys, read) => describeStream(Stream.require(keys, read), read.fullCount, keys),
+  }),
+  define('stream-groups', {
+    tag: 'stream-groups-v2',
+    ...INFO,
+    fields: field.ofKey,
+    *run(keys, read) {
+      const answer = new AnswerList();
+      for (const group of Group.all(Stream.require(keys, read))) {
+        const counts = { consumers: group.countConsumers(), pending: group.countPending(null) };
+        answer.add(factsResult({ name: group.name, ...counts, ...progressOf(group) }));
+        yield ITEM_COST + group.takeCost();
+      }
+      return answer.result();
+    },
+  }),
+  define('stream-consumers', {
+    tag: 'stream-consumers-v2',
+    ...INFO,
+    fields: OF_GROUP,
+    *run(keys, read) {
+      const group = Group.requireIn(Stream.require(keys, read), read);
+      const nowMs = timeOf(keys);
+      const answer = new AnswerList();
+      for (const consumer of group.consumers()) {
+        const { name, seenAtMs, activeAtMs } = consumer;
+        const facts = { name, pending: group.countPending(consumer), idle: Math.max(0, nowMs - seenAtMs) };
+        const inactive = activeAtMs === null ? NEVER : Math.max(0, nowMs - activeAtMs);
+        answer.add(factsResult({ ...facts, inactive }));
+        yield ITEM_COST + group.takeCost();
+      }
+      return answer.result();
+    },
+  }),
 ];
 
 function parseInfo(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
@@ -138,18 +130,10 @@ function parseInfo(args: readonly Uint8Array[], context: CommandContext, verb: s
     if (count === null) return NOT_AN_INTEGER;
     fullCount = count < 0 ? FULL_COUNT : count || ALL;
   }
-  return (
-    checkKeys([key], context) ??
-    ask({ type: latest('stream-info', context), bucket: context.bucket, key, fullCount })
-  );
+  return checkKeys([key], context) ?? ask({ type: 'stream-info', bucket: context.bucket, key, fullCount });
 }
 
-function* describeStream(
-  stream: Stream,
-  fullCount: number | null,
-  version: Version,
-  keys: LiveKeys,
-): Work<Result> {
+function* describeStream(stream: Stream, fullCount: number | null, keys: LiveKeys): Work<Result> {
   const { entries } = stream;
   // There is no radix tree, but clients expect its figures.
   const nodes = Math.ceil(entries.size / REDIS_NODE_ENTRIES);
@@ -172,8 +156,7 @@ function* describeStream(
     });
   }
   const groups = new AnswerList();
-  for (const group of Group.all(stream))
-    groups.add(yield* describeGroup(group, fullCount, version, keys.state));
+  for (const group of Group.all(stream)) groups.add(yield* describeGroup(group, fullCount, keys.state));
   return factsResult({
     ...common,
     entries: yield* entriesResult(entries, 0, fullCount),
@@ -199,26 +182,27 @@ function* entryAt({ entries }: Stream, rank: number): Work<Result> {
   return yield* entryResult(cursor.key(), cursor.value());
 }
 
-function* describeGroup(group: Group, count: number, version: Version, time: MachineTime): Work<Result> {
+function* describeGroup(group: Group, count: number, time: MachineTime): Work<Result> {
   const consumers = new AnswerList();
   for (const consumer of group.consumers()) {
     const pending = yield* pendingOf(group, consumer, count, time);
     const { name, seenAtMs, activeAtMs } = consumer;
     const activeMs = activeAtMs === null ? NEVER : toWallMs(time, activeAtMs);
-    const active: Facts = version === 1 ? {} : { 'active-time': activeMs };
-    consumers.add(factsResult({ name, 'seen-time': toWallMs(time, seenAtMs), ...active, ...pending }));
+    consumers.add(
+      factsResult({ name, 'seen-time': toWallMs(time, seenAtMs), 'active-time': activeMs, ...pending }),
+    );
   }
   const pending = yield* pendingOf(group, null, count, time);
   return factsResult({
     name: group.name,
-    ...progressOf(group, version),
+    ...progressOf(group),
     ...pending,
     consumers: consumers.result(),
   });
 }
 
-function progressOf({ stream, position }: Group, version: Version): Facts {
-  const lag = new ReadCounter(stream, version).lag(position);
+function progressOf({ stream, position }: Group): Facts {
+  const lag = new ReadCounter(stream).lag(position);
   return { 'last-delivered-id': idResult(position.lastId), 'entries-read': position.entriesRead, lag };
 }
 

@@ -11,7 +11,6 @@ import {
 } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { parseIndex, SYNTAX_ERROR, waitMsOf } from '../collection/member_arguments.ts';
-import { latest } from '../collection/version_2.ts';
 import { ALL, checkName } from './command_parts.ts';
 import { type Id, isSign, MAX_ID, parseId, ZERO_ID } from './stream_id.ts';
 
@@ -46,9 +45,7 @@ export function parseRead(args: readonly Uint8Array[], context: CommandContext, 
   const read = { bucket: context.bucket, keys, after, count };
   if (names === null) {
     const fromLast = streams.slice(keys.length).map((word) => isSign(word, '+'));
-    const request = fromLast.includes(true)
-      ? ({ type: 'stream-read-v2', ...read, fromLast } as const)
-      : { type: latest('stream-read', context), ...read };
+    const request = { type: 'stream-read', ...read, ...(fromLast.includes(true) && { fromLast }) } as const;
     return checkKeys(keys, context) ?? ask(request, 'plain', waitMs);
   }
   const [group, consumer] = names;
@@ -56,7 +53,7 @@ export function parseRead(args: readonly Uint8Array[], context: CommandContext, 
     checkKeys(keys, context) ??
     checkName(group) ??
     checkName(consumer) ??
-    ask({ type: latest('stream-deliver', context), ...read, group, consumer, needsAck }, 'plain', waitMs)
+    ask({ type: 'stream-deliver', ...read, group, consumer, needsAck }, 'plain', waitMs)
   );
 }
 

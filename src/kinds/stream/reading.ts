@@ -11,7 +11,6 @@ import { eachKey } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { ANY, define } from '../../protocol/definition.ts';
 import { listResult, NOTHING, valueResult } from '../collection/answer_list.ts';
-import { inTwoVersions, isVersion2, versionOf } from '../collection/version_2.ts';
 import { READ, READS, WRITE, WRITES } from './command_parts.ts';
 import { entryResult } from './entry_fields.ts';
 import { type Consumer, Group } from './group.ts';
@@ -19,15 +18,14 @@ import { parseRead } from './read_arguments.ts';
 import { ReadCounter } from './read_counter.ts';
 import { increased, Stream, timeOf } from './stream.ts';
 import { adjacentId, type Id, idOrNullField, idResult } from './stream_id.ts';
-import { divideByKey, StreamsAnswer } from './streams_answer.ts';
+import { divideByKey, type Streams, StreamsAnswer } from './streams_answer.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
-    /** `fromLast` marks the keys whose id is `+`. Only the second version has it. */
+    /** `fromLast` marks the keys whose id is `+`. */
     'stream-read': OfStreams & { readonly fromLast?: readonly boolean[] };
     /** Answers each stream's last id in its 16 bytes. That of a missing key is 0-0. */
     'stream-last-ids': Pick<OfStreams, 'bucket' | 'keys'>;
-    'stream-read-v2': PointReads['stream-read'];
   }
   interface PointWrites {
     'stream-deliver': OfStreams & {
@@ -35,7 +33,6 @@ declare module '../../kv/requests/request.ts' {
       readonly consumer: Uint8Array;
       readonly needsAck: boolean;
     };
-    'stream-deliver-v2': PointWrites['stream-deliver'];
   }
 }
 
@@ -46,37 +43,36 @@ interface OfStreams {
   readonly after: readonly (Id | null)[];
   /** The most entries of each stream. */
   readonly count: number;
-  /** Only in the second version: the bytes that this part of a command across shards may answer. */
+  /** The bytes that this part of a command across shards may answer. */
   readonly share?: number;
 }
 
-type Delivery = RequestOf<'stream-deliver'>;
+export type Delivery = RequestOf<'stream-deliver'>;
 
 const OF_STREAMS = { ...field.ofKeys, after: field.list(idOrNullField), count: field.number };
 const SHARE = field.optional(field.number);
 const OPEN_COST = 6;
 
 export const READING = [
-  ...inTwoVersions(
-    define('stream-read', {
-      commands: {
-        XREAD: {
-          ...READS,
-          keys: 'carried',
-          categories: [...READS.categories, 'blocking'],
-          help: ['[COUNT count] [BLOCK ms] STREAMS key... id...', 'The entries after an id in each stream'],
-          args: [3, ANY],
-          parse: parseRead,
-        },
+  define('stream-read', {
+    tag: 'stream-read-v2',
+    commands: {
+      XREAD: {
+        ...READS,
+        keys: 'carried',
+        categories: [...READS.categories, 'blocking'],
+        help: ['[COUNT count] [BLOCK ms] STREAMS key... id...', 'The entries after an id in each stream'],
+        args: [3, ANY],
+        parse: parseRead,
       },
-      ...READ,
-      fields: { ...OF_STREAMS, share: SHARE, fromLast: field.optional(field.list(field.flag)) },
-      answersValues: true,
-      anchor,
-      divide: divideByKey,
-      run: read,
-    }),
-  ),
+    },
+    ...READ,
+    fields: { ...OF_STREAMS, share: SHARE, fromLast: field.optional(field.list(field.flag)) },
+    answersValues: true,
+    anchor,
+    divide: divideByKey,
+    run: read,
+  }),
   define('stream-last-ids', {
     ...READ,
     fields: field.ofKeys,
@@ -90,34 +86,33 @@ export const READING = [
       return listResult(ids);
     },
   }),
-  ...inTwoVersions(
-    define('stream-deliver', {
-      commands: {
-        XREADGROUP: {
-          ...WRITES,
-          keys: 'carried',
-          categories: [...WRITES.categories, 'blocking'],
-          help: [
-            'GROUP group consumer [COUNT count] [BLOCK ms] [NOACK] STREAMS key... id...',
-            'Delivers new entries to a consumer, or its pending ones again',
-          ],
-          args: [6, ANY],
-          parse: parseRead,
-        },
+  define('stream-deliver', {
+    tag: 'stream-deliver-v2',
+    commands: {
+      XREADGROUP: {
+        ...WRITES,
+        keys: 'carried',
+        categories: [...WRITES.categories, 'blocking'],
+        help: [
+          'GROUP group consumer [COUNT count] [BLOCK ms] [NOACK] STREAMS key... id...',
+          'Delivers new entries to a consumer, or its pending ones again',
+        ],
+        args: [6, ANY],
+        parse: parseRead,
       },
-      ...WRITE,
-      fields: {
-        ...OF_STREAMS,
-        group: field.bytes,
-        consumer: field.bytes,
-        needsAck: field.flag,
-        share: SHARE,
-      },
-      answersValues: true,
-      divide: divideByKey,
-      run: deliver,
-    }),
-  ),
+    },
+    ...WRITE,
+    fields: {
+      ...OF_STREAMS,
+      group: field.bytes,
+      consumer: field.bytes,
+      needsAck: field.flag,
+      share: SHARE,
+    },
+    answersValues: true,
+    divide: divideByKey,
+    run: deliver,
+  }),
 ];
 
 /** Replaces each `$` by the stream's last id, so that a blocked reader gets all that is added from now on. */
@@ -130,9 +125,12 @@ function anchor(request: RequestOf<'stream-read'>): Anchor | null {
   };
 }
 
-function* read(keys: LiveKeys, request: RequestOf<'stream-read'>): Work<Result> {
+export function* read(
+  keys: LiveKeys,
+  request: RequestOf<'stream-read'>,
+  streams: Streams = new StreamsAnswer(request),
+): Work<Result> {
   const { bucket, after, count, fromLast } = request;
-  const streams = new StreamsAnswer(request);
   for (const [at, key] of request.keys.entries()) {
     const stream = Stream.open(keys, { bucket, key });
     const { entries } = stream;
@@ -149,11 +147,15 @@ function* read(keys: LiveKeys, request: RequestOf<'stream-read'>): Work<Result> 
   return streams.result();
 }
 
-function* deliver(keys: LiveKeys, write: Delivery): Work<Result> {
+export function* deliver(
+  keys: LiveKeys,
+  write: Delivery,
+  streams: Streams = new StreamsAnswer(write),
+  from = deliverFrom,
+): Work<Result> {
   const { bucket, after } = write;
   const nowMs = timeOf(keys);
   const opened = new Map<string, Group>();
-  const streams = new StreamsAnswer(write);
   for (const [at, key] of write.keys.entries()) {
     const name = nameOf(key);
     const group =
@@ -162,9 +164,7 @@ function* deliver(keys: LiveKeys, write: Delivery): Work<Result> {
     opened.set(name, group);
     const id = after[at];
     streams.begin(key);
-    yield* id === null
-      ? deliverNew(group, write, nowMs, streams)
-      : deliverAgain(group, write, id, nowMs, streams);
+    yield* from(group, write, id, nowMs, streams);
     streams.end(id === null ? 'if-any' : 'even-empty');
     yield OPEN_COST + key.length / 16 + group.takeCost();
   }
@@ -175,19 +175,34 @@ function* deliver(keys: LiveKeys, write: Delivery): Work<Result> {
   return streams.result();
 }
 
-function* deliverNew(group: Group, write: Delivery, nowMs: number, answer: StreamsAnswer): Work<void> {
+function deliverFrom(
+  group: Group,
+  write: Delivery,
+  after: Id | null,
+  nowMs: number,
+  answer: Streams,
+): Work<void> {
+  if (after === null) return deliverNew(group, write, nowMs, answer);
+  return deliverAgain(
+    group,
+    group.notePoll(write.consumer, nowMs),
+    { after, count: write.count, nowMs },
+    answer,
+  );
+}
+
+function* deliverNew(group: Group, write: Delivery, nowMs: number, answer: Streams): Work<void> {
   const { stream } = group;
-  const counter = new ReadCounter(stream, versionOf(write));
+  const counter = new ReadCounter(stream);
   let { position } = group;
   let consumer: Consumer | null = null;
   const cursor = stream.entries.cursor(stream.rankAfter(position.lastId));
   while (answer.wantsMore(write.count) && cursor.next()) {
     const id = cursor.key();
     if (!answer.add(yield* entryResult(id, cursor.value()))) break;
-    consumer ??=
-      write.needsAck || !isVersion2(write)
-        ? group.activateConsumer(write.consumer, nowMs)
-        : group.seeConsumer(write.consumer, nowMs);
+    consumer ??= write.needsAck
+      ? group.activateConsumer(write.consumer, nowMs)
+      : group.seeConsumer(write.consumer, nowMs);
     position = counter.advance(position, id, cursor.rank);
     // The entry may be pending already, if the group was set back.
     if (write.needsAck)
@@ -198,21 +213,17 @@ function* deliverNew(group: Group, write: Delivery, nowMs: number, answer: Strea
     yield group.takeCost();
   }
   if (consumer !== null) group.moveTo(position);
-  else if (isVersion2(write)) group.notePoll(write.consumer, nowMs);
+  else group.notePoll(write.consumer, nowMs);
 }
 
 /** Delivers the consumer's pending entries after that id. One that the stream has lost has null for its fields. */
-function* deliverAgain(
+export function* deliverAgain(
   group: Group,
-  write: Delivery,
-  after: Id,
-  nowMs: number,
-  answer: StreamsAnswer,
+  consumer: Consumer,
+  { after, count, nowMs }: { readonly after: Id; readonly count: number; readonly nowMs: number },
+  answer: Streams,
 ): Work<void> {
-  const consumer = isVersion2(write)
-    ? group.notePoll(write.consumer, nowMs)
-    : group.activateConsumer(write.consumer, nowMs);
-  for (let id = after; answer.wantsMore(write.count); ) {
+  for (let id = after; answer.wantsMore(count); ) {
     const pending = group.firstPending(adjacentId(id, 1), consumer);
     if (pending === null) break;
     id = pending.id;

@@ -1,6 +1,5 @@
 /** XNACK, which takes pending entries from their consumers, so that any consumer can claim them at once. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -52,7 +51,6 @@ export const RELEASING = define('stream-release', {
     },
   },
   ...BLIND_WRITE,
-  peerRevision: PeerRevision.Redis8Commands,
   fields: {
     ...OF_GROUP,
     mode: field.oneOf(...MODES),

@@ -11,13 +11,12 @@ import { ITEM_BYTES, type Point, type RequestOf } from '../../kv/requests/reques
 import type { Result } from '../../kv/requests/result.ts';
 import {
   AnswerList,
-  type AnswerSpace,
+  AnswerSpace,
   FITTING_BYTES_MAX,
   listResult,
   NOTHING,
   valueResult,
 } from '../collection/answer_list.ts';
-import { isVersion2, spaceFor } from '../collection/version_2.ts';
 
 type Reading = RequestOf<'stream-read' | 'stream-deliver'>;
 
@@ -26,14 +25,16 @@ const NO_SPACE = ZERO;
 /** A stream's part of a result, and the result around it, besides the key and the entries. */
 const STREAM_OVERHEAD_BYTES = 6 * ITEM_BYTES;
 
+export type Streams = Pick<StreamsAnswer, keyof StreamsAnswer>;
+
 export class StreamsAnswer {
-  readonly #space: AnswerSpace | null;
-  readonly #streams = new AnswerList();
+  readonly #space: AnswerSpace;
+  readonly #streams: Result[] = [];
   #key: Uint8Array = new Uint8Array(0);
-  #entries = this.#streams;
+  #entries = new AnswerList();
 
   constructor(request: Reading) {
-    this.#space = spaceFor(request);
+    this.#space = new AnswerSpace(request.share);
   }
 
   /** The following entries are of that stream. */
@@ -43,28 +44,26 @@ export class StreamsAnswer {
   }
 
   wantsMore(count: number): boolean {
-    return this.#entries.items.length < count && this.#space?.isFull !== true;
+    return this.#entries.items.length < count && !this.#space.isFull;
   }
 
-  /** Returns whether the entry fits. @throws Refused */
+  /** Returns whether the entry fits. */
   add(entry: Result): boolean {
     const overheadBytes = this.#entries.items.length === 0 ? STREAM_OVERHEAD_BYTES + this.#key.length : 0;
     return this.#entries.addIfFits(entry, this.#space, overheadBytes);
   }
 
-  /** @throws Refused */
   end(listed: 'if-any' | 'even-empty'): void {
     const isEmpty = this.#entries.items.length === 0;
-    if (isEmpty && (listed === 'if-any' || this.#space?.isFull === true)) return;
+    if (isEmpty && (listed === 'if-any' || this.#space.isFull)) return;
     // The key is a view of the log entry, and an answer must own its bytes.
     const pair = listResult([valueResult(new Uint8Array(this.#key)), this.#entries.result()]);
-    if (this.#space === null) this.#streams.add(pair);
-    else this.#streams.items.push(pair);
+    this.#streams.push(pair);
   }
 
   result(): Result {
-    if (this.#streams.items.length > 0) return this.#streams.result('pair-map');
-    return this.#space?.isFull === true ? NO_SPACE : NOTHING;
+    if (this.#streams.length > 0) return listResult(this.#streams, 'pair-map');
+    return this.#space.isFull ? NO_SPACE : NOTHING;
   }
 }
 
@@ -81,7 +80,6 @@ export function divideByKey(request: Reading): Division {
       ...('fromLast' in request && { fromLast: [request.fromLast?.[at] === true] }),
     }),
   );
-  if (!isVersion2(request)) return { parts, join: joinStreams };
   const withShare = (part: Reading, share: number): Point => ({ ...part, share });
   return {
     parts: parts.map((part) => withShare(part, Math.floor(FITTING_BYTES_MAX / parts.length))),

@@ -3,7 +3,6 @@
  * Nothing is written before `save`.
  */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import {
   BITMAP_BYTES_MAX,
@@ -16,10 +15,8 @@ import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
-import type { ProtocolLimits } from '../../protocol/command.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
-import { isVersion2 } from '../collection/version_2.ts';
-import { CHUNK_BYTES, CHUNK_COST, decodeChunk, encodeChunk, NO_CHUNK } from './chunks.ts';
+import { CHUNK_BYTES, CHUNK_COST, decodeChunk, encodeChunk, NO_CHUNK, rewrittenBytes } from './chunks.ts';
 
 export const BITMAP_TOO_LONG = `string exceeds maximum allowed size of ${BITMAP_BYTES_MAX} bytes (max bitmap bytes)`;
 
@@ -27,14 +24,14 @@ const EMPTY: Uint8Array = new Uint8Array(0);
 /** It comes before the length of a string that is no bitmap. */
 const TEXT_MARK = 0;
 
-/** Whether all members know strings in chunks. */
-export function knowsChunks(context: ProtocolLimits): boolean {
-  return mayUse(context, PeerRevision.ChunkedBitmaps);
+/** Whether a write leaves the string in chunks. @param end Where the write ends. */
+export function writesChunks(found: StoredValue | null, end: number, plainBytesMax: number): boolean {
+  return found?.tag === CHUNKED_TAG || Math.max(end, found?.length ?? 0) > plainBytesMax;
 }
 
-/** Whether a write cuts a plain string into chunks, which has that length afterwards. Only second versions do. */
-export function cutsIntoChunks(write: { readonly type: string }, length: number): boolean {
-  return length > PLAIN_BITMAP_BYTES_MAX.value && isVersion2(write);
+/** The `wholeValueBytes` of a write that extends the string to `end`. */
+export function extendedBytes(keys: LiveKeys, key: OfKey, end: number): number {
+  return rewrittenBytes(keys, key, end > PLAIN_BITMAP_BYTES_MAX.value ? 0 : end);
 }
 
 export class ChunkedString {

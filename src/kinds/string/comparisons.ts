@@ -1,6 +1,5 @@
 /** DIGEST, DELEX, and the conditions that DELEX shares with SET. They compare a string, or its digest, with an argument. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes, utf8 } from '../../codec/bytes.ts';
 import { expiryField, resolveExpiry } from '../../kv/operations/conditions.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
@@ -58,7 +57,7 @@ export interface Comparison {
 
 const DIGEST_DIGITS = 16;
 const COMPARISON = { test: field.oneOf(...TESTS), operand: field.bytes };
-const TRAITS = { peerRevision: PeerRevision.Redis8Commands, wholeValueBytes: valueLength } as const;
+const TRAITS = { wholeValueBytes: valueLength } as const;
 
 export const COMPARISONS = [
   define('digest', {

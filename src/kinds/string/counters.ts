@@ -49,7 +49,6 @@ export const COUNTERS = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, by: field.bytes },
-    peerRevision: 4,
     run: addDecimal,
   }),
 ];

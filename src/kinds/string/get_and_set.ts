@@ -8,7 +8,7 @@ import { NEVER, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts
 import { NO_VALUE, OK, ONE, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { Condition, Expiry, RequestOf } from '../../kv/requests/request.ts';
-import { SYSTEM_BUCKET, TIME_MS_MAX } from '../../kv/requests/request.ts';
+import { TIME_MS_MAX } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { isWork, type ResultOrWork } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
@@ -140,7 +140,6 @@ export const GET_AND_SET = [
       expiry: expiryField,
       answer: field.oneOf('status', 'flag', 'old', 'revision'),
     },
-    peerRevision: ({ bucket }) => (bucket === SYSTEM_BUCKET ? 4 : 0),
     answersValues: ({ answer }) => answer === 'old',
     isBlind: ({ condition, answer }) => condition.type === 'always' && answer !== 'old',
     run: setIf,

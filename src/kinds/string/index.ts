@@ -1,6 +1,5 @@
 /** Strings: values that are only bytes, and live in the record of their key. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import { PLAIN } from '../../kv/records/stored_value.ts';
 import type { Kind } from '../../protocol/definition.ts';
@@ -21,7 +20,6 @@ export const STRING = {
   value: {
     tag: PLAIN.tag,
     name: 'string',
-    peerRevision: 0,
     size: (_keys, _key, found) => found.length,
     encoding: (found) => {
       if (parseInteger(found.value) !== null) return 'int';
@@ -38,7 +36,6 @@ export const CHUNKED_STRING: Kind = {
     ...collectionKind('bitmap', ['raw', 'raw']),
     name: 'string',
     isVariant: true,
-    peerRevision: PeerRevision.ChunkedBitmaps,
     asString: joinChunks,
   },
   definitions: [BITMAP_RANGE],

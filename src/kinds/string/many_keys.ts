@@ -34,7 +34,7 @@ declare module '../../kv/requests/request.ts' {
     'get-many': OfKeys &
       InPieces & {
         readonly skipsLong?: boolean | undefined;
-        /** The sender takes such a bitmap in parts. Earlier versions take only whole items. */
+        /** The sender takes such a bitmap in parts. */
         readonly splitsLong?: boolean | undefined;
       };
   }
@@ -61,7 +61,6 @@ export const MANY_KEYS = [
       },
     },
     is: 'point-read',
-    // Earlier versions ignore `skipsLong`, and have no such bitmaps.
     fields: {
       ...field.ofKeys,
       ...IN_PIECES,

@@ -1,6 +1,5 @@
 /** MSETEX: writes several strings with one expiry, if all or none of their keys exist. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { expiryField, resolveExpiry } from '../../kv/operations/conditions.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { ONE, ZERO } from '../../kv/requests/answers.ts';
@@ -50,7 +49,6 @@ export const SET_MANY_EXPIRING = define('set-many-expiring', {
     condition: field.oneOf('always', 'all-absent', 'all-present'),
     expiry: expiryField,
   },
-  peerRevision: PeerRevision.Redis8Commands,
   isBlind: ({ condition }) => condition === 'always',
   divide,
   run,

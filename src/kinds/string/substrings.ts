@@ -1,10 +1,9 @@
 /** Commands on a part of a string. */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
-import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
+import { CHUNKED_TAG, PLAIN_BITMAP_BYTES_MAX, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
 import { valueWouldBeTooLong } from '../../kv/requests/answers.ts';
@@ -19,9 +18,8 @@ import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
 import { commandsOnly, define, fast, oneKey } from '../../protocol/definition.ts';
 import { chunkedFormOf } from '../collection/collection_head.ts';
-import { inTwoVersions } from '../collection/version_2.ts';
 import { READS, WRITES } from './categories.ts';
-import { ChunkedString, cutsIntoChunks, knowsChunks } from './chunked_string.ts';
+import { ChunkedString, extendedBytes, writesChunks } from './chunked_string.ts';
 import { findString, readRange, rewrittenBytes } from './chunks.ts';
 import { answerRange } from './long_ranges.ts';
 
@@ -35,9 +33,6 @@ declare module '../../kv/requests/request.ts' {
     append: OfKey & { readonly value: Uint8Array };
     /** Overwrites the bytes from `offset` on. A gap is filled with zeros. */
     'set-range': OfKey & { readonly offset: number; readonly value: Uint8Array };
-    /** These two cut a long string into chunks. */
-    'append-v2': PointWrites['append'];
-    'set-range-v2': PointWrites['set-range'];
     /** A `set-range` that ends after `valueBytes`, the limit of the node that parsed it. Only a bitmap in chunks takes it. */
     'bitmap-set-range': PointWrites['set-range'] & { readonly valueBytes: number };
   }
@@ -48,24 +43,22 @@ const EMPTY = new Uint8Array(0);
 const OFFSET_MAX = 2 ** 40;
 
 export const SUBSTRINGS = [
-  ...inTwoVersions(
-    define('append', {
-      commands: {
-        APPEND: {
-          ...fast(WRITES),
-          help: ['key value', 'Appends to a value'],
-          args: [2, 2],
-          parse: parseAppend,
-          text: { valueAfter: 1 },
-        },
+  define('append', {
+    tag: 'append-v2',
+    commands: {
+      APPEND: {
+        ...fast(WRITES),
+        help: ['key value', 'Appends to a value'],
+        args: [2, 2],
+        parse: parseAppend,
+        text: { valueAfter: 1 },
       },
-      is: 'point-write',
-      fields: { ...field.ofKey, value: field.bytes },
-      wholeValueBytes: (keys, write) => rewrittenBytes(keys, write, 0),
-      run: append,
-    }),
-    PeerRevision.ChunkedStrings,
-  ),
+    },
+    is: 'point-write',
+    fields: { ...field.ofKey, value: field.bytes },
+    wholeValueBytes: (keys, write) => rewrittenBytes(keys, write, 0),
+    run: append,
+  }),
   define('length', {
     commands: {
       STRLEN: {
@@ -93,7 +86,6 @@ export const SUBSTRINGS = [
     },
     is: 'point-read',
     fields: { ...field.ofKey, start: field.number, end: field.number, ...IN_PIECES },
-    peerRevision: 4,
     answersValues: true,
     run: getRange,
     *list(keys, read) {
@@ -101,32 +93,27 @@ export const SUBSTRINGS = [
       return isWork(started) ? yield* started : started;
     },
   }),
-  ...inTwoVersions(
-    define('set-range', {
-      commands: {
-        SETRANGE: {
-          ...WRITES,
-          help: ['key offset value', 'Overwrites a part of a value'],
-          args: [3, 3],
-          parse: parseSetRange,
-          text: { valueAfter: 2 },
-        },
+  define('set-range', {
+    tag: 'set-range-v2',
+    commands: {
+      SETRANGE: {
+        ...WRITES,
+        help: ['key offset value', 'Overwrites a part of a value'],
+        args: [3, 3],
+        parse: parseSetRange,
+        text: { valueAfter: 2 },
       },
-      is: 'point-write',
-      fields: { ...field.ofKey, offset: field.number, value: field.bytes },
-      peerRevision: 4,
-      wholeValueBytes: (keys, write) =>
-        rewrittenBytes(keys, write, cutsIntoChunks(write, write.offset) ? 0 : write.offset),
-      run: setRange,
-    }),
-    PeerRevision.ChunkedStrings,
-  ),
+    },
+    is: 'point-write',
+    fields: { ...field.ofKey, offset: field.number, value: field.bytes },
+    wholeValueBytes: (keys, write) => extendedBytes(keys, write, write.offset),
+    run: setRange,
+  }),
 ];
 
 export const BITMAP_RANGE = define('bitmap-set-range', {
   is: 'point-write',
   fields: { ...field.ofKey, offset: field.number, value: field.bytes, valueBytes: field.number },
-  peerRevision: PeerRevision.ChunkedBitmaps,
   run(keys, write) {
     const found = keys.find(write.bucket, write.key);
     if (chunkedFormOf(found) === 'bitmap') return writeChunks(keys, write, found, write.offset);
@@ -146,14 +133,19 @@ export const SUBSTR = commandsOnly({
 function parseAppend(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const [key, value] = args;
   const { bucket } = context;
-  const type = mayUse(context, PeerRevision.ChunkedStrings) ? 'append-v2' : 'append';
-  return checkKeys([key], context) ?? checkValue(value, context) ?? ask({ type, bucket, key, value });
+  return (
+    checkKeys([key], context) ?? checkValue(value, context) ?? ask({ type: 'append', bucket, key, value })
+  );
 }
 
-function append(keys: LiveKeys, write: RequestOf<'append'>): ResultOrWork {
+export function append(
+  keys: LiveKeys,
+  write: RequestOf<'append'>,
+  plainBytesMax = PLAIN_BITMAP_BYTES_MAX.value,
+): ResultOrWork {
   const found = findString(keys, write);
   const length = found === null ? 0 : stringLength(found);
-  if (found?.tag === CHUNKED_TAG || cutsIntoChunks(write, length + write.value.length))
+  if (writesChunks(found, length + write.value.length, plainBytesMax))
     return writeChunks(keys, write, found, length);
   const value = concatBytes([found?.value ?? EMPTY, write.value]);
   if (value.length > VALUE_BYTES_MAX) return valueWouldBeTooLong(value.length);
@@ -193,18 +185,22 @@ function parseSetRange([key, word, value]: readonly Uint8Array[], context: Comma
   if (offset < 0) return invalid('offset is out of range');
   const { bucket, valueBytes } = context;
   const end = offset + value.length;
-  const type = mayUse(context, PeerRevision.ChunkedStrings) ? 'set-range-v2' : 'set-range';
-  if (end <= valueBytes) return checkKeys([key], context) ?? ask({ type, bucket, key, offset, value });
-  if (!knowsChunks(context) || value.length > valueBytes) return valueTooLong(end, context);
+  if (end <= valueBytes)
+    return checkKeys([key], context) ?? ask({ type: 'set-range', bucket, key, offset, value });
+  if (value.length > valueBytes) return valueTooLong(end, context);
   return (
     checkKeys([key], context) ?? ask({ type: 'bitmap-set-range', bucket, key, offset, value, valueBytes })
   );
 }
 
-function setRange(keys: LiveKeys, write: RequestOf<'set-range'>): ResultOrWork {
+export function setRange(
+  keys: LiveKeys,
+  write: RequestOf<'set-range'>,
+  plainBytesMax = PLAIN_BITMAP_BYTES_MAX.value,
+): ResultOrWork {
   const { bucket, key, offset, value: part } = write;
   const found = findString(keys, write);
-  if (found?.tag === CHUNKED_TAG || cutsIntoChunks(write, Math.max(found?.length ?? 0, offset + part.length)))
+  if (writesChunks(found, offset + part.length, plainBytesMax))
     return writeChunks(keys, write, found, offset);
   const before = found?.value ?? EMPTY;
   if (part.length === 0) return { type: 'count', count: before.length };
@@ -227,7 +223,7 @@ function* writeChunks(
 ): Work<Result> {
   const length = found === null ? 0 : stringLength(found);
   // As in Redis, an empty APPEND is a change, and an empty SETRANGE is none.
-  if (write.value.length === 0 && !write.type.startsWith('append')) return { type: 'count', count: length };
+  if (write.value.length === 0 && write.type !== 'append') return { type: 'count', count: length };
   const count = Math.max(length, offset + write.value.length);
   const form = chunkedFormOf(found) ?? 'text';
   if (form === 'text' && count > VALUE_BYTES_MAX) return valueWouldBeTooLong(count);

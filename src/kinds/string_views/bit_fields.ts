@@ -1,14 +1,13 @@
 /** BITFIELD: reads and changes integers of up to 64 bits, at any bit offset of a string. Their highest bit comes first. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
+import { CHUNKED_TAG, PLAIN_BITMAP_BYTES_MAX, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
-import { NO_VALUE } from '../../kv/requests/answers.ts';
+import { NO_VALUE, valueWouldBeTooLong } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import type { RequestOf } from '../../kv/requests/request.ts';
+import { type RequestOf, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import {
@@ -23,20 +22,9 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { ANY, define, fast } from '../../protocol/definition.ts';
 import { listResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { inTwoVersions } from '../collection/version_2.ts';
-import { ChunkedString, knowsChunks } from '../string/chunked_string.ts';
+import { ChunkedString, extendedBytes, writesChunks } from '../string/chunked_string.ts';
 import { findString } from '../string/chunks.ts';
-import {
-  BAD_OFFSET,
-  bytesFor,
-  checkLength,
-  parseOffset,
-  READS,
-  refuseLength,
-  WRITES,
-  wholeBitmapBytes,
-  writesChunks,
-} from './bit_offsets.ts';
+import { BAD_OFFSET, bytesFor, checkLength, parseOffset, READS, WRITES } from './bit_offsets.ts';
 import { EMPTY, padded } from './in_slices.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -45,8 +33,6 @@ declare module '../../kv/requests/request.ts' {
   }
   interface PointWrites {
     'bit-fields-change': OfKey & { readonly accesses: readonly Access[] };
-    /** Cuts a long string into chunks. */
-    'bit-fields-change-v2': PointWrites['bit-fields-change'];
   }
 }
 
@@ -87,31 +73,28 @@ const ACCESSES = {
       field.union<Access>({ get: placeFields, set: changeFields, add: changeFields }, 'bit field access'),
     ),
   },
-  peerRevision: PeerRevision.Collections,
   answersValues: true,
 } as const;
 
 export const BIT_FIELDS = [
-  ...inTwoVersions(
-    define('bit-fields-change', {
-      commands: {
-        BITFIELD: {
-          ...WRITES,
-          help: [
-            'key [GET type offset] [SET type offset n] [INCRBY type offset n] [OVERFLOW WRAP|SAT|FAIL]...',
-            'Reads and changes integers within a value',
-          ],
-          args: [1, ANY],
-          parse,
-        },
+  define('bit-fields-change', {
+    tag: 'bit-fields-change-v2',
+    commands: {
+      BITFIELD: {
+        ...WRITES,
+        help: [
+          'key [GET type offset] [SET type offset n] [INCRBY type offset n] [OVERFLOW WRAP|SAT|FAIL]...',
+          'Reads and changes integers within a value',
+        ],
+        args: [1, ANY],
+        parse,
       },
-      is: 'point-write',
-      ...ACCESSES,
-      wholeValueBytes: (keys, write) => wholeBitmapBytes(keys, write, lengthNeeded(write.accesses)),
-      run: changeIntegers,
-    }),
-    PeerRevision.ChunkedBitmaps,
-  ),
+    },
+    is: 'point-write',
+    ...ACCESSES,
+    wholeValueBytes: (keys, write) => extendedBytes(keys, write, lengthNeeded(write.accesses)),
+    run: changeIntegers,
+  }),
   define('bit-fields-get', {
     commands: {
       BITFIELD_RO: {
@@ -133,12 +116,9 @@ function parse(args: readonly Uint8Array[], context: CommandContext, verb: strin
   const length = lengthNeeded(accesses);
   if (length > 0 && verb === 'BITFIELD_RO') return invalid('BITFIELD_RO only supports the GET subcommand');
   const [key] = args;
-  const change = knowsChunks(context) ? 'bit-fields-change-v2' : 'bit-fields-change';
-  const type = length > 0 ? change : 'bit-fields-get';
+  const type = length > 0 ? 'bit-fields-change' : 'bit-fields-get';
   return (
-    checkKeys([key], context) ??
-    checkLength(length, context) ??
-    ask({ type, bucket: context.bucket, key, accesses })
+    checkKeys([key], context) ?? checkLength(length) ?? ask({ type, bucket: context.bucket, key, accesses })
   );
 }
 
@@ -179,7 +159,7 @@ function parsePlace(type: Uint8Array, word: Uint8Array): Place | Invalid {
 }
 
 /** The length to which the changes extend a string, even if they overflow and fail. */
-function lengthNeeded(accesses: readonly Access[]): number {
+export function lengthNeeded(accesses: readonly Access[]): number {
   let end = 0;
   for (const { type, offset, bits } of accesses) if (type !== 'get') end = Math.max(end, offset + bits);
   return bytesFor(end);
@@ -205,11 +185,15 @@ function* getIntegers(keys: LiveKeys, read: RequestOf<'bit-fields-get'>): Work<R
   return listResult(items);
 }
 
-function* changeIntegers(keys: LiveKeys, write: RequestOf<'bit-fields-change'>): Work<Result> {
+export function* changeIntegers(
+  keys: LiveKeys,
+  write: RequestOf<'bit-fields-change'>,
+  plainBytesMax = PLAIN_BITMAP_BYTES_MAX.value,
+): Work<Result> {
   const found = findString(keys, write);
   const length = lengthNeeded(write.accesses);
-  if (writesChunks(write, found, length)) return yield* accessChunks(keys, write, found);
-  refuseLength(length);
+  if (writesChunks(found, length, plainBytesMax)) return yield* accessChunks(keys, write, found);
+  if (length > VALUE_BYTES_MAX) return valueWouldBeTooLong(length);
   const value = padded(keys, found?.value ?? EMPTY, length);
   let isChanged = value.length !== found?.length;
   const items: Result[] = [];

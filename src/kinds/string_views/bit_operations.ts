@@ -1,6 +1,5 @@
 /** BITOP: combines whole strings bit by bit. A shorter string counts as filled with zeros. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
@@ -49,7 +48,6 @@ export const BIT_OPERATIONS = define('bit-combine', {
   },
   is: 'point-write',
   fields: { ...field.ofKeys, operator: field.oneOf(...OPERATORS) },
-  peerRevision: PeerRevision.Collections,
   onlyWritesFirstKey: true,
   // Only the first source counts, since this trait cannot pause. `MET_BYTES_MAX` bounds the others.
   wholeValueBytes: (keys, write) => valueLength(keys, { bucket: write.bucket, key: write.keys[1] }),

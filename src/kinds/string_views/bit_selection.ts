@@ -9,7 +9,6 @@
  *     ONE       the OR of all         the bits that several have  one AND NOT other
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
@@ -43,7 +42,6 @@ type Role = 'one' | 'other' | 'both';
 export const BIT_SELECTION = define('bit-select', {
   is: 'point-write',
   fields: { ...field.ofKeys, operator: field.oneOf(...SELECTORS) },
-  peerRevision: PeerRevision.Redis8Commands,
   onlyWritesFirstKey: true,
   wholeValueBytes: (keys, write) => valueLength(keys, { bucket: write.bucket, key: write.keys[1] }),
   divide: divideByCopying,

@@ -1,13 +1,12 @@
 /** Commands that set, read, count and find the bits of a string. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
+import { CHUNKED_TAG, PLAIN_BITMAP_BYTES_MAX, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
-import { ZERO } from '../../kv/requests/answers.ts';
+import { valueWouldBeTooLong, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import type { RequestOf } from '../../kv/requests/request.ts';
+import { type RequestOf, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { type ResultOrWork, UNREPORTED_COST } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
@@ -23,8 +22,7 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { ANY, define, fast } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { inTwoVersions } from '../collection/version_2.ts';
-import { ChunkedString, knowsChunks } from '../string/chunked_string.ts';
+import { ChunkedString, extendedBytes, writesChunks } from '../string/chunked_string.ts';
 import {
   CHUNK_BYTES,
   ChunkReader,
@@ -34,18 +32,7 @@ import {
   piecesOf,
   SPARSE_ITEM_BYTES,
 } from '../string/chunks.ts';
-import {
-  BAD_OFFSET,
-  bitAt,
-  bytesFor,
-  checkLength,
-  parseOffset,
-  READS,
-  refuseLength,
-  WRITES,
-  wholeBitmapBytes,
-  writesChunks,
-} from './bit_offsets.ts';
+import { BAD_OFFSET, bitAt, bytesFor, checkLength, parseOffset, READS, WRITES } from './bit_offsets.ts';
 import { BYTES_PER_COST, EMPTY, inSlices, padded } from './in_slices.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -57,8 +44,6 @@ declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** Answers the previous bit. */
     'bit-set': OfKey & { readonly offset: number; readonly bit: number };
-    /** Cuts a long string into chunks. */
-    'bit-set-v2': PointWrites['bit-set'];
   }
 }
 
@@ -75,38 +60,33 @@ interface Span {
   readonly to: number;
 }
 
-const peerRevision = PeerRevision.Collections;
 const rangeFields = { start: field.number, end: field.numberOrNull, unit: field.oneOf('byte', 'bit') };
 const NOT_FOUND = countResult(-1);
 /** The number of set bits in each byte. */
 const ONES = Uint8Array.from({ length: 256 }, (_zero, byte) => byte.toString(2).replaceAll('0', '').length);
 
 export const BITS = [
-  ...inTwoVersions(
-    define('bit-set', {
-      commands: {
-        SETBIT: {
-          ...WRITES,
-          help: ['key offset 0|1', 'Sets a bit, and answers the previous one'],
-          args: [3, 3],
-          parse: parseSet,
-        },
+  define('bit-set', {
+    tag: 'bit-set-v2',
+    commands: {
+      SETBIT: {
+        ...WRITES,
+        help: ['key offset 0|1', 'Sets a bit, and answers the previous one'],
+        args: [3, 3],
+        parse: parseSet,
       },
-      is: 'point-write',
-      fields: { ...field.ofKey, offset: field.number, bit: field.number },
-      peerRevision,
-      wholeValueBytes: (keys, write) => wholeBitmapBytes(keys, write, bytesFor(write.offset + 1)),
-      run: setBit,
-    }),
-    PeerRevision.ChunkedBitmaps,
-  ),
+    },
+    is: 'point-write',
+    fields: { ...field.ofKey, offset: field.number, bit: field.number },
+    wholeValueBytes: (keys, write) => extendedBytes(keys, write, bytesFor(write.offset + 1)),
+    run: setBit,
+  }),
   define('bit-get', {
     commands: {
       GETBIT: { ...fast(READS), help: ['key offset', 'A bit of a value'], args: [2, 2], parse: parseGet },
     },
     is: 'point-read',
     fields: { ...field.ofKey, offset: field.number },
-    peerRevision,
     run: (keys, read) => countResult(storedBit(keys, read, findString(keys, read))),
   }),
   define('bit-count', {
@@ -120,7 +100,6 @@ export const BITS = [
     },
     is: 'point-read',
     fields: { ...field.ofKey, ...rangeFields },
-    peerRevision,
     run: countBits,
   }),
   define('bit-find', {
@@ -134,7 +113,6 @@ export const BITS = [
     },
     is: 'point-read',
     fields: { ...field.ofKey, ...rangeFields, bit: field.number },
-    peerRevision,
     run: findBit,
   }),
 ];
@@ -143,22 +121,25 @@ function parseSet([key, place, word]: readonly Uint8Array[], context: CommandCon
   const [offset, bit] = [parseOffset(place), parseInteger(word)];
   if (offset === null) return BAD_OFFSET;
   if (bit !== 0n && bit !== 1n) return invalid('bit is not an integer or out of range');
-  const type = knowsChunks(context) ? 'bit-set-v2' : 'bit-set';
   return (
     checkKeys([key], context) ??
-    checkLength(bytesFor(offset + 1), context) ??
-    ask({ type, bucket: context.bucket, key, offset, bit: Number(bit) })
+    checkLength(bytesFor(offset + 1)) ??
+    ask({ type: 'bit-set', bucket: context.bucket, key, offset, bit: Number(bit) })
   );
 }
 
-function setBit(keys: LiveKeys, write: RequestOf<'bit-set'>): ResultOrWork {
+export function setBit(
+  keys: LiveKeys,
+  write: RequestOf<'bit-set'>,
+  plainBytesMax = PLAIN_BITMAP_BYTES_MAX.value,
+): ResultOrWork {
   const { bucket, key, offset, bit } = write;
   const found = findString(keys, write);
   const length = bytesFor(offset + 1);
-  if (writesChunks(write, found, length)) return setBitInChunk(keys, write, found);
+  if (writesChunks(found, length, plainBytesMax)) return setBitInChunk(keys, write, found);
   const before = found?.value ?? EMPTY;
   const previous = bitAt(before, offset);
-  refuseLength(length);
+  if (length > VALUE_BYTES_MAX) return valueWouldBeTooLong(length);
   if (previous !== bit || length > before.length) {
     const value = padded(keys, before, length);
     value[length - 1] ^= (previous ^ bit) << (7 - (offset & 7));

@@ -3,7 +3,6 @@
  * The register keeps the highest rank that it has seen: one more than the number of trailing zeros in the rest of the hash.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
@@ -46,7 +45,6 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-const peerRevision = PeerRevision.Collections;
 const WRITES = writesKey('hyperloglog', 'hyperloglog');
 /** The cost of one loop over all registers. */
 const PASS_COST = REGISTERS / BYTES_PER_COST;
@@ -64,7 +62,6 @@ export const HYPERLOGLOG = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, elements: field.list(field.bytes) },
-    peerRevision,
     isBlind: () => true,
     run: add,
   }),
@@ -80,7 +77,6 @@ export const HYPERLOGLOG = [
     },
     is: 'point-read',
     fields: field.ofKeys,
-    peerRevision,
     parsesValue: true,
     divide: divideByCopying,
     run: count,
@@ -97,7 +93,6 @@ export const HYPERLOGLOG = [
     },
     is: 'point-write',
     fields: field.ofKeys,
-    peerRevision,
     onlyWritesFirstKey: true,
     divide: divideByCopying,
     run: merge,
@@ -171,7 +166,7 @@ function* count(keys: LiveKeys, read: RequestOf<'sketch-count'>): Work<Result> {
     encodingOf(found.value);
     const cached = cachedCount(found.value);
     if (cached !== null) return { type: 'integer', value: cached };
-    // Earlier releases read the key twice. That decides whether a transaction has read too much, on which replicas must agree.
+    // The second lookup must stay. It decides whether a transaction has read too much, on which replicas must agree.
     keys.findValue(read.bucket, read.keys[0]);
     const value = estimateOfHistogram(histogramOf(found.value));
     yield PASS_COST;

@@ -1,6 +1,5 @@
 /** LCS: the longest common subsequence of two strings. A missing key is an empty string. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -47,7 +46,6 @@ export const LCS = define('common-subsequence', {
   },
   is: 'point-read',
   fields: { ...field.ofKeys, answer: field.oneOf(...ANSWERS), matchLengthMin: field.number },
-  peerRevision: PeerRevision.Collections,
   answersValues: true,
   parsesValue: true,
   divide: divideByCopying,

@@ -36,7 +36,7 @@ const UNCHECKED_PADDING_BYTES = 1024;
 export function mayBuild(effects: Write): boolean {
   if (effects.type !== 'transaction') return effects.type === 'packed-writes';
   return effects.success.some(
-    ({ type }) => BUILDING.has(type) || type.startsWith('set-range') || type.startsWith('bit-'),
+    ({ type }) => BUILDING.has(type) || type === 'set-range' || type.startsWith('bit-'),
   );
 }
 
@@ -57,16 +57,10 @@ export function builtBytes(write: Write | Point, machine: StateMachine): number 
       return write.writes.reduce((sum, one) => sum + builtBytes(one, machine), 0);
     case 'set-range':
       return paddingBytes(write, write.offset, machine);
-    case 'set-range-v2':
-      return chunkedPaddingBytes(write, write.offset, machine);
     case 'bit-set':
       return paddingBytes(write, write.offset / 8, machine);
-    case 'bit-set-v2':
-      return chunkedPaddingBytes(write, write.offset / 8, machine);
     case 'bit-fields-change':
       return paddingBytes(write, lastChangedByte(write), machine);
-    case 'bit-fields-change-v2':
-      return chunkedPaddingBytes(write, lastChangedByte(write), machine);
     case 'bit-combine':
       return write.operator === 'not' ? invertedBytes(write, machine) : bytesOfSources(write, machine);
     default:
@@ -78,13 +72,10 @@ function lastChangedByte({ accesses }: Pick<RequestOf<'bit-fields-change'>, 'acc
   return accesses.reduce((end, { type, offset }) => (type === 'get' ? end : Math.max(end, offset)), 0) / 8;
 }
 
-/** A longer string is stored in chunks, without its zeros. */
-function chunkedPaddingBytes(key: OfKey, offset: number, machine: StateMachine): number {
-  return offset < PLAIN_BITMAP_BYTES_MAX.value ? paddingBytes(key, offset, machine) : 0;
-}
-
 /** The zeros that fill the gap between the end of a value and an offset. */
 function paddingBytes({ bucket, key }: OfKey, offset: number, machine: StateMachine): number {
+  // A longer string is stored in chunks, without its zeros.
+  if (offset >= PLAIN_BITMAP_BYTES_MAX.value) return 0;
   if (offset <= UNCHECKED_PADDING_BYTES) return Math.ceil(offset);
   return readBytes(machine, (keys) => {
     const found = keys.find(bucket, key);

@@ -30,7 +30,7 @@ import { Workspace, type WorkspaceOptions } from './workspace.ts';
 export type Action = Omit<RequestOf<'txn-run'>, 'type' | 'txn' | 'sequence'>;
 export type Outcome = { readonly result: Result } | { readonly effects: EffectsEntry | null };
 
-/** The script is to run, and is its session's first write in this shard. Earlier versions read this as an empty list. */
+/** The script is to run, and is its session's first write in this shard. */
 export const NEW_SESSION: Result = { type: 'nothing' };
 
 /** The transaction was aborted, or this replica can no longer show the locked state. */

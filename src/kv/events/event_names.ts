@@ -89,6 +89,7 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
   copy: replaces('g', 'copy_to'),
   'copy-any': replaces('g', 'copy_to'),
   'restore-payload': replaces('g', 'restore'),
+  'restore-packed': replaces('g', 'restore'),
   'named-write': ({ event }) => [['g', event]],
 
   'json-set': edits('d', 'json.set'),
@@ -176,6 +177,7 @@ const MANNERS: { readonly [Type in PointWrite['type']]?: Manner } = {
   'copy-any': 'recreates',
   'named-write': 'recreates',
   'restore-payload': 'recreates',
+  'restore-packed': 'recreates',
   'list-trim': 'even-unchanged',
   'sketch-merge': 'even-unchanged',
   'stream-set-id': 'even-unchanged',

@@ -20,11 +20,11 @@ import { type KeyEvent, type Manner, mannerOf, ruleOf } from './event_names.ts';
 
 export const Channels = { Keyspace: 1, Keyevent: 2 } as const;
 /**
- * Beside the channels: nodes before peer revision 17 do not find this event. It is numbered apart, so that the others have the same
- * ids at all nodes of a half-upgraded cluster. A proxy would otherwise pass some on twice.
+ * Beside the channels: this event is numbered apart from the others. An event must have the same id at all nodes, those of 1.2.0
+ * included, or a proxy would pass some on twice.
  */
 export const ADDED = 4;
-/** Those nodes send a target's `EARLY` events after its source's `OVERTAKEN` ones, so the ids keep that order. */
+/** A target's `EARLY` events are sent before its source's `OVERTAKEN` ones, but numbered after them. */
 export const EARLY = 8;
 export const OVERTAKEN = 16;
 

@@ -308,12 +308,7 @@ export function answersValues(request: Request): boolean {
 /** A node with a lower peer revision would refuse the request, or ignore a part of it. */
 export function peerRevisionNeeded(request: Request): number {
   const { peerRevision } = operationOf(request);
-  const hasLaterField =
-    'visible' in request || 'buckets' in request || 'match' in request || 'owner' in request;
-  return Math.max(
-    hasLaterField ? 4 : 0,
-    typeof peerRevision === 'number' ? peerRevision : peerRevision(request),
-  );
+  return typeof peerRevision === 'number' ? peerRevision : peerRevision(request);
 }
 
 export function highestPeerRevision(parts: readonly Request[]): number {

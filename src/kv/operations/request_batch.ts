@@ -86,7 +86,7 @@ function otherAnswerBytes(result: Result): number {
   if (result.type === 'list' || result.type === 'map')
     return result instanceof ValueList ? ITEM_BYTES + result.itemBytes : listBytes(result.items);
   if (result.type === 'script-error') return ITEM_BYTES + bytesOfFields(result.message);
-  // A reply of TYPE must count as `ITEM_BYTES`, as in earlier versions, so that all replicas abort the same transactions.
+  // A reply of TYPE must always count as `ITEM_BYTES`, so that all replicas abort the same transactions.
   if (result.type === 'word') return Math.max(ITEM_BYTES, bytesOfFields(result.word));
   return ITEM_BYTES;
 }

@@ -24,7 +24,7 @@ export const PIECE_BYTES = size('answer-piece-bytes', 128 * 1024, 24);
 /** A scan of keys answers up to this many pieces at once, in all shards together, to save its second run. */
 const WHOLE_SCAN_PIECES = 64;
 
-/** A trailing field of a request that has the trait `list`. Earlier versions ignore it, and answer whole. */
+/** A trailing field of a request that has the trait `list`. */
 export const IN_PIECES = { inPieces: field.optional(field.flag) };
 
 export interface Piece {

@@ -23,7 +23,7 @@ export interface ValueKind {
   /** For a variant of strings: see `LiveKeys.asString`. */
   readonly asString?: (keys: LiveKeys, found: StoredValue) => StoredValue;
   /** The first peer revision whose nodes know the kind. */
-  readonly peerRevision: number;
+  readonly peerRevision?: number;
   /** The bytes that MEMORY USAGE reports, without those of the key. */
   size(keys: LiveKeys, key: OfKey, found: StoredValue): number;
   /** The answer of OBJECT ENCODING. */

@@ -231,7 +231,7 @@ export class LiveKeys {
       this.cells.put(expiryKey(expiresAtMs, lentStoreKey(bucket, key, 0, key.length)), stamp);
   }
 
-  /** False in each state of an earlier release, whose entries must write what they always did. */
+  /** False until a tick has corrected the time, which needs peer revision 21. Up to then an entry must write no stamp. */
   get #hasStamps(): boolean {
     return this.state.catalogue.jumps !== undefined || this.state.wallOffsetMs !== 0;
   }

@@ -127,7 +127,7 @@ export interface KeyScans {
     readonly position?: Position;
     readonly prefix: Uint8Array;
     readonly limit: number;
-    /** Adds the type of each key's value. A node before peer revision 12 ignores it. */
+    /** Adds the type of each key's value. */
     readonly withTypes?: boolean;
     /** Another feed, of all buckets: see `reads/change_pages.ts`. */
     readonly of?: 'events' | 'keys';
@@ -172,7 +172,7 @@ export interface OtherWrites {
    */
   tick: {
     readonly pruneFrom?: Uint8Array;
-    /** Pruning spares the entries of expired keys. Only entries of earlier releases lack it. */
+    /** Pruning spares the entries of expired keys. It needs peer revision 21. */
     readonly keepsExpired?: boolean;
     /** Replaces `MachineTime.wallOffsetMs`. */
     readonly wallOffsetMs?: number;
@@ -217,7 +217,7 @@ export interface Script extends OfKeys {
   readonly mode: 'read' | 'write';
   /** The user's access rules, which the script's commands obey. Without them it may do anything. */
   readonly rules?: readonly string[];
-  /** The user who owns its scan cursors. Nodes before peer revision 6 leave it out: see `script/script_cursors.ts`. */
+  /** The user who owns its scan cursors. See `script/script_cursors.ts`. */
   readonly user?: string;
   /** The SCAN cursors found among the script's keys and arguments, each with the key at which its scan continues. */
   readonly cursors?: readonly { readonly cursor: number; readonly key: Uint8Array }[];

@@ -3,7 +3,6 @@
  * their keys may have changed after a given index. Like any read, it first waits until they are not locked.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { JournaledCells } from '../journaled_cells.ts';
 import type { Operation } from '../operations/operation.ts';
 import { highestPeerRevision, isPoint, isWrite, keysOf, operation } from '../operations/operation.ts';
@@ -36,7 +35,7 @@ export const CHECKED_READ: Operation = operation('txn-read', {
     points: field.list(nested((point): point is Point => isPoint(point) && !isWrite(point), 'a read')),
   },
   keys: ({ points }) => points.flatMap(keysOf),
-  peerRevision: ({ points }) => Math.max(PeerRevision.SharedRounds, highestPeerRevision(points)),
+  peerRevision: ({ points }) => highestPeerRevision(points),
   answersValues: true,
   *run(keys, { since, points }): Work<Result> {
     // A long read runs on a pinned state, which has no journal.

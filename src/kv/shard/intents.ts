@@ -13,7 +13,6 @@
 
 import { decode, encode } from '@msgpack/msgpack';
 import { assert } from '../../base/assert.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { unpack } from '../../codec/message_pack_reader.ts';
@@ -111,7 +110,6 @@ const NOTHING: Result = { type: 'nothing' };
 const NO_WRITES = encode([]);
 const NAMES_PER_STEP = size('intent-step-names', 256, 2);
 const txn = field.text;
-const OWN = { is: 'other-write', peerRevision: PeerRevision.Shards } as const;
 const onceWrite = nested(isOnceWrite, 'an intent');
 const writesField = field.list(nested(isIntentWrite, 'an intent'));
 const keyField: field.Codec<OfKey> = {
@@ -143,7 +141,7 @@ const onceField: field.Codec<Once> = {
 
 export const INTENT_OPERATIONS: readonly Operation[] = [
   operation('txn-prepare', {
-    ...OWN,
+    is: 'other-write',
     fields: {
       txn,
       home: field.number,
@@ -158,7 +156,6 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
     },
     peerRevision: ({ guards, points, write }) =>
       Math.max(
-        PeerRevision.Shards,
         peerRevisionOfGuards(guards),
         highestPeerRevision(write === undefined ? points : [...points, write]),
       ),
@@ -166,9 +163,9 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
     apply: prepare,
   }),
   operation('txn-continue', {
-    ...OWN,
+    is: 'other-write',
     fields: { txn, earlier: field.oneOf('kept', 'discarded'), points: pointsField },
-    peerRevision: ({ points }) => Math.max(PeerRevision.Shards, highestPeerRevision(points)),
+    peerRevision: ({ points }) => highestPeerRevision(points),
     answersValues: true,
     apply: (applying, { txn, earlier, points }) => {
       const { keys } = applying;
@@ -179,9 +176,9 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
     },
   }),
   operation('txn-write', {
-    ...OWN,
+    is: 'other-write',
     fields: { txn, writes: writesField },
-    peerRevision: ({ writes }) => Math.max(PeerRevision.SpanningScripts, highestPeerRevision(writes)),
+    peerRevision: ({ writes }) => highestPeerRevision(writes),
     apply({ keys }, { txn, writes }) {
       if (!shardOf(keys).intents.has(txn)) return NOTHING;
       saveWrites(keys, txn, writes);
@@ -189,7 +186,7 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
     },
   }),
   operation('txn-commit', {
-    ...OWN,
+    is: 'other-write',
     fields: {
       txn,
       others: field.nullable(field.list(field.number)),
@@ -198,18 +195,12 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
       writes: field.optional(field.list(field.bytes)),
       forgets: field.optional(field.list(txn)),
     },
-    peerRevision: ({ once, writes, forgets }) => {
-      if (writes !== undefined || forgets !== undefined) return PeerRevision.SharedRounds;
-      if (once?.isTrial === true) return PeerRevision.SpanningScripts;
-      return once?.lane === undefined ? PeerRevision.Shards : PeerRevision.Lanes;
-    },
     answersValues: true,
     apply: commit,
   }),
   operation('txn-finish', {
-    ...OWN,
+    is: 'other-write',
     fields: { txn, commits: field.flag, writes: field.optional(field.bytes) },
-    peerRevision: ({ writes }) => (writes === undefined ? PeerRevision.Shards : PeerRevision.SharedRounds),
     *apply(applying, { txn, commits, writes }): Work<Result> {
       const intent = shardOf(applying.keys).intents.get(txn);
       if (intent === undefined) return OK;
@@ -219,7 +210,7 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
     },
   }),
   operation('txn-inquire', {
-    ...OWN,
+    is: 'other-write',
     fields: { txn, epoch: field.number },
     apply({ keys }, { txn, epoch }) {
       const shard = shardOf(keys);
@@ -232,7 +223,7 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
     },
   }),
   operation('txn-forget', {
-    ...OWN,
+    is: 'other-write',
     fields: { txn },
     apply({ keys }, { txn }) {
       forget(keys, txn);

@@ -1,5 +1,3 @@
-/** Executes a driver's write at most once, in a shard or in a group that was never split. See `kv/transactions/lanes.ts`. */
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { sendsEvents } from '../events/event_flags.ts';
 import {
   answersValues,
@@ -59,11 +57,7 @@ export const LANE_WRITE = operation('lane-write', {
     isTrial: field.optional(field.flag),
     answer: field.optional<Result>({ encode: encodeResult, decode: decodeResult }),
   },
-  peerRevision: ({ write, isTrial, answer }) =>
-    Math.max(
-      isTrial === undefined && answer === undefined ? PeerRevision.Lanes : PeerRevision.SpanningScripts,
-      peerRevisionNeeded(write),
-    ),
+  peerRevision: ({ write }) => peerRevisionNeeded(write),
   answersValues: ({ write }) => answersValues(write),
   apply(applying, once) {
     const { keys } = applying;

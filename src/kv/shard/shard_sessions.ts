@@ -1,11 +1,3 @@
-/**
- * Sessions in a sharded cluster. The first group opens, renews and expires them, so their ids are unique. A shard only keeps
- * the answers of the writes that it has executed, from the session's first write there until it learns that it has ended.
- *
- * A write says at which index of the first group its session was open. A shard without a record of the session takes it
- * only if it has forgotten no session since that index. So it never mistakes an ended session for a new one.
- */
-import { PeerRevision } from '../../base/peer_revision.ts';
 import {
   answersValues,
   isOnceWrite,
@@ -62,14 +54,13 @@ export const SHARD_SESSION_OPERATIONS: readonly Operation[] = [
       openIndex: field.number,
       write: nested(isOnceWrite, 'a session'),
     },
-    peerRevision: ({ write }) => Math.max(PeerRevision.Shards, peerRevisionNeeded(write)),
+    peerRevision: ({ write }) => peerRevisionNeeded(write),
     answersValues: ({ write }) => answersValues(write),
     apply: (applying, once) => writeOnceInShard(applying.keys, once, () => runWrite(applying, once.write)),
   }),
   operation('session-touch', {
     is: 'other-write',
     fields: { session: field.number, owner: field.text },
-    peerRevision: PeerRevision.Shards,
     apply({ keys }, { session, owner }) {
       const record = loadSession(keys, session);
       if (record === null || record.owner !== owner) return notOpen(session);
@@ -86,7 +77,6 @@ export const SHARD_SESSION_OPERATIONS: readonly Operation[] = [
   operation('sessions-forget', {
     is: 'other-write',
     fields: { sessions: field.list(field.number), closedIndex: field.number },
-    peerRevision: PeerRevision.Shards,
     apply({ keys }, { sessions, closedIndex }) {
       for (const session of sessions) forgetSession(keys.cells, session);
       updateShard(keys, { sessionsIndex: Math.max(closedIndex, keys.state.shard?.sessionsIndex ?? 0) });

@@ -7,7 +7,6 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { hasKey, SLOTS } from '../../codec/slots.ts';
@@ -43,19 +42,16 @@ export const SPLIT_OPERATIONS: readonly Operation[] = [
   operation('shard-split', {
     is: 'other-write',
     fields: { at: field.number },
-    peerRevision: PeerRevision.Shards,
     apply: keepLowerSlots,
   }),
   operation('shard-adopt', {
     is: 'other-write',
     fields: { first: field.number },
-    peerRevision: PeerRevision.Shards,
     apply: keepUpperSlots,
   }),
   operation('shard-mark', {
     is: 'key-scan',
     fields: { visible: field.patterns },
-    peerRevision: PeerRevision.Shards,
     start({ store, state: { shard } }) {
       const counts = [shard?.end ?? SLOTS, store.appliedIndex, shard?.rootIndex ?? 0];
       const items = counts.map((count): Result => ({ type: 'count', count }));

@@ -13,7 +13,6 @@
  */
 
 import { toError } from '../../base/errors.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { packIntoSharedBuffer } from '../../codec/message_pack.ts';
@@ -34,7 +33,7 @@ import { aborted, branchOf } from './transaction.ts';
 
 declare module '../requests/request.ts' {
   interface OtherWrites {
-    /** Executes the writes if the guards hold. `peerRevision` is the first peer revision that understands all of it. */
+    /** Executes the writes if the guards hold. `peerRevision` is the highest that one of them needs. */
     'packed-writes': {
       readonly guards: readonly Guard[];
       readonly chunks: readonly Uint8Array[];
@@ -54,7 +53,7 @@ const EMPTY = new Uint8Array(0);
 export class WritePacker {
   /** The packed size so far. */
   bytes = 0;
-  #peerRevision: number = PeerRevision.PackedWrites;
+  #peerRevision = 0;
   readonly #chunks: Uint8Array[] = [];
   /** The current chunk: its parts, two for each write, and the latest write of each type. */
   #parts: Uint8Array[] = [];

@@ -105,7 +105,7 @@ export function takeTouchedKeys(request: Request, result: Result, listener: Scri
   return result.items[1];
 }
 
-/** The best guess if no keys are reported: below peer revision 17, or when the outcome is unknown. */
+/** The best guess if no keys are reported, as when the outcome is unknown. */
 export function declaredKeys({ keys, mode }: Script): TouchedKeys {
   return { read: keys, written: mode === 'write' ? keys : [], unlisted: false };
 }

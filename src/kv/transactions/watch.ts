@@ -36,7 +36,7 @@ declare module '../requests/request.ts' {
 export const WATCH: Operation = operation('watch', {
   is: 'point-read',
   fields: { ...field.ofKeys, since: field.numberOrNull, withTimes: field.optional(field.flag) },
-  peerRevision: ({ withTimes }) => (withTimes ? PeerRevision.WatchedFields : PeerRevision.WatchOfMissingKeys),
+  peerRevision: ({ withTimes }) => (withTimes ? PeerRevision.WatchedFields : 0),
   divide: divideAndList,
   *run(keys, { bucket, keys: names, since, withTimes }): Work<Result> {
     const { cells } = keys;
@@ -79,6 +79,5 @@ export function guardOfWatch({ bucket, key }: OfKey, found: Result): Guard {
 
 /** The peer revision that understands the guards. */
 export function peerRevisionOfGuards(guards: readonly Guard[]): number {
-  if (guards.some(({ type }) => type === 'timed')) return PeerRevision.WatchedFields;
-  return guards.some(({ type }) => type === 'missing') ? PeerRevision.WatchOfMissingKeys : 0;
+  return guards.some(({ type }) => type === 'timed') ? PeerRevision.WatchedFields : 0;
 }
