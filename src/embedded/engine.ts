@@ -5,7 +5,7 @@
  * may see a write that a crash would undo, but only before that write is acknowledged as durable.
  */
 
-import { knows, PeerRevision } from '../base/peer_revision.ts';
+import { PeerRevision } from '../base/peer_revision.ts';
 import '../migrate/index.ts';
 import { assert } from '../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../base/errors.ts';
@@ -60,6 +60,9 @@ interface Postponed {
   readonly durability: Durability;
   readonly done: Done;
 }
+
+/** The peer revision that brought search indexes. */
+const SEARCH_MARK = 20;
 
 const NOTHING_DONE: Result = { type: 'ok' };
 /** An empty write that only advances the state machine's time. Unlike a `tick` write, it sweeps no expired keys. */
@@ -381,15 +384,15 @@ export class Engine {
   }
 
   /**
-   * An earlier release would change documents without their search index, or misread deadlines after a correction of the time. It
-   * refuses a log that has those entries, and the mark reaches the manifest before the flush that makes them needless.
+   * A reader must know search indexes and corrections of the time, or it would leave an index behind, or misread deadlines. One that
+   * does not refuses a log that has those entries, and the mark reaches the manifest before the flush that makes them needless.
    */
   #markIfNew(): void {
     const { catalogue, wallOffsetMs } = this.machine.state;
     const isCorrected = catalogue.jumps !== undefined || wallOffsetMs !== 0;
     if (!isCorrected && catalogue.searches === undefined) return;
-    const mark = isCorrected ? PeerRevision.CorrectedTime : PeerRevision.Search;
-    if (knows(Math.max(this.#markAsked, this.#store.mark), mark)) return;
+    const mark = isCorrected ? PeerRevision.CorrectedTime : SEARCH_MARK;
+    if (Math.max(this.#markAsked, this.#store.mark) >= mark) return;
     this.#markAsked = mark;
     this.#store.saveMark(mark, () => {});
   }

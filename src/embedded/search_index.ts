@@ -306,7 +306,7 @@ export class SearchIndex<K = string, D = unknown> {
     return request;
   }
 
-  /** Earlier versions cannot read even a refused change in the log, so `decide` writes none while the index is missing. */
+  /** Only a store with an index has its mark, so `decide` writes nothing while the index is missing. */
   async #write(
     { durability = 'sync' }: WriteOptions,
     decide: (reading: Reading) => Change | null,

@@ -24,7 +24,7 @@ export class TransactionDraft {
 
   constructor({ machine, timeMs }: Engine) {
     const index = machine.appliedIndex + 1;
-    this.#workspace = new Workspace(machine, { index, timeMs, limits: LIMITS, mayPack: () => true });
+    this.#workspace = new Workspace(machine, { index, timeMs, limits: LIMITS });
   }
 
   /** @throws LimitError, CorruptionError, DiskError. If a write throws, so do all later calls. */

@@ -4,7 +4,7 @@ import { PeerRevision } from '../base/peer_revision.ts';
 import { eraseBuckets } from './expiry/erase.ts';
 import { pruneExpiryIndex } from './expiry/expiry_index.ts';
 import { noteJumps, restoreDeadlines, startRestoring } from './expiry/restore_deadlines.ts';
-import { dropBucket, SWEPT_BYTES_PER_KEY, storedBuckets, sweep } from './expiry/sweep.ts';
+import { SWEPT_BYTES_PER_KEY, sweep } from './expiry/sweep.ts';
 import { ChangeKind } from './journal.ts';
 import type { ApplyContext, Operation } from './operations/operation.ts';
 import {
@@ -22,7 +22,7 @@ import { bucketPrefix, bucketRange, storeKey, userRange } from './records/key_sp
 import { saveTime } from './records/wall_time.ts';
 import { OK } from './requests/answers.ts';
 import * as field from './requests/field_codecs.ts';
-import type { ScriptLane } from './requests/request.ts';
+import type { RequestOf, ScriptLane } from './requests/request.ts';
 import type { Result } from './requests/result.ts';
 import { sweepForeignKeys } from './shard/split.ts';
 import { applyPackedWrites } from './transactions/packed_writes.ts';
@@ -78,14 +78,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('drop-all', {
     is: 'large-write',
     fields: {},
-    apply: (applying) => {
-      const { store, keys, journal } = applying;
-      if (applying.isErasing) {
-        eraseBuckets(store, keys, null);
-        journal.add(keys.revision, ChangeKind.Drop, userRange.gte);
-      } else for (const bucket of storedBuckets(store)) drop(applying, bucket);
-      return OK;
-    },
+    apply: (applying) => drop(applying, null),
   }),
   operation('session-open', {
     is: 'other-write',
@@ -136,25 +129,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
         keepsExpired === undefined ? 0 : PeerRevision.KeptExpiries,
         (wallOffsetMs ?? jumpedMs ?? restores) === undefined ? 0 : PeerRevision.CorrectedTime,
       ),
-    *apply(applying, { pruneFrom, keepsExpired, wallOffsetMs, jumpedMs, restores }): Work<Result> {
-      const { store, keys, isErasing } = applying;
-      if (jumpedMs !== undefined) noteJumps(applying, jumpedMs);
-      if (wallOffsetMs !== undefined) {
-        if (wallOffsetMs > keys.state.wallOffsetMs) startRestoring(applying);
-        keys.state.wallOffsetMs = wallOffsetMs;
-        saveTime(store, keys.revision, keys.state);
-      }
-      const restored = restores === true ? restoreDeadlines(applying) : OK;
-      const prunes = isErasing && pruneFrom !== undefined;
-      const expired = keepsExpired === true ? 'kept' : 'pruned';
-      const result: Result = prunes
-        ? { type: 'value', value: pruneExpiryIndex(store, keys, pruneFrom, expired) }
-        : restored;
-      sweep(store, keys, applying.journal, isErasing ? SWEPT_BYTES_PER_KEY : undefined);
-      sweepForeignKeys(applying);
-      for (const follower of store.followers) yield* follower.catchUp();
-      return result;
-    },
+    apply: applyTick,
   }),
   // The state machine answers a feed from its journal, and the replica executes the requests below.
   operation('feed', {
@@ -223,9 +198,33 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('member-transfer', { is: 'administration', fields: { id: field.number } }),
 ];
 
-function drop({ store, keys, journal, isErasing }: ApplyContext, bucket: string): Result {
-  if (isErasing) eraseBuckets(store, keys, bucket);
-  else dropBucket(keys, bucket);
-  journal.add(keys.revision, ChangeKind.Drop, bucketPrefix(bucket));
+/** @param bucket Null: all buckets of clients. */
+function drop({ store, keys, journal }: ApplyContext, bucket: string | null): Result {
+  eraseBuckets(store, keys, bucket);
+  journal.add(keys.revision, ChangeKind.Drop, bucket === null ? userRange.gte : bucketPrefix(bucket));
   return OK;
+}
+
+export function* applyTick(
+  applying: ApplyContext,
+  { pruneFrom, keepsExpired, wallOffsetMs, jumpedMs, restores }: Omit<RequestOf<'tick'>, 'type'>,
+  sweptBytesPerKey = SWEPT_BYTES_PER_KEY,
+): Work<Result> {
+  const { store, keys } = applying;
+  if (jumpedMs !== undefined) noteJumps(applying, jumpedMs);
+  if (wallOffsetMs !== undefined) {
+    if (wallOffsetMs > keys.state.wallOffsetMs) startRestoring(applying);
+    keys.state.wallOffsetMs = wallOffsetMs;
+    saveTime(store, keys.revision, keys.state);
+  }
+  const restored = restores === true ? restoreDeadlines(applying) : OK;
+  const expired = keepsExpired === true ? 'kept' : 'pruned';
+  const result: Result =
+    pruneFrom === undefined
+      ? restored
+      : { type: 'value', value: pruneExpiryIndex(store, keys, pruneFrom, expired) };
+  sweep(store, keys, applying.journal, sweptBytesPerKey);
+  sweepForeignKeys(applying);
+  for (const follower of store.followers) yield* follower.catchUp();
+  return result;
 }

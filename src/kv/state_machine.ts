@@ -75,8 +75,6 @@ export class StateMachine {
   readonly #before = new StateBefore();
   /** The state and keys of the suspended entry. Meanwhile `#state` and `#keys` show the state before it. */
   #suspended: LiveKeys | null = null;
-  /** Whether the current entry uses the newer rules, by which a drop deletes its keys at once. See `write_codec.ts`. */
-  #isErasing = false;
   /** A digest of the applied writes; null if no replica compares it. */
   readonly digest: StateDigest | null;
   /** Called when a read finds damage. The read answers with an error. */
@@ -303,11 +301,10 @@ export class StateMachine {
     return isWork(started) ? yield* started : started;
   }
 
-  #start({ timeMs, write, isErasing, executed }: EntryToApply, result: Wanted): Started {
+  #start({ timeMs, write, executed }: EntryToApply, result: Wanted): Started {
     const store = this.#store;
     const refusal = this.shardRefusal(write);
     if (refusal !== null) return result === 'wanted' ? refusal : null;
-    this.#isErasing = isErasing === true;
 
     this.#moveTime(timeMs, write);
     // Only `runPoint` and `deleteKeys` find events.
@@ -480,7 +477,6 @@ export class StateMachine {
       keys: this.#keys,
       store: this.#store,
       journal: this.#journal,
-      isErasing: this.#isErasing,
       isResultWanted: result === 'wanted',
       restartJournal: this.#restartJournal,
     };

@@ -7,7 +7,7 @@
  * appends.
  * - If an entry (i, p) precedes the gap, the log is certain up to i, because the leader that wrote (j - 1, p) also had (i,
  *   p). The entries between i and j have term p and become damaged entries.
- * - If p is not known (older versions, or terms too far apart), t takes its role.
+ * - If p is not known (the record has no mark of it, or the terms are too far apart), t takes its role.
  * - If the group's log begins at j, nothing earlier is needed.
  * - Otherwise the term changed inside the gap, or the group has no entry after it. The log is then "open": it ends before
  *   the gap, and later records are ignored. The node may have forgotten acknowledged entries, so its replica fences it off

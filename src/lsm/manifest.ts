@@ -135,7 +135,7 @@ export class ManifestWriter {
  */
 export function readManifest(bytes: Uint8Array, path: string, number: number): ManifestState {
   const tables = new Map<number, TableEntry>();
-  /** Version 1.0.0 could remove a table twice, by a merge and by a repair. */
+  /** A stored manifest may remove a table twice, by a merge and by a repair. */
   const removed = new Set<number>();
   let flushedIndex: Index = 0;
   let nextFile = 1;

@@ -18,11 +18,10 @@ import type { RangeTombstone } from './range_tombstones.ts';
 const MAGIC = 0x4c425445;
 /**
  * The table format's version. Version 4 has no references and no value tables, and is still written for a table that needs
- * neither. Version 3 lacks lookup hints; version 2 also lacks compression and some properties.
+ * neither.
  */
 export const VERSION = 5;
 export const VERSION_WITHOUT_VALUES = 4;
-const OLDEST_VERSION = 2;
 export const FOOTER_BYTES = 64;
 export const CRC_BYTES = 4;
 const CRC_AT = FOOTER_BYTES - 8;
@@ -93,7 +92,7 @@ export function decodeFooter(bytes: Uint8Array, path: string, at: number, table:
     throw new CorruptionError(path, at, 'the footer of the table is not intact');
   }
   const version = readUint32(bytes, 52);
-  if (version < OLDEST_VERSION || version > VERSION) {
+  if (version < VERSION_WITHOUT_VALUES || version > VERSION) {
     throw new CorruptionError(path, at, `table format version ${version} is not known`);
   }
   const footer = {
@@ -143,7 +142,6 @@ export function decodeProperties(
   offset: number,
 ): Properties {
   const reader = new VarintReader(bytes);
-  const hasExpiry = version >= 3;
   const properties = {
     records: reader.read(),
     tombstones: reader.read(),
@@ -154,9 +152,9 @@ export function decodeProperties(
     maxSequence: reader.read(),
     minKey: readKey(reader, bytes),
     maxKey: readKey(reader, bytes),
-    expiring: hasExpiry ? reader.read() : 0,
-    firstExpiryMs: hasExpiry ? reader.read() : 0,
-    lastExpiryMs: hasExpiry ? reader.read() : 0,
+    expiring: reader.read(),
+    firstExpiryMs: reader.read(),
+    lastExpiryMs: reader.read(),
     valueId: version > VERSION_WITHOUT_VALUES ? reader.read() : 0,
   };
   const { records, tombstones, superseded, rangeTombstones, blocks, minSequence, maxSequence } = properties;

@@ -8,6 +8,7 @@
  */
 
 import '../kinds/index.ts';
+import './drops.ts';
 import './pops.ts';
 import './restore.ts';
 import './streams.ts';

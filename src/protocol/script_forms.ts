@@ -1,6 +1,6 @@
 /**
  * The RESP3 replies of scripts and collections that `Result` has no type for. Each travels as a map of one pair: the name
- * of the form, and the result as RESP2 shows it. A node that does not know the forms gets only the latter.
+ * of the form, and the result as RESP2 shows it.
  */
 import { fromUtf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/requests/result.ts';
@@ -24,12 +24,6 @@ export function inForm(form: Form, inResp2: Result): Result {
 /** For the few commands whose RESP3 reply is no other form of their RESP2 reply. */
 export function byProtocol(inResp2: Result, inResp3: Result): Result {
   return { type: 'map', items: [{ type: 'names', names: [BY_PROTOCOL] }, inResp2, { type: 'ok' }, inResp3] };
-}
-
-/** The result as RESP2 shows it. */
-export function withoutForms(result: Result): Result {
-  if (result.type === 'map') return withoutForms(result.items[1]);
-  return result.type === 'list' ? { type: 'list', items: result.items.map(withoutForms) } : result;
 }
 
 /** Restores the RESP3 reply from the name of its form and its RESP2 reply. */

@@ -132,12 +132,7 @@ export class ReplicaWrites {
       refusal = decided?.refusal ?? null;
       if (refusal !== null) break;
       // The buffer is only borrowed: the log copies it.
-      const payload = lendEncodedWrite(
-        decided?.refusal === null ? decided.request : write,
-        timeMs,
-        this.#options.commonRevision,
-        origin,
-      );
+      const payload = lendEncodedWrite(decided?.refusal === null ? decided.request : write, timeMs, origin);
       refusal = this.#hasSpaceFor(write, payload.length)
         ? this.#append(write, payload, proposals.bytes + bytes)
         : DISK_FULL;

@@ -5,6 +5,7 @@ import { isPoint } from '../../src/kv/operations/operation.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { makeCommand } from '../../src/protocol/command_table.ts';
 import { Rig, TINY } from '../lsm/rig.ts';
+import { asOf } from '../migrate/old_requests.ts';
 import { CONTEXT } from '../protocol/readable.ts';
 
 const MIB = 1024 * 1024;
@@ -20,7 +21,7 @@ export function loneMachine(usualRevision = PEER_REVISION) {
       valueBytes: 16 * MIB,
       commonRevision: () => revision,
     });
-    return command.verb === 'ask' ? command.request : expect.fail(JSON.stringify(command));
+    return command.verb === 'ask' ? asOf(revision, command.request) : expect.fail(JSON.stringify(command));
   };
   const run = (line: string, revision?: number) => {
     const point = requestOf(line, revision);

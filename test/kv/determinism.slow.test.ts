@@ -111,7 +111,6 @@ const OPTIONS = {
   interpret: () => expect.unreachable(),
   clock: { monotonicMs: () => 0 },
   limits: DEFAULT_SCRIPT_LIMITS,
-  mayPack: () => true,
 };
 
 it('a leader that adopts an evaluation gets the records and the digest of a follower that executes its entry', () => {
@@ -137,7 +136,7 @@ it('a leader that adopts an evaluation gets the records and the digest of a foll
         const block = { type: 'program', guards: [], steps } as const;
         const { write, attempt } = finish(evaluate(leader.machine, block, { ...OPTIONS, index, timeMs }));
         if (attempt === undefined || write === null) continue;
-        const payload = encodeWrite(write, timeMs, () => 13);
+        const payload = encodeWrite(write, timeMs);
         leader.machine.applyWrite(index, { ...withTimeOf(payload, write), executed: attempt }, 'not-wanted');
         follower.machine.apply(index, payload, 'not-wanted');
         expect(leader.state()).toEqual(follower.state());

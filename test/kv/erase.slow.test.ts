@@ -8,7 +8,7 @@ import { PEER_REVISION, PeerRevision } from '../../src/base/peer_revision.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { Collection } from '../../src/kinds/vector_set/collection.ts';
 import { keysIn, loadCatalogue } from '../../src/kv/records/collections.ts';
-import '../../src/kinds/index.ts';
+import '../../src/migrate/index.ts';
 import { ERASED_SETS_MAX } from '../../src/kv/expiry/erase.ts';
 import { decodeWrite, encodeWrite } from '../../src/kv/operations/write_codec.ts';
 import { expiryRange, Owner, sessionRange, systemKey, userRange } from '../../src/kv/records/key_space.ts';
@@ -30,10 +30,13 @@ class Bench {
   readonly store = this.rig.open({ memtableBytes: 1 << 22, blockBytes: 256, reclaimAfterMs: 0 });
   readonly machine = new StateMachine(this.store);
   revision = PEER_REVISION;
+  /** False logs drops and ticks in their old form. */
+  isErasing = true;
   timeMs = 1;
 
   apply(write: Write, machine = this.machine): Result | null {
-    const payload = encodeWrite(write, this.timeMs, () => this.revision);
+    const payload = encodeWrite(write, this.timeMs);
+    if (!this.isErasing && payload[0] === 5) payload[0] = 3;
     return machine.apply(machine.appliedIndex + 1, payload, 'wanted');
   }
 
@@ -102,11 +105,9 @@ describe.each(DROPS)('a $type that erases its keys with range tombstones', (drop
     expect([bench.count(SYSTEM_BUCKET), bench.records(expiryRange)]).toEqual([1, 0]);
   });
 
-  it('is not used until all members support it', () => {
-    const [earlier, later] = [5, 6].map((revision) => encodeWrite(drop, 1, () => revision));
-    expect([earlier[0], later[0], encodeWrite(drop, 1)[0]]).toEqual([3, 5, 3]);
+  it('only writes a marker outside an erasing entry', () => {
     const bench = new Bench().fill('a', 1000);
-    bench.revision = 5;
+    bench.isErasing = false;
     bench.apply(drop);
     expect([bench.count('a'), bench.records(userRange)]).toEqual([0, 1000]);
     expect(bench.sweep()).toBe(4);
@@ -195,17 +196,17 @@ it('leaves other buckets and their expiries alone', () => {
 });
 
 it('refuses a log entry that is tagged as an erase but holds another request', () => {
-  const payload = encodeWrite({ type: 'session-close', session: 1 }, 1, () => 6);
-  expect(payload[0]).toBe(3);
+  const payload = encodeWrite({ type: 'session-close', session: 1 }, 1);
+  expect(payload[0]).toBe(7);
   expect(() => decodeWrite(payload.with(0, 5))).toThrow('erases nothing');
 });
 
 it.each([
-  [5, 1],
-  [6, 3],
-])('at protocol revision %i, deleting 12 expired values of 1 MiB takes %i ticks', (revision, ticks) => {
+  ['an old', 1],
+  ['an erasing', 3],
+])('in %s entry, deleting 12 expired values of 1 MiB takes %i ticks', (form, ticks) => {
   const bench = new Bench();
-  bench.revision = revision;
+  bench.isErasing = form === 'an erasing';
   for (let n = 0; n < 12; n++) bench.set('a', `k${n}`, 'x'.repeat(1 << 20), 100);
   bench.timeMs += 200;
   expect(bench.sweep()).toBe(ticks);

@@ -14,7 +14,7 @@ const PRUNE: Write = { type: 'tick', pruneFrom: new Uint8Array(0) };
 function afterPruning(lines: readonly string[], prune: Write): [boolean, number] {
   const { store, machine, requestOf } = loneMachine();
   const apply = (timeMs: number, write: object): unknown =>
-    machine.applyWrite(store.appliedIndex + 1, { timeMs, write: write as Write, isErasing: true }, 'wanted');
+    machine.applyWrite(store.appliedIndex + 1, { timeMs, write: write as Write }, 'wanted');
   const key = { bucket: CONTEXT.bucket, key: utf8('k') };
   const terms = { home: 0, epoch: 0, patienceMs: 9999, end: SLOTS, guards: [], points: [] };
   apply(1000, { type: 'shard-adopt', first: 0 });

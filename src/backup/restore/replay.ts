@@ -129,7 +129,7 @@ export class Replay {
         writes.push(finishOf(txn, decisionsOf.get(home)?.get(txn), shard));
       if (intents.size > 0) sometimes('a restore ends an open transaction');
       for (const write of writes)
-        machine.applyWrite(machine.appliedIndex + 1, { timeMs: 0, write, isErasing: true }, 'not-wanted');
+        machine.applyWrite(machine.appliedIndex + 1, { timeMs: 0, write }, 'not-wanted');
     }
   }
 

@@ -71,7 +71,7 @@ function* exportKey(
   const answer = AnswerList.whole(keys, parts);
   // The exporter's own reads must answer whole.
   keys.listing = null;
-  const reads = new OwnReads(keys, { bucket, commands, revision: REVISION, cannotRead: CANNOT_READ });
+  const reads = new OwnReads(keys, { bucket, commands, cannotRead: CANNOT_READ });
   let rest: Uint8Array = new Uint8Array(0);
   function* append(frame: Uint8Array): Work<void> {
     rest = concatBytes([rest, frame]);

@@ -326,7 +326,7 @@ function laterMembersOf(keys: LiveKeys, { bucket, key }: OfKey): Members | undef
   // Earlier versions did not make this lookup, and all must abort the same transactions.
   keys.touchedBytes = touchedBytes;
   const kind = found && kindOfValue(found);
-  return kind !== null && kind.peerRevision > PeerRevision.CopiedMembers ? kind.members : undefined;
+  return kind !== null && kind.copy === undefined ? kind.members : undefined;
 }
 
 function knowsMembers(context: CommandContext): boolean {

@@ -80,7 +80,6 @@ function* dump(
   const reads = new OwnReads(keys, {
     bucket: read.bucket,
     commands,
-    revision: 0,
     cannotRead: CANNOT_READ,
   });
   let value: readonly [type: number, ...chunks: Uint8Array[]] | null;

@@ -20,8 +20,6 @@ export type Installed = () => { readonly kinds: readonly Kind[]; readonly comman
 export interface OwnReadsOptions {
   readonly bucket: string;
   readonly commands: Commands;
-  /** The commands are parsed as at this peer revision. */
-  readonly revision: number;
   /** The error for a value that the commands cannot read. */
   readonly cannotRead: string;
 }
@@ -40,16 +38,9 @@ export class OwnReads {
 
   /** @throws Refused with the command's error */
   *ask(words: Words): Work<ReadReply> {
-    const { bucket, commands, revision, cannotRead } = this.#options;
+    const { bucket, commands, cannotRead } = this.#options;
     const [verb, ...args] = words.map((word) => (typeof word === 'string' ? utf8(word) : word));
-    const commonRevision = (): number => revision;
-    const command = makeCommand(verb, args, {
-      ...DEFAULT_LIMITS,
-      commands,
-      bucket,
-      used: [],
-      commonRevision,
-    });
+    const command = makeCommand(verb, args, { ...DEFAULT_LIMITS, commands, bucket, used: [] });
     if (command.verb !== 'ask') throw new Refused(cannotRead);
     const { request } = command;
     if (!isPoint(request) && !isCollectionScan(request)) throw new Refused(cannotRead);

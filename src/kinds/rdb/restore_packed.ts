@@ -114,7 +114,7 @@ export function laterRevision([type]: Uint8Array, context: CommandContext): { re
 
 /** @throws Refused */
 export function* build(keys: LiveKeys, restore: Restore, commands: Commands, parse = writeOf): Work<void> {
-  const { bucket, key, payload, writes, revision = 0 } = restore;
+  const { bucket, key, payload, writes, revision = REDIS_8_REVISION } = restore;
   const context = {
     ...DEFAULT_LIMITS,
     commands,

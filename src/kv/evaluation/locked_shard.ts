@@ -90,7 +90,7 @@ export class LockedShard {
     const shard = stateMachine.shard && { ...stateMachine.shard, ...slots, intents: new Map() };
     this.#replica = replica;
     this.#isValid = isValid;
-    this.#options = { index, timeMs, limits, mayPack: () => true, mayFlush: replica.mayFlush, isPart: true };
+    this.#options = { index, timeMs, limits, mayFlush: replica.mayFlush, isPart: true };
     const draft = stateMachine.draft();
     draft.put(lastIdKey, FORK_IDS);
     // The writes will take effect as of the lock's time, whatever ticks have followed it.

@@ -46,8 +46,6 @@ export interface WorkspaceOptions {
   readonly index: Index;
   readonly timeMs: number;
   readonly limits: ScriptLimits;
-  /** Whether all members can apply packed writes. */
-  readonly mayPack: () => boolean;
   /** Whether all members can apply `flush-keys`. */
   readonly mayFlush?: (() => boolean) | undefined;
   /** A coordinator divides each command among the shards, so a scan asks for this shard's part alone. */
@@ -112,10 +110,10 @@ export class Workspace {
   #slot = -1;
 
   /** @param base Is not changed. */
-  constructor(base: StateMachine, { index, timeMs, limits, mayPack, mayFlush, isPart }: WorkspaceOptions) {
+  constructor(base: StateMachine, { index, timeMs, limits, mayFlush, isPart }: WorkspaceOptions) {
     const { nowMs, wallOffsetMs, drops, nextDueMs, catalogue, shard } = base.state;
     this.limits = limits;
-    this.#effects = new ScriptEffects(mayPack);
+    this.#effects = new ScriptEffects();
     this.#base = base;
     this.#draft = base.draft();
     // The time advances to the log entry's timestamp, as it will when the entry is applied.

@@ -1,6 +1,5 @@
 /**
- * Drops buckets with a range tombstone, so the cost does not grow with their keys. Only erasing entries do this (see
- * `write_codec.ts`); other entries write a marker and leave the work to `sweep.ts`.
+ * Drops buckets with a range tombstone, so the cost does not grow with their keys.
  *
  * A key that holds a collection owns records outside the range. So it is written again, hidden by a marker, for the sweep to delete.
  * The expiry index is ordered by time, not by bucket: it is erased if no client key is left, and otherwise pruned later

@@ -51,7 +51,7 @@ const SWEPT_KEYS_MAX = 256;
 export const SWEPT_EXPIRED_KEYS = size('swept-expired-keys', SWEPT_KEYS_MAX, 1);
 /** A value with members counts as this many keys, because its members are freed in the same entry. */
 const COLLECTION_KEYS = 64;
-/** Under the newer rules the sweep charges one extra key per this many bytes of a value, since it may have to read them. */
+/** The sweep charges one extra key per this many bytes of a value, since it may have to read them. */
 export const SWEPT_BYTES_PER_KEY = 16 * 1024;
 
 /** An expired key that a transaction has locked is checked again after this long. */
@@ -119,12 +119,7 @@ export function storedBuckets(store: KeyValueStore): string[] {
 }
 
 /** Deletes a bounded number of expired and dropped keys. Each `bytesPerKey` bytes of a value count as one more key. */
-export function sweep(
-  store: Upkeep,
-  keys: LiveKeys,
-  journal: Journal,
-  bytesPerKey = Number.POSITIVE_INFINITY,
-): void {
+export function sweep(store: Upkeep, keys: LiveKeys, journal: Journal, bytesPerKey: number): void {
   const left = sweepExpired(store, keys, bytesPerKey, journal);
   if (left > 0) sweepDropped(store, keys, left, bytesPerKey);
 }

@@ -46,8 +46,6 @@ export interface ApplyContext {
   readonly keys: LiveKeys;
   readonly store: Upkeep;
   readonly journal: Journal;
-  /** Whether the entry uses the newer rules, by which a drop deletes its keys at once. See `write_codec.ts`. */
-  readonly isErasing: boolean;
   /** False if nobody reads the result. The write must have the same effect then. */
   readonly isResultWanted: boolean;
   /** Makes all feeds start over, after a change whose keys the journal cannot list. */

@@ -4,20 +4,16 @@
  *
  * - `01 time bucket key value` (SET; the value runs to the end);
  * - `02 time bucket count key...` (DEL);
- * - `03 time request`: any other write, as the MessagePack array that nodes forward;
+ * - `03 time request`: as `07`. It is only read;
  * - `04 time edits` (a batch, see `batch.ts`; the edits run to the end);
- * - `05 time request`: an erasing entry. This is a drop or a tick, encoded like `03` but applied by the rules of peer
- *   revision 6. A drop erases its keys at once (`erase.ts`). A tick (the entry that sweeps
- *   expired keys) stops early when it has read many bytes of values, and may prune
- *   the expiry index;
+ * - `05 time request`: an erasing entry, which is a drop or a tick, encoded like `07`;
  * - `06 time session number lane openIndex bucket key value`: a driver's plain put (`lanes.ts`; the value runs to the end);
- * - `07 time request`: as `03`, from peer revision 13 on. Only the digests of earlier versions tell the two apart.
+ * - `07 time request`: any other write, as the MessagePack array that nodes forward.
  *
- * From peer revision 15 on, the types `11` to `17` and `31` to `37` are the same with an origin before the time (`origin.ts`).
+ * The types `11` to `17` and `31` to `37` are the same with an origin before the time (`origin.ts`).
  */
 
 import { EnvelopeError, toError } from '../../base/errors.ts';
-import { knows, PeerRevision } from '../../base/peer_revision.ts';
 import { copyRange, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { packIntoSharedBuffer } from '../../codec/message_pack.ts';
 import { unpack } from '../../codec/message_pack_reader.ts';
@@ -33,22 +29,17 @@ import { CHUNK_BYTES, decodeRequestInSlices, unpackInSlices } from './long_paylo
 import { isAdministration, isWrite } from './operation.ts';
 import { decodeRequest, encodeRequest } from './request_codec.ts';
 
-const OpCode = { Set: 1, Delete: 2, Other: 3, Batch: 4, Erasing: 5, LanePut: 6, Checksummed: 7 } as const;
-
-/** Returns the highest peer protocol revision that all replicas understand. */
-type CommonRevision = () => number;
-const EARLIEST: CommonRevision = () => 0;
+const OpCode = { Set: 1, Delete: 2, OldOther: 3, Batch: 4, Erasing: 5, LanePut: 6, Other: 7 } as const;
 
 /** A write with the leader's timestamp, which is the only time that replicas use. */
 export interface TimedWrite {
   readonly timeMs: number;
   readonly write: Write;
-  readonly isErasing?: boolean;
 }
 
 /** @param timeMs Clamped to whole milliseconds from 0 on: a clock may show anything. */
-export function encodeWrite(write: Write, timeMs: number, revision = EARLIEST): Uint8Array {
-  return lendEncodedWrite(write, timeMs, revision).slice();
+export function encodeWrite(write: Write, timeMs: number): Uint8Array {
+  return lendEncodedWrite(write, timeMs).slice();
 }
 
 /** The time as an entry carries it. */
@@ -62,7 +53,6 @@ const scratch = new Scratch();
 export function lendEncodedWrite(
   write: Write,
   timeMs: number,
-  revision = EARLIEST,
   origin: EntryOrigin | null = null,
 ): Uint8Array {
   const time = entryTimeOf(timeMs);
@@ -116,7 +106,7 @@ export function lendEncodedWrite(
         encodeRequest(write),
         1 + (origin === null ? 0 : originBytes(origin)) + varintSize(time),
       );
-      writeHead(bytes, opCodeOf(write, revision()), origin, time);
+      writeHead(bytes, mayErase(write) ? OpCode.Erasing : OpCode.Other, origin, time);
       return bytes;
     }
   }
@@ -135,11 +125,6 @@ function opCodeIn(payload: Uint8Array): number {
 /** Whether the payload is a SET or a driver's put, without decoding it. */
 export function isPlainSet(payload: Uint8Array): boolean {
   return opCodeIn(payload) === OpCode.Set || opCodeIn(payload) === OpCode.LanePut;
-}
-
-function opCodeOf(write: Write, revision: number): number {
-  if (knows(revision, PeerRevision.ErasingEntries) && mayErase(write)) return OpCode.Erasing;
-  return knows(revision, PeerRevision.ChecksumDigests) ? OpCode.Checksummed : OpCode.Other;
 }
 
 /**
@@ -198,7 +183,7 @@ function decodeOther(bytes: Uint8Array, reader: VarintReader, timeMs: number): T
     }
     case OpCode.Other:
     case OpCode.Erasing:
-    case OpCode.Checksummed:
+    case OpCode.OldOther:
       return toTimedWrite(opCodeIn(bytes), timeMs, decodeRequest(unpackList(bytes, reader.offset)));
     default:
       throw malformed(`unknown operation ${bytes[0]}`);
@@ -207,16 +192,12 @@ function decodeOther(bytes: Uint8Array, reader: VarintReader, timeMs: number): T
 
 /** Like `decodeWrite`, for the node that has encoded this write and still has it. */
 export function withTimeOf(bytes: Uint8Array, write: Write): TimedWrite {
-  return {
-    timeMs: readTime(new VarintReader(bytes, afterOrigin(bytes))),
-    write,
-    isErasing: opCodeIn(bytes) === OpCode.Erasing,
-  };
+  return { timeMs: readTime(new VarintReader(bytes, afterOrigin(bytes))), write };
 }
 
 /** As `decodeWrite`. A long payload is returned as work. */
 export function decodeWriteInSlices(bytes: Uint8Array): TimedWrite | Work<TimedWrite> {
-  const isRequest = opCodeIn(bytes) === OpCode.Other || opCodeIn(bytes) === OpCode.Checksummed;
+  const isRequest = opCodeIn(bytes) === OpCode.Other || opCodeIn(bytes) === OpCode.OldOther;
   return isRequest && bytes.length - afterOrigin(bytes) >= CHUNK_BYTES.value
     ? decodeLong(bytes)
     : decodeWrite(bytes);
@@ -245,10 +226,17 @@ function toTimedWrite(opCode: number, timeMs: number, request: Request): TimedWr
   if (!isWrite(request) || isAdministration(request) || isEvaluated(request))
     throw malformed(`'${request.type}' is no write`);
   if (request.type === 'batch') throw malformed('a batch has a form of its own');
-  if (opCode !== OpCode.Erasing) return { timeMs, write: request };
-  if (!mayErase(request)) throw malformed(`'${request.type}' erases nothing`);
-  return { timeMs, write: request, isErasing: true };
+  if (mayErase(request) === (opCode === OpCode.Erasing)) return { timeMs, write: request };
+  if (opCode === OpCode.Erasing) throw malformed(`'${request.type}' erases nothing`);
+  return { timeMs, write: unerasing.convert(request) };
 }
+
+/** `src/migrate` knows what a drop or a tick means outside an erasing entry. */
+export const unerasing = {
+  convert({ type }: Write): Write {
+    throw malformed(`'${type}' is in no erasing entry`);
+  },
+};
 
 function mayErase(write: Write): boolean {
   if (write.type === 'session-write') return mayErase(write.write);

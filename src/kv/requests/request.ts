@@ -167,8 +167,8 @@ export interface OtherWrites {
   /** Unconditional puts and deletes in any buckets, applied in order and atomically. See `batch.ts`. */
   batch: { readonly edits: Uint8Array };
   /**
-   * Advances the state machine's time and sweeps some expired or dropped keys. Leaders propose it. In an erasing entry it also
-   * prunes the expiry index, starting at `pruneFrom`, and answers where to continue.
+   * Advances the state machine's time and sweeps some expired or dropped keys. Leaders propose it. With `pruneFrom` it also
+   * prunes the expiry index from there, and answers where to continue.
    */
   tick: {
     readonly pruneFrom?: Uint8Array;
@@ -221,9 +221,8 @@ export interface Script extends OfKeys {
   readonly user?: string;
   /** The SCAN cursors found among the script's keys and arguments, each with the key at which its scan continues. */
   readonly cursors?: readonly { readonly cursor: number; readonly key: Uint8Array }[];
-  /** The client's node understands the RESP3 forms of a result: see `protocol/script_forms.ts`. */
+  /** Always true, as is the next. Only a leader of 1.2.0 reads them. */
   readonly knowsForms?: boolean;
-  /** The client's node publishes the messages that come with the result: see `messages.ts`. */
   readonly takesMessages?: boolean;
   /** Only between nodes: the script has that one of its batch's sources. See `shared_sources.ts`. */
   readonly sourceAt?: number;

@@ -2,7 +2,6 @@ import { sendsEvents } from '../events/event_flags.ts';
 import {
   answersValues,
   isOnceWrite,
-  isPoint,
   operation,
   peerRevisionNeeded,
   runWrite,
@@ -63,7 +62,7 @@ export const LANE_WRITE = operation('lane-write', {
     const { keys } = applying;
     const { write } = once;
     if (!isPlainPut(write) || sendsEvents(keys.state)) {
-      const execute = () => runWrite(isPoint(write) ? applying : { ...applying, isErasing: true }, write);
+      const execute = () => runWrite(applying, write);
       return writeInLane(keys, once, execute, once.answer);
     }
     const key = laneKey(once.session, once.lane);

@@ -38,7 +38,6 @@ const LARGE_WRITES = size('large-script-writes', 1024, 2);
 const MERGED_KEYS_MAX = size('script-merged-deletes', 1024, 2);
 
 export class ScriptEffects {
-  readonly #mayPack: () => boolean;
   /** The writes that are not packed. */
   #writes: PointWrite[] = [];
   #packer: WritePacker | null = null;
@@ -49,11 +48,6 @@ export class ScriptEffects {
   #writeBytes = 0;
   #touchedBytes = 0;
   #answerBytes = 0;
-
-  /** @param mayPack Whether all members can apply packed writes. */
-  constructor(mayPack: () => boolean) {
-    this.#mayPack = mayPack;
-  }
 
   get isLarge(): boolean {
     return this.#count >= LARGE_WRITES.value;
@@ -71,7 +65,7 @@ export class ScriptEffects {
       this.#writeBytes <= TRANSACTION_BYTES_MAX &&
       this.#touchedBytes <= TOUCHED_BYTES_MAX &&
       this.#answerBytes <= ANSWER_BYTES_MAX;
-    return !fits || (this.#count === LARGE_WRITES.value && this.#mayPack());
+    return !fits || this.#count === LARGE_WRITES.value;
   }
 
   /** @throws TooLarge */
@@ -101,10 +95,6 @@ export class ScriptEffects {
 
   /** Packs the writes so far, and all later ones. @throws TooLarge */
   *pack(): Work<void> {
-    if (!this.#mayPack())
-      throw new TooLarge(
-        'a node that may run an earlier version cannot take so many writes (max script write bytes): start or upgrade all nodes first',
-      );
     sometimes('the writes of a script are packed');
     const packer = new WritePacker();
     for (const write of this.#writes) {

@@ -282,7 +282,7 @@ class ShardRepairer {
 }
 
 function apply(machine: StateMachine, write: Write): void {
-  machine.applyWrite(machine.appliedIndex + 1, { timeMs: 0, write, isErasing: true }, 'not-wanted');
+  machine.applyWrite(machine.appliedIndex + 1, { timeMs: 0, write }, 'not-wanted');
 }
 
 /** Every group meets the damage in the shared log. A place is reported as harmless once, if it has cost no group anything. */

@@ -27,8 +27,7 @@ function digestOf(residentBytes: number, first: string, later: string | null, pl
   const store = new Rig('divergence').open({ residentBytes });
   const digest = new StateDigest();
   const machine = new StateMachine(store, undefined, 'throw', digest);
-  const payloadOf = (line: string) =>
-    encodeWrite(requestAt(PEER_REVISION, line.split(' ')) as never, 0, () => PEER_REVISION);
+  const payloadOf = (line: string) => encodeWrite(requestAt(PEER_REVISION, line.split(' ')) as never, 0);
   machine.apply(1, payloadOf(first), 'not-wanted');
   plant(store);
   for (let index = 2; index <= DEFAULT_DIGEST_WINDOW_ENTRIES; index++) {

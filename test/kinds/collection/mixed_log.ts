@@ -68,6 +68,6 @@ export function mixedLog(seed: string, entries: number): Uint8Array[] {
     return { type: 'transaction', guards: random.chance(100) ? [guard] : [], success, failure: [other()] };
   };
   return Array.from({ length: entries }, (_none, at) =>
-    encodeWrite((fixed.get(at) ?? drawWrite()) as Write, at + 1, () => REVISION),
+    encodeWrite((fixed.get(at) ?? drawWrite()) as Write, at + 1),
   );
 }

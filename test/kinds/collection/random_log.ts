@@ -5,6 +5,7 @@ import { DATA_COMMANDS } from '../../../src/kinds/index.ts';
 import type { Point, Write } from '../../../src/kv/requests/request.ts';
 import { DEFAULT_LIMITS } from '../../../src/protocol/command.ts';
 import { makeCommand } from '../../../src/protocol/command_table.ts';
+import { asOf } from '../../migrate/old_requests.ts';
 
 const CONTEXT = {
   ...DEFAULT_LIMITS,
@@ -22,7 +23,7 @@ export function requestAt(revision: number, words: readonly (string | number)[])
   const [verb, ...args] = words.map((word) => utf8(String(word)));
   const command = makeCommand(verb, args, { ...CONTEXT, commonRevision: () => revision });
   if (command.verb !== 'ask') throw new Error(`${words.join(' ')} is no request`);
-  return command.request as Point;
+  return asOf(revision, command.request) as Point;
 }
 
 export function* randomLog(seed: string, entries: number): Generator<Write> {

@@ -99,7 +99,6 @@ function predict(forecast: StateMachine, index: number): EntryToApply {
       index,
       timeMs,
       limits: DEFAULT_SCRIPT_LIMITS,
-      mayPack: () => true,
     });
     const succeeds = write.success.every((point) => finished(workspace.call(point)).type !== 'error');
     const executed = workspace.toAttempt();

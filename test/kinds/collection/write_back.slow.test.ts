@@ -21,18 +21,11 @@ function open(memtableBytes = 64 * 1024 * 1024) {
 }
 
 /** @param between Runs after each entry. */
-function applyAll(
-  revision: number,
-  between: (node: ReturnType<typeof open>, index: number) => void = () => {},
-) {
+function applyAll(between: (node: ReturnType<typeof open>, index: number) => void = () => {}) {
   const node = open();
   let [index, replies] = [0, 0];
   for (const write of randomLog('collections', ENTRIES)) {
-    const result = node.machine.apply(
-      ++index,
-      encodeWrite(write, index, () => revision),
-      'wanted',
-    );
+    const result = node.machine.apply(++index, encodeWrite(write, index), 'wanted');
     replies = crc32(Buffer.from(JSON.stringify(result)), replies);
     between(node, index);
   }
@@ -44,19 +37,10 @@ describe('a log of collections', () => {
   /** Records and replies are those of commit 1313660f. The digest changes only with the types of its messages. */
   const released = { records: 2849191192, replies: 968926370, digest: 1236841023 };
 
-  it('gives the records and replies of the last release', () => {
-    expect(applyAll(11)).toEqual(released);
-  });
-
-  it('has the entries of the last release while a member has revision 12', () => {
-    const [write] = randomLog('collections', 1);
-    expect(encodeWrite(write, 1, () => 12)).toEqual(encodeWrite(write, 1, () => 11));
-  });
-
-  it('gives one digest in entries of revision 13, whenever records are written back', () => {
+  it('gives the released records, replies and digest, whenever records are written back', () => {
     const random = new SimRandom('disturbances');
-    const calm = applyAll(13);
-    const disturbed = applyAll(13, ({ rig, store }) => {
+    const calm = applyAll();
+    const disturbed = applyAll(({ rig, store }) => {
       if (random.chance(100)) store.pin().release();
       if (random.chance(2)) store.flush(() => {});
       rig.steps(20);

@@ -23,7 +23,7 @@ function opened() {
     const write = (
       line === 'tick' ? { type: 'tick' } : typeof line === 'string' ? requestOf(line) : line
     ) as Write;
-    return machine.begin(store.appliedIndex + 1, { timeMs, write, isErasing: true }, 'wanted');
+    return machine.begin(store.appliedIndex + 1, { timeMs, write }, 'wanted');
   };
   const apply = (line: string | object, passedMs = 0) => {
     const started = begin(line, passedMs);

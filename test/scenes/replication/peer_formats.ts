@@ -42,7 +42,6 @@ import { Origins } from '../../../src/server/cluster/routing/origins.ts';
 import {
   encodePeerFrame,
   frameBytesMax,
-  PEER_REVISION,
   type PeerFrame,
   PeerFrameReader,
 } from '../../../src/server/peers/peer_protocol.ts';
@@ -343,7 +342,7 @@ function logWrites(t: Talk, { numbers: [a, session, number, lane, openIndex], by
   const place = { position: a % 300, predictions: bytes.length > 0 ? bytes : null };
   for (const write of writes)
     for (const from of [null, { origin, place: null }, { origin, place }]) {
-      const payload = new Uint8Array(lendEncodedWrite(write, timeMs, () => PEER_REVISION, from));
+      const payload = new Uint8Array(lendEncodedWrite(write, timeMs, from));
       const [whole, started] = [decodeWrite(payload), decodeToApply(payload)];
       expectSame(t, [whole.timeMs, whole.write, placeOf(payload)], [timeMs, write, from?.place ?? null]);
       const applied = isWork(started) ? finish(started) : started;
@@ -377,7 +376,7 @@ function recallOldBatch(t: Talk): void {
     recalledOf(recent.recall({ type: 'recall', sender: lost.sender, numbers: [lost.number] }));
   for (let index = 1; index <= LATER_BATCHES; index++) {
     const origin = index <= 2 ? lost : origins.next(index - 1, null);
-    const payload = lendEncodedWrite({ type: 'delete', bucket: 'b', keys: [] }, 0, undefined, {
+    const payload = lendEncodedWrite({ type: 'delete', bucket: 'b', keys: [] }, 0, {
       origin,
       place: null,
     });

@@ -387,11 +387,4 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     find: 'oldest?.writes?.[index - oldest.first]',
     replace: 'oldest?.writes?.[Math.min(0, index - oldest.first)]',
   },
-  {
-    name: 'own-drop-by-old-rules',
-    what: 'the leader applies its own erasing entry by other rules than its followers',
-    file: 'src/kv/operations/write_codec.ts',
-    find: '    isErasing: opCodeIn(bytes) === OpCode.Erasing,\n',
-    replace: '',
-  },
 ];

@@ -206,9 +206,7 @@ class CommandTrial {
   }
 
   #append(live: OpenComponents, write: Write): Result {
-    // From protocol revision 6 on, drops and ticks may erase ranges. From 13 on, digests take checksums.
-    const revision = this.#random.pick([5, 6, 13, 13]);
-    const index = this.#entries.push(encodeWrite(write, this.#wallMs, () => revision).slice());
+    const index = this.#entries.push(encodeWrite(write, this.#wallMs));
     const result = this.#apply(live, index, 'wanted');
     this.#model.onEntry(this.#wallMs);
     if (result === null) throw new Error(`entry ${index} has no result`);

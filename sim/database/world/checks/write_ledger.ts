@@ -62,7 +62,6 @@ function nameOf(write: Write): string | null {
     case 'set':
     case 'set-if':
     case 'append':
-    case 'append-v2':
       return nameOfWrite(write.bucket, latin1(write.key), latin1(write.value));
     case 'set-many':
       return nameOfWrite(write.bucket, latin1(write.keys[0]), latin1(write.values[0]));

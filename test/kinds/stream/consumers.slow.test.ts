@@ -1,7 +1,7 @@
-/** The second versions of requests correct their commands, and the first keep working while an earlier version is a member. */
+/** Consumers, lags and approximate trimming of streams, in a cluster with shards. */
 
 import { Readable } from 'node:stream';
-import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { format } from '../../../sim/database/world/clients/dialect.ts';
 import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
@@ -42,7 +42,6 @@ beforeAll(() => {
   rig.operate('SHARD SPLIT INTO 2');
   client = rig.client();
 });
-afterEach(() => vi.restoreAllMocks());
 
 it('leaves entries that were trimmed unread out of the lag', () => {
   expect(lagsAroundTrimmedRead()).toEqual([3, 0]);
@@ -117,28 +116,4 @@ describe('a consumer', () => {
     const times = consumers().flatMap(({ idle, inactive }) => [idle, inactive]);
     expect(times.map((ms) => Math.floor(ms / 1000))).toEqual([5, 9, 2, -1]);
   });
-});
-
-it('keeps to the first versions while a member lacks the second', () => {
-  for (const { node } of rig.machines) {
-    if (node === null) throw new Error('a node is down');
-    vi.spyOn(node.internals.peers, 'commonRevision').mockReturnValue(11);
-    vi.spyOn(node.internals.peers, 'earliestMember').mockReturnValue({ id: 3, revision: 11 });
-  }
-  expect(lagsAroundTrimmedRead()).toEqual([10, 7]);
-  expect(
-    client.pipeline(
-      `XTRIM ${a} MAXLEN ~ 0`,
-      poll('bob'),
-      `XAUTOCLAIM ${a} g bob 99999 0`,
-      `XGROUP SETCONSUMER ${a} g cy 1 1`,
-      `RPUSH ${b} x y z`,
-      `LPOP ${b} 2`,
-    ),
-  ).toEqual([0, null, ['0-0', [], ['1-0', '2-0']], 1, 3, ['x', 'y']]);
-  expect(consumers()).toEqual(
-    ['ann', 'cy'].map((name) => ({ name, pending: expect.any(Number), idle: expect.any(Number) })),
-  );
-  vi.restoreAllMocks();
-  for (const { idle, inactive } of consumers()) expect(inactive).toBe(idle);
 });
