@@ -51,11 +51,7 @@ async function objectionTo(
     const why = reply.text.replace(/^ERR /, '');
     if (why.includes('must not be stopped')) return why;
     if (isTransient(reply.text)) return `no node may be stopped now: ${why}`;
-    const isEarlier = why.startsWith('unknown subcommand');
-    throw new EnvelopeError(
-      'REPLY',
-      isEarlier ? 'this node runs an earlier version: ask an upgraded one with --node' : why,
-    );
+    throw new EnvelopeError('REPLY', why);
   } finally {
     clearTimeout(timer);
     client.close();

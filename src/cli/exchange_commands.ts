@@ -1,12 +1,13 @@
 /** `envelopedb export` and `envelopedb import`. Both report on standard error: standard output is for data. */
 
 import { parseAddresses } from '../base/address.ts';
+import { formatBytes } from '../display/figures.ts';
 import type { TransferOptions } from '../tools/exchange/transfer.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
 import { NOT_ALL_COPIED } from './exit_status.ts';
 import { given, givenPath } from './given.ts';
 import { choiceOption, NODE_OPTION, seconds, textOption } from './options.ts';
-import { describeBytes, Progress } from './progress.ts';
+import { Progress } from './progress.ts';
 import { accessOf, FROM_FLAGS, LOGIN_FLAGS, TLS_FLAGS } from './security_flags.ts';
 
 /** How often a progress line is printed when the total size is unknown, so that no progress bar can be drawn. */
@@ -152,7 +153,7 @@ function withProgress<Result>(
     if (total !== null) progress.show(label, bytes, total);
     else if (performance.now() - shownMs >= LINE_MS) {
       shownMs = performance.now();
-      process.stderr.write(`${label}: ${describeBytes(bytes)}\n`);
+      process.stderr.write(`${label}: ${formatBytes(bytes)}\n`);
     }
   }).finally(() => progress.end());
 }

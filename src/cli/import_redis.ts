@@ -3,6 +3,7 @@
 import { EnvelopeError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { escapeBytes } from '../display/escape.ts';
+import { formatBytes } from '../display/figures.ts';
 import { checkSelectable } from '../tools/exchange/databases.ts';
 import { type FollowStatus, followRedis, RESUMABLE } from '../tools/exchange/follow/follow_redis.ts';
 import { keepCopy } from '../tools/exchange/follow/keep_copy.ts';
@@ -16,7 +17,7 @@ import { parseRedisUrl, type RedisPlace } from '../tools/exchange/from_redis/red
 import { exitOnSignal } from '../tools/exchange/transfer.ts';
 import { UsageError, type Values } from './args.ts';
 import { NOT_ALL_COPIED } from './exit_status.ts';
-import { describeBytes, Progress } from './progress.ts';
+import { Progress } from './progress.ts';
 import { readOptionFile } from './security_flags.ts';
 
 type Target = Pick<RedisImportOptions, 'addresses' | 'access' | 'timeoutMs'>;
@@ -139,7 +140,7 @@ function describeKey(database: number, key: Buffer): string {
 function describeStatus(status: FollowStatus): string {
   if (status.phase === 'connecting') return 'waiting for Redis';
   if (status.phase === 'loading') return `loading the snapshot: ${counted(status.keys, 'key')}`;
-  const lag = `${(status.lag.ms / 1000).toFixed(1)} s and ${describeBytes(status.lag.bytes)} behind`;
+  const lag = `${(status.lag.ms / 1000).toFixed(1)} s and ${formatBytes(status.lag.bytes)} behind`;
   return status.phase === 'following' ? `following: ${lag}` : `waiting for the writers to pause: ${lag}`;
 }
 

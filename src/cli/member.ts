@@ -98,9 +98,6 @@ function joinLines(lines: readonly string[]): string {
 /** The role stays last, because it may have two words. */
 function tableWithVersions(rows: readonly string[], info: string): string {
   const field = (name: string): string | undefined => new RegExp(`^${name}:(.*)`, 'm').exec(info)?.[1];
-  const upgrade = field('upgrade');
-  if (upgrade === undefined)
-    throw new EnvelopeError('REPLY', 'this node runs version 0.1.0: ask an upgraded one with --node');
   const columns = ['versions', 'peer_revisions'].map(
     (name) => new Map((field(name) ?? '').split(' ').map((pair) => pair.split('=') as [string, string])),
   );
@@ -108,7 +105,7 @@ function tableWithVersions(rows: readonly string[], info: string): string {
     const [id, address, ...role] = row.split(' ');
     return [id, address, ...columns.map((column) => column.get(id) ?? 'unknown'), ...role].join(' ');
   });
-  return joinLines(['NODE ADDRESS VERSION REVISION ROLE', ...lines, `upgrade: ${upgrade}`]);
+  return joinLines(['NODE ADDRESS VERSION REVISION ROLE', ...lines, `upgrade: ${field('upgrade')}`]);
 }
 
 /** Warns on standard error, because programs parse the table on standard output. */

@@ -4,8 +4,9 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseAddress } from '../base/address.ts';
-import { EnvelopeError, toError } from '../base/errors.ts';
+import { EnvelopeError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
+import { formatBytes } from '../display/figures.ts';
 import {
   describeWork,
   parseShardList,
@@ -16,7 +17,7 @@ import { UsageError } from './args.ts';
 import { ClusterLink } from './cluster_link.ts';
 import { warnOfMissingClusterPorts } from './cluster_ports.ts';
 import { given } from './given.ts';
-import { describeBytes, Progress } from './progress.ts';
+import { Progress } from './progress.ts';
 import { amountHint, formatAmount, parseAmount } from './units.ts';
 
 export interface ShardOptions {
@@ -96,12 +97,6 @@ async function withLink(
   const link = await ClusterLink.open(given('--node', parseAddress(node)), access);
   try {
     return await work(link);
-  } catch (error) {
-    if (!/^unknown (sub)?command/.test(toError(error).message)) throw error;
-    throw new EnvelopeError(
-      'REPLY',
-      'a node runs an earlier version that has no shards: upgrade all nodes first',
-    );
   } finally {
     link.close();
   }
@@ -181,7 +176,7 @@ function formatList(text: string): string {
 function formatStatus(status: ShardStatus): string {
   const { shards, replicas, splitBytes, deadMs, splitsLeft, nodes } = status;
   const settings =
-    `split-bytes ${splitBytes === 0 ? 'off' : describeBytes(splitBytes)}, ` +
+    `split-bytes ${splitBytes === 0 ? 'off' : formatBytes(splitBytes)}, ` +
     `dead-ms ${deadMs === 0 ? 'off' : formatAmount(deadMs, 'MS')}\n`;
   if (shards + splitsLeft === 0) return NOT_SPLIT + settings;
   const rows = nodes.map((node) =>

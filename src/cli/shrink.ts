@@ -105,12 +105,6 @@ async function step(link: ClusterLink, count: number): Promise<string> {
   } catch (error) {
     const { message } = toError(error);
     if (message.startsWith(REFUSAL)) return message;
-    if (!message.startsWith('unknown subcommand')) throw error;
-    // The hook of an upgrade runs this version against nodes of the earlier one.
-    if ((await link.ask('MEMBER', 'LIST')).trim().split('\n').length <= count) return 'OK';
-    throw new EnvelopeError(
-      'REPLY',
-      'this node runs an earlier version: upgrade first, and shrink afterwards',
-    );
+    throw error;
   }
 }

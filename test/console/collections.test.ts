@@ -53,16 +53,12 @@ it.each([
   expect(tree.rows.flatMap((row) => (row.kind === 'key' ? [row.name] : []))).toEqual(names);
 });
 
-it.each([
-  ['WITHTYPES', 'hash'],
-  ['an option that the node does not know', 'collection'],
-])("top's feed names a changed hash with %s", async (option, shown) => {
-  const node = askNewNode();
-  const ask: Ask = (...parts) => node(...parts.map((part) => (part === 'WITHTYPES' ? option : part)));
+it("top's feed names the type of a changed hash", async () => {
+  const ask = askNewNode();
   const screen = new FeedScreen({ inBucket: () => ask } as unknown as ClusterMonitor, {} as Ui);
   await screen.refresh();
-  await node('HSET', 'h', 'f', 'v');
+  await ask('HSET', 'h', 'f', 'v');
   await screen.refresh();
   const lines = screen.render({ width: 80, height: 5 }).map((line) => line.map(({ text }) => text).join(''));
-  expect(lines.join('\n')).toMatch(new RegExp(`set +h +${shown}`));
+  expect(lines.join('\n')).toMatch(/set +h +hash/);
 });

@@ -14,9 +14,6 @@ export type Documents = 'marked' | 'all' | 'none';
 
 type Page = (Entry | KindRecord)[];
 
-/** A node from before the mark. */
-const UNKNOWN = /^ERR unknown (sub)?command/;
-
 /** Sets `isDocument` in the entries. One whose value has changed since it was read is read again with its mark, or dropped if it is gone. */
 export async function* withDocuments(
   pages: AsyncIterable<Page>,
@@ -36,7 +33,7 @@ export async function* withDocuments(
     const replaced = new Map<Entry | KindRecord, Entry[]>();
     for (const [at, first] of candidates.entries()) {
       const [mark, latest] = replies.slice(2 * at, 2 * at + 2);
-      if (!isDenied(textOf(mark)) && !UNKNOWN.test(textOf(mark))) requireSuccess([mark]);
+      if (!isDenied(textOf(mark))) requireSuccess([mark]);
       const isOfThisValue = mark.type === 'error' || valueIn(latest)?.equals(first.value) === true;
       const [entry, type] = isOfThisValue ? [first, textOf(mark)] : await readWithMark(link, first.key);
       if (entry === null || type === 'none') replaced.set(first, []);

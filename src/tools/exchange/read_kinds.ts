@@ -28,7 +28,6 @@ const KEYS_TOGETHER = 64;
 const FIRST_PARTS = 2;
 /** The node fills the parts that a key does not need with nulls, so their number grows in steps. */
 const MORE_PARTS = [2 ** 12, 2 ** 17, EXPORT_PARTS_MAX];
-const NOT_UPGRADED = /unknown command|upgrade/i;
 
 export function exchanges(): KindExchange[] {
   return KINDS.flatMap(({ exchange }) => exchange ?? []);
@@ -91,10 +90,7 @@ async function spoolKey(link: Link, key: Buffer, first: ReadReply, spool: Spool)
 }
 
 function refusal(key: Buffer, why: string): ClientError {
-  const hint = NOT_UPGRADED.test(why)
-    ? '; until all nodes are upgraded, export with the earlier release'
-    : '';
-  return new ClientError('REPLY', `cannot export the key '${printable(key)}': ${why}${hint}`);
+  return new ClientError('REPLY', `cannot export the key '${printable(key)}': ${why}`);
 }
 
 async function* pagesOf(key: Buffer, spool: Spool, warn: Warn): AsyncGenerator<KindRecord[]> {

@@ -52,7 +52,7 @@ export class RecordError extends EnvelopeError {
 
 /** The end of the message with which a node refuses what exceeds a limit. */
 const LIMIT = /\(max [a-z ]+\)$/;
-/** An earlier node, or one that holds its revision, refuses these. The stream's entries arrive without them. */
+/** If a node refuses one of these, the stream's entries still arrive. */
 const STREAM_DETAILS = /^(XNACK|XCFGSET|XIDMPRECORD)$/;
 
 export function notWhole(key: Uint8Array, why: string): string {

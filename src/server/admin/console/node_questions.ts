@@ -2,7 +2,7 @@
  * Lets the console of one node ask all nodes about themselves, over the links between them. The others need no admin port.
  *
  * A question names one of a few read-only topics, and the caller's credentials: the hash that its password has matched, and the name
- * in its certificate. Each node checks them again, since the asking node's users may be outdated. The answer is JSON. A node of an earlier version stays silent.
+ * in its certificate. Each node checks them again, since the asking node's users may be outdated. The answer is JSON.
  */
 
 import { toError } from '../../../base/errors.ts';

@@ -12,6 +12,7 @@ const NAMED_SHARDS_MAX = 5;
 const SICK_DISK = 'troubleshooting.md#a-disk-that-hangs-or-crawls';
 const FULL_DISK = 'troubleshooting.md#a-full-disk';
 const SHARDS = 'troubleshooting.md#shards';
+const SLOW = 'troubleshooting.md#a-slow-cluster';
 const EVENTS = 'troubleshooting.md#events';
 const UPGRADE = 'operations.md#upgrade';
 const BACKUP = 'troubleshooting.md#a-backup-that-falls-behind';
@@ -69,10 +70,7 @@ function* nodeProblems({ id, address, state, fields }: NodeView, cluster: Cluste
   if (state === 'down')
     yield bad(`${node} at ${address} is unreachable. Start it, or check the network.`, EVENTS);
   if (state === 'silent')
-    yield warn(
-      `${node} is connected but does not answer. It is stalled, or runs an earlier version.`,
-      UPGRADE,
-    );
+    yield warn(`${node} is connected but does not answer. It is stalled or overloaded.`, SLOW);
   if (state !== 'up') return;
   const number = (name: string): number => Number(fields[name]);
   const wait = formatMs(number('disk_wait_ms'));

@@ -11,7 +11,7 @@ export interface NodeView {
   readonly id: number;
   readonly address: string;
   readonly membership: 'voter' | 'learner';
-  /** `silent`: it is connected but does not answer the console, as an earlier version does not. */
+  /** `silent`: it is connected but does not answer the console. */
   readonly state: 'up' | 'silent' | 'down';
   /** As last heard, or null. */
   readonly version: string | null;

@@ -43,8 +43,6 @@ export class FeedScreen implements Screen {
   /** Replaced when the filter changes, so that a late reply for the old filter cannot add rows to the new feed. */
   #feed: Feed = { bucket: 'default', prefix: '', since: '$', rows: [] };
   #isPaused = false;
-  /** Empty once a node of an earlier version has refused it. */
-  #typesOption = ['WITHTYPES'];
 
   constructor(cluster: ClusterMonitor, ui: Ui) {
     this.#cluster = cluster;
@@ -86,17 +84,13 @@ export class FeedScreen implements Screen {
     const filter = feed.prefix === '' ? [] : ['PREFIX', feed.prefix];
     try {
       const [position, list] = itemsOf(
-        await ask('FEED', feed.since, ...filter, 'LIMIT', String(PAGE_CHANGES), ...this.#typesOption),
+        await ask('FEED', feed.since, ...filter, 'LIMIT', String(PAGE_CHANGES), 'WITHTYPES'),
       );
       const changes = itemsOf(list).slice(-ROWS_MAX);
       feed.since = positionOf(position);
       feed.rows = [...changes.map(rowOf).reverse(), ...feed.rows].slice(0, ROWS_MAX);
       if (changes.length < PAGE_CHANGES) return;
     } catch (error) {
-      if (this.#typesOption.length > 0 && toError(error).message.includes('syntax error')) {
-        this.#typesOption = [];
-        return this.#read(feed);
-      }
       // After these errors the feed cannot continue from this revision. They have no error code, so match their text.
       if (!/not kept|max answer bytes|has several shards/.test(toError(error).message)) throw error;
     }
@@ -118,6 +112,6 @@ function rowOf(change: ClientReply): Row {
     String(numberOf(revision)),
     span(textOf(kind), textOf(kind) === 'set' ? 'good' : 'bad'),
     escapeName(keyHead),
-    isCollection ? span(textOf(typeName) || 'collection', 'accent') : escapeBytes(valueHead),
+    isCollection ? span(textOf(typeName), 'accent') : escapeBytes(valueHead),
   ];
 }
