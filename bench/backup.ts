@@ -4,6 +4,7 @@
  *
  * Two clusters get the same steady load at the same time, and take turns in being backed up.
  */
+
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -12,7 +13,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
+import { Command } from '@commander-js/extra-typings';
 import { parseLogName } from '../src/backup/history/names.ts';
 import { Client } from '../src/client/client.ts';
 import { textOf } from '../src/display/replies.ts';
@@ -20,6 +21,7 @@ import { s3Environment, startMinio } from '../test/backup/s3_servers.ts';
 import { eventually, ProcessCluster } from '../test/process/cluster.ts';
 import { Follower } from '../test/process/follower.ts';
 import { DataSet } from './data_set.ts';
+import { oneOf } from './options.ts';
 import { processorUs, type Server, startCluster } from './servers.ts';
 import { formatTable } from './table.ts';
 
@@ -45,45 +47,39 @@ const PARTS: Readonly<Record<string, (store: Store) => Promise<string[][]>>> = {
   restore,
 };
 
-export async function benchBackup(args: readonly string[]): Promise<void> {
-  const { only, help } = parseArgs({
-    args: [...args],
-    options: { only: { type: 'string' }, help: { type: 'boolean' } },
-  }).values;
-  if (help || (only !== undefined && !Object.hasOwn(PARTS, only))) {
-    process.stdout.write(
-      `Usage: npm run bench -- backup [--only ${Object.keys(PARTS).join('|')}]; needs minio\n`,
-    );
-    return;
-  }
-  const minio = await startMinio();
-  const answered: Store['answered'] = [];
-  const relay = createServer((asked, answer) => {
-    const { method, headers, url: path = '' } = asked;
-    const passed = request(minio.env.AWS_ENDPOINT_URL + path, { method, headers }, (reply) => {
-      answered.push({ atMs: Date.now(), path });
-      reply.pipe(answer.writeHead(reply.statusCode ?? 500, reply.headers));
-    });
-    asked.pipe(passed).on('error', () => answer.destroy());
-  }).listen(0, HOST);
-  try {
-    await once(relay, 'listening');
-    const env = {
-      ...process.env,
-      ...s3Environment(`http://${HOST}:${(relay.address() as AddressInfo).port}`),
-    };
-    for (const [name, part] of Object.entries(PARTS)) {
-      if (only !== undefined && name !== only) continue;
-      process.stderr.write(`${name}...\n`);
-      const direct = name === 'restore' && { env: { ...process.env, ...minio.env } };
-      const rows = await part({ address: `${minio.address}/${name}`, env, answered, ...direct });
-      process.stdout.write(formatTable([[name, ''], ...rows]));
+export const benchBackup = new Command('backup')
+  .description('a continuous backup: its age, its cost, and the time of a restore')
+  .option('--only <PART>', `one of ${Object.keys(PARTS).join(', ')}`, oneOf(Object.keys(PARTS)))
+  .addHelpText('after', '\nIt needs minio.')
+  .action(async ({ only }) => {
+    const minio = await startMinio();
+    const answered: Store['answered'] = [];
+    const relay = createServer((asked, answer) => {
+      const { method, headers, url: path = '' } = asked;
+      const passed = request(minio.env.AWS_ENDPOINT_URL + path, { method, headers }, (reply) => {
+        answered.push({ atMs: Date.now(), path });
+        reply.pipe(answer.writeHead(reply.statusCode ?? 500, reply.headers));
+      });
+      asked.pipe(passed).on('error', () => answer.destroy());
+    }).listen(0, HOST);
+    try {
+      await once(relay, 'listening');
+      const env = {
+        ...process.env,
+        ...s3Environment(`http://${HOST}:${(relay.address() as AddressInfo).port}`),
+      };
+      for (const [name, part] of Object.entries(PARTS)) {
+        if (only !== undefined && name !== only) continue;
+        process.stderr.write(`${name}...\n`);
+        const direct = name === 'restore' && { env: { ...process.env, ...minio.env } };
+        const rows = await part({ address: `${minio.address}/${name}`, env, answered, ...direct });
+        process.stdout.write(formatTable([[name, ''], ...rows]));
+      }
+    } finally {
+      relay.close();
+      await minio.stop();
     }
-  } finally {
-    relay.close();
-    await minio.stop();
-  }
-}
+  });
 
 async function steady({ address, env, answered }: Store, shards: number): Promise<string[][]> {
   const servers = [await startCluster(), await startCluster()];

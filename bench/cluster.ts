@@ -6,8 +6,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
-import { count } from '../sim/cli/arguments.ts';
+import { Command } from '@commander-js/extra-typings';
 import { format } from '../sim/database/world/clients/dialect.ts';
 import { LIMITER } from './app_load.ts';
 import { DataSet } from './data_set.ts';
@@ -15,23 +14,13 @@ import { type EtcdLoad, loadEtcd, startEtcd } from './etcd.ts';
 import { frame } from './floor/frames.ts';
 import { startFloor } from './floor/start.ts';
 import type { AnyScript, Script } from './load.ts';
+import { atLeast, pattern } from './options.ts';
 import { writePlot } from './plot.ts';
 import { startRedisRaft } from './redisraft.ts';
 import { cellsOf, type Figures, measure, measureInTurns, measureScript, TITLES } from './rounds.ts';
 import { isInstalled, type Server, startCluster, startRedis, startTlsCluster } from './servers.ts';
 import { formatTable } from './table.ts';
 import { memberOf, randomBelow } from './types/commands.ts';
-
-const USAGE = `Usage: npm run bench -- cluster [options]
-
-  --rounds N         (default 3)
-  --seconds S        of each row in each round (default 2)
-  --only PATTERN     the rows whose names match it, such as '^SET: '
-  --redisraft FILE   also three servers with this redisraft.so (needs redis-server)
-  --etcd FILE        this program instead of the etcd on the PATH (needs h2load)
-  --alone            without the floor, etcd and Redis
-  --plots DIRECTORY  write cluster.svg there
-`;
 
 type System = 'EnvelopeDB' | 'with TLS' | 'RedisRaft' | 'etcd' | 'Redis' | 'floor';
 
@@ -70,57 +59,47 @@ const WORKLOADS: readonly Workload[] = [
   { name: 'GET to all nodes', script: GETS, to: 'all' },
 ];
 
-export async function benchCluster(args: readonly string[]): Promise<void> {
-  const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const;
-  const options = {
-    rounds: text,
-    seconds: text,
-    only: text,
-    redisraft: text,
-    etcd: text,
-    plots: text,
-    alone: flag,
-    help: flag,
-  };
-  const { values } = parseArgs({ args: [...args], options });
-  if (values.help === true) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const [rounds, seconds] = [count(values.rounds, 'rounds', 3, 1), count(values.seconds, 'seconds', 2, 1)];
-  const only = new RegExp(values.only ?? '');
-  const directory = mkdtempSync(join(tmpdir(), 'envelopedb-bench-'));
-  const servers = new Map<System, Server>();
-  try {
-    servers.set('EnvelopeDB', await startCluster());
-    servers.set('with TLS', await startTlsCluster());
-    if (values.redisraft !== undefined)
-      servers.set('RedisRaft', await startRedisRaft(values.redisraft, directory));
-    if (values.alone !== true) {
-      const { etcd = 'etcd' } = values;
-      if (isInstalled(etcd) && isInstalled('h2load')) servers.set('etcd', await startEtcd(etcd, directory));
-      if (isInstalled('redis-server')) servers.set('Redis', await startRedis(directory));
-      servers.set('floor', await startFloor({ directory }));
+export const benchCluster = new Command('cluster')
+  .description('SET and GET on a 3-node cluster, against etcd, Redis and the floor')
+  .option('--rounds <N>', 'medians are taken of so many', atLeast(1), 3)
+  .option('--seconds <S>', 'of each row in each round', atLeast(1), 2)
+  .option('--only <PATTERN>', "the rows whose names match it, such as '^SET: '", pattern, /./)
+  .option('--redisraft <FILE>', 'also three servers with this redisraft.so (needs redis-server)')
+  .option('--etcd <FILE>', 'the program of etcd (needs h2load)', 'etcd')
+  .option('--alone', 'without the floor, etcd and Redis')
+  .option('--plots <DIRECTORY>', 'write cluster.svg there')
+  .action(async ({ rounds, seconds, only, etcd, ...values }) => {
+    const directory = mkdtempSync(join(tmpdir(), 'envelopedb-bench-'));
+    const servers = new Map<System, Server>();
+    try {
+      servers.set('EnvelopeDB', await startCluster());
+      servers.set('with TLS', await startTlsCluster());
+      if (values.redisraft !== undefined)
+        servers.set('RedisRaft', await startRedisRaft(values.redisraft, directory));
+      if (values.alone !== true) {
+        if (isInstalled(etcd) && isInstalled('h2load')) servers.set('etcd', await startEtcd(etcd, directory));
+        if (isInstalled('redis-server')) servers.set('Redis', await startRedis(directory));
+        servers.set('floor', await startFloor({ directory }));
+      }
+      for (const [system, { ports }] of servers)
+        if (system !== 'etcd' && system !== 'floor') await DATA.fill(ports[0]);
+      const rows = WORKLOADS.flatMap((workload) =>
+        [...servers].flatMap(([system, server]) => {
+          const run = runnerFor(workload, system, server, { seconds, directory });
+          const name = `${workload.name}: ${system}`;
+          return run === null || !only.test(name) ? [] : [{ name, run }];
+        }),
+      );
+      const figures = await measureInTurns(rows, rounds);
+      const lines = rows.map(({ name }, at) => [name, ...cellsOf(figures[at])]);
+      process.stdout.write(formatTable([['50 connections, 100-byte values', ...TITLES], ...lines]));
+      const rates = new Map(rows.map(({ name }, at) => [name, figures[at].rate]));
+      if (values.plots !== undefined) await plot(values.plots, [...servers.keys()], rates);
+    } finally {
+      for (const server of servers.values()) await server.stop();
+      rmSync(directory, { recursive: true, force: true });
     }
-    for (const [system, { ports }] of servers)
-      if (system !== 'etcd' && system !== 'floor') await DATA.fill(ports[0]);
-    const rows = WORKLOADS.flatMap((workload) =>
-      [...servers].flatMap(([system, server]) => {
-        const run = runnerFor(workload, system, server, { seconds, directory });
-        const name = `${workload.name}: ${system}`;
-        return run === null || !only.test(name) ? [] : [{ name, run }];
-      }),
-    );
-    const figures = await measureInTurns(rows, rounds);
-    const lines = rows.map(({ name }, at) => [name, ...cellsOf(figures[at])]);
-    process.stdout.write(formatTable([['50 connections, 100-byte values', ...TITLES], ...lines]));
-    const rates = new Map(rows.map(({ name }, at) => [name, figures[at].rate]));
-    if (values.plots !== undefined) await plot(values.plots, [...servers.keys()], rates);
-  } finally {
-    for (const server of servers.values()) await server.stop();
-    rmSync(directory, { recursive: true, force: true });
-  }
-}
+  });
 
 /** Returns null if the system has no such workload. */
 function runnerFor(

@@ -1,15 +1,11 @@
 /** `npm run bench -- documents`: what one field of a long JSON document costs, against one of a short document. */
-import { parseArgs } from 'node:util';
-import { count } from '../sim/cli/arguments.ts';
+import { Command } from '@commander-js/extra-typings';
 import { withLoad } from './load.ts';
+import { atLeast } from './options.ts';
 import { processorUs, type Server, startCluster } from './servers.ts';
 import { formatTable } from './table.ts';
 import { exchangeOf, randomBelow, sendAll } from './types/commands.ts';
 
-const USAGE = `Usage: npm run bench -- documents [--turns 8] [--pipeline 1]
-
-Microseconds of processor time of all three nodes for each command, with 50 connections.
-`;
 const CONNECTIONS = 50;
 const TURN_SECONDS = 0.25;
 const DOCUMENT_BYTES = [1000, 500_000];
@@ -47,34 +43,31 @@ const NESTED: Shape = {
 };
 const SHAPES = { 'wide object': WIDE, 'long array': LONG, nested: NESTED };
 
-export async function benchDocuments(args: readonly string[]): Promise<void> {
-  const options = {
-    turns: { type: 'string' },
-    pipeline: { type: 'string' },
-    help: { type: 'boolean' },
-  } as const;
-  const { values } = parseArgs({ args: [...args], options });
-  if (values.help === true) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const [turns, pipeline] = [count(values.turns, 'turns', 8, 1), count(values.pipeline, 'pipeline', 1, 1)];
-  const lines = [['work', '1 kB us', '500 kB us', 'ratio']];
-  const cluster = await startCluster();
-  try {
-    // Warms V8 up.
-    await measure(cluster, NESTED, 'JSON.SET', 2 * turns, pipeline);
-    for (const [name, shape] of Object.entries(SHAPES)) {
-      for (const verb of ['JSON.GET', 'JSON.SET']) {
-        const [short, long] = await measure(cluster, shape, verb, turns, pipeline);
-        lines.push([`${verb}, ${name}`, short.toFixed(0), long.toFixed(0), (long / short).toFixed(2)]);
+export const benchDocuments = new Command('documents')
+  .description('one field of a JSON document of 500 kB, against one of 1 kB')
+  .option('--turns <N>', 'of each command', atLeast(1), 8)
+  .option('--pipeline <N>', 'commands in flight on a connection', atLeast(1), 1)
+  .addHelpText(
+    'after',
+    '\nMicroseconds of processor time of all three nodes for each command, with 50 connections.',
+  )
+  .action(async ({ turns, pipeline }) => {
+    const lines = [['work', '1 kB us', '500 kB us', 'ratio']];
+    const cluster = await startCluster();
+    try {
+      // Warms V8 up.
+      await measure(cluster, NESTED, 'JSON.SET', 2 * turns, pipeline);
+      for (const [name, shape] of Object.entries(SHAPES)) {
+        for (const verb of ['JSON.GET', 'JSON.SET']) {
+          const [short, long] = await measure(cluster, shape, verb, turns, pipeline);
+          lines.push([`${verb}, ${name}`, short.toFixed(0), long.toFixed(0), (long / short).toFixed(2)]);
+        }
       }
+    } finally {
+      await cluster.stop();
     }
-  } finally {
-    await cluster.stop();
-  }
-  process.stdout.write(formatTable(lines));
-}
+    process.stdout.write(formatTable(lines));
+  });
 
 /** The documents take turns. The first turn of each makes it hot, and does not count. */
 async function measure(

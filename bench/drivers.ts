@@ -1,7 +1,7 @@
 /** `npm run bench -- drivers`: each driver against its language's Redis client, what it costs the nodes, and a failover. */
+
 import { setTimeout as pause } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
-import { count } from '../sim/cli/arguments.ts';
+import { Command } from '@commander-js/extra-typings';
 import { format } from '../sim/database/world/clients/dialect.ts';
 import { median } from '../sim/percentile.ts';
 import type { LoadReport } from '../test/drivers/toolchain.ts';
@@ -10,16 +10,10 @@ import { ProcessCluster } from '../test/process/cluster.ts';
 import { buildLoads, type Language, runLoad } from './drivers_load.ts';
 import { caughtUp } from './failover.ts';
 import { type Exchange, type Script, withLoad } from './load.ts';
+import { atLeast, pattern } from './options.ts';
 import { peakMemoryBytes, processorUs, type Server, startCluster } from './servers.ts';
 import { Operator } from './shards/operator.ts';
 import { formatTable } from './table.ts';
-
-const USAGE = `Usage: npm run bench -- drivers [--only PATTERN] [--drivers NAMES] [--rounds 3] [--seconds 2]
-
-  --only PATTERN   a regular expression for the parts: rate, cost, callers, failover
-  --drivers NAMES  some of typescript,python,go,rust
-  --seconds S      of each row in each round
-`;
 
 const CALLERS = 50;
 const SHARDS = 4;
@@ -45,28 +39,20 @@ const PARTS: Readonly<Record<string, (plan: Plan) => Promise<Table>>> = {
   failover: measureFailover,
 };
 
-export async function benchDrivers(args: readonly string[]): Promise<void> {
-  const text = { type: 'string' } as const;
-  const options = {
-    only: text,
-    drivers: text,
-    rounds: text,
-    seconds: text,
-    help: { type: 'boolean' },
-  } as const;
-  const { values } = parseArgs({ args: [...args], options });
-  if (values.help === true) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const [rounds, seconds] = [count(values.rounds, 'rounds', 3, 1), count(values.seconds, 'seconds', 2, 1)];
-  const languages = await buildLoads(usableToolchains(values.drivers));
-  if (languages.length === 0) throw new Error('none of the selected drivers can be built here');
-  for (const [name, measure] of Object.entries(PARTS)) {
-    if (!new RegExp(values.only ?? '').test(name)) continue;
-    process.stdout.write(`${formatTable(await measure({ languages, rounds, seconds }))}\n`);
-  }
-}
+export const benchDrivers = new Command('drivers')
+  .description('each driver against the Redis client of its language')
+  .option('--only <PATTERN>', 'of the parts: rate, cost, callers, failover', pattern, /./)
+  .option('--drivers <NAMES>', 'some of typescript,python,go,rust')
+  .option('--rounds <N>', 'medians are taken of so many', atLeast(1), 3)
+  .option('--seconds <S>', 'of each row in each round', atLeast(1), 2)
+  .action(async ({ only, drivers, rounds, seconds }) => {
+    const languages = await buildLoads(usableToolchains(drivers));
+    if (languages.length === 0) throw new Error('none of the selected drivers can be built here');
+    for (const [name, measure] of Object.entries(PARTS)) {
+      if (!only.test(name)) continue;
+      process.stdout.write(`${formatTable(await measure({ languages, rounds, seconds }))}\n`);
+    }
+  });
 
 async function measureRates({ languages, rounds, seconds }: Plan): Promise<Table> {
   const table = [

@@ -1,6 +1,8 @@
 /** Measures the private memory of three nodes and a proxy under the loads of `floods.ts`, and what another client notices. */
+
 import type { Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
+import { Argument, Command } from '@commander-js/extra-typings';
 import { Client } from '../src/client/client.ts';
 import { ProxyProcess } from '../test/process/proxy_process.ts';
 import { FLOODS, type Flood, openSockets } from './floods.ts';
@@ -11,11 +13,6 @@ const HOST = '127.0.0.1';
 const BUDGET = ['--memory-bytes', '512MiB'];
 const TARGETS = ['leader', 'follower', 'proxy'] as const;
 const SAMPLE_MS = 10;
-const USAGE = `Usage: npm run bench -- memory [FLOOD...] [TARGET...]
-
-  floods:  ${Object.keys(FLOODS).join(', ')}
-  targets: ${TARGETS.join(', ')}
-`;
 
 export interface FloodFigures {
   /** The peak of the largest node, and of the proxy. */
@@ -29,22 +26,21 @@ export interface FloodFigures {
   readonly otherWaitMs: number;
 }
 
-export async function benchMemory(args: readonly string[]): Promise<void> {
-  if (args.some((word) => !(word in FLOODS) && !TARGETS.some((target) => target === word))) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const chosen = <Name extends string>(all: readonly Name[]): readonly Name[] =>
-    all.some((name) => args.includes(name)) ? all.filter((name) => args.includes(name)) : all;
-  process.stdout.write(
-    "| flood | at | node, MiB | proxy, MiB | seconds | failed | elections | other's failures | other's longest wait, ms |\n",
-  );
-  for (const name of chosen(Object.keys(FLOODS) as (keyof typeof FLOODS)[]))
-    for (const target of chosen(TARGETS)) {
-      const figures = Object.values(await measureFlood(FLOODS[name], target));
-      process.stdout.write(`| ${[name, target, ...figures].join(' | ')} |\n`);
-    }
-}
+export const benchMemory = new Command('memory')
+  .description('the memory budget of nodes and a proxy under floods')
+  .addArgument(new Argument('[NAME...]', 'floods and targets').choices([...Object.keys(FLOODS), ...TARGETS]))
+  .action(async (args) => {
+    const chosen = <Name extends string>(all: readonly Name[]): readonly Name[] =>
+      all.some((name) => args.includes(name)) ? all.filter((name) => args.includes(name)) : all;
+    process.stdout.write(
+      "| flood | at | node, MiB | proxy, MiB | seconds | failed | elections | other's failures | other's longest wait, ms |\n",
+    );
+    for (const name of chosen(Object.keys(FLOODS) as (keyof typeof FLOODS)[]))
+      for (const target of chosen(TARGETS)) {
+        const figures = Object.values(await measureFlood(FLOODS[name], target));
+        process.stdout.write(`| ${[name, target, ...figures].join(' | ')} |\n`);
+      }
+  });
 
 /** @throws if a process has ended. */
 export async function measureFlood(

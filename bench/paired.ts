@@ -4,77 +4,69 @@
  */
 
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
-import { count, UsageError } from '../sim/cli/arguments.ts';
+import { Command } from '@commander-js/extra-typings';
 import { ProcessCluster } from '../test/process/cluster.ts';
 import { ProxyProcess } from '../test/process/proxy_process.ts';
 import { BUILT_MAIN } from './built.ts';
 import type { Clients } from './load.ts';
+import { atLeast, pattern } from './options.ts';
 import { fillStrings, WORKLOADS, type Workload } from './paired_workloads.ts';
 import { processorUs, type Server, startCluster } from './servers.ts';
 import { formatTable } from './table.ts';
 
-const USAGE = `Usage: npm run bench -- paired --against BUILT_CHECKOUT [--pairs 4] [--turns 16] [--warm-up 8] [--only PATTERN]
-
-  --warm-up S     seconds of each workload before it is measured. V8's compiler is busy for much of that
-  --only PATTERN  a regular expression for the names of the workloads
-
-Each figure is this checkout's divided by the other's: the geometric mean of the pairs, and its standard error.
-`;
 const TURN_SECONDS = 0.2;
 const PORT_OF = { leader: 0, follower: 1, proxy: 3 };
 
-export async function benchPaired(args: readonly string[]): Promise<void> {
-  const text = { type: 'string' } as const;
-  const options = {
-    against: text,
-    pairs: text,
-    turns: text,
-    'warm-up': text,
-    only: text,
-    help: { type: 'boolean' },
-  } as const;
-  const { values } = parseArgs({ args: [...args], options });
-  if (values.help === true) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  if (values.against === undefined) throw new UsageError('name the other checkout with --against');
-  const [pairs, turns] = [count(values.pairs, 'pairs', 4, 2), count(values.turns, 'turns', 16, 1)];
-  const warmUpSeconds = count(values['warm-up'], 'warm-up', 8, 1);
-  const workloads = WORKLOADS.filter(({ name }) => new RegExp(values.only ?? '').test(name));
-  const programs = [BUILT_MAIN, join(values.against, 'dist/src/cli/main.js')];
-  const ratios = workloads.map((): number[][] => []);
-  for (let pair = 1; pair <= pairs; pair++) {
-    const servers: Server[] = [];
-    try {
-      // The cluster that starts and warms up first idles meanwhile, so the checkouts take that place in turn.
-      const inTurn = <T>(two: readonly T[]): readonly T[] => (pair % 2 === 0 ? two.toReversed() : two);
-      for (const program of inTurn(programs)) {
-        ProcessCluster.program = [program];
-        const cluster = await startCluster();
-        servers.push(workloads.some(({ at }) => at === 'proxy') ? await withProxy(cluster) : cluster);
+export const benchPaired = new Command('paired')
+  .description('this checkout against another, in many short turns')
+  .requiredOption('--against <DIRECTORY>', 'another checkout, which is built')
+  .option('--pairs <N>', 'of clusters', atLeast(2), 4)
+  .option('--turns <N>', 'of each pair', atLeast(1), 16)
+  .option(
+    '--warm-up <S>',
+    "seconds of each workload before it is measured. V8's compiler is busy for much of that",
+    atLeast(1),
+    8,
+  )
+  .option('--only <PATTERN>', 'the workloads whose names match it', pattern, /./)
+  .addHelpText(
+    'after',
+    "\nEach figure is this checkout's divided by the other's: the geometric mean of the pairs, and its standard error.",
+  )
+  .action(async ({ against, pairs, turns, warmUp: warmUpSeconds, only }) => {
+    const workloads = WORKLOADS.filter(({ name }) => only.test(name));
+    const programs = [BUILT_MAIN, join(against, 'dist/src/cli/main.js')];
+    const ratios = workloads.map((): number[][] => []);
+    for (let pair = 1; pair <= pairs; pair++) {
+      const servers: Server[] = [];
+      try {
+        // The cluster that starts and warms up first idles meanwhile, so the checkouts take that place in turn.
+        const inTurn = <T>(two: readonly T[]): readonly T[] => (pair % 2 === 0 ? two.toReversed() : two);
+        for (const program of inTurn(programs)) {
+          ProcessCluster.program = [program];
+          const cluster = await startCluster();
+          servers.push(workloads.some(({ at }) => at === 'proxy') ? await withProxy(cluster) : cluster);
+        }
+        for (const { ports } of servers) await fillStrings(ports[0]);
+        for (const [at, workload] of workloads.entries()) {
+          process.stderr.write(`pair ${pair}/${pairs}: ${workload.name}`);
+          const [here, there] = inTurn(await measurePair(servers, workload, turns, warmUpSeconds));
+          const ofPair = here.map((figure, column) => figure / there[column]);
+          process.stderr.write(`: all nodes ${ofPair.at(-1)?.toFixed(2)}\n`);
+          ratios[at].push(ofPair);
+        }
+      } finally {
+        for (const server of servers) await server.stop();
       }
-      for (const { ports } of servers) await fillStrings(ports[0]);
-      for (const [at, workload] of workloads.entries()) {
-        process.stderr.write(`pair ${pair}/${pairs}: ${workload.name}`);
-        const [here, there] = inTurn(await measurePair(servers, workload, turns, warmUpSeconds));
-        const ofPair = here.map((figure, column) => figure / there[column]);
-        process.stderr.write(`: all nodes ${ofPair.at(-1)?.toFixed(2)}\n`);
-        ratios[at].push(ofPair);
-      }
-    } finally {
-      for (const server of servers) await server.stop();
     }
-  }
-  const lines = workloads.map(({ name }, at) => [
-    name,
-    ...ratios[at][0].map((_none, column) => describeMean(ratios[at].map((ofPair) => ofPair[column]))),
-  ]);
-  process.stdout.write(
-    formatTable([['here / there', 'ops/s', 'leader us', 'follower us', 'all nodes us'], ...lines]),
-  );
-}
+    const lines = workloads.map(({ name }, at) => [
+      name,
+      ...ratios[at][0].map((_none, column) => describeMean(ratios[at].map((ofPair) => ofPair[column]))),
+    ]);
+    process.stdout.write(
+      formatTable([['here / there', 'ops/s', 'leader us', 'follower us', 'all nodes us'], ...lines]),
+    );
+  });
 
 /** The proxy's port follows the nodes'. Its processor time is not counted. */
 async function withProxy(cluster: Server): Promise<Server> {

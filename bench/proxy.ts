@@ -1,34 +1,26 @@
 /** `npm run bench -- proxy`: what the proxy costs against a follower, and what BullMQ pays for a split without a `{tag}`. */
-import { parseArgs } from 'node:util';
-import { count } from '../sim/cli/arguments.ts';
+import { Command } from '@commander-js/extra-typings';
 import { ProcessCluster } from '../test/process/cluster.ts';
 import { ProxyProcess } from '../test/process/proxy_process.ts';
 import { APP_WORKLOADS, fillForApps, runApp } from './app_load.ts';
+import { atLeast, oneOf } from './options.ts';
 import { measure, measureInTurns } from './rounds.ts';
 import { type Server, startCluster } from './servers.ts';
 import { formatTable } from './table.ts';
 import { runJobs } from './types/bullmq.ts';
 
-const USAGE = 'Usage: npm run bench -- proxy [--rounds 7] [--only rate|tags]\n';
 const WARM_UP_SECONDS = 4;
 const SHARDS = 4;
 const JOBS = 2000;
 
-export async function benchProxy(args: readonly string[]): Promise<void> {
-  const options = {
-    rounds: { type: 'string' },
-    only: { type: 'string' },
-    help: { type: 'boolean' },
-  } as const;
-  const { values } = parseArgs({ args: [...args], options });
-  if (values.help === true) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const rounds = count(values.rounds, 'rounds', 7, 1);
-  if (values.only !== 'tags') await compareRates(rounds);
-  if (values.only !== 'rate') await compareTags(rounds);
-}
+export const benchProxy = new Command('proxy')
+  .description('the proxy against a follower; BullMQ on shards without a tag')
+  .option('--rounds <N>', 'medians are taken of so many', atLeast(1), 7)
+  .option('--only <PART>', 'rate or tags', oneOf(['rate', 'tags']))
+  .action(async ({ rounds, only }) => {
+    if (only !== 'tags') await compareRates(rounds);
+    if (only !== 'rate') await compareTags(rounds);
+  });
 
 async function compareRates(rounds: number): Promise<void> {
   const server = await startCluster();

@@ -5,22 +5,18 @@
  * Each tenth has a time limit. Its remaining jobs are then deleted unread, so that both stores start the next tenth with
  * equally many tombstones.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
+import { Command } from '@commander-js/extra-typings';
 import { ClassicLevel } from 'classic-level';
 import { median, percentile } from '../sim/percentile.ts';
 import { BUILT_INDEX } from './built.ts';
 import { RunQueue } from './engine/run_queue.ts';
+import { atLeast, positive } from './options.ts';
 import { formatTable } from './table.ts';
 
-const USAGE = `Usage: npm run bench -- queue [--jobs N] [--seconds S] [--durable]
-
-  --jobs N         in the queue; 300000 unless said otherwise
-  --seconds S      that a store may take for each tenth of them; 10 unless said otherwise
-  --durable        each delete is synced before the next step
-`;
 const TENTHS = 10;
 const BATCH_JOBS = 100;
 const runQueue = RunQueue.open();
@@ -51,59 +47,51 @@ interface FiguresPerTenth {
   readonly cpuUs: number;
 }
 
-export async function benchQueue(args: readonly string[]): Promise<void> {
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      jobs: { type: 'string', default: '300000' },
-      seconds: { type: 'string', default: '10' },
-      durable: { type: 'boolean', default: false },
-      help: { type: 'boolean', default: false },
-    },
-  });
-  if (values.help) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const keys = Array.from({ length: Number(values.jobs) }, (_none, n) => `job:${String(n).padStart(9, '0')}`);
-  const directory = mkdtempSync(join(tmpdir(), 'envelopedb-queue-'));
-  const queues = [
-    await openEnvelope(join(directory, 'envelopedb'), values.durable),
-    await openLevel(join(directory, 'classic-level'), values.durable),
-  ];
-  try {
-    for (const queue of queues) {
-      process.stderr.write(`${queue.name}: ${keys.length} jobs are put\n`);
-      await inBatches(keys, (batch) => queue.add(batch));
-    }
-    const rows: string[][] = [];
-    for (let tenth = 0; tenth < TENTHS; tenth++) {
-      const from = Math.floor((tenth * keys.length) / TENTHS);
-      const jobs = keys.slice(from, Math.floor(((tenth + 1) * keys.length) / TENTHS));
-      const row = [`${from}`];
+export const benchQueue = new Command('queue')
+  .description('the embedded store as a queue, beside classic-level')
+  .option('--jobs <N>', 'in the queue', atLeast(1), 300_000)
+  .option('--seconds <S>', 'that a store may take for each tenth of them', positive, 10)
+  .option('--durable', 'each delete is synced before the next step', false)
+  .action(async (values) => {
+    const keys = Array.from({ length: values.jobs }, (_none, n) => `job:${String(n).padStart(9, '0')}`);
+    const directory = mkdtempSync(join(tmpdir(), 'envelopedb-queue-'));
+    const queues = [
+      await openEnvelope(join(directory, 'envelopedb'), values.durable),
+      await openLevel(join(directory, 'classic-level'), values.durable),
+    ];
+    try {
       for (const queue of queues) {
-        process.stderr.write(`${queue.name}: from job ${from} on\n`);
-        const found = await drain(queue, jobs, 1000 * Number(values.seconds));
-        const { steps, p50Us, p99Us, maxMs, threadMaxMs, cpuUs } = found;
-        const times = [p50Us.toFixed(0), p99Us.toFixed(0), maxMs.toFixed(1), threadMaxMs?.toFixed(1) ?? ''];
-        row.push(`${steps}`, ...times, cpuUs.toFixed(0));
+        process.stderr.write(`${queue.name}: ${keys.length} jobs are put\n`);
+        await inBatches(keys, (batch) => queue.add(batch));
       }
-      rows.push(row);
+      const rows: string[][] = [];
+      for (let tenth = 0; tenth < TENTHS; tenth++) {
+        const from = Math.floor((tenth * keys.length) / TENTHS);
+        const jobs = keys.slice(from, Math.floor(((tenth + 1) * keys.length) / TENTHS));
+        const row = [`${from}`];
+        for (const queue of queues) {
+          process.stderr.write(`${queue.name}: from job ${from} on\n`);
+          const found = await drain(queue, jobs, 1000 * values.seconds);
+          const { steps, p50Us, p99Us, maxMs, threadMaxMs, cpuUs } = found;
+          const times = [p50Us.toFixed(0), p99Us.toFixed(0), maxMs.toFixed(1), threadMaxMs?.toFixed(1) ?? ''];
+          row.push(`${steps}`, ...times, cpuUs.toFixed(0));
+        }
+        rows.push(row);
+      }
+      const columns = queues.flatMap(({ name }) => [
+        `${name}: steps`,
+        'p50 us',
+        'p99 us',
+        'max ms',
+        'thread ms',
+        'cpu us',
+      ]);
+      process.stdout.write(formatTable([['deleted before', ...columns], ...rows]));
+    } finally {
+      for (const queue of queues) await queue.close();
+      rmSync(directory, { recursive: true });
     }
-    const columns = queues.flatMap(({ name }) => [
-      `${name}: steps`,
-      'p50 us',
-      'p99 us',
-      'max ms',
-      'thread ms',
-      'cpu us',
-    ]);
-    process.stdout.write(formatTable([['deleted before', ...columns], ...rows]));
-  } finally {
-    for (const queue of queues) await queue.close();
-    rmSync(directory, { recursive: true });
-  }
-}
+  });
 
 async function drain(queue: Queue, jobs: readonly string[], ms: number): Promise<FiguresPerTenth> {
   const times: number[] = [];

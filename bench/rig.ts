@@ -2,11 +2,11 @@
  * `npm run bench -- rig`: how many bugs the simulator finds per hour of processor time, which is less noisy than wall time.
  * It hunts bugs of all layers in turn. An earlier checkout can hunt the same bugs for comparison.
  */
+
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
-import { count, UsageError } from '../sim/cli/arguments.ts';
+import { Command } from '@commander-js/extra-typings';
 import { bundle, planting } from '../sim/cli/compile.ts';
 import type { WorkerAnswer, WorkerOrder } from '../sim/cli/worker.ts';
 import { findMutant } from '../sim/database/mutants/find.ts';
@@ -14,15 +14,8 @@ import { MUTANTS } from '../sim/database/mutants/index.ts';
 import type { Mutant } from '../sim/database/mutants/mutant.ts';
 import { Hunter, type Hunt as MutantHunt } from '../sim/database/mutants/runner.ts';
 import { ROOT } from '../sim/root.ts';
+import { atLeast } from './options.ts';
 import { formatTable } from './table.ts';
-
-const USAGE = `Usage: npm run bench -- rig [BUG ...] [--against DIRECTORY] [--seconds S]
-
-  BUG                  hunt these instead of the usual set; npm run mutants -- --list names them
-  --against DIRECTORY  an earlier checkout, which needs no packages of its own:
-                       git worktree add ../earlier COMMIT; npm run bench -- rig --against ../earlier
-  --seconds S          after which a hunt is given up; 60 unless said otherwise
-`;
 
 /** A sample from all layers. Generated bugs are left out, because their names change with the sources. */
 const BUGS = MUTANTS.filter((_mutant, at) => at % 9 === 0).map(({ name }) => name);
@@ -30,38 +23,36 @@ const STORM_MS = 20_000;
 
 type Hunt = Pick<MutantHunt, 'found' | 'seeds'>;
 
-export async function benchRig(args: readonly string[]): Promise<void> {
-  const { values, positionals } = parseArgs({
-    args: [...args],
-    allowPositionals: true,
-    options: { against: { type: 'string' }, seconds: { type: 'string' }, help: { type: 'boolean' } },
+export const benchRig = new Command('rig')
+  .description('planted bugs that the simulator finds in a processor hour')
+  .argument('[BUG...]', 'hunt these instead of the usual set; npm run mutants -- --list names them')
+  .option(
+    '--against <DIRECTORY>',
+    'an earlier checkout, which needs no packages of its own: git worktree add ../earlier COMMIT',
+  )
+  .option('--seconds <S>', 'after which a hunt is given up', atLeast(1), 60)
+  .action(async (names, { against, seconds }) => {
+    const earlier = against === undefined ? null : realpathSync(against);
+    const mutants = (names.length > 0 ? names : BUGS).flatMap((name) => {
+      const mutant = find(name);
+      if (mutant !== null && [ROOT, earlier ?? ROOT].every((root) => fits(mutant, root))) return [mutant];
+      process.stderr.write(`${name}: left out, a checkout lacks the line that it changes\n`);
+      return [];
+    });
+    const hunter = new Hunter(mutants);
+    const limits = { seeds: Number.POSITIVE_INFINITY, seconds, stormMs: STORM_MS, trials: 'all' } as const;
+    const rows = [
+      await huntAll('this checkout', mutants, (mutant) =>
+        hunter.hunt(mutant, { ...limits, shrinkSeconds: null }),
+      ),
+    ];
+    hunter.end();
+    if (earlier !== null)
+      rows.push(
+        await huntAll('the earlier one', mutants, (mutant) => huntWithNewWorker(earlier, mutant, seconds)),
+      );
+    process.stdout.write(formatTable([['', 'found', 'processor s', 'found per processor hour'], ...rows]));
   });
-  if (values.help === true) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const seconds = count(values.seconds, 'seconds', 60, 1);
-  const earlier = values.against === undefined ? null : realpathSync(values.against);
-  const mutants = (positionals.length > 0 ? positionals : BUGS).flatMap((name) => {
-    const mutant = find(name);
-    if (mutant !== null && [ROOT, earlier ?? ROOT].every((root) => fits(mutant, root))) return [mutant];
-    process.stderr.write(`${name}: left out, a checkout lacks the line that it changes\n`);
-    return [];
-  });
-  const hunter = new Hunter(mutants);
-  const limits = { seeds: Number.POSITIVE_INFINITY, seconds, stormMs: STORM_MS, trials: 'all' } as const;
-  const rows = [
-    await huntAll('this checkout', mutants, (mutant) =>
-      hunter.hunt(mutant, { ...limits, shrinkSeconds: null }),
-    ),
-  ];
-  hunter.end();
-  if (earlier !== null)
-    rows.push(
-      await huntAll('the earlier one', mutants, (mutant) => huntWithNewWorker(earlier, mutant, seconds)),
-    );
-  process.stdout.write(formatTable([['', 'found', 'processor s', 'found per processor hour'], ...rows]));
-}
 
 async function huntAll(
   checkout: string,
@@ -88,7 +79,7 @@ function find(name: string): Mutant | null {
   try {
     return findMutant(name);
   } catch (error) {
-    if (error instanceof UsageError && name.includes(':')) return null;
+    if (error instanceof Error && name.includes(':')) return null;
     throw error;
   }
 }

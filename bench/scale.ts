@@ -1,23 +1,15 @@
 /** `npm run bench -- scale`: how the cost of SET and GET grows with keys, values, connections and nodes, one at a time. */
+
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
-import { count, UsageError } from '../sim/cli/arguments.ts';
+import { Argument, Command } from '@commander-js/extra-typings';
 import { DataSet } from './data_set.ts';
 import { withLoad } from './load.ts';
+import { atLeast } from './options.ts';
 import { writePlot } from './plot.ts';
 import { cellsOf, type Figures, measureInTurns, measureScript, type Row, TITLES } from './rounds.ts';
 import { memoryBytes, processorUs, type Server, startCluster } from './servers.ts';
 import { formatTable } from './table.ts';
-
-const USAGE = `Usage: npm run bench -- scale [keys] [values] [connections] [nodes] [idle] [--rounds 5] [--seconds 2] [--plots DIRECTORY]
-
-  idle               the memory that an idle connection takes
-  --seconds S        of each row in each round
-  --plots DIRECTORY  write a plot of each dimension there
-
-All of them take a quarter of an hour, 6 GB of disk, and more than 10,256 open files for a process.
-`;
 
 const USUAL = { keys: 10_000, values: 100, connections: 50, nodes: 3 };
 const STEPS = {
@@ -41,44 +33,34 @@ interface Point {
   readonly get: Figures;
 }
 
-export async function benchScale(args: readonly string[]): Promise<void> {
-  const { values, positionals } = parseArgs({
-    args: [...args],
-    allowPositionals: true,
-    options: {
-      rounds: { type: 'string' },
-      seconds: { type: 'string' },
-      plots: { type: 'string' },
-      help: { type: 'boolean' },
-    },
+const NAMES = [...Object.keys(STEPS), 'idle'];
+
+export const benchScale = new Command('scale')
+  .description('how cost grows with keys, values, connections and nodes')
+  .addArgument(new Argument('[DIMENSION...]', 'idle: the memory of an idle connection').choices(NAMES))
+  .option('--rounds <N>', 'medians are taken of so many', atLeast(1), 5)
+  .option('--seconds <S>', 'of each row in each round', atLeast(1), 2)
+  .option('--plots <DIRECTORY>', 'write a plot of each dimension there')
+  .addHelpText(
+    'after',
+    '\nAll of them take a quarter of an hour, 6 GB of disk, and more than 10,256 open files for a process.',
+  )
+  .action(async (names, { rounds, seconds, plots }) => {
+    const chosen = names.length > 0 ? names : NAMES;
+    if (chosen.includes('idle')) await measureIdle();
+    const dimensions = chosen.filter((name): name is Dimension => name !== 'idle');
+    const settingsOf = (dimension: Dimension): Setting[] =>
+      STEPS[dimension].map((step) => ({ ...USUAL, [dimension]: step }));
+    const figures = await measureAll(dimensions.flatMap(settingsOf), rounds, seconds);
+    for (const dimension of dimensions) {
+      const points = settingsOf(dimension).map((setting) => ({
+        name: setting[dimension].toLocaleString('en-US'),
+        set: figures[nameOf('SET', setting)],
+        get: figures[nameOf('GET', setting)],
+      }));
+      await report(dimension, points, plots);
+    }
   });
-  if (values.help === true) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const seconds = count(values.seconds, 'seconds', 2, 1);
-  const known = [...Object.keys(STEPS), 'idle'];
-  const unknown = positionals.find((name) => !known.includes(name));
-  if (unknown !== undefined) throw new UsageError(`'${unknown}' is none of ${known.join(', ')}`);
-  const chosen = positionals.length > 0 ? positionals : known;
-  if (chosen.includes('idle')) await measureIdle();
-  const dimensions = chosen.filter((name): name is Dimension => name !== 'idle');
-  const settingsOf = (dimension: Dimension): Setting[] =>
-    STEPS[dimension].map((step) => ({ ...USUAL, [dimension]: step }));
-  const figures = await measureAll(
-    dimensions.flatMap(settingsOf),
-    count(values.rounds, 'rounds', 5, 1),
-    seconds,
-  );
-  for (const dimension of dimensions) {
-    const points = settingsOf(dimension).map((setting) => ({
-      name: setting[dimension].toLocaleString('en-US'),
-      set: figures[nameOf('SET', setting)],
-      get: figures[nameOf('GET', setting)],
-    }));
-    await report(dimension, points, values.plots);
-  }
-}
 
 function nameOf(verb: string, { keys, values, connections, nodes }: Setting): string {
   return `${verb}, ${keys} keys, ${values} bytes, ${connections} connections, ${nodes} nodes`;

@@ -2,24 +2,15 @@
  * `npm run bench -- soak`: shows whether rate, memory and pauses stay flat under a long load. Then it kills the leader just
  * before a flush, when a restart has the most to replay.
  */
-import { parseArgs } from 'node:util';
-import { count, UsageError } from '../sim/cli/arguments.ts';
+import { Command } from '@commander-js/extra-typings';
 import { DEFAULTS } from '../src/lsm/store_options.ts';
 import { eventually, ProcessCluster } from '../test/process/cluster.ts';
 import { type LoadResult, withLoad } from './load.ts';
+import { atLeast, oneOf, positive } from './options.ts';
 import { memoryBytes } from './servers.ts';
 import { runJobs } from './types/bullmq.ts';
 import { exchangeOf, memberOf, randomBelow } from './types/commands.ts';
 
-const USAGE = `Usage: npm run bench -- soak [--minutes 30] [--load jobs|collections] [--interval 60]
-
-  --load jobs         BullMQ, which keeps its last 1,000 finished jobs
-  --load collections  uniform writes to more hashes and members than stay resident
-  --interval S        seconds of load for each line
-
-The times are the longest of any node: a garbage collection, a hold of the event loop, and the processor time of a hold.
-The first two include waits for a processor.
-`;
 const MIB = 1024 * 1024;
 const PROBE = new URL('soak_probe.mjs', import.meta.url).href;
 const COLUMNS = [
@@ -42,35 +33,39 @@ const VALUE = 'v'.repeat(200);
 /** A short part of a load. */
 type Turn = (port: number) => Promise<LoadResult>;
 
-const LOADS: Readonly<Record<string, Turn | undefined>> = {
+const LOADS: Readonly<Record<string, Turn>> = {
   jobs: (port) => runJobs(port, 500, { name: 'soak', defaultJobOptions: { removeOnComplete: 1000 } }),
   collections: (port) => withLoad([port], 16, (load) => load.run(collectionWrites, 0.25)),
 };
 
-export async function benchSoak(args: readonly string[]): Promise<void> {
-  const text = { type: 'string' } as const;
-  const options = { minutes: text, load: text, interval: text, help: { type: 'boolean' } } as const;
-  const { values } = parseArgs({ args: [...args], options });
-  if (values.help === true) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const [minutes, interval] = [Number(values.minutes ?? 30), count(values.interval, 'interval', 60, 1)];
-  if (!(minutes > 0)) throw new UsageError('--minutes takes a positive number');
-  const turn = LOADS[values.load ?? 'jobs'];
-  if (turn === undefined) throw new UsageError('--load is jobs or collections');
-  const cluster = await ProcessCluster.prepare();
-  try {
-    for (const port of cluster.ports) cluster.start(port, ['--import', PROBE, ...ProcessCluster.program]);
-    const leader = await cluster.leader();
-    printLine(COLUMNS);
-    for (let seconds = interval; seconds < 60 * minutes + interval; seconds += interval)
-      printLine([String(seconds), ...(await measureInterval(cluster, leader, turn, interval))]);
-    process.stdout.write(`\n${await measureRestart(cluster, leader, turn)}\n`);
-  } finally {
-    await cluster.stop();
-  }
-}
+export const benchSoak = new Command('soak')
+  .description('rate, memory and pauses under a long load, then a restart')
+  .option('--minutes <N>', 'of load', positive, 30)
+  .option(
+    '--load <NAME>',
+    'jobs: BullMQ, which keeps its last 1,000 finished jobs; collections: uniform writes to more hashes and members than stay resident',
+    oneOf(Object.keys(LOADS)),
+    'jobs',
+  )
+  .option('--interval <S>', 'seconds of load for each line', atLeast(1), 60)
+  .addHelpText(
+    'after',
+    '\nThe times are the longest of any node: a garbage collection, a hold of the event loop, and the processor time of a hold.\nThe first two include waits for a processor.',
+  )
+  .action(async ({ minutes, load, interval }) => {
+    const turn = LOADS[load];
+    const cluster = await ProcessCluster.prepare();
+    try {
+      for (const port of cluster.ports) cluster.start(port, ['--import', PROBE, ...ProcessCluster.program]);
+      const leader = await cluster.leader();
+      printLine(COLUMNS);
+      for (let seconds = interval; seconds < 60 * minutes + interval; seconds += interval)
+        printLine([String(seconds), ...(await measureInterval(cluster, leader, turn, interval))]);
+      process.stdout.write(`\n${await measureRestart(cluster, leader, turn)}\n`);
+    } finally {
+      await cluster.stop();
+    }
+  });
 
 function collectionWrites() {
   const commands = [

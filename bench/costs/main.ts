@@ -6,10 +6,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
-import { count } from '../../sim/cli/arguments.ts';
+import { Command } from '@commander-js/extra-typings';
 import { ProgressLine } from '../../sim/cli/progress_line.ts';
 import { ProcessCluster } from '../../test/process/cluster.ts';
+import { atLeast, listOf, pattern } from '../options.ts';
 import { isInstalled, type Server, startRedis } from '../servers.ts';
 import { LOADS } from './loads.ts';
 import type { Cost } from './meter.ts';
@@ -17,81 +17,73 @@ import { type Comparison, isNearCliff, plotCosts, reportCosts } from './report.t
 import { ShapeRunner } from './shape_runner.ts';
 import { SHAPES } from './shapes.ts';
 
-const USAGE = `Usage: npm run bench -- costs [options]
-
-Needs Linux. Without redis-server on the PATH it prints no ratios.
-
-  --only PATTERN     the shapes and loads whose names match it
-  --sizes S,L        the members of a collection; there are 11 times as many strings   (default 100,10000)
-  --shards N         split the server first
-  --ms MS            of each shape, after as much warm-up                              (default 400)
-  --against DIR      run the program of this built checkout instead
-  --json FILE        also write all figures there
-  --plots DIRECTORY  write costs.svg there
-`;
-
 /** A short run includes the time of V8's compiler. So a dear shape is measured again this many times as long, and that counts. */
 const LONGER = 3;
-const TEXT = { type: 'string' } as const;
-const OPTIONS = { only: TEXT, sizes: TEXT, shards: TEXT, ms: TEXT, against: TEXT, json: TEXT, plots: TEXT };
 
-export async function benchCosts(args: readonly string[]): Promise<void> {
-  const { values } = parseArgs({ args: [...args], options: { ...OPTIONS, help: { type: 'boolean' } } });
-  if (values.help === true) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  if (values.against !== undefined) ProcessCluster.program = [join(values.against, 'dist/src/cli/main.js')];
-  const only = new RegExp(values.only ?? '');
-  const sizes = (values.sizes ?? '100,10000').split(',').map((size) => count(size, 'sizes', 0, 100));
-  const [shards, ms] = [count(values.shards, 'shards', 1, 1), count(values.ms, 'ms', 400, 1)];
-  const [shapes, loads] = [
-    SHAPES.filter(({ name }) => only.test(name)),
-    LOADS.filter(({ name }) => only.test(name)),
-  ];
-  const hasRedis = isInstalled('redis-server');
-  const progress = new ProgressLine();
-  const rows: Comparison[] = [];
-  const compare = async (
-    name: string,
-    size: number | null,
-    runs: (() => Promise<Cost>)[],
-  ): Promise<Comparison> => {
-    progress.show(() => `${rows.length + 1} of ${sizes.length * shapes.length + loads.length}: ${name}`);
-    const outcomes: (Cost | string)[] = [];
-    for (const run of runs) outcomes.push(await run().catch((error: Error) => error.message));
-    return { name, size, ours: outcomes[0], redis: outcomes[1] ?? 'not installed' };
-  };
-  for (const size of shapes.length > 0 ? sizes : [])
-    await withServers(shards, hasRedis, async (servers) => {
-      const runners = await Promise.all(servers.map((server) => ShapeRunner.start(server, size)));
-      for (const shape of shapes) {
-        // Redis has no compiler to wait for, and takes a fraction of the time.
-        const measure = (ms: number) =>
-          compare(
-            shape.name,
-            size,
-            runners.map((runner, at) => () => runner.run(shape, at === 0 ? ms : ms / 4)),
-          );
-        const first = await measure(ms);
-        rows.push(isNearCliff(first) ? await measure(LONGER * ms) : first);
-      }
-    });
-  for (const { name, run } of loads)
-    await withServers(shards, hasRedis, async (servers) => {
-      rows.push(
-        await compare(
-          name,
-          null,
-          servers.map((server) => () => run(server)),
-        ),
-      );
-    });
-  progress.end();
-  process.stdout.write(reportCosts(rows));
-  if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(rows));
-  if (values.plots !== undefined) await plotCosts(join(values.plots, 'costs.svg'), rows);
-}
+export const benchCosts = new Command('costs')
+  .description('the processor time of every command and of some loads, against Redis')
+  .option('--only <PATTERN>', 'the shapes and loads whose names match it', pattern, /./)
+  .option(
+    '--sizes <S,L>',
+    'the members of a collection; there are 11 times as many strings',
+    listOf(atLeast(100)),
+    [100, 10_000],
+  )
+  .option('--shards <N>', 'split the server first', atLeast(1), 1)
+  .option('--ms <MS>', 'of each shape, after as much warm-up', atLeast(1), 400)
+  .option('--against <DIRECTORY>', 'run the program of this built checkout instead')
+  .option('--json <FILE>', 'also write all figures there')
+  .option('--plots <DIRECTORY>', 'write costs.svg there')
+  .addHelpText('after', '\nNeeds Linux. Without redis-server on the PATH it prints no ratios.')
+  .action(async ({ only, sizes, shards, ms, ...values }) => {
+    if (values.against !== undefined) ProcessCluster.program = [join(values.against, 'dist/src/cli/main.js')];
+    const [shapes, loads] = [
+      SHAPES.filter(({ name }) => only.test(name)),
+      LOADS.filter(({ name }) => only.test(name)),
+    ];
+    const hasRedis = isInstalled('redis-server');
+    const progress = new ProgressLine();
+    const rows: Comparison[] = [];
+    const compare = async (
+      name: string,
+      size: number | null,
+      runs: (() => Promise<Cost>)[],
+    ): Promise<Comparison> => {
+      progress.show(() => `${rows.length + 1} of ${sizes.length * shapes.length + loads.length}: ${name}`);
+      const outcomes: (Cost | string)[] = [];
+      for (const run of runs) outcomes.push(await run().catch((error: Error) => error.message));
+      return { name, size, ours: outcomes[0], redis: outcomes[1] ?? 'not installed' };
+    };
+    for (const size of shapes.length > 0 ? sizes : [])
+      await withServers(shards, hasRedis, async (servers) => {
+        const runners = await Promise.all(servers.map((server) => ShapeRunner.start(server, size)));
+        for (const shape of shapes) {
+          // Redis has no compiler to wait for, and takes a fraction of the time.
+          const measure = (ms: number) =>
+            compare(
+              shape.name,
+              size,
+              runners.map((runner, at) => () => runner.run(shape, at === 0 ? ms : ms / 4)),
+            );
+          const first = await measure(ms);
+          rows.push(isNearCliff(first) ? await measure(LONGER * ms) : first);
+        }
+      });
+    for (const { name, run } of loads)
+      await withServers(shards, hasRedis, async (servers) => {
+        rows.push(
+          await compare(
+            name,
+            null,
+            servers.map((server) => () => run(server)),
+          ),
+        );
+      });
+    progress.end();
+    process.stdout.write(reportCosts(rows));
+    if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(rows));
+    if (values.plots !== undefined) await plotCosts(join(values.plots, 'costs.svg'), rows);
+  });
 
 /** Ours comes first. */
 async function withServers(

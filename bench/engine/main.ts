@@ -3,11 +3,13 @@
  * `db_bench`. Each store has its own process, and a fresh directory per round. They take turns in random order, so that
  * noise affects all alike.
  */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
+import { Command } from '@commander-js/extra-typings';
+import { atLeast, listOf, oneOf } from '../options.ts';
 import type { Order, Reply } from './child.ts';
 import { ALL_CONTENDERS, CONTENDERS, type ContenderName } from './contender.ts';
 import { drawFrom } from './data.ts';
@@ -21,82 +23,64 @@ import {
 } from './report.ts';
 import { type Outcome, WORKLOADS, type WorkloadName } from './workloads.ts';
 
-const USAGE = `Usage: npm run bench -- engine [--keys N] [--rounds N] [--reopen-mib N] [--stores A,B] [--workloads A,B]
-                               [--directory DIR] [--markdown]
+const WORKLOAD_NAMES = Object.keys(WORKLOADS) as WorkloadName[];
 
-  --keys N         500000 unless said otherwise
-  --rounds N       medians are taken of so many; 3 unless said otherwise
-  --reopen-mib N   how large the store is that is opened again at the end, once; 1024 unless said otherwise, 0: none
-  --stores A,B     of ${ALL_CONTENDERS.join(', ')};
-                   all but the last of ours unless said otherwise
-  --workloads A,B  of ${Object.keys(WORKLOADS).join(', ')};
-                   without a fill, the store is empty
-  --directory DIR  where the stores are put, in a directory that is removed again
-  --markdown       with a line on how and where it was run
-`;
-
-export async function benchEngine(args: readonly string[]): Promise<void> {
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      keys: { type: 'string', default: '500000' },
-      rounds: { type: 'string', default: '3' },
-      stores: { type: 'string', default: CONTENDERS.join(',') },
-      workloads: { type: 'string', default: Object.keys(WORKLOADS).join(',') },
-      directory: { type: 'string', default: tmpdir() },
-      'reopen-mib': { type: 'string', default: '1024' },
-      markdown: { type: 'boolean', default: false },
-      help: { type: 'boolean', default: false },
-    },
+export const benchEngine = new Command('engine')
+  .description('the embedded store against classic-level and lmdb')
+  .option('--keys <N>', 'in each store', atLeast(1), 500_000)
+  .option('--rounds <N>', 'medians are taken of so many', atLeast(1), 3)
+  .option(
+    '--reopen-mib <N>',
+    'how large the store is that is opened again at the end, once; 0: none',
+    atLeast(0),
+    1024,
+  )
+  .option('--stores <A,B>', `of ${ALL_CONTENDERS.join(', ')}`, listOf(oneOf(ALL_CONTENDERS)), [...CONTENDERS])
+  .option(
+    '--workloads <A,B>',
+    'without a fill, the store is empty',
+    listOf(oneOf(WORKLOAD_NAMES)),
+    WORKLOAD_NAMES,
+  )
+  .option('--directory <DIR>', 'where the stores are put, in a directory that is removed again', tmpdir())
+  .option('--markdown', 'with a line on how and where it was run')
+  .action(async ({ stores, workloads, keys, rounds, reopenMib, ...values }) => {
+    const measured = new Map(
+      stores.map((name): [ContenderName, Measured] => [
+        name,
+        { outcomes: new Map(), filled: [], seen: [], reopenMs: null },
+      ]),
+    );
+    const draw = drawFrom(1);
+    for (let round = 1; round <= rounds; round++) {
+      const directory = mkdtempSync(join(values.directory, 'envelopedb-bench-'));
+      try {
+        await runRound({ round, keys, directory, stores, workloads, draw, measured });
+      } finally {
+        rmSync(directory, { recursive: true });
+      }
+    }
+    if (reopenMib > 0) {
+      const directory = mkdtempSync(join(values.directory, 'envelopedb-bench-'));
+      try {
+        await reopenLarge(directory, stores, reopenMib, measured);
+      } finally {
+        rmSync(directory, { recursive: true });
+      }
+    }
+    const args = process.argv.slice(2).filter((one) => one !== '--markdown');
+    process.stdout.write(
+      formatReport({
+        measured,
+        workloads,
+        keys,
+        rounds,
+        reopenMib,
+        fullIndexBytes: keys * fullIndexBytesPerKey(keys),
+        command: values.markdown ? `npm run bench -- ${args.join(' ')}` : null,
+      }),
+    );
   });
-  if (values.help) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const stores = parseChoices('stores', values.stores, ALL_CONTENDERS);
-  const workloads = parseChoices('workloads', values.workloads, Object.keys(WORKLOADS) as WorkloadName[]);
-  const keys = wholeNumber('keys', values.keys);
-  const rounds = wholeNumber('rounds', values.rounds);
-  const reopenMib = values['reopen-mib'] === '0' ? 0 : wholeNumber('reopen-mib', values['reopen-mib']);
-  const measured = new Map(
-    stores.map((name): [ContenderName, Measured] => [
-      name,
-      { outcomes: new Map(), filled: [], seen: [], reopenMs: null },
-    ]),
-  );
-  const draw = drawFrom(1);
-  for (let round = 1; round <= rounds; round++) {
-    const directory = mkdtempSync(join(values.directory, 'envelopedb-bench-'));
-    try {
-      await runRound({ round, keys, directory, stores, workloads, draw, measured });
-    } finally {
-      rmSync(directory, { recursive: true });
-    }
-  }
-  if (reopenMib > 0) {
-    const directory = mkdtempSync(join(values.directory, 'envelopedb-bench-'));
-    try {
-      await reopenLarge(directory, stores, reopenMib, measured);
-    } finally {
-      rmSync(directory, { recursive: true });
-    }
-  }
-  const command = `npm run bench -- engine${args
-    .filter((one) => one !== '--markdown')
-    .map((one) => ` ${one}`)
-    .join('')}`;
-  process.stdout.write(
-    formatReport({
-      measured,
-      workloads,
-      keys,
-      rounds,
-      reopenMib,
-      fullIndexBytes: keys * fullIndexBytesPerKey(keys),
-      command: values.markdown ? command : null,
-    }),
-  );
-}
 
 /** Amplification is measured after this workload. */
 const AFTER_WHICH: WorkloadName = 'overwrite';
@@ -237,20 +221,6 @@ class StoreProcess {
 function shuffled<T>(items: readonly T[], draw: (below: number) => number): T[] {
   const left = [...items];
   return items.flatMap(() => left.splice(draw(left.length), 1));
-}
-
-function parseChoices<T extends string>(option: string, text: string, all: readonly T[]): T[] {
-  return text.split(',').map((name) => {
-    const found = all.find((one) => one === name);
-    if (found === undefined) throw new Error(`--${option}: there is no '${name}': ${all.join(', ')}`);
-    return found;
-  });
-}
-
-function wholeNumber(option: string, text: string): number {
-  const value = Number(text);
-  if (Number.isSafeInteger(value) && value >= 1) return value;
-  throw new Error(`--${option} is '${text}': it is a whole number from 1 on`);
 }
 
 function directoryBytes(path: string): number {

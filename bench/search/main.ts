@@ -7,9 +7,10 @@ import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { parseArgs } from 'node:util';
+import { Command } from '@commander-js/extra-typings';
 import { DEFAULT_STOP_WORDS } from '../../src/kinds/search/define/text.ts';
 import type { Words } from '../costs/connection.ts';
+import { atLeast, listOf, oneOf } from '../options.ts';
 import { memoryBytes } from '../servers.ts';
 import { formatTable } from '../table.ts';
 import { lowestEffort } from '../vectors/contestant.ts';
@@ -40,17 +41,6 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Row[]>>> = {
   growth,
   writes,
 };
-const USAGE = `Usage: npm run bench -- search [options]
-
-  --parts LIST        default: all
-      neighbours      KNN at a recall@10 of 0.95, against VSEARCH
-      words           the ten best sentences for two words, against SQLite's FTS5
-      growth          a tag and a range, among ten times as many documents; the node's memory
-      writes          HSET of an indexed hash, against one that no index covers
-  --size N            sentences (100000, which is also the limit)
-  --python PROGRAM    runs the model and SQLite (python3)
-  --cache DIRECTORY   keeps the data sets of 'bench -- vectors' (envelopedb-vectors in the temporary directory)
-`;
 const DOCUMENTS = 'FT.CREATE documents PREFIX 1 document: SCHEMA text TEXT tag TAG number NUMERIC';
 const TAGS = 10;
 const MATCHES = 100;
@@ -198,35 +188,38 @@ async function writes(options: Options): Promise<Row[]> {
   );
 }
 
-export async function benchSearch(args: readonly string[]): Promise<void> {
-  if (args.includes('--help')) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      parts: { type: 'string', default: Object.keys(PARTS).join() },
-      size: { type: 'string', default: '100000' },
-      python: { type: 'string', default: 'python3' },
-      cache: { type: 'string', default: join(tmpdir(), 'envelopedb-vectors') },
-    },
+const PARTS_HELP = `
+Parts:
+  neighbours      KNN at a recall@10 of 0.95, against VSEARCH
+  words           the ten best sentences for two words, against SQLite's FTS5
+  growth          a tag and a range, among ten times as many documents; the node's memory
+  writes          HSET of an indexed hash, against one that no index covers`;
+
+export const benchSearch = new Command('search')
+  .description('FT.SEARCH against VSEARCH and FTS5, its growth, and indexed writes')
+  .option('--parts <LIST>', 'see below', listOf(oneOf(Object.keys(PARTS))), Object.keys(PARTS))
+  .option('--size <N>', 'sentences; the default is also the limit', atLeast(2000), 100_000)
+  .option('--python <PROGRAM>', 'runs the model and SQLite', 'python3')
+  .option(
+    '--cache <DIRECTORY>',
+    "keeps the data sets of 'bench -- vectors'",
+    join(tmpdir(), 'envelopedb-vectors'),
+  )
+  .addHelpText('after', PARTS_HELP)
+  .action(async ({ parts, size, python, cache }) => {
+    const options = { size, python, cache: resolve(cache) };
+    process.stdout.write(`Node ${process.version}, ${availableParallelism()} x ${cpus()[0]?.model}\n`);
+    const rows: Row[] = [];
+    for (const part of parts) {
+      announce(`Part ${part}`);
+      rows.push(...(await PARTS[part](options)));
+    }
+    const cells = rows.map(([what, us, against, otherUs]) => [
+      what,
+      us.toFixed(0),
+      against,
+      otherUs.toFixed(0),
+      (us / otherUs).toFixed(2),
+    ]);
+    process.stdout.write(formatTable([['processor time', 'µs', 'against', 'µs', 'ratio'], ...cells]));
   });
-  const options = { size: Number(values.size), python: values.python, cache: resolve(values.cache) };
-  const parts = values.parts.split(',');
-  if (!parts.every((part) => Object.hasOwn(PARTS, part)) || !(options.size >= 2000)) throw new Error(USAGE);
-  process.stdout.write(`Node ${process.version}, ${availableParallelism()} x ${cpus()[0]?.model}\n`);
-  const rows: Row[] = [];
-  for (const part of parts) {
-    announce(`Part ${part}`);
-    rows.push(...(await PARTS[part](options)));
-  }
-  const cells = rows.map(([what, us, against, otherUs]) => [
-    what,
-    us.toFixed(0),
-    against,
-    otherUs.toFixed(0),
-    (us / otherUs).toFixed(2),
-  ]);
-  process.stdout.write(formatTable([['processor time', 'µs', 'against', 'µs', 'ratio'], ...cells]));
-}

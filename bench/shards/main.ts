@@ -1,8 +1,9 @@
 /** `npm run bench -- shards`: what shards cost, how fast they split, move and fail over, and how far they scale. */
+
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
-import { count } from '../../sim/cli/arguments.ts';
+import { Command } from '@commander-js/extra-typings';
 import { median } from '../../sim/percentile.ts';
+import { atLeast, pattern } from '../options.ts';
 import { writePlot } from '../plot.ts';
 import { formatTable } from '../table.ts';
 import { measureAcross } from './across.ts';
@@ -17,45 +18,42 @@ import {
 } from './real.ts';
 import { measureScaling } from './simulated.ts';
 
-const USAGE = `Usage: npm run bench -- shards [--only PATTERN] [--mib 1024] [--nodes 100] [--plots DIRECTORY]
-
-  --only PATTERN  a regular expression for the parts: cost, idle, transaction, across, pipelines, split, failover, scale
-  --mib N         the size of the shard that is split and moved
-  --nodes N       the largest simulated cluster
-`;
 const SIZES = [3, 6, 12, 25, 50, 100];
 
-export async function benchShards(args: readonly string[]): Promise<void> {
-  const text = { type: 'string' } as const;
-  const options = { only: text, mib: text, nodes: text, plots: text, help: { type: 'boolean' } } as const;
-  const { values } = parseArgs({ args: [...args], options });
-  if (values.help === true) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const [mib, nodesMax] = [count(values.mib, 'mib', 1024, 1), count(values.nodes, 'nodes', 100, 3)];
-  const parts: Record<string, () => Promise<Row[]>> = {
-    cost: measureCost,
-    idle: measureIdle,
-    transaction: measureTransaction,
-    across: () => measureAcross(),
-    pipelines: measurePipelines,
-    split: () => measureSplitAndMove(mib),
-    failover: measureFailover,
-    scale: () =>
-      scale(
-        SIZES.filter((nodes) => nodes <= nodesMax),
-        values.plots,
-      ),
-  };
-  const rows: Row[] = [];
-  for (const [name, measure] of Object.entries(parts)) {
-    if (!new RegExp(values.only ?? '').test(name)) continue;
-    process.stderr.write(`measuring: ${name}\n`);
-    rows.push(...(await measure()));
-  }
-  process.stdout.write(formatTable([['', 'measured', 'aim'], ...rows]));
-}
+export const benchShards = new Command('shards')
+  .description('the cost of shards; splits, moves, failover; 3 to 100 simulated nodes')
+  .option(
+    '--only <PATTERN>',
+    'of the parts: cost, idle, transaction, across, pipelines, split, failover, scale',
+    pattern,
+    /./,
+  )
+  .option('--mib <N>', 'the size of the shard that is split and moved', atLeast(1), 1024)
+  .option('--nodes <N>', 'the largest simulated cluster', atLeast(3), 100)
+  .option('--plots <DIRECTORY>', 'write the plots there')
+  .action(async ({ only, mib, nodes: nodesMax, plots }) => {
+    const parts: Record<string, () => Promise<Row[]>> = {
+      cost: measureCost,
+      idle: measureIdle,
+      transaction: measureTransaction,
+      across: () => measureAcross(),
+      pipelines: measurePipelines,
+      split: () => measureSplitAndMove(mib),
+      failover: measureFailover,
+      scale: () =>
+        scale(
+          SIZES.filter((nodes) => nodes <= nodesMax),
+          plots,
+        ),
+    };
+    const rows: Row[] = [];
+    for (const [name, measure] of Object.entries(parts)) {
+      if (!only.test(name)) continue;
+      process.stderr.write(`measuring: ${name}\n`);
+      rows.push(...(await measure()));
+    }
+    process.stdout.write(formatTable([['', 'measured', 'aim'], ...rows]));
+  });
 
 async function scale(sizes: readonly number[], plots: string | undefined): Promise<Row[]> {
   const rates: number[] = [];

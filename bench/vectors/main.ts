@@ -2,7 +2,8 @@
 
 import { availableParallelism, cpus, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { parseArgs } from 'node:util';
+import { Command } from '@commander-js/extra-typings';
+import { atLeast, listOf, oneOf } from '../options.ts';
 import { isCached, prepareData } from './data.ts';
 import { benchFilter } from './filter.ts';
 import { announce } from './progress.ts';
@@ -15,78 +16,32 @@ import { benchWrites } from './writes.ts';
 
 const PARTS = ['data', 'search', 'recall', 'writes', 'filter', 'restart', 'large'] as const;
 const DATA_SETS = ['random128', 'random768', 'sentences'] as const;
-const USAGE = `Usage: npm run bench -- vectors [options]
 
-  --parts LIST        default: search,writes,filter
-      data            only make the data sets
-      search          inserts/s, and searches/s at recall@10 of 0.95 (cosine, M 16, construction ef 200)
-      recall          recall@10 and time of a search on sentences with default settings, against NumPy's exact search
-      writes          latency of SET while VINDEX CREATE builds, on the first data set
-      filter          recall and time with filters, on the first data set
-      restart         time from the start of a process to its first answer
-      large           memory, recall and speed with product quantization and a page cache of 256 MiB
-  --data LIST         default: ${DATA_SETS.join(',')}
-                      sentences are from Princeton's WordNet 3.1, embedded by all-MiniLM-L6-v2; both are downloaded once
-  --contestants LIST  default: ${CONTESTANTS.join(',')}
-                      embedded2 has two threads; server is one node with 50 connections
-  --size N            vectors in a data set (100000, which is also the limit for sentences)
-  --restart-size N    vectors of 128 dimensions for restart (1000000)
-  --large-size N      vectors of 128 dimensions for large (10000000)
-  --passes N          timed passes over the queries; the median counts (7)
-  --python PROGRAM    runs the rivals, the model and NumPy; what it lacks is left out (python3)
-  --cache DIRECTORY   keeps the data sets (envelopedb-vectors in the temporary directory)
-`;
+const PARTS_HELP = `
+Parts:
+  data            only make the data sets
+  search          inserts/s, and searches/s at recall@10 of 0.95 (cosine, M 16, construction ef 200)
+  recall          recall@10 and time of a search on sentences with default settings, against NumPy's exact search
+  writes          latency of SET while VINDEX CREATE builds, on the first data set
+  filter          recall and time with filters, on the first data set
+  restart         time from the start of a process to its first answer
+  large           memory, recall and speed with product quantization and a page cache of 256 MiB`;
 
-function chosen<T extends string>(option: string, list: string, known: readonly T[]): T[] {
-  return list.split(',').map((word) => {
-    const name = known.find((each) => each === word);
-    if (name === undefined) throw new Error(`--${option} takes ${known.join(', ')}; got '${word}'`);
-    return name;
-  });
+interface Options {
+  readonly data: readonly (typeof DATA_SETS)[number][];
+  readonly contestants: readonly (typeof CONTESTANTS)[number][];
+  readonly size: number;
+  readonly restartSize: number;
+  readonly largeSize: number;
+  readonly passes: number;
+  readonly python: string;
+  readonly cache: string;
 }
 
-function integer(option: string, text: string, least: number): number {
-  if (Number.isSafeInteger(Number(text)) && Number(text) >= least) return Number(text);
-  throw new Error(`--${option} takes an integer of at least ${least}; got '${text}'`);
-}
-
-function parseOptions(args: readonly string[]) {
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      parts: { type: 'string', default: 'search,writes,filter' },
-      data: { type: 'string', default: DATA_SETS.join(',') },
-      contestants: { type: 'string', default: CONTESTANTS.join(',') },
-      size: { type: 'string', default: '100000' },
-      'restart-size': { type: 'string', default: '1000000' },
-      'large-size': { type: 'string', default: '10000000' },
-      passes: { type: 'string', default: '7' },
-      python: { type: 'string', default: 'python3' },
-      cache: { type: 'string', default: join(tmpdir(), 'envelopedb-vectors') },
-    },
-  });
-  return {
-    parts: chosen('parts', values.parts, PARTS),
-    data: chosen('data', values.data, DATA_SETS),
-    contestants: chosen('contestants', values.contestants, CONTESTANTS),
-    size: integer('size', values.size, COUNT),
-    streamedSizes: {
-      restart: integer('restart-size', values['restart-size'], COUNT),
-      large: integer('large-size', values['large-size'], COUNT),
-    },
-    passes: integer('passes', values.passes, 1),
-    python: values.python,
-    cache: resolve(values.cache),
-  };
-}
-
-async function runPart(
-  part: (typeof PARTS)[number],
-  options: ReturnType<typeof parseOptions>,
-): Promise<void> {
+async function runPart(part: (typeof PARTS)[number], options: Options): Promise<void> {
   const { size, python } = options;
   if (part === 'restart' || part === 'large') {
-    return await benchReopen(part, prepareData('streamed', options.streamedSizes[part], options));
+    return await benchReopen(part, prepareData('streamed', options[`${part}Size`], options));
   }
   if (part === 'recall' && !isAvailable(part, python)) return;
   const names = part === 'writes' || part === 'filter' ? options.data.slice(0, 1) : options.data;
@@ -103,17 +58,40 @@ async function runPart(
   }
 }
 
-export async function benchVectors(args: readonly string[]): Promise<void> {
-  if (args.includes('--help')) {
-    process.stdout.write(USAGE);
-    return;
-  }
-  const options = parseOptions(args);
-  process.stdout.write(`Node ${process.version}, ${availableParallelism()} x ${cpus()[0]?.model}\n`);
-  for (const part of options.parts) {
-    const startMs = performance.now();
-    announce(`Part ${part}`);
-    await runPart(part, options);
-    announce(`Part ${part} took ${((performance.now() - startMs) / 1000).toFixed(0)} s`);
-  }
-}
+export const benchVectors = new Command('vectors')
+  .description('vector search against hnswlib, faiss and usearch')
+  .option('--parts <LIST>', 'see below', listOf(oneOf(PARTS)), ['search', 'writes', 'filter'] as const)
+  .option(
+    '--data <LIST>',
+    "sentences are from Princeton's WordNet 3.1, embedded by all-MiniLM-L6-v2; both are downloaded once",
+    listOf(oneOf(DATA_SETS)),
+    [...DATA_SETS],
+  )
+  .option(
+    '--contestants <LIST>',
+    'embedded2 has two threads; server is one node with 50 connections',
+    listOf(oneOf(CONTESTANTS)),
+    [...CONTESTANTS],
+  )
+  .option(
+    '--size <N>',
+    'vectors in a data set; the default is also the limit for sentences',
+    atLeast(COUNT),
+    100_000,
+  )
+  .option('--restart-size <N>', 'vectors of 128 dimensions for restart', atLeast(COUNT), 1_000_000)
+  .option('--large-size <N>', 'vectors of 128 dimensions for large', atLeast(COUNT), 10_000_000)
+  .option('--passes <N>', 'timed passes over the queries; the median counts', atLeast(1), 7)
+  .option('--python <PROGRAM>', 'runs the rivals, the model and NumPy; what it lacks is left out', 'python3')
+  .option('--cache <DIRECTORY>', 'keeps the data sets', join(tmpdir(), 'envelopedb-vectors'))
+  .addHelpText('after', PARTS_HELP)
+  .action(async (values) => {
+    const options = { ...values, cache: resolve(values.cache) };
+    process.stdout.write(`Node ${process.version}, ${availableParallelism()} x ${cpus()[0]?.model}\n`);
+    for (const part of options.parts) {
+      const startMs = performance.now();
+      announce(`Part ${part}`);
+      await runPart(part, options);
+      announce(`Part ${part} took ${((performance.now() - startMs) / 1000).toFixed(0)} s`);
+    }
+  });

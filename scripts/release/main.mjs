@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
+import { program } from 'commander';
 import { stageClient } from './client_package.mjs';
 import { buildLinuxArchive, inspectRuntime, SHIPPED_NODE } from './linux_archive.mjs';
 import { canRun, ROOT, readManifest, run } from './tools.mjs';
@@ -60,12 +60,6 @@ const PARTS = {
   },
 };
 
-const USAGE = `Usage: npm run release -- [options]
-  --out DIR       A new or empty folder (default release)
-  --only LIST     Some of ${Object.keys(PARTS)} (default all)
-  --runtime FILE  The Node binary for the Linux archive (default the running one, if it is Node ${SHIPPED_NODE})
-`;
-
 function need(...command) {
   if (!canRun(...command)) throw new Error(`\`${command.join(' ')}\` does not run`);
 }
@@ -107,7 +101,7 @@ function checksumsOf(folder) {
     .join('');
 }
 
-function release({ out: destination = 'release', only = Object.keys(PARTS).join(), runtime }) {
+function release({ out: destination, only, runtime }) {
   const names = [...new Set(only.split(','))];
   const unknown = names.find((name) => !Object.hasOwn(PARTS, name));
   if (unknown !== undefined) throw new Error(`--only takes some of ${Object.keys(PARTS)}, not '${unknown}'`);
@@ -133,13 +127,17 @@ function release({ out: destination = 'release', only = Object.keys(PARTS).join(
   }
 }
 
+program
+  .name('npm run release --')
+  .option('--out <DIR>', 'A new or empty folder', 'release')
+  .option('--only <LIST>', 'The parts to build', Object.keys(PARTS).join())
+  .option(
+    '--runtime <FILE>',
+    `The Node binary for the Linux archive (default: the running one, if it is Node ${SHIPPED_NODE})`,
+  );
+
 try {
-  const text = { type: 'string' };
-  const { values } = parseArgs({
-    options: { out: text, only: text, runtime: text, help: { type: 'boolean' } },
-  });
-  if (values.help) process.stdout.write(USAGE);
-  else release(values);
+  release(program.parse().opts());
 } catch (error) {
   process.stderr.write(`release: ${error.message}\n`);
   process.exitCode = 1;
