@@ -7,6 +7,7 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { Command } from '@commander-js/extra-typings';
+import { UsageError } from '../sim/cli/arguments.ts';
 import { bundle, planting } from '../sim/cli/compile.ts';
 import type { WorkerAnswer, WorkerOrder } from '../sim/cli/worker.ts';
 import { findMutant } from '../sim/database/mutants/find.ts';
@@ -79,7 +80,7 @@ function find(name: string): Mutant | null {
   try {
     return findMutant(name);
   } catch (error) {
-    if (error instanceof Error && name.includes(':')) return null;
+    if (error instanceof UsageError && name.includes(':')) return null;
     throw error;
   }
 }
