@@ -1,4 +1,4 @@
-/** The manual's upgrade from 1.0.0, and the way back, while that release's drivers and proxy keep writing. */
+/** The manual's upgrade from 1.2.0, and the way back, while that release's drivers and proxy keep writing. */
 import { execFile, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -18,11 +18,11 @@ import { IS_LONG } from '../long.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
 
-const RELEASE = await release('1.0.0');
+const RELEASE = await release('1.2.0');
 const OLD = RELEASE.program;
 const NEW = ProcessCluster.program;
-const HOLD = ['--hold-revision', '16'];
-const UNKNOWN_RECORD = 'unknown kind of record 4';
+const HOLD = ['--hold-revision', '20'];
+const TOO_NEW = 'holds data of peer revision 21';
 /** Adds a member to four collections, and returns the least of their sizes. */
 const ADD_MEMBER = `
   local hash, set, zset, stream = KEYS[1], KEYS[1] .. 's', KEYS[1] .. 'z', KEYS[1] .. 'x'
@@ -103,8 +103,8 @@ async function expectUpgrade(cluster: ProcessCluster, stage: string): Promise<vo
       .toBe(stage);
 }
 
-async function expectNoSearch(client: Redis): Promise<void> {
-  await expect(client.call('FT.CREATE', 'i', 'SCHEMA', 'f', 'TAG')).rejects.toThrow(
+async function expectNoNewCommand(client: Redis): Promise<void> {
+  await expect(client.call('ZUNIONSTORE', 'd', 1, 'd', 'AGGREGATE', 'COUNT')).rejects.toThrow(
     'finish the upgrade first',
   );
 }
@@ -130,9 +130,11 @@ async function expectRefusal(directory: string, why: string, ...args: string[]):
   expect(digestsOf(directory)).toEqual(before);
 }
 
-describe.skipIf(!RELEASE.isBuilt)('release 1.0.0', () => {
+describe.skipIf(!RELEASE.isBuilt)('release 1.2.0', () => {
   if (IS_LONG)
-    it('takes back a held cluster with shards under load, and is refused by a finished one', async () => {
+    it.each([
+      1, 2,
+    ])('takes back a held cluster of %i shards under load, and is refused by a finished one', async (shards) => {
       const agents = await oldAgents();
       const cluster = await ProcessCluster.prepare();
       onTestFinished(() => cluster.stop());
@@ -140,7 +142,7 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.0.0', () => {
       const first = hostsOf([ports[0]]);
       for (const port of ports) cluster.start(port, OLD);
       await cluster.leader();
-      await cluster.split(2);
+      if (shards > 1) await cluster.split(shards);
       const proxies = [await throughProxy(OLD, ports), await throughProxy(NEW, ports)];
       for (const [at, proxy] of proxies.entries()) await proxy.call('JSON.SET', `doc${at}`, '$', '{"n":0}');
       for (const agent of agents)
@@ -160,7 +162,7 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.0.0', () => {
         // These collections outgrow their keys' records.
         ...proxies.map((proxy, at) => () => proxy.rpush(`list${at}`, 'element'.repeat(30))),
         ...proxies.map((proxy, at) => () => proxy.eval(ADD_MEMBER, 1, `{members${at}}`)),
-        // The two keys lie in different shards.
+        // With shards, the two keys lie in different shards.
         () => proxies[1].eval(`redis.call('JSON.SET', 'a', '$', '{}') return redis.call('INCR', 'b')`, 0),
       ]);
       const restartAll = async (program: readonly string[], options: string[]): Promise<void> => {
@@ -174,13 +176,10 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.0.0', () => {
         }
       };
 
-      await node(...NEW, 'backup', '--node', first, `${directory}/before`);
       await restartAll(NEW, HOLD);
       await expectUpgrade(cluster, 'held');
-      await expectNoSearch(proxies[1]);
+      await expectNoNewCommand(proxies[1]);
       await load.expectProgress();
-      await node(...NEW, 'backup', '--node', first, `${directory}/held`);
-      await node(...OLD, 'restore', `${directory}/held`, `${directory}/restored`, '--as', 'server');
       await restartAll(OLD, []);
       await restartAll(NEW, HOLD);
       // It is refused until this node has reached the restarted one.
@@ -192,18 +191,6 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.0.0', () => {
       await load.stop();
       expect(cluster.log).not.toMatch(/state-diverged|node-failed/);
 
-      const backup = `${directory}/finished`;
-      await node(...NEW, 'backup', '--node', first, backup);
-      await expectRefusal(
-        backup,
-        UNKNOWN_RECORD,
-        ...OLD,
-        'restore',
-        backup,
-        `${backup}.copy`,
-        '--as',
-        'server',
-      );
       const [joiner] = await freePorts(1);
       const late = spawn(process.execPath, [
         ...OLD,
@@ -218,11 +205,10 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.0.0', () => {
       const status = async () => [...((await cluster.info(joiner)) ?? [])].join();
       await expect.poll(status, { timeout: 60_000 }).toContain('has finished its upgrade');
       expect((await cluster.info(joiner))?.get('applied_index')).toBe('0');
-      for (const port of ports)
-        expect((await cluster.info(port))?.get('common_peer_revision')).not.toBe('16');
+      for (const port of ports) expect((await cluster.info(port))?.get('common_peer_revision')).toBe('21');
     });
 
-  it('reads what a held node stores, but refuses a finished node and all its copies, and changes none', async () => {
+  it('refuses a finished node and all its copies, and changes none', async () => {
     const cluster = await ProcessCluster.prepare(HOLD, 1);
     onTestFinished(() => cluster.stop());
     const [port] = cluster.ports;
@@ -236,14 +222,8 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.0.0', () => {
     ];
     cluster.start(port);
     await connect(port).call('JSON.SET', 'doc', '$', '{"n":1}');
-    await expectNoSearch(connect(port));
-    await node(...OLD, 'backup', '--node', address, path('held'));
-    expect((await node(...readByOld('held'))).stdout).toContain('n:');
-
+    await expectNoNewCommand(connect(port));
     expect(await cluster.member(port, 'finish-upgrade')).toContain('the upgrade is finished');
-    await expect(node(...OLD, 'backup', '--node', address, path('none'))).rejects.toThrow(
-      "the cluster's version",
-    );
     await node(...NEW, 'backup', '--node', address, path('backup'));
     await cluster.end(port, 'SIGKILL');
     const own = path(`node-${port}`);
@@ -251,15 +231,14 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.0.0', () => {
     await node(...NEW, 'repair', own, '--as', 'server', '--to', path(`repaired/node-${port}`));
     for (const data of ['', 'restored', 'repaired'].map(path)) {
       const start = [...OLD, 'node', `${port}`, '--data', data, '--peers', address];
-      await expectRefusal(`${data}/node-${port}`, 'format version 3 is not known', ...start);
+      await expectRefusal(`${data}/node-${port}`, TOO_NEW, ...start);
     }
-    await expectRefusal(own, UNKNOWN_RECORD, ...OLD, 'repair', own, '--as', 'server');
+    await expectRefusal(own, TOO_NEW, ...OLD, 'repair', own, '--as', 'server');
 
     await node(...NEW, 'restore', path('backup'), path('store'));
     const db = await open(path('store'));
     await db.checkpoint(path('checkpoint'));
     await db.close();
-    for (const name of ['backup', 'store', 'checkpoint'])
-      await expectRefusal(path(name), UNKNOWN_RECORD, ...readByOld(name));
+    for (const name of ['store', 'checkpoint']) await expectRefusal(path(name), TOO_NEW, ...readByOld(name));
   });
 });

@@ -176,15 +176,3 @@ it('a script that holds up the feed for seconds flushes the cache, and closes no
   writer.ask(script("local text = ('x'):rep(1e6) for i = 1, 1500 do local copy = text .. i end"));
   expect([client.poll(), client.raw.isClosed]).toEqual([['invalidate', null], false]);
 });
-
-it('a cluster that is held at revision 16 tracks declared keys, and flushes with the old request', () => {
-  const rig = new ShardRig(3, { holdRevision: 16 });
-  const [client, writer] = [rig.client((rig.leader() % 3) + 1), rig.client()];
-  client.pipeline('HELLO 3', 'CLIENT TRACKING ON');
-  expect(client.ask(script("return redis.call('GET', KEYS[1])", 'k'))).toBe(null);
-  writer.pipeline('SET k 1', 'CONFIG SET notify-keyspace-events Eg');
-  expect(client.next()).toEqual(['invalidate', ['k']]);
-  client.ask('SUBSCRIBE __keyevent@0__:del');
-  writer.ask(script("redis.call('FLUSHDB')"));
-  expect(client.next()).toEqual(['message', '__keyevent@0__:del', 'k']);
-});

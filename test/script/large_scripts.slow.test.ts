@@ -1,10 +1,9 @@
 /** Scripts that outlast timeouts or outgrow a transaction, the settings that limit them, and SCRIPT KILL. */
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { tuningOf } from '../../src/cli/settings.ts';
 import { decodeWrite } from '../../src/kv/operations/write_codec.ts';
 import { DEFAULT_SCRIPT_LIMITS } from '../../src/kv/transactions/script_limits.ts';
 import { type LuaRunner, SAME_THREAD } from '../../src/script/lua_runner.ts';
-import { Peers } from '../../src/server/peers/peers.ts';
 import { ShardRig } from '../shards/rig.ts';
 
 const ROOMY = { store: { memtableBytes: 1 << 20 }, log: { segmentBytes: 1 << 20 } };
@@ -162,19 +161,6 @@ describe('the entry of a large script', () => {
     expect(fillAndRemove(rig)).toEqual(['packed-writes', 'packed-writes']);
     expect(rig.client().pipeline(['EVAL', LARGE, '0'], 'GETRANGE large -4 -1')).toEqual([1, 'x200']);
     rig.expectNoFailure();
-  });
-
-  it('is a transaction while a member runs an earlier version', () => {
-    const rig = new ShardRig(3, ROOMY);
-    const spies = [
-      vi.spyOn(Peers.prototype, 'commonRevision').mockReturnValue(11),
-      vi.spyOn(Peers.prototype, 'earliestMember').mockReturnValue({ id: 3, revision: 11 }),
-    ];
-    onTestFinished(() => {
-      for (const spy of spies) spy.mockRestore();
-    });
-    expect(fillAndRemove(rig)).toEqual(['transaction', 'transaction']);
-    expect(rig.client().ask(['EVAL', LARGE, '0'])).toMatch(/max script write bytes.*upgrade all nodes first/);
   });
 });
 

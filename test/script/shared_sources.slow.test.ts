@@ -25,11 +25,6 @@ it('a MULTI block at a follower may call a long script a thousand times', () => 
   expect(sendBlock(new ServerRig(3)).count).toBe(`$4\r\n${CALLS}`);
 });
 
-it('a MULTI block counts every call while a leader may need the source for each', () => {
-  const { reply, count } = sendBlock(new ServerRig(3, { peerRevision: 12 }));
-  expect([reply.split(' ')[0], count]).toEqual(['-EXECABORT', '$-1']);
-});
-
 it('a run gets its sources back, and one that names a missing source is refused', () => {
   const [one, other] = ['return 1', 'return 2'].map(
     (source): Script => ({

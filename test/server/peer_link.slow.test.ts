@@ -366,14 +366,11 @@ describe('a response', () => {
     expect(pair.downs).toEqual([[[1, 10]]]);
   });
 
-  it.each([
-    ['whose connection has ended', 1, true],
-    ['of a node that expects no answers there', 0, false],
-  ])("to a request %s is sent over the responder's own outbound connection", (_what, revision, isReset) => {
-    const pair = new Pair(revision);
+  it("to a request whose connection has ended is sent over the responder's own outbound connection", () => {
+    const pair = new Pair();
     pair.send(1, 10);
     pair.run(50);
-    if (isReset) pair.network.resetConnections('node1', 'node2');
+    pair.network.resetConnections('node1', 'node2');
     pair.run(50);
     pair.answer(response(10));
     pair.run(50);
@@ -505,4 +502,9 @@ describe('the hello frame', () => {
   it('may have fields of a later version at its end', () => {
     expect(decoded([0, 1, 1, 2, 'node1:9000', 1, 1, '', 'more', ['more']])).toEqual(HELLO);
   });
+});
+
+it('the single request of 1.2.0 is read as a batch', () => {
+  const [frame] = decodePeerFrames(encode([2, 1, 7, ['get', 'b', new Uint8Array(0)]]));
+  expect(encodePeerFrame(frame)).toEqual(encodePeerFrame(request(1, 7)));
 });

@@ -23,6 +23,7 @@ import { PEER_REVISION } from '../../src/server/peers/peer_protocol.ts';
 const READ: Request = { type: 'get', bucket: 'b', key: utf8('k') };
 const STOPPING = errorResult('unavailable', 'the node is stopping');
 const COUNT: Result = { type: 'count', count: 1 };
+const ALL_FORGOTTEN: Result = { type: 'list', items: [COUNT] };
 const US_PER_MS = 1000;
 
 function write(n: number): Request {
@@ -64,6 +65,7 @@ class Bench {
         return bench.here !== null;
       },
       execute: (batch, done) => {
+        if (batch[0].type === 'recall') return done({ results: [ALL_FORGOTTEN], refusal: null });
         bench.lastBatch = batch;
         if (bench.here === null) throw new Error('node 1 does not read for itself');
         bench.here.push(done);
@@ -140,8 +142,14 @@ class Bench {
 
   #send(to: number, frame: PeerFrame): boolean {
     if (this.unreachable.has(to) || frame.kind !== 'batch') return false;
-    this.#sent.push({ to, id: frame.id });
-    this.lastBatch = batchOf(frame);
+    const batch = batchOf(frame);
+    // No leader remembers a lost batch here, so its outcome stays unknown.
+    if (batch[0].type === 'tick' || batch[0].type === 'recall')
+      this.scheduler.after(1, () => this.process.run(() => this.answer(to, frame.id, ALL_FORGOTTEN)));
+    else {
+      this.#sent.push({ to, id: frame.id });
+      this.lastBatch = batch;
+    }
     return true;
   }
 }
@@ -179,10 +187,10 @@ describe('a router whose peer shuts down and reports the last request that it re
     for (const n of [1, 2]) bench.ask(write(n));
     const ids = bench.takeSent(2);
     bench.lose(2, ids[1]);
-    bench.move(3);
     bench.run(1900);
     expect(bench.answers).toEqual([]);
     bench.answer(2, ids[0]);
+    bench.move(3);
     bench.run(200);
     expect(bench.answers).toEqual([
       [1, 'count'],
@@ -289,6 +297,7 @@ describe('a batch of requests', () => {
     const [id] = bench.takeSent(2);
     bench.reply(2, id, { results: [COUNT], refusal: null }, 'more');
     bench.lose(2, null);
+    bench.move(3);
     bench.run(300);
     expect(bench.answers).toEqual([[1, 'count unknown unknown']]);
   });
@@ -412,9 +421,9 @@ describe('a router whose peer disconnects without a goodbye frame', () => {
     for (const n of [1, 2]) bench.ask(write(n));
     const ids = bench.takeSent(2);
     bench.lose(2, null);
-    bench.move(3);
     bench.run(150);
     bench.answer(2, ids[1]);
+    bench.move(3);
     bench.run(150);
     expect(bench.answers).toEqual([
       [2, 'count'],
@@ -458,7 +467,7 @@ describe('a router that learns of a new leader', () => {
     const ids = bench.takeSent(2);
     bench.move(3);
     expect(bench.doubted).toEqual([2]);
-    bench.run(1900);
+    bench.run(10);
     expect(bench.takeSent(3)).toEqual([]);
     bench.answer(2, ids[0]);
     // The write did not execute.
@@ -469,15 +478,6 @@ describe('a router that learns of a new leader', () => {
       [1, 'count'],
       [3, 'unknown'],
     ]);
-  });
-
-  it('abandons the writes at the old leader soon after that node is found to be down', () => {
-    const bench = new Bench();
-    bench.ask(write(1));
-    bench.move(3);
-    bench.lose(2, null);
-    bench.run(300);
-    expect(bench.answers).toEqual([[1, 'unknown']]);
   });
 
   it('still resends the requests that the old leader reports as unread', () => {

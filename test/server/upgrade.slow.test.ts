@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
+import { decodeSnapshotMessage, type SnapshotMessage } from '../../src/replica/transfer/codec.ts';
 import type { NodeOptions } from '../../src/server/node/node.ts';
 import { ServerRig } from './rig.ts';
 
@@ -158,4 +159,26 @@ describe('a finished cluster', () => {
     expectAll(rig, FINISHED);
     expect(rig.connect(3).askUntilAnswered('GET k\r\n')).toBe('$1\r\nv\r\n');
   });
+});
+
+describe('a peer below the oldest revision', () => {
+  it('is refused, and gets no entry', () => {
+    const rig = new ServerRig(3, HELD);
+    rig.leader();
+    join(rig, { peerRevision: OLDEST_PEER_REVISION - 1 });
+    rig.run(10_000);
+    expect(nodeOf(rig, 4).groupLog.lastIndex).toBe(0);
+    for (const id of [rig.leader(), 4])
+      expect(JSON.stringify(nodeOf(rig, id).status())).toContain('upgrade that node');
+  });
+});
+
+it('the plain fetch of 1.2.0 is refused, so that it asks for a range instead', () => {
+  const rig = new ServerRig(3, HELD);
+  const { replica, internals } = nodeOf(rig, rig.leader());
+  const send = vi.spyOn(internals.peers, 'send');
+  replica.stepSnapshot(2, decodeSnapshotMessage([1, 0, 0, new Uint8Array(0)]) as SnapshotMessage);
+  // The fourth field is the chunk's number plus one. With 0, that release gives up its fetch and starts another.
+  const refusal = { kind: 'snapshot', group: 1, message: [2, 0, 0, 0, new Uint8Array(0), false] };
+  expect(send).toHaveBeenCalledWith(2, refusal);
 });

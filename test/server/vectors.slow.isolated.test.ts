@@ -145,18 +145,6 @@ describe('a whole vector set', () => {
     expect(say('MEMORY USAGE s\nVSETATTR s b {"n":22}\nMEMORY USAGE s')).toBe(':26 :1 :34');
   });
 
-  it('is treated as earlier versions do while a member may run one, and strings are still copied', () => {
-    const { say } = start();
-    say(`${SET}\nSET text 1`);
-    vi.spyOn(Peers.prototype, 'commonRevision').mockReturnValue(9);
-    vi.spyOn(Peers.prototype, 'earliestMember').mockReturnValue({ id: 3, revision: 9 });
-    expect(say('COPY text other\nMEMORY USAGE s\nCOPY s t')).toBe(
-      ':1 :17 -ERR a vector set cannot be copied',
-    );
-    expect(say(script("'COPY', 'text', 'third'"))).toBe(':1');
-    expect(say('VPROJECT s 3')).toContain('upgrade all nodes first');
-  });
-
   it('gets the projection of REDUCE from VPROJECT', () => {
     const { say } = start();
     say('VADD reduced REDUCE 2 VALUES 3 1 2 4 b\nVADD s VALUES 2 1 0 a');

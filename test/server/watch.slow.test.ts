@@ -1,10 +1,9 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
 
 type Command = string | string[];
 
 const [K, FAR] = [keyIn(0, 2), keyIn(1, 2, 'far')];
-const EARLIER = 11;
 const NEAR = `{${K}}near`;
 const CREATE_AND_DELETE = [`SET ${K} 1`, `DEL ${K}`];
 
@@ -109,31 +108,6 @@ describe('WATCH of a missing key', () => {
     expect(writer.ask(`FEED ${position}`)).toMatch(/not kept any more/);
     expect([commits(after), commits(before)]).toEqual([true, false]);
   });
-});
-
-it('WATCH and blocking commands work as before while a member runs an earlier version', () => {
-  const rig = new ShardRig(3);
-  for (const { node } of rig.machines) {
-    if (node === null) throw new Error('a node is down');
-    const { peers } = node.internals;
-    vi.spyOn(peers, 'commonRevision').mockReturnValue(EARLIER);
-    vi.spyOn(peers, 'peerRevisionOf').mockReturnValue(EARLIER);
-    vi.spyOn(peers, 'earliestMember').mockReturnValue({ id: 3, revision: EARLIER });
-  }
-  const node = (rig.leader() % 3) + 1;
-  const [writer, quiet] = [rig.client(), watching(rig, node)];
-  expect(commits(quiet)).toBe(true);
-  const overtaken = watching(rig, node);
-  writer.ask(`SET ${K} 1`);
-  expect(commits(overtaken)).toBe(false);
-  const waiters = [rig.client(node), rig.client(node)];
-  for (const waiter of waiters) {
-    waiter.send('BLPOP q 0');
-    rig.run(50);
-  }
-  writer.ask('RPUSH q a b');
-  rig.run(20);
-  expect(waiters.map((waiter) => waiter.poll()[1])).toEqual(['a', 'b']);
 });
 
 it('WATCH sees a missing key come and go at a node that restarted while a member is down', () => {

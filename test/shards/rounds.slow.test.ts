@@ -1,6 +1,6 @@
 /** What commands across shards cost and lock, and what becomes of them when their coordinator is lost. */
 import { describe, expect, it, vi } from 'vitest';
-import { PeerRevision } from '../../src/base/peer_revision.ts';
+import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { IS_LONG } from '../long.ts';
 import { keyIn, type ShardClient, ShardRig } from './rig.ts';
 
@@ -210,34 +210,17 @@ describe('a transfer whose coordinator is frozen', () => {
   });
 });
 
-it('transfers, scripts and reads go on while the nodes are upgraded to shared rounds', () => {
-  const rig = new ShardRig(3, { peerRevision: PeerRevision.SharedRounds - 1 });
-  rig.operate('SHARD SPLIT INTO 3');
-  const script = ['EVAL', "redis.call('INCR', KEYS[1]) redis.call('INCR', ARGV[1])", '1', A, B];
-  for (const id of [1, 2, 3]) {
-    rig.kill(id);
-    rig.bootWith(id, { peerRevision: PeerRevision.SharedRounds });
-    rig.run(2000);
-    const clients = [1, 2, 3].map((node) => rig.client(node));
-    for (const [a, b] of loop(rig, clients, [...TRANSFER, script, `MGET ${A} ${B}`], 10) as string[][])
-      expect(a).toBe(b);
-    expect(clients[0].ask(`GET ${A}`)).toBe(`${60 * id}`);
-    expect(rig.shardsOf(id).peers.commonRevision() === PeerRevision.SharedRounds).toBe(id === 3);
-  }
-  rig.expectNoFailure();
-});
-
 it('a command that the coordinator does not know yet is refused, and is not sent to it', () => {
-  const rig = new ShardRig(3, { peerRevision: PeerRevision.SharedRounds });
+  const rig = new ShardRig(3, { peerRevision: OLDEST_PEER_REVISION });
   rig.operate('SHARD SPLIT INTO 3');
   rig.kill(3);
-  rig.bootWith(3, { peerRevision: PeerRevision.Redis8Commands });
+  rig.bootWith(3, { peerRevision: PEER_REVISION });
   rig.run(3000);
   const client = rig.client(3);
   loop(rig, [rig.client(1), rig.client(1), client], TRANSFER, 100);
   const sent = vi.spyOn(rig.shardsOf(3).peers.bus, 'send');
   const membersSent = () => sent.mock.calls.filter(([, [type]]) => type === 36).length;
   expect(client.ask(`MSET ${A} 1 ${B} 2`)).toBe('OK');
-  expect(client.ask(`MSETEX 2 ${A} 3 ${B} 4`)).toMatch(/upgrade all nodes first/);
+  expect(client.ask(`ZUNIONSTORE ${A} 1 ${B} AGGREGATE COUNT`)).toMatch(/upgrade all nodes first/);
   expect(membersSent()).toBe(1);
 });
