@@ -89,11 +89,10 @@ async function fetchBeside(base: string | null, path: string, values: Values): P
     },
   };
   try {
-    const { index, shards, tables, bytes, fetchedBytes } = await runCopy(
-      disk,
-      { source: base, path },
-      (target) => fetchBackup(target, options),
+    const { positions, tables, bytes, fetchedBytes } = await runCopy(disk, { source: base, path }, (target) =>
+      fetchBackup(target, options),
     );
+    const [{ index }, shards] = [positions[0], positions.length - 1];
     const extent =
       shards === 0 ? `at revision ${index}` : `with ${shards} ${shards === 1 ? 'shard' : 'shards'}`;
     return `complete ${extent}, every checksum holds (${tables} tables, ${describeBytes(bytes)}; ${describeBytes(fetchedBytes)} fetched)\n`;

@@ -5,7 +5,7 @@ import type { Disk } from '../io/disk.ts';
 import { SHARDS_FILE } from './paths.ts';
 
 export interface ShardsFile {
-  /** The transaction whose lock the shards' tables hold. It differs between any two backups. */
+  /** Differs between any two backups. */
   readonly id: string;
   /** The shards' settings that name no node. A restore passes on all fields. */
   readonly settings: { readonly replicas: number };

@@ -19,7 +19,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   migrate: ['vector', 'base', 'io', 'codec', 'log', 'lsm', 'kv', 'protocol', 'kinds'],
   kv: ['base', 'io', 'codec', 'log', 'lsm'],
   wire: ['base', 'codec'],
-  'wire/backup': ['base', 'io', 'codec', 'log', 'lsm', 'directory'],
+  'wire/backup': ['base', 'io', 'codec', 'log', 'lsm'],
   protocol: ['base', 'codec', 'kv'],
   replica: ['kinds', 'base', 'io', 'codec', 'log', 'raft', 'lsm', 'kv'],
   threads: ['kinds', 'vector', 'script', 'base', 'io', 'io/node', 'lsm', 'kv'],
@@ -152,7 +152,7 @@ const CORE = [
 
 /** The files that open a store or replay a log. No other may know what earlier releases stored. */
 const MAY_MIGRATE =
-  /\/(node_opening|host_group|engine|replay|drops|inspect_segment|repair_members|repair_shards|salvage_group)\.ts$/;
+  /\/(node_opening|host_group|engine|replay|restore_node|drops|inspect_segment|repair_members|repair_shards|salvage_group)\.ts$/;
 
 interface SourceFile {
   readonly path: string;

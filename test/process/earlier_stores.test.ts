@@ -11,7 +11,7 @@ import type { ClientReply } from '../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { open } from '../../src/index.ts';
 import { contents } from '../fixtures/contents.ts';
-import { allowedTo } from '../fixtures/rights.ts';
+import { allowedTo, PROBES } from '../fixtures/rights.ts';
 import { HELD as BUNDLES } from '../fixtures/with_bundles.ts';
 import { HELD as CHECKSUMS } from '../fixtures/with_checksums.ts';
 import { HELD as COLLECTIONS } from '../fixtures/with_collections.ts';
@@ -217,7 +217,8 @@ describe('a store written by commit 86155f7', () => {
     );
     expect(Object.keys(had)).toEqual(Object.keys(USERS));
     const expectRights = async (client: Client): Promise<void> => {
-      for (const user of Object.keys(had)) expect(await allowedTo(client, user), user).toEqual(had[user]);
+      for (const [user, probes] of Object.entries(had))
+        expect(await allowedTo(client, user), user).toEqual(probes.filter((probe) => PROBES.includes(probe)));
     };
     const running = await prepareWith('86155f7', 'with-everything');
     const client = await start(running);

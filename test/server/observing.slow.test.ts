@@ -2,7 +2,6 @@
 
 import { describe, expect, it } from 'vitest';
 import { Histogram } from '../../src/base/histogram.ts';
-import { PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { ServerRig } from './rig.ts';
 
 function started(nodes: number, options = {}) {
@@ -75,31 +74,6 @@ describe('the slow log', () => {
     const entries = client.ask('SLOWLOG GET -1\n');
     expect(entries).toMatch(/^\*2\r\n.*AUTH.*SETUSER/s);
     expect(entries).not.toContain('secret');
-  });
-});
-
-describe('BACKUP', () => {
-  it('is refused to a user who may not read everything', () => {
-    const { client } = started(1);
-    client.ask(`ACL SETUSER ann on nopass +@all ~ann:*\nBACKUP OPEN ${PEER_REVISION}\nAUTH ann x\n`);
-    expect(client.ask(`BACKUP READ 2 0 1\nBACKUP OPEN ${PEER_REVISION}\n`)).toMatch(
-      /^(-NOPERM a backup needs .*\r\n){2}$/,
-    );
-  });
-
-  it('reads only the tables of its snapshot, serves at most four clients, and expires when idle', () => {
-    const { rig, client } = started(1);
-    expect(client.ask('BACKUP READ 2 0 1\n')).toContain('no backup is open');
-    client.ask(`SET k v\nBACKUP OPEN ${PEER_REVISION}\n`);
-    expect(client.ask('BACKUP READ 2 0 1\n')).toMatch(/^\*2\r\n\$64/);
-    expect(client.ask('BACKUP READ 1 0 1\nBACKUP READ 2 x 1\nBACKUP READ 2 0 99999\n')).toMatch(
-      /^(-ERR .*\r\n){3}$/,
-    );
-    expect([1, 2, 3, 4].map(() => rig.connect(1).ask(`BACKUP OPEN ${PEER_REVISION}\n`)[0]).join('')).toBe(
-      '***-',
-    );
-    rig.run(121_000);
-    expect(client.ask('BACKUP READ 2 0 1\n')).toContain('no backup is open');
   });
 });
 

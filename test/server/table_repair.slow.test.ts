@@ -1,7 +1,6 @@
 /** Simulated nodes with damaged tables: how they are repaired, and what they answer meanwhile. */
 
 import { describe, expect, it } from 'vitest';
-import { PEER_REVISION } from '../../src/base/peer_revision.ts';
 import type { Logger } from '../../src/io/logger.ts';
 import { LEADER_REBUILDS } from '../../src/replica/refusal.ts';
 import type { NodeOptions } from '../../src/server/node/node.ts';
@@ -382,6 +381,6 @@ it('serves neither a peer nor a backup while its state must be rebuilt', () => {
   for (const tableRepair of [one, other]) tableRepair?.rebuild();
   rig.run(10_000);
   expect([one?.mustRebuild, other?.mustRebuild]).toEqual([true, true]);
-  expect(rig.connect(follower).ask(`BACKUP OPEN ${PEER_REVISION}\n`, 5000)).toMatch(/^-TRYAGAIN/);
+  expect(rig.connect(follower).ask('BACKUP KEEP - 1\n', 5000)).toMatch(/^-TRYAGAIN/);
   expect(rig.machine(follower).node?.whyNotReady()).toContain('rebuilding');
 });

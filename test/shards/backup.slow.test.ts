@@ -2,13 +2,10 @@
 
 import { describe, expect, it } from 'vitest';
 import { type FetchOptions, fetchBackup } from '../../src/backup/fetch_backup.ts';
-import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { Target } from '../../src/directory/target.ts';
 import type { Network } from '../../src/io/network.ts';
-import { replyOf } from '../../src/protocol/reply.ts';
 import { BACKUP } from '../../src/server/features/backup/index.ts';
 import { copyStore } from '../../src/tools/inspect/store_copy.ts';
-import { encodeAnswer } from '../../src/wire/backup/table_transfer.ts';
 import { runs } from '../long.ts';
 import { keyIn, type ShardClient, ShardRig } from './rig.ts';
 import { SEARCH_WRITES, SEARCHES } from './search_sample.ts';
@@ -27,6 +24,14 @@ function split(nodes: number, ...commands: string[]): ShardRig {
 
 function expectAllKeys(client: ShardClient): void {
   expect(client.pipeline(...KEYS.map((key) => `GET ${key}`))).toEqual(KEYS.map((key) => `v-${key}`));
+}
+
+function delayKeeping(rig: ShardRig, delayMs: (node: number) => number): void {
+  for (const { id, node, clock } of rig.machines) {
+    const source = node?.internals.features.stateOf(BACKUP).backups ?? expect.fail();
+    const keep = source.keep.bind(source);
+    source.keep = (...args) => void clock.after(delayMs(id), () => keep(...args));
+  }
 }
 
 /** A machine that backs up a cluster through its node 1. */
@@ -75,7 +80,7 @@ describe('a backup of shards', () => {
     { from: 3, to: 'server', replicas: 1 },
   ] as const)('is restored from $from nodes to $to', ({ from, to, replicas }) => {
     const backups = new Backups(split(from));
-    expect(backups.take('/backup')).toMatchObject({ shards: 4 });
+    expect(backups.take('/backup').positions).toHaveLength(1 + 4);
     const restored = backups.restore('/backup', to);
     for (const { id } of restored.machines) expectAllKeys(restored.client(id));
     const client = restored.client();
@@ -134,15 +139,8 @@ describe('a backup of shards', () => {
       }
     };
     tellers.forEach(transfer);
-    // The nodes hold their tables at different times, so only the lock makes those one moment.
-    for (const { id, node, clock } of rig.machines) {
-      const source = node?.internals.features.stateOf(BACKUP).backups ?? expect.fail();
-      const hold = source.hold.bind(source);
-      source.hold = (client, args, done) => {
-        const copies = args.map((word) => word.slice());
-        clock.after(40 * id, () => hold(client, copies, done));
-      };
-    }
+    // The nodes hold their tables at different times, so only the log makes those one moment.
+    delayKeeping(rig, (id) => 40 * id);
     const backups = new Backups(rig);
     for (let round = 0; round < runs(3); round++) {
       const before = acknowledged;
@@ -153,6 +151,40 @@ describe('a backup of shards', () => {
       expect(balances.reduce((sum, balance) => sum + Number(balance), 0)).toBe(1200);
       expect(Number(client.ask('GET transfers'))).toBeGreaterThanOrEqual(before);
     }
+  });
+
+  it('holds up no write while a node is slow to flush', () => {
+    const rig = split(2, 'SHARD SET REPLICAS 1');
+    delayKeeping(rig, (id) => (id === 2 ? 800 : 0));
+    const writer = rig.client();
+    let [waitedMs, longestMs] = [0, 0];
+    writer.send(`INCR ${ACCOUNTS[0]}`);
+    new Backups(rig).take('/backup', {}, () => {
+      longestMs = Math.max(longestMs, ++waitedMs);
+      if (writer.poll() === undefined) return;
+      waitedMs = 0;
+      writer.send(`INCR ${ACCOUNTS[0]}`);
+    });
+    expect(longestMs).toBeLessThan(50);
+  });
+
+  it('has a shard that was split off between its tables and its cut', () => {
+    const rig = split(2, 'SHARD SET REPLICAS 1');
+    const own =
+      rig
+        .client()
+        .shards()
+        .find(({ voters }) => voters[0] === 1) ?? expect.fail();
+    const operator = rig.client();
+    delayKeeping(rig, (id) => {
+      if (id === 1) return 0;
+      rig.machine(2).clock.after(200, () => operator.send(`SHARD SPLIT AT ${own.first + 2000}`));
+      return 3000;
+    });
+    const backups = new Backups(rig);
+    expect(backups.take('/backup').positions).toHaveLength(1 + 5);
+    expect(backups.retries).toEqual([]);
+    expectAllKeys(backups.restore('/backup', 1).client());
   });
 
   it('completes while shards split and move', () => {
@@ -184,23 +216,25 @@ describe('a backup of shards', () => {
   });
 
   it('reuses the tables of its base', () => {
-    const rig = split(1);
-    rig.client().pipeline(...KEYS.map((key) => `SET ${key} ${'v'.repeat(1000)}`), 'MERGE');
+    // The replay must not compact these tables, although they are many.
+    const rig = new ShardRig(1, { store: { mergeAtTables: 100 } });
+    rig.operate('SHARD SPLIT INTO 4');
+    for (let round = 0; round < 6; round++)
+      rig.client().pipeline(...KEYS.map((key) => `SET ${key} ${'v'.repeat(1000)}`), 'FLUSH');
     const backups = new Backups(rig);
     backups.take('/first');
     const { bytes, fetchedBytes } = backups.take('/second', { base: '/first' });
-    expect(fetchedBytes).toBeLessThan(bytes / 4);
+    expect(fetchedBytes).toBeLessThan(bytes / 20);
   });
 
   it('refuses the shards of another cluster at the address of a member', () => {
     const rig = split(2, 'SHARD SET REPLICAS 1');
     const backups = new Backups(rig);
-    const { backups: source } = rig.machine(2).node?.internals.features.stateOf(BACKUP) ?? expect.fail();
-    // A node of another cluster may have the same shards, but never this backup's lock.
-    source.hold = (_client, args, done) => {
-      const held = args.map((word) => ({ shard: Number(fromUtf8(word)), index: 9, tables: [], locks: [] }));
-      done(replyOf([QUIET.secrets.sha256(encodeAnswer(held)), encodeAnswer(held)]));
-    };
+    const other = split(1);
+    other.client().raw.ask('BACKUP MARK 0\n');
+    const stranger = other.machine(1).node?.internals.features.stateOf(BACKUP).history ?? expect.fail();
+    const { history } = rig.machine(2).node?.internals.features.stateOf(BACKUP) ?? expect.fail();
+    history.mark = stranger.mark.bind(stranger);
     expect(() => backups.take('/backup')).toThrow('another cluster');
   });
 
@@ -213,6 +247,21 @@ describe('a backup of shards', () => {
     expect(clusters[0]).not.toBe(clusters[1]);
   });
 
+  it('asks only one follower, and writes nothing, if there are none', () => {
+    const rig = new ShardRig(3);
+    const leader = rig.leader();
+    rig.client().pipeline(...KEYS.map((key) => `SET ${key} v-${key}`));
+    const from = { host: `node${(leader % 3) + 1}`, port: 9000 };
+    const backups = new Backups(rig);
+    const connect: Network['connect'] = (address, handler) => {
+      expect(address).toEqual(from);
+      return backups.network.connect(address, handler);
+    };
+    const [{ index }] = backups.take('/backup', { from, network: { connect } }).positions;
+    expect(rig.machine(leader).node?.status().last_index).toBe(index);
+    expectAllKeys(backups.restore('/backup', 1).client());
+  });
+
   it('does not become an embedded store', () => {
     const rig = split(1);
     const backups = new Backups(rig);
@@ -222,43 +271,5 @@ describe('a backup of shards', () => {
         copyStore(disk, '/backup', new Target(disk, '/store'), { ...QUIET, purpose: 'restore' }),
       ),
     ).toThrow('--peers or --as server');
-  });
-});
-
-describe('BACKUP', () => {
-  it('OPEN refuses shards, so that an earlier tool cannot take the first group for all', () => {
-    expect(split(1).client().ask('BACKUP OPEN')).toMatch(/^-ERR the cluster has shards/);
-  });
-
-  it('LOCK holds up writes until its connection closes', () => {
-    const rig = split(3);
-    const [tool, writer] = [rig.client(), rig.client(2)];
-    tool.raw.ask('BACKUP SHARDS\nBACKUP LOCK 20000\n', 100);
-    writer.send('SET a 1');
-    rig.run(500);
-    expect(writer.poll()).toBeUndefined();
-    tool.raw.end();
-    expect(writer.next()).toBe('OK');
-  });
-
-  it('UNLOCK fails after the lock has run out', () => {
-    const rig = split(3);
-    const tool = rig.client();
-    tool.raw.ask('BACKUP SHARDS\nBACKUP LOCK 200\n', 100);
-    expect(rig.client(2).ask('SET a 1')).toBe('OK');
-    expect(tool.ask('BACKUP UNLOCK')).toMatch(/^-ERR .*ran out/);
-  });
-
-  it('refuses bad arguments, and users who may not read everything', () => {
-    const client = split(1).client();
-    const bad = ['BACKUP UNLOCK', 'BACKUP LOCK 0', 'BACKUP HOLD x', 'BACKUP HOLD 7', 'BACKUP READ 1 0 1 x'];
-    for (const command of bad) {
-      client.raw.ask('BACKUP SHARDS\n');
-      expect(client.ask(command), command).toMatch(/^-ERR/);
-    }
-    client.pipeline('ACL SETUSER ann on nopass +@all ~ann:*', 'AUTH ann x');
-    for (const command of ['BACKUP SHARDS', 'BACKUP HOLD 0', 'BACKUP LOCK 100'])
-      expect(client.ask(command), command).toMatch(/^-(NOPERM|ERR no backup)/);
-    expect(new ShardRig(1).client().ask('BACKUP SHARDS')).toMatch(/^-ERR the cluster has no shards/);
   });
 });

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { DEFAULT_TIMING } from '../../src/raft/core.ts';
+import { finish } from '../../src/server/cluster/transactions/cross_shard.ts';
 import { DEFAULT_TIMEOUTS } from '../../src/server/options/node_options.ts';
 import { keyIn, ShardRig } from './rig.ts';
 
@@ -40,12 +41,22 @@ it.each([60, 130])('answers all commands while shards split, with syncs %i times
   rig.expectNoFailure();
 });
 
+/** Prepares a transaction of node 1 in all shards. Returns what aborts it. */
+function lockAllKeys(rig: ShardRig): () => void {
+  const { map, calls } = rig.shardsOf(1);
+  const { first: home, epoch } = map.all[map.all.length - 1];
+  const lock = { txn: '1.slow', home, epoch, patienceMs: 20_000, waits: false, locks: null };
+  for (const { router, end } of map.all)
+    router.route([{ type: 'txn-prepare', ...lock, end, guards: [], points: [] }], () => {});
+  rig.run(100);
+  return () => calls.start(finish(lock.txn, map.all, 'abort'));
+}
+
 it('answers the commands that have waited long for a lock when their shard changes its leader', () => {
   const rig = new ShardRig(3);
   rig.operate('SHARD SPLIT INTO 2');
-  const backup = rig.client();
-  const [{ leader }] = backup.shards();
-  backup.raw.ask('BACKUP SHARDS\nBACKUP LOCK 20000\n', 100);
+  const [{ leader }] = rig.client().shards();
+  const unlock = lockAllKeys(rig);
   const clients = [1, 2, 3].flatMap((id) =>
     COMMANDS.concat(`GET ${A}`).map((command) => {
       const client = rig.client(id);
@@ -58,7 +69,7 @@ it('answers the commands that have waited long for a lock when their shard chang
   shard.router.route([{ type: 'member-transfer', id: (leader % 3) + 1 }], () => {});
   rig.run(200);
   expect(shard.isLeader).toBe(false);
-  backup.raw.end();
+  unlock();
   for (const { id, command, client } of clients)
     expect.soft(String(client.next()), `${command} at node ${id}`).not.toMatch(/^-/);
 });
@@ -90,7 +101,7 @@ it('needs no election timeout when a shard returns to a node that had it', () =>
 it('continues a feed that waits for a lock at a leader that has restarted, and so lacks its changes', () => {
   const rig = new ShardRig(3);
   rig.operate('SHARD SPLIT INTO 2');
-  const [reader, backup] = [rig.client(1), rig.client(1)];
+  const reader = rig.client(1);
   const [position] = reader.ask('FEED $');
   reader.ask(`SET ${A} 1`);
   rig.run(200);
@@ -101,10 +112,10 @@ it('continues a feed that waits for a lock at a leader that has restarted, and s
   expect(rig.client(2).ask(`FEED ${position}`)).toMatch(/not kept any more/);
   const [shard] = rig.shardsOf(2).map.all;
   shard.router.route([{ type: 'member-transfer', id: 2 }], () => {});
-  backup.raw.ask('BACKUP SHARDS\nBACKUP LOCK 20000\n', 100);
+  const unlock = lockAllKeys(rig);
   reader.send(`FEED ${position}`);
   rig.run(50);
   expect([shard.isLeader, reader.poll()]).toEqual([true, undefined]);
-  backup.raw.end();
+  unlock();
   expect(reader.next()).toEqual([expect.any(String), [expect.arrayContaining([A, '1'])]]);
 });

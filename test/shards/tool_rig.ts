@@ -61,7 +61,7 @@ export function runTool<T>(
 export function startRestored(from: SimDisk, path: string, nodes: number | 'server'): ShardRig {
   const rig = bootRestored(from, path, nodes);
   rig.leader();
-  // The backup's own lock must not hold up the first requests.
+  // No lock of the old cluster may hold up the first requests.
   for (const { state } of rig.shardsOf(1).map.all) expect(state?.intents.size ?? 0).toBe(0);
   rig.settle();
   return rig;

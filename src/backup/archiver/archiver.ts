@@ -17,6 +17,7 @@ import type { Random } from '../../io/random.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
 import { type MarkedEntry, NO_MOMENT } from '../../wire/backup/history_transfer.ts';
 import { again, CLOCK_DIFFERENCE_MS_MAX, type Cut, CutTaker } from '../cluster/cut_taker.ts';
+import type { HeldGroup } from '../cluster/held_tables.ts';
 import { NodeLinks } from '../cluster/node_links.ts';
 import type { RemoteOptions } from '../cluster/remote_tables.ts';
 import { encodeContent } from '../history/contents.ts';
@@ -25,7 +26,7 @@ import { type BaseName, baseName, type LogName } from '../history/names.ts';
 import { findMissing, GRACE_MS, newestBase, Pieces } from '../history/pieces.ts';
 import { prune } from '../history/pruning.ts';
 import { begin, Waits } from '../waits.ts';
-import { BaseTaker, type HeldGroup } from './base_taker.ts';
+import { BaseTaker } from './base_taker.ts';
 import { type Chain, LogShipper } from './log_shipper.ts';
 import { type Task, Vitals } from './vitals.ts';
 

@@ -1,82 +1,49 @@
-/**
- * Uploads the tables of one replica of each group. No request waits for that: each group is at an index of its own, and the
- * log brings them all to a later cut. A group's tables come from the same node as last time, which still has most of them.
- */
+/** Uploads the tables of one replica of each group. They come from the same node as last time, which still has most of them. */
 
 import { formatAddress } from '../../base/address.ts';
 import { CorruptionError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import { shardDirectory } from '../../directory/paths.ts';
-import type { Clock } from '../../io/clock.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Steps } from '../../io/steps.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { tablePath } from '../../lsm/store_files.ts';
-import type { KeptGroup, OfferedTable } from '../../wire/backup/table_transfer.ts';
-import { again, type CutTaker, coversAllSlots } from '../cluster/cut_taker.ts';
-import type { NodeLinks } from '../cluster/node_links.ts';
-import type { RemoteTables } from '../cluster/remote_tables.ts';
+import type { OfferedTable } from '../../wire/backup/table_transfer.ts';
+import { again, type Replica } from '../cluster/cut_taker.ts';
+import { type HeldGroup, HeldTables, type HoldingParts, type Rank } from '../cluster/held_tables.ts';
 import type { BaseFile, BaseObject } from '../history/contents.ts';
 import { type Extent, type Pieces, piecesIn } from '../history/pieces.ts';
 import { CHECKED_TABLE_BYTES_MAX, checkTable } from '../history/table_check.ts';
-import type { Waits } from '../waits.ts';
-import { titleOf } from './log_shipper.ts';
-
-/** Well below the time after which a node releases the tables of a silent connection. */
-const RENEWAL_MS = 30_000;
 
 /** A node hashes its tables this many times as fast as it may send them. */
 const HASH_SPEEDUP = 4;
 
-export interface BaseParts {
-  readonly cuts: CutTaker;
-  readonly links: NodeLinks;
-  readonly waits: Waits;
-  readonly clock: Clock;
+export interface BaseParts extends HoldingParts {
   readonly compressions: readonly Compression[];
-  readonly bytesPerSecond: number;
   readonly onProgress: (bytes: number, of: number) => void;
-}
-
-export interface HeldGroup extends KeptGroup {
-  readonly node: number;
-  readonly link: RemoteTables;
 }
 
 export class BaseTaker {
   readonly #parts: BaseParts;
   readonly #pieces: Pieces;
-  #held: readonly HeldGroup[] = [];
-  #renewedAtMs = 0;
+  readonly #tables: HeldTables;
+  #held: readonly (HeldGroup & Replica)[] = [];
   #doneBytes = 0;
   #totalBytes = 0;
 
   constructor(parts: BaseParts, pieces: Pieces) {
     this.#parts = parts;
     this.#pieces = pieces;
+    this.#tables = new HeldTables(parts);
   }
 
-  /** Makes the nodes hold tables that have every committed entry. Closing the links releases them. */
+  /** Prefers the node of the last base, and then a follower. */
   *hold(history: string, groups: readonly GroupId[]): Steps<readonly HeldGroup[]> {
-    const chosen = new Map<RemoteTables, { node: number; groups: GroupId[] }>();
-    for (const group of groups) {
-      const { node, link } = this.#choose(group);
-      chosen.set(link, { node, groups: [...(chosen.get(link)?.groups ?? []), group] });
-    }
-    const asked = [...chosen].map(([link, { node, groups: own }]) => ({
-      link,
-      node,
-      answer: link.ask<KeptGroup[]>('KEEP', history, ...own),
-    }));
-    const held: HeldGroup[] = [];
-    for (const { link, node, answer } of asked)
-      for (const kept of yield* answer) held.push({ ...kept, node, link });
-    held.sort((a, b) => a.group - b.group);
-    if (!coversAllSlots(held)) throw again('a shard has just split');
-    this.#held = held;
-    this.#renewedAtMs = this.#parts.clock.monotonicMs();
-    return held;
+    const last = new Map(this.#pieces.newest?.groups.map(({ group, node }) => [group, node]));
+    const rank: Rank = ({ node, leads }, group) => (node === last.get(group) ? 0 : 1 + Number(leads));
+    this.#held = yield* this.#tables.hold(history, groups, rank);
+    return this.#held;
   }
 
   *upload(): Steps<BaseObject> {
@@ -94,22 +61,6 @@ export class BaseTaker {
     return { groups, files };
   }
 
-  #choose(group: GroupId): { node: number; link: RemoteTables } {
-    const { cuts, links } = this.#parts;
-    const last = this.#pieces.newest?.groups.find((earlier) => earlier.group === group)?.node;
-    const replicas = cuts
-      .replicasOf(group)
-      .map((replica) => ({ ...replica, link: links.to(replica.address) }));
-    const [best] = replicas.sort(
-      (a, b) =>
-        a.link.failures - b.link.failures ||
-        Number(b.node === last) - Number(a.node === last) ||
-        Number(a.leads) - Number(b.leads),
-    );
-    if (best === undefined) throw again(`no replica of ${titleOf(group)} answers`);
-    return best;
-  }
-
   *#upload(held: HeldGroup, table: OfferedTable): Steps<BaseFile> {
     const pieces = this.#pieces;
     const shard = shardOfGroup(held.group);
@@ -119,7 +70,7 @@ export class BaseTaker {
       const hashes: string[] = [];
       for (const { offset, length } of parts) {
         const hash = held.link.hash({ shard, table: table.number, offset }, length);
-        hashes.push(yield* this.#paced(hash, length / HASH_SPEEDUP));
+        hashes.push(yield* this.#tables.paced(hash, length / HASH_SPEEDUP));
       }
       wanted.push({ parts, fingerprint: pieces.fingerprintOf(hashes) });
     }
@@ -150,24 +101,11 @@ export class BaseTaker {
     const bytes = new Uint8Array(bytesIn(parts));
     for (const { offset, length } of parts) {
       const part = link.read({ shard: shardOfGroup(group), table: table.number, offset }, length);
-      bytes.set(yield* this.#paced(part, length), offset - parts[0].offset);
+      bytes.set(yield* this.#tables.paced(part, length), offset - parts[0].offset);
       this.#doneBytes += length;
       this.#parts.onProgress(this.#doneBytes, this.#totalBytes);
     }
     return bytes;
-  }
-
-  /** Runs a request, and then waits until its bytes are within the rate. */
-  *#paced<Value>(request: Steps<Value>, bytes: number): Steps<Value> {
-    const { clock, waits, bytesPerSecond } = this.#parts;
-    const dueMs = clock.monotonicMs() + (1000 * bytes) / bytesPerSecond;
-    yield* this.#renew();
-    const value = yield* request;
-    while (clock.monotonicMs() < dueMs) {
-      yield* waits.pause(Math.min(RENEWAL_MS, dueMs - clock.monotonicMs()));
-      yield* this.#renew();
-    }
-    return value;
   }
 
   *#check({ link }: HeldGroup, bytes: Uint8Array, path: string, number: number): Steps<void> {
@@ -179,14 +117,6 @@ export class BaseTaker {
       link.failures++;
       throw again(`${formatAddress(link.address)}: ${error.message}`);
     }
-  }
-
-  /** Keeps the tables held on the nodes that are not being read. */
-  *#renew(): Steps<void> {
-    const nowMs = this.#parts.clock.monotonicMs();
-    if (nowMs < this.#renewedAtMs + RENEWAL_MS) return;
-    this.#renewedAtMs = nowMs;
-    for (const link of new Set(this.#held.map((group) => group.link))) yield* link.ask('HOLD');
   }
 }
 

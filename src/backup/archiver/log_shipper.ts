@@ -3,27 +3,21 @@
  * checks that they continue those that it has. If they are gone, a new chain begins, and needs a new base.
  */
 
-import { EnvelopeError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import type { Steps } from '../../io/steps.ts';
-import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { Entry, GroupId } from '../../log/entry.ts';
 import {
+  type EntryRun,
   type LogPiece,
   type MarkedEntry,
   packEntries,
   unpackEntries,
 } from '../../wire/backup/history_transfer.ts';
-import { again, type Cut } from '../cluster/cut_taker.ts';
-import {
-  type Drop,
-  type EntryRun,
-  encodeContent,
-  type LogObject,
-  type Position,
-} from '../history/contents.ts';
+import type { Cut } from '../cluster/cut_taker.ts';
+import { readLog } from '../cluster/log_reader.ts';
+import { type Drop, encodeContent, type LogObject, type Position } from '../history/contents.ts';
 import { hasCode } from '../history/history_store.ts';
 import { type BaseName, drawWriter, dropsName, type LogName, logName, NO_WRITER } from '../history/names.ts';
 import { lackOf } from '../history/pieces.ts';
@@ -43,8 +37,6 @@ const OBJECT_BYTES = size('history-log-object-bytes', 8 * 1024 * 1024, 600);
 /** The log up to a cut is searched for drops before it is stored. This much of it stays in memory meanwhile. */
 const KEPT_BYTES = size('history-kept-log-bytes', 64 * 1024 * 1024, 2000);
 const UNDOS_MAX = 100;
-/** Once a leader has deleted the wanted entries, the other replicas get this many attempts to send them. */
-const ATTEMPTS_WITHOUT_LEADER = 12;
 /** A chain whose last name is this far in the future is not continued, since all later moments would be named after it. */
 export const FUTURE_MS = 60_000;
 
@@ -232,7 +224,11 @@ export class LogShipper {
     return null;
   }
 
-  /** Like `#fetch`, but it tries until it succeeds, and fetches only a long log more than once. */
+  /**
+   * Tries until it succeeds, and fetches only a long log more than once.
+   * @param after Undefined for a new shard.
+   * @returns some entries, or why the chain cannot go on.
+   */
   *#read(reading: Reading, target: MarkedEntry, after: Position | undefined): Steps<LogPiece | string> {
     const name = `${target.group} ${after?.index}`;
     const kept = reading.pieces.get(name);
@@ -241,8 +237,12 @@ export class LogShipper {
       return kept;
     }
     let attempts = 0;
-    const piece = yield* this.#parts.retry(() => this.#fetch(reading.cut, target, after, ++attempts));
-    if (typeof piece !== 'string' && reading.bytes < KEPT_BYTES.value) {
+    const from = after === undefined ? 0 : after.index + 1;
+    const range = { history: reading.cut.history, group: target.group, from, to: target.index };
+    const piece = yield* this.#parts.retry(() => readLog(this.#parts, range, ++attempts));
+    if (typeof piece === 'string') return piece;
+    if (after !== undefined && !continues(piece, after)) return LOG_DIVERGED;
+    if (reading.bytes < KEPT_BYTES.value) {
       reading.pieces.set(name, piece);
       reading.bytes += piece.entries.length;
     }
@@ -277,41 +277,6 @@ export class LogShipper {
     onStored(chain);
   }
 
-  /**
-   * @param after Undefined for a new shard, which is read from its first entry.
-   * @returns some entries, or why no replica will ever have them.
-   */
-  *#fetch(
-    { history }: Cut,
-    { group, index }: MarkedEntry,
-    after: Position | undefined,
-    attempt: number,
-  ): Steps<LogPiece | string> {
-    const { cuts, links } = this.#parts;
-    if (cuts.history !== history) return 'the cluster was replaced';
-    const from = after === undefined ? 0 : after.index + 1;
-    // The leader knows first that the entries are committed.
-    const replicas = cuts.replicasOf(group).sort((a, b) => Number(b.leads) - Number(a.leads));
-    let failure: unknown = replicas.length === 0 ? again(`no replica of ${titleOf(group)} answers`) : null;
-    let isGoneAtLeader = false;
-    for (const { address, leads } of replicas) {
-      try {
-        const piece = yield* links.to(address).ask<LogPiece>('LOG', history, group, from, index);
-        if (piece.group !== group || (piece.status === 'entries' && from > 0 && piece.firstIndex !== from))
-          throw again('a request was damaged on its way');
-        if (piece.status === 'entries')
-          return after === undefined || continues(piece, after) ? piece : LOG_DIVERGED;
-        if (piece.status === 'behind') failure = again(`the replicas of ${titleOf(group)} are catching up`);
-        else isGoneAtLeader ||= leads;
-      } catch (error) {
-        if (!(error instanceof EnvelopeError)) throw error;
-        failure = error;
-      }
-    }
-    if (failure !== null && !(isGoneAtLeader && attempt >= ATTEMPTS_WITHOUT_LEADER)) throw failure;
-    return `the nodes have deleted the log of ${titleOf(group)} that the backup lacks`;
-  }
-
   #newChain(last: LogName, positions: readonly Position[]): Chain {
     const writer = drawWriter(this.#parts.random);
     const byGroup = new Map(positions.map((position) => [position.group, position]));
@@ -331,11 +296,6 @@ export class LogShipper {
 
 /** As after all data directories were replaced by earlier copies. */
 export const LOG_DIVERGED = 'the log of the nodes does not continue that of the backup';
-
-export function titleOf(group: GroupId): string {
-  const shard = shardOfGroup(group);
-  return shard === null ? 'the first group' : `shard ${shard}`;
-}
 
 function continues({ termBefore, checksumBefore }: LogPiece, { term, checksum }: Position): boolean {
   return termBefore === term && (checksum === null || checksumBefore === null || checksum === checksumBefore);

@@ -65,6 +65,8 @@ export interface Replica {
   readonly leads: boolean;
 }
 
+type IsKnown = (history: string, entries: readonly MarkedEntry[]) => boolean;
+
 interface Member {
   readonly link: RemoteTables;
   isBusy: boolean;
@@ -105,11 +107,19 @@ export class CutTaker {
     return this.#options.clock.wallMs() - (Math.abs(aheadMs) > CLOCK_DIFFERENCE_MS_MAX ? aheadMs : 0);
   }
 
+  /** Asks the leaders which groups there are. @throws As `take`. */
+  *findGroups(): Steps<{ readonly history: string; readonly groups: readonly GroupId[] }> {
+    const { history, entries } = yield* this.#mark(0);
+    return { history, groups: entries.map(({ group }) => group) };
+  }
+
   /**
    * @param isKnown Whether the marked entries are those of the last cut, so that no new one is needed.
    * @throws EnvelopeError `CONNECTION` if a later call may succeed; `REPLY`
    */
-  *take(isKnown: (history: string, entries: readonly MarkedEntry[]) => boolean): Steps<Cut | 'unchanged'> {
+  take(): Steps<Cut>;
+  take(isKnown: IsKnown): Steps<Cut | 'unchanged'>;
+  *take(isKnown: IsKnown = () => false): Steps<Cut | 'unchanged'> {
     const { clock } = this.#options;
     for (const delayMs of DELAYS_MS) {
       const beganAtMs = clock.monotonicMs();

@@ -15,7 +15,7 @@ import {
   type TransferAnswer,
 } from '../../wire/backup/table_transfer.ts';
 
-/** The reply timeout is long because BACKUP OPEN waits for a flush. */
+/** The reply timeout is long because BACKUP KEEP waits for a flush. */
 const POLICY = { dialMs: 5000, replyMs: 60_000, errorCodes: 'optional' } as const;
 
 export interface RemoteOptions extends ClientSeams {
@@ -55,12 +55,6 @@ export class RemoteTables {
     if (bytes.length !== length || digest !== pieceDigest(this.#options.secrets, piece, bytes))
       throw damaged();
     return bytes;
-  }
-
-  /** Whether the node's table has the same bytes at this offset. */
-  *has(piece: Piece, bytes: Uint8Array): Steps<boolean> {
-    const expected = pieceDigest(this.#options.secrets, piece, bytes);
-    return (yield* this.#send(['DIGEST', ...wordsOf(piece, bytes.length)])).digest === expected;
   }
 
   /** The SHA-256 of these bytes of the node's table. */
@@ -116,12 +110,8 @@ function wordsOf({ shard, table, offset }: Piece, length: number): number[] {
 function answerOf(attempt: Attempt): Answer {
   if (!attempt.ok) throw attempt.error;
   const [reply] = attempt.replies;
-  if (reply.type === 'error') {
-    const why = reply.text.includes("unknown command 'BACKUP'")
-      ? 'the node is too old to be backed up while it runs: upgrade it'
-      : reply.text;
-    throw new EnvelopeError(isTransient(why) ? 'CONNECTION' : 'REPLY', why);
-  }
+  if (reply.type === 'error')
+    throw new EnvelopeError(isTransient(reply.text) ? 'CONNECTION' : 'REPLY', reply.text);
   const [digest, bytes] = (reply.type === 'array' ? (reply.items ?? []) : []).map((item) =>
     item.type === 'bulk' ? item.value : null,
   );

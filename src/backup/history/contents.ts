@@ -3,6 +3,7 @@ import { decode, encode } from '@msgpack/msgpack';
 import { EnvelopeError } from '../../base/errors.ts';
 import type { GroupId, Index, Term } from '../../log/entry.ts';
 import type { TableEntry } from '../../lsm/manifest.ts';
+import type { EntryRun } from '../../wire/backup/history_transfer.ts';
 
 const VERSION = 1;
 
@@ -13,13 +14,6 @@ export interface Position {
   readonly term: Term;
   /** Of the entry's payload. Null if the chain began after this entry. */
   readonly checksum: number | null;
-}
-
-export interface EntryRun {
-  readonly group: GroupId;
-  readonly firstIndex: Index;
-  /** See `packEntries`. */
-  readonly entries: Uint8Array;
 }
 
 export interface LogObject {

@@ -1,9 +1,13 @@
-/** Applies a history's log to the tables of a base, as the cluster's replicas did, splits included. */
+/**
+ * Applies a cluster's log to the tables of its groups, as its replicas did, splits included. The tables and the entries may come
+ * from a history (`restore_moment.ts`) or straight from the cluster (`fetch_backup.ts`).
+ */
 
 import { EnvelopeError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import { linkOrCopy } from '../../directory/file_copy.ts';
-import { shardDirectory } from '../../directory/paths.ts';
+import { SHARDS_FILE, shardDirectory } from '../../directory/paths.ts';
+import { encodeShardsFile } from '../../directory/shards_file.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
@@ -17,16 +21,17 @@ import { groupOfShard, shardOfGroup } from '../../kv/shard/shard_group.ts';
 import { isWork } from '../../kv/slices.ts';
 import { StateMachine } from '../../kv/state_machine.ts';
 import { finish } from '../../kv/work.ts';
-import { type Entry, EntryKind, type GroupId } from '../../log/entry.ts';
+import { type Entry, EntryKind, type GroupId, type Index } from '../../log/entry.ts';
 import { ResidentBudget } from '../../lsm/resident_budget.ts';
 import { Store } from '../../lsm/store.ts';
 import { readState, tablePath } from '../../lsm/store_files.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
-import { writeManifest } from '../../tools/inspect/new_store.ts';
-import { unpackEntries } from '../../wire/backup/history_transfer.ts';
-import { titleOf } from '../archiver/log_shipper.ts';
-import type { EntryRun, Position } from '../history/contents.ts';
-import type { GroupTables } from './store_writing.ts';
+import { GROUP, writeManifest } from '../../tools/inspect/new_store.ts';
+import { type EntryRun, unpackEntries } from '../../wire/backup/history_transfer.ts';
+import { titleOf } from '../cluster/log_reader.ts';
+import { portableSettings, SETTINGS_KEY } from './restored_shards.ts';
+import { type GroupTables, writeFile, writeStore } from './store_writing.ts';
+
 import '../../migrate/index.ts';
 
 /** The groups share this much for their memtables. */
@@ -37,7 +42,7 @@ export interface ReplayOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly compressions: readonly Compression[];
-  /** Has the groups' tables and manifests. */
+  /** Has the groups' tables. */
   readonly directory: string;
   /** How many groups there will be. */
   readonly groups: number;
@@ -61,7 +66,15 @@ export class Replay {
     this.#options = options;
   }
 
-  *open(group: GroupId): Steps<void> {
+  /** @param base The first group, then the shards. */
+  *open(base: readonly GroupTables[]): Steps<void> {
+    const { disk, directory } = this.#options;
+    for (const { shard } of base) disk.makeDirectory(`${shardDirectory(directory, shard)}/tables`);
+    yield* writeStore(this.#options, directory, base);
+    for (const { shard } of base) yield* this.#open(shard === null ? GROUP : groupOfShard(shard));
+  }
+
+  *#open(group: GroupId): Steps<void> {
     const { disk, clock, compressions, groups } = this.#options;
     const memtableBytes =
       this.#options.memtableBytes ?? Math.min(DEFAULTS.memtableBytes, Math.ceil(MEMTABLES_BYTES / groups));
@@ -110,7 +123,7 @@ export class Replay {
   }
 
   /** Checks that each group is at the cut. */
-  assertAt(positions: readonly Position[], address: string): void {
+  assertAt(positions: readonly { readonly group: GroupId; readonly index: Index }[], address: string): void {
     const off = positions.find(({ group, index }) => this.groups.get(group)?.store.appliedIndex !== index);
     if (off === undefined && positions.length === this.groups.size) return;
     throw new EnvelopeError('DAMAGED_OBJECT', `the base and the log do not lead to the moment of ${address}`);
@@ -133,17 +146,26 @@ export class Replay {
     }
   }
 
-  /** Flushes and closes the stores. Returns their tables, the first group's first. */
-  *finish(): Steps<GroupTables[]> {
+  /**
+   * Flushes and closes the stores, which leaves a backup that only lacks its list of files.
+   * @param id Differs between any two moments.
+   */
+  *finish(id: string, mark: number): Steps<void> {
+    const { disk, directory } = this.#options;
+    const settings = portableSettings(this.groups.get(GROUP)?.store.get(SETTINGS_KEY) ?? null);
     const all: GroupTables[] = [];
     for (const [group, { store }] of [...this.groups].sort(([a], [b]) => a - b)) {
       yield* this.#flush(store);
       store.close();
       this.groups.delete(group);
-      const { flushedIndex: index, tables } = readState(this.#options.disk, this.#tablesOf(group));
-      all.push({ shard: shardOfGroup(group), index, tables });
+      const { flushedIndex: index, tables } = readState(disk, this.#tablesOf(group));
+      all.push({ shard: shardOfGroup(group), index, tables, mark });
     }
-    return all;
+    yield* writeStore(this.#options, directory, all);
+    if (all.length > 1)
+      yield* writeFile(disk, `${directory}/${SHARDS_FILE}`, (file) =>
+        file.append(encodeShardsFile({ id, settings })),
+      );
   }
 
   close(): void {
@@ -171,7 +193,7 @@ export class Replay {
     } finally {
       release();
     }
-    yield* this.open(child);
+    yield* this.#open(child);
   }
 
   /** A store waits for free space for ever, but a restore must say that there is none. */

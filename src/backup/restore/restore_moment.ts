@@ -7,23 +7,13 @@
 
 import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
 import { assertKnownMark } from '../../base/peer_revision.ts';
-import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { utf8 } from '../../codec/bytes.ts';
 import { linkOrCopy } from '../../directory/file_copy.ts';
 import { listStore } from '../../directory/file_list.ts';
-import {
-  DIRECTORIES,
-  MOMENT_FILE,
-  parentOf,
-  removeTree,
-  SHARDS_FILE,
-  shardDirectory,
-} from '../../directory/paths.ts';
-import { encodeShardsFile } from '../../directory/shards_file.ts';
+import { DIRECTORIES, MOMENT_FILE, parentOf, removeTree } from '../../directory/paths.ts';
 import type { AppendFile } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
-import { decodeStored } from '../../kv/records/stored_value.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
-import { GROUP } from '../../tools/inspect/new_store.ts';
 import type { BaseFile, BaseObject, LogObject } from '../history/contents.ts';
 import { type HistoryStore, hasCode } from '../history/history_store.ts';
 import { originOf } from '../history/lines.ts';
@@ -31,8 +21,7 @@ import { type BaseName, baseName, logName, stampText } from '../history/names.ts
 import { basesOf, type Moment, namesOf, pathTo } from '../history/outline.ts';
 import { type Expired, expiredKeys } from './expired_keys.ts';
 import { Replay, type ReplayOptions } from './replay.ts';
-import { SETTINGS_KEY } from './restore_node.ts';
-import { writeFile, writeStore } from './store_writing.ts';
+import { writeFile } from './store_writing.ts';
 
 /** How many objects are fetched at a time. Most log objects are small. */
 const PIECES_AHEAD = 4;
@@ -99,11 +88,9 @@ function* replayOn(
   if (base.groups.length === 0) return { directory, expired: null };
 
   const held = base.groups.map(({ group, index, tables }) => ({ shard: shardOfGroup(group), index, tables }));
-  for (const { shard } of held) disk.makeDirectory(`${shardDirectory(directory, shard)}/tables`);
-  yield* writeStore(options, directory, held);
   const replay = new Replay({ ...options, directory, groups: positions.length });
   try {
-    for (const { group } of base.groups) yield* replay.open(group);
+    yield* replay.open(held);
     let done = 0;
     for (const part of pathTo(moment.stretch, moment.log.sequence, firstSequence)) {
       const names = (yield* namesOf(store, part)).map(logName);
@@ -116,17 +103,8 @@ function* replayOn(
     replay.assertAt(positions, store.addressOf(logName(moment.log)));
     replay.endTransactions();
     const id = stampText(moment.log);
-    const settings = replay.groups.get(GROUP)?.store.get(SETTINGS_KEY) ?? null;
-    const sharding = positions.length > 1 ? encodeShardsFile({ id, settings: portable(settings) }) : null;
     const expired = yield* expiredKeys(replay.groups.values(), moment.log.timeMs, Math.floor(clock.wallMs()));
-    const groups = yield* replay.finish();
-    yield* writeStore(
-      options,
-      directory,
-      groups.map((group) => ({ ...group, mark })),
-    );
-    if (sharding !== null)
-      yield* writeFile(disk, `${directory}/${SHARDS_FILE}`, (file) => file.append(sharding));
+    yield* replay.finish(id, mark);
     const text = `${id} ${originOf(store, moment.log.history, positions)}`;
     yield* writeFile(disk, `${directory}/${MOMENT_FILE}`, (file) => file.append(utf8(text)));
     yield* listStore(disk, directory);
@@ -178,12 +156,4 @@ function* download(files: readonly BaseFile[], directory: string, options: Momen
     disk.makeDirectory(parentOf(`${directory}/${file.path}`));
     yield* linkOrCopy(disk, copyOf(file), `${directory}/${file.path}`);
   }
-}
-
-/** Leaves out the settings that name nodes, as `server/features/backup/backup_plan.ts` does. */
-function portable(record: Uint8Array | null): { readonly replicas: number } {
-  const stored = record === null ? {} : JSON.parse(fromUtf8(decodeStored(record).value));
-  const { replicas = 1, splitBytes, deadMs, splits } = stored;
-  const settings = { replicas, splitBytes, deadMs, splits };
-  return settings;
 }

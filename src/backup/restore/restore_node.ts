@@ -6,7 +6,7 @@
  * old cluster, comes from another restore, or has no data. Such a peer's log could otherwise appear to match.
  * It also deletes the name of the old cluster's history, so that a continuous backup begins a new one.
  *
- * Each shard gets such a table too, which also deletes the backup's own lock. A node copies only the shards placed on it.
+ * Each shard gets such a table too. A node copies only the shards placed on it.
  */
 
 import { type Address, storedAddress } from '../../base/address.ts';
@@ -21,8 +21,7 @@ import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Secrets } from '../../io/secrets.ts';
 import type { Steps } from '../../io/steps.ts';
-import { configurationKey, Owner, storeKey } from '../../kv/records/key_space.ts';
-import { transactionKey } from '../../kv/records/shard_state.ts';
+import { configurationKey, storeKey } from '../../kv/records/key_space.ts';
 import { encodeStored, NEVER } from '../../kv/records/stored_value.ts';
 import { SYSTEM_BUCKET } from '../../kv/requests/request.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
@@ -33,6 +32,7 @@ import { readState, tablePath } from '../../lsm/store_files.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
 import { openTable } from '../../lsm/table_reader.ts';
 import { TableWriter } from '../../lsm/table_writer.ts';
+import { backupLockKeys } from '../../migrate/backup/backup_lock.ts';
 import {
   encodeConfiguration,
   foundingConfiguration,
@@ -44,11 +44,8 @@ import { readWhole } from '../../tools/inspect/read_around.ts';
 import { isNodeDirectory } from '../../tools/inspect/repair.ts';
 import { copyStore, type StoreCopy, type StoreCopyOptions } from '../../tools/inspect/store_copy.ts';
 import { HISTORY_KEY, ORIGIN_KEY } from '../../wire/backup/history_transfer.ts';
-import { placeShards, restoredSettings } from './restored_shards.ts';
+import { placeShards, restoredSettings, SETTINGS_KEY } from './restored_shards.ts';
 import { type GroupTables, writeFile, writeStore } from './store_writing.ts';
-
-/** The key of `server/cluster/shards/shard_settings.ts`. */
-export const SETTINGS_KEY = storeKey(SYSTEM_BUCKET, utf8('shards'));
 
 /** Records in key order. A null value deletes the key. */
 type Records = readonly (readonly [key: Uint8Array, value: Uint8Array | null])[];
@@ -100,7 +97,7 @@ export function* restoreNode(backup: string, target: Target, options: RestoreOpt
     for (const [shard, voters] of own) {
       const records: Records = [
         [configurationKey, configurationOf(voters)],
-        ...unlocking(sharding?.id ?? ''),
+        ...backupLockKeys(sharding?.id ?? '').map((key) => [key, null] as const),
       ];
       groups.push(yield* addTable(disk, partial, shard, () => records));
       yield* writeVotes(disk, shardDirectory(partial, shard), node, null, groupOfShard(shard));
@@ -124,10 +121,6 @@ export function* restoreNode(backup: string, target: Target, options: RestoreOpt
 
 function configurationOf(members: readonly Member[]): Uint8Array {
   return encodeConfiguration(foundingConfiguration(members));
-}
-
-function unlocking(txn: string): Records {
-  return [Owner.Intent, Owner.IntentWrites].map((owner) => [transactionKey(owner, txn), null]);
 }
 
 /**
@@ -204,6 +197,6 @@ function* addTable(
 function notClusterBackupError(): Error {
   return new EnvelopeError(
     'USAGE',
-    '--peers and --as server take what envelopedb backup --from has made: restore this one without them',
+    '--peers and --as server take what envelopedb backup --node has made: restore this one without them',
   );
 }

@@ -1,4 +1,4 @@
-/** The replies to the BACKUP subcommands of a continuous backup, shared by the node and the tool. See `table_transfer.ts`. */
+/** The replies to the BACKUP subcommands that take cuts and read the log, shared by the node and the tool. See `table_transfer.ts`. */
 import { EnvelopeError } from '../../base/errors.ts';
 import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
 import type { Entry, EntryKind, GroupId, Index, Term } from '../../log/entry.ts';
@@ -31,7 +31,7 @@ export interface Marked {
   readonly history: string | null;
   readonly wallMs: number;
   readonly members: readonly { readonly id: number; readonly address: string }[];
-  /** The groups of which the node has a usable replica. */
+  /** The groups of which the node has a usable replica that votes or leads. */
   readonly hosted: readonly GroupId[];
   readonly led: readonly MarkedEntry[];
 }
@@ -46,17 +46,21 @@ export interface Confirmed {
   readonly mark: number;
 }
 
-/** The answer to LOG. */
-export interface LogPiece {
+/** Consecutive entries of one group. */
+export interface EntryRun {
   readonly group: GroupId;
+  readonly firstIndex: Index;
+  /** See `packEntries`. */
+  readonly entries: Uint8Array;
+}
+
+/** The answer to LOG. */
+export interface LogPiece extends EntryRun {
   /** `behind`: ask again, or elsewhere. `gone`: this replica has deleted the entries. */
   readonly status: 'entries' | 'behind' | 'gone';
-  readonly firstIndex: Index;
   /** Of the entry before `firstIndex`. The checksum is of its payload, and null if only its term is left. */
   readonly termBefore: Term;
   readonly checksumBefore: number | null;
-  /** See `packEntries`. */
-  readonly entries: Uint8Array;
 }
 
 /** Each entry is three varints, its term, kind and length, and then its payload. Indices are left out. */

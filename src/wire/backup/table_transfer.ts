@@ -1,67 +1,30 @@
 /** The replies to BACKUP, shared by the node and the backup tool. Each has a digest, because TCP's checksum is weak. */
 import { decode, encode } from '@msgpack/msgpack';
 import { utf8 } from '../../codec/bytes.ts';
-import type { ShardsFile } from '../../directory/shards_file.ts';
 import type { Secrets } from '../../io/secrets.ts';
 import type { Index } from '../../log/entry.ts';
 import type { TableEntry } from '../../lsm/manifest.ts';
 import type { Confirmed, GroupSlots, LogPiece, Marked } from './history_transfer.ts';
 
 export const PIECE_BYTES_MAX = 1024 * 1024;
-export const LEASE_MS_MAX = 30_000;
-/** The start of the error with which OPEN refuses a split cluster. */
-export const HAS_SHARDS = 'the cluster has shards';
+/** Stands in KEEP for the history of whichever cluster the node belongs to, also if it has none. */
+export const ANY_HISTORY = '-';
+/** The error for a history that is not the node's. */
+export const OTHER_HISTORY = 'this node does not know that history';
 
 export interface OfferedTable extends TableEntry {
   readonly bytes: number;
 }
 
-/** The tables that hold the state at one index. */
-export interface Offer {
+/** KEEP answers one for each group: the tables that hold its state at one index. */
+export interface KeptGroup extends GroupSlots {
   /** See `ManifestState`. */
   readonly mark?: number;
   readonly index: Index;
   readonly tables: readonly OfferedTable[];
 }
 
-/** SHARDS answers one for each shard. */
-export interface ShardPlace {
-  readonly shard: number;
-  /** The addresses of its replicas, best first. Null stands for the node that answers. */
-  readonly nodes: readonly (string | null)[];
-}
-
-/** HOLD answers one for each shard. */
-export interface HeldShard extends Offer {
-  readonly shard: number;
-  /** The transactions that had locks in the shard. */
-  readonly locks: readonly string[];
-}
-
-/** The answer to LOCK. */
-export interface LockedShards {
-  readonly txn: string;
-  readonly shards: readonly number[];
-}
-
-/** The answer to UNLOCK: the first group's tables. */
-export interface UnlockedOffer extends Offer {
-  readonly settings: ShardsFile['settings'];
-}
-
-/** KEEP answers one for each group. */
-export interface KeptGroup extends Offer, GroupSlots {}
-
-export type TransferAnswer =
-  | Marked
-  | Confirmed
-  | LogPiece
-  | readonly KeptGroup[]
-  | Offer
-  | UnlockedOffer
-  | LockedShards
-  | readonly ShardPlace[]
-  | readonly HeldShard[];
+export type TransferAnswer = Marked | Confirmed | LogPiece | readonly KeptGroup[];
 
 export function encodeAnswer(answer: TransferAnswer): Uint8Array {
   return encode(answer);

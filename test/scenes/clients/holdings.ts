@@ -2,9 +2,9 @@
 
 import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
 import { between, fieldsOf, type Talk, withFields } from '../../../sim/database/explore/talks/talk.ts';
-import { ANY_ERROR, DENIED } from '../../../sim/database/model/execute.ts';
+import { DENIED } from '../../../sim/database/model/execute.ts';
 import { bytesOf, Refusal, type Reply } from '../../../sim/database/model/reply.ts';
-import { decodeAnswer, type Offer } from '../../../src/wire/backup/table_transfer.ts';
+import { decodeAnswer, type KeptGroup } from '../../../src/wire/backup/table_transfer.ts';
 import { ANYTHING, expectStrictly, query } from '../rigs/cases.ts';
 import { inject } from '../rigs/cluster.ts';
 import {
@@ -20,9 +20,7 @@ import {
   solo,
 } from '../rigs/solo.ts';
 
-/** The tool's peer revision is above any mark. */
-const OPEN = 'BACKUP OPEN 999';
-const UNLOCK = 'BACKUP UNLOCK 999';
+const OPEN = 'BACKUP KEEP - 1';
 const DIGEST_AND_BYTES = [ANYTHING, ANYTHING];
 const NOT_OPEN = new Refusal('no backup is open');
 const OVERLOADED = new Refusal('OVERLOADED');
@@ -33,7 +31,6 @@ export const SCENES = [
   solo('a full table of cursors evicts the abandoned ones', cursors),
   solo('a node that is short of memory refuses long answers, and evicts stalled clients first', memory),
   solo('a client may send its whole pipeline before it reads, until that fills the memory', unreadReplies),
-  solo("writes wait for a backup's lock, and go on however it ends", locks, { splits: [8000] }),
   solo('a long answer lasts while its client reads any of it', pieces, {
     settings: ['narrow-window'],
     tiny: ['answer-piece-bytes'],
@@ -50,13 +47,14 @@ function backups(t: Talk): void {
     ['SET k v', 'OK'],
   ]);
   const [, offer] = query(t, OPEN, DIGEST_AND_BYTES) as string[];
-  const [{ number, bytes }] = (decodeAnswer(bytesOf(offer)) as Offer).tables;
+  const [{ number, bytes }] = (decodeAnswer(bytesOf(offer)) as KeptGroup[])[0].tables;
   const read = `BACKUP READ ${number} ${bytes - 1} 1`;
   const piece = query(t, read, DIGEST_AND_BYTES) as string[];
   const [silent, leaver, late, refused] = times(4, () => connect(t));
   expectStrictly(refused, [
-    ['BACKUP SHARDS', ANY_ERROR],
-    ['BACKUP OPEN 1', new Refusal('peer revision')],
+    ['BACKUP HOLD', NOT_OPEN],
+    [`${OPEN} 2`, new Refusal('no replica')],
+    ['BACKUP KEEP other 1', new Refusal('does not know that history')],
   ]);
   for (const one of [user, silent, leaver, leaver]) query(one, OPEN, DIGEST_AND_BYTES);
   expectStrictly(late, [
@@ -74,14 +72,13 @@ function backups(t: Talk): void {
     ),
     ['BACKUP READ 99999 0 1', new Refusal('no such table')],
     [`${read} 0`, NOT_OPEN],
-    ['BACKUP LOCK 1', ANY_ERROR],
     ['DEL k', 1],
     ['FLUSH', 'OK'],
     ['MERGE', 'OK'],
   ]);
   advanceLong(t, 118_000);
   query(late, OPEN, DIGEST_AND_BYTES);
-  query(t, read.replace('READ', 'DIGEST'), [piece[0], '']);
+  query(t, 'BACKUP HOLD', DIGEST_AND_BYTES);
   advanceLong(t, 3000);
   query(silent, read, NOT_OPEN);
   query(late, OPEN, DIGEST_AND_BYTES);
@@ -89,47 +86,6 @@ function backups(t: Talk): void {
   query(t, read, piece);
   advanceLong(t, 2000);
   query(late, 'BACKUP READ 99999 0 1', new Refusal('no such table'));
-}
-
-/** Writes wait for a backup's lock, and go on however that ends. */
-function locks(t: Talk): void {
-  const endings: readonly ((tool: Talk) => void)[] = [
-    (tool) =>
-      expectStrictly(tool, [
-        ['BACKUP LOCK 1', new Refusal('already')],
-        ['BACKUP HOLD 8000 0 0', DIGEST_AND_BYTES],
-        ['BACKUP HOLD', DIGEST_AND_BYTES],
-        [UNLOCK, DIGEST_AND_BYTES],
-        [UNLOCK, new Refusal('not locked')],
-      ]),
-    (tool) =>
-      expectStrictly(tool, [
-        ['BACKUP HOLD 0 1', new Refusal('no replica')],
-        [UNLOCK, NOT_OPEN],
-      ]),
-    (tool) => query(tool, 'BACKUP SHARDS', DIGEST_AND_BYTES),
-    (tool) => tool.line.leave(),
-  ];
-  for (const end of endings) {
-    const tool = connect(t);
-    expectStrictly(tool, [
-      [OPEN, ANY_ERROR],
-      ['BACKUP LOCK 1', NOT_OPEN],
-      ['BACKUP SHARDS', DIGEST_AND_BYTES],
-      ['BACKUP LOCK 30001', ANY_ERROR],
-      ['BACKUP LOCK 30000', DIGEST_AND_BYTES],
-    ]);
-    const written = begin(t, 'SET k v');
-    t.compare(written, []);
-    end(tool);
-    expectWithin(t, 300, written, ['OK']);
-  }
-  expectStrictly(t, [
-    ['BACKUP SHARDS', DIGEST_AND_BYTES],
-    ['BACKUP LOCK 50', DIGEST_AND_BYTES],
-    ['SET k v', 'OK'],
-    [UNLOCK, ANY_ERROR],
-  ]);
 }
 
 function cursorOf(t: Talk, command: string): Reply {

@@ -76,10 +76,7 @@ function isModelled({ setup }: RunState, action: Action): boolean {
   // The model knows no limit on a transaction. That of these nodes is about twice this.
   if (words.reduce((bytes, { length }) => bytes + length, 0) > VALUE_BYTES) return false;
   if (setup.splits !== undefined && hasTrait(action, 'unsplit')) return false;
-  if (hasSetting(setup, 'locks') && hasTrait(action, 'flushes-all')) return false;
-  // Only a marked store refuses a backup tool that states no revision.
-  const isUnmarked = setup.revision !== undefined || setup.lastIndex !== undefined;
-  return !(isUnmarked && 'inert' in action && action.inert.some(([verb]) => verb === 'BACKUP'));
+  return !(hasSetting(setup, 'locks') && hasTrait(action, 'flushes-all'));
 }
 
 export function mapCommands(action: Action, change: (words: Words) => Words): Action {

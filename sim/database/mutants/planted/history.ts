@@ -66,8 +66,8 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     name: 'log-continued-unchecked',
     what: 'a backup appends entries to a log that the nodes do not have',
     file: `${TOOL}/archiver/log_shipper.ts`,
-    find: 'after === undefined || continues(piece, after) ? piece : LOG_DIVERGED',
-    replace: 'piece',
+    find: 'after !== undefined && !continues(piece, after)',
+    replace: 'false',
   },
   {
     name: 'log-continued-by-term',

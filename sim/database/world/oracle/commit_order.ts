@@ -52,7 +52,7 @@ export class CommitOrder implements Witness {
   /** For each named connection or driver: its calls, by the number of their command or call. */
   readonly senders = new Map<string, Map<number, Call>>();
   onProposal: (write: Write) => void = () => {};
-  watcher: LogWatcher | null = null;
+  readonly watchers = new Set<LogWatcher>();
   readonly #timeline: Timeline;
   readonly #listener: EntryListener;
   readonly #commandCounts = new WeakMap<object, number>();
@@ -150,7 +150,7 @@ export class CommitOrder implements Witness {
   onProposed(group: number, index: number, term: number, request: object): void {
     const write = request as Write;
     this.onProposal(write);
-    this.watcher?.onProposed(group, index, term, write);
+    for (const watcher of this.watchers) watcher.onProposed(group, index, term, write);
     const isOfTransaction = write.type === 'txn-prepare' || write.type === 'txn-commit';
     if (write.type === 'shard-split') this.#timeline.addBorder(write.at);
     const corrects = write.type === 'tick' && write.restores === true;
@@ -188,7 +188,7 @@ export class CommitOrder implements Witness {
     if (first !== null || !this.#isSplit) timeline.setTime(first ?? 0, nowMs, newOffsetMs);
     const { wallOffsetMs = 0 } = shardAt(timeline.latest.shards, first ?? 0);
     if (isDone && !isSplit) this.#onEntry(write, result, { first: first ?? 0, nowMs, wallOffsetMs, index });
-    this.watcher?.onApplied(group, index, term);
+    for (const watcher of this.watchers) watcher.onApplied(group, index, term);
   }
 
   #onEntry(write: Write, result: Result, part: Part): void {

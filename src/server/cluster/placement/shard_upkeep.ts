@@ -131,7 +131,6 @@ export class ShardUpkeep {
       // A contended transaction asks for seconds of patience, which only a live coordinator can use. One that this node
       // cannot reach may still work over its own connection.
       const isLost =
-        coordinator !== null &&
         coordinator !== options.id &&
         (peers.isUp(coordinator)
           ? peers.watch.silentMs(coordinator) >= electionTimeoutMs

@@ -83,7 +83,6 @@ interface Locks {
 
 /** The attempt has written nothing and is to be repeated. */
 export const AGAIN = failure('locks-late');
-export const BACKUP_PREFIX = 'backup';
 const PATIENCE_DOUBLINGS_MAX = 4;
 /** From this attempt on a transaction waits in all its shards, so that it finishes. */
 const ORDERED_ATTEMPT = size('ordered-attempt', 3, 1);
@@ -368,9 +367,9 @@ export class CrossShard {
   }
 }
 
-/** A transaction's id begins with that of its coordinator. Null for a backup's lock, whose id names no node. */
-export function coordinatorOf(txn: string): NodeId | null {
-  return txn.startsWith(`${BACKUP_PREFIX}.`) ? null : Number.parseInt(txn, 36);
+/** A transaction's id begins with that of its coordinator. */
+export function coordinatorOf(txn: string): NodeId {
+  return Number.parseInt(txn, 36);
 }
 
 type Round = Map<Shard, Extract<Result, { type: 'transaction' }>>;

@@ -1,16 +1,11 @@
 /**
- * The BACKUP commands, which send this node's tables to a client. OPEN waits until all acknowledged writes are applied here,
- * flushes, and pins the tables. They then hold the whole state at one index, until the connection closes or goes idle.
- *
- * With shards the client asks several nodes: HOLD does for some shards what OPEN does for a group. One node coordinates with
- * SHARDS, LOCK and UNLOCK. `backup/cluster/remote_cluster.ts` has the order of the steps.
- *
- * KEEP holds the tables of any groups for a continuous backup. It needs no lock, since the log brings them to one moment.
+ * Sends this node's tables to a backup. KEEP waits until all acknowledged writes of some groups are applied here, flushes them,
+ * and pins their tables. Those then hold each group's state at one index, until the connection closes or goes idle. No request
+ * waits meanwhile, since the log brings the groups to one moment (`history_source.ts`).
  */
 
 import { DiskError } from '../../../base/errors.ts';
 import { utf8 } from '../../../codec/bytes.ts';
-import { SLOTS } from '../../../codec/slots.ts';
 import type { Timer } from '../../../io/clock.ts';
 import type { ReadFile } from '../../../io/disk.ts';
 import { SYSTEM_BUCKET } from '../../../kv/requests/request.ts';
@@ -21,23 +16,16 @@ import { plainAnswer } from '../../../protocol/answer.ts';
 import { integerIn } from '../../../protocol/arguments.ts';
 import { errorReply, failureReply, type Reply, replyOf } from '../../../protocol/reply.ts';
 import {
-  HAS_SHARDS,
-  type HeldShard,
   type KeptGroup,
-  LEASE_MS_MAX,
-  type Offer,
   type OfferedTable,
   PIECE_BYTES_MAX,
   pieceDigest,
-  type TransferAnswer,
 } from '../../../wire/backup/table_transfer.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import { directoryOf } from '../../cluster/groups/node_opening.ts';
 import type { ShardContext } from '../../cluster/shards/shard_context.ts';
 import { type NodeOptions, secretsOf } from '../../options/node_options.ts';
-import { abandonLock, type BackupLock, lockShards, unlockShards } from './backup_lock.ts';
-import { placesOf, portableSettings } from './backup_plan.ts';
 import { endOf } from './history_source.ts';
 import { FORBIDDEN, transferReply } from './transfer_reply.ts';
 
@@ -49,7 +37,6 @@ const UNSOUND = failureReply('unavailable', 'this node is being repaired: back u
 const NOT_OPEN = failureReply('unavailable', 'no backup is open on this connection');
 const TOO_MANY = failureReply('overloaded', `this node serves ${BACKUPS_MAX} backups at a time`);
 const MOVED = failureReply('unavailable', 'this node has no replica of a shard of the backup');
-const SHARDED = errorReply(`${HAS_SHARDS}: back it up with a version of envelopedb that knows them`);
 
 type Done = (reply: Reply) => void;
 
@@ -64,7 +51,6 @@ interface Backup {
 interface Reader {
   /** By shard. Null stands for the group that is no shard. */
   readonly backups: Map<number | null, Backup>;
-  lock: BackupLock | null;
   idle: Timer | null;
 }
 
@@ -82,97 +68,37 @@ export class BackupSource {
     return this.#readers.size;
   }
 
-  /** @param args The tool's peer revision, if it knows marks. */
-  open(client: ClientState, args: readonly Uint8Array[], done: Done): void {
-    this.close(client);
-    const group = this.#shards.first;
-    const known = revisionIn(args);
-    const end = this.#closingOnError(client, done);
-    const isSplit = (): boolean => group.stateMachine.shard !== null;
-    const refusal = this.#admit(client) ?? (isSplit() ? SHARDED : null);
-    if (refusal !== null) end(refusal);
-    // The group may apply its split while it catches up.
-    else this.#pin(client, null, group, (offer) => (isSplit() ? SHARDED : this.#opened(offer, known)), end);
-  }
-
-  /** Opens a backup of shards, and answers where they are. */
-  shards(client: ClientState): Reply {
-    this.close(client);
-    if (!this.#shards.map.isSplit) return errorReply('the cluster has no shards: see BACKUP OPEN');
-    return this.#admit(client) ?? this.#guarded(client, () => this.#answer(placesOf(this.#shards)));
-  }
-
-  /** @param args Shards. Those held before stay held, so without any this only keeps the backup open. */
-  hold(client: ClientState, args: readonly Uint8Array[], done: Done): void {
-    const asked = new Set(args.map((word) => integerIn(word, 0, SLOTS - 1)));
-    const groups = [...asked].map(
-      (shard) => this.#shards.map.all.find(({ first }) => first === shard)?.hosted,
-    );
-    const describe = (offer: Offer, { group, stateMachine }: HostedGroup): HeldShard => ({
-      ...offer,
-      shard: shardOfGroup(group) ?? 0,
-      locks: [...(stateMachine.shard?.intents.keys() ?? [])],
-    });
-    if (asked.has(null)) this.#closingOnError(client, done)(errorReply('a shard is named by its first slot'));
-    else this.#pinAll(client, groups, describe, done);
-  }
-
-  /** @param groups Undefined stands for a group of which this node has no replica. */
+  /** Groups that were kept before stay so. @param groups Undefined stands for one of which this node has no replica. */
   keep(client: ClientState, groups: readonly (HostedGroup | undefined)[], done: Done): void {
-    const describe = (offer: Offer, hosted: HostedGroup): KeptGroup => ({
-      ...offer,
-      group: hosted.group,
-      end: endOf(hosted),
-    });
-    this.#pinAll(client, groups, describe, done);
-  }
-
-  /** @param args The lease in milliseconds. */
-  lock(client: ClientState, [word]: readonly Uint8Array[], done: Done): void {
-    const leaseMs = integerIn(word, 1, LEASE_MS_MAX);
-    const refusal = this.#guarded(client, ({ lock }) => lock && errorReply('the shards are locked already'));
-    if (refusal !== null) done(refusal);
-    else if (leaseMs === null) done(errorReply(`a lock lasts 1 to ${LEASE_MS_MAX} milliseconds`));
-    else if (!this.#shards.map.isSplit) done(errorReply('the cluster has no shards: see BACKUP OPEN'));
-    else {
-      this.#shards.calls.start(lockShards(this.#shards, leaseMs), (lock) => {
-        if (!('txn' in lock)) return done(plainAnswer(lock));
-        const reply = this.#guarded(client, (reader) => {
-          reader.lock = lock;
-          return this.#answer({ txn: lock.txn, shards: lock.shards.map(({ first }) => first) });
-        });
-        if (reply.type === 'error') abandonLock(this.#shards, lock);
-        done(reply);
+    const end: Done = (reply) => {
+      if (reply.type === 'error') this.close(client);
+      done(reply);
+    };
+    const found = groups.flatMap((group) => group ?? []);
+    const refusal = this.#admit(client) ?? (found.length < groups.length ? MOVED : null);
+    if (refusal !== null) {
+      end(refusal);
+      return;
+    }
+    const kept: KeptGroup[] = [];
+    let failure: Reply | null = null;
+    let left = found.length;
+    for (const group of found) {
+      this.#pin(client, group, (outcome) => {
+        if ('tables' in outcome) kept.push(outcome);
+        else failure ??= outcome;
+        if (--left === 0) end(failure ?? this.#guarded(client, () => this.#opened(kept)));
       });
     }
   }
 
-  /**
-   * Ends the lock, and then holds the first group. That must come after the shards: they refer to its indices and sessions,
-   * and a restored first group that lacked one would hand it out again.
-   * @param args As for `open`.
-   */
-  unlock(client: ClientState, args: readonly Uint8Array[], done: Done): void {
-    const known = revisionIn(args);
-    const reader = this.#readers.get(client);
-    const lock = reader?.lock ?? null;
-    if (reader === undefined || lock === null) {
-      done(reader === undefined ? NOT_OPEN : errorReply('the shards are not locked'));
-      return;
-    }
-    reader.lock = null;
-    const { calls, first, settings } = this.#shards;
-    const end = this.#closingOnError(client, done);
-    const answer = (offer: Offer): Reply =>
-      this.#opened({ ...offer, settings: portableSettings(settings.current) }, known);
-    calls.start(unlockShards(this.#shards, lock), (failure) => {
-      if (failure !== null) end(plainAnswer(failure));
-      else this.#pin(client, null, first, answer, end);
-    });
+  /** Keeps the tables of a connection that has nothing to read just now. */
+  renew(client: ClientState): Reply {
+    return this.#guarded(client, () => transferReply(this.#options, []));
   }
 
   /** @param args Table, offset, length, and the shard if there is one. */
-  read(client: ClientState, args: readonly Uint8Array[], answer: 'digest' | 'bytes' | 'hash'): Reply {
+  read(client: ClientState, args: readonly Uint8Array[], answer: 'bytes' | 'hash'): Reply {
     const [table, offset, length, shard = null] = args.map(
       (word) => integerIn(word, 0, Number.MAX_SAFE_INTEGER) ?? -1,
     );
@@ -190,10 +116,7 @@ export class BackupSource {
         const secrets = secretsOf(this.#options);
         const piece = file.view(offset, length);
         const bytes = answer === 'hash' ? utf8(secrets.sha256(piece)) : piece;
-        return replyOf([
-          pieceDigest(secrets, { shard, table, offset }, bytes),
-          answer === 'digest' ? '' : bytes.slice(),
-        ]);
+        return replyOf([pieceDigest(secrets, { shard, table, offset }, bytes), bytes.slice()]);
       });
     });
   }
@@ -205,7 +128,6 @@ export class BackupSource {
     this.#readers.delete(client);
     reader.idle?.cancel();
     for (const { held } of reader.backups.values()) held?.release();
-    if (reader.lock !== null) abandonLock(this.#shards, reader.lock);
   }
 
   stop(): void {
@@ -217,61 +139,18 @@ export class BackupSource {
     if (client.rights?.seesAll !== true) return FORBIDDEN;
     if (this.#readers.has(client)) return null;
     if (this.#readers.size >= BACKUPS_MAX) return TOO_MANY;
-    this.#readers.set(client, { backups: new Map(), lock: null, idle: null });
+    this.#readers.set(client, { backups: new Map(), idle: null });
     return null;
   }
 
-  #closingOnError(client: ClientState, done: Done): Done {
-    return (reply) => {
-      if (reply.type === 'error') this.close(client);
-      done(reply);
-    };
-  }
-
-  #pinAll<Held extends HeldShard | KeptGroup>(
-    client: ClientState,
-    groups: readonly (HostedGroup | null | undefined)[],
-    describe: (offer: Offer, group: HostedGroup) => Held,
-    done: Done,
-  ): void {
-    const end = this.#closingOnError(client, done);
-    const found = groups.flatMap((group) => group ?? []);
-    const refusal = this.#admit(client) ?? (found.length < groups.length ? MOVED : null);
-    if (refusal !== null) {
-      end(refusal);
-      return;
-    }
-    const held: Held[] = [];
-    let failure: Reply | null = null;
-    let left = found.length;
-    const answer = (): void =>
-      end(failure ?? this.#guarded(client, () => this.#answer(held as TransferAnswer)));
-    if (left === 0) answer();
-    for (const group of found) {
-      const take = (offer: Offer): null => {
-        held.push(describe(offer, group));
-        return null;
-      };
-      this.#pin(client, shardOfGroup(group.group), group, take, (error) => {
-        failure ??= error;
-        if (--left === 0) answer();
-      });
-    }
-  }
-
-  /** Lets the group catch up, flushes it and holds its tables. `done` gets what `use` makes of them, or an error. */
-  #pin<Value>(
-    client: ClientState,
-    shard: number | null,
-    group: HostedGroup,
-    use: (offer: Offer) => Value,
-    done: (value: Value | Reply) => void,
-  ): void {
-    const replace = ({ backups }: Reader): Value => {
+  /** Lets the group catch up, flushes it and holds its tables. `done` gets those, or an error. */
+  #pin(client: ClientState, group: HostedGroup, done: (outcome: KeptGroup | Reply) => void): void {
+    const shard = shardOfGroup(group.group);
+    const replace = ({ backups }: Reader): KeptGroup => {
       const backup: Backup = { group, held: null };
       backups.get(shard)?.held?.release();
       backups.set(shard, backup);
-      return use(this.#hold(backup));
+      return this.#hold(backup);
     };
     const hold = (error: Error | null): void => {
       if (error !== null) done(failureReply('unavailable', error.message));
@@ -285,7 +164,7 @@ export class BackupSource {
     });
   }
 
-  #hold(backup: Backup): Offer {
+  #hold(backup: Backup): KeptGroup {
     const { group } = backup;
     backup.held = group.store.holdTables();
     const { flushedIndex: index } = backup.held;
@@ -296,21 +175,13 @@ export class BackupSource {
       }),
     );
     const { mark } = this.#shards.first.store;
-    return { index, tables, ...(mark > 0 && { mark }) };
+    return { group: group.group, end: endOf(group), index, tables, ...(mark > 0 && { mark }) };
   }
 
-  #opened(offer: Extract<TransferAnswer, Offer>, knownRevision: number): Reply {
-    // An earlier tool would leave the mark out, and an earlier release would then restore data that it cannot read.
-    if ((offer.mark ?? 0) > knownRevision)
-      return errorReply(
-        `the data has peer revision ${offer.mark}: back it up with the cluster's version of envelopedb`,
-      );
-    this.#options.logger.log('info', 'backup-opened', { index: offer.index, tables: offer.tables.length });
-    return this.#answer(offer);
-  }
-
-  #answer(answer: TransferAnswer): Reply {
-    return transferReply(this.#options, answer);
+  #opened(kept: readonly KeptGroup[]): Reply {
+    const tables = kept.flatMap((group) => group.tables).length;
+    this.#options.logger.log('info', 'backup-opened', { index: kept[0].index, groups: kept.length, tables });
+    return transferReply(this.#options, kept);
   }
 
   /** Runs a task after checking that the backup is still open and allowed. */
@@ -337,10 +208,6 @@ export class BackupSource {
       file.close();
     }
   }
-}
-
-function revisionIn([word]: readonly Uint8Array[]): number {
-  return (word && integerIn(word, 0, Number.MAX_SAFE_INTEGER)) ?? 0;
 }
 
 /** Null if the replica is still here, and its tables are intact. */

@@ -82,7 +82,7 @@ export class BackupStatus {
     const stored = readSystemKey(this.#shards, BACKUP_KEY);
     if (stored === undefined) return;
     this.#stored = stored;
-    this.#hasBackup = stored !== null && stored === readSystemKey(this.#shards, HISTORY_KEY);
+    this.#hasBackup = hasContinuousBackup(this.#shards);
     if (!this.#hasBackup && stored !== this.#report?.stored) this.#report = null;
   }
 
@@ -95,6 +95,11 @@ export class BackupStatus {
       this.#isStoring = false;
     });
   }
+}
+
+export function hasContinuousBackup(shards: Pick<Shards, 'first'>): boolean {
+  const stored = readSystemKey(shards, BACKUP_KEY);
+  return typeof stored === 'string' && stored === readSystemKey(shards, HISTORY_KEY);
 }
 
 /** From this node's replica. Undefined while that cannot be read. */

@@ -1,5 +1,5 @@
 /**
- * The node's side of a continuous backup. MARK and CONFIRM make a cut through all groups (`backup/cluster/cut_taker.ts` says why
+ * The node's side of a backup's log. MARK and CONFIRM make a cut through all groups (`backup/cluster/cut_taker.ts` says why
  * it is one moment), and LOG sends committed entries.
  *
  * The node only keeps its log up to `log-bytes` while a backup is around, so a backup that
@@ -17,6 +17,7 @@ import { SYSTEM_BUCKET } from '../../../kv/requests/request.ts';
 import { EntryKind, type GroupId, type Index } from '../../../log/entry.ts';
 import { integerIn } from '../../../protocol/arguments.ts';
 import { errorReply, failureReply, type Reply } from '../../../protocol/reply.ts';
+import { isVoter } from '../../../raft/configuration.ts';
 import {
   COMMIT_DELAY_MS_MAX,
   HISTORY_KEY,
@@ -25,11 +26,12 @@ import {
   ORIGIN_KEY,
   packEntries,
 } from '../../../wire/backup/history_transfer.ts';
+import { OTHER_HISTORY } from '../../../wire/backup/table_transfer.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import type { ShardContext } from '../../cluster/shards/shard_context.ts';
 import { secretsOf } from '../../options/node_options.ts';
-import { readSystemKey } from './backup_status.ts';
+import { hasContinuousBackup, readSystemKey } from './backup_status.ts';
 import { FORBIDDEN, transferReply } from './transfer_reply.ts';
 
 /** For how long after its last word the log is kept for a continuous backup, and for a single one. */
@@ -39,7 +41,6 @@ const PIECE_ENTRIES = 8192;
 const HISTORY_DIGITS = 12;
 const PLACE = { bucket: SYSTEM_BUCKET, key: utf8(HISTORY_KEY) };
 const NO_ENTRIES = new Uint8Array(0);
-const OTHER_HISTORY = failureReply('unavailable', 'this node does not know that history');
 
 interface MarkedReplica extends MarkedEntry {
   readonly hosted: HostedGroup;
@@ -57,9 +58,9 @@ export class HistorySource {
 
   constructor(shards: ShardContext) {
     this.#shards = shards;
-    // A backup that is down may come back after this node's restart.
+    // A continuous backup that is down may come back after this node's restart.
     shards.options.clock.later(() => {
-      if (this.#history() !== null) this.#keepLog(KEEP_LOG_MS.continuous);
+      if (hasContinuousBackup(shards)) this.#keepLog(KEEP_LOG_MS.continuous);
     });
   }
 
@@ -85,7 +86,7 @@ export class HistorySource {
       history,
       wallMs: options.clock.wallMs(),
       members: first.replica.raft.configuration.members.map(({ id, address }) => ({ id, address })),
-      hosted: groups.map(({ group }) => group),
+      hosted: groups.filter(isServing).map(({ group }) => group),
       led: marks.map(({ hosted: _replica, ...marked }) => marked),
     });
   }
@@ -134,7 +135,7 @@ export class HistorySource {
   /** Null if the client may read this history here. */
   refusalOf(client: ClientState, history: Uint8Array): Reply | null {
     if (client.rights?.seesAll !== true) return FORBIDDEN;
-    return this.#history() === fromUtf8(history) ? null : OTHER_HISTORY;
+    return this.#history() === fromUtf8(history) ? null : failureReply('unavailable', OTHER_HISTORY);
   }
 
   groupOf(id: GroupId): HostedGroup | undefined {
@@ -210,6 +211,11 @@ export class HistorySource {
 
 export function endOf({ stateMachine }: HostedGroup): number {
   return stateMachine.shard?.end ?? SLOTS;
+}
+
+/** A replica that has just been moved away hears of no leader, so it could not catch up for KEEP. */
+function isServing({ replica }: HostedGroup): boolean {
+  return replica.isLeader || isVoter(replica.raft.configuration, replica.raft.id);
 }
 
 function markOf(hosted: HostedGroup): MarkedReplica {

@@ -1,7 +1,10 @@
 /** Sends this node's tables and log to `envelopedb backup`. */
+
+import { fromUtf8 } from '../../../codec/bytes.ts';
 import { integerIn } from '../../../protocol/arguments.ts';
 import { ANY, family } from '../../../protocol/definition.ts';
 import { ADMIN, task } from '../../../protocol/node_commands.ts';
+import { ANY_HISTORY } from '../../../wire/backup/table_transfer.ts';
 import { feature } from '../feature.ts';
 import { BackupSource } from './backup_source.ts';
 import { BackupStatus } from './backup_status.ts';
@@ -18,18 +21,13 @@ export const BACKUP = feature({
     BACKUP: {
       group: 'server',
       help: [
-        'FORGET|OPEN|SHARDS|HOLD|LOCK|UNLOCK|READ|DIGEST|MARK|CONFIRM|LOG|KEEP|HASH|REPORT [argument...]',
+        'FORGET|MARK|CONFIRM|LOG|KEEP|HOLD|READ|HASH|REPORT [argument...]',
         'FORGET ends the warnings about a continuous backup that was stopped for good. The others serve envelopedb backup',
       ],
       ...family('admin', {
         FORGET: task('backup|forget', { ...ADMIN, isRepeatable: true }),
-        OPEN: task('backup|open', { ...ADMIN, users: 'current', isDirect: true }, 0, 1),
-        SHARDS: task('backup|shards', { ...ADMIN, users: 'current', isDirect: true }),
-        HOLD: task('backup|hold', { ...ADMIN, users: 'current', isDirect: true }, 0, ANY),
-        LOCK: task('backup|lock', { ...ADMIN, isDirect: true }, 1),
-        UNLOCK: task('backup|unlock', { ...ADMIN, isDirect: true }, 0, 1),
+        HOLD: task('backup|hold', { ...ADMIN, users: 'current', isDirect: true }),
         READ: task('backup|read', { ...ADMIN, isDirect: true }, 3, 4),
-        DIGEST: task('backup|digest', { ...ADMIN, isDirect: true }, 3, 4),
         MARK: task('backup|mark', { ...ADMIN, isDirect: true }, 1),
         REPORT: task('backup|report', { ...ADMIN, isDirect: true }, 0, 1),
         CONFIRM: task('backup|confirm', { ...ADMIN, isDirect: true }),
@@ -40,13 +38,8 @@ export const BACKUP = feature({
     },
   },
   tasks: {
-    'backup|open': (args, client, { backups }, done) => backups.open(client, args, done),
-    'backup|shards': (_none, client, { backups }, done) => done(backups.shards(client)),
-    'backup|hold': (args, client, { backups }, done) => backups.hold(client, args, done),
-    'backup|lock': (args, client, { backups }, done) => backups.lock(client, args, done),
-    'backup|unlock': (args, client, { backups }, done) => backups.unlock(client, args, done),
+    'backup|hold': (_none, client, { backups }, done) => done(backups.renew(client)),
     'backup|read': (args, client, { backups }, done) => done(backups.read(client, args, 'bytes')),
-    'backup|digest': (args, client, { backups }, done) => done(backups.read(client, args, 'digest')),
     'backup|hash': (args, client, { backups }, done) => done(backups.read(client, args, 'hash')),
     'backup|mark': (args, client, { history }, done) => done(history.mark(client, args)),
     'backup|report': (args, client, { history, status }, done) => {
@@ -58,7 +51,7 @@ export const BACKUP = feature({
     'backup|confirm': (_none, client, { history }, done) => history.confirm(client, done),
     'backup|log': (args, client, { history }, done) => done(history.entries(client, args)),
     'backup|keep': ([name, ...groups], client, { backups, history }, done) => {
-      const refusal = history.refusalOf(client, name);
+      const refusal = fromUtf8(name) === ANY_HISTORY ? null : history.refusalOf(client, name);
       const groupOf = (word: Uint8Array) => history.groupOf(integerIn(word, 0, 2 ** 32) ?? 0);
       if (refusal === null) backups.keep(client, [...new Set(groups.map(groupOf))], done);
       else done(refusal);

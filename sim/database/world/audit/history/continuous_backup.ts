@@ -32,7 +32,7 @@ import { type Actor, repeat } from '../../profiles/profile.ts';
 import type { Audited } from '../audited.ts';
 import { advanceUntil } from '../wire.ts';
 import { ArchiverMachine } from './archiver_machine.ts';
-import { EntryOrder } from './entry_order.ts';
+import { ENTRIES_MAX, EntryOrder } from './entry_order.ts';
 import { differencesOf } from './restored_keys.ts';
 import { endsOf, foundationMsOf, lossOf, type Moment, momentsOf, replaysSplit } from './stored_history.ts';
 
@@ -42,8 +42,6 @@ const STEP_MS = 100;
 const RESTORES_IN_STORM = 3;
 /** A base may wait a minute for a lost answer, and then pause for another. */
 const PATIENCE_MS = 150_000;
-/** The backup ends after this many entries, so that a long run needs no more memory. */
-const ENTRIES_MAX = 20_000;
 const QUIET = { compressions: [], onProgress: () => {}, formatTime: String, formatBytes: String };
 
 /** A view of the store as it was at one time. */
@@ -83,7 +81,7 @@ export class ContinuousBackup implements Actor {
     this.#audit = audit;
     this.#random = random;
     this.#order = new EntryOrder(oracle.timeline, () => scheduler.nowUs);
-    oracle.commitOrder.watcher = this.#order;
+    oracle.commitOrder.watchers.add(this.#order);
     this.#store = this.#drawStore();
     this.#process = new SimProcess(NAME, scheduler);
     this.#process.onPanic = (error) => this.#fail(`${error.stack}`);
@@ -128,7 +126,7 @@ export class ContinuousBackup implements Actor {
 
   finish(): void {
     const { world, oracle } = this.#audit;
-    if (oracle.commitOrder.watcher === null) return;
+    if (!oracle.commitOrder.watchers.has(this.#order)) return;
     const problem = this.#catchUp();
     for (const archiver of this.#archivers) archiver.stop();
     if (problem !== null && !world.atlas.isAnyInjured)
@@ -143,7 +141,7 @@ export class ContinuousBackup implements Actor {
     this.#stopStorm();
     for (const archiver of this.#archivers) archiver.stop();
     this.#process.crash();
-    this.#audit.oracle.commitOrder.watcher = null;
+    this.#audit.oracle.commitOrder.watchers.delete(this.#order);
   }
 
   /** By the clock that may be furthest ahead. */

@@ -18,6 +18,9 @@ import type { Records } from '../../../model/database.ts';
 import type { LogWatcher } from '../../oracle/commit_order.ts';
 import type { Timeline } from '../../oracle/timeline.ts';
 
+/** Backups end after this many entries, so that a long run needs no more memory. */
+export const ENTRIES_MAX = 20_000;
+
 /** The last entry of each group that a cut has. */
 export type Ends = readonly { readonly group: number; readonly index: number }[];
 
@@ -46,6 +49,7 @@ interface Applied extends Proposal {
 export class EntryOrder implements LogWatcher {
   readonly #timeline: Timeline;
   readonly #nowUs: () => number;
+  readonly #firstRecords: Records;
   readonly #applied: Applied[] = [];
   /** By group, index and term. */
   readonly #proposals = new Map<string, Proposal>();
@@ -55,6 +59,7 @@ export class EntryOrder implements LogWatcher {
   constructor(timeline: Timeline, nowUs: () => number) {
     this.#timeline = timeline;
     this.#nowUs = nowUs;
+    this.#firstRecords = timeline.latest.records;
   }
 
   get size(): number {
@@ -134,7 +139,7 @@ export class EntryOrder implements LogWatcher {
     const isInside = insideOf(ends);
     const lacked = this.#applied.findIndex((entry) => !isInside(entry));
     const prefix = lacked < 0 ? this.size : lacked;
-    const records = new Map(this.#applied[prefix - 1]?.records);
+    const records = new Map(this.#applied[prefix - 1]?.records ?? this.#firstRecords);
     for (let at = prefix + 1; at < this.size; at++) {
       const [{ records: before }, { records: after }] = [this.#applied[at - 1], this.#applied[at]];
       if (before === after || !isInside(this.#applied[at])) continue;

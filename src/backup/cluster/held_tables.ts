@@ -1,0 +1,106 @@
+/**
+ * Makes one replica of each group hold its tables, and keeps them held while they are read. No request waits for that: each
+ * group is at an index of its own, and the log brings them all to a later cut.
+ */
+
+import type { Address } from '../../base/address.ts';
+import type { Clock } from '../../io/clock.ts';
+import type { Steps } from '../../io/steps.ts';
+import type { GroupId } from '../../log/entry.ts';
+import type { KeptGroup } from '../../wire/backup/table_transfer.ts';
+import type { Waits } from '../waits.ts';
+import { again, type CutTaker, coversAllSlots, type Replica } from './cut_taker.ts';
+import { titleOf } from './log_reader.ts';
+import type { NodeLinks } from './node_links.ts';
+import type { RemoteTables } from './remote_tables.ts';
+
+/** Well below the time after which a node releases the tables of a silent connection. */
+const RENEWAL_MS = 30_000;
+
+export interface HoldingParts {
+  readonly cuts: CutTaker;
+  /** Closing them releases the tables. */
+  readonly links: NodeLinks;
+  readonly waits: Waits;
+  readonly clock: Clock;
+  readonly bytesPerSecond: number;
+}
+
+export interface HeldGroup extends KeptGroup {
+  readonly link: RemoteTables;
+}
+
+/** The lowest is chosen, among the replicas whose nodes have failed least. */
+export type Rank = (replica: Replica, group: GroupId) => number;
+
+export class HeldTables {
+  readonly #parts: HoldingParts;
+  #holders: readonly RemoteTables[] = [];
+  #renewedAtMs = 0;
+
+  constructor(parts: HoldingParts) {
+    this.#parts = parts;
+  }
+
+  /** The tables have every committed entry. Returns the first group, then the shards. */
+  *hold(history: string, groups: readonly GroupId[], rank: Rank): Steps<(HeldGroup & Replica)[]> {
+    const chosen = new Map(groups.map((group) => [group, this.#choose(group, rank)]));
+    const held = yield* this.holdAt(history, chosen);
+    if (!coversAllSlots(held)) throw again('a shard has just split');
+    return held;
+  }
+
+  /** Asks all nodes at once. */
+  *holdAt<Place extends { readonly address: Address }>(
+    history: string,
+    places: ReadonlyMap<GroupId, Place>,
+  ): Steps<(HeldGroup & Place)[]> {
+    const { links, clock } = this.#parts;
+    const byNode = new Map<RemoteTables, { place: Place; groups: GroupId[] }>();
+    for (const [group, place] of places) {
+      const link = links.to(place.address);
+      byNode.set(link, { place, groups: [...(byNode.get(link)?.groups ?? []), group] });
+    }
+    const asked = [...byNode].map(([link, { place, groups }]) => ({
+      link,
+      place,
+      answer: link.ask<KeptGroup[]>('KEEP', history, ...groups),
+    }));
+    const held: (HeldGroup & Place)[] = [];
+    for (const { link, place, answer } of asked)
+      for (const kept of yield* answer) held.push({ ...kept, ...place, link });
+    this.#holders = [...byNode.keys()];
+    this.#renewedAtMs = clock.monotonicMs();
+    return held.sort((a, b) => a.group - b.group);
+  }
+
+  /** Runs a request, and then waits until its bytes are within the rate. All requests pass here, so that the tables stay held. */
+  *paced<Value>(request: Steps<Value>, bytes: number): Steps<Value> {
+    const { clock, waits, bytesPerSecond } = this.#parts;
+    const dueMs = clock.monotonicMs() + (1000 * bytes) / bytesPerSecond;
+    yield* this.#renew();
+    const value = yield* request;
+    while (clock.monotonicMs() < dueMs) {
+      yield* waits.pause(Math.min(RENEWAL_MS, dueMs - clock.monotonicMs()));
+      yield* this.#renew();
+    }
+    return value;
+  }
+
+  #choose(group: GroupId, rank: Rank): Replica {
+    const { cuts, links } = this.#parts;
+    const failures = ({ address }: Replica): number => links.to(address).failures;
+    const [best] = cuts
+      .replicasOf(group)
+      .sort((a, b) => failures(a) - failures(b) || rank(a, group) - rank(b, group));
+    if (best === undefined) throw again(`no replica of ${titleOf(group)} answers`);
+    return best;
+  }
+
+  *#renew(): Steps<void> {
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (nowMs < this.#renewedAtMs + RENEWAL_MS) return;
+    this.#renewedAtMs = nowMs;
+    for (const link of this.#holders) yield* link.ask('HOLD');
+  }
+}
