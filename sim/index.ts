@@ -12,9 +12,7 @@ export {
 } from './check/check_calls.ts';
 export { EmptyHistoryError } from './check/empty_history.ts';
 export { explain } from './check/explain.ts';
-export { History, type Operation } from './check/history.ts';
 export { formatHistory, HistoryFileError, parseHistory, parseModelHistory } from './check/history_file.ts';
-export { checkLinearizability, formatOperations, type Verdict } from './check/linearizability.ts';
 export type { Call, Op, Result } from './check/model.ts';
 export {
   checkModel,
@@ -28,14 +26,6 @@ export type { Order } from './check/problem.ts';
 export { HistoryStream, type StreamVerdict } from './check/stream.ts';
 export type { PartOptions as StreamOptions } from './check/stream_part.ts';
 export type { RunResult } from './database/world/result.ts';
-export { runScenario, runSeed } from './database/world/run.ts';
-export { SimClock } from './env/clock.ts';
-export { SimDisk, type SimDiskOptions } from './env/disk.ts';
-export { SimNetwork, type SimNetworkOptions } from './env/network.ts';
-export { SimProcess } from './env/process.ts';
-export { SimRandom } from './env/random.ts';
-export { Scheduler } from './env/scheduler.ts';
-export { Trace } from './env/trace.ts';
 export type {
   AsyncServices,
   CheckContext,

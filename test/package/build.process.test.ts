@@ -80,13 +80,8 @@ describe('the installed package', () => {
   });
 
   it('runs a simulation', () => {
-    const printed = consumer.run(
-      'sim.js',
-      `import { runSeed } from 'envelopedb/sim';
-      const { failure, events } = runSeed('2', { stormMs: 1000, trials: 'none' });
-      console.log(failure, events > 100);`,
-    );
-    expect(printed).toBe('null true\n');
+    const { status, output } = consumer.shell('npx envelopedb sim --seed 2/membership');
+    expect([status, output]).toEqual([0, expect.stringContaining('every check held')]);
   });
 
   it('replays a link of the playground with the hash that a clone gives', () => {
@@ -260,7 +255,7 @@ describe('the installed package', () => {
     consumer.check({
       'types.ts': `import { type Bucket, type DatabaseStatistics, json, open } from 'envelopedb';
       import { EnvelopeLevel } from 'envelopedb/level';
-      import { runSeed } from 'envelopedb/sim';
+      import { playLab } from 'envelopedb/sim';
       const db = await open('./data');
       const score: unknown = db.bucket('users', { values: 'json' }).get('alice');
       const typed: Bucket<string, { score: number }> = db.bucket('users', { values: json<{ score: number }>() });
@@ -272,7 +267,7 @@ describe('the installed package', () => {
       await level.batch().put('b', 2).write({ sync: true });
       // @ts-expect-error: its values are numbers.
       await level.put('a', 'text');
-      console.log(score, bytes, stats.levels, runSeed('1', { stormMs: 1 }).failure);`,
+      console.log(score, bytes, stats.levels, (await playLab({ nodes: 1 }, 1)).failure);`,
     });
   });
 });

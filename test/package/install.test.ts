@@ -155,7 +155,7 @@ describe('the package with install scripts blocked', () => {
         expect(run(project, 'node', 'program.js')).toBe('100 1\n');
         expect(run(project, 'node', 'program.js')).toBe('100 1\n');
         expect(run(project, 'node_modules/.bin/envelopedb', '--version')).toMatch(/^\d+\.\d+\.\d+\n$/);
-        const simulate = "import('envelopedb/sim').then(({ runSeed }) => console.log(typeof runSeed))";
+        const simulate = "import('envelopedb/sim').then(({ playLab }) => console.log(typeof playLab))";
         expect(run(project, 'node', '--eval', simulate)).toBe('function\n');
         expect(run(project, 'node_modules/.bin/envelopedb', 'sim', '--help')).toContain('npx envelopedb sim');
         expectFewPackages(project);
