@@ -45,9 +45,10 @@ const REPLAYED = 'membership';
 /** One seed of it costs as much as a dozen other profiles. */
 const DEAR = 'flood';
 
-describe.each(
-  PROFILES.filter(({ name, permille }) => IS_LONG || (name !== DEAR && permille > 0)),
-)('the profile $name', ({ name, stormMs }) => {
+describe.each(PROFILES.filter(({ name }) => IS_LONG || name !== DEAR))('the profile $name', ({
+  name,
+  stormMs,
+}) => {
   let first: ReturnType<typeof recordSeed>;
   beforeAll(() => {
     first = recordSeed(`1/${name}`, 20_000);

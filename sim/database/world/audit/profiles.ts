@@ -72,10 +72,6 @@ const WEIGHTS: readonly Weights[] = [
     splitPermille: 500,
     subjects: ['search', 'keys', 'scans'],
   },
-  // No seed draws these: they keep the names of earlier profiles valid.
-  { ...USUAL, name: 'commands', permille: 0, stormMs: 600, nodes: [1], splitPermille: 0 },
-  { ...USUAL, name: 'stale-reads', permille: 0, stormMs: 600, splitPermille: 0 },
-  { ...USUAL, ...DRIVEN, name: 'client-library', permille: 0, stormMs: 600, splitPermille: 0 },
 ];
 const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, diskLostEveryMs: 0 };
 /** The longest interval that a node allows for this timeout, because heartbeats dominate a run with shards. */

@@ -26,7 +26,7 @@ export function drawProfiles(random: SimRandom): Profile[] {
 
 /** A seed that ends in one of these is refused. If it ran the general world instead, its failure would seem fixed. */
 const RETIRED_NAME =
-  /\/(access|backup|bulk|divergence|drift|limits|login|long-work|lost-disk|operator|pipelines|retries|scripts|slow-link)$/;
+  /\/(access|backup|bulk|client-library|commands|divergence|drift|limits|login|long-work|lost-disk|operator|pipelines|retries|scripts|slow-link|stale-reads)$/;
 
 /** @throws EnvelopeError `USAGE` */
 export function profileOfSeed(seed: string): Profile | undefined {
