@@ -1,4 +1,5 @@
 /** Formats operations and their answers as text and as tables. */
+import stringWidth from 'string-width';
 import { unreachable } from '../../src/base/assert.ts';
 import type { Call, Op, Result } from './model.ts';
 
@@ -72,13 +73,13 @@ export function formatCalls(calls: readonly Call[], marked: Call | null): string
 export function alignColumns(rows: readonly (readonly string[])[]): string {
   const widths: number[] = [];
   for (const row of rows)
-    for (const [at, cell] of row.entries()) widths[at] = Math.max(widths[at] ?? 0, cell.length);
+    for (const [at, cell] of row.entries()) widths[at] = Math.max(widths[at] ?? 0, stringWidth(cell));
   return rows.map((row) => alignRow(row, widths)).join('\n');
 }
 
 function alignRow(row: readonly string[], widths: readonly number[]): string {
   return row
-    .map((cell, at) => cell.padEnd(widths[at]))
+    .map((cell, at) => cell + ' '.repeat(widths[at] - stringWidth(cell)))
     .join('  ')
     .trimEnd();
 }

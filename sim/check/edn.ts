@@ -5,7 +5,11 @@
  * Values become what Jepsen's JSON form has for them: keywords, symbols and characters become strings, lists become arrays,
  * maps become objects, and a tag is dropped. But a set becomes a Set, and a map with a collection as a key becomes a Map.
  * Ratios and hexadecimal numbers, as in `#object[Foo 0x1f "text"]`, stay text.
+ *
+ * The reader is our own, because a misread history gives a wrong verdict. `edn-data` 1.2.2 rounds integers above 2^53, and
+ * accepts a cut-off file, unmatched brackets and a key without a value. `jsedn` has had no release since 2017.
  */
+import { UTF8_MARK, withoutMark } from '../../src/codec/text_encoding.ts';
 import { cutShort } from './canonical.ts';
 import { HistoryFileError } from './history_field.ts';
 import { decode } from './history_records.ts';
@@ -74,8 +78,6 @@ export function* ednRecords(bytes: Uint8Array): Generator<EdnRecord> {
   for (let token = tokens.next(); token !== null; token = tokens.next()) {
     let { line } = tokens;
     let value: unknown;
-    // In files that were joined, a byte order mark may precede any record.
-    if (token === '\ufeff') continue;
     if (token === ']' || token === ')' || token === '}') {
       const form = open.pop();
       if (form === undefined) throw notEdn(line, `${token} closes nothing`);
@@ -172,6 +174,8 @@ class Tokens {
   next(): string | null {
     this.#skipBlanks();
     const bytes = this.#bytes;
+    // In files that were joined, a byte order mark may precede any record.
+    if (bytes[this.#at] === UTF8_MARK[0]) this.#skipMark();
     const start = this.#at;
     if (start >= bytes.length) return null;
     this.line = this.#currentLine;
@@ -188,6 +192,11 @@ class Tokens {
   #step(): void {
     const byte = this.#bytes[this.#at++];
     if (byte === LF || (byte === CR && this.#bytes[this.#at] !== LF)) this.#currentLine++;
+  }
+
+  #skipMark(): void {
+    this.#at = this.#bytes.length - withoutMark(this.#bytes.subarray(this.#at)).length;
+    this.#skipBlanks();
   }
 
   #skipBlanks(): void {

@@ -2,6 +2,7 @@
  * Splits a history file into operations: one per line, or the elements of one JSON list. Each is decoded separately, because
  * the file may be larger than the longest string.
  */
+import { withoutMark } from '../../src/codec/text_encoding.ts';
 import { HistoryFileError } from './history_field.ts';
 
 export interface HistoryRecord {
@@ -39,7 +40,7 @@ function* linesOf(bytes: Uint8Array): Generator<HistoryRecord> {
     const found = bytes.indexOf(lineEnd, start);
     const end = found < 0 ? bytes.length : found;
     // In files that were joined, any line may start with a byte order mark.
-    const text = decode(bytes.subarray(start, end), line).replace(/^\ufeff/, '');
+    const text = decode(withoutMark(bytes.subarray(start, end)), line);
     if (text.trim() !== '') yield { line, text };
     start = end + 1;
   }

@@ -1,22 +1,16 @@
-/**
- * Shows the progress of long work. A terminal gets one line that is redrawn. Other outputs get an occasional new line, to
- * keep logs short.
- */
+/** Shows the progress of long work as the command line does, but seldom: a campaign runs for hours, and logs must stay short. */
+import { Progress } from '../../src/cli/progress.ts';
 
-export interface ProgressOutput {
-  readonly isTTY?: boolean;
-  write(text: string): unknown;
-}
+type ProgressOutput = { readonly isTTY?: boolean; write(text: string): unknown };
 
 const REDRAW_MS = 500;
 const LINE_MS = 60_000;
 
 export class ProgressLine {
-  readonly #output: ProgressOutput;
+  readonly #progress: Progress;
   readonly #nowMs: () => number;
-  readonly #lineMs: number;
+  readonly #everyMs: number;
   #shownAtMs: number;
-  #isDrawn = false;
 
   /**
    * @param nowMs Monotonic.
@@ -27,25 +21,22 @@ export class ProgressLine {
     nowMs: () => number = () => globalThis.performance.now(),
     lineMs = LINE_MS,
   ) {
-    this.#lineMs = lineMs;
-    this.#output = output;
+    this.#progress = new Progress(output as NodeJS.WriteStream, () => this.#shownAtMs);
+    this.#everyMs = output.isTTY ? REDRAW_MS : lineMs;
     this.#nowMs = nowMs;
     this.#shownAtMs = nowMs();
   }
 
   /** @param describe Called when it is time to show something. */
   show(describe: () => string): void {
-    const isTerminal = this.#output.isTTY === true;
     const nowMs = this.#nowMs();
-    if (nowMs - this.#shownAtMs < (isTerminal ? REDRAW_MS : this.#lineMs)) return;
+    if (nowMs - this.#shownAtMs < this.#everyMs) return;
     this.#shownAtMs = nowMs;
-    this.#output.write(isTerminal ? `\r\x1b[K${describe()}` : `${describe()}\n`);
-    this.#isDrawn = isTerminal;
+    this.#progress.note(describe());
   }
 
   /** Clears the line on a terminal. Call it before printing other text, and at the end. */
   end(): void {
-    if (this.#isDrawn) this.#output.write('\r\x1b[K');
-    this.#isDrawn = false;
+    this.#progress.end();
   }
 }

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { toError } from '../../../src/base/errors.ts';
+import { decodeText } from '../../../src/codec/text_encoding.ts';
 import { UsageError } from '../../cli/arguments.ts';
 import { findGenerated } from './generated/candidates.ts';
 import { MUTANTS } from './index.ts';
@@ -23,7 +24,7 @@ export function readMutants(paths: readonly string[], names: readonly string[]):
 function readFile(path: string): Mutant[] {
   let all: unknown;
   try {
-    all = JSON.parse(readFileSync(path, 'utf8').replace(/^\uFEFF/, ''));
+    all = JSON.parse(decodeText(readFileSync(path)) ?? '');
   } catch (error) {
     throw new UsageError(`cannot read bugs from ${path}: ${toError(error).message}`);
   }

@@ -5,6 +5,7 @@ import Module, { createRequire } from 'node:module';
 import { basename, dirname, extname, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
+import { decodeText } from '../../../src/codec/text_encoding.ts';
 import { unwatched } from '../guard.ts';
 import type { Libraries } from './libraries.ts';
 import { type Callback, codedError } from './overlay.ts';
@@ -177,7 +178,7 @@ function changedMsOf(file: string): number | undefined {
 function packageType(folder: string): string | undefined {
   if (basename(folder) === 'node_modules') return undefined;
   const manifest = join(folder, 'package.json');
-  if (existsSync(manifest)) return JSON.parse(readFileSync(manifest, 'utf8').replace(/^\uFEFF/, '')).type;
+  if (existsSync(manifest)) return JSON.parse(decodeText(readFileSync(manifest)) ?? '').type;
   return dirname(folder) === folder ? undefined : packageType(dirname(folder));
 }
 
