@@ -9,10 +9,10 @@ describe('the queue', () => {
       { weight: 6, arbitrary: fc.constant('push' as const) },
       { weight: 4, arbitrary: fc.constant('shift' as const) },
       { weight: 2, arbitrary: fc.constant('unshift' as const) },
-      { weight: 1, arbitrary: fc.nat(10) },
+      { weight: 1, arbitrary: fc.oneof(fc.nat(100), fc.constant('clear' as const)) },
     );
     fc.assert(
-      fc.property(fc.array(call, { maxLength: 100 }), (calls) => {
+      fc.property(fc.array(call, { maxLength: 200, size: 'max' }), (calls) => {
         const queue = new Queue<number>();
         let model: number[] = [];
         calls.forEach((action, i) => {
@@ -24,12 +24,16 @@ describe('the queue', () => {
             model.unshift(i);
           } else if (action === 'shift') {
             expect(queue.shift()).toBe(model.shift() ?? null);
+          } else if (action === 'clear') {
+            queue.clear();
+            model = [];
           } else {
             const size = Math.min(action, model.length);
             queue.truncate(size);
             model = model.slice(0, size);
           }
           expect([queue.size, queue.first]).toEqual([model.length, model[0] ?? null]);
+          expect(queue.at(i % 7)).toBe(model[i % 7] ?? null);
         });
       }),
       { numRuns: runs(200) },

@@ -1,16 +1,8 @@
 /** Random logs with every kind of write. Keys are few and expiry times short, so that the writes interact. */
 import fc from 'fast-check';
 import { utf8 } from '../../src/codec/bytes.ts';
-import type {
-  Guard,
-  LongRead,
-  OnceWrite,
-  PointRead,
-  PointWrite,
-  Write,
-} from '../../src/kv/requests/request.ts';
+import type { Guard, OnceWrite, PointRead, PointWrite, Write } from '../../src/kv/requests/request.ts';
 import { BatchWriter } from '../../src/kv/requests/write_batch.ts';
-import type { Edit } from './model.ts';
 
 export interface LogEntry {
   /** The leader's clock. It may go backwards, as after a change of leader. */
@@ -127,24 +119,6 @@ export const pointRead: fc.Arbitrary<PointRead> = fc.oneof(
   fc.record({ type: fc.constant('json-get' as const), bucket, key, path }),
 );
 
-const border = fc.constantFrom('', 'a', 'b', 'bb', 'c', 'd').map(utf8);
-
-export const longRead: fc.Arbitrary<Exclude<LongRead, { type: 'feed' }>> = fc.oneof(
-  fc.record({ type: fc.constant('list-buckets' as const) }),
-  fc.record({ type: fc.constant('count' as const), bucket }),
-  fc.record({ type: fc.constant('keys' as const), bucket, prefix: border }),
-  fc.record({
-    type: fc.constant('range' as const),
-    bucket,
-    from: border,
-    to: fc.option(border),
-    prefix: fc.constantFrom('', '', 'b').map(utf8),
-    limit: fc.constantFrom(1, 2, 100),
-    answer: fc.constantFrom('keys' as const, 'entries' as const),
-    order: fc.constantFrom('ascending' as const, 'descending' as const),
-  }),
-);
-
 const guard: fc.Arbitrary<Guard> = fc.oneof(
   fc.record({
     type: fc.constant('value' as const),
@@ -178,10 +152,7 @@ const onceWrite: fc.Arbitrary<OnceWrite> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ type: fc.constant('drop-bucket' as const), bucket }) },
 );
 
-/** Maps each generated batch to its decoded edits. */
-export const editsOf = new WeakMap<Uint8Array, readonly Edit[]>();
-
-const edit: fc.Arbitrary<Edit> = fc.record({
+const edit = fc.record({
   bucket,
   key,
   value: fc.option(value, { nil: null }),
@@ -194,9 +165,7 @@ const batch: fc.Arbitrary<Write> = fc.array(edit, { maxLength: 5 }).map((list) =
     if (content === null) writer.delete(name, bytes);
     else writer.put(name, bytes, content, ttlMs);
   }
-  const edits = writer.edits.slice();
-  editsOf.set(edits, list);
-  return { type: 'batch', edits };
+  return { type: 'batch', edits: writer.edits.slice() };
 });
 
 const session = fc.nat({ max: 12 });

@@ -1,61 +1,23 @@
-/** The state machine against a model of plain maps. */
+/** Expiry and sweeps in the state machine. The simulator's command trial compares its answers with the model. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Answer, answerOfResult } from '../../sim/database/spec/answer.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { ReferenceModel } from './model.ts';
 import '../../src/kinds/index.ts';
 import { encodeWrite } from '../../src/kv/operations/write_codec.ts';
-import type { LongRead, PointRead } from '../../src/kv/requests/request.ts';
+import type { PointRead } from '../../src/kv/requests/request.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { runs } from '../long.ts';
 import { Rig, TINY } from '../lsm/rig.ts';
-import { editsOf, log, longRead, pointRead } from './arbitrary_writes.ts';
+import { log } from './arbitrary_writes.ts';
 
 function plain(result: Result | 'due' | null): Answer {
   if (result === null || result === 'due') throw new Error(`no result: ${result}`);
   return answerOfResult(result);
 }
 
-function readLong(machine: StateMachine, read: LongRead, keysPerStep: number): Answer {
-  const long = machine.readLong(read, 0);
-  if (long === 'due' || !('step' in long)) return plain(long);
-  for (;;) {
-    const result = long.step(keysPerStep);
-    if (result !== null) return plain(result);
-  }
-}
-
 describe('the state machine', () => {
-  it('answers every write and every read as the model does', () => {
-    fc.assert(
-      fc.property(
-        log,
-        fc.array(pointRead, { maxLength: 4 }),
-        fc.array(longRead, { minLength: 4, maxLength: 12 }),
-        fc.nat({ max: 4 }),
-        (entries, reads, longReads, pace) => {
-          const rig = new Rig('commands');
-          const machine = new StateMachine(rig.open(TINY));
-          const model = new ReferenceModel((edits) => editsOf.get(edits) ?? []);
-          for (const [at, { timeMs, write }] of entries.entries()) {
-            const answer = machine.apply(at + 1, encodeWrite(write, timeMs), 'wanted');
-            expect([write, plain(answer)]).toEqual([write, model.apply(at + 1, timeMs, write)]);
-            rig.steps(pace);
-            for (const read of reads) {
-              expect([read, plain(machine.read(read, 0))]).toEqual([read, model.read(read)]);
-            }
-          }
-          for (const read of longReads) {
-            expect([read, readLong(machine, read, 2)]).toEqual([read, model.read(read)]);
-          }
-        },
-      ),
-      { numRuns: runs(120) },
-    );
-  });
-
   it('keeps no expired keys, dropped buckets or closed sessions once ticks have swept them', () => {
     fc.assert(
       fc.property(log, (entries) => {

@@ -1,5 +1,4 @@
-/** The commands over real sockets, against real processes. */
-import { spawnSync } from 'node:child_process';
+/** The tools' client and `OnceClient` over real sockets, against real processes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.ts';
 import { OnceClient } from '../../src/client/once_client.ts';
@@ -28,8 +27,6 @@ function plain(reply: ClientReply): Plain {
 async function ask(client: Client, line: string): Promise<Plain> {
   return plain(await client.command(...line.split(' ')));
 }
-
-const hasRedisCli = spawnSync('redis-cli', ['--version']).status === 0;
 
 describe('commands over sockets', () => {
   let cluster: ProcessCluster;
@@ -81,19 +78,6 @@ describe('commands over sockets', () => {
     await play([['DEL chosen', 1]]);
   });
 
-  it('conditional writes, counters and multi-key commands', async () => {
-    await play([
-      ['SET k v NX', 'OK'],
-      ['SET k w NX', null],
-      ['SET k w IFEQ v GET', 'v'],
-      ['SETNX k x', 0],
-      ['INCRBY c 9223372036854775807', 9223372036854775807n],
-      ['INCR c', '-ERR increment or decrement would overflow'],
-      ['MSET a 1 b 2', 'OK'],
-      ['MGET a nobody b', ['1', null, '2']],
-    ]);
-  });
-
   it('concurrent updates lose no write', async () => {
     const counted = async (client: Client): Promise<void> => {
       for (let n = 0; n < 20; ) {
@@ -108,71 +92,6 @@ describe('commands over sockets', () => {
     await Promise.all(clients.map(counted));
     await play([['GET shared', '60']]);
   });
-
-  it('expiries', async () => {
-    await play([
-      ['SET e v PX 150', 'OK'],
-      ['EXPIRE k 100', 1],
-      ['TTL k', 100],
-      ['PERSIST k', 1],
-    ]);
-    await eventually('the key has expired', 5000, async () =>
-      (await Promise.all(clients.map((client) => ask(client, 'EXISTS e')))).every((there) => there === 0)
-        ? true
-        : null,
-    );
-  });
-
-  it('scans', async () => {
-    await play([
-      ['USE scanned', 'OK'],
-      ['USE scanned', 'OK'],
-      ['USE scanned', 'OK'],
-      ['MSET x 1 y 2 z 3', 'OK'],
-      ['RANGE x z', [null, ['x', '1', 'y', '2']]],
-      ['KEYS *', ['x', 'y', 'z']],
-      ['SCAN 0', ['0', ['x', 'y', 'z']]],
-      ['DROP BUCKET scanned', 'OK'],
-      ['DBSIZE', 0],
-      ['USE default', 'OK'],
-      ['USE default', 'OK'],
-      ['USE default', 'OK'],
-    ]);
-  });
-
-  it('JSON by path', async () => {
-    await play([
-      ['JSET j $ {"n":1}', 'OK'],
-      ['JINCR j n 2', '3'],
-      ['JSET j list [1]', 'OK'],
-      ['JDEL j n', 1],
-      ['GET j', '{"list":[1]}'],
-    ]);
-  });
-
-  it('transactions', async () => {
-    const [mine, yours] = clients;
-    if (mine === undefined || yours === undefined) throw new Error('three clients');
-    expect(await ask(mine, 'WATCH a')).toBe('OK');
-    expect(await ask(yours, 'SET a 5')).toBe('OK');
-    const lost = ['MULTI', 'SET a 6', 'EXEC'].map((line) => ask(mine, line));
-    expect(await Promise.all(lost)).toEqual(['OK', 'QUEUED', null]);
-    const done = ['MULTI', 'INCR a', 'GET a', 'EXEC'].map((line) => ask(mine, line));
-    expect(await Promise.all(done)).toEqual(['OK', 'QUEUED', 'QUEUED', [6, '6']]);
-    expect(await ask(yours, 'TXN IF VALUE a = 6 THEN 3 SET a 7 2 DEL b')).toEqual([1, ['OK', 1]]);
-  });
-
-  it.skipIf(!hasRedisCli)(
-    'input from redis-cli --pipe (left out where redis-cli is not installed)',
-    async () => {
-      const port = String(cluster.ports[1]);
-      const input = `${Array.from({ length: 1000 }, (_none, n) => `SET piped:${n} ${n}`).join('\r\n')}\r\n`;
-      const { stdout, status } = spawnSync('redis-cli', ['-p', port, '--pipe'], { input, timeout: 30_000 });
-      expect(stdout.toString()).toContain('errors: 0, replies: 1000');
-      expect(status).toBe(0);
-      await play([['GET piped:999', '999']]);
-    },
-  );
 
   it('each increment is applied once, although the leader is killed midway', async () => {
     const leader = await cluster.leader();

@@ -1,7 +1,6 @@
-/** The errors, read retries and argument checks of `src/base`, and its queue against an array. */
+/** The errors, read retries and argument checks of `src/base`. */
 
 import { it } from 'vitest';
-import type { SimRandom } from '../../sim/env/random.ts';
 import {
   checkDirectory,
   checkFields,
@@ -17,46 +16,15 @@ import {
   LimitError,
   toError,
 } from '../../src/base/errors.ts';
-import { Queue } from '../../src/base/queue.ts';
 import { isReadError, readWithRetries } from '../../src/base/read_error.ts';
 import { isShortage } from '../../src/base/shortage.ts';
-import { forSeeds } from './seeds.ts';
 
-const STEPS = 200;
 /** A read that keeps failing is abandoned within this many tries. */
 const TRIES_MAX = 16;
 
-it('keeps a queue equal to an array through growth, truncation and clearing', () => forSeeds(25, tryQueue));
 it('gives each error its code, message and fields', tryErrors);
 it('retries a read a few times after EIO, and after no other error', tryReads);
 it('refuses invalid arguments and describes them', tryArguments);
-
-function tryQueue(random: SimRandom): void {
-  const queue = new Queue<number>();
-  let model: number[] = [];
-  // The queue first grows and then shrinks.
-  for (let step = 0; step < STEPS; step++) {
-    const draw = random.below(1000);
-    if (draw < (step < STEPS / 2 ? 600 : 300)) {
-      queue.push(step);
-      model.push(step);
-    } else if (draw < 970) expectSame('shift', queue.shift(), model.shift() ?? null);
-    else if (draw < 995) {
-      const size = random.between(0, model.length);
-      queue.truncate(size);
-      model = model.slice(0, size);
-    } else {
-      queue.clear();
-      model = [];
-    }
-    expectSame('size', queue.size, model.length);
-    expectSame('first', queue.first, model[0] ?? null);
-    const at = random.between(0, model.length);
-    expectSame(`at(${at})`, queue.at(at), model[at] ?? null);
-  }
-  while (model.length > 0) expectSame('shift', queue.shift(), model.shift() ?? null);
-  expectSame('shift', queue.shift(), null);
-}
 
 function tryErrors(): void {
   const details = { at: 7n };

@@ -2,36 +2,17 @@
 import { describe, expect, it } from 'vitest';
 import type { DiskFaultAction } from '../../sim/database/world/faults/disk_faults.ts';
 import type { TimedFault } from '../../sim/database/world/faults/faults.ts';
-import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING } from '../../sim/database/world/options.ts';
-import { recordSeed, runScenario } from '../../sim/database/world/run.ts';
+import { runScenario } from '../../sim/database/world/run.ts';
 import {
   describeScenario,
   encodeScenario,
   parseScenario,
   type Scenario,
 } from '../../sim/database/world/scenario.ts';
+import { withoutFaults } from './without_faults.ts';
 
 const STORM_MS = 3000;
-const plain: Scenario = withoutFaults(recordSeed('disks', STORM_MS, 'none').scenario);
-
-function withoutFaults(scenario: Scenario): Scenario {
-  const { options } = scenario;
-  return {
-    ...scenario,
-    strokes: [],
-    options: {
-      ...options,
-      nodes: 3,
-      tuning: PLAIN_TUNING,
-      surroundings: PLAIN_SURROUNDINGS,
-      faults: NO_FAULTS,
-      damage: 'recoverable',
-      powerCutPermille: 0,
-      maybes: {},
-    },
-    batches: scenario.batches.map((batch) => ({ ...batch, node: 1 + (batch.node % 3) })),
-  };
-}
+const plain = withoutFaults('disks', STORM_MS);
 
 function strokes(...actions: readonly DiskFaultAction[]): TimedFault[] {
   return actions.map((action, at) => ({ atUs: 1_500_000 + at, ...action }));
@@ -89,12 +70,12 @@ describe('disk faults', () => {
     expect(parseScenario(encodeScenario(scenario)).strokes).toEqual(all);
   });
 
-  it('are off in older scenarios that do not mention them', () => {
-    const { damage, powerCutPermille, maybes, ...older } = plain.options;
+  it('are off in scenarios that do not mention them', () => {
+    const { damage, powerCutPermille, maybes, ...rest } = plain.options;
     expect([damage, powerCutPermille, maybes]).toEqual(['recoverable', 0, {}]);
-    const { diskErrorEveryMs, damageEveryMs, diskLostEveryMs, ...faults } = older.faults;
+    const { diskErrorEveryMs, damageEveryMs, diskLostEveryMs, ...faults } = rest.faults;
     expect([diskErrorEveryMs, damageEveryMs, diskLostEveryMs]).toEqual([0, 0, 0]);
-    const text = encodeScenario({ ...plain, options: { ...older, faults } as Scenario['options'] });
+    const text = encodeScenario({ ...plain, options: { ...rest, faults } as Scenario['options'] });
     expect(parseScenario(text)).toEqual(plain);
   });
 });

@@ -3,36 +3,15 @@ import { describe, expect, it, vi } from 'vitest';
 import type { DiskFaultAction } from '../../sim/database/world/faults/disk_faults.ts';
 import type { FaultAction } from '../../sim/database/world/faults/faults.ts';
 import type { Machine } from '../../sim/database/world/machine.ts';
-import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING } from '../../sim/database/world/options.ts';
-import { recordSeed, runWorld } from '../../sim/database/world/run.ts';
-import type { Scenario } from '../../sim/database/world/scenario.ts';
+import { PLAIN_TUNING } from '../../sim/database/world/options.ts';
+import { runWorld } from '../../sim/database/world/run.ts';
 import { Tellers } from '../../sim/database/world/shards/tellers.ts';
 import { World } from '../../sim/database/world/world.ts';
 import { DEFAULT_FLOW } from '../../src/raft/flow.ts';
+import { withoutFaults } from './without_faults.ts';
 
 const STORM_MS = 3000;
-const plain: Scenario = withoutFaults(recordSeed('strokes', STORM_MS, 'none').scenario);
-
-function withoutFaults(scenario: Scenario): Scenario {
-  const { options } = scenario;
-  return {
-    ...scenario,
-    strokes: [],
-    options: {
-      ...options,
-      nodes: 3,
-      spares: 0,
-      timing: { heartbeatMs: 50, electionTimeoutMs: 300 },
-      tuning: PLAIN_TUNING,
-      surroundings: PLAIN_SURROUNDINGS,
-      faults: NO_FAULTS,
-      damage: 'recoverable',
-      powerCutPermille: 0,
-      maybes: {},
-    },
-    batches: scenario.batches.map((batch) => ({ ...batch, node: 1 + (batch.node % 3) })),
-  };
-}
+const plain = withoutFaults('strokes', STORM_MS);
 
 /** A storm with no other faults. The rest of the run must pass all checks. */
 class Storm {

@@ -63,19 +63,14 @@ export function isRefusal(answer: Answer): answer is string {
   return typeof answer === 'string' && answer.startsWith('!');
 }
 
-/** The answer of a transaction that was rolled back by its command at position `at`, counted from 0. */
-export function undoneBy(at: number): string {
-  return `!command ${at + 1} of the transaction failed`;
-}
-
 /** Reduces an error message to the phrase that identifies it. */
-export function refusalIn(message: string): string {
+function refusalIn(message: string): string {
   const undone = /command \d+ of the transaction failed/.exec(message);
   return `!${undone?.[0] ?? REFUSALS.find((phrase) => message.includes(phrase)) ?? message}`;
 }
 
 /** A number if the value is a safe integer, otherwise the bigint. */
-export function integerAnswer(value: bigint): number | bigint {
+function integerAnswer(value: bigint): number | bigint {
   const number = Number(value);
   return Number.isSafeInteger(number) ? number : value;
 }
