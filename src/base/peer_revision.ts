@@ -80,6 +80,8 @@ export const PeerRevision = {
   InstantScans: 21,
   /** Redis' answers are the only ones, and `JSET` and its relatives use the engine of `JSON.*`. */
   RedisAnswers: 21,
+  /** VINDEX makes search indexes, and a tick migrates the vector indexes that are stored. */
+  VectorFronts: 21,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];

@@ -131,7 +131,6 @@ export const SETTINGS = {
     'Closes a client that does nothing for this long; 0: never',
   ),
   'vector-threads': count(DEFAULT_VECTOR_THREADS, 1, THREADS_MAX, 'Threads for vector indexes'),
-  'vector-backfill-pause-ms': ms(0, 0, 10_000, 'Deprecated: slows VINDEX CREATE'),
   'key-bytes-max': bytes(DEFAULT_LIMITS.keyBytes, KIB, DEFAULT_LIMITS.keyBytes, 'Longest key in a command'),
   'value-bytes-max': bytes(
     DEFAULT_LIMITS.valueBytes,
@@ -289,7 +288,6 @@ export function tuningOf(given: Values, limitBytes: number | null = null): Parti
     idleTimeoutSeconds: number('idle-timeout-seconds'),
     vectors: {
       workers: new VectorThreads(number('vector-threads'), 'background'),
-      backfillPauseMs: number('vector-backfill-pause-ms'),
     },
     scriptLimits: scriptLimitsOf(number),
     luaRunner: new ThreadLuaRunner(),

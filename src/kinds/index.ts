@@ -41,7 +41,7 @@ import { dumpCommand } from './rdb/dump.ts';
 import { RESTORE } from './rdb/restore.ts';
 import { restorePacked } from './rdb/restore_packed.ts';
 import { RESTORE_PENDING } from './rdb/restored_pending.ts';
-import { SEARCH } from './search/index.ts';
+import { SEARCH, VECTOR_INDEX } from './search/index.ts';
 import { SET } from './set/index.ts';
 import { SORT } from './sort/index.ts';
 import { SORTED_SET } from './sorted_set/index.ts';
@@ -55,6 +55,7 @@ const BUILT_IN = [
   { definitions: [...KEYS, ...SCANS, FEED_COMMAND, ...EXPIRY] },
   JSON_DOCUMENT,
   VECTOR_SET,
+  VECTOR_INDEX,
   { definitions: [...BUCKETS, TRANSACTION_COMMANDS, SESSION_COMMAND, SCRIPT_COMMANDS] },
   { definitions: [READ_COMMANDS, MEMBER_COMMAND, STAMP] },
 ] satisfies Kind[];

@@ -123,11 +123,13 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       wallOffsetMs: field.optional(field.number),
       jumpedMs: field.optional(field.number),
       restores: field.optional(field.flag),
+      migrates: field.optional(field.flag),
     },
-    peerRevision: ({ keepsExpired, wallOffsetMs, jumpedMs, restores }) =>
+    peerRevision: ({ keepsExpired, wallOffsetMs, jumpedMs, restores, migrates }) =>
       Math.max(
         keepsExpired === undefined ? 0 : PeerRevision.KeptExpiries,
         (wallOffsetMs ?? jumpedMs ?? restores) === undefined ? 0 : PeerRevision.CorrectedTime,
+        migrates === undefined ? 0 : PeerRevision.VectorFronts,
       ),
     apply: applyTick,
   }),
@@ -207,10 +209,11 @@ function drop({ store, keys, journal }: ApplyContext, bucket: string | null): Re
 
 export function* applyTick(
   applying: ApplyContext,
-  { pruneFrom, keepsExpired, wallOffsetMs, jumpedMs, restores }: Omit<RequestOf<'tick'>, 'type'>,
+  { pruneFrom, keepsExpired, wallOffsetMs, jumpedMs, restores, migrates }: Omit<RequestOf<'tick'>, 'type'>,
   sweptBytesPerKey = SWEPT_BYTES_PER_KEY,
 ): Work<Result> {
   const { store, keys } = applying;
+  if (migrates === true) store.migrate();
   if (jumpedMs !== undefined) noteJumps(applying, jumpedMs);
   if (wallOffsetMs !== undefined) {
     if (wallOffsetMs > keys.state.wallOffsetMs) startRestoring(applying);

@@ -264,6 +264,11 @@ export class StateMachine {
     return this.#guarded(() => (isWorthPruning(this.#base) ? OK : null)) === OK;
   }
 
+  /** Whether a tick with `migrates` would convert records. */
+  get hasOldForms(): boolean {
+    return this.#store.followers.some((follower) => follower.hasOldForms === true);
+  }
+
   /** Whether a tick would add existing keys to a new index. */
   get isIndexing(): boolean {
     return this.#store.followers.some((follower) => follower.hasBacklog);

@@ -13,3 +13,4 @@ import './pops.ts';
 import './restore.ts';
 import './streams.ts';
 import './strings.ts';
+import './vectors/index.ts';

@@ -14,16 +14,10 @@ const SPACING_MS = 3;
 const IDLE_AFTER_MS = 100;
 
 export class BackfillPace {
-  readonly #pauseMsMin: number;
   #hasNewWrite = false;
   #idleAtMs = Number.NEGATIVE_INFINITY;
   /** The latest time that a group was given for its next tick. */
   #nextSlotMs = Number.NEGATIVE_INFINITY;
-
-  /** @param pauseMsMin The deprecated `vector-backfill-pause-ms`. */
-  constructor(pauseMsMin = 0) {
-    this.#pauseMsMin = pauseMsMin;
-  }
 
   onClientWrite(): void {
     this.#hasNewWrite = true;
@@ -33,9 +27,9 @@ export class BackfillPace {
   pauseMs(proposedAtMs: number, nowMs: number): number {
     if (this.#hasNewWrite) this.#idleAtMs = nowMs + IDLE_AFTER_MS;
     this.#hasNewWrite = false;
-    if (nowMs >= this.#idleAtMs) return this.#pauseMsMin;
+    if (nowMs >= this.#idleAtMs) return 0;
     this.#nextSlotMs = Math.max(this.#nextSlotMs, nowMs) + SPACING_MS;
     const latencyMs = Math.min(PAUSE_MS_MAX, nowMs - proposedAtMs);
-    return Math.max(this.#pauseMsMin, latencyMs, this.#nextSlotMs - nowMs);
+    return Math.max(latencyMs, this.#nextSlotMs - nowMs);
   }
 }

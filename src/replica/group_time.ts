@@ -40,6 +40,7 @@ export interface GroupTimeOptions {
     | 'expiredKeys'
     | 'isTickDue'
     | 'isIndexing'
+    | 'hasOldForms'
     | 'appliedIndex'
     | 'isWorthPruning'
     | 'shard'
@@ -101,6 +102,8 @@ export class GroupTime {
   /** The last term in which this node has led, and applied all entries of earlier leaders. */
   #caughtUpIn: Term = 0;
   #isCorrecting = false;
+  /** The earliest monotonic time for the next tick that migrates. Infinite while one is pending. */
+  #nextMigrationMs = 0;
   /** The earliest monotonic time for the next tick that restores deadlines. Infinite while one is pending. */
   #nextRestoreMs = Number.NEGATIVE_INFINITY;
   /** When this leader last woke for its members' clocks, and how far ahead its own was. */
@@ -208,6 +211,7 @@ export class GroupTime {
     if (!this.#isCorrecting) this.#alarm.review(nowMs, () => this.clockAheadMs);
     if (this.#tickWaiters !== null || !leads()) return;
     this.#pruner.review(nowMs);
+    this.#migrate(nowMs);
     if (isInTheWay()) {
       rarely('an idle group appends an entry to unpin the log');
       this.tick(() => {});
@@ -314,6 +318,16 @@ export class GroupTime {
       const isStuck = stateMachine.state.catalogue.jumps === before;
       this.#nextRestoreMs = nowMs + (isStuck ? SWEEP_PAUSE_MS : 0);
       if (!isStuck) planTurn();
+    });
+  }
+
+  #migrate(nowMs: number): void {
+    const { stateMachine, propose } = this.#options;
+    if (!stateMachine.hasOldForms || nowMs < this.#nextMigrationMs) return;
+    if (!mayUse(this.#options, PeerRevision.VectorFronts)) return;
+    this.#nextMigrationMs = Number.POSITIVE_INFINITY;
+    propose({ type: 'tick', migrates: true }, () => {
+      this.#nextMigrationMs = nowMs + SWEEP_PAUSE_MS;
     });
   }
 

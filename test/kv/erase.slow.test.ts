@@ -6,6 +6,7 @@
 import { describe, expect, it } from 'vitest';
 import { PEER_REVISION, PeerRevision } from '../../src/base/peer_revision.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { vectorIndexes } from '../../src/kinds/search/define/vector_index.ts';
 import { Collection } from '../../src/kinds/vector_set/collection.ts';
 import { keysIn, loadCatalogue } from '../../src/kv/records/collections.ts';
 import '../../src/migrate/index.ts';
@@ -157,12 +158,13 @@ describe.each(DROPS)('a $type that erases its keys with range tombstones', (drop
   it('empties a JSON vector index, which still indexes later writes', () => {
     const bench = new Bench();
     bench.set('a', 'unread', '[5,6]');
-    bench.apply({ type: 'index-create', index: 'i', bucket: 'a', prefix: EMPTY, path: '$', dimensions: 2 });
+    bench.apply({ type: 'vindex-create', index: 'i', bucket: 'a', prefix: EMPTY, path: '$', dimensions: 2 });
     for (let n = 0; n < 600; n++) bench.set('a', `k${n}`, '[1,2]');
     bench.apply(drop);
-    expect([bench.records(VECTORS), bench.machine.isIndexing]).toEqual([0, false]);
+    // Only the definition is left.
+    expect([bench.records(VECTORS), bench.machine.isIndexing]).toEqual([1, false]);
     bench.set('a', 'k1', '[3,4]');
-    expect(Collection.find(bench.store, loadCatalogue(bench.store).indexes[0].id)?.size).toBe(1);
+    expect(Collection.find(bench.store, vectorIndexes(loadCatalogue(bench.store))[0].id)?.size).toBe(1);
   });
 
   it.each([

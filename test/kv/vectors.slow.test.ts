@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
+import { embeddingIn } from '../../src/kinds/search/write/embedding.ts';
 import { Collection } from '../../src/kinds/vector_set/collection.ts';
-import { vectorIn } from '../../src/kinds/vector_set/document.ts';
 import { headerKey, liveRange, nameRange } from '../../src/kinds/vector_set/records.ts';
-import { repairVectorSets } from '../../src/kinds/vector_set/repair.ts';
 import { StoredHistory } from '../../src/kinds/vector_set/stored_history.ts';
 import { catalogueKey, keysIn, loadCatalogue } from '../../src/kv/records/collections.ts';
+import { repairRecords } from '../../src/tools/inspect/repair_members.ts';
 import '../../src/kinds/index.ts';
 import type { Write } from '../../src/kv/requests/request.ts';
 import { isWork, Slices } from '../../src/kv/slices.ts';
@@ -58,13 +58,13 @@ describe('the vector of a document', () => {
     ['{"v":[1,1e999]}', 'v', null],
     ['{"v":[1,2]', 'v', null],
   ])('%j at %s is %j', (text, path, expected) => {
-    const found = finish(vectorIn(utf8(text), path, 2));
-    expect(found && [...floatsOf(found.vector)]).toEqual(expected);
+    const found = finish(embeddingIn(utf8(text), path, 2));
+    expect('vector' in found ? [...floatsOf(found.vector)] : null).toEqual(expected);
   });
 
   it('is found beside any JSON, however deep', () => {
     const holds = (json: string) =>
-      finish(vectorIn(utf8(`{"a":${json},"v":[1,2],"z":${json}}`), 'v', 2)) !== null;
+      'vector' in finish(embeddingIn(utf8(`{"a":${json},"v":[1,2],"z":${json}}`), 'v', 2));
     fc.assert(fc.property(fc.json(), holds), { seed: 26, numRuns: runs(200) });
     expect(holds('['.repeat(200_000) + ']'.repeat(200_000))).toBe(true);
   });
@@ -152,7 +152,10 @@ describe('a large set', () => {
   });
 });
 
-it('repairs collections, whichever records are lost or revert to older versions', () => {
+it.each([
+  'vindex-create',
+  'index-create',
+] as const)('repairs sets and an index of %s, whichever records are lost or revert to older versions', (type) => {
   const fates = fc.infiniteStream(fc.constantFrom('kept', 'kept', 'lost', 'older'));
   fc.assert(
     fc.property(fates, (fate) => {
@@ -161,7 +164,7 @@ it('repairs collections, whichever records are lost or revert to older versions'
         for (let n = 0; n < 18; n++) add(`s${n % 3}`, `e${(n + round) % 5}`, n + round);
         apply({ type: 'set', bucket, key: utf8(`d${round}`), value: utf8('[1,2]') });
       };
-      apply({ type: 'index-create', index: 'i', bucket, prefix: utf8('d'), path: '$', dimensions: 2 });
+      apply({ type, index: 'i', bucket, prefix: utf8('d'), path: '$', dimensions: 2 });
       write(0);
       const older = keysIn(store, {}).map((key) => [key, new Uint8Array(store.get(key) ?? [])]);
       apply({ type: 'rename', bucket, key: utf8('s0'), to: utf8('s1'), target: 'any' });
@@ -169,11 +172,11 @@ it('repairs collections, whichever records are lost or revert to older versions'
       for (const key of keysIn(store, {})) if (fate.next().value === 'lost') store.delete(key);
       for (const [key, value] of older) if (fate.next().value === 'older') store.put(key, value);
       store.beginEntry(store.appliedIndex + 1);
-      repairVectorSets(store, 1, new Set());
+      repairRecords(store, 1);
       machine.reload();
       write(2);
       sweep();
-      for (let id = 1; id < 10; id++) {
+      for (let id = 1; id < 16; id++) {
         const set = Collection.find(store, id);
         const counts = [liveRange(id, 0), nameRange(id, EMPTY, null)].map(
           (range) => keysIn(store, range).length,
@@ -182,7 +185,7 @@ it('repairs collections, whichever records are lost or revert to older versions'
         if (set !== null) new StoredHistory(store, set).read(0, 1000, () => changes++);
         expect([...counts, changes]).toEqual(set === null ? [0, 0, 0] : [set.size, set.size, set.changes]);
       }
-      apply({ type: 'index-drop', index: 'i' });
+      apply({ type: 'vindex-drop', index: 'i' });
       apply({ type: 'drop-all' });
       sweep();
       expect([leftOver(), loadCatalogue(store).sets]).toEqual([[], 0]);

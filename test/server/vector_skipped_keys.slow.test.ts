@@ -1,8 +1,6 @@
 /** An index over JSON values names the keys that it cannot use. */
 import { expect, it } from 'vitest';
 import type { LogFields } from '../../src/io/logger.ts';
-import { mergeInfo } from '../../src/kinds/vector_set/merged_scans.ts';
-import { fieldsResult } from '../../src/kinds/vector_set/set_scans.ts';
 import { keyIn, ShardClient, ShardRig } from '../shards/rig.ts';
 import { ServerRig } from './rig.ts';
 
@@ -10,7 +8,7 @@ const CREATE = 'VINDEX CREATE i ON default PATH e DIM 2';
 
 function lastSkipped(client: ShardClient): string[][] {
   const info = client.ask('VINDEX INFO i');
-  // The `export` of earlier versions fails on a nested reply.
+  // Clients take the reply for a flat list.
   expect(info.some(Array.isArray)).toBe(false);
   const text = String(info[info.indexOf('last-skipped') + 1]);
   return [...text.matchAll(/^(".*"): (.*)$/gm)].map(([, key, why]) => [JSON.parse(key), why]);
@@ -93,10 +91,4 @@ it('names the keys of all shards', () => {
       .map(([key]) => key)
       .sort(),
   ).toEqual(keys.sort());
-});
-
-it('merges the fields of shards that run different versions', () => {
-  const [earlier, later] = [fieldsResult({ size: 1 }), fieldsResult({ pending: 4, size: 2 })];
-  expect(mergeInfo(null, earlier, later)).toEqual(fieldsResult({ size: 3, pending: 4 }));
-  expect(mergeInfo(null, later, earlier)).toEqual(fieldsResult({ pending: 4, size: 3 }));
 });

@@ -2,7 +2,6 @@
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Router } from '../../src/server/cluster/routing/router.ts';
-import { Peers } from '../../src/server/peers/peers.ts';
 import { command } from '../redis/transcript.ts';
 import { clustered } from '../vector/samples.ts';
 import { ServerRig } from './rig.ts';
@@ -62,8 +61,6 @@ describe('vector sets', () => {
       expect(recall('RECALL')).toBe(1);
       expect(recall('recall ef 1')).toBeLessThan(0.9);
       expect(say(`${info} EF 5`)).toContain('syntax error');
-      // Earlier versions build other graphs, and report 0 here. Their digests must not be compared with this one.
-      expect(say(info)).toMatch(/\+generation :[1-9]/);
     }
     expect(say('VADD one VALUES 1 1 a\nVINFO one RECALL')).toMatch(/\+recall \$1 1$/);
   });
@@ -168,6 +165,18 @@ describe('vector indexes', () => {
     expect(say(`VINDEX LIST\n${once}\n${once}\nVINDEX INFO i`)).toMatch(/^\+i \+OK \+OK -ERR/);
   });
 
+  it('have names of their own, apart from those of FT.CREATE', () => {
+    const { say } = start();
+    say(DOCUMENTS);
+    expect(say('FT._LIST\nFT.DROPINDEX i\nFT.CREATE i SCHEMA t TAG\nFT.CREATE j SCHEMA t TAG')).toBe(
+      '*0 -Unknown index name +OK +OK',
+    );
+    expect(say('VINDEX LIST\nVINDEX DROP j\nVINDEX CREATE i ON other PATH e DIM 1')).toBe(
+      "+i -ERR no such vector index 'j' -ERR vector index 'i' exists already",
+    );
+    expect(say('VINDEX DROP i\nFT._LIST')).toMatch(/^\+OK \*2 /);
+  });
+
   it('are refused in transactions and scripts', () => {
     const { say } = start();
     expect(say('MULTI\nVSEARCH i VECTOR 1\nVINDEX DROP i\nEXEC')).toMatch(
@@ -215,36 +224,4 @@ describe('a restricted user', () => {
     );
     expect(logIn('~* +@read')('VINDEX LIST\nVINDEX DROP i')).toMatch(/^\+i -NOPERM/);
   });
-});
-
-it('the cluster refuses vector writes while a member speaks peer protocol revision 4', () => {
-  const { say } = start();
-  const earliest = vi.spyOn(Peers.prototype, 'earliestMember').mockReturnValue({ id: 3, revision: 4 });
-  const add = 'VADD s VALUES 1 1 a';
-  for (const lines of [
-    add,
-    `MULTI\n${add}\nEXEC`,
-    `MULTI\n${add}\nDBSIZE\nEXEC`,
-    `SESSION DO ${say('SESSION OPEN').slice(1)} 1 ${add}`,
-    'VINDEX CREATE i ON default PATH e DIM 2',
-    script("'VADD', 's', 'VALUES', 1, 1, 'a'"),
-  ])
-    expect(say(lines)).toContain('node 3 runs an earlier version');
-  expect(say(script("'EXISTS', 's'"))).toBe(':0');
-  earliest.mockRestore();
-  expect(say(add)).toBe(':1');
-});
-
-it.each([
-  [0, 'ready'],
-  [5000, 'building'],
-])('a search returns all results with a backfill pause of %i ms, while the index is %s', (backfillPauseMs, state) => {
-  const rig = new ServerRig(1, { vectors: { backfillPauseMs } });
-  const client = rig.connect(rig.leader());
-  client.ask(Array.from({ length: 100 }, (_none, n) => `SET k${n} [${n}]\n`).join(''), 1000);
-  client.ask('VINDEX CREATE i ON default PATH $ DIM 1 METRIC l2\n', 1000);
-  expect(client.ask('VINDEX INFO i\nVSEARCH i K 1 VECTOR 99\n', 30_000)).toMatch(
-    new RegExp(`${state}.*k99`, 's'),
-  );
-  expect(client.ask('VINDEX INFO i\n', 1000)).toContain('ready');
 });

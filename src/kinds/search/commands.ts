@@ -1,6 +1,5 @@
 /** The `FT.*` commands. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { wrongTypeResult } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -32,10 +31,7 @@ type Change = Pick<RequestOf<'search-define'>, 'index' | 'action' | 'text'>;
 
 const NAME_BYTES_MAX = 1024;
 const NO_CURSOR = new Uint8Array(0);
-const TRAITS = {
-  peerRevision: PeerRevision.Search,
-  scriptRefusal: 'FT.* commands are not allowed from script',
-};
+const TRAITS = { scriptRefusal: 'FT.* commands are not allowed from script' };
 
 export const SEARCH_COMMANDS = [
   define('search-define', {
@@ -94,7 +90,7 @@ export const SEARCH_COMMANDS = [
           categories: ['write', 'search'],
           args: [2, 3],
         },
-        help: ['index key [DD]', 'Deprecated: the same as DEL key'],
+        help: ['index key [DD]', 'The same as DEL key'],
         parse: ([, key], context) =>
           checkKeys([key], context) ?? ask({ type: 'delete', bucket: context.bucket, keys: [key] }),
       },

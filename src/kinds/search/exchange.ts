@@ -34,8 +34,6 @@ interface Index {
 }
 
 const MARKER = 'search_index';
-/** A cluster that answers this way is too old to have indexes. */
-const TOO_OLD = /unknown command|earlier version/;
 const ALIAS_EXISTS = 'Alias already exists';
 
 export const SEARCH_EXCHANGE: DefinitionExchange = {
@@ -52,8 +50,7 @@ export const SEARCH_EXCHANGE: DefinitionExchange = {
 function* exportAll(_bucket: string, prefix: Uint8Array): Exporting {
   const [list] = yield { send: [['FT._LIST']] };
   if (list.type === 'error') {
-    if (!TOO_OLD.test(list.text))
-      yield { warning: `search indexes are not exported, because they cannot be listed: ${list.text}` };
+    yield { warning: `search indexes are not exported, because they cannot be listed: ${list.text}` };
     return;
   }
   for (const name of itemsOf(list).map(textOf)) {

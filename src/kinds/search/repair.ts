@@ -19,7 +19,7 @@ export interface DefinedIndex extends Pick<SearchIndex, 'bucket' | 'name' | 'ali
   readonly definition: Definition;
 }
 
-type Change = RequestOf<'search-define'>;
+type Change = RequestOf<'search-define' | 'vindex-drop'>;
 
 export function definedIndexes(store: KeyValueStore): DefinedIndex[] {
   return searchIndexes(loadCatalogue(store)).flatMap(({ id, bucket, name, aliases }) => {
@@ -40,6 +40,11 @@ export function damageOfIndexes(store: KeyValueStore): string[] {
       notes.push(`${titleOf(index)} has lost fields that FT.ALTER added: add them again`);
   }
   for (const definition of definitions.values()) {
+    if (definition.isVectorIndex === true) {
+      const path = quoted(definition.fields[0].path);
+      notes.push(`a vector index with PATH ${path} has lost its name and bucket: create it again`);
+      continue;
+    }
     const words = wordsOfDefinition(definition).map((word) => quoted(fromUtf8(word)));
     notes.push(`a search index has lost its name and bucket; it was: FT.CREATE name ${words.join(' ')}`);
   }
@@ -76,12 +81,12 @@ export function restartIndexes(store: KeyValueStore, defined: readonly DefinedIn
  */
 export function commonIndexes(ofShards: readonly (readonly DefinedIndex[])[]): DefinedIndex[] {
   const taken = new Set<string>();
-  const claims = (bucket: string, name: string): boolean =>
+  const claims = (bucket: string | null, name: string): boolean =>
     taken.size < taken.add(JSON.stringify([bucket, name])).size;
   return ofShards
     .flat()
     .sort((one, other) => other.definition.fields.length - one.definition.fields.length)
-    .filter(({ bucket, name }) => claims(bucket, name))
+    .filter(({ bucket, name, definition }) => claims(definition.isVectorIndex ? null : bucket, name))
     .map((index) => ({ ...index, aliases: index.aliases.filter((alias) => claims(index.bucket, alias)) }));
 }
 
@@ -92,7 +97,12 @@ export function changesOfIndexes(own: readonly DefinedIndex[], common: readonly 
     return indexes.filter((index) => !texts.has(JSON.stringify(index)));
   };
   return [
-    ...without(own, common).map((index) => changeOf(index, 'drop', '')),
+    ...without(own, common).map(
+      (index): Change =>
+        index.definition.isVectorIndex
+          ? { type: 'vindex-drop', index: index.name }
+          : changeOf(index, 'drop', ''),
+    ),
     ...without(common, own).flatMap((index) => {
       const options = index.definition.options.filter((option) => option !== 'SKIPINITIALSCAN');
       return [
@@ -103,7 +113,11 @@ export function changesOfIndexes(own: readonly DefinedIndex[], common: readonly 
   ];
 }
 
-function changeOf({ bucket, name }: DefinedIndex, action: Change['action'], text: string): Change {
+function changeOf(
+  { bucket, name }: DefinedIndex,
+  action: RequestOf<'search-define'>['action'],
+  text: string,
+): Change {
   return { type: 'search-define', bucket, index: name, action, text };
 }
 

@@ -1,7 +1,7 @@
-/** The definitions of the vector indexes. Every write needs them, so they are kept in the `Catalogue`, which is cached. */
+/** What the reads and the writer of a vector index need to know about it. `search/vector_index` has its commands. */
 import type { KeyRange } from '../../kv/records/key_value_store.ts';
 
-export interface IndexDefinition {
+export interface VectorIndex {
   readonly name: string;
   /** The id of the collection that stores the index's vectors. */
   readonly id: number;
@@ -16,6 +16,7 @@ export interface IndexDefinition {
 
 declare module '../../kv/records/live_keys.ts' {
   interface Catalogue {
-    readonly indexes: readonly IndexDefinition[];
+    /** The vector indexes in the form of 1.2.0. They become search indexes when the upgrade is finished: see `migrate/vectors`. */
+    readonly indexes: readonly VectorIndex[];
   }
 }

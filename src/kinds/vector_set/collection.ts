@@ -1,11 +1,12 @@
 /**
- * A collection: the vectors of a set, or of an index over JSON values, as replicated state.
+ * A collection: the vectors of a set, or of a field of a search index, as replicated state.
  *
  * Every addition and removal gets the next sequence number, and the store keeps all changes of the current generation. So an index
  * is a function of the store alone, and a replica builds the same one from its log, from a raft snapshot or from a backup. When
  * removals pile up, a new generation begins with the live vectors only: its history is erased, and its index is built anew.
  */
 
+import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import { VarintReader } from '../../codec/varint.ts';
@@ -89,6 +90,20 @@ export class Collection {
   static create(cells: Cells, spec: VectorSpec): Collection {
     const collection = new Collection(newCollectionId(cells), spec);
     collection.chain = crc32(collection.#header());
+    return collection;
+  }
+
+  /** Stores an empty collection, and returns its id. */
+  static add(cells: Cells, spec: VectorSpec): number {
+    const collection = Collection.create(cells, spec);
+    collection.save(cells);
+    return collection.id;
+  }
+
+  /** For a collection that a key or an index refers to. */
+  static get(source: Source, id: number): Collection {
+    const collection = Collection.find(source, id);
+    assert(collection !== null, 'a collection in use has a header', { id });
     return collection;
   }
 

@@ -10,7 +10,7 @@ import type { Reading } from '../../kv/records/reading.ts';
 import type { RowFilter } from '../../vector/filter.ts';
 import type { Value } from '../../vector/filter_values.ts';
 import type { Steps } from '../../vector/structure.ts';
-import { parseJson } from './document.ts';
+import { parseJson } from './attributes.ts';
 
 const TABLES_MAX = 4;
 const TABLE_BYTES_MAX = size('field-table-bytes', 32 * 1024 * 1024, 256);

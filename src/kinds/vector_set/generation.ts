@@ -47,10 +47,7 @@ export class Generation {
   /** Null until the checkpoint is read. */
   structure: Structure<Task> | null = null;
   isClosed = false;
-  /**
-   * Tells the builds of a collection's index apart. Earlier versions build other graphs and report the history's base, so
-   * it is larger than that, and their digests are not compared with ours.
-   */
+  /** Tells the builds of a collection's index apart. Replicas compare their digests only if it is equal. */
   number: number;
   readonly #host: GenerationHost;
   readonly #id: number;

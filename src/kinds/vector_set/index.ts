@@ -1,12 +1,9 @@
-/** Vector sets, and vector indexes over JSON values. The key of a set holds only the id of its collection (`collection.ts`). */
+/** Vector sets. The key of a set holds only the id of its collection (`collection.ts`). */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { Catalogue } from '../../kv/records/live_keys.ts';
 import type { Kind } from '../../protocol/definition.ts';
 import { importCommand, PART } from './exchange_records.ts';
 import { exportSet } from './export.ts';
-import { INDEX_COMMANDS } from './index_commands.ts';
-import { INDEX_EXCHANGE } from './index_exchange.ts';
 import { VECTOR_SET_TAG } from './records.ts';
 import { SET_COMMANDS } from './set_commands.ts';
 import { vectorBytes } from './set_points.ts';
@@ -17,7 +14,6 @@ export const VECTOR_SET = {
   value: {
     tag: VECTOR_SET_TAG,
     name: 'vectorset',
-    peerRevision: PeerRevision.Vectors,
     size: vectorBytes,
     encoding: () => 'raw',
     copy: 'a vector set cannot be copied',
@@ -25,7 +21,6 @@ export const VECTOR_SET = {
     catalogue: { indexes: [] } as Partial<Catalogue>,
     follow: (host) => new VectorUpkeep(host),
   },
-  definitions: [...SET_COMMANDS, ...INDEX_COMMANDS],
+  definitions: SET_COMMANDS,
   exchange: { marker: PART, exportKey: exportSet, importCommand },
-  definitionExchange: INDEX_EXCHANGE,
 } satisfies Kind;

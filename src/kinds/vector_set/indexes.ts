@@ -31,8 +31,6 @@ export interface VectorTuning {
   readonly checkpointChanges?: number;
   /** A search estimated to take more nanoseconds than this runs on a worker. */
   readonly inlineWorkMax?: number;
-  /** Deprecated: the leader's least pause between the ticks that add existing keys to an index. */
-  readonly backfillPauseMs?: number;
   /** Reports that the indexes have grown, or shrunk. */
   readonly onMemoryChange?: (addedBytes: number) => void;
 }

@@ -1,6 +1,6 @@
 /**
  * Makes the records of vectors agree with each other again, after a repair has lost some or brought older ones back. The live
- * records of a set are taken as the truth, and everything else is derived from them. An index over JSON values starts anew.
+ * records of a set are taken as the truth, and everything else is derived from them.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -17,13 +17,12 @@ import {
   recordsIn,
   saveCatalogue,
 } from '../../kv/records/collections.ts';
-import { prefixRange, userRange } from '../../kv/records/key_space.ts';
+import { userRange } from '../../kv/records/key_space.ts';
 import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
 import { decodeStored, encodeWithHead, isTagged, NEVER } from '../../kv/records/stored_value.ts';
 import { finish } from '../../kv/work.ts';
 import { FLOAT_BYTES } from '../../vector/floats.ts';
 import { isCollectionTag } from '../collection/stored_collection.ts';
-import type { IndexDefinition } from './catalogue.ts';
 import { Collection, specOf } from './collection.ts';
 import {
   collectionRange,
@@ -42,7 +41,6 @@ const EMPTY = new Uint8Array(0);
 
 export interface RepairSummary {
   readonly sets: number;
-  readonly indexes: number;
   /** The store keys of sets whose header was lost: they have the default settings now. */
   readonly withoutSettings: readonly Uint8Array[];
 }
@@ -83,19 +81,11 @@ export function repairVectorSets(
     from = collectionRange(id).lt;
   }
   finish(eraseUncounted(store, { gte: from, lt: collectionRange(Number.MAX_SAFE_INTEGER).gte }));
-  const catalogue = loadCatalogue(store);
-  const indexes = catalogue.indexes.flatMap((index): IndexDefinition[] => {
-    const old = Collection.find(store, index.id);
-    if (old === null) return [];
-    kept.push(new Collection(index.id, old.spec));
-    return [{ ...index, scanned: 0, backlog: prefixRange(index.bucket, index.prefix) }];
-  });
   for (const [key] of recordsIn(store, headerRange(0))) store.delete(key);
   for (const collection of kept) collection.save(store);
-  const lastId = Math.max(ids.at(-1) ?? 0, leadingVarint(store.get(lastIdKey)));
-  store.put(lastIdKey, pack([kept.reduce((last, { id }) => Math.max(last, id), lastId)]));
-  saveCatalogue(store, { ...catalogue, sets: sets + otherIds.size, indexes });
-  return { sets, indexes: indexes.length, withoutSettings };
+  store.put(lastIdKey, pack([Math.max(ids.at(-1) ?? 0, leadingVarint(store.get(lastIdKey)))]));
+  saveCatalogue(store, { ...loadCatalogue(store), sets: sets + otherIds.size });
+  return { sets, withoutSettings };
 }
 
 /** Finds the key of each set, from the keys or else from the owner records. Deletes the owner records of sets. */

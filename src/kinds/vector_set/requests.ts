@@ -1,11 +1,9 @@
-/** The requests about vectors; `set_commands.ts` and `index_commands.ts` have their entries. Vectors travel as little-endian 32-bit floats. */
+/** The requests about vector sets; `set_commands.ts` has their entries. Vectors travel as little-endian 32-bit floats. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import { METRICS, type Metric, QUANTIZATIONS, type Quantization } from '../../vector/spec.ts';
 
 export const SET_SIZE_MAX = 20_000_000;
-export const INDEXES_MAX = 256;
 
 export interface VectorSetRef {
   readonly bucket: string;
@@ -93,38 +91,14 @@ export type SetScan =
       readonly limit: number;
     } & VectorSetRef);
 
-export type IndexWrite =
-  | ({
-      readonly type: 'index-create';
-      readonly index: string;
-      readonly bucket: string;
-      readonly prefix: Uint8Array;
-      readonly path: string;
-      readonly dimensions: number;
-    } & Settings)
-  | { readonly type: 'index-drop'; readonly index: string };
-
-/** With `buckets`, the read sees only the indexes of buckets that match one of these patterns. */
-export type IndexScan = (
-  | ({
-      readonly type: 'index-search';
-      readonly index: string;
-      readonly query: Uint8Array;
-      readonly answer: 'values' | 'keys';
-    } & SearchTerms)
-  | ({ readonly type: 'index-info'; readonly index: string } & RecallTerms)
-  | { readonly type: 'index-list' }
-) & { readonly buckets?: readonly Uint8Array[] };
-
-type ByType<Union extends { readonly type: string }> = {
+export type ByType<Union extends { readonly type: string }> = {
   [Variant in Union as Variant['type']]: Omit<Variant, 'type'>;
 };
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites extends ByType<VectorWrite> {}
   interface PointReads extends ByType<VectorRead> {}
-  interface CollectionScans extends ByType<SetScan | IndexScan> {}
-  interface LargeWrites extends ByType<IndexWrite> {}
+  interface CollectionScans extends ByType<SetScan> {}
   interface OtherWrites {
     /** An embedded store's batch that includes vector writes. They are applied before the batch's puts and deletes. */
     'vector-batch': { readonly writes: readonly Point[]; readonly edits: Uint8Array };
@@ -147,8 +121,4 @@ export const searchFields = {
   filterEffort: field.number,
 };
 
-export const recallTraits = {
-  peerRevision: ({ recallEffort }: RecallTerms): number =>
-    recallEffort === undefined ? PeerRevision.Vectors : PeerRevision.VectorTools,
-};
 export const recallTermsFields = { recallEffort: field.optional(field.number) };

@@ -1,6 +1,5 @@
 /** The commands of Redis 8's vector sets. `set_points.ts` and `set_scans.ts` execute them. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { editsField } from '../../kv/operations/request_codec.ts';
 import { pointsField } from '../../kv/operations/transaction_fields.ts';
@@ -15,7 +14,7 @@ import { define, readsKey, writesKey } from '../../protocol/definition.ts';
 import { COUNT_MAX, DIMENSIONS_MAX } from '../../vector/spec.ts';
 import { parseDouble } from './components.ts';
 import type { Element } from './requests.ts';
-import { recallTermsFields, recallTraits, searchFields, settingsFields } from './requests.ts';
+import { recallTermsFields, searchFields, settingsFields } from './requests.ts';
 import { readSet, writeSet } from './set_points.ts';
 import { scanSet } from './set_scans.ts';
 import { ANY, parser, type VectorArguments } from './vector_arguments.ts';
@@ -25,11 +24,10 @@ const SCANS = { ...READS, categories: ['read', 'vectorset', 'slow'] } as const;
 const WRITES = writesKey('vectors', 'vectorset');
 const EMPTY = new Uint8Array(0);
 
-const WRITE = { is: 'point-write', peerRevision: PeerRevision.Vectors, run: writeSet } as const;
-const READ = { is: 'point-read', peerRevision: PeerRevision.Vectors, run: readSet } as const;
+const WRITE = { is: 'point-write', run: writeSet } as const;
+const READ = { is: 'point-read', run: readSet } as const;
 const SCAN = {
   is: 'collection-scan',
-  peerRevision: PeerRevision.Vectors,
   scan: scanSet,
   answersValues: true,
 } as const;
@@ -109,7 +107,6 @@ export const SET_COMMANDS = [
       },
     },
     ...WRITE,
-    peerRevision: PeerRevision.VectorTools,
     fields: { ...field.ofKey, inputDimensions: field.number },
   }),
   define('vector-search', {
@@ -189,7 +186,6 @@ export const SET_COMMANDS = [
       },
     },
     ...SCAN,
-    ...recallTraits,
     answersValues: false,
     fields: { ...field.ofKey, visible, ...recallTermsFields },
   }),
@@ -232,7 +228,6 @@ export const SET_COMMANDS = [
   }),
   define('vector-batch', {
     is: 'other-write',
-    peerRevision: PeerRevision.Vectors,
     fields: { writes: pointsField, edits: editsField },
     *apply({ keys }, { writes, edits }): Work<Result> {
       const result = yield* runTransaction(keys, {

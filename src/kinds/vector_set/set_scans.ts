@@ -19,8 +19,8 @@ import {
 } from '../../vector/floats.ts';
 import { COUNT_MAX, DEFAULT_EFFORT, type Metric } from '../../vector/spec.ts';
 import type { Steps } from '../../vector/structure.ts';
+import { parseFields, parseJson } from './attributes.ts';
 import type { Collection } from './collection.ts';
-import { parseFields, parseJson } from './document.ts';
 import { recallFields } from './recall.ts';
 import { lastNumberOf, liveRange, nameIn, nameRange } from './records.ts';
 import type { SetScan } from './requests.ts';

@@ -1,16 +1,21 @@
 /**
- * Remembers and logs the last keys whose values an index over JSON could not use. They are kept in this node's memory only:
- * a log entry must write the same on nodes of every version.
+ * Remembers and logs the last keys whose values a vector index could not use. They are kept in this node's memory only, since
+ * most values under a prefix may have no vector.
  */
 
 import { equalBytes, fromUtf8 } from '../../codec/bytes.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
-import type { IndexDefinition } from './catalogue.ts';
-import type { Unusable } from './document.ts';
+import type { VectorIndex } from './catalogue.ts';
+
+/** Why a value has no vector. `why` quotes no text of the value. */
+export interface Unusable {
+  readonly problem: 'absent' | 'malformed';
+  readonly why: string;
+}
 
 export interface SkippedKey extends Unusable {
-  readonly index: IndexDefinition;
+  readonly index: VectorIndex;
   readonly key: Uint8Array;
 }
 

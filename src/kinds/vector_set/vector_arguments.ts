@@ -54,7 +54,7 @@ export class VectorArguments {
     filterEffort: 0,
   };
   readonly #args: readonly Uint8Array[];
-  readonly #context: CommandContext;
+  readonly context: CommandContext;
   readonly #verb: string;
   /** The values of the options so far. */
   #given: Map<string, OptionValue> | null = null;
@@ -63,7 +63,7 @@ export class VectorArguments {
 
   constructor(args: readonly Uint8Array[], context: CommandContext, verb: string) {
     this.#args = args;
-    this.#context = context;
+    this.context = context;
     this.#verb = verb;
   }
 
@@ -125,13 +125,13 @@ export class VectorArguments {
 
   /** A key, or the name of an element. */
   key(word = this.word()): Uint8Array {
-    this.#mistake ??= checkKeys([word], this.#context);
+    this.#mistake ??= checkKeys([word], this.context);
     return word;
   }
 
   /** The connection's bucket. */
   get bucket(): string {
-    return this.#context.bucket;
+    return this.context.bucket;
   }
 
   set(): { bucket: string; key: Uint8Array } {
@@ -140,7 +140,7 @@ export class VectorArguments {
 
   value(): Uint8Array {
     const word = this.word();
-    this.#mistake ??= checkValue(word, this.#context);
+    this.#mistake ??= checkValue(word, this.context);
     return word;
   }
 

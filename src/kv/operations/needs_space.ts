@@ -96,7 +96,8 @@ export function needsSpace(write: Write): boolean {
   // The other writes of many keys drop data, or keep sessions, shards and transactions going.
   return 'write' in write && write.write !== undefined
     ? needsSpace(write.write)
-    : write.type === 'index-create' ||
+    : write.type === 'vindex-create' ||
+        write.type === 'index-create' ||
         (write.type === 'search-define' && /^(create|alter)/.test(write.action));
 }
 

@@ -104,6 +104,9 @@ export interface Follower {
   readonly hasBacklog: boolean;
   /** Does a bounded part of the backlog. Each tick calls it. */
   catchUp(): Work<void>;
+  /** For a follower in `src/migrate`: whether `migrate` would convert records. */
+  readonly hasOldForms?: boolean;
+  migrate?(): void;
 }
 
 /** The store as a data type's `Follower` hooks see it. */

@@ -139,6 +139,11 @@ export class Upkeep implements FollowerHost {
     saveCatalogue(this.unwatched, this.state.catalogue);
   }
 
+  /** Converts records from an old form. Only an entry that needs the newest peer revision may call it. */
+  migrate(): void {
+    for (const follower of this.followers) follower.migrate?.();
+  }
+
   /** Ends an entry for which `needsSettling` is set. @throws CorruptionError, DiskError */
   *settle(): Work<void> {
     const held = yield* this.#updateOwners();

@@ -180,6 +180,8 @@ export interface OtherWrites {
     readonly jumpedMs?: number;
     /** Restores some deadlines if any are waiting, and answers which (`expiry/restore_deadlines.ts`). */
     readonly restores?: boolean;
+    /** Converts the records that have an old form: see `Follower.migrate`. */
+    readonly migrates?: boolean;
   };
 }
 

@@ -181,7 +181,7 @@ export class Node {
       encoder: new MessageEncoder(),
       vectorMemory,
       commands: this.#commands,
-      backfillPace: new BackfillPace(options.vectors?.backfillPauseMs),
+      backfillPace: new BackfillPace(),
       cursors: () => features.stateOf(CURSORS).cursors,
       audienceOf: (message) => features.stateOf(PUBSUB).pubsub.subscriptions.audienceOf(message),
       onFailure,

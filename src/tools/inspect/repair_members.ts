@@ -12,6 +12,7 @@ import { FixedSequenceCursor, LiveRecords } from '../../lsm/live_records.ts';
 import type { Cursor } from '../../lsm/record.ts';
 import { Store, type StoreOptions } from '../../lsm/store.ts';
 import type { StoreIterator } from '../../lsm/store_iterator.ts';
+import { keepListedIndexes } from '../../migrate/vectors/repair.ts';
 import '../../migrate/index.ts';
 
 /**
@@ -47,10 +48,12 @@ export function* repairMembers<T>(
  */
 export function repairRecords(store: KeyValueStore, revision: number): string[] | null {
   const [searches, notes] = [definedIndexes(store), damageOfIndexes(store)];
+  const restartListed = keepListedIndexes(store);
   const { ids, deleted } = repairCollections(store);
   const repaired = repairVectorSets(store, revision, ids);
   if (repaired === null && deleted.length === 0) return null;
   restartIndexes(store, searches);
+  notes.push(...restartListed());
   for (const index of searches) notes.push(`${titleOf(index)} is built again from its keys`);
   for (const { key, tag } of deleted) {
     const { name } = kindOfValue({ tag, collection: 0 });
@@ -58,10 +61,7 @@ export function repairRecords(store: KeyValueStore, revision: number): string[] 
       `the ${name} ${nameOf(key)} has lost records and is deleted; later writes in the log may create it anew`,
     );
   }
-  if (repaired !== null && repaired.sets + repaired.indexes > 0)
-    notes.push(
-      `${repaired.sets} vector sets were counted anew; indexes over JSON values are built again, unless their definitions are lost`,
-    );
+  if (repaired !== null && repaired.sets > 0) notes.push(`${repaired.sets} vector sets were counted anew`);
   for (const key of repaired?.withoutSettings ?? [])
     notes.push(`the vector set ${nameOf(key)} has lost its settings, and has the default ones`);
   return notes;

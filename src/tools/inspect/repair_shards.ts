@@ -235,10 +235,10 @@ class ShardRepairer {
     const common = commonIndexes([...this.#searches.values()]);
     for (const [shard, own] of [...this.#searches]) {
       const changes = changesOfIndexes(own, common);
-      for (const { action, bucket, index: name } of changes)
-        if (action === 'create')
+      for (const change of changes)
+        if (change.type === 'search-define' && change.action === 'create')
           this.#report.notes.push(
-            `shard ${shard}: ${titleOf({ bucket, name })} is defined as in another shard`,
+            `shard ${shard}: ${titleOf({ bucket: change.bucket, name: change.index })} is defined as in another shard`,
           );
       yield* this.#applyAll(shard, changes);
     }

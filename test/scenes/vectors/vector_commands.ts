@@ -20,9 +20,9 @@ import { about } from '../../../sim/database/model/commands/vector_search.ts';
 import { bytesOf, type Reply, textOf } from '../../../sim/database/model/reply.ts';
 import type { Words } from '../../../sim/database/model/syntax.ts';
 import { toError } from '../../../src/base/errors.ts';
+import { VECTOR_INDEX_EXCHANGE } from '../../../src/kinds/search/vector_index/exchange.ts';
 import { importCommand } from '../../../src/kinds/vector_set/exchange_records.ts';
 import { exportSet } from '../../../src/kinds/vector_set/export.ts';
-import { INDEX_EXCHANGE } from '../../../src/kinds/vector_set/index_exchange.ts';
 import type { Exporting } from '../../../src/protocol/kind_exchange.ts';
 import { formatJson } from '../../../src/tools/exchange/json_format.ts';
 import { type Case, refused } from '../rigs/cases.ts';
@@ -310,7 +310,7 @@ function run<T>(
 function commandOf(json: string): Words {
   const object = objectOfLine(Buffer.from(json));
   return textsOf(
-    'vector_index' in JSON.parse(json) ? INDEX_EXCHANGE.importCommand(object) : importCommand(object),
+    'vector_index' in JSON.parse(json) ? VECTOR_INDEX_EXCHANGE.importCommand(object) : importCommand(object),
   );
 }
 
@@ -387,14 +387,18 @@ function exchangeIndex(client: VectorClient): void {
   const [{ t }, bucket] = [client, `db${SCRATCH}`];
   const create = 'VINDEX CREATE vi PREFIX v\xff PATH on DIM 2 PQ METRIC ip M 5 EF 7';
   const exported = (from: string, prefix: string): Words[] =>
-    run(client, INDEX_EXCHANGE.exportAll(from, bytesOf(prefix))).records.map((record) =>
+    run(client, VECTOR_INDEX_EXCHANGE.exportAll(from, bytesOf(prefix))).records.map((record) =>
       commandOf(`${formatJson(record)}`),
     );
   const imported = (command: string, into: string): Reply => {
     const reply = readReplyOf(client.ask(command));
     const { value, warnings } = run(
       client,
-      INDEX_EXCHANGE.isHarmless('text' in reply ? reply.text : '', wordsOf(command).map(bytesOf), into),
+      VECTOR_INDEX_EXCHANGE.isHarmless(
+        'text' in reply ? reply.text : '',
+        wordsOf(command).map(bytesOf),
+        into,
+      ),
     );
     return value ? warnings : 'stops';
   };
@@ -419,8 +423,8 @@ function exchangeIndex(client: VectorClient): void {
     'VINDEX',
     'GET CREATE',
   ].map((text) => wordsOf(text).map(bytesOf));
-  t.compare(commands.map(INDEX_EXCHANGE.namesBucket).map(Number), [0, 1, 0, 1, 0, 0, 0]);
-  t.compare(commands.map(INDEX_EXCHANGE.isCommand).map(Number), [1, 1, 1, 1, 0, 0, 0]);
+  t.compare(commands.map(VECTOR_INDEX_EXCHANGE.namesBucket).map(Number), [0, 1, 0, 1, 0, 0, 0]);
+  t.compare(commands.map(VECTOR_INDEX_EXCHANGE.isCommand).map(Number), [1, 1, 1, 1, 0, 0, 0]);
   t.compare(
     commandOf('{"vector_index":"i","path":"p","dimensions":2}'),
     wordsOf('VINDEX CREATE i PATH p DIM 2'),

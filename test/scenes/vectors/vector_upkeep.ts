@@ -3,14 +3,14 @@
 import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
 import { between, fieldsOf, textLike, withFields } from '../../../sim/database/explore/talks/talk.ts';
 import { about } from '../../../sim/database/model/commands/vector_search.ts';
-import { bytesOf, textOf } from '../../../sim/database/model/reply.ts';
+import { bytesOf } from '../../../sim/database/model/reply.ts';
 import { problemOfRecords } from '../../../sim/database/world/audit/records.ts';
 import { CHECKPOINT } from '../../../sim/database/world/audit/vector_checks.ts';
 import { headerKey, liveKey, nameKey } from '../../../src/kinds/vector_set/records.ts';
-import { repairVectorSets } from '../../../src/kinds/vector_set/repair.ts';
 import { lastIdKey, ownerKey } from '../../../src/kv/records/collections.ts';
 import { storeKey } from '../../../src/kv/records/key_space.ts';
 import { CLIENT_BYTES_MIN } from '../../../src/server/options/memory_plan.ts';
+import { repairRecords } from '../../../src/tools/inspect/repair_members.ts';
 import { type Case, NO_ERROR, refused } from '../rigs/cases.ts';
 import { scene } from '../rigs/scene.ts';
 import { numbers } from '../rigs/tables.ts';
@@ -316,11 +316,10 @@ function repair(client: VectorClient, own: VectorNode): void {
     store.put(nameKey(idOf('revived'), bytesOf('a')), old[1]);
     store.put(keyOf('twin'), old[2]);
   });
-  const summary = repairVectorSets(store, store.appliedIndex, new Set());
-  client.t.compare(summary && [summary.sets, summary.indexes, summary.withoutSettings.map(textOf)], [
-    8,
-    1,
-    [textOf(keyOf('header'))],
+  client.t.compare(repairRecords(store, store.appliedIndex), [
+    'the search index "default/d" is built again from its keys',
+    '8 vector sets were counted anew',
+    'the vector set "default/header" has lost its settings, and has the default ones',
   ]);
   client.t.compare(problemOfRecords(store), null);
   client.expect(['FLUSH', NO_ERROR]);

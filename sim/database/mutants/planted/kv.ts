@@ -420,7 +420,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
   {
     name: 'vector-search-skips-backlog',
     what: 'a search misses the older keys that a new index has not read yet',
-    file: 'src/kinds/vector_set/index_scans.ts',
+    file: 'src/kinds/search/vector_index/reads.ts',
     find: 'if (backlog !== null) {',
     replace: 'if (false) {',
   },

@@ -95,8 +95,8 @@ export const SEARCH_MUTANTS: readonly Mutant[] = [
     name: 'search-index-survives-flush',
     what: 'FLUSHDB keeps the indexes of its database, with all their documents',
     file: UPKEEP,
-    find: 'bucket === null || index.bucket === bucket',
-    replace: 'bucket === null',
+    find: 'bucket !== null && index.bucket !== bucket',
+    replace: 'bucket !== null',
   },
   {
     name: 'search-drop-leaves-records',

@@ -163,6 +163,7 @@ class ReadsTrial {
           expiredKeys: 0,
           shard: null,
           isIndexing: false,
+          hasOldForms: false,
           isTickDue: () => false,
         },
         planTurn: () => {},

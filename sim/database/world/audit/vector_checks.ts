@@ -3,6 +3,7 @@ import { CorruptionError } from '../../../../src/base/errors.ts';
 import { sometimes } from '../../../../src/base/rare.ts';
 import { crc32 } from '../../../../src/codec/crc32.ts';
 import { shardDirectory } from '../../../../src/directory/paths.ts';
+import { vectorIndexes } from '../../../../src/kinds/search/define/vector_index.ts';
 import { Collection } from '../../../../src/kinds/vector_set/collection.ts';
 import { headerRange, lastNumberOf } from '../../../../src/kinds/vector_set/records.ts';
 import { keysIn, loadCatalogue } from '../../../../src/kv/records/collections.ts';
@@ -38,7 +39,7 @@ export function indexProblem(
       return 'tables are not repaired';
     let unusedBytes = vectors.totals.memoryBytes;
     try {
-      if (loadCatalogue(store).indexes.some(({ backlog }) => backlog))
+      if (vectorIndexes(loadCatalogue(store)).some(({ backlog }) => backlog))
         return 'an index has not read its older keys';
       for (const collection of vectorCollectionsOf(store)) {
         const { id, base, sequence } = collection;

@@ -13,7 +13,7 @@ import type { Reading, Steps } from '../../../kv/records/reading.ts';
 import type { RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Work } from '../../../kv/work.ts';
-import { findIndex, searchIndexes, UNKNOWN_INDEX } from '../define/definition.ts';
+import { findIndex, ftIndexes, UNKNOWN_INDEX } from '../define/definition.ts';
 import { IndexView } from '../match/index_view.ts';
 import { decodeStatistics, encodeStatistics, Matches, needsStatistics } from '../match/matches.ts';
 import { parseSearch, type SearchOptions, type Selection, TIMEOUT_MS_MAX } from '../parse/options.ts';
@@ -112,9 +112,7 @@ export function* scanShard(
   const parsed = parseRead(read);
   let part: Value;
   if (parsed.is === 'list')
-    part = searchIndexes(catalogue).flatMap(({ bucket, name }) =>
-      bucket === read.bucket ? [utf8(name)] : [],
-    );
+    part = ftIndexes(catalogue).flatMap(({ bucket, name }) => (bucket === read.bucket ? [utf8(name)] : []));
   else {
     const name = 'options' in parsed ? parsed.options.selection.index : parsed.index;
     const index =

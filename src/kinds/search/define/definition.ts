@@ -1,11 +1,12 @@
 /**
- * What FT.CREATE defines. A definition enters the log and the store as JSON, so its fields must keep their meaning. Every write
+ * What FT.CREATE and VINDEX CREATE define. A definition enters the log and the store as JSON, so its fields must keep their meaning. Every write
  * needs the prefixes, so the `Catalogue` has a short `SearchIndex` for each.
  */
 
 import type { ByteText } from '../../../codec/byte_text.ts';
 import type { KeyRange } from '../../../kv/records/key_value_store.ts';
 import type { Catalogue } from '../../../kv/records/live_keys.ts';
+import type { Quantization } from '../../../vector/spec.ts';
 import { refuse } from '../words.ts';
 import type { Language } from './stemmers.ts';
 
@@ -35,6 +36,8 @@ export interface VectorDefinition {
   readonly metric: (typeof DISTANCE_METRICS)[number];
   /** The other attributes, such as `M` and `EF_RUNTIME`. */
   readonly settings: Readonly<Partial<Record<string, string | number>>>;
+  /** Only VINDEX CREATE chooses it. */
+  readonly quantization?: Quantization;
 }
 
 export interface FieldDefinition {
@@ -63,6 +66,8 @@ export interface Definition {
   /** Those without an argument, such as `SKIPINITIALSCAN`. */
   readonly options: readonly string[];
   readonly fields: readonly FieldDefinition[];
+  /** It has one prefix and one vector field, and VINDEX has made it: see `vector_index.ts`. */
+  readonly isVectorIndex?: true;
 }
 
 export interface SearchIndex {
@@ -78,11 +83,13 @@ export interface SearchIndex {
   readonly scanned: number;
   /** While there is a backlog, only so many of the first fields are complete. */
   readonly readyFields: number;
+  /** Only a vector index has it: the path of its field. */
+  readonly vectorPath?: string;
 }
 
 declare module '../../../kv/records/live_keys.ts' {
   interface Catalogue {
-    /** Absent until the first FT.CREATE, so that earlier entries write what they always did. */
+    /** Absent until the first index is created. */
     readonly searches?: readonly SearchIndex[];
   }
 }
@@ -100,9 +107,14 @@ export function searchIndexes({ searches = NONE }: Catalogue): readonly SearchIn
   return searches;
 }
 
+/** Those that the `FT.*` commands see. */
+export function ftIndexes(catalogue: Catalogue): SearchIndex[] {
+  return searchIndexes(catalogue).filter(({ vectorPath }) => vectorPath === undefined);
+}
+
 /** @param name That of an index, or an alias. */
 export function findIndex(catalogue: Catalogue, bucket: string, name: string): SearchIndex | undefined {
-  return searchIndexes(catalogue).find(
+  return ftIndexes(catalogue).find(
     (index) => index.bucket === bucket && (index.name === name || index.aliases.includes(name)),
   );
 }

@@ -78,10 +78,18 @@ export function graphSpecOf(vector: VectorDefinition): VectorSpec | null {
   return {
     dimensions: vector.dimensions,
     metric: metricOf(vector),
-    quantization: DEFAULT_SPEC.quantization,
+    quantization: vector.quantization ?? DEFAULT_SPEC.quantization,
     links: Math.max(LINKS_MIN, Math.min(links, LINKS_MAX)),
     buildEffort: Number(EF_CONSTRUCTION ?? CONSTRUCTION_WINDOW_SIZE) || DEFAULT_SPEC.buildEffort,
   };
+}
+
+/** The field whose graph has these settings. */
+export function vectorOfSpec(spec: VectorSpec): VectorDefinition {
+  const { dimensions, quantization, links, buildEffort } = spec;
+  const metric = spec.metric.toUpperCase() as Uppercase<Metric>;
+  const settings = { M: links, EF_CONSTRUCTION: buildEffort };
+  return { algorithm: 'HNSW', type: 'FLOAT32', dimensions, metric, settings, quantization };
 }
 
 /** @param asked That of the query, if it has one. */

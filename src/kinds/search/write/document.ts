@@ -13,9 +13,9 @@ import { listAll } from '../../hash/listings.ts';
 import { Hash } from '../../hash/stored_hash.ts';
 import { Document as JsonDocument } from '../../json/document.ts';
 import { printJson } from '../../json/json_tree.ts';
-import { documentIn } from '../../vector_set/indexed_document.ts';
 import type { Definition } from '../define/definition.ts';
 import type { Path } from '../define/schema.ts';
+import { documentIn } from './indexed_document.ts';
 
 /** The bytes of a hash's field, or the text of a JSON value. */
 export type Found = Uint8Array | string;

@@ -24,28 +24,31 @@ import {
 import { keyInStoreKey, storeKey } from '../../../kv/records/key_space.ts';
 import type { Cells, KeyRange } from '../../../kv/records/key_value_store.ts';
 import type { Follower, FollowerHost } from '../../../kv/records/kind.ts';
-import { LiveKeys, wrongTypeResult } from '../../../kv/records/live_keys.ts';
+import { type Catalogue, LiveKeys, wrongTypeResult } from '../../../kv/records/live_keys.ts';
 import { OK } from '../../../kv/requests/answers.ts';
 import type { RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { recordCost } from '../../../kv/slices.ts';
 import type { Work } from '../../../kv/work.ts';
 import { Collection } from '../../vector_set/collection.ts';
-import { VectorUpkeep } from '../../vector_set/upkeep.ts';
+import { releaseVectors } from '../../vector_set/upkeep.ts';
 import {
   type Definition,
   type FieldDefinition,
   findIndex,
+  ftIndexes,
   INDEX_EXISTS,
   knownIndex,
   type SearchIndex,
   searchIndexes,
 } from '../define/definition.ts';
 import { Schema, saveDefinition, schemaOf } from '../define/schema.ts';
+import { asVectorIndex, vectorIndexes } from '../define/vector_index.ts';
 import { graphSpecOf } from '../define/vectors.ts';
 import { idText, Part, Records } from '../records.ts';
 import { refuse } from '../words.ts';
 import { IndexWriter } from './index_writer.ts';
+import { updateVectors } from './vector_writer.ts';
 
 export const ACTIONS = [
   'create',
@@ -71,6 +74,7 @@ declare module '../../../kv/requests/request.ts' {
 }
 
 const INDEXES_MAX = 1024;
+const VECTOR_INDEXES_MAX = 256;
 const ALIASES_MAX = 64;
 /** These decide what an entry writes, so all replicas must have the same values. */
 const BACKLOG_KEYS = size('search-backlog-keys', 128, 1);
@@ -117,9 +121,14 @@ export class SearchUpkeep implements Follower {
 
   onSettled(): void {}
 
-  /** As in Redis, flushing a database drops its indexes. */
+  /** As in Redis, flushing a database drops its indexes. A vector index is only emptied. */
   onErased(bucket: string | null): void {
-    for (const index of this.#indexes) if (bucket === null || index.bucket === bucket) this.#drop(index);
+    for (const index of this.#indexes) {
+      if (bucket !== null && index.bucket !== bucket) continue;
+      if (index.vectorPath === undefined) this.drop(index);
+      else
+        this.#replace(index, { ...index, graphs: [emptyGraph(this.#store, index.graphs[0])], backlog: null });
+    }
   }
 
   *settle(writtenKeys: readonly Uint8Array[], held: Set<number>): Work<void> {
@@ -142,7 +151,7 @@ export class SearchUpkeep implements Follower {
   /** @throws Refused before it has written anything. */
   *define(keys: LiveKeys, { bucket, index: name, action, text }: RequestOf<'search-define'>): Work<void> {
     const { catalogue } = this.#store.state;
-    if (action === 'create') return yield* this.#create(bucket, name, JSON.parse(text));
+    if (action === 'create') return yield* this.create(bucket, name, JSON.parse(text));
     if (action === 'add-alias' || action === 'move-alias' || action === 'delete-alias') {
       const holder = findIndex(catalogue, bucket, text);
       const target = action === 'delete-alias' ? undefined : knownIndex(catalogue, bucket, name);
@@ -160,19 +169,32 @@ export class SearchUpkeep implements Follower {
     if (action === 'alter' || action === 'alter-without-scan')
       return yield* this.#alter(index, JSON.parse(text), action);
     if (action === 'drop-with-documents') yield* this.#deleteDocuments(keys, index);
-    this.#drop(index);
+    this.drop(index);
   }
 
-  *#create(bucket: string, name: string, definition: Definition): Work<void> {
+  /** @throws Refused before it has written anything. */
+  *create(bucket: string, name: string, definition: Definition): Work<void> {
     const store = this.#store;
-    if (findIndex(store.state.catalogue, bucket, name) !== undefined) refuse(INDEX_EXISTS);
-    if (this.#indexes.length >= INDEXES_MAX)
-      refuse(`there are ${INDEXES_MAX} search indexes already (max search indexes)`);
-    new Schema(definition);
+    const { catalogue } = store.state;
+    if (definition.isVectorIndex === true) checkNewVectorIndex(catalogue, name);
+    else {
+      if (findIndex(catalogue, bucket, name) !== undefined) refuse(INDEX_EXISTS);
+      if (ftIndexes(catalogue).length >= INDEXES_MAX)
+        refuse(`there are ${INDEXES_MAX} search indexes already (max search indexes)`);
+      new Schema(definition);
+    }
     const index = newIndex(store, bucket, name, definition);
     const backlog = definition.options.includes('SKIPINITIALSCAN') ? null : backlogOf(store, index);
     const filled = yield* this.#backfill({ ...index, backlog }, FIRST_BACKFILLS.value);
     store.updateCatalogue({ searches: [...this.#indexes, filled] });
+  }
+
+  drop(index: SearchIndex): void {
+    const store = this.#store;
+    for (const graph of index.graphs) if (graph !== 0) releaseVectors(store, graph);
+    this.#dropped.push(index.id);
+    store.needsSettling = true;
+    store.updateCatalogue({ searches: this.#indexes.filter((other) => other !== index) });
   }
 
   *#alter(index: SearchIndex, added: FieldDefinition[], action: 'alter' | 'alter-without-scan'): Work<void> {
@@ -210,15 +232,6 @@ export class SearchUpkeep implements Follower {
     }
   }
 
-  #drop(index: SearchIndex): void {
-    const store = this.#store;
-    const vectors = store.followers.find((follower) => follower instanceof VectorUpkeep);
-    for (const graph of index.graphs) if (graph !== 0) vectors?.onReleased(graph);
-    this.#dropped.push(index.id);
-    store.needsSettling = true;
-    store.updateCatalogue({ searches: this.#indexes.filter((other) => other !== index) });
-  }
-
   #replace(old: SearchIndex, index: SearchIndex): void {
     this.#store.updateCatalogue({ searches: this.#indexes.map((other) => (other === old ? index : other)) });
   }
@@ -242,8 +255,33 @@ export class SearchUpkeep implements Follower {
     return new Records(this.#store.unwatched, id);
   }
 
-  readonly #update = (index: SearchIndex, keys: readonly Uint8Array[], bytesMax: number): Work<number> =>
-    updateIndex(this.#store, index, keys, bytesMax);
+  readonly #update = (index: SearchIndex, keys: readonly Uint8Array[], bytesMax: number): Work<number> => {
+    const vectors = asVectorIndex(index);
+    return vectors === null
+      ? updateIndex(this.#store, index, keys, bytesMax)
+      : updateVectors(this.#store, vectors, keys, bytesMax);
+  };
+}
+
+export function searchUpkeepOf({ followers }: FollowerHost): SearchUpkeep {
+  const upkeep = followers.find((follower) => follower instanceof SearchUpkeep);
+  assert(upkeep !== undefined, 'the state machine follows search indexes');
+  return upkeep;
+}
+
+/** @throws Refused */
+export function checkNewVectorIndex(catalogue: Catalogue, name: string): void {
+  const indexes = vectorIndexes(catalogue);
+  if (indexes.some((index) => index.name === name)) refuse(`vector index '${name}' exists already`);
+  if (indexes.length >= VECTOR_INDEXES_MAX)
+    refuse(`there are ${VECTOR_INDEXES_MAX} vector indexes already (max vector indexes)`);
+}
+
+/** Releases a graph, and returns an empty one with its settings. */
+export function emptyGraph(store: FollowerHost, graph: number): number {
+  const empty = Collection.add(store, Collection.get(store, graph).spec);
+  releaseVectors(store, graph);
+  return empty;
 }
 
 function* updateIndex(
@@ -269,8 +307,7 @@ function* updateIndex(
 }
 
 function writeGraph(cells: Cells, graph: number, id: number, vector: Uint8Array | null): void {
-  const collection = Collection.find(cells, graph);
-  assert(collection !== null, 'the graph of a search index has a header', { graph });
+  const collection = Collection.get(cells, graph);
   const name = bytesOfText(idText(id));
   const old = collection.element(cells, name);
   if (vector === null ? old === null : old !== null && equalBytes(old.vector, vector)) return;
@@ -279,29 +316,36 @@ function writeGraph(cells: Cells, graph: number, id: number, vector: Uint8Array 
   collection.save(cells);
 }
 
-/** Writes the records of an empty index. The caller adds it to the catalogue. */
-export function newIndex(cells: Cells, bucket: string, name: string, definition: Definition): SearchIndex {
+/**
+ * Writes the records of an empty index. The caller adds it to the catalogue.
+ * @param graphs Its graphs, if they exist already.
+ */
+export function newIndex(
+  cells: Cells,
+  bucket: string,
+  name: string,
+  definition: Definition,
+  graphs?: readonly number[],
+): SearchIndex {
   const id = newCollectionId(cells);
   saveDefinition(new Records(cells, id), definition);
   return {
     name,
     aliases: [],
     id,
-    graphs: definition.fields.map((field) => newGraph(cells, field)),
+    graphs: graphs ?? definition.fields.map((field) => newGraph(cells, field)),
     bucket,
     prefixes: definition.prefixes.map((prefix) => new Uint8Array(bytesOfText(prefix))),
     backlog: null,
     scanned: 0,
     readyFields: 0,
+    ...(definition.isVectorIndex && { vectorPath: definition.fields[0].path }),
   };
 }
 
 function newGraph(cells: Cells, { vector }: FieldDefinition): number {
   const spec = vector && graphSpecOf(vector);
-  if (!spec) return 0;
-  const collection = Collection.create(cells, spec);
-  collection.save(cells);
-  return collection.id;
+  return spec ? Collection.add(cells, spec) : 0;
 }
 
 /** The keys of the first documents that have expired, or of which a field has, since they were indexed. */
@@ -319,11 +363,14 @@ export function dueKeys(records: Records, nowMs: number, countMax: number): Uint
 }
 
 /** Executes FT.CREATE, FT.ALTER, FT.DROPINDEX and the commands for aliases. */
-export function* defineIndex({ store, keys }: ApplyContext, write: RequestOf<'search-define'>): Work<Result> {
-  const upkeep = store.followers.find((follower) => follower instanceof SearchUpkeep);
-  assert(upkeep !== undefined, 'the state machine follows search indexes');
+export function defineIndex({ store, keys }: ApplyContext, write: RequestOf<'search-define'>): Work<Result> {
+  return resultOfChange(searchUpkeepOf(store).define(keys, write));
+}
+
+/** `OK`, or the refusal that the change throws. */
+export function* resultOfChange(change: Work<void>): Work<Result> {
   try {
-    yield* upkeep.define(keys, write);
+    yield* change;
     return OK;
   } catch (error) {
     return wrongTypeResult(error);

@@ -1,6 +1,6 @@
 /** Copies a key of the model to another database, by each way that a user has. The copy must read like the model's record. */
 
-import { INDEX_EXCHANGE } from '../../../../../src/kinds/vector_set/index_exchange.ts';
+import { VECTOR_INDEX_EXCHANGE } from '../../../../../src/kinds/search/vector_index/exchange.ts';
 import type { Exporting } from '../../../../../src/protocol/kind_exchange.ts';
 import { DATABASES } from '../../../model/command.ts';
 import { stringOf } from '../../../model/commands/payloads.ts';
@@ -158,17 +158,21 @@ function exported(t: Talk, { type, key, database, content, isDocument }: Stored)
 function exportIndexes(first: Talk): void {
   if (!isQuiet(first)) return;
   const [t, bucket] = [first.aside(DATABASES[0]), `db${DATABASES[0]}`];
-  const { records } = finish(t, INDEX_EXCHANGE.exportAll(bucket, bytesOf('')));
+  const { records } = finish(t, VECTOR_INDEX_EXCHANGE.exportAll(bucket, bytesOf('')));
   const names = ['A', 'B'].filter((name) => first.state.oracle.latest().find(nameOf(CATALOGUE, name)));
   t.compare(records.map(({ words }) => textsOf(words)[2]).sort(), names);
   for (const record of records) {
-    const words = textsOf(INDEX_EXCHANGE.importCommand(objectOf(record)));
+    const words = textsOf(VECTOR_INDEX_EXCHANGE.importCommand(objectOf(record)));
     const bytes = words.map(bytesOf);
     t.compare(
-      [words, Number(INDEX_EXCHANGE.isCommand(bytes)), Number(INDEX_EXCHANGE.namesBucket(bytes))],
+      [
+        words,
+        Number(VECTOR_INDEX_EXCHANGE.isCommand(bytes)),
+        Number(VECTOR_INDEX_EXCHANGE.namesBucket(bytes)),
+      ],
       [textsOf(record.words), 1, 0],
     );
-    if (!finish(t, INDEX_EXCHANGE.isHarmless((t.ask(words) as ErrorReply).text, bytes, bucket)).value)
+    if (!finish(t, VECTOR_INDEX_EXCHANGE.isHarmless((t.ask(words) as ErrorReply).text, bytes, bucket)).value)
       t.fail('the import refuses an equal index');
   }
 }

@@ -1,31 +1,39 @@
-/** VINDEX and VSEARCH: vector indexes over the JSON values of a bucket. */
+/** VINDEX and VSEARCH: the commands of vector indexes (`define/vector_index.ts`). */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
-import * as field from '../../kv/requests/field_codecs.ts';
-import type { Request } from '../../kv/requests/request.ts';
-import { commandsOnly, define, family } from '../../protocol/definition.ts';
-import { COUNT_MAX, DIMENSIONS_MAX } from '../../vector/spec.ts';
-import { scanIndex } from './index_scans.ts';
-import { mergeHits, mergeInfo, withoutDistances } from './merged_scans.ts';
-import { recallTermsFields, recallTraits, searchFields, settingsFields } from './requests.ts';
-import { defineIndex } from './upkeep.ts';
-import { ANY, parser, type VectorArguments } from './vector_arguments.ts';
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
+import * as field from '../../../kv/requests/field_codecs.ts';
+import type { Request } from '../../../kv/requests/request.ts';
+import { commandsOnly, define, family } from '../../../protocol/definition.ts';
+import { COUNT_MAX, DIMENSIONS_MAX } from '../../../vector/spec.ts';
+import { recallTermsFields, searchFields, settingsFields } from '../../vector_set/requests.ts';
+import { ANY, parser, type VectorArguments } from '../../vector_set/vector_arguments.ts';
+import { resultOfChange } from '../write/upkeep.ts';
+import { createIndex, dropIndex } from './changes.ts';
+import { mergeHits, mergeInfo, withoutDistances } from './merge.ts';
+import { scanIndex } from './reads.ts';
 
 const READS = { group: 'vectors', access: 'read', keys: 'none', categories: ['read', 'search'] } as const;
 const WRITES = { group: 'vectors', access: 'write', keys: 'none', categories: ['write', 'search'] } as const;
 const PATH_BYTES_MAX = 1024;
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-const TRAITS = {
-  peerRevision: PeerRevision.Vectors,
+export const VECTOR_INDEX_TRAITS = {
   label: 'vindex',
   scriptRefusal: 'VSEARCH and VINDEX are not allowed from script',
 };
-const WRITE = { is: 'large-write', ...TRAITS, apply: defineIndex } as const;
-const SCAN = { is: 'collection-scan', ...TRAITS, scan: scanIndex } as const;
+const WRITE = { is: 'large-write', ...VECTOR_INDEX_TRAITS, peerRevision: PeerRevision.VectorFronts } as const;
+const SCAN = { is: 'collection-scan', ...VECTOR_INDEX_TRAITS, scan: scanIndex } as const;
 const restrictions = { visible: field.patterns, buckets: field.patterns };
+export const creationFields = {
+  index: field.text,
+  bucket: field.text,
+  prefix: field.bytes,
+  path: field.text,
+  dimensions: field.number,
+  ...settingsFields,
+};
 
-export const INDEX_COMMANDS = [
+export const VECTOR_INDEX_COMMANDS = [
   commandsOnly({
     VINDEX: {
       group: 'vectors',
@@ -38,7 +46,7 @@ export const INDEX_COMMANDS = [
         DROP: {
           ...WRITES,
           args: [1, 1],
-          parse: parser((args) => ({ type: 'index-drop', index: args.name('index') })),
+          parse: parser(drop),
         },
         INFO: {
           ...READS,
@@ -49,21 +57,22 @@ export const INDEX_COMMANDS = [
       }),
     },
   }),
-  define('index-create', {
+  define('vindex-create', {
     ...WRITE,
-    fields: {
-      index: field.text,
-      bucket: field.text,
-      prefix: field.bytes,
-      path: field.text,
-      dimensions: field.number,
-      ...settingsFields,
+    fields: creationFields,
+    apply: ({ store }, creation) => resultOfChange(createIndex(store, creation)),
+  }),
+  define('vindex-drop', {
+    ...WRITE,
+    fields: { index: field.text },
+    apply({ store }, { index }) {
+      // The drop may come before the tick that migrates its index.
+      store.migrate();
+      return dropIndex(store, index);
     },
   }),
-  define('index-drop', { ...WRITE, fields: { index: field.text } }),
   define('index-info', {
     ...SCAN,
-    ...recallTraits,
     answersValues: true,
     countsAllKeys: true,
     merge: mergeInfo,
@@ -106,7 +115,17 @@ function create(args: VectorArguments): Request {
     else args.takeSetting();
   }
   if (path === '' || dimensions === 0) args.refuse('VINDEX CREATE needs PATH path and DIM n');
-  return { type: 'index-create', index, bucket, prefix, path, dimensions, ...args.settings };
+  const type = isUpgrading(args) ? 'index-create' : 'vindex-create';
+  return { type, index, bucket, prefix, path, dimensions, ...args.settings };
+}
+
+function drop(args: VectorArguments): Request {
+  return { type: isUpgrading(args) ? 'index-drop' : 'vindex-drop', index: args.name('index') };
+}
+
+/** A member may be of 1.2.0, and then needs that release's requests: see `migrate/vectors`. */
+function isUpgrading({ context }: VectorArguments): boolean {
+  return !mayUse(context, PeerRevision.VectorFronts);
 }
 
 function search(args: VectorArguments): Request {

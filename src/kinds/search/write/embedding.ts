@@ -1,9 +1,11 @@
-/** Finds the vector in a JSON value. */
-import { strictUtf8, utf8 } from '../../codec/bytes.ts';
-import { finish, type Work } from '../../kv/work.ts';
-import { bytesOf, componentProblem } from '../../vector/floats.ts';
-import { parsePath, ROOT } from '../json/json_path.ts';
-import { type Step, scanJson } from '../json/json_scan.ts';
+/** Finds the vector in a JSON value, for a vector index. Its path is written as that of JGET. */
+import { utf8 } from '../../../codec/bytes.ts';
+import { finish, type Work } from '../../../kv/work.ts';
+import { bytesOf, componentProblem } from '../../../vector/floats.ts';
+import { parsePath, ROOT } from '../../json/json_path.ts';
+import { type Step, scanJson } from '../../json/json_scan.ts';
+import { jsonTextOf } from '../../vector_set/attributes.ts';
+import type { Unusable } from '../../vector_set/skipped_keys.ts';
 
 /** A document's other fields are stored next to its vector up to this length, so filters need not parse the vector. */
 const REST_LENGTH_MAX = 4096;
@@ -24,42 +26,10 @@ export function stepsOf(path: string): Step[] | null {
   return path === `${ROOT}.${ROOT}` ? [ROOT] : finish(parsePath(path.replace(/^\$(\.|(?=\[))/, '')));
 }
 
-/** Returns undefined if the bytes are not JSON. */
-export function parseJson(bytes: Uint8Array): unknown {
-  return bytes.length === 0 ? undefined : parseText(textOf(bytes));
-}
-
-/**
- * Like `parseJson`, but parses only the fields at these paths. Also returns undefined if a field is missing, is an object or
- * contains one, because no filter can match then.
- */
-export function* parseFields(bytes: Uint8Array, paths: readonly (readonly string[])[]): Work<unknown> {
-  const text = textOf(bytes);
-  if (paths.length === 0) return (yield* scanJson(text, [])) ?? undefined;
-  const root: Record<string, unknown> = Object.create(null);
-  for (const path of paths) {
-    const scan = yield* scanJson(text, path);
-    if (scan === null || scan.part === null || scan.partObjects > 0) return undefined;
-    let holder = root;
-    for (const name of path.slice(0, -1)) {
-      holder[name] ??= Object.create(null);
-      holder = holder[name] as Record<string, unknown>;
-    }
-    holder[path[path.length - 1]] = JSON.parse(text.slice(scan.part.start, scan.part.end));
-  }
-  return root;
-}
-
 export interface Embedding {
   readonly vector: Uint8Array;
   /** The rest of the document, or empty if that is too long. */
   readonly attributes: Uint8Array;
-}
-
-/** Why a value has no vector. `why` quotes no text of the value. */
-export interface Unusable {
-  readonly problem: 'absent' | 'malformed';
-  readonly why: string;
 }
 
 /** Finds an array of valid numbers with the right length at the path. */
@@ -68,7 +38,7 @@ export function* embeddingIn(
   path: string,
   dimensions: number,
 ): Work<Embedding | Unusable> {
-  const text = textOf(value);
+  const text = jsonTextOf(value);
   const scan = yield* scanJson(text, stepsOf(path) ?? []);
   if (scan === null) return { problem: 'absent', why: 'the value is not JSON' };
   if (scan.part === null) return { problem: 'absent', why: 'the value has nothing at the path' };
@@ -87,25 +57,6 @@ export function* embeddingIn(
   return { vector: bytesOf(vector), attributes: rest.length <= REST_LENGTH_MAX ? utf8(rest) : EMPTY };
 }
 
-/** Like `embeddingIn`, but returns null for an unusable value. */
-export function* vectorIn(value: Uint8Array, path: string, dimensions: number): Work<Embedding | null> {
-  const found = yield* embeddingIn(value, path, dimensions);
-  return 'why' in found ? null : found;
-}
-
 function malformed(why: string): Unusable {
   return { problem: 'malformed', why };
-}
-
-function textOf(bytes: Uint8Array): string {
-  const text = strictUtf8(bytes) ?? '';
-  return text[0] === '\ufeff' ? text.slice(1) : text;
-}
-
-function parseText(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

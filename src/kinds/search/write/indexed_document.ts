@@ -1,8 +1,8 @@
 /** What an index reads of a key. A document that a bit command has changed may be stored in chunks, and is still a document. */
 
-import { readableString } from '../../kv/records/chunked_strings.ts';
-import type { LiveKeys } from '../../kv/records/live_keys.ts';
-import type { StoredValue } from '../../kv/records/stored_value.ts';
+import { readableString } from '../../../kv/records/chunked_strings.ts';
+import type { LiveKeys } from '../../../kv/records/live_keys.ts';
+import type { StoredValue } from '../../../kv/records/stored_value.ts';
 
 /** For a value of another kind this is its record, which is no JSON. */
 export function documentIn(keys: LiveKeys, found: StoredValue): StoredValue {

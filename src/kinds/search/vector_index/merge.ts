@@ -1,10 +1,10 @@
 /** Combines what the shards answer about a vector index. Each shard indexes its own keys. */
-import { fromUtf8, utf8 } from '../../codec/bytes.ts';
-import { answerBytes } from '../../kv/operations/request_batch.ts';
-import { answerTooLong } from '../../kv/requests/answers.ts';
-import { addCounts, itemsOf, mergeSorted } from '../../kv/requests/division.ts';
-import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
-import type { Result } from '../../kv/requests/result.ts';
+import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import { answerBytes } from '../../../kv/operations/request_batch.ts';
+import { answerTooLong } from '../../../kv/requests/answers.ts';
+import { addCounts, itemsOf, mergeSorted } from '../../../kv/requests/division.ts';
+import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
+import type { Result } from '../../../kv/requests/result.ts';
 
 /** The fields of VINDEX INFO that add up. The others are those of one shard. */
 const TOTALS = ['scanned', 'skipped', 'size', 'attributes-count', 'pending', 'memory-bytes', 'built'];
@@ -28,17 +28,14 @@ export function withoutDistances(_read: unknown, hits: Result): Result {
   };
 }
 
-/** Matches the fields by name, since a shard on an earlier version lacks some. */
+/** Both have the same names in the same order, each before its value. */
 export function mergeInfo(_read: unknown, one: Result, other: Result): Result {
-  const fields = fieldsOf(one);
-  for (const [name, theirs] of fieldsOf(other)) {
-    const ours = fields.get(name);
-    fields.set(name, ours === undefined ? theirs : mergeField(name, ours, theirs));
-  }
-  return {
-    type: 'map',
-    items: [...fields].flatMap(([word, value]): Result[] => [{ type: 'word', word }, value]),
-  };
+  const [ours, theirs] = [itemsOf(one), itemsOf(other)];
+  const items = ours.map((item, at) => {
+    const name = ours[at - 1];
+    return at % 2 === 1 && name.type === 'word' ? mergeField(name.word, item, theirs[at]) : item;
+  });
+  return { type: 'map', items };
 }
 
 function mergeField(name: string, ours: Result, theirs: Result): Result {
@@ -52,14 +49,4 @@ function mergeField(name: string, ours: Result, theirs: Result): Result {
     return { type: 'value', value: utf8(lines.slice(0, SKIPPED_KEYS_MAX).join('')) };
   }
   return name === 'state' && theirs.type === 'word' && theirs.word === 'building' ? theirs : ours;
-}
-
-function fieldsOf(map: Result): Map<string, Result> {
-  const items = itemsOf(map);
-  const fields = new Map<string, Result>();
-  for (let at = 0; at < items.length; at += 2) {
-    const name = items[at];
-    if (name.type === 'word') fields.set(name.word, items[at + 1]);
-  }
-  return fields;
 }

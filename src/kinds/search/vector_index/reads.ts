@@ -1,46 +1,44 @@
-/** Executes the read commands of vector indexes over JSON values. */
+/** Executes VSEARCH, VINDEX INFO and VINDEX LIST in one shard. */
 
-import { assert } from '../../base/assert.ts';
-import { fromUtf8, utf8 } from '../../codec/bytes.ts';
-import { hasKey } from '../../codec/slots.ts';
-import { Visibility } from '../../kv/reads/visibility.ts';
-import { bucketPrefix } from '../../kv/records/key_space.ts';
-import type { Reading } from '../../kv/records/reading.ts';
-import { decodeStored } from '../../kv/records/stored_value.ts';
-import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
-import { errorResult, type Result } from '../../kv/requests/result.ts';
-import { floatsOf, scoreOf } from '../../vector/floats.ts';
-import type { Steps } from '../../vector/structure.ts';
-import type { IndexDefinition } from './catalogue.ts';
-import { Collection } from './collection.ts';
-import { embeddingIn, vectorIn } from './document.ts';
-import { documentAt, documentIn } from './indexed_document.ts';
-import { recallFields } from './recall.ts';
+import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import { hasKey } from '../../../codec/slots.ts';
+import { Visibility } from '../../../kv/reads/visibility.ts';
+import { bucketPrefix } from '../../../kv/records/key_space.ts';
+import type { Reading } from '../../../kv/records/reading.ts';
+import { decodeStored } from '../../../kv/records/stored_value.ts';
+import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { floatsOf, scoreOf } from '../../../vector/floats.ts';
+import type { Steps } from '../../../vector/structure.ts';
+import type { VectorIndex } from '../../vector_set/catalogue.ts';
+import { Collection } from '../../vector_set/collection.ts';
+import { recallFields } from '../../vector_set/recall.ts';
+import { type Accepts, LOOKUP_WORK, Search, vectorIndexesOf } from '../../vector_set/search.ts';
+import { vectorProblem } from '../../vector_set/set_points.ts';
+import { describe, fieldsResult, matcherOf } from '../../vector_set/set_scans.ts';
+import { vectorIndexes } from '../define/vector_index.ts';
+import { embeddingIn } from '../write/embedding.ts';
+import { documentAt, documentIn } from '../write/indexed_document.ts';
+import { noSuchIndex } from './changes.ts';
 import type { IndexScan } from './requests.ts';
-import { type Accepts, LOOKUP_WORK, Search, vectorIndexesOf } from './search.ts';
-import { vectorProblem } from './set_points.ts';
-import { describe, fieldsResult, matcherOf } from './set_scans.ts';
-import { noSuchIndex } from './upkeep.ts';
 
 type Read = IndexScan & { readonly visible?: readonly Uint8Array[] };
 type IndexSearch = Extract<Read, { type: 'index-search' }>;
 
 export function* scanIndex(reading: Reading, read: Read): Steps<Result> {
   const buckets = new Visibility(read.buckets);
-  const known = reading.keys.state.catalogue.indexes.filter(
+  const known = vectorIndexes(reading.keys.state.catalogue).filter(
     ({ bucket }) => buckets.isAll || buckets.shows(utf8(bucket)),
   );
   if (read.type === 'index-list') return { type: 'names', names: known.map(({ name }) => name).sort() };
   const index = known.find(({ name }) => name === read.index);
   if (index === undefined) return noSuchIndex(read.index);
-  const collection = Collection.find(reading.view, index.id);
-  assert(collection !== null, 'a vector index has a header');
+  const collection = Collection.get(reading.view, index.id);
   if (read.type === 'index-search') return yield* search(reading, index, collection, read);
   const { bucket, prefix, path, scanned, backlog } = index;
   const fields = describe(reading, collection);
   const state = backlog === null && fields.pending === 0 ? 'ready' : 'building';
   const recall = yield* recallFields(reading, collection, read.recallEffort);
-  // New fields come last, because earlier versions merge the shards' fields by position.
   return fieldsResult(
     {
       state,
@@ -60,7 +58,7 @@ export function* scanIndex(reading: Reading, read: Read): Steps<Result> {
  * A line for each key, with why it is not indexed. It is one string, because clients take the reply for a flat list. Each value
  * is read again, since it may have been corrected or deleted.
  */
-function* lastSkipped(reading: Reading, index: IndexDefinition, { spec }: Collection): Steps<Uint8Array> {
+function* lastSkipped(reading: Reading, index: VectorIndex, { spec }: Collection): Steps<Uint8Array> {
   let lines = '';
   for (const key of vectorIndexesOf(reading)?.skipped.keysOf(index.id) ?? []) {
     const value = hasKey(reading.keys.state.shard, key)
@@ -75,7 +73,7 @@ function* lastSkipped(reading: Reading, index: IndexDefinition, { spec }: Collec
 
 function* search(
   reading: Reading,
-  index: IndexDefinition,
+  index: VectorIndex,
   collection: Collection,
   read: IndexSearch,
 ): Steps<Result> {
@@ -105,8 +103,8 @@ function* search(
       const value = documentIn(reading.keys, decodeStored(at.value())).copy();
       reading.spend(LOOKUP_WORK + value.length);
       if (collection.sequenceOf(reading.view, name) !== 0) return;
-      const found = yield* reading.run(vectorIn(value, path, dimensions));
-      const offered = found === null ? 0 : nearest.offer({ name, ...found });
+      const found = yield* reading.run(embeddingIn(value, path, dimensions));
+      const offered = 'why' in found ? 0 : nearest.offer({ name, ...found });
       if (typeof offered !== 'number') yield* offered;
     });
   }

@@ -6,25 +6,25 @@
  * An index's name is unique in the whole cluster. An import never replaces an index, since it may belong to another bucket.
  */
 
-import { commonPrefixLength, equalBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
-import { isWord, printable } from '../../protocol/arguments.ts';
+import { commonPrefixLength, equalBytes, fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import { isWord, printable } from '../../../protocol/arguments.ts';
 import type {
   DefinitionExchange,
   Exporting,
   ExportRecord,
   ImportedObject,
   Words,
-} from '../../protocol/kind_exchange.ts';
-import { bulkBytesOf, itemsOf } from '../../protocol/kind_exchange.ts';
-import { toBuffer } from '../rdb/key_writes.ts';
+} from '../../../protocol/kind_exchange.ts';
+import { bulkBytesOf, itemsOf } from '../../../protocol/kind_exchange.ts';
+import { toBuffer } from '../../rdb/key_writes.ts';
 import {
   optionsOf,
   SETTING_FIELDS,
   settingFields,
   settingsIn,
   type VectorSettings,
-} from './exchange_records.ts';
-import { infoOf, settingsOf, textOf } from './export.ts';
+} from '../../vector_set/exchange_records.ts';
+import { infoOf, settingsOf, textOf } from '../../vector_set/export.ts';
 
 interface Definition {
   readonly name: string;
@@ -37,12 +37,10 @@ interface Definition {
 const MARKER = 'vector_index';
 const FIELDS = [MARKER, 'prefix', 'prefix_base64', 'path', 'dimensions', ...SETTING_FIELDS];
 const EMPTY = new Uint8Array(0);
-/** A cluster that answers this way is too old to have indexes. */
-const TOO_OLD = /unknown command|earlier version/;
 const EXISTS = /^ERR vector index .* exists already$/;
 const WITH_ARGUMENT = ['PREFIX', 'PATH', 'DIM', 'METRIC', 'M', 'EF'];
 
-export const INDEX_EXCHANGE: DefinitionExchange = {
+export const VECTOR_INDEX_EXCHANGE: DefinitionExchange = {
   marker: MARKER,
   exportAll,
   importCommand,
@@ -56,8 +54,7 @@ export const INDEX_EXCHANGE: DefinitionExchange = {
 function* exportAll(bucket: string, prefix: Uint8Array): Exporting {
   const [list] = yield { send: [['VINDEX', 'LIST']] };
   if (list.type === 'error') {
-    if (!TOO_OLD.test(list.text))
-      yield { warning: `vector indexes are not exported, because they cannot be listed: ${list.text}` };
+    yield { warning: `vector indexes are not exported, because they cannot be listed: ${list.text}` };
     return;
   }
   for (const name of itemsOf(list).map(textOf)) {
