@@ -44,7 +44,6 @@ export const Part = {
 export const List = { All: 'a', Empty: 'e', Missing: 'm', Stem: 's', Tag: 't', Word: 'w' } as const;
 
 export const ID_BYTES = 6;
-export const FIELD_BYTES = 2;
 const HALF = 2 ** 24;
 
 export interface Counts {

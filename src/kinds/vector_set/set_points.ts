@@ -67,7 +67,7 @@ export function readSet(keys: LiveKeys, read: VectorRead): Result {
   return { type: 'list', items: rawEmbeddingItems(vector, set.spec.quantization) };
 }
 
-/** MEMORY USAGE before peer revision 10: the vectors only. Sessions store this answer, so it must not change. */
+/** The vectors only, which takes no scan. Sessions have stored this answer, so it must not change. */
 export function vectorBytes(keys: LiveKeys, key: OfKey): number {
   const set = findSet(keys, key);
   return set === null ? 0 : set.size * set.spec.dimensions * FLOAT_BYTES;

@@ -21,7 +21,7 @@ export interface Matcher extends Scored {
   matches(id: number): boolean;
 }
 
-export const NO_POSITIONS: readonly number[] = [];
+const NO_POSITIONS: readonly number[] = [];
 
 /** The base of the matchers that select documents without scoring them. */
 export abstract class Filter implements Matcher {

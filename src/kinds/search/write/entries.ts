@@ -205,7 +205,7 @@ class EntryBuilder {
 }
 
 /** Empty if a value is one tag. */
-export function separatorOf({ definition }: Schema, { separator }: Field): ByteText {
+function separatorOf({ definition }: Schema, { separator }: Field): ByteText {
   return separator ?? (definition.on === 'HASH' ? ',' : '');
 }
 

@@ -30,7 +30,7 @@ export interface Head {
 
 const NO_HEAD: Head = { count: 0, sealedId: 0, lastId: 0, postings: EMPTY };
 
-export function hasPayloads(list: ByteText): boolean {
+function hasPayloads(list: ByteText): boolean {
   return list[0] === List.Word || list[0] === List.Stem;
 }
 
