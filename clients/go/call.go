@@ -131,7 +131,7 @@ func (c *Client) try(b budget, request *pb.Request, key []byte, tries *retries) 
 	if err != nil {
 		return nil, err
 	}
-	if tries.conn, err = c.pool.pickFor(b, request, key, tries.conn); err != nil {
+	if tries.conn, err = c.pool.pick(b, key, tries.conn); err != nil {
 		return nil, err
 	}
 	tries.shortenWait(request.GetCommand())

@@ -30,7 +30,6 @@ type conn struct {
 	node            uint32
 	identity        uint64 // of the node's data directory
 	requestBytesMax int
-	features        []string      // that the node has granted
 	socket          net.Conn      // closed directly, because closing TLS can block
 	stream          io.ReadWriter // the socket, or TLS over it
 	in              *bufio.Reader

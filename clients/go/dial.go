@@ -97,7 +97,6 @@ func dialTarget(ctx context.Context, config *config, address, target string) dia
 		return dialled{failure: dialError(address, err)}
 	}
 	c.node, c.identity, c.requestBytesMax = welcome.NodeId, welcome.Identity, int(welcome.RequestBytesMax)
-	c.features = welcome.Features
 	return dialled{conn: c, shardMap: welcome.ShardMap}
 }
 
@@ -112,7 +111,7 @@ func (c *conn) hello() (*pb.Welcome, error) {
 	c.in = bufio.NewReaderSize(c, readBufferBytes)
 	hello := &pb.Hello{
 		Version:        1,
-		Features:       []string{"shard-map", featureCollections, featureSubscriptions},
+		Features:       []string{"shard-map"},
 		User:           c.config.user,
 		Password:       c.config.password,
 		ClientName:     c.config.name,
@@ -129,9 +128,7 @@ func (c *conn) hello() (*pb.Welcome, error) {
 	}
 	var greeting [len(preamble)]byte
 	if n, err := io.ReadFull(c.in, greeting[:]); string(greeting[:n]) != preamble[:n] {
-		// An old node has read Hello as text, and may stall if its last line stays unfinished.
-		_, _ = c.stream.Write([]byte{'\n'})
-		return nil, newError(ErrProtocol, "the server is not EnvelopeDB, or is too old")
+		return nil, newError(ErrProtocol, "the server is not EnvelopeDB")
 	} else if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,6 @@ type fakeNode struct {
 	mu       sync.Mutex
 	identity uint64
 	shardMap *pb.ShardMap
-	earlier  bool         // it grants no feature
 	refusal  *pb.Response // answers Hello
 	hello    *pb.Hello    // the last one
 	closed   []uint64     // sessions
@@ -102,9 +101,6 @@ func (n *fakeNode) serve(socket net.Conn) {
 				n.hello = r.GetHello()
 				welcome := &pb.Welcome{
 					Version: 1, NodeId: n.id, Identity: n.identity, ShardMap: n.shardMap, RequestBytesMax: 1 << 20,
-				}
-				if !n.earlier {
-					welcome.Features = n.hello.Features
 				}
 				r.reply(&pb.Response{Body: &pb.Response_Welcome{Welcome: welcome}})
 			case r.GetCloseSession() != nil:

@@ -64,7 +64,7 @@ func (s *stream) try(b budget) (*pb.Response, *Error) {
 
 func (s *stream) start(b budget) (err *Error) {
 	if len(s.expired) == 0 {
-		s.tries.conn, err = s.client.pool.pickFor(b, s.request, nil, s.tries.conn)
+		s.tries.conn, err = s.client.pool.pick(b, nil, s.tries.conn)
 	} else if s.tries.conn, err = s.client.pool.await(b, s.expired, anyFailure); err != nil {
 		if err.Code != ErrTimeout && err.Code != ErrCanceled && err.Code != ErrClosed {
 			return s.expiry

@@ -1,8 +1,8 @@
 /**
  * Rules about commands: `+get`, `-@write`, `+client|list`, `+select|1`. The last rule that names a command decides.
  *
- * Earlier versions had other members in some categories, and their nodes read the same stored users during an upgrade. So a stored
- * rule keeps its earlier meaning for ever, while ACL takes and shows rules with Redis' meaning. Translation in either direction
+ * The members of a category are part of the stored format, and some differ from Redis'. So a stored rule keeps its meaning
+ * for ever, while ACL takes and shows rules with Redis' meaning. Translation in either direction
  * appends a rule for each command that would otherwise be decided differently: `+@scripting -@fast` is stored with `+script|load`.
  */
 import type { Commands, FoundCommand } from '../protocol/command.ts';
@@ -29,23 +29,20 @@ const STORED_CATEGORIES = new Map(
   }).flatMap(([categories, names]) => names.split(' ').map((name) => [name, categories.split(' ')] as const)),
 );
 
-/**
- * Older nodes ignore a ban on a subcommand, such as `-command|docs`. So it is stored as three rules: `-command`, this rule,
- * then the ban. Older nodes ignore the last two and deny all of COMMAND. Current nodes read this rule as `+command`.
- */
+/** Stored rules may have this one, which means `+command`. */
 const ALL_OF_COMMAND = '+command|*';
 
 type Named = Pick<FoundCommand, 'name' | 'categories'>;
 
 /** Whether the stored rules allow a command. @param argument The first argument, which a rule may name. */
 export function allows(stored: readonly string[], command: Named, argument?: string): boolean {
-  return decide(withoutCommandGuard(stored), asStored(command), argument);
+  return decide(withPlainCommand(stored), asStored(command), argument);
 }
 
 /** Stored rules that allow what these rules of ACL SETUSER allow. */
 export function toStored(rules: readonly string[], commands: Commands): readonly string[] {
   const moved = recategorizedCommands(rules, commands);
-  return withCommandGuard(moved.reduce((all, command) => translate(all, command, asStored(command)), rules));
+  return moved.reduce((all, command) => translate(all, command, asStored(command)), rules);
 }
 
 /** The rules of ACL SETUSER that allow what these stored rules allow. */
@@ -59,7 +56,7 @@ export function toShown(stored: readonly string[], commands: Commands): readonly
         (word) => decide(without, command, word) === decide(rules, former, word),
       );
     return isOnlyForStorage ? without : translate(rules, former, command);
-  }, withoutCommandGuard(stored));
+  }, withPlainCommand(stored));
 }
 
 /** Appends a rule, and removes an earlier one of the same name. */
@@ -94,18 +91,7 @@ function recategorizedCommands(rules: readonly string[], commands: Commands): Fo
   });
 }
 
-/** If the rules ban a subcommand of COMMAND, adds rules that make older nodes deny all of COMMAND. */
-function withCommandGuard(rules: readonly string[]): readonly string[] {
-  const command = asStored({ name: 'command', categories: [] });
-  const banned = argumentsOf(rules, command).filter((word) => !decide(rules, command, word));
-  if (banned.length === 0 || banned.includes(undefined)) return rules;
-  return ['-command', ALL_OF_COMMAND, ...banned.map((word) => `-command|${word}`)].reduce(
-    withRuleAppended,
-    rules,
-  );
-}
-
-function withoutCommandGuard(stored: readonly string[]): readonly string[] {
+function withPlainCommand(stored: readonly string[]): readonly string[] {
   if (!stored.includes(ALL_OF_COMMAND)) return stored;
   return stored.map((rule) => (rule === ALL_OF_COMMAND ? '+command' : rule)).reduce(withRuleAppended, []);
 }

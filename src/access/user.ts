@@ -34,10 +34,7 @@ const ALIASES = new Map([
   ['nocommands', '-@all'],
 ]);
 const NOBODY = { isOn: false, hashes: [], keys: [], buckets: null, channels: [], commands: ['-@all'] };
-/**
- * Earlier versions drop channel rules whenever they store the users, but keep key rules. So each channel rule is stored after
- * this mark, as a key pattern that matches nothing.
- */
+/** Each channel rule is stored after this mark, which makes it look like a key pattern that matches nothing. */
 const CHANNEL_MARK = '%W~[]';
 
 /** The user table until the first user is created. */

@@ -1,8 +1,6 @@
 /** Classifies a node's error replies. Clients and tools branch on the reason, not on the text. */
 
-/**
- * The reply prefixes for each reason. Older nodes, and connections without `ERRORS CODES`, send those that start with `ERR`.
- */
+/** The reply prefixes for each reason. Connections without `ERRORS CODES` get those that start with `ERR`. */
 const PREFIXES = [
   // The command may or may not have been executed.
   ['unknown-outcome', ['UNKNOWN ', 'ERR unknown outcome']],

@@ -19,7 +19,7 @@ export interface LinkOptions {
   readonly dialMs: number;
   /** Timeout for the replies to one pipeline. A hung node does not close its connections. */
   readonly replyMs: number;
-  /** Whether to send `ERRORS CODES`. With `optional` the link does not wait for the reply, and accepts older nodes. */
+  /** Whether to send `ERRORS CODES`. With `optional` the link does not wait for the reply. */
   readonly errorCodes: 'required' | 'optional' | 'off';
   /** Bounds the memory that a command's reply takes; see `ReplyReader`. */
   readonly arrayBytesMax?: (command: CommandParts) => number;

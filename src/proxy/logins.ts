@@ -137,14 +137,6 @@ export class Logins {
 }
 
 export function failureOf(error: Error): Failure & { readonly mayHaveApplied: boolean } {
-  if (error instanceof DriverError && error.code === 'PROTOCOL') {
-    const { code, message, mayHaveApplied } = error;
-    return {
-      code,
-      message: `${message}. If it runs an earlier version, upgrade all nodes first`,
-      mayHaveApplied,
-    };
-  }
   return error instanceof DriverError
     ? error
     : { code: 'INTERNAL', message: error.message, mayHaveApplied: true };

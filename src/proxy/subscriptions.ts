@@ -26,7 +26,7 @@ import { SubscriptionLeg } from './subscription_leg.ts';
 const LEGS = 2;
 /** The pause before another node is tried. */
 const REPLACE_MS = 50;
-/** The time for messages from before a new leg to reach the other leg's node. Earlier versions do not wait for an anchor. */
+/** The time for messages from before a new leg to reach the other leg's node. */
 const HOLD_MS = 500;
 /** A leg that lags by more has been dropped for its silence, or by its node. */
 const COPY_WITHIN_MS = 10_000;

@@ -42,7 +42,7 @@ const Role = { Voter: 1, Outgoing: 2, Learner: 4 } as const;
 const ADDRESS_BYTES_MAX = 300;
 /** Limit on voters and learners together. */
 export const MEMBERS_MAX = 31;
-/** The limit in a cluster with shards, whose first group has every node and little to do. Earlier versions cannot decode it. */
+/** The limit in a cluster with shards, whose first group has every node and little to do. */
 export const NODES_MAX = 128;
 
 /** The initial configuration, in which all members vote. It is empty on a node that waits to join a group. */

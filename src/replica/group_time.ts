@@ -272,7 +272,7 @@ export class GroupTime {
     const { raft, clock } = this.#options;
     if (!this.#isCaughtUp()) return null;
     const agreedMs = this.#clocks.agreedMs(raft.configuration, shownMs);
-    // Members of an earlier release report no clock.
+    // Members of 1.2.0 report no clock.
     return agreedMs ?? (this.#steady.report === null || !this.#mayCorrect() ? clock.wallMs() : null);
   }
 

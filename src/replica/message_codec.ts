@@ -1,6 +1,6 @@
 /**
  * Encodes Raft messages as arrays for MessagePack: `[type, term, ...fields]`. The entries of an append are packed into one
- * byte string, which is faster than encoding each. The group's time comes last, so older versions ignore it. See
+ * byte string, which is faster than encoding each. The group's time comes last. See
  * docs/formats.md, "Peer frames".
  */
 

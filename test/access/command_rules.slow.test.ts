@@ -1,9 +1,16 @@
-/** Compares ACL categories with those recorded from Redis, and checks that commit 86155f7 reads stored rules safely. */
+/** Compares ACL categories with those recorded from Redis, and checks that stored rules keep their meaning. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { allows, leafCommands } from '../../src/access/command_rules.ts';
-import { applyRules, changeUser, ruleProblem, shownUser, type User } from '../../src/access/user.ts';
+import {
+  applyRules,
+  changeUser,
+  parseUsers,
+  ruleProblem,
+  shownUser,
+  type User,
+} from '../../src/access/user.ts';
 import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { command } from '../redis/transcript.ts';
 import { ServerRig } from '../server/rig.ts';
@@ -24,7 +31,7 @@ const LEAVES = leafCommands(COMMAND_TABLE);
 const TODAY: Categories = new Map(LEAVES.map(({ name, categories }) => [name, categories]));
 const EARLIER_LEAVES = LEAVES.filter(({ name }) => FORMER.has(name));
 
-/** Evaluates rules: the last one that names the command decides. Omit `argument` to evaluate them as commit 86155f7 does. */
+/** Evaluates rules: the last one that names the command decides. */
 function judge(rules: readonly string[], table: Categories, name: string, argument?: string): boolean {
   const categories = ['all', ...(table.get(name) ?? [])].map((category) => `@${category}`);
   const names = [name, name.split('|')[0], `${name}|${argument}`, ...categories];
@@ -89,7 +96,14 @@ describe('a stored user', () => {
     }
   });
 
-  it('has the rights that its rules grant, and no more on a node that runs the older commit 86155f7', () => {
+  it('may have a rule about a removed command, or the long form of a ban on a subcommand', () => {
+    const stored = parseUsers('user ann on nopass ~* -@all +group +get -command +command|* -command|docs');
+    const changed = changeUser('ann', ['+set'], COMMAND_TABLE, stored.get('ann'));
+    expect(changed.commands.join(' ')).toBe('-@all +group +get +command -command|docs +set');
+    expect(allowed(changed).sort()).toEqual(['command', 'get', 'set']);
+  });
+
+  it('has the rights that its rules grant', () => {
     const random = new SimRandom('meant');
     for (let round = 0; round < 500; round++) {
       const steps = [1, 2, 3].map(() => drawRules(random, ['command|docs', 'command|docs', 'command|info']));
@@ -100,12 +114,8 @@ describe('a stored user', () => {
       );
       const wrong = EARLIER_LEAVES.filter((leaf) => {
         const { name } = leaf;
-        const earlier = judge(commands, FORMER, name);
         return (name === 'command' ? [undefined, 'docs', 'info'] : [undefined]).some((word) => {
-          const may = judge(meant, TODAY, name, word);
-          return (
-            allows(commands, leaf, word) !== may || (name === 'command' ? earlier && !may : earlier !== may)
-          );
+          return allows(commands, leaf, word) !== judge(meant, TODAY, name, word);
         });
       });
       expect(

@@ -19,7 +19,7 @@ Node.open(
     members: [{ host: '127.0.0.1', port: Number(port) }],
     groups: [1, 2],
     directory,
-    disk: new NodeDisk(),
+    disk: new NodeDisk({ reads: 'pread' }),
     clock: new NodeClock(),
     network: new NodeNetwork(),
     random: new NodeRandom(),

@@ -165,14 +165,6 @@ describe('a plain PUBLISH', () => {
     expect(heard([follower, other])).toEqual(['second']);
   });
 
-  it('is not sent to a node of an earlier version', () => {
-    const { client, heard, internals, follower, other } = cluster();
-    vi.spyOn(internals(follower).peers, 'peerRevisionOf').mockImplementation((peer) =>
-      peer === other ? 10 : 11,
-    );
-    expect([client.ask('PUBLISH c x'), heard([other])]).toEqual([2, []]);
-  });
-
   it('is dropped if later messages have overtaken it on a new connection', () => {
     const { client, heard, internals, follower, other } = cluster();
     const received = vi.spyOn(internals(other).features.stateOf(PUBSUB).pubsub, 'onQuestions');

@@ -1,9 +1,6 @@
 /** Channel rules. */
 import { describe, expect, it } from 'vitest';
-import { Rights } from '../../src/access/rights.ts';
 import { applyRules, formatUsers, parseUsers } from '../../src/access/user.ts';
-import { utf8 } from '../../src/codec/bytes.ts';
-import { ask } from '../../src/protocol/command.ts';
 import { ShardRig } from '../shards/rig.ts';
 
 const denied = (name: string) => `-NOPERM this user has no permissions to access the '${name}' channel`;
@@ -93,20 +90,9 @@ describe('stored users', () => {
     expect(formatUsers(parseUsers(stored))).toBe(stored);
   });
 
-  it.each([
-    '~*',
-    '~* &News.*',
-    '~a &*',
-    '&*',
-  ])('keep %s where an earlier version sees only key rules', (rules) => {
+  it.each(['~*', '~* &News.*', '~a &*', '&*'])('keep %s when they are stored', (rules) => {
     const user = applyRules('ann', ['+@all', ...rules.split(' ')]);
     const stored = formatUsers(new Map([['ann', user]]));
     expect(parseUsers(stored).get('ann')).toEqual(user);
-    const earlier = applyRules('ann', stored.split(' ').slice(2));
-    expect([earlier.channels, earlier.keys.length > user.keys.length]).toEqual([[], true]);
-    for (const key of ['', 'a', '&*', ']&*', '[]&*', 'resetchannels', '&News.1']) {
-      const set = ask({ type: 'set', bucket: 'b', key: utf8(key), value: utf8('') });
-      expect(new Rights(earlier).check(set, [])).toEqual(new Rights(user).check(set, []));
-    }
   });
 });

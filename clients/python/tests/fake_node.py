@@ -55,7 +55,6 @@ class FakeNode:
         self.shard_map = pb.ShardMap()
         self.preamble = PREAMBLE
         self.greets = True
-        self.grants_features = True
         self.answers_pings = True
         self.pings = 0
         self.refusal: pb.Error | None = None
@@ -118,8 +117,6 @@ class FakeNode:
                     version=1, node_id=self.id, identity=self.identity, request_bytes_max=100_000
                 )
                 welcome.shard_map.CopyFrom(self.shard_map)
-                if self.grants_features:
-                    welcome.features.extend(asked.request.hello.features)
                 if self.greets:
                     asked.answer(welcome=welcome)
             case "ping":

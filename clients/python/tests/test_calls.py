@@ -307,39 +307,3 @@ def test_calls_follow_the_map_and_avoid_a_node_that_failed(
     call.result()
     threads.submit(db.get, "bar")
     other.take("operation")
-
-
-CALLS_WITH_FEATURES: dict[str, Callable[[Client], object]] = {
-    "command": lambda db: db.list("b").wait_pop_front(wait=0),
-    "subscribe": lambda db: db.subscribe("c"),
-    "operation": lambda db: db.transaction(lambda txn: txn.list("b").size()),
-    "transaction": lambda db: db.transaction(lambda txn: txn.list("b").push_back("a")),
-}
-
-
-@pytest.mark.parametrize("body", CALLS_WITH_FEATURES)
-def test_a_call_goes_only_to_a_node_with_its_feature(
-    body: str, node: FakeNode, other: FakeNode, threads: ThreadPoolExecutor
-) -> None:
-    node.grants_features = False
-    with envelopedb.connect(node.url, timeout=PATIENCE) as db:
-        threads.submit(CALLS_WITH_FEATURES[body], db)
-        other.take(body).refuse("UNAVAILABLE", retryable=True)
-        other.take(body)
-        assert node.poll() is None
-
-
-@pytest.mark.parametrize("body", CALLS_WITH_FEATURES)
-def test_a_call_times_out_unsent_while_no_node_has_its_feature(
-    body: str, node: FakeNode, threads: ThreadPoolExecutor
-) -> None:
-    node.grants_features = False
-    # On a slow machine, the time may be up before the first attempt.
-    for timeout in (0.1, 1, 10):
-        with suppress(envelopedb.TimedOutError), envelopedb.connect(node.url, timeout=timeout) as db:
-            call = threads.submit(CALLS_WITH_FEATURES[body], db)
-            assert failure(call) == ("TIMEOUT", False)
-            assert node.poll() is None
-            if "no connected node has the feature" in str(call.exception()):
-                return
-    pytest.fail("no error has named the feature")

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use crate::connection::{Connection, Waiter};
 use crate::pool::{Pool, Route};
 use crate::proto::{self, Consistency, Request, operation::Kind, request, response::Body};
-use crate::routing::{feature_of, slot_of};
+use crate::routing::slot_of;
 use crate::session::{Lane, Session};
 use crate::time::{Backoff, millis};
 use crate::{Code, Error, Result};
@@ -47,18 +47,9 @@ impl Retry {
         }
     }
 
-    /// Returns the connection for the next attempt, to a node with the feature. An earlier node's refusal would end a
-    /// subscription, or a repeated pop whose element is already taken.
-    pub async fn connection(&mut self, pool: &Arc<Pool>, feature: Option<&str>) -> Result<Arc<Connection>> {
-        loop {
-            let best = pool.connection(self.route).await?;
-            let Some(feature) = feature.filter(|feature| !best.has_feature(feature)) else { return Ok(best) };
-            if let Some(able) = pool.with_feature(feature) {
-                return Ok(able);
-            }
-            let error = Error::lost(format!("no connected node has the feature '{feature}': upgrade the nodes"));
-            self.on_error(best.node, error).await?;
-        }
+    /// Returns the connection for the next attempt.
+    pub async fn connection(&self, pool: &Arc<Pool>) -> Result<Arc<Connection>> {
+        pool.connection(self.route).await
     }
 
     /// Pauses before the next attempt, or returns the error if there is to be none.
@@ -138,7 +129,7 @@ impl Caller {
         deadline: Instant,
     ) -> Result<Body> {
         loop {
-            let connection = retry.connection(&self.pool, request.body.as_ref().and_then(feature_of)).await?;
+            let connection = retry.connection(&self.pool).await?;
             request.timeout_ms = millis(deadline.saturating_duration_since(Instant::now()));
             if request.timeout_ms == 0 {
                 return Err(retry.timeout(&self.pool));

@@ -34,7 +34,6 @@ pub enum Waiter {
 
 pub struct Connection {
     pub node: u32,
-    features: Vec<String>,
     request_bytes_max: usize,
     state: Mutex<State>,
     has_output: Notify,
@@ -68,17 +67,12 @@ impl Connection {
     pub fn new(welcome: &Welcome) -> Arc<Self> {
         Arc::new(Self {
             node: welcome.node_id,
-            features: welcome.features.clone(),
             request_bytes_max: welcome.request_bytes_max as usize,
             state: Mutex::default(),
             has_output: Notify::new(),
             room: Semaphore::new(UNSENT_BYTES_MAX),
             quiet_ticks: AtomicU32::new(0),
         })
-    }
-
-    pub fn has_feature(&self, feature: &str) -> bool {
-        self.features.iter().any(|granted| granted == feature)
     }
 
     /// Queues the request under a new id. After an error, nothing was sent.

@@ -119,13 +119,6 @@ impl Pool {
         self.wait(|state| self.pick(state, route).or_else(|| state.refusal(start).map(Err))).await
     }
 
-    /// Returns any open connection to a node with this feature.
-    pub fn with_feature(&self, feature: &str) -> Option<Arc<Connection>> {
-        let state = locked(&self.state);
-        let able: Vec<_> = state.open.iter().filter(|connection| connection.has_feature(feature)).collect();
-        able.get(random() as usize % able.len().max(1)).copied().cloned()
-    }
-
     /// Returns the connection to this node of the map, or fails if one dial does.
     pub async fn connection_to(self: &Arc<Self>, node: u32) -> Result<Arc<Connection>> {
         let start = Instant::now();

@@ -1,9 +1,6 @@
-//! Finds the slot of a request's first key, the node that leads that slot, and the feature that the request needs.
+//! Finds the slot of a request's first key, and the node that leads that slot.
 
-use crate::proto::{Operation, ShardMap, operation::Kind, request::Body, vector_search::Source};
-
-pub const COLLECTIONS: &str = "collections";
-pub const SUBSCRIPTIONS: &str = "subscriptions";
+use crate::proto::{ShardMap, request::Body, vector_search::Source};
 
 const SLOTS: u16 = 16_384;
 
@@ -51,16 +48,4 @@ pub fn slot_of(body: &Body) -> Option<u16> {
 pub fn leader_of(map: &ShardMap, slot: u16) -> Option<u32> {
     let after = map.shards.partition_point(|shard| shard.first_slot <= u32::from(slot));
     map.shards[..after].last().map(|shard| shard.leader).filter(|&leader| leader != 0)
-}
-
-/// The feature that a node must have granted to be sent this request.
-pub fn feature_of(body: &Body) -> Option<&'static str> {
-    let is_edit = |operation: &Operation| matches!(operation.kind, Some(Kind::Edit(_)));
-    match body {
-        Body::Subscribe(_) => Some(SUBSCRIPTIONS),
-        Body::Command(command) if command.wait_ms > 0 => Some(COLLECTIONS),
-        Body::Operation(Operation { kind: Some(Kind::Revision(_)), .. }) => Some(COLLECTIONS),
-        Body::Transaction(transaction) if transaction.success.iter().any(is_edit) => Some(COLLECTIONS),
-        _ => None,
-    }
 }

@@ -12,7 +12,6 @@ use tokio::sync::mpsc;
 use crate::caller::Retry;
 use crate::connection::{Connection, InFlight, Waiter};
 use crate::proto::{Request, request, response::Body};
-use crate::routing::feature_of;
 use crate::{Client, Code, Error, Result};
 
 /// The responses to a `Scan`, a `Feed` or a `Subscribe`.
@@ -34,7 +33,7 @@ impl Responses {
         loop {
             let connection = match &self.running {
                 Some(_) => None,
-                None => Some(retry.connection(&self.client.caller.pool, feature_of(resume)).await?),
+                None => Some(retry.connection(&self.client.caller.pool).await?),
             };
             match self.attempt(connection, resume).await {
                 Err(error) if error.code() == Code::FeedExpired => return Err(error),

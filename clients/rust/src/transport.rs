@@ -19,7 +19,6 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use crate::error::io_error;
 use crate::frame::{self, PREAMBLE, Parser};
 use crate::proto::{Hello, Request, Response, Welcome, request, response};
-use crate::routing::{COLLECTIONS, SUBSCRIPTIONS};
 use crate::url::{Address, TlsFiles, Url};
 use crate::{Code, Error, Result};
 
@@ -48,7 +47,7 @@ impl Dialer {
     pub async fn new(url: &mut Url, client_name: String) -> Result<Self> {
         let hello = Hello {
             version: 1,
-            features: vec!["shard-map".into(), COLLECTIONS.into(), SUBSCRIPTIONS.into()],
+            features: vec!["shard-map".into()],
             user: url.user.clone(),
             password: url.password.clone().map(Into::into),
             client_name,
@@ -122,12 +121,7 @@ impl Dialer {
         write(&mut socket, &self.greeting).await?;
         let mut parser = Parser::default();
         loop {
-            let next = parser.next::<Response>();
-            if next.is_err() {
-                // An old node has read `Hello` as text, and may stall if its last line stays unfinished.
-                let _ = write(&mut socket, b"\n").await;
-            }
-            match next?.map(|response| response.body) {
+            match parser.next::<Response>()?.map(|response| response.body) {
                 Some(Some(response::Body::Welcome(welcome))) => return Ok((Link { socket, parser }, welcome)),
                 Some(Some(response::Body::Error(error))) => {
                     let mut error = Error::from(error);

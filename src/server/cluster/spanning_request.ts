@@ -1,6 +1,6 @@
+import { assert } from '../../base/assert.ts';
 import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { isOnceWrite, isPoint, isWrite } from '../../kv/operations/operation.ts';
-import { SCRIPT_SPANS_SHARDS } from '../../kv/requests/division.ts';
 import { isEvaluated, type Request } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import type { Once } from '../../kv/shard/shard_sessions.ts';
@@ -17,7 +17,7 @@ export function* executeSpanning(shards: Shards, request: Request, requester: Re
   if (refusal !== null) return errorResult('invalid', refusal);
   if (request.type === 'session-close' || request.type === 'member-remove')
     return yield* call(first, request);
-  if (isEvaluated(request)) return SCRIPT_SPANS_SHARDS;
+  assert(!isEvaluated(request), 'a script across shards runs in a round');
   if (!isWrite(request)) {
     if (isInstantScan(request) && mayUse(peers, PeerRevision.InstantScans))
       return yield* scans.execute(request, requester);

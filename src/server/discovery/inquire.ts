@@ -133,9 +133,7 @@ export function inquire(
   };
   const onEnd = (): void => {
     if (state !== 'logging-in')
-      fail(
-        'it closes the connection without an answer: it may run an earlier version, or have other TLS settings',
-      );
+      fail('it closes the connection without an answer: it may have other TLS settings');
   };
   const timer = clock.after(TIMEOUT_MS[inquiry.type], () => fail(explainFailure(null)));
   const connection = network.connect(address.value, {

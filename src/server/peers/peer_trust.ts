@@ -76,7 +76,7 @@ export class PeerTrust {
     });
   }
 
-  /** Members of an earlier release have no keys, so a cluster is guarded only after its upgrade. */
+  /** Members of 1.2.0 have no keys, so a cluster is guarded only after its upgrade. */
   get isGuarded(): boolean {
     const { node, upgrade } = this.#options;
     if (!this.#hasKeys) return false;
@@ -108,7 +108,7 @@ export class PeerTrust {
     return [[this.#options.node.id, this.keyring.publicKey], ...this.keyring.keys];
   }
 
-  /** Null if this node acts as an earlier release. */
+  /** Null if this node acts as 1.2.0. */
   newExchange(side: 'dialler' | 'acceptor', dialled: Dialled, peer: NodeId = 0): KeyExchange | null {
     if (!this.#hasKeys) return null;
     const { privateKey, publicKey: key } = this.keyring;

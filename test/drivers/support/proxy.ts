@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
-import { clone, toJson } from '@bufbuild/protobuf';
+import { toJson } from '@bufbuild/protobuf';
 import { slotOf } from '../../../src/codec/slots.ts';
 import { type Request, RequestSchema, type ShardMap } from '../../../src/wire/envelopedb_pb.ts';
 import { FrameReader, PREAMBLE, RESPONSE_BYTES_MAX } from '../../../src/wire/frame_reader.ts';
@@ -38,7 +38,6 @@ export class ClusterProxy {
   #misrouted = 0;
   #isDown = false;
   #cutsAfterPage = false;
-  #dropsTickets = false;
   #fateOfReplies: 'deliver' | 'cut' | 'drop' = 'deliver';
 
   /** With a certificate, drivers connect by TLS. The nodes must accept plain connections. */
@@ -69,9 +68,6 @@ export class ClusterProxy {
         return null;
       case 'cutAfterPage':
         this.#cutsAfterPage = true;
-        return null;
-      case 'dropTickets':
-        this.#dropsTickets = true;
         return null;
       case 'cut':
         for (const link of this.#links) this.#cut(link);
@@ -146,7 +142,7 @@ export class ClusterProxy {
       const shard = this.#map?.shards.findLast(({ firstSlot }) => firstSlot <= slot);
       if (shard?.leader !== link.nodeId) this.#misrouted++;
     }
-    link.node.write(encodeRequest(this.#dropsTickets ? withoutTicket(request) : request));
+    link.node.write(encodeRequest(request));
   }
 
   #onResponse(link: Link, message: Uint8Array): void {
@@ -177,13 +173,4 @@ export class ClusterProxy {
     link.driver.destroy();
     link.node.destroy();
   }
-}
-
-/** The request as a node reads it that does not know tickets. */
-function withoutTicket(request: Request): Request {
-  const copy = clone(RequestSchema, request);
-  const { body } = copy;
-  if (body.case === 'awaitChange') body.value.ticket = new Uint8Array(0);
-  if (body.case === 'operation' && body.value.kind.case === 'put') body.value.kind.value.ticket = undefined;
-  return copy;
 }

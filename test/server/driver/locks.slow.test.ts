@@ -5,7 +5,6 @@ import { SimProcess } from '../../../sim/env/process.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { type Cluster, connect, type Lock } from '../../../src/client/index.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
-import { Peers } from '../../../src/server/peers/peers.ts';
 import { ShardRig } from '../../shards/rig.ts';
 import { ask, operationOn, RawDriver } from './raw_driver.ts';
 
@@ -197,7 +196,7 @@ describe("a lock's queue", () => {
     expect(rig.turns).toEqual(['last', 'frozen']);
   });
 
-  it('excludes an earlier driver from the lock, and is excluded by it', async () => {
+  it('excludes a driver without tickets from the lock, and is excluded by it', async () => {
     const rig = new LockRig(1);
     const earlier = new RawDriver(rig, 2);
     const held = await rig.hold();
@@ -214,16 +213,6 @@ describe("a lock's queue", () => {
     await rig.pass(200);
     expect(rig.turns).toEqual(['first', 'second']);
     expect(rig.tokens[0]).toBeGreaterThan(revision);
-  });
-
-  it('is not kept while a member runs an earlier version, and the lock still works', async () => {
-    const rig = new LockRig(1);
-    vi.spyOn(Peers.prototype, 'earliestMember').mockReturnValue({ id: 3, revision: 11 });
-    const held = await rig.hold();
-    const { done } = await rig.queue('a');
-    expect([rig.turns, rig.client().ask('LIST BUCKETS')]).toEqual([[], ['default']]);
-    await rig.until(Promise.all([held.release(), done]), 100);
-    expect(rig.turns).toEqual(['a']);
   });
 
   it("needs only the rights to the lock's own key and bucket, and takes no reader", () => {

@@ -16,7 +16,7 @@ TICK_SECONDS = 0.25
 PING_TICKS = 4
 GIVE_UP_TICKS = 12
 
-FEATURES = ("shard-map", "collections", "subscriptions")
+FEATURES = ("shard-map",)
 ID_MAX = 2**32 - 1
 _READ_BYTES = 128 << 10
 _HELLO_BYTES_MAX = 16 << 10
@@ -40,16 +40,6 @@ def network_error(cause: BaseException | None) -> Error:
     return error_of("CONNECTION", text)
 
 
-def feature_of(request: pb.Request) -> str | None:
-    """The feature that a node must have granted to be sent this request."""
-    if request.HasField("subscribe"):
-        return "subscriptions"
-    has_edit = any(operation.HasField("edit") for operation in request.transaction.success)
-    if has_edit or request.command.wait_ms or request.operation.HasField("revision"):
-        return "collections"
-    return None
-
-
 class Connection(asyncio.BufferedProtocol):
     def __init__(
         self,
@@ -60,7 +50,6 @@ class Connection(asyncio.BufferedProtocol):
     ) -> None:
         """Unless `identity` is 0, the node must have it."""
         self.node = 0
-        self.lacked_features = set(hello.features)
         self.failure: Error | None = None
         self.transport: asyncio.Transport | None = None
         self._loop = asyncio.get_running_loop()
@@ -166,7 +155,6 @@ class Connection(asyncio.BufferedProtocol):
             if self._identity not in (0, response.welcome.identity):
                 raise error_of("CONNECTION", "another node than the map's answers at this address")
             self.node = response.welcome.node_id
-            self.lacked_features.difference_update(response.welcome.features)
             self._request_bytes_max = response.welcome.request_bytes_max
             self._ticker = self._loop.call_later(TICK_SECONDS, self._on_tick)
             self._on_map(response.welcome.shard_map)
@@ -195,9 +183,6 @@ class Connection(asyncio.BufferedProtocol):
         except DecodeError:
             self.end(error_of("PROTOCOL", "the node sent a frame that is no response"))
         except Error as error:
-            if self.transport is not None and not self.greeted.done():
-                # An old node has read `Hello` as text, and may stall if its last line stays unfinished.
-                self.transport.write(b"\n")
             self.end(error)
 
     def pause_writing(self) -> None:

@@ -11,7 +11,7 @@ from math import inf
 from time import monotonic
 from typing import Any
 
-from ._connection import Connection, feature_of
+from ._connection import Connection
 from ._errors import Error, decode_error, error_of
 from ._pool import Pool, Settings, backoff
 from .v1 import envelopedb_pb2 as pb
@@ -202,13 +202,6 @@ class Call(Wait):
         if connection is None:
             engine.parked[self] = None
             return None
-        # An earlier node's refusal would end a subscription, or a repeated pop whose element is taken.
-        feature = feature_of(request) if connection.lacked_features else None
-        if feature is not None and feature in connection.lacked_features:
-            connection = engine.pool.with_feature(feature)
-            if connection is None:
-                message = f"no connected node has the feature '{feature}': upgrade the nodes"
-                return self._retry(error_of("PROTOCOL", message))
         # A repeated blocking command gets only the rest of its wait.
         if self._sent_at is not None and request.command.wait_ms:
             request.command.wait_ms = max(1, request.command.wait_ms - int((now - self._sent_at) * 1000))

@@ -104,11 +104,6 @@ class Pool:
         self.dial_all()
         return self.open.get(avoid)
 
-    def with_feature(self, feature: str) -> Connection | None:
-        """Any open connection to a node with this feature."""
-        able = [one for one in self.open.values() if feature not in one.lacked_features]
-        return random.choice(able) if able else None
-
     def dial_all(self) -> None:
         if not self.open:
             for address in self._settings.url.addresses:

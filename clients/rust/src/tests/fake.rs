@@ -16,7 +16,6 @@ pub struct Node {
     listener: TcpListener,
     pub identity: u64,
     pub map: ShardMap,
-    pub features: Vec<String>,
 }
 
 impl Node {
@@ -26,7 +25,6 @@ impl Node {
             identity: u64::from(id) + 100,
             listener: TcpListener::bind("127.0.0.1:0").await.unwrap(),
             map: ShardMap::default(),
-            features: vec!["collections".into(), "subscriptions".into()],
         }
     }
 
@@ -67,7 +65,6 @@ impl Node {
             identity: self.identity,
             shard_map: Some(self.map.clone()),
             request_bytes_max: REQUEST_BYTES_MAX as u32,
-            features: self.features.clone(),
             ..Default::default()
         };
         peer.write(&PREAMBLE).await;

@@ -3,7 +3,6 @@
 mod calls;
 mod connections;
 mod fake;
-mod features;
 mod locks;
 mod parsing;
 mod streams;

@@ -15,7 +15,6 @@ import {
   type Body,
   type ConsistencyInit,
   canWrite,
-  featureOf,
   isStream,
   type Kind,
   keyOf,
@@ -252,23 +251,10 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
       onlyNodeId === 0
         ? pool.route(this.#terms.key ?? keyOf(this.body), this.nodeId)
         : pool.channelTo(onlyNodeId);
-    if (channel !== null) this.#sendIfKnown(channel, restMs > UINT32_MAX ? 0 : restMs);
+    if (channel !== null) this.#send(channel, restMs > UINT32_MAX ? 0 : restMs);
     else if (onlyNodeId === 0) pool.wait(this);
     else if (pool.isDialling(onlyNodeId)) this.#attemptAfterPause();
     else this.fail({ code: 'CONNECTION', message: `node ${onlyNodeId} is unreachable` });
-  }
-
-  /** An earlier node's refusal would end a subscription, or a repeated pop whose element is already taken. */
-  #sendIfKnown(channel: Channel, timeoutMs: number): void {
-    const feature = channel.lackedFeatures.length === 0 ? null : featureOf(this.body);
-    const isLacked = feature !== null && channel.lackedFeatures.includes(feature);
-    const able = isLacked ? this.#context.pool.withFeature(feature) : channel;
-    if (able !== null) this.#send(able, timeoutMs);
-    else
-      this.#retry({
-        code: 'PROTOCOL',
-        message: `no connected node has the feature '${feature}': upgrade the nodes`,
-      });
   }
 
   #send(channel: Channel, timeoutMs: number): void {

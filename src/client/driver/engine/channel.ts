@@ -70,8 +70,6 @@ export interface ChannelOwner {
 export class Channel {
   /** 0 until the node has sent `Welcome`. */
   nodeId = 0;
-  /** The features that `Hello` has asked for and the node has not granted. */
-  lackedFeatures: readonly string[];
   readonly #name: string;
   readonly #seams: DriverSeams;
   readonly #owner: ChannelOwner;
@@ -97,11 +95,7 @@ export class Channel {
     this.#silenceMsMax = login.password === undefined ? SILENCE_MS_MAX : LOGIN_MS_MAX;
     const { relays, ...credentials } = login;
     this.#relays = relays === true;
-    const features = [
-      Feature.ShardMap,
-      ...(relays ? [Feature.Relay, Feature.RelayPieces] : [Feature.Collections, Feature.Subscriptions]),
-    ];
-    this.lackedFeatures = features;
+    const features = relays ? [Feature.ShardMap, Feature.Relay, Feature.RelayPieces] : [Feature.ShardMap];
     const hello = { ...credentials, ...LIBRARY, version: PROTOCOL_VERSION, features };
     const frame = encodeRequest({ id: this.nextId(), body: { case: 'hello', value: hello } });
     this.#connection = seams.network.connect(address, {
@@ -200,12 +194,8 @@ export class Channel {
     while (this.#state !== 'closed') {
       const message = this.#reader.next(RESPONSE_BYTES_MAX);
       if (message === null) return;
-      if (message === 'bad-preamble') {
-        // An old node has read `Hello` as text, and may stall if its last line stays unfinished.
-        this.#connection.write(Uint8Array.of(0x0a));
-        this.#refuse('is not EnvelopeDB, is too old for this driver, or needs TLS');
-      } else if (message === 'too-long')
-        this.#refuse(`sent a frame of more than ${RESPONSE_BYTES_MAX} bytes`);
+      if (message === 'bad-preamble') this.#refuse('is not EnvelopeDB, or needs TLS');
+      else if (message === 'too-long') this.#refuse(`sent a frame of more than ${RESPONSE_BYTES_MAX} bytes`);
       else this.#onMessage(message);
     }
   }
@@ -239,7 +229,6 @@ export class Channel {
     }
     this.#state = 'open';
     this.nodeId = body.value.nodeId;
-    this.lackedFeatures = this.lackedFeatures.filter((one) => !body.value.features.includes(one));
     this.#requestBytesMax = body.value.requestBytesMax;
     this.#silentMs = 0;
     this.#silenceMsMax = SILENCE_MS_MAX;

@@ -77,14 +77,6 @@ export class Pool {
     return this.#open.get(avoidedId) ?? null;
   }
 
-  /** Returns an open connection to a node with this feature. If there is none, it dials all nodes and returns null. */
-  withFeature(feature: string): Channel | null {
-    const able = [...this.#open.values()].filter(({ lackedFeatures }) => !lackedFeatures.includes(feature));
-    if (able.length > 0) return able[this.#seams.random.below(able.length)];
-    this.dialAll();
-    return null;
-  }
-
   /** Returns the open connection to a node. If there is none, it dials the node and returns null. */
   channelTo(nodeId: number): Channel | null {
     const channel = this.#open.get(nodeId);

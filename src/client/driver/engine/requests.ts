@@ -1,6 +1,5 @@
 /** The requests that callers send through the engine, and the response that answers each. */
 import type { Response } from '../../../wire/envelopedb_pb.ts';
-import { Feature } from '../../../wire/frame_reader.ts';
 import type { RequestInit } from '../../../wire/messages.ts';
 
 export const UINT32_MAX = 2 ** 32 - 1;
@@ -58,16 +57,6 @@ export function canWrite(body: AnyBody): boolean {
   return (
     kind !== 'get' && kind !== 'exists' && kind !== 'timeToLive' && kind !== 'jsonGet' && kind !== 'revision'
   );
-}
-
-/** The feature that a node must have granted to be sent this body, or null. */
-export function featureOf(body: AnyBody): string | null {
-  if (body.case === 'subscribe') return Feature.Subscriptions;
-  const isOfCollections =
-    (body.case === 'command' && Boolean(body.value.waitMs)) ||
-    (body.case === 'operation' && body.value.kind?.case === 'revision') ||
-    (body.case === 'transaction' && body.value.success?.some(({ kind }) => kind?.case === 'edit'));
-  return isOfCollections ? Feature.Collections : null;
 }
 
 export function isStream(body: AnyBody): boolean {

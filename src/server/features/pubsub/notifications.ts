@@ -134,7 +134,7 @@ export class Notifications {
     return states.length > 0 && !states.some(sendsEvents);
   }
 
-  /** The cluster may be upgraded, or find a leader, after a client has subscribed. */
+  /** The cluster may find a leader only after a client has subscribed. */
   #planRetry(): void {
     if (this.#retry !== null || !this.#isNeeded) return;
     this.#retry = this.#clock.after(RETRY_MS, () => {
