@@ -146,7 +146,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     name: 'no-links-to-new-members',
     what: 'a node opens no links to new members',
     file: 'src/server/node/node.ts',
-    find: '      hosted.replica.onMembersChange = () => this.#onMembersChange();\n',
+    find: '    first.replica.onMembersChange = () => this.#onMembersChange();\n',
     replace: '',
   },
   {
