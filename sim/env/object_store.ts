@@ -59,7 +59,12 @@ export class SimObjectStore {
         );
       },
       archived: (folder, after, done) =>
-        call(() => this.names(folder).filter((name) => name > after && this.archived.has(name)), done),
+        call(() => {
+          const names = this.names(folder).filter((name) => name > after);
+          const page = names.slice(0, this.pageNames);
+          const next = names.length > page.length ? page[page.length - 1] : null;
+          return { names: page.filter((name) => this.archived.has(name)), next };
+        }, done),
       list: (folder, after, done) =>
         call(() => {
           const names = this.names(folder).filter((name) => name > after);

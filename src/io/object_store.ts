@@ -17,6 +17,13 @@ export interface ObjectPage {
   readonly hasMore: boolean;
 }
 
+export interface ArchivedPage {
+  /** Those names of one page whose objects are in an archive tier, where `get` cannot rely on them. */
+  readonly names: readonly string[];
+  /** The name after which the next page begins, or null. */
+  readonly next: string | null;
+}
+
 export interface ObjectStore {
   /** As the user wrote it, for messages. */
   readonly address: string;
@@ -29,8 +36,8 @@ export interface ObjectStore {
    * @param folder Empty, or ends with `/`.
    */
   list(folder: string, after: string, done: (outcome: Outcome<ObjectPage>) => void): void;
-  /** Like `list`, but gives all those names at once whose objects are in an archive tier, where `get` cannot rely on them. */
-  archived(folder: string, after: string, done: (outcome: Outcome<readonly string[]>) => void): void;
+  /** Looks at one page, as `list` does. */
+  archived(folder: string, after: string, done: (outcome: Outcome<ArchivedPage>) => void): void;
   /** Takes any number of names. A missing object is no error. */
   remove(names: readonly string[], done: (outcome: Outcome<void>) => void): void;
   /** Gives null unless the store may keep what is removed, as a bucket with versions does. */

@@ -15,6 +15,7 @@ import { verifyHistory } from '../../src/backup/history/verify_history.ts';
 import { Waits } from '../../src/backup/waits.ts';
 import type { Outcome } from '../../src/base/errors.ts';
 import { NodeClock } from '../../src/io/node/clock.ts';
+import type { ArchivedPage } from '../../src/io/object_store.ts';
 import type { Steps } from '../../src/io/steps.ts';
 
 const [START_MS, DAY, BASE_EVERY, PAGE] = [1_800_000_000_000, 86_400, 21_600, 1000];
@@ -53,8 +54,8 @@ const objects: Partial<NamingStore> = {
 };
 const store = new HistoryStore(
   {
-    archived: (_folder: string, _after: string, done: (outcome: Outcome<string[]>) => void) =>
-      answer(done, []),
+    archived: (_folder: string, _after: string, done: (outcome: Outcome<ArchivedPage>) => void) =>
+      answer(done, { names: [], next: null }),
     ...objects,
   } as NamingStore,
   new Waits(new NodeClock()),

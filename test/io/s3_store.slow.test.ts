@@ -274,7 +274,9 @@ describe('an archived object', () => {
           .writeHead(200, url === '/bucket/p/f' ? { 'x-amz-archive-status': 'ARCHIVE_ACCESS' } : {})
           .end(),
     ]);
-    expect(await (await open()).archived('', '')).toEqual(['b', 'd', 'f']);
+    const store = await open();
+    expect(await store.archived('', '')).toEqual({ names: ['b'], next: 'c' });
+    expect(await store.archived('', 'c')).toEqual({ names: ['d', 'f'], next: null });
     expect(requests.map(({ method }) => method)).toEqual(['GET', 'GET', 'HEAD', 'HEAD']);
   });
 

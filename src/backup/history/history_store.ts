@@ -1,6 +1,6 @@
 /** An object store as tasks use it: calls are steps, and are repeated a few times while the store is unavailable. */
 import { EnvelopeError, type Outcome } from '../../base/errors.ts';
-import type { ObjectPage, ObjectStore } from '../../io/object_store.ts';
+import type { ArchivedPage, ObjectPage, ObjectStore } from '../../io/object_store.ts';
 import type { Steps } from '../../io/steps.ts';
 import { begin, type Waits } from '../waits.ts';
 import { decodeContent } from './contents.ts';
@@ -107,6 +107,21 @@ export class HistoryStore {
       hasMore = page.hasMore && names.length === page.names.length;
       for (let at = 0; at < names.length; at += SLICE_NAMES) yield* use(names.slice(at, at + SLICE_NAMES));
     }
+  }
+
+  /** Passes on the names of archived objects, a page at a time. Returns the first that `use` accepts, or null. */
+  *findArchived(folder: string, after: string, use: (name: string) => boolean): Steps<string | null> {
+    for (let next: string | null = after; next !== null; ) {
+      const last: string = next;
+      const page: ArchivedPage = yield* this.#call<ArchivedPage>((done) =>
+        this.objects.archived(folder, last, done),
+      );
+      this.#onPage();
+      const found = page.names.find(use);
+      if (found !== undefined) return found;
+      next = page.next;
+    }
+    return null;
   }
 
   *remove(names: readonly string[]): Steps<void> {

@@ -8,7 +8,6 @@
 import { size } from '../../base/sizes.ts';
 import type { Steps } from '../../io/steps.ts';
 import { PIECE_BYTES_MAX } from '../../wire/backup/table_transfer.ts';
-import { begin } from '../waits.ts';
 import type { BaseObject } from './contents.ts';
 import { type HistoryStore, hasCode } from './history_store.ts';
 import {
@@ -64,32 +63,22 @@ export function* findMissing(store: HistoryStore, { files }: BaseObject): Steps<
   return missing.values().next().value ?? null;
 }
 
-function* archivedIn(store: HistoryStore, folder: string, after = ''): Steps<Set<string>> {
-  const outcome = yield* begin<readonly string[]>((done) => store.objects.archived(folder, after, done));
-  if (!outcome.ok) throw outcome.error;
-  return new Set(outcome.value);
-}
-
 /** Says why the base cannot be restored, or returns null. It does not read the pieces. */
 export function* lackOf(store: HistoryStore, base: BaseName): Steps<string | null> {
   try {
     const content = yield* store.read<BaseObject>(baseName(base));
     const missing = yield* findMissing(store, content);
     if (missing !== null) return store.missing(missing).message;
-    const archived = yield* archivedIn(store, FOLDERS.pieces);
+    const pieces = new Set(content.files.flatMap((file) => file.pieces));
+    const isOwnLog = (name: string): boolean => parseLogName(name)?.history === base.history;
     const name =
-      content.files.flatMap(({ pieces }) => pieces).find((piece) => archived.has(piece)) ??
-      (yield* findArchivedLog(store, base));
-    return name === undefined ? null : `${store.addressOf(name)} is archived`;
+      (yield* store.findArchived(FOLDERS.pieces, '', (piece) => pieces.has(piece))) ??
+      (yield* store.findArchived(FOLDERS.log, FOLDERS.log + timeInName(base.timeMs), isOwnLog));
+    return name === null ? null : `${store.addressOf(name)} is archived`;
   } catch (error) {
     if (!hasCode(error, 'DAMAGED_OBJECT')) throw error;
     return error.message;
   }
-}
-
-function* findArchivedLog(store: HistoryStore, base: BaseName): Steps<string | undefined> {
-  const archived = yield* archivedIn(store, FOLDERS.log, FOLDERS.log + timeInName(base.timeMs));
-  return [...archived].find((name) => parseLogName(name)?.history === base.history);
 }
 
 export class Pieces {
@@ -110,13 +99,17 @@ export class Pieces {
     const store = this.#store;
     this.newest = yield* newestBase(store);
     const inUse = new Set(this.newest?.files.flatMap(({ pieces }) => pieces));
-    const archived = yield* archivedIn(store, FOLDERS.pieces);
     const reusable = (name: string): PieceName | null => {
-      const piece = archived.has(name) ? null : parsePieceName(name);
+      const piece = parsePieceName(name);
       return piece !== null && (inUse.has(name) || piece.timeMs > this.#nowMs - graceMs / 2) ? piece : null;
     };
-    for (const piece of yield* store.list(FOLDERS.pieces, reusable))
-      this.#names.set(piece.fingerprint, pieceName(piece));
+    const listed = yield* store.list(FOLDERS.pieces, reusable);
+    const readable = new Map(listed.map((piece) => [pieceName(piece), piece.fingerprint]));
+    yield* store.findArchived(FOLDERS.pieces, '', (name) => {
+      readable.delete(name);
+      return false;
+    });
+    for (const [name, fingerprint] of readable) this.#names.set(fingerprint, name);
     yield* this.#forgetDamaged();
   }
 

@@ -1,7 +1,7 @@
 /** What a folder and an S3 prefix have in common: the calls of `ObjectStore` as promises, on bytes that are already sealed. */
 
 import { EnvelopeError } from '../../../base/errors.ts';
-import type { ObjectPage } from '../../object_store.ts';
+import type { ArchivedPage, ObjectPage } from '../../object_store.ts';
 import { clearTimeout, setTimeout } from '../timers.ts';
 
 export interface RawStore {
@@ -11,7 +11,7 @@ export interface RawStore {
   remove(names: readonly string[]): Promise<void>;
   close(): void;
   /** A folder has neither archive tiers nor versions. */
-  archived?(folder: string, after: string): Promise<string[]>;
+  archived?(folder: string, after: string): Promise<ArchivedPage>;
   whyRemovalsFreeNothing?(): Promise<string | null>;
 }
 

@@ -7,7 +7,7 @@
 import { createHash } from 'node:crypto';
 import type { _Object as Listed } from '@aws-sdk/client-s3';
 import { EnvelopeError, toError } from '../../../base/errors.ts';
-import type { ObjectPage } from '../../object_store.ts';
+import type { ArchivedPage, ObjectPage } from '../../object_store.ts';
 import { wallMs } from '../timers.ts';
 import { inSlices } from './in_slices.ts';
 import { addressOf, isObjectName, type RawStore, within } from './raw_store.ts';
@@ -118,22 +118,18 @@ export class S3Store implements RawStore {
   }
 
   /** A copy that was restored from an archive counts too, since it expires. */
-  async archived(folder: string, after: string): Promise<string[]> {
+  async archived(folder: string, after: string): Promise<ArchivedPage> {
+    const page = await this.#page(folder, after);
+    const listed = new Map(page.objects.map((object) => [object.Key, object]));
     const archived: string[] = [];
-    for (let last = after, hasMore = true; hasMore; ) {
-      const page = await this.#page(folder, last);
-      const listed = new Map(page.objects.map((object) => [object.Key, object]));
-      for (let next = 0; next < page.names.length; next += HEADS_AT_ONCE) {
-        const names = page.names.slice(next, next + HEADS_AT_ONCE);
-        const answers = await Promise.all(
-          names.map((name) => this.#isArchived(name, listed.get(this.#address.prefix + name) ?? {})),
-        );
-        archived.push(...names.filter((_name, at) => answers[at]));
-      }
-      last = page.names.at(-1) ?? last;
-      hasMore = page.hasMore;
+    for (let next = 0; next < page.names.length; next += HEADS_AT_ONCE) {
+      const names = page.names.slice(next, next + HEADS_AT_ONCE);
+      const answers = await Promise.all(
+        names.map((name) => this.#isArchived(name, listed.get(this.#address.prefix + name) ?? {})),
+      );
+      archived.push(...names.filter((_name, at) => answers[at]));
     }
-    return archived;
+    return { names: archived, next: page.hasMore ? page.names[page.names.length - 1] : null };
   }
 
   /** The credentials need not allow these requests, and a server need not know them. */

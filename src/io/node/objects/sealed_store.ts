@@ -6,7 +6,7 @@
 import { createHash, createHmac, hkdfSync } from 'node:crypto';
 import { assert } from '../../../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../../../base/errors.ts';
-import type { ObjectPage, ObjectStore } from '../../object_store.ts';
+import type { ArchivedPage, ObjectPage, ObjectStore } from '../../object_store.ts';
 import { setImmediate } from '../timers.ts';
 import { addressOf, isObjectName, type RawStore } from './raw_store.ts';
 import { seal, unseal } from './seal.ts';
@@ -54,8 +54,8 @@ export class SealedStore implements ObjectStore {
     this.#call(done, () => this.#raw.list(folder, after));
   }
 
-  archived(folder: string, after: string, done: (outcome: Outcome<readonly string[]>) => void): void {
-    this.#call(done, async () => (await this.#raw.archived?.(folder, after)) ?? []);
+  archived(folder: string, after: string, done: (outcome: Outcome<ArchivedPage>) => void): void {
+    this.#call(done, async () => (await this.#raw.archived?.(folder, after)) ?? { names: [], next: null });
   }
 
   whyRemovalsFreeNothing(done: (outcome: Outcome<string | null>) => void): void {
