@@ -1,18 +1,10 @@
 /** The commands that change a cluster's members, shards and users, and those that work on data directories. */
 
 import { type Subcommand, UsageError, type Values } from './args.ts';
-import { runBackup } from './backup.ts';
-import { runCanStop } from './can_stop.ts';
 import { givenPath } from './given.ts';
-import { runInspect } from './inspect.ts';
-import { runMember } from './member.ts';
 import { bytes, choiceOption, count, ms, NODE_OPTION, port, textOption } from './options.ts';
-import { runReaddress } from './readdress.ts';
-import { runRepair } from './repair.ts';
 import { accessOf, LOGIN_FLAGS, readOptionFile, TLS_FLAGS } from './security_flags.ts';
-import { runDrain, runShard, type ShardOptions } from './shard.ts';
-import { runUser } from './user.ts';
-import { runVerify } from './verify.ts';
+import type { ShardOptions } from './shard.ts';
 
 const DAY_MS = 86_400_000;
 const KEEP_DAYS = 7;
@@ -81,11 +73,16 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       if (showsVersions && action !== 'list') throw new UsageError('only list takes --versions');
       if (action === 'drain') {
         if (which === null) throw new UsageError('member drain: ID is missing');
+        const { runDrain } = await import('./shard.ts');
         process.stdout.write(await runDrain(which, options));
       } else if (options.cancels || !options.waits)
         throw new UsageError('only drain takes --cancel and --no-wait');
-      else if (action === 'can-stop') await runCanStop(which, { ...options, waitMs });
-      else process.stdout.write(await runMember({ action, which, showsVersions, waitMs, ...options }));
+      else if (action === 'can-stop')
+        await (await import('./can_stop.ts')).runCanStop(which, { ...options, waitMs });
+      else {
+        const { runMember } = await import('./member.ts');
+        process.stdout.write(await runMember({ action, which, showsVersions, waitMs, ...options }));
+      }
     },
   },
   {
@@ -107,6 +104,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       'no-wait': { type: 'flag', description: 'Return once the cluster has recorded the change' },
     },
     run: async (values, words) => {
+      const { runShard } = await import('./shard.ts');
       process.stdout.write(await runShard(words, shardOptionsOf(values)));
     },
   },
@@ -123,6 +121,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       rules: textOption('RULES', "Rules to add, as for ACL SETUSER: '~* &* +@all'"),
     },
     run: async (values, [directory, name]) => {
+      const { runUser } = await import('./user.ts');
       await runUser({
         directory: givenPath(directory),
         name: name.trim(),
@@ -143,6 +142,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       ),
     },
     run: async (values, [directory]) => {
+      const { runReaddress } = await import('./readdress.ts');
       process.stdout.write(await runReaddress(givenPath(directory), String(values.peers)));
     },
   },
@@ -162,7 +162,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       const from = givenPath(directory);
       const isWhole = (await usesHistory(from, values))
         ? await (await import('./history_tools.ts')).verifyWholeHistory(from, values)
-        : await runVerify(from);
+        : await (await import('./verify.ts')).runVerify(from);
       if (!isWhole) process.exitCode = 1;
     },
   },
@@ -180,7 +180,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       },
     ],
     options: {
-      node: { ...NODE_OPTION, default: '', alias: 'from' },
+      node: { ...NODE_OPTION, default: '' },
       base: textOption(
         'DIR',
         'An earlier backup of that node, or its archive: tables that it has are not fetched again',
@@ -228,7 +228,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
         (first === '-' ? process.stderr : process.stdout).write(await backUpCluster(first, values));
       } else if (values.base !== '') throw new UsageError('--base needs --node');
       else if (second === '-') throw new UsageError('standard output needs --node');
-      else process.stdout.write(await runBackup(first, second));
+      else process.stdout.write(await (await import('./backup.ts')).runBackup(first, second));
     },
   },
   {
@@ -305,6 +305,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       ),
     },
     run: async (values, [directory]) => {
+      const { runRepair } = await import('./repair.ts');
       const { text, isLossless } = await runRepair({
         directory: givenPath(directory),
         to: String(values.to),
@@ -343,7 +344,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       };
       const isWhole = (await usesHistory(command.file, all))
         ? await (await import('./history_tools.ts')).inspectHistory(command.file, all)
-        : await runInspect(command);
+        : await (await import('./inspect.ts')).runInspect(command);
       if (!isWhole) process.exitCode = 1;
     },
   },

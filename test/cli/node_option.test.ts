@@ -21,8 +21,6 @@ it('every tool that talks to a cluster takes --node', () => {
 });
 
 it.each([
-  [`backup --from ${NODE} to`, { values: { node: NODE }, positionals: ['to'] }],
-  [`backup --from=${NODE} to`, { values: { node: NODE }, positionals: ['to'] }],
   [`proxy --nodes ${NODE}`, { values: { nodes: NODE }, given: ['nodes'] }],
   [`top ${NODE}`, { positionals: [NODE] }],
   [`cli ${NODE} PING`, { positionals: [NODE, 'PING'] }],

@@ -83,7 +83,7 @@ it.skipIf(!HAS_LAB)(
   `a tool that is process 1 of a container exits on SIGTERM${LEFT_OUT}`,
   async () => {
     const lab = labOfTest();
-    const args = ['envelopedb', 'backup', '--from', '127.0.0.1:9001', 'monday'];
+    const args = ['envelopedb', 'backup', '--node', '127.0.0.1:9001', 'monday'];
     const backup = lab.start(await lab.addHost(), lab.inDirectory(args));
     await until(() => expect(backup.output()).toContain('trying again'));
     expect(await backup.stop()).toBe(143);

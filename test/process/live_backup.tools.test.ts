@@ -43,7 +43,7 @@ it('restores a backup taken under load at other addresses, with exactly the stat
   expect(await old.run('backup', '--node', from, first)).toContain('every checksum holds');
   const acknowledged = Math.max(...writes.map(({ revision }) => revision));
   const index = Number(
-    /revision (\d+)/.exec(await old.run('backup', '--from', from, '--base', first, second))?.[1],
+    /revision (\d+)/.exec(await old.run('backup', '--node', from, '--base', first, second))?.[1],
   );
   await vi.waitFor(() => expect(writes.at(-1)?.revision).toBeGreaterThan(index), 20_000);
   isLoading = false;
@@ -96,7 +96,7 @@ if (IS_LONG)
     await Promise.all(Array.from({ length: 400 }, (_none, n) => client.set(`k${n}`, 'v'.repeat(10_240))));
     await client.command('MERGE');
     client.close();
-    const backup = ['backup', '--from', at(ports[0])];
+    const backup = ['backup', '--node', at(ports[0])];
     const slow = startCli([...backup, `${directory}/a`, '--bytes-per-second', '200kB']);
     await vi.waitFor(
       () => expect(readdirSync(`${directory}/a.partial/tables`).length).toBeGreaterThan(3),
@@ -106,12 +106,12 @@ if (IS_LONG)
     await once(slow, 'exit');
     expect(existsSync(`${directory}/a`)).toBe(false);
     expect(await server.run(...backup, `${directory}/a`)).toMatch(
-      /4\.0 MiB; ([12]\.\d|3\.[0-8]) MiB fetched/,
+      /(3\.9\d|4|4\.0\d)MiB; ([12](\.\d+)?|3|3\.[0-8]\d?)MiB fetched/,
     );
     const piped = spawnSync(process.execPath, [...PROGRAM, ...backup, '-', '--base', `${directory}/a`], {
       maxBuffer: 2 ** 24,
     });
-    expect(String(piped.stderr)).toContain('0 bytes fetched');
+    expect(String(piped.stderr)).toContain('0B fetched');
 
     const restore = (input: Buffer) =>
       spawnSync(process.execPath, [...PROGRAM, 'restore', '-', `${directory}/store`], { input }).status;

@@ -39,8 +39,8 @@ beforeAll(async () => {
   await server.allAnswer();
   const client = await server.connect(server.ports[0]);
   await client.set('key', 'value');
-  await succeeds('backup', '--from', from, `${root}/backup`);
-  await succeeds('backup', '--from', from, `${root}/backup.tar`);
+  await succeeds('backup', '--node', from, `${root}/backup`);
+  await succeeds('backup', '--node', from, `${root}/backup.tar`);
   client.close();
 });
 
@@ -215,8 +215,8 @@ describe('an archive', () => {
   });
 
   it('can be the base of the next backup', async () => {
-    const told = await succeeds('backup', '--from', from, made('next'), '--base', `${root}/backup.tar`);
-    expect(told).toContain('; 0 bytes fetched');
+    const told = await succeeds('backup', '--node', from, made('next'), '--base', `${root}/backup.tar`);
+    expect(told).toContain('; 0B fetched');
     expect(readdirSync(`${root}/next`).sort()).toEqual(['BACKUP', 'log', 'tables']);
   });
 
@@ -224,7 +224,7 @@ describe('an archive', () => {
     const client = await server.connect(server.ports[0]);
     for (const key of ['a', 'b', 'c']) await client.command('SETRANGE', key, '16000000', 'x');
     client.close();
-    await succeeds('backup', '--from', from, `${root}/zeros.tar.gz`);
+    await succeeds('backup', '--node', from, `${root}/zeros.tar.gz`);
     await succeeds('restore', `${root}/zeros.tar.gz`, `${root}/zeros`);
     expect(existsSync(`${root}/zeros/tables/CURRENT`)).toBe(true);
   });

@@ -77,7 +77,7 @@ async function expectAllKeys(cluster: ProcessCluster, port: number): Promise<voi
 it('shards go through import, an archive, a restore to fewer nodes, and export', async () => {
   const old = await filled();
   const archive = `${old.directory}/backup.tar.gz`;
-  expect(await old.run('backup', '--from', at(old.ports[0]), archive)).toContain('complete with 4 shards');
+  expect(await old.run('backup', '--node', at(old.ports[0]), archive)).toContain('complete with 4 shards');
   expect(await old.run('verify', archive)).toMatch(/^\S+: every checksum holds/);
   expect(await old.run('inspect', `${archive}/shard-4096/tables/CURRENT`)).toContain('manifest');
   expect(await old.run('restore', archive, `${old.directory}/store`)).toContain('--peers or --as server');
@@ -137,7 +137,7 @@ if (IS_LONG)
     alone.start(port);
     await operate(alone, port, 'RENAME a e');
     expect(await alone.run('export', '-', '--node', at(port))).toContain('{"key":"e","value":"1"}');
-    expect(await alone.run('backup', '--from', at(port), `${alone.directory}/backup`)).toContain(
+    expect(await alone.run('backup', '--node', at(port), `${alone.directory}/backup`)).toContain(
       'complete with 4 shards',
     );
   });
@@ -156,12 +156,12 @@ if (IS_LONG)
     const tls = ['--tls-ca', authority.caFile];
     const login = [...tls, '--user', 'admin', '--password-file', authority.file('password', 'secret')];
     const backup = `${old.directory}/backup`;
-    expect(await old.run('backup', '--from', at(old.ports[0]), backup, ...tls)).toContain('NOAUTH');
+    expect(await old.run('backup', '--node', at(old.ports[0]), backup, ...tls)).toContain('NOAUTH');
     // A node deletes a removed replica about an election timeout after the cluster has settled.
     await eventually('two shards that the first node must fetch', 40_000, async () =>
       (await old.info(old.ports[0]))?.get('shards_hosted') === '2' ? true : null,
     );
-    expect(await old.run('backup', '--from', at(old.ports[0]), backup, ...login)).toContain(
+    expect(await old.run('backup', '--node', at(old.ports[0]), backup, ...login)).toContain(
       'complete with 4 shards',
     );
 
