@@ -2,13 +2,15 @@
  * `envelopedb backup DIR TO` and `envelopedb restore FROM DIR`: copy a stopped store, verify the copy, and rename it into
  * place.
  */
+
 import { runCopy } from '../directory/locked_target.ts';
 import { withoutSlash } from '../directory/paths.ts';
+import { formatBytes } from '../display/figures.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';
 import { copyStore, type StoreCopy } from '../tools/inspect/store_copy.ts';
 import { ARCHIVE, withInput } from './backup_input.ts';
-import { describeBytes, Progress } from './progress.ts';
+import { Progress } from './progress.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';
 
 const NODE_NOTE =
@@ -53,7 +55,7 @@ async function copyTo(purpose: 'backup' | 'restore', from: string, to: string): 
 function describe(to: string, { files, bytes, tables, logRecords, isNode, unknown }: StoreCopy): string {
   const lines = unknown.map((name) => `${name}: does not belong to a store, and was not copied`);
   if (isNode) lines.push(NODE_NOTE);
-  const extent = `${files} files, ${describeBytes(bytes)}, ${tables} tables, ${logRecords} records of the log`;
+  const extent = `${files} files, ${formatBytes(bytes)}, ${tables} tables, ${logRecords} records of the log`;
   lines.push(`${to}: complete, every checksum holds (${extent})`);
   return `${lines.join('\n')}\n`;
 }

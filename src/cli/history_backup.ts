@@ -1,4 +1,5 @@
 /** `envelopedb backup` into a history: once, or with `--follow` until it is stopped. */
+
 import { existsSync, readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
@@ -10,6 +11,7 @@ import { parseAddress, parseHost } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { seamsFor } from '../client/seams.ts';
 import { isSystemEntry } from '../directory/paths.ts';
+import { formatBytes } from '../display/figures.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { isObjectAddress } from '../io/node/objects/open_object_store.ts';
@@ -19,8 +21,9 @@ import { UsageError, type Values } from './args.ts';
 import { runBackup } from './backup.ts';
 import { ARCHIVE } from './backup_input.ts';
 import { given } from './given.ts';
-import { type HistorySettings, localTime, run, withStore } from './history_source.ts';
-import { describeBytes, type Progress } from './progress.ts';
+import { type HistorySettings, run, withStore } from './history_source.ts';
+import { localTime } from './moment_time.ts';
+import type { Progress } from './progress.ts';
 import { withScratch } from './scratch.ts';
 import { accessOf } from './security_flags.ts';
 import { offlineDisk } from './store_directory.ts';
@@ -129,7 +132,7 @@ function assertMayHoldHistory(address: string): void {
 }
 
 function describeUpload(address: string, { base, bytes, uploadedBytes }: Uploaded): string {
-  return `${address}: complete as of ${localTime(base.timeMs)} (${describeBytes(bytes)}; ${describeBytes(uploadedBytes)} uploaded)\n`;
+  return `${address}: complete as of ${localTime(base.timeMs)} (${formatBytes(bytes)}; ${formatBytes(uploadedBytes)} uploaded)\n`;
 }
 
 /** Prints what an operator should know, one line each. */
@@ -155,7 +158,7 @@ function reporter(address: string, progress: Progress): (event: ArchiverEvent) =
         );
       }
       case 'base': {
-        const extent = `${describeBytes(event.bytes)}; ${describeBytes(event.uploadedBytes)} uploaded`;
+        const extent = `${formatBytes(event.bytes)}; ${formatBytes(event.uploadedBytes)} uploaded`;
         return say(`a base is complete as of ${localTime(event.base.timeMs)} (${extent})`);
       }
       case 'gap':

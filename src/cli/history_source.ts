@@ -1,4 +1,5 @@
 /** A history in S3 or in a folder, as the source of a restore. */
+
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,14 +12,15 @@ import type { Expired } from '../backup/restore/expired_keys.ts';
 import { restoreMoment } from '../backup/restore/restore_moment.ts';
 import { Waits } from '../backup/waits.ts';
 import { EnvelopeError } from '../base/errors.ts';
+import { formatBytes } from '../display/figures.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockDirectory } from '../io/node/directory_lock.ts';
 import { isObjectAddress, openObjectStore } from '../io/node/objects/open_object_store.ts';
 import { runSteps, type Steps } from '../io/steps.ts';
 import { describeBuckets, describeExpired, describeMs } from './history_words.ts';
-import { formatTime, parseTime } from './moment_time.ts';
-import { describeBytes, Progress } from './progress.ts';
+import { localTime, parseTime } from './moment_time.ts';
+import { Progress } from './progress.ts';
 import { offlineDisk } from './store_directory.ts';
 
 export interface HistorySettings {
@@ -32,13 +34,7 @@ export interface OpenHistory {
   readonly progress: Progress;
 }
 
-export const LOCAL_ZONE = process.env.TZ;
-
-export function localTime(timeMs: number): string {
-  return formatTime(timeMs, LOCAL_ZONE);
-}
-
-export const FORMATS: Formats = { formatTime: localTime, formatBytes: describeBytes };
+export const FORMATS: Formats = { formatTime: localTime, formatBytes };
 
 /** Whether the address is in S3, or a folder that a history has been written to. @throws EnvelopeError `USAGE` */
 export function isHistory(address: string): boolean {
@@ -105,7 +101,7 @@ export async function announceMoment(
   output: NodeJS.WriteStream,
 ): Promise<Moment> {
   const nowMs = Date.now();
-  const at = query.at.trim() === '' ? null : parseTime(query.at, { nowMs, zone: LOCAL_ZONE });
+  const at = query.at.trim() === '' ? null : parseTime(query.at, { nowMs, zone: process.env.TZ });
   if (at?.assumedZone)
     output.write(`'${query.at}' names no zone, and is read in ${at.assumedZone}: ${localTime(at.ms)}\n`);
   const wanted = {

@@ -5,14 +5,15 @@ import { type Listed, listHistory } from '../backup/history/listing.ts';
 import { deleteHistory } from '../backup/history/pruning.ts';
 import { verifyHistory } from '../backup/history/verify_history.ts';
 import { EnvelopeError } from '../base/errors.ts';
+import { formatBytes } from '../display/figures.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import type { Values } from './args.ts';
 import { scratchParentFor } from './backup_input.ts';
 import { settingsOf } from './history_backup.ts';
-import { announceMoment, FORMATS, localTime, run, withBackupOf, withHistory } from './history_source.ts';
+import { announceMoment, FORMATS, run, withBackupOf, withHistory } from './history_source.ts';
 import { counted, describeBuckets, describeExpired } from './history_words.ts';
+import { localTime } from './moment_time.ts';
 import { Printer } from './printer.ts';
-import { describeBytes } from './progress.ts';
 
 /** A listing reads this many of the newest objects of drops, unless `--limit` says otherwise. */
 const DROPS_MAX = 200;
@@ -67,7 +68,7 @@ export function verifyWholeHistory(address: string, values: Values): Promise<boo
     progress.end();
     const verdict =
       damage.length === 0 ? 'every checksum holds' : `${counted(damage.length, 'object')} damaged or missing`;
-    const extent = `${counted(objects, 'object')}, ${describeBytes(bytes)}, ${entries} entries of the log`;
+    const extent = `${counted(objects, 'object')}, ${formatBytes(bytes)}, ${entries} entries of the log`;
     process.stdout.write(`${[...damage, `${address}: ${verdict} (${extent})`].join('\n')}\n`);
     return damage.length === 0;
   });

@@ -11,6 +11,7 @@ import { seamsFor } from '../client/seams.ts';
 import { readList } from '../directory/file_list.ts';
 import { runCopy } from '../directory/locked_target.ts';
 import { Target } from '../directory/target.ts';
+import { formatBytes } from '../display/figures.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockDirectory } from '../io/node/directory_lock.ts';
@@ -23,7 +24,7 @@ import { given, givenPath } from './given.ts';
 import { isHistory } from './history_source.ts';
 import { restoreFromHistory } from './history_tools.ts';
 import { drawIdentity } from './identity.ts';
-import { describeBytes, Progress } from './progress.ts';
+import { Progress } from './progress.ts';
 import { withScratch } from './scratch.ts';
 import { accessOf } from './security_flags.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';
@@ -95,7 +96,7 @@ async function fetchBeside(base: string | null, path: string, values: Values): P
     const [{ index }, shards] = [positions[0], positions.length - 1];
     const extent =
       shards === 0 ? `at revision ${index}` : `with ${shards} ${shards === 1 ? 'shard' : 'shards'}`;
-    return `complete ${extent}, every checksum holds (${tables} tables, ${describeBytes(bytes)}; ${describeBytes(fetchedBytes)} fetched)\n`;
+    return `complete ${extent}, every checksum holds (${tables} tables, ${formatBytes(bytes)}; ${formatBytes(fetchedBytes)} fetched)\n`;
   } finally {
     progress.end();
   }

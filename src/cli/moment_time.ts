@@ -3,12 +3,12 @@
  *
  * chrono reads dates, clock times and spans. It is made to find something in any prose, so it guesses: the order of day and
  * month, a year, the place of an abbreviation. A restore to the wrong hour looks like a success, so this file refuses such a text
- * with its cause. It also takes the zone out first, and lets chrono read the rest as UTC.
+ * with its cause. Zones come from moment-timezone, which unlike `Intl` has the abbreviations that `date` prints.
  */
 import { createRequire } from 'node:module';
 import type * as Chrono from 'chrono-node/en';
+import type Moment from 'moment-timezone';
 import { EnvelopeError } from '../base/errors.ts';
-import { fixedZone, machineZone, momentsAt, namedZone, type Zone } from './time_zones.ts';
 
 export interface TimeContext {
   readonly nowMs: number;
@@ -22,22 +22,22 @@ export interface ParsedTime {
   readonly assumedZone: string | null;
 }
 
+/** The libraries are loaded only when a time is read or printed, which few commands do. */
+const load = createRequire(import.meta.url);
+const chrono = (): typeof Chrono => load('chrono-node/en');
+const moment = (): typeof Moment => load('moment-timezone');
+
 const EXAMPLES =
   "write a time such as 2027-01-04T14:05:00Z, '2027-01-04 14:05', 'yesterday 14:05' or '10 minutes ago'";
+const ADD_ZONE = 'write Z, an offset such as +02:00, or a zone such as America/Chicago';
+const FORMAT = 'YYYY-MM-DDTHH:mm:ss.SSSZ';
+const MINUTE_MS = 60_000;
 const TEXT_LENGTH_MAX = 200;
 const SPAN = /^((and )?(\d+(\.\d+)? ?|an? )(s|m|h|d|w|(sec|second|min|minute|hr|hour|day|week)s?) ?)+ago$/;
 const CLOCK = /(?:\bat )?\b(\d\d?(?::\d\d){1,2}(?:\.\d{3})?(?: ?[ap]\.?m\b\.?)?|\d\d? ?[ap]\.?m\b\.?)/;
-const OFFSET = '(?:utc|gmt)?(?<sign>[+-])(?<hours>\\d\\d?)(?::?(?<minutes>\\d\\d)(?::(?<seconds>\\d\\d))?)?';
-const PLACE = '[a-z]+(?:/[\\w+-]+)+';
-const ABBREVIATION = 'utc|[a-z]{2,4}t|msk|wib|wita';
 /** The zone follows the clock time, or in the output of git the year. */
-const ZONE = new RegExp(
-  `(?<=[:.]\\d{2,3}|[\\d ][ap]\\.?m\\.?|:\\d\\d \\d{4}) ?(?:${[
-    `${OFFSET}(?<label> (?:${PLACE}|\\(.*\\)|${ABBREVIATION}|[+-]\\d+))?`,
-    `(?<place>${PLACE})`,
-    `(?<abbreviation>z|ut|${ABBREVIATION})`,
-  ].join('|')})(?= |$)`,
-);
+const ZONE =
+  /(?<=[:.]\d{2,3}|[\d ][ap]\.?m\.?|:\d\d \d{4}) ?(?:(?:utc|gmt)?(?<offset>[+-](?:0\d|1[0-4])(?::?[0-5]\d)?)|(?<place>[a-z]+(?:\/[\w+-]+)+)|(?<abbreviation>z|utc|[a-z]{2,4}t|msk|wib|wita))(?= |$)/;
 
 /** @throws EnvelopeError `USAGE` */
 export function parseTime(text: string, context: TimeContext): ParsedTime {
@@ -54,42 +54,28 @@ export function parseTime(text: string, context: TimeContext): ParsedTime {
   }
 }
 
-/** Gives RFC 3339 with milliseconds, which needs no quotes in a shell. @param tz As in `TimeContext`. */
-export function formatTime(ms: number, tz: string | undefined): string {
-  return formatIn(ms, machineZone(tz));
-}
-
-function formatIn(ms: number, zone: Zone): string {
-  const offsetMs = zone.at(ms)?.offsetMs ?? 0;
-  const size = new Date(Math.abs(offsetMs)).toISOString().slice(11, 19).replace(/:00$/, '');
-  return `${new Date(ms + offsetMs).toISOString().slice(0, -1)}${offsetMs < 0 ? '-' : '+'}${size}`;
+/** Gives RFC 3339 with milliseconds and this machine's offset, which needs no quotes in a shell. */
+export function localTime(ms: number): string {
+  return moment()(ms).format(FORMAT);
 }
 
 function refuse(cause: string): never {
   throw new EnvelopeError('USAGE', cause);
 }
 
-/** Removes what programs add to a time. A fraction is cut to milliseconds, since rounding up could pass the moment. */
+/** A fraction is cut to milliseconds, since rounding up could pass the moment. */
 function plainWords(text: string): string {
   return text
     .toLowerCase()
-    .trim()
-    .replace(/^(["'])(.*)\1$/, '$2')
-    .replaceAll('−', '-')
-    .replace(
-      /^(\d{4})(\d\d)(\d\d)t(\d\d)(\d\d)(\d\d)?/,
-      (_, y, m, d, h, min, s = '00') => `${y}-${m}-${d} ${h}:${min}:${s}`,
-    )
     .replace(/(?<=:\d\d:\d\d|^@?\d{10})[.,](\d+)/, (_, digits) => `.${digits.padEnd(3, '0').slice(0, 3)}`)
-    .replace(/(?<=\d)[t_](?=\d)|,(?!\d)|[[\]]| m=[+-][\d.]+$/g, ' ')
+    .replace(/(?<=\d)t(?=\d)|,(?!\d)/g, ' ')
     .replace(/\s+/g, ' ')
     .trim();
 }
 
-/** Returns null unless chrono reads the whole text as one time. It is loaded only here, since few commands need it. */
+/** Returns null unless chrono reads the whole text as one time. */
 function readWhole(words: string, nowMs: number): Chrono.ParsedResult['start'] | null {
-  const { casual } = createRequire(import.meta.url)('chrono-node/en') as typeof Chrono;
-  const [result] = casual.parse(words, { instant: new Date(nowMs), timezone: 0 });
+  const [result] = chrono().casual.parse(words, { instant: new Date(nowMs), timezone: 0 });
   return result?.text === words && !result.end ? result.start : null;
 }
 
@@ -111,47 +97,27 @@ function readCount(words: string, nowMs: number): number | null {
 }
 
 function readCalendarTime(words: string, { nowMs, zone: tz }: TimeContext): ParsedTime {
-  const machine = machineZone(tz);
-  const parts = ZONE.exec(words)?.groups ?? {};
-  const named = readZone(parts);
-  const zone = named ?? machine;
-  const { offsetMs } =
-    zone.at(nowMs) ?? refuse("`date` does not tell this machine's zone: add Z or an offset such as +02:00");
+  const { offset, place, abbreviation } = ZONE.exec(words)?.groups ?? ({} as Partial<Record<string, string>>);
   const rest = words.replace(ZONE, '');
-  const moments = momentsAt(readWallClock(rest, nowMs + offsetMs), zone);
-  const ms = chooseMoment(moments, zone, named === null ? parts.abbreviation?.toUpperCase() : undefined);
-  if (named !== null && parts.abbreviation !== undefined) {
-    // With TZ=UTC-8, `date` prints UTC beside a time that is eight hours ahead of it.
-    const own = machine.at(ms);
-    if (own?.abbreviation === parts.abbreviation.toUpperCase() && own.offsetMs !== 0)
-      refuse(`${machine.name} calls another offset ${own.abbreviation}: write Z or an offset such as +02:00`);
+  // With TZ=UTC-8, `date` prints UTC beside a time that is eight hours ahead of it.
+  if (/^(utc|gmt)[+-]?0?[1-9]/i.exec(tz ?? '')?.[1].toLowerCase() === (abbreviation ?? ''))
+    refuse(`TZ=${tz} gives that abbreviation an offset of its own: ${ADD_ZONE}`);
+  const fixed = offset ?? (/^(z|utc|gmt)$/.test(abbreviation ?? '') ? '+00' : null);
+  let time: ParsedTime;
+  if (fixed !== null) {
+    const offsetMs = moment()(0).utcOffset(fixed).utcOffset() * MINUTE_MS;
+    time = { ms: readWallClock(rest, nowMs + offsetMs) - offsetMs, assumedZone: null };
+  } else {
+    // Only the machine's zone can explain an abbreviation.
+    const name =
+      place ?? (tz === undefined ? moment().tz.guess() : tz.replace(/.*zoneinfo\/|^:/, '') || 'UTC');
+    const zone = moment().tz.zone(name) ?? refuse(`there is no time zone '${name}': ${ADD_ZONE}`);
+    const wallMs = readWallClock(rest, nowMs - zone.utcOffset(nowMs) * MINUTE_MS);
+    time = { ms: onlyMomentAt(wallMs, zone, abbreviation?.toUpperCase()), assumedZone: place ? null : name };
   }
-  if (ms > nowMs && rest.replace(CLOCK, '') === '')
-    refuse(
-      `that is later today, since it is now ${formatIn(nowMs, machine)}: add 'yesterday', a date or a zone`,
-    );
-  return { ms, assumedZone: named === null ? machine.name : null };
-}
-
-/** Returns null for no zone, and for an abbreviation, which only the machine's zone can explain. */
-function readZone({
-  sign,
-  place,
-  abbreviation,
-  label = '',
-  ...fields
-}: Partial<Record<string, string>>): Zone | null {
-  if (place !== undefined) return namedZone(place) ?? refuse(`there is no time zone '${place}'`);
-  if (sign === undefined) return /^(z|utc?|gmt)$/.test(abbreviation ?? '') ? fixedZone(0) : null;
-  const [hours, minutes, seconds] = [fields.hours, fields.minutes, fields.seconds].map((n) => Number(n ?? 0));
-  if (hours > 14 || minutes > 59 || seconds > 59) refuse('no time zone has that offset');
-  const offsetMs = Number(`${sign}1000`) * ((hours * 60 + minutes) * 60 + seconds);
-  // Go and JavaScript add the zone's name to the offset. Where it has none, Go repeats the offset.
-  const repeated = /^ (utc|gmt|[+-]\d+)$/.test(label)
-    ? readZone(ZONE.exec(`:00${label}`)?.groups ?? {})
-    : null;
-  if (repeated !== null && repeated.at(0)?.offsetMs !== offsetMs) refuse('it has two different offsets');
-  return fixedZone(offsetMs);
+  if (time.ms > nowMs && rest.replace(CLOCK, '') === '')
+    refuse(`that is later today, since it is now ${localTime(nowMs)}: add 'yesterday', a date or a zone`);
+  return time;
 }
 
 /** Both `nowMs` and the result are what the zone's clocks show, read as if it were UTC. */
@@ -171,7 +137,7 @@ function readWallClock(words: string, nowMs: number): number {
   const midnight = new Date(date?.date() ?? nowMs);
   midnight.setUTCHours(0, 0, 0, 0);
   if (date !== null && day !== 'today' && day !== 'yesterday') {
-    if (date.isCertain('hour') || date.isCertain('timezoneOffset')) refuse(EXAMPLES);
+    if (/\+| -/.test(day) || date.isCertain('hour') || date.isCertain('timezoneOffset')) refuse(EXAMPLES);
     const isWhole = date.isCertain('day') && day.includes(String(date.get('year')).padStart(4, '0'));
     if (!isWhole) refuse('it has no year or no day: write all of the date, as in 2027-01-04');
     if (date.isCertain('weekday') && date.get('weekday') !== midnight.getUTCDay())
@@ -183,16 +149,19 @@ function readWallClock(words: string, nowMs: number): number {
   return midnight.setUTCHours(hour, minute, second, ms);
 }
 
-function chooseMoment(all: readonly number[], zone: Zone, abbreviation: string | undefined): number {
+/** The moment at which the zone's clocks show that time. The library would pick one where a clock change leaves two or none. */
+function onlyMomentAt(wallMs: number, zone: Moment.MomentZone, abbreviation: string | undefined): number {
+  const all = [...new Set(zone.offsets)]
+    .map((minutes) => wallMs + minutes * MINUTE_MS)
+    .filter((ms) => ms === wallMs + zone.utcOffset(ms) * MINUTE_MS)
+    .sort((a, b) => a - b);
   if (all.length === 0) refuse(`a clock change skips it in ${zone.name}: add an offset such as +02:00`);
   const moments = all.filter(
-    (ms) => abbreviation === undefined || zone.at(ms)?.abbreviation === abbreviation,
+    (ms) => abbreviation === undefined || zone.abbr(ms).toUpperCase() === abbreviation,
   );
   if (moments.length === 1) return moments[0];
-  if (moments.length > 1)
-    refuse(
-      `a clock change repeats it in ${zone.name}: write ${moments.map((ms) => formatIn(ms, zone)).join(' or ')}`,
-    );
-  const advice = 'write an offset such as +02:00, or a zone such as America/Chicago';
-  return refuse(`abbreviations are ambiguous, and ${zone.name} does not use ${abbreviation} then: ${advice}`);
+  if (moments.length === 0)
+    refuse(`abbreviations are ambiguous, and ${zone.name} does not use ${abbreviation} then: ${ADD_ZONE}`);
+  const both = moments.map((ms) => moment().tz(ms, zone.name).format(FORMAT));
+  return refuse(`a clock change repeats it in ${zone.name}: write ${both.join(' or ')}`);
 }

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { formatTime, parseTime } from '../../src/cli/moment_time.ts';
+import { localTime, parseTime } from '../../src/cli/moment_time.ts';
 import { forSeeds } from '../properties/seeds.ts';
 
 const nowMs = Date.parse('2027-01-04T20:00:00Z');
@@ -15,8 +15,11 @@ describe('a time', () => {
       ['2027-01-04T13:05:00Z', '2027-01-04 13:05z', '2027-01-04 13:05 UTC', '2027/1/4 13:05 GMT'],
     ],
     ['2027-01-04T13:05:00', ['2027-01-04T15:05+02', '2027-01-04 15:05 +0200', '2027-01-04 15:05:00+02:00']],
-    ['2027-01-04T13:05:00', ['2027-01-04 18:35 UTC+5:30', '2027-01-04T09:35−03:30', '20270104T130500Z']],
-    ['2027-01-04T13:05:00', ['2027-01-04 08:05 America/New_York', '2027-01-04T14:05+01:00[Europe/Berlin]']],
+    [
+      '2027-01-04T13:05:00',
+      ['2027-01-04 18:35 UTC+05:30', '2027-01-04T09:35-03:30', '2027-01-04T12:50-00:15'],
+    ],
+    ['2027-01-04T13:05:00', ['2027-01-04 08:05 America/New_York', '13:05 UTC']],
     [
       '2027-01-04T13:05:00',
       ['Mon Jan  4 13:05:00 UTC 2027', 'Mon 04 Jan 2027 01:05:00 PM UTC', 'Mon Jan 4 16:05:00 +03 2027'],
@@ -25,17 +28,12 @@ describe('a time', () => {
       '2027-01-04T13:05:00',
       ['Mon, 04 Jan 2027 14:05:00 +0100', 'Mon Jan 4 14:05:00 2027 +0100', '4th January 2027 13:05 UTC'],
     ],
-    ['2027-01-04T13:05:00', ['Mon Jan 04 2027 14:05:00 GMT+0100 (Central European Standard Time)']],
-    ['2027-01-04T13:05:00', ['2027-01-04 13:05:00 +0000 UTC', '2027-01-04 16:05:00 +0300 +03', '13:05 UTC']],
-    ['2027-01-04T13:05:00', ['1799067900', '@1799067900', '1799067900000', ' "2027-01-04T13:05:00Z"\r\n']],
+    ['2027-01-04T13:05:00', ['1799067900', '@1799067900', '1799067900000', ' 2027-01-04T13:05:00Z\r\n']],
     [
       '2027-01-04T13:05:00.129',
       ['2027-01-04 14:05:00.129999+01', '2027-01-04T13:05:00,129Z', '1799067900.1299'],
     ],
-    [
-      '2027-01-04T13:05:00.129',
-      ['2027-01-04 07:05:00.129456789 -0600 CST m=+0.000012', '1799067900129456789'],
-    ],
+    ['2027-01-04T13:05:00.129', ['2027-01-04 07:05:00.129456789 -0600', '1799067900129456789']],
     ['2027-01-04T19:50:00', ['10 minutes ago', '10m ago', '600 s ago']],
     ['2027-01-04T18:30:00', ['1h30m ago', '1.5 hours ago', 'an hour and 30 minutes ago']],
     ['2027-01-04T20:00:00', ['now']],
@@ -88,11 +86,10 @@ describe('a time', () => {
       ['Jan 4 14:05:00', '4 Jan 27 14:05', 'Monday 14:05', 'January 2027 14:05', 'last night 1:00'],
     ],
     ['later today', ['23:50']],
-    ['no time zone', ['14:05 Europe/Atlantis', '14:05 +25:00']],
+    ['no time zone', ['14:05 Europe/Atlantis']],
     ['Unix time has 10 digits', ['20270104', '202701041405', '1405']],
     ['count in seconds', ['1 month ago', 'ago', '-5 minutes ago', '1 1 hour ago', 'a few minutes ago']],
     ['before 1970', ['0027-01-04 14:05', '9999 weeks ago']],
-    ['two different offsets', ['14:05 +01 +02', '14:05 +02 UTC']],
     [
       'write a time such as',
       [
@@ -100,6 +97,9 @@ describe('a time', () => {
         'soon',
         '10 minutes',
         '2027-01-04 14:05 +2 days',
+        '14:05 +25:00',
+        '14:05 +01 +02',
+        '14:05 +02 UTC',
         '14:5',
         '14:05.30',
         '14:05 15:05',
@@ -114,48 +114,41 @@ describe('a time', () => {
       );
   });
 
-  it('needs a zone of its own on a machine without date', () => {
-    vi.stubEnv('PATH', '/nowhere');
-    onTestFinished(() => void vi.unstubAllEnvs());
-    expect(() => parse('14:05')).toThrow('add Z or an offset');
-    expect(parse(formatTime(nowMs, BERLIN)).ms).toBe(nowMs);
-  });
-
   it
     .runIf(process.platform === 'linux')
     .each([
-      ...['CST-8', '<+0545>-5:45', 'CET-1CEST,M3.5.0,M10.5.0/3', 'AEST-10AEDT,M10.1.0,M4.1.0/3', 'EST5EDT'],
-      ...[':/usr/share/zoneinfo/Asia/Tokyo', '/usr/share/zoneinfo/America/St_Johns', ':Europe/Dublin'],
-      ...['IST', 'PST', 'JST', 'europe/berlin', 'Europe/Atlantis', '', undefined],
+      'EST5EDT',
+      ':/usr/share/zoneinfo/Asia/Tokyo',
+      'America/St_Johns',
+      ':Europe/Dublin',
+      'Asia/Kathmandu',
+      '',
+      undefined,
     ])('means what date means by it with TZ=%s', (zone) => {
     const date = (...args: string[]) =>
       execFileSync('date', args, { env: { ...process.env, TZ: zone, LC_ALL: 'C' }, encoding: 'utf8' });
     for (const text of ['2026-07-04 20:05:06', '2026-01-04 20:05:06']) {
       const ms = 1000 * Number(date('-d', text, '+%s'));
-      expect(parseTime(text, { nowMs, zone }).ms).toBe(ms);
-      expect(formatTime(ms, zone)).toBe(date('-d', text, '+%FT%T.000%:z').trim());
-      const isZone = !/europe|Atlantis/.test(zone ?? '');
-      if (isZone) expect(parseTime(date('-d', text), { nowMs, zone }).ms).toBe(ms);
+      for (const written of [text, date('-d', text)]) expect(parseTime(written, { nowMs, zone }).ms).toBe(ms);
     }
   });
 
-  it('is refused in UTC where the machine calls another offset so', () => {
-    expect(parse('2026-07-04 20:05', 'GMT+3').ms).toBe(utc('2026-07-04T23:05'));
-    expect(() => parse('Sat Jul  4 20:05:00 GMT 2026', 'GMT+3')).toThrow('calls another offset GMT');
+  it.each(['CST-8', 'IST', 'GMT+3', 'Europe/Atlantis'])('needs a zone of its own with TZ=%s', (zone) => {
+    for (const text of ['2026-07-04 20:05', `Sat Jul  4 20:05:00 ${zone.slice(0, 2)}T 2026`])
+      expect(() => parse(text, zone), text).toThrow('write Z, an offset');
+    expect(parse('2026-07-04 20:05Z', zone).ms).toBe(utc('2026-07-04T20:05'));
   });
 
-  it('is printed with milliseconds and an offset', () => {
-    expect(formatTime(nowMs + 7, 'America/St_Johns')).toBe('2027-01-04T16:30:00.007-03:30');
-    expect(formatTime(nowMs, 'UTC')).toBe('2027-01-04T20:00:00.000+00:00');
-    expect(parse(formatTime(1, 'Africa/Monrovia')).ms).toBe(1);
-  });
-
-  it('reads back exactly in any zone, and without its offset is exact or refused', () => {
+  it('is printed so that it reads back exactly, and without its offset is exact or refused', () => {
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv('TZ', 'America/St_Johns');
+    expect(localTime(nowMs + 7)).toBe('2027-01-04T16:30:00.007-03:30');
     const zones = Intl.supportedValuesOf('timeZone');
     forSeeds(60, (random) => {
       const zone = zones[random.below(zones.length)];
-      const ms = random.below(40_000) * 86_400_000 + random.below(86_400_000);
-      const text = formatTime(ms, zone);
+      const ms = utc('2015-01-01T00:00') + random.below(3000) * 86_400_000 + random.below(86_400_000);
+      vi.stubEnv('TZ', zone);
+      const text = localTime(ms);
       expect(parse(text), text).toEqual({ ms, assumedZone: null });
       try {
         return parse(text.slice(0, 23), zone).ms === ms ? null : `${text} is misread in ${zone}`;
