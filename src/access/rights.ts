@@ -33,7 +33,6 @@ const FREE = new Set(['auth', 'hello', 'quit', 'reset', 'errors']);
 const DESTINATIONS = new Map<Request['type'], number>([
   ['rename', 1],
   ['copy', 1],
-  ['copy-any', 1],
   ['list-move', 1],
   ['set-move', 1],
   ['set-store', 0],

@@ -78,7 +78,7 @@ export const PeerRevision = {
   WatchedFields: 21,
   /** A scan of all shards shows one instant. */
   InstantScans: 21,
-  /** Redis' answers are the only ones, and `JSET` and its relatives use the engine of `JSON.*`. */
+  /** Redis' answers are the only ones, and `JSON.*` computes exactly with all integers. */
   RedisAnswers: 21,
   /** VINDEX makes search indexes, and a tick migrates the vector indexes that are stored. */
   VectorFronts: 21,

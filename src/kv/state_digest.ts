@@ -86,8 +86,9 @@ export class StateDigest {
   put(key: Uint8Array, value: AnyValue): void {
     if (!this.#isWhole) return;
     // A key's record comes decoded or not, depending on what is resident. Any other decoded record may bypass this method.
-    if (isUserKey(key) && isTagged(value)) this.#addSampled(key, value);
-    else if (!(value instanceof DecodedRecord)) this.#add(Mutation.Put, key, value);
+    const isOfKey = isUserKey(key);
+    if (isOfKey && isTagged(value)) this.#addSampled(key, value);
+    else if (isOfKey || !(value instanceof DecodedRecord)) this.#add(Mutation.Put, key, value);
   }
 
   delete(key: Uint8Array): void {

@@ -9,6 +9,8 @@
 
 import '../kinds/index.ts';
 import './drops.ts';
+import './json/index.ts';
+import './keyspace.ts';
 import './pops.ts';
 import './restore.ts';
 import './streams.ts';

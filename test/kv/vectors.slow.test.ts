@@ -107,7 +107,7 @@ it('switches to product quantization when a set grows too large for a graph inde
 
 describe('a large set', () => {
   const key = utf8('s');
-  const copy = { type: 'copy-any', bucket, key, toBucket: bucket, to: utf8('t'), target: 'any' } as const;
+  const copy = { type: 'copy', bucket, key, toBucket: bucket, to: utf8('t'), target: 'any' } as const;
 
   function filled(count: number, attributeBytes: (at: number) => number) {
     const rig = opened();

@@ -1,45 +1,52 @@
 /** What the definitions of the `JSON.*` commands share. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { strictUtf8 } from '../../codec/bytes.ts';
 import { INTEGER_MAX, INTEGER_MIN } from '../../kv/integer.ts';
-import type { Point } from '../../kv/requests/request.ts';
+import { decodeRequest, encodeRequest } from '../../kv/operations/request_codec.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { OfKey, Point } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { checkKeys, checkValue, type Invalid, invalid, isInvalid } from '../../protocol/arguments.ts';
 import { ask, type Description, type ProtocolLimits } from '../../protocol/command.ts';
 import { readsKey, writesKey } from '../../protocol/definition.ts';
 import { areNarrow } from './accounting.ts';
-import { withLatestRules } from './rules.ts';
 
 export const READS = { ...readsKey('json', 'json'), text: { phrases: [1, 2] } } as const;
 export const WRITES = { ...writesKey('json', 'json'), text: { phrases: [1, 2, 3] } } as const;
 export const READ = {
   is: 'point-read',
-  peerRevision: PeerRevision.JsonPaths,
   answersValues: true,
   parsesValue: true,
 } as const;
-export const WRITE = { is: 'point-write', peerRevision: PeerRevision.JsonPaths } as const;
 /** The path of a command that names none. */
 export const LEGACY_ROOT = '.';
+
+export interface WithAnswers {
+  /** Names the rules of the request. Arithmetic has `exact`. `src/migrate/json` executes those that have none. */
+  readonly answers?: 'redis' | 'exact';
+}
+
+export const ANSWERS_FIELD = { answers: field.optional(field.oneOf('redis', 'exact')) };
+
+/** The request as 1.2.0 makes it by default, which keeps all digits. Decoding attaches its execution. */
+export function withoutAnswers({ answers: _, ...request }: Point & WithAnswers): Point {
+  return decodeRequest(encodeRequest(request as Point)) as Point;
+}
 
 /** Parsing a path cannot pause. */
 const PATH_CHARACTERS_MAX = 64 * 1024;
 
 /** The parser of a command whose first argument is a key, and whose others are text. */
 export function keyAndTexts(
-  request: (key: { readonly bucket: string; readonly key: Uint8Array }, texts: string[]) => Point | Invalid,
+  request: (key: OfKey & WithAnswers, texts: string[], limits: ProtocolLimits) => Point | Invalid,
 ): Description['parse'] {
   return ([key, ...rest], context) => {
     const texts = checkKeys([key], context) ?? textsOf(rest, context);
     if (isInvalid(texts)) return texts;
-    const made = request({ bucket: context.bucket, key }, texts);
+    const made = request({ bucket: context.bucket, key, answers: 'redis' }, texts, context);
     if (isInvalid(made)) return made;
     const paths = 'paths' in made ? made.paths : 'path' in made ? [made.path] : [];
-    return (
-      checkPaths(paths) ??
-      ask(withLatestRules(areNarrow(paths, context) ? { ...made, isNarrow: true } : made, context))
-    );
+    return checkPaths(paths) ?? ask(areNarrow(paths) ? ({ ...made, isNarrow: true } as Point) : made);
   };
 }
 

@@ -1,6 +1,5 @@
 /** The JSON value of one key, opened for one `JSON.*` command. Nothing is written before `save`. */
 
-import { assert } from '../../base/assert.ts';
 import { strictUtf8, utf8 } from '../../codec/bytes.ts';
 import { mixBytes } from '../../codec/checksum.ts';
 import { crc32 } from '../../codec/crc32.ts';
@@ -9,6 +8,7 @@ import { type LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts
 import {
   DOCUMENT,
   decodeStored,
+  type Head,
   isDocument,
   NEVER,
   PLAIN,
@@ -21,15 +21,13 @@ import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { DocumentRecord } from './document_record.ts';
 import type { FloatType } from './floats.ts';
-import { DEPTH_MAX } from './json_edit.ts';
-import { compact, scanJson } from './json_scan.ts';
-import { COMPACT, Effort, type Json, openJson, printJson, typeOfJson } from './json_tree.ts';
+import { compact, DEPTH_MAX, scanJson } from './json_scan.ts';
+import { COMPACT, Effort, type Json, openJson, printJson } from './json_tree.ts';
 import { closeLazily, openLazily } from './lazy_containers.ts';
-import { levelsOf, Place, Selection } from './query.ts';
+import { levelsOf, Place } from './query.ts';
 import type { Query, Segment } from './query_parser.ts';
-import type { Rules } from './rules.ts';
+import { type Fault, RULES, type Rules } from './rules.ts';
 import { LEVELS_MAX, LongContainer, textOf } from './spans.ts';
-import { respell } from './spelling.ts';
 import { isWorthKeeping, PARSED_BYTES_MAX, SPAN_CHARACTERS, splitJson } from './split_json.ts';
 import { TextSum } from './text_sum.ts';
 
@@ -57,7 +55,7 @@ export class Document {
   readonly effort: Effort;
   readonly rules: Rules;
 
-  constructor(value: Json, rules: Rules = 'corrected', effort = new Effort()) {
+  constructor(value: Json, effort = new Effort(), rules = RULES) {
     this.rules = rules;
     this.root = new Place([value], 0, null);
     this.effort = effort;
@@ -74,21 +72,16 @@ export class Document {
     queries: readonly Query[],
     below: number,
     effort: Effort,
+    rules: Rules,
   ): Work<Document | null> {
     const found = keys.findValue(key.bucket, key.key);
     if (found === null) return null;
-    const { decoded } = found;
-    if (decoded instanceof DocumentRecord) {
-      effort.parsedBytes += found.length;
-      return yield* Document.of(decoded.root, queries, below, effort);
-    }
+    const parsed = parsedRootOf(found, effort);
+    if (parsed !== null) return yield* Document.of(parsed, queries, below, effort, rules);
     const bytes = found.copy();
     const text = yield* checkedText(bytes);
-    const isLong = bytes.length > TEXT_SPANS_MAX * SPAN_CHARACTERS.value;
-    const maySplit = isLong && mayStayParsed(found) && keys.cells.byHandle?.hasResidentSet !== false;
-    const root = maySplit ? yield* splitJson(text, 0) : null;
-    if (root !== null && isWorthKeeping(root)) offer(keys, key, bytes, root);
-    return yield* Document.#ofValid(root ?? text, queries, below, effort);
+    const root = maySplit(keys, found) ? yield* splitAndOffer(keys, key, bytes, text) : null;
+    return yield* Document.#ofValid(root ?? text, queries, below, effort, rules);
   }
 
   /** @throws as `open` */
@@ -97,9 +90,10 @@ export class Document {
     queries: readonly Query[],
     below: number,
     effort = new Effort(),
+    rules = RULES,
   ): Work<Document> {
     const json = contents instanceof LongContainer ? contents : yield* checkedText(contents);
-    return yield* Document.#ofValid(json, queries, below, effort);
+    return yield* Document.#ofValid(json, queries, below, effort, rules);
   }
 
   static *#ofValid(
@@ -107,18 +101,18 @@ export class Document {
     queries: readonly Query[],
     below: number,
     effort: Effort,
+    rules: Rules,
   ): Work<Document> {
     effort.release();
-    const rules = queries[0]?.rules;
     const levels = queries.reduce((most, { segments }) => Math.max(most, levelsOf(segments)), 0) + below;
     if (typeof json !== 'string' && effort.mayEstimate && Math.min(levels, LEVELS_MAX) <= json.stableLevels)
-      return new Document(openLazily(json, levels, effort), rules, effort);
+      return new Document(openLazily(json, levels, effort), effort, rules);
     const text = typeof json === 'string' ? yield* compact(json) : textOf(json);
-    return new Document(yield* openJson(text, levels, effort), rules, effort);
+    return new Document(yield* openJson(text, levels, effort), effort, rules);
   }
 
   select(segments: readonly Segment[]): Work<Place[]> {
-    return new Selection(this.root, this.effort, this.rules).select(segments);
+    return new this.rules.Selection(this.root, this.effort).select(segments);
   }
 
   /** @throws Refused if it is longer than an answer may be. */
@@ -143,13 +137,20 @@ export class Document {
   }
 
   *save(keys: LiveKeys, key: OfKey): Work<void> {
-    putDocument(keys, key, yield* this.close(), this.rules, this.effort.cost);
+    putDocument(keys, key, yield* this.close(), this.rules.headAfter, this.effort.cost);
   }
 }
 
-/** Other strings stay bytes, since GET and the digest need all of those. */
-export function mayStayParsed(found: StoredValue): boolean {
-  return isDocument(found) && found.length <= PARSED_BYTES_MAX;
+/** Null unless this replica has the value parsed. */
+export function parsedRootOf({ decoded, length }: StoredValue, effort: Effort): LongContainer | null {
+  if (!(decoded instanceof DocumentRecord)) return null;
+  effort.parsedBytes += length;
+  return decoded.root;
+}
+
+export function maySplit({ cells }: LiveKeys, { length }: StoredValue): boolean {
+  const isLong = length > TEXT_SPANS_MAX * SPAN_CHARACTERS.value;
+  return isLong && length <= PARSED_BYTES_MAX && cells.byHandle?.hasResidentSet !== false;
 }
 
 export function lengthOf(contents: Contents): number {
@@ -165,37 +166,50 @@ function* checkedText(bytes: Uint8Array): Work<string> {
   return text;
 }
 
-/** Offers the store a parsed document, unless its key has changed during a pause. */
-function offer(keys: LiveKeys, { bucket, key }: OfKey, bytes: Uint8Array, root: LongContainer): void {
+/**
+ * Splits a key's value into spans, and offers the store that form, unless the key has changed during a pause.
+ * @param text Valid JSON, decoded from `bytes`.
+ */
+export function* splitAndOffer(
+  keys: LiveKeys,
+  { bucket, key }: OfKey,
+  bytes: Uint8Array,
+  text: string,
+): Work<LongContainer | null> {
+  const root = yield* splitJson(text, 0);
+  if (root === null || !isWorthKeeping(root)) return root;
   const cells = keys.latest ?? keys.cells;
   const name = storeKey(bucket, key);
   const record = cells.peek(name);
   const now = record && decodeStored(record);
-  if (now !== null && isDocument(now) && Buffer.compare(now.value, bytes) === 0)
-    cells.keep?.(name, new DocumentRecord(now.revision, now.expiresAtMs, root));
+  if (now?.tag === PLAIN.tag && Buffer.compare(now.value, bytes) === 0)
+    cells.keep?.(name, new DocumentRecord(keptHead(now).tag, now.revision, now.expiresAtMs, root));
+  return root;
 }
 
-/**
- * The key keeps its expiry. The first rules mark no string as a document, but leave a mark in place.
- * @param cost What the command has cost.
- */
+/** The head of a value that is marked as a document only if the one before it was. */
+export function keptHead(found: StoredValue | null): Head {
+  return isDocument(found) ? DOCUMENT : PLAIN;
+}
+
+/** The key keeps its expiry. @param cost What the command has cost. */
 export function putDocument(
   keys: LiveKeys,
   { bucket, key }: OfKey,
   contents: Contents,
-  rules: Rules,
-  cost = 0,
+  headAfter: Rules['headAfter'],
+  cost: number,
 ): void {
   const found = keys.find(bucket, key);
   const expiresAtMs = found?.expiresAtMs ?? NEVER;
-  const head = rules !== 'first' || isDocument(found) ? DOCUMENT : PLAIN;
+  const head = headAfter(found);
+  // The digest takes all bytes of a plain string.
   if (head === DOCUMENT) keys.cells.noteChange?.(mixBytes(checksumOf(contents), key));
   if (!(contents instanceof LongContainer)) {
     keys.put(bucket, key, contents, expiresAtMs, head);
     return;
   }
-  assert(head === DOCUMENT, 'only a marked document stays parsed');
-  const record = new DocumentRecord(keys.revision, expiresAtMs, contents);
+  const record = new DocumentRecord(head.tag, keys.revision, expiresAtMs, contents);
   if (cost > CHEAP_COST + recordCost(key.length, contents.bytes)) {
     // A restart repeats every command since the last flush, so a dear one must fill the memtable.
     keys.put(bucket, key, utf8(textOf(contents)), expiresAtMs, head);
@@ -217,11 +231,7 @@ export function* operandOf(json: string, rules: Rules, floats?: FloatType): Work
   const scan = yield* scanJson(json, []);
   if (scan === null) throw new Refused('invalid JSON value');
   checkDepth(scan.depth);
-  const text = yield* compact(json);
-  return {
-    text: rules === 'redis' || floats !== undefined ? yield* respell(text, floats) : text,
-    depth: scan.depth,
-  };
+  return { text: yield* rules.spell(yield* compact(json), floats), depth: scan.depth };
 }
 
 /** @throws Refused */
@@ -229,12 +239,17 @@ export function checkDepth(depth: number): void {
   if (depth > DEPTH_MAX) throw new Refused(TOO_DEEP);
 }
 
-export function noSuchPath({ text, rules }: Query, orIs?: string): Refused {
-  const path = rules === 'redis' ? 'Path' : `Path '${text.slice(0, 256)}'`;
-  return new Refused(`${path} does not exist${orIs === undefined ? '' : ` or ${orIs}`}`);
+/** @param fault What is wrong, if RedisJSON blames the path for something else. */
+export function noSuchPath(
+  rules: Rules,
+  query: Query,
+  orIs?: string,
+  fault: Fault = { in: 'path', query, orIs },
+): Refused {
+  return rules.refusal(`Path does not exist${orIs === undefined ? '' : ` or ${orIs}`}`, fault);
 }
 
-export function wrongPathType(expected: string, found: Json, rules: Rules): Refused {
-  const instead = rules === 'redis' ? '' : ` but found ${typeOfJson(found)}`;
-  return new Refused(`WRONGTYPE wrong type of path value - expected ${expected}${instead}`);
+export function wrongPathType(rules: Rules, expected: string, found: Json): Refused {
+  const message = `WRONGTYPE wrong type of path value - expected ${expected}`;
+  return rules.refusal(message, { in: 'type', expected, found });
 }

@@ -1,9 +1,9 @@
-/** The record of a key whose document stays parsed (`spans.ts`). Its bytes are those of any other document: a header and the text. */
+/** The record of a key whose JSON stays parsed (`spans.ts`). Its bytes are those of any other string: a header and the text. */
 
 import { assert } from '../../base/assert.ts';
 import { writeUtf8 } from '../../codec/bytes.ts';
 import { Scratch } from '../../codec/scratch.ts';
-import { DecodedValue, DOCUMENT, type Header } from '../../kv/records/stored_value.ts';
+import { DecodedValue, type Header } from '../../kv/records/stored_value.ts';
 import type { Index } from '../../log/entry.ts';
 import type { Handle } from '../../lsm/decoded_record.ts';
 import type { LongContainer } from './spans.ts';
@@ -18,16 +18,18 @@ const scratch = new Scratch();
 
 export class DocumentRecord extends DecodedValue {
   handle: Handle | null = null;
-  readonly tag = DOCUMENT.tag;
-  readonly collection = DOCUMENT.collection;
+  /** That of a document, or of a plain string. */
+  readonly tag: number;
+  readonly collection = 0;
   readonly revision: Index;
   readonly expiresAtMs: number;
   readonly length: number;
   readonly heldBytes: number;
   readonly root: LongContainer;
 
-  constructor(revision: Index, expiresAtMs: number, root: LongContainer) {
+  constructor(tag: number, revision: Index, expiresAtMs: number, root: LongContainer) {
     super();
+    this.tag = tag;
     this.revision = revision;
     this.expiresAtMs = expiresAtMs;
     this.length = this.start + root.bytes;
@@ -44,7 +46,7 @@ export class DocumentRecord extends DecodedValue {
   }
 
   withHeader({ revision, expiresAtMs }: Header): DocumentRecord {
-    return new DocumentRecord(revision, expiresAtMs, this.root);
+    return new DocumentRecord(this.tag, revision, expiresAtMs, this.root);
   }
 
   lendBytes(): Uint8Array {

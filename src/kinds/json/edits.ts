@@ -1,5 +1,6 @@
 /** The `JSON.*` commands that change each selected value of one type in place, and those that remove parts. */
 
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { NO_VALUE, ONE, ZERO } from '../../kv/requests/answers.ts';
@@ -12,29 +13,34 @@ import type { Help } from '../../protocol/command.ts';
 import { ANY, type Documented, define } from '../../protocol/definition.ts';
 import { byProtocol } from '../../protocol/script_forms.ts';
 import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
-import { version2Of } from '../collection/version_2.ts';
 import { type MaybeNarrow, NARROW_FIELD, writesDocument } from './accounting.ts';
-import { integersOf, keyAndTexts, LEGACY_ROOT, numberResult, WRITE, WRITES } from './command_parts.ts';
+import {
+  ANSWERS_FIELD,
+  integersOf,
+  keyAndTexts,
+  LEGACY_ROOT,
+  numberResult,
+  type WithAnswers,
+  WRITES,
+  withoutAnswers,
+} from './command_parts.ts';
 import { Document, NO_DOCUMENT, noSuchPath, type Operand, operandOf, WHOLE } from './document.ts';
-import { type Effort, openJson, sizeOf } from './json_tree.ts';
+import { type Effort, openJson } from './json_tree.ts';
 import { CHANGES, type Change, clearAll, deleteAll } from './part_changes.ts';
-import { type Place, positionsByDepth } from './query.ts';
-import { parseQuery, type Query } from './query_parser.ts';
-import { comparePaths } from './redis_order.ts';
+import { positionsByDepth } from './query.ts';
+import type { Query } from './query_parser.ts';
 import { expanded, FORMAT_FIELD, parseFormat, type WithFormat } from './reply_formats.ts';
-import { RULES_FIELD, rulesOf, type WithRules } from './rules.ts';
+import type { Rules } from './rules.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'json-change': Edit & { readonly action: (typeof GROWING)[number] };
     /** A type of its own, because a full disk lets it pass. */
     'json-remove': Edit & { readonly action: (typeof REMOVING)[number] };
-    'json-change-v2': PointWrites['json-change'];
-    'json-remove-v2': PointWrites['json-remove'];
   }
 }
 
-interface Edit extends OfKey, WithRules, WithFormat, MaybeNarrow {
+interface Edit extends OfKey, WithAnswers, WithFormat, MaybeNarrow {
   readonly path: string;
   readonly indexes: readonly number[];
   readonly values: readonly string[];
@@ -64,6 +70,7 @@ const DELETES = edits('del', ['key [path]', 'Deletes the selected parts of a JSO
 
 export const JSON_EDITS = [
   define('json-change', {
+    tag: 'json-change-v2',
     commands: {
       'JSON.NUMINCRBY': edits('numincrby', ['key path n', 'Adds to the selected numbers'], [3, 3]),
       'JSON.NUMMULTBY': edits('nummultby', ['key path n', 'Multiplies the selected numbers'], [3, 3]),
@@ -78,12 +85,20 @@ export const JSON_EDITS = [
         1,
       ),
     },
-    ...WRITE,
-    fields: { ...FIELDS, action: field.oneOf(...GROWING), ...RULES_FIELD, ...FORMAT_FIELD, ...NARROW_FIELD },
+    is: 'point-write',
+    peerRevision: ({ answers }) => (answers === 'exact' ? PeerRevision.RedisAnswers : 0),
+    fields: {
+      ...FIELDS,
+      action: field.oneOf(...GROWING),
+      ...ANSWERS_FIELD,
+      ...FORMAT_FIELD,
+      ...NARROW_FIELD,
+    },
     answersValues: true,
     ...writesDocument(edit),
   }),
   define('json-remove', {
+    tag: 'json-remove-v2',
     commands: {
       'JSON.DEL': DELETES,
       'JSON.FORGET': DELETES,
@@ -105,8 +120,14 @@ export const JSON_EDITS = [
         2,
       ),
     },
-    ...WRITE,
-    fields: { ...FIELDS, action: field.oneOf(...REMOVING), ...RULES_FIELD, ...FORMAT_FIELD, ...NARROW_FIELD },
+    is: 'point-write',
+    fields: {
+      ...FIELDS,
+      action: field.oneOf(...REMOVING),
+      ...ANSWERS_FIELD,
+      ...FORMAT_FIELD,
+      ...NARROW_FIELD,
+    },
     answersValues: true,
     ...writesDocument(edit),
   }),
@@ -114,37 +135,44 @@ export const JSON_EDITS = [
 
 /** @param indexCount How many of the words after the path are integers. The others are JSON. */
 function edits(action: Write['action'], help: Help, args: Documented['args'], indexCount = 0): Documented {
-  const first = REMOVING.some((one) => one === action) ? 'json-remove' : 'json-change';
-  const parse = keyAndTexts((key, all) => {
+  const type = REMOVING.some((one) => one === action) ? 'json-remove' : 'json-change';
+  const parse = keyAndTexts((key, all, limits) => {
     const hasFormat =
       action === 'arrpop' && all[0]?.toUpperCase() === 'FORMAT' && /^[a-z]/i.test(all[1] ?? '');
     const [reply, words] = hasFormat ? [parseFormat(all[1], 'STRINGS'), all.slice(2)] : [{}, all];
     if (isInvalid(reply)) return reply;
     if (action === 'arrpop' && words.length > 2) return wrongCount('JSON.ARRPOP');
-    const type = action === 'numpowby' || 'format' in reply ? version2Of(first) : first;
     const [path = LEGACY_ROOT, ...rest] =
       action === 'strappend' && words.length === 1 ? [LEGACY_ROOT, ...words] : words;
     const indexes = integersOf(rest.slice(0, indexCount));
-    return indexes === null
-      ? NOT_AN_INTEGER
-      : ({ type, ...key, ...reply, path, indexes, values: rest.slice(indexCount), action } as Write);
+    if (indexes === null) return NOT_AN_INTEGER;
+    const write = { type, ...key, ...reply, path, indexes, values: rest.slice(indexCount), action } as Write;
+    if (!isArithmetic(write)) return write;
+    if (mayUse(limits, PeerRevision.RedisAnswers)) return { ...write, answers: 'exact' };
+    // With `redis`, 1.2.0 rounds integers beyond 63 bits. Digits matter more than the spelling of a float.
+    return /[.eE]/.test(rest[0]) ? write : withoutAnswers(write);
   });
   return { ...WRITES, help, args, parse };
 }
 
-function* edit(keys: LiveKeys, write: Write, effort: Effort): Work<Result> {
+export function isArithmetic({ action }: Write): boolean {
+  return action.startsWith('num');
+}
+
+export function* edit(keys: LiveKeys, write: Write, effort: Effort, rules: Rules): Work<Result> {
   const { action } = write;
-  const query = parseQuery(write.path, rulesOf(write));
+  const query = rules.parse(write.path);
   if (write.format !== undefined && query.isLegacy)
     throw new Refused('Legacy paths are supported only with FORMAT STRINGS');
   const operands: Operand[] = [];
-  for (const json of write.values) operands.push(yield* operandOf(json, query.rules));
+  for (const json of write.values) operands.push(yield* operandOf(json, rules));
   const document = yield* Document.open(
     keys,
     write,
     [query],
     action === 'clear' || action.startsWith('arr') ? 1 : 0,
     effort,
+    rules,
   );
   if (document === null && action === 'del') return ZERO;
   if (document === null) throw new Refused(NO_DOCUMENT);
@@ -156,9 +184,7 @@ function* edit(keys: LiveKeys, write: Write, effort: Effort): Work<Result> {
   if (action === 'del' || action === 'clear') {
     const count = yield* (action === 'del' ? deleteAll : clearAll)(places, document);
     if (count === 0) return ZERO;
-    const { value } = document.root;
-    const isEmpty = typeof value !== 'string' && sizeOf(value) === 0;
-    if (action === 'del' && isEmpty && query.rules !== 'first') keys.delete(write.bucket, write.key);
+    if (action === 'del' && rules.endsKey(document.root.value)) keys.delete(write.bucket, write.key);
     else yield* document.save(keys, write);
     return countResult(count);
   }
@@ -173,10 +199,11 @@ function* edit(keys: LiveKeys, write: Write, effort: Effort): Work<Result> {
       yield 1 + document.effort.take();
     }
   }
-  const isSorted = query.isLegacy && query.rules !== 'first' && SORTING.includes(action);
-  const answered = isSorted ? yield* lastInRedis(places, outcomes, document.effort) : outcomes;
+  const isSorted = query.isLegacy && SORTING.includes(action);
+  const answered =
+    isSorted && rules.answeredOutcomes ? yield* rules.answeredOutcomes(places, outcomes, effort) : outcomes;
   const result = yield* write.format === undefined
-    ? resultOf(change, query, answered)
+    ? resultOf(change, query, answered, rules)
     : expandAll(outcomes, document, write);
   if (outcomes.some((one) => one !== undefined && one !== null)) yield* document.save(keys, write);
   return result;
@@ -185,17 +212,6 @@ function* edit(keys: LiveKeys, write: Write, effort: Effort): Work<Result> {
 /** For each place what `Change.apply` has returned, or undefined if the value has another type. */
 type Outcomes = (string | number | null | undefined)[];
 
-/** Keeps the outcome of the place that RedisJSON changes last, which is what a legacy path answers. */
-function* lastInRedis(places: readonly Place[], outcomes: Outcomes, effort: Effort): Work<Outcomes> {
-  let last = outcomes.findIndex((one) => one !== undefined);
-  for (const [at, { path }] of places.entries()) {
-    if (outcomes[at] !== undefined && comparePaths(path, places[last].path) >= 0) last = at;
-    effort.spend(8 + path.length);
-    if (effort.isDue) yield effort.take();
-  }
-  return [outcomes[last]];
-}
-
 function* expandAll(popped: Outcomes, document: Document, { format }: WithFormat): Work<Result> {
   const list = new AnswerList();
   for (const json of popped)
@@ -203,9 +219,14 @@ function* expandAll(popped: Outcomes, document: Document, { format }: WithFormat
   return list.result();
 }
 
-function* resultOf({ answers, otherwise }: Change, query: Query, outcomes: Outcomes): Work<Result> {
+function* resultOf(
+  { answers, otherwise }: Change,
+  query: Query,
+  outcomes: Outcomes,
+  rules: Rules,
+): Work<Result> {
   const last = outcomes.findLast((one) => one !== undefined);
-  if (query.isLegacy && last === undefined) throw noSuchPath(query, otherwise);
+  if (query.isLegacy && last === undefined) throw noSuchPath(rules, query, otherwise);
   const list = new AnswerList();
   for (const one of outcomes) {
     if (typeof one !== 'string') list.add(typeof one === 'number' ? countResult(one) : NO_VALUE);

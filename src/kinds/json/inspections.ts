@@ -8,13 +8,21 @@ import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
-import { checkKeys, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
-import { ask } from '../../protocol/command.ts';
-import { type Documented, define, family } from '../../protocol/definition.ts';
+import { NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import { type Documented, define, family, oneKey } from '../../protocol/definition.ts';
 import { byProtocol } from '../../protocol/script_forms.ts';
 import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
 import { type MaybeNarrow, NARROW_FIELD, readsDocument } from './accounting.ts';
-import { integersOf, keyAndTexts, LEGACY_ROOT, numberResult, READ, READS } from './command_parts.ts';
+import {
+  ANSWERS_FIELD,
+  integersOf,
+  keyAndTexts,
+  LEGACY_ROOT,
+  numberResult,
+  READ,
+  READS,
+  type WithAnswers,
+} from './command_parts.ts';
 import { Document, NO_DOCUMENT, noSuchPath, operandOf, WHOLE, wrongPathType } from './document.ts';
 import {
   areEqual,
@@ -28,22 +36,21 @@ import {
   openJson,
   typeOfJson,
 } from './json_tree.ts';
-import { parseQuery, type Query } from './query_parser.ts';
+import type { Query } from './query_parser.ts';
 import { checkReplyDepth } from './reply_formats.ts';
-import { knowsCorrections, RULES_FIELD, rulesOf, type WithRules } from './rules.ts';
+import type { Rules } from './rules.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** Only `index` has a value and a range. */
     'json-inspect': OfKey &
-      WithRules &
+      WithAnswers &
       MaybeNarrow & {
         readonly about: About;
         readonly path: string;
         readonly json: string;
         readonly range: readonly number[];
       };
-    'json-inspect-v2': PointReads['json-inspect'];
   }
 }
 
@@ -101,6 +108,7 @@ const INSPECTIONS: Readonly<Record<About, Inspection>> = {
 };
 
 export const JSON_INSPECTIONS = define('json-inspect', {
+  tag: 'json-inspect-v2',
   commands: {
     'JSON.TYPE': inspects('type', 'The types of the selected parts of a JSON value'),
     'JSON.STRLEN': inspects('string-length', 'The bytes of the selected strings'),
@@ -125,10 +133,7 @@ export const JSON_INSPECTIONS = define('json-inspect', {
         TYPE: {
           ...READS,
           args: [1, 1],
-          parse([key], context) {
-            const type = knowsCorrections(context) ? 'redis-type' : 'kind';
-            return checkKeys([key], context) ?? ask({ type, bucket: context.bucket, key });
-          },
+          parse: oneKey((key, bucket) => ({ type: 'kind', bucket, key })),
         },
       }),
       group: 'json',
@@ -145,13 +150,10 @@ export const JSON_INSPECTIONS = define('json-inspect', {
     path: field.text,
     json: field.text,
     range: field.list(field.number),
-    ...RULES_FIELD,
+    ...ANSWERS_FIELD,
     ...NARROW_FIELD,
   },
-  ...readsDocument(function* (keys, read: Read, effort) {
-    const result = yield* inspect(keys, read, effort);
-    return read.about === 'type' ? byProtocol(result, listResult([result])) : result;
-  }),
+  ...readsDocument(inspect),
 });
 
 function inspects(about: About, summary: string): Documented {
@@ -166,22 +168,27 @@ function inspects(about: About, summary: string): Documented {
   return { ...READS, help: ['key [path]', summary], args: [1, 2], parse };
 }
 
-function* inspect(keys: LiveKeys, read: Read, effort: Effort): Work<Result> {
+export function* inspect(keys: LiveKeys, read: Read, effort: Effort, rules: Rules): Work<Result> {
+  const result = yield* describeAll(keys, read, effort, rules);
+  return read.about === 'type' ? byProtocol(result, listResult([result])) : result;
+}
+
+function* describeAll(keys: LiveKeys, read: Read, effort: Effort, rules: Rules): Work<Result> {
   const { about } = read;
   const { levels, needs, ifNothing, describe } = INSPECTIONS[about];
-  const query = parseQuery(read.path, rulesOf(read));
-  const { text } = yield* operandOf(read.json, query.rules);
-  const document = yield* Document.open(keys, read, [query], levels, effort);
-  if (document === null) return ofMissingKey(about, query);
+  const query = rules.parse(read.path);
+  const { text } = yield* operandOf(read.json, rules);
+  const document = yield* Document.open(keys, read, [query], levels, effort, rules);
+  if (document === null) return ofMissingKey(about, query, rules);
   const operand = yield* openJson(text, WHOLE, document.effort);
   const answer = new AnswerList();
   for (const { value } of yield* document.select(query.segments)) {
     const type = typeOfJson(value);
     if (needs !== undefined && type !== needs) {
       if (query.isLegacy)
-        throw query.rules === 'redis' && (about === 'array-length' || about === 'names')
-          ? noSuchPath(query, `not an ${needs}`)
-          : wrongPathType(needs, value, query.rules);
+        throw about === 'array-length' || about === 'names'
+          ? noSuchPath(rules, query, `not an ${needs}`, { in: 'type', expected: needs, found: value })
+          : wrongPathType(rules, needs, value);
       answer.add(null);
     } else {
       if (typeof value === 'string' && about !== 'type') document.effort.spendOnText(value);
@@ -192,16 +199,16 @@ function* inspect(keys: LiveKeys, read: Read, effort: Effort): Work<Result> {
     yield 0.5 + document.effort.take();
   }
   if (!query.isLegacy) return answer.result();
-  if (ifNothing === undefined) throw noSuchPath(query);
+  if (ifNothing === undefined) throw noSuchPath(rules, query);
   return ifNothing;
 }
 
 /** @throws Refused */
-function ofMissingKey(about: About, query: Query): Result {
+function ofMissingKey(about: About, query: Query, rules: Rules): Result {
   if (about === 'bytes') return query.isLegacy ? ZERO : listResult([]);
   if (about !== 'index' && (INSPECTIONS[about].needs === undefined || query.isLegacy)) return NO_VALUE;
-  if (query.rules === 'redis' && about === 'index') throw noSuchPath(query);
-  if (query.rules === 'redis' && about === 'object-length') throw noSuchPath(query, 'not an object');
+  if (about === 'index') throw noSuchPath(rules, query, undefined, { in: 'key' });
+  if (about === 'object-length') throw noSuchPath(rules, query, 'not an object', { in: 'key' });
   throw new Refused(NO_DOCUMENT);
 }
 

@@ -1,41 +1,15 @@
-/**
- * Reads a part of a JSON document by path: `name`, `items[0].price`, `[2]`, `["a.b"].c`.
- *
- * The part is located in the text and handed out as it was written, so that numbers keep digits that JavaScript would
- * lose.
- */
+/** The paths of JGET and its relatives, which name one part: `name`, `items[0].price`, `[2]`, `["a.b"].c`. */
+
 import { size } from '../../base/sizes.ts';
-import { utf8 } from '../../codec/bytes.ts';
 import { endOfString } from '../../codec/json_tokens.ts';
-import { errorResult, type Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
-import { compact, type Step, scanJson } from './json_scan.ts';
+import type { Step } from './json_scan.ts';
 
 /** How many components of a path are parsed before the parser yields. */
 const CHUNK_STEPS = size('json-path-chunk-steps', 1024, 2);
 
 /** The path of the whole document. To address a member named `$`, write `["$"]`. */
 export const ROOT = '$';
-
-/** Returns the part as JSON without insignificant white space, but by default a string without its quotes. */
-export function* jsonGet(
-  document: string,
-  path: string,
-  strings: 'quoted' | 'unquoted' = 'unquoted',
-): Work<Result> {
-  const steps = yield* parsePath(path);
-  if (steps === null) return errorResult('invalid', `invalid path '${path.slice(0, 64)}'`);
-  const scan = yield* scanJson(document, steps);
-  if (scan === null) return errorResult('invalid', 'invalid JSON');
-  if (scan.part === null) return errorResult('invalid', 'field not found');
-  const text = document.slice(scan.part.start, scan.part.end);
-  return {
-    type: 'value',
-    value: utf8(
-      text[0] === '"' && strings === 'unquoted' ? (JSON.parse(text) as string) : yield* compact(text),
-    ),
-  };
-}
 
 /** Null when it is not a path. An index is written `[0]`; `["name"]` is a name with any characters. */
 export function* parsePath(path: string): Work<Step[] | null> {

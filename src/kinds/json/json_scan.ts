@@ -45,6 +45,8 @@ export interface Scan {
   parent: Parent | null;
 }
 
+/** A fixed limit, so that validity never depends on a replica's stack size. */
+export const DEPTH_MAX = 512;
 /** The ASCII distance from an opening bracket to its closing one. */
 const TO_CLOSING = 2;
 const SCALAR = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;

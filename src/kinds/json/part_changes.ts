@@ -6,9 +6,7 @@ import { Refused } from '../../kv/records/live_keys.ts';
 import { bytesOf } from '../../kv/requests/division.ts';
 import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
-import { numberResult } from './command_parts.ts';
 import { checkDepth, type Document, type Operand, TOO_LONG, wrongPathType } from './document.ts';
-import { printFloat } from './floats.ts';
 import {
   type Container,
   cutElements,
@@ -27,8 +25,7 @@ import {
 } from './json_tree.ts';
 import { integerPower, power } from './power.ts';
 import { type Place, positionsByDepth } from './query.ts';
-import { compareSteps, followOrder } from './redis_order.ts';
-import type { Rules } from './rules.ts';
+import { compareSteps, type MemberOrder } from './redis_order.ts';
 
 export interface Change {
   fits(value: Json): boolean;
@@ -44,7 +41,6 @@ export interface Change {
   ): Work<string | number | null>;
 }
 
-const EXACT = /^-?\d{1,400}$/;
 // These two decide what a log entry writes, so they must never change.
 const POWER_STEPS = 1000;
 /** A sort cannot pause, so more members are deleted in the order of their selection. */
@@ -76,7 +72,7 @@ export const CHANGES = {
     otherwise: 'not a string',
     answers: 'length',
     *apply(place, [{ text }], _indexes, { effort, rules }) {
-      if (!isJsonString(text)) throw wrongPathType('string', text, rules);
+      if (!isJsonString(text)) throw wrongPathType(rules, 'string', text);
       const joined = (place.value as string).slice(0, -1) + text.slice(1);
       if (joined.length > VALUE_BYTES_MAX) throw new Refused(TOO_LONG);
       effort.hold(Math.ceil(joined.length / 32));
@@ -132,28 +128,19 @@ function arithmetic(
     answers: 'number',
     *apply(place, [{ text }], _indexes, { effort, rules }) {
       const before = place.value as string;
-      if (!isJsonNumber(text))
-        throw new Refused(rules === 'redis' ? 'bad input number' : 'the operand is not a number');
+      if (!isJsonNumber(text)) throw rules.refusal('bad input number', { in: 'operand' });
       effort.spendOnText(before + text);
       effort.spend(steps);
-      const isExact = [before, text].every((one) =>
-        rules === 'redis' ? numberResult(one).type === 'integer' : EXACT.test(one),
-      );
+      const isExact = rules.isExact(before) && rules.isExact(text);
       const after =
         (isExact ? exactly(BigInt(before), BigInt(text)) : null) ?? roughly(Number(before), Number(text));
       if (!Number.isFinite(Number(after))) throw new Refused('result is not a number');
-      const written = printNumber(after, rules);
+      const written = typeof after === 'bigint' ? `${after}` : rules.printFloat(after);
       place.value = written;
       yield effort.take();
       return written;
     },
   };
-}
-
-function printNumber(number: number | bigint, rules: Rules): string {
-  if (typeof number === 'bigint') return `${number}`;
-  if (rules === 'redis') return printFloat(number);
-  return /[.e]/.test(`${number}`) ? `${number}` : `${number}.0`;
 }
 
 function* insert(
@@ -214,7 +201,8 @@ function* removeMembers(
   { effort, rules }: Document,
 ): Work<void> {
   effort.count(object.size - names.size);
-  if (rules === 'redis') yield* fillGaps(object, [...names], effort);
+  if (rules.followOrder !== null)
+    yield* fillGaps(yield* rules.followOrder(object, effort), [...names], effort);
   for (const name of names) {
     object.delete(String(name));
     effort.spend(1);
@@ -223,8 +211,7 @@ function* removeMembers(
 }
 
 /** Gives the members that stay the order that they would have in RedisJSON. */
-function* fillGaps(object: JsonObject, deleted: (string | number)[], effort: Effort): Work<void> {
-  const order = yield* followOrder(object, effort);
+function* fillGaps(order: MemberOrder, deleted: (string | number)[], effort: Effort): Work<void> {
   for (const name of deleted.length > SORTED_MEMBERS_MAX ? deleted : deleted.sort(compareSteps)) {
     order.delete(`${name}`);
     yield 2 + effort.take();

@@ -19,7 +19,14 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { ANY, define, valueLength } from '../../protocol/definition.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { type MaybeNarrow, NARROW_FIELD, withEffort, writesDocument } from './accounting.ts';
-import { checkPaths, keyAndTexts, textsOf, WRITE, WRITES } from './command_parts.ts';
+import {
+  ANSWERS_FIELD,
+  checkPaths,
+  keyAndTexts,
+  textsOf,
+  type WithAnswers,
+  WRITES,
+} from './command_parts.ts';
 import {
   type Contents,
   checkDepth,
@@ -31,37 +38,36 @@ import {
   WHOLE,
 } from './document.ts';
 import { FLOAT_TYPES, type FloatType } from './floats.ts';
-import { CONTAINER_WEIGHT, type Effort, isObject, itemOf, type Json, openJson } from './json_tree.ts';
+import { CONTAINER_WEIGHT, Effort, isObject, itemOf, type Json, openJson } from './json_tree.ts';
 import { Place } from './query.ts';
-import { parseQuery, type Query } from './query_parser.ts';
-import { followOrder, type MemberOrder } from './redis_order.ts';
-import { RULES_FIELD, rulesOf, type WithRules, withLatestRules } from './rules.ts';
+import type { Query } from './query_parser.ts';
+import type { MemberOrder } from './redis_order.ts';
+import type { Rules } from './rules.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
-    'json-put': OfKey & WithRules & Put & MaybeNarrow & { readonly path: string };
-    'json-put-v2': PointWrites['json-put'];
+    'json-put': OfKey & WithAnswers & Put & MaybeNarrow & { readonly path: string };
     /** One path and one value for each key. */
     'json-put-many': OfKeys &
-      WithRules & { readonly paths: readonly string[]; readonly values: readonly string[] };
-    'json-put-many-v2': PointWrites['json-put-many'];
+      WithAnswers & { readonly paths: readonly string[]; readonly values: readonly string[] };
   }
 }
 
 /** Each name of a patch is looked up in all spans of its object. For a longer patch, opening the whole text is cheaper. */
-const LAZY_PATCH_CHARACTERS_MAX = 16 * 1024;
+export const LAZY_PATCH_CHARACTERS_MAX = 16 * 1024;
 const MODES = ['any', 'absent', 'present', 'merge'] as const;
 type Mode = (typeof MODES)[number];
 
-interface Put {
+export interface Put {
   readonly json: string;
   readonly mode: Mode;
-  /** The option FPHA. Only in second versions. */
+  /** The option FPHA. */
   readonly floats?: FloatType;
 }
 
 export const JSON_PUTS = [
   define('json-put', {
+    tag: 'json-put-v2',
     commands: {
       'JSON.SET': {
         ...WRITES,
@@ -82,19 +88,20 @@ export const JSON_PUTS = [
         parse: keyAndTexts((key, words) => requestOfPut(key, words, 'merge')),
       },
     },
-    ...WRITE,
+    is: 'point-write',
     fields: {
       ...field.ofKey,
       path: field.text,
       json: field.text,
       mode: field.oneOf(...MODES),
-      ...RULES_FIELD,
+      ...ANSWERS_FIELD,
       floats: field.optional(field.oneOf(...FLOAT_TYPES)),
       ...NARROW_FIELD,
     },
     ...writesDocument(putOne),
   }),
   define('json-put-many', {
+    tag: 'json-put-many-v2',
     commands: {
       'JSON.MSET': {
         ...WRITES,
@@ -104,12 +111,12 @@ export const JSON_PUTS = [
         parse: parsePutMany,
       },
     },
-    ...WRITE,
+    is: 'point-write',
     fields: {
       ...field.ofKeys,
       paths: field.list(field.text),
       values: field.list(field.text),
-      ...RULES_FIELD,
+      ...ANSWERS_FIELD,
     },
     divide: (write, group) => ({
       parts: group(write.keys).map((at) => ({
@@ -142,8 +149,7 @@ function requestOfPut(key: OfKey, [path, json, ...words]: readonly string[], pla
       if (floats === undefined) return invalid('invalid FPHA type');
     } else if (name !== 'JSON' && name !== 'STRING') return invalid('wrong format: send the value as JSON');
   }
-  const write = { type: 'json-put', ...key, path, json, mode } as const;
-  return floats === undefined ? write : { ...write, type: 'json-put-v2', floats };
+  return { type: 'json-put', ...key, path, json, mode, ...(floats && { floats }) };
 }
 
 function parsePutMany(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
@@ -153,34 +159,53 @@ function parsePutMany(args: readonly Uint8Array[], context: CommandContext, verb
   if (isInvalid(paths)) return paths;
   if (isInvalid(values)) return values;
   const bad = checkKeys(keys, context) ?? checkPaths([...new Set(paths)]);
-  const write = { type: 'json-put-many', bucket: context.bucket, keys, paths, values } as const;
-  return bad ?? ask(withLatestRules(write, context));
+  const write = {
+    type: 'json-put-many',
+    bucket: context.bucket,
+    keys,
+    paths,
+    values,
+    answers: 'redis',
+  } as const;
+  return bad ?? ask(write);
 }
 
-function* putOne(keys: LiveKeys, write: RequestOf<'json-put'>, effort: Effort): Work<Result> {
-  const document = yield* put(keys, write, null, parseQuery(write.path, rulesOf(write)), write, effort);
+export function* putOne(
+  keys: LiveKeys,
+  write: RequestOf<'json-put'>,
+  effort: Effort,
+  rules: Rules,
+  putting = put,
+): Work<Result> {
+  const document = yield* putting(keys, write, null, rules.parse(write.path), write, effort, rules);
   if (document === null) return NO_VALUE;
   yield* document.save(keys, write);
   return OK;
 }
 
-function* putMany(keys: LiveKeys, write: RequestOf<'json-put-many'>, effort: Effort): Work<Result> {
+export function* putMany(
+  keys: LiveKeys,
+  write: RequestOf<'json-put-many'>,
+  effort: Effort,
+  rules: Rules,
+  putting = put,
+): Work<Result> {
   const { bucket, keys: names, paths, values } = write;
-  const rules = rulesOf(write);
   const changed = new Map<string, { readonly key: Uint8Array; readonly contents: Contents }>();
   const queries = new Map<string, Query>();
   let total = 0;
   for (const [at, key] of names.entries()) {
     const earlier = changed.get(nameOf(key))?.contents ?? null;
-    const query = queries.get(paths[at]) ?? parseQuery(paths[at], rules);
+    const query = queries.get(paths[at]) ?? rules.parse(paths[at]);
     queries.set(paths[at], query);
-    const document = yield* put(
+    const document = yield* putting(
       keys,
       { bucket, key },
       earlier,
       query,
       { json: values[at], mode: 'any' },
       effort,
+      rules,
     );
     const contents = document && (yield* document.close());
     if (contents !== null) changed.set(nameOf(key), { key, contents });
@@ -189,7 +214,7 @@ function* putMany(keys: LiveKeys, write: RequestOf<'json-put-many'>, effort: Eff
     yield 4 + query.cost;
   }
   for (const { key, contents } of changed.values()) {
-    putDocument(keys, { bucket, key }, contents, rules, effort.cost / changed.size);
+    putDocument(keys, { bucket, key }, contents, rules.headAfter, effort.cost / changed.size);
     yield 4 + lengthOf(contents) / 512;
   }
   return OK;
@@ -203,30 +228,29 @@ function* put(
   query: Query,
   { json, mode, floats }: Put,
   effort: Effort,
+  rules: Rules,
 ): Work<Document | null> {
-  const { rules } = query;
   const operand = yield* operandOf(json, rules, floats);
   const exists = earlier !== null || keys.findValue(key.bucket, key.key) !== null;
   if (!exists && mode === 'present') return null;
   if (query.segments.length === 0 && (mode !== 'merge' || !exists))
-    return exists && mode === 'absent' ? null : new Document(operand.text, rules);
+    return exists && mode === 'absent' ? null : new Document(operand.text, new Effort(), rules);
   if (mode === 'merge' && operand.text.length > LAZY_PATCH_CHARACTERS_MAX) effort.mayEstimate = false;
   const below = mode === 'merge' ? operand.depth : 0;
   const document = yield* earlier === null
-    ? Document.open(keys, key, [query], below, effort)
-    : Document.of(earlier, [query], below, effort);
+    ? Document.open(keys, key, [query], below, effort, rules)
+    : Document.of(earlier, [query], below, effort, rules);
   if (document === null) throw new Refused('new objects must be created at the root');
   // RedisJSON finds the places of all parts of a JSON.MSET before it changes any.
-  const before =
-    earlier === null || rules === 'first' ? null : yield* Document.open(keys, key, [query], 0, effort);
-  if (mode === 'absent' && rules !== 'first') staticSteps(query);
+  const before = earlier === null ? null : yield* Document.open(keys, key, [query], 0, effort, rules);
+  if (mode === 'absent') staticSteps(query);
   const places = yield* (before ?? document).select(query.segments);
   const isNew = places.length === 0;
   if (mode === (isNew ? 'present' : 'absent')) return null;
   const found = isNew ? yield* newMember(before ?? document, query) : places;
   const targets = before === null ? found : yield* samePlaces(document, found);
   // A patch for a new member is stored as it is, with its nulls.
-  yield* write(document, targets, operand, isNew && rules !== 'first' ? 'any' : mode);
+  yield* write(document, targets, operand, isNew ? 'any' : mode);
   return targets.length > 0 ? document : null;
 }
 
@@ -249,13 +273,11 @@ function* samePlaces({ root, effort }: Document, earlier: readonly Place[]): Wor
 }
 
 function* write(document: Document, places: readonly Place[], operand: Operand, mode: Mode): Work<void> {
-  const { effort, rules } = document;
+  const { effort } = document;
   const patch = mode === 'merge' ? yield* openJson(operand.text, WHOLE, effort) : null;
   for (const place of places) {
     checkDepth(place.depth + operand.depth);
-    if (rules === 'first' && patch === 'null' && isObject(place.parent))
-      place.parent.delete(String(place.step));
-    else place.value = patch === null ? operand.text : yield* merged(place.value, patch, document);
+    place.value = patch === null ? operand.text : yield* merged(place.value, patch, document);
     effort.spend(1);
     if (effort.isDue) yield effort.take();
   }
@@ -270,7 +292,7 @@ function staticSteps({ segments }: Query): (string | number)[] {
 }
 
 /** The place of the member that the path would name, if its object exists. @throws Refused */
-function* newMember(document: Document, query: Query): Work<Place[]> {
+export function* newMember(document: Document, query: Query): Work<Place[]> {
   const name = staticSteps(query).at(-1);
   if (typeof name !== 'string') throw new Refused('array index out of range');
   const [parent] = yield* document.select(query.segments.slice(0, -1));
@@ -278,7 +300,7 @@ function* newMember(document: Document, query: Query): Work<Place[]> {
 }
 
 /** RFC 7396. The target must be open as deep as the patch is. The patch's objects are never shared, since later places change theirs. */
-function* merged(target: Json | undefined, patch: Json, document: Document): Work<Json> {
+export function* merged(target: Json | undefined, patch: Json, document: Document): Work<Json> {
   const { effort, rules } = document;
   if (!(patch instanceof Map)) return patch;
   const object = isObject(target) ? target : new Map<string, Json>();
@@ -286,7 +308,7 @@ function* merged(target: Json | undefined, patch: Json, document: Document): Wor
   let order: MemberOrder | null = null;
   for (const [name, value] of patch) {
     if (value === 'null') {
-      if (rules === 'redis') order ??= yield* followOrder(object, effort);
+      if (rules.followOrder !== null) order ??= yield* rules.followOrder(object, effort);
       order?.delete(name);
       object.delete(name);
     } else {

@@ -26,7 +26,6 @@ import {
   sizeOfPattern,
 } from './pattern.ts';
 import type { Comparison, Path, Segment, Selector, Term, Test } from './query_parser.ts';
-import type { Rules } from './rules.ts';
 
 /** One match cannot pause, and takes time in proportion to both lengths. */
 const MATCHED_PRODUCT_MAX = 2 ** 21;
@@ -36,7 +35,7 @@ const ALL: Selector = { is: 'all' };
 const BOOLEANS: readonly Json[] = ['false', 'true'];
 
 /** What one side of a comparison stands for. */
-type Values = readonly { readonly value: Json }[];
+export type Values = readonly { readonly value: Json }[];
 
 /** A member or an element. The document itself is the only element of an array. */
 export class Place {
@@ -94,28 +93,24 @@ export function levelsOf(segments: readonly Segment[]): number {
 
 export class Selection {
   readonly #root: Place;
-  readonly #effort: Effort;
-  readonly #rules: Rules;
+  protected readonly effort: Effort;
   /** The last pattern that the document has given, as JSON text and compiled. */
   #stored: { readonly json: string; readonly pattern: RE2JS | null } | null = null;
 
-  constructor(root: Place, effort: Effort, rules: Rules) {
-    this.#rules = rules;
+  constructor(root: Place, effort: Effort) {
     this.#root = root;
-    this.#effort = effort;
+    this.effort = effort;
   }
 
   /** @param from The value that a filter tests. What a filter finds is dropped at once, so it counts as time only. @throws Refused */
   *select(segments: readonly Segment[], from: Place | null = null): Work<Place[]> {
-    const effort = this.#effort;
+    const effort = this.effort;
     let places = [from ?? this.#root];
     for (const { isDeep, selectors } of segments) {
       const found: Place[] = [];
       for (const place of isDeep ? withDescendants(places) : places) {
         for (const selector of selectors) {
-          // By the first rules a filter tests a scalar itself, unless the descent has tested it as an item of its parent.
-          const isSkipped = (isDeep || this.#rules !== 'first') && typeof place.value === 'string';
-          for (const item of isSkipped ? [] : candidatesOf(place, selector, this.#rules)) {
+          for (const item of this.candidates(place, selector, isDeep)) {
             if (from === null) effort.hold(1);
             else effort.spend(FILTERED_PLACE_STEPS);
             if (selector.is !== 'filter' || (yield* this.#holds(selector.test, item))) found.push(item);
@@ -132,8 +127,8 @@ export class Selection {
   }
 
   *#holds(test: Test, place: Place): Work<boolean> {
-    this.#effort.spend(2);
-    if (this.#effort.isDue) yield this.#effort.take();
+    this.effort.spend(2);
+    if (this.effort.isDue) yield this.effort.take();
     switch (test.is) {
       case '||':
       case '&&':
@@ -145,15 +140,13 @@ export class Selection {
       case 'exists':
         return (yield* this.#valuesOf(test.term, place)).length > 0;
       case '=~':
-        return yield* this.#anyMatches(yield* this.#operands(test.left, place), test.pattern, place);
+        return yield* this.#anyMatches(yield* this.operands(test.left, place), test.pattern, place);
       default: {
         const [left, right] = [
-          yield* this.#operands(test.left, place),
-          yield* this.#operands(test.right, place),
+          yield* this.operands(test.left, place),
+          yield* this.operands(test.right, place),
         ];
-        if (this.#rules === 'first') return yield* holdsByFirstRules(test.is, left, right, this.#effort);
-        if (test.is === '!=') return !(yield* holdsForAny('==', left, right, this.#effort));
-        return yield* holdsForAny(test.is, left, right, this.#effort);
+        return yield* this.compare(test.is, left, right);
       }
     }
   }
@@ -163,19 +156,26 @@ export class Selection {
     return yield* this.select(term.segments, term.from === '@' ? place : this.#root);
   }
 
-  /** By the first rules, several values count as none. */
-  *#operands(term: Term, place: Place): Work<Values> {
-    const values = yield* this.#valuesOf(term, place);
-    return this.#rules === 'first' && values.length > 1 ? [] : values;
+  protected operands(term: Term, place: Place): Work<Values> {
+    return this.#valuesOf(term, place);
+  }
+
+  protected *compare(is: Comparison, left: Values, right: Values): Work<boolean> {
+    if (is === '!=') return !(yield* holdsForAny('==', left, right, this.effort));
+    return yield* holdsForAny(is, left, right, this.effort);
+  }
+
+  protected candidates(place: Place, selector: Selector, _isDeep: boolean): Iterable<Place> {
+    return candidatesOf(place, selector);
   }
 
   *#anyMatches(values: Values, source: RE2JS | Path, place: Place): Work<boolean> {
     for (const { value } of values) {
       if (!isJsonString(value)) continue;
-      for (const one of 'from' in source ? yield* this.#operands(source, place) : [source]) {
+      for (const one of 'from' in source ? yield* this.operands(source, place) : [source]) {
         const pattern = 'value' in one ? this.#patternOf(one.value) : one;
         if (pattern !== null && this.#matches(pattern, value)) return true;
-        if (this.#effort.isDue) yield this.#effort.take();
+        if (this.effort.isDue) yield this.effort.take();
       }
     }
     return false;
@@ -184,7 +184,7 @@ export class Selection {
   /** Null unless the value is a string that is a valid pattern. @throws Refused if that is too large. */
   #patternOf(json: Json): RE2JS | null {
     if (!isJsonString(json)) return null;
-    this.#effort.spendOnText(json);
+    this.effort.spendOnText(json);
     if (this.#stored?.json === json) return this.#stored.pattern;
     const source = decodeString(json);
     const size = source.length > PATTERN_CHARACTERS_MAX ? Number.POSITIVE_INFINITY : sizeOfPattern(source);
@@ -192,7 +192,7 @@ export class Selection {
       throw new Refused(
         `a regular expression has at most ${PATTERN_CHARACTERS_MAX} characters, and expands to at most ${PATTERN_SIZE_MAX}`,
       );
-    this.#effort.spend((source.length + size) * COST_PER_PATTERN_SIZE * STEPS_PER_COST);
+    this.effort.spend((source.length + size) * COST_PER_PATTERN_SIZE * STEPS_PER_COST);
     this.#stored = { json, pattern: compilePattern(source) };
     return this.#stored.pattern;
   }
@@ -203,7 +203,7 @@ export class Selection {
       throw new Refused(
         `the sizes of the regular expression and of a string have a product above ${MATCHED_PRODUCT_MAX}`,
       );
-    this.#effort.spend(Math.ceil(product / 4));
+    this.effort.spend(Math.ceil(product / 4));
     return pattern.test(decodeString(json));
   }
 }
@@ -245,23 +245,14 @@ function orderOf(one: Json, other: Json, effort: Effort): number {
     : order;
 }
 
-function* holdsByFirstRules(is: Comparison, [left]: Values, [right]: Values, effort: Effort): Work<boolean> {
-  if (left === undefined || right === undefined) return is === '!=';
-  if (is.endsWith('=') && (yield* areEqual(left.value, right.value, 'by-value', effort))) return is !== '!=';
-  const order = compareScalars(left.value, right.value, effort);
-  return is === '!=' || (is[0] === '<' && order < 0) || (is[0] === '>' && order > 0);
-}
-
-function* candidatesOf(place: Place, selector: Selector, rules?: Rules): Generator<Place, void, void> {
+function* candidatesOf(place: Place, selector: Selector): Generator<Place, void, void> {
   const { value } = place;
-  if (typeof value === 'string') {
-    if (selector.is === 'filter') yield place;
-  } else if (selector.is === 'step') {
+  if (typeof value === 'string') return;
+  if (selector.is === 'step') {
     const { step } = selector;
     // In RedisJSON, an index before the start selects the first element.
-    const lowest = rules === 'first' ? -1 : 0;
     const own =
-      typeof step === 'number' && step < 0 && isArray(value) ? Math.max(lowest, value.length + step) : step;
+      typeof step === 'number' && step < 0 && isArray(value) ? Math.max(0, value.length + step) : step;
     if (itemOf(value, own) !== undefined) yield new Place(value, own, place);
   } else if (selector.is !== 'slice') for (const step of value.keys()) yield new Place(value, step, place);
   else if (isArray(value)) {

@@ -12,7 +12,6 @@ import {
   PATTERN_SIZE_MAX,
   sizeOfPattern,
 } from './pattern.ts';
-import type { Rules } from './rules.ts';
 
 export type Selector =
   | { readonly is: 'step'; readonly step: string | number }
@@ -42,7 +41,6 @@ export type Test =
   | { readonly is: '=~'; readonly left: Term; readonly pattern: RE2JS | Path };
 
 export interface Query {
-  readonly rules: Rules;
   readonly isLegacy: boolean;
   /** With its `$`, as error messages show it. */
   readonly text: string;
@@ -56,19 +54,17 @@ export type Comparison = (typeof COMPARISONS)[number];
 const NESTING_MAX = 32;
 const NAME = /[^\s.[\]()=!<>&|,'"*?]+/y;
 const INTEGER = /-?\d+/y;
-const SHORT_INTEGER = /-?\d{1,18}/y;
 const LITERAL = /(true|false|null|-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?)(?!\w)/y;
 const STRING = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/sy;
 const ESCAPES: Readonly<Record<string, string | undefined>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' };
 
 /** @throws Refused */
-export function parseQuery(path: string, rules: Rules = 'corrected'): Query {
+export function parseQuery(path: string, Parser = QueryParser): Query {
   const isLegacy = !/^\$($|[.[])/.test(path);
   const text = !isLegacy ? path : path === '.' ? '$' : path[0] === '.' ? `$${path}` : `$.${path}`;
-  const parser = new QueryParser(text, rules);
+  const parser = new Parser(text);
   const segments = parser.whole();
   return {
-    rules,
     isLegacy,
     text,
     segments,
@@ -76,16 +72,15 @@ export function parseQuery(path: string, rules: Rules = 'corrected'): Query {
   };
 }
 
-class QueryParser {
+export class QueryParser {
   patternSize = 0;
+  protected readonly integer: RegExp = INTEGER;
   readonly #text: string;
-  readonly #rules: Rules;
   #at = 1;
   #nesting = 0;
   #patternCharacters = 0;
 
-  constructor(text: string, rules: Rules) {
-    this.#rules = rules;
+  constructor(text: string) {
     this.#text = text;
   }
 
@@ -163,12 +158,11 @@ class QueryParser {
 
   #path(): Path | null {
     const from = this.#take('@') ? '@' : this.#take('$') ? '$' : null;
-    return from && { from, segments: [...this.#withoutDot(), ...this.#segments()] };
+    return from && { from, segments: [...this.withoutDot(), ...this.#segments()] };
   }
 
   /** RedisJSON reads `@price` as `@.price`. */
-  #withoutDot(): Segment[] {
-    if (this.#rules === 'first') return [];
+  protected withoutDot(): Segment[] {
     if (this.#take('*')) return [{ isDeep: false, selectors: [{ is: 'all' }] }];
     const step = this.#match(NAME);
     return step === null ? [] : [{ isDeep: false, selectors: [{ is: 'step', step }] }];
@@ -210,7 +204,7 @@ class QueryParser {
   }
 
   #integer(): number | null {
-    const digits = this.#match(this.#rules === 'first' ? SHORT_INTEGER : INTEGER);
+    const digits = this.#match(this.integer);
     return digits === null ? null : Number(digits);
   }
 

@@ -13,28 +13,36 @@ import { ANY, define } from '../../protocol/definition.ts';
 import { AnswerList } from '../collection/answer_list.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { type MaybeNarrow, NARROW_FIELD, readsDocument, withEffort } from './accounting.ts';
-import { checkPaths, keyAndTexts, LEGACY_ROOT, READ, READS, textsOf } from './command_parts.ts';
+import {
+  ANSWERS_FIELD,
+  checkPaths,
+  keyAndTexts,
+  LEGACY_ROOT,
+  READ,
+  READS,
+  textsOf,
+  type WithAnswers,
+} from './command_parts.ts';
 import { Document, noSuchPath, WHOLE } from './document.ts';
 import { COMPACT, type Effort, type Json, type Layout } from './json_tree.ts';
-import { parseQuery, type Query } from './query_parser.ts';
+import type { Query } from './query_parser.ts';
 import { expanded, FORMAT_FIELD, parseFormat, type WithFormat } from './reply_formats.ts';
-import { RULES_FIELD, rulesOf, type WithRules, withLatestRules } from './rules.ts';
+import type { Rules } from './rules.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'json-select': OfKey &
       Layout &
-      WithRules &
+      WithAnswers &
       WithFormat &
       MaybeNarrow & { readonly paths: readonly string[] };
-    'json-select-many': OfKeys & WithRules & { readonly path: string };
-    'json-select-v2': PointReads['json-select'];
-    'json-select-many-v2': PointReads['json-select-many'];
+    'json-select-many': OfKeys & WithAnswers & { readonly path: string };
   }
 }
 
 export const JSON_READS = [
   define('json-select', {
+    tag: 'json-select-v2',
     commands: {
       'JSON.GET': {
         ...READS,
@@ -53,13 +61,14 @@ export const JSON_READS = [
       indent: field.text,
       newline: field.text,
       space: field.text,
-      ...RULES_FIELD,
+      ...ANSWERS_FIELD,
       ...FORMAT_FIELD,
       ...NARROW_FIELD,
     },
     ...readsDocument(get),
   }),
   define('json-select-many', {
+    tag: 'json-select-many-v2',
     commands: {
       'JSON.MGET': {
         ...READS,
@@ -70,7 +79,7 @@ export const JSON_READS = [
       },
     },
     ...READ,
-    fields: { ...field.ofKeys, path: field.text, ...RULES_FIELD },
+    fields: { ...field.ofKeys, path: field.text, ...ANSWERS_FIELD },
     divide: divideAndList,
     run: (keys, read) => withEffort(keys, read, getMany),
   }),
@@ -86,20 +95,30 @@ function requestOfGet(key: OfKey, words: readonly string[]): Point | Invalid {
       if (++at === words.length) return SYNTAX_ERROR;
       layout[option] = words[at];
     } else if (option === 'format' && /^(strings?|expand1?)$/i.test(words[at + 1] ?? '')) {
-      // Before any other word it is the legacy path of a member, as it always was.
+      // Before any other word it is the legacy path of a member.
       const parsed = parseFormat(words[++at], 'STRING');
       if (isInvalid(parsed)) return parsed;
       reply = parsed;
     } else if (option !== 'noescape') paths.push(words[at]);
   }
-  const type = reply.format === undefined ? 'json-select' : 'json-select-v2';
-  return { type, ...key, ...reply, paths: paths.length > 0 ? paths : [LEGACY_ROOT], ...layout };
+  return {
+    type: 'json-select',
+    ...key,
+    ...reply,
+    paths: paths.length > 0 ? paths : [LEGACY_ROOT],
+    ...layout,
+  };
 }
 
-function* get(keys: LiveKeys, read: RequestOf<'json-select'>, effort: Effort): Work<Result> {
+export function* get(
+  keys: LiveKeys,
+  read: RequestOf<'json-select'>,
+  effort: Effort,
+  rules: Rules,
+): Work<Result> {
   const queries: Query[] = [];
   for (const path of read.paths) {
-    const query = parseQuery(path, rulesOf(read));
+    const query = rules.parse(path);
     queries.push(query);
     yield query.cost;
   }
@@ -110,6 +129,7 @@ function* get(keys: LiveKeys, read: RequestOf<'json-select'>, effort: Effort): W
     queries,
     layout === COMPACT && read.format === undefined ? 0 : WHOLE,
     effort,
+    rules,
   );
   if (document === null) return NO_VALUE;
   if (read.format !== undefined) return yield* expandAll(document, queries, read, layout);
@@ -117,7 +137,7 @@ function* get(keys: LiveKeys, read: RequestOf<'json-select'>, effort: Effort): W
   const byPath = new Map<string, Json>();
   for (const [at, query] of queries.entries()) {
     const selected = yield* selectedBy(document, query, isLegacy ? 'first' : 'all');
-    if (selected === undefined) throw noSuchPath(query);
+    if (selected === undefined) throw noSuchPath(rules, query);
     if (queries.length === 1) return yield* document.answer(selected, layout);
     byPath.set(read.paths[at], selected);
   }
@@ -154,16 +174,27 @@ function parseGetMany(args: readonly Uint8Array[], context: CommandContext): Cli
   const keys = args.slice(0, -1);
   const paths = checkKeys(keys, context) ?? textsOf(args.slice(-1), context);
   if (isInvalid(paths)) return paths;
-  const read = { type: 'json-select-many', bucket: context.bucket, keys, path: paths[0] } as const;
-  return checkPaths(paths) ?? ask(withLatestRules(read, context));
+  const read = {
+    type: 'json-select-many',
+    bucket: context.bucket,
+    keys,
+    path: paths[0],
+    answers: 'redis',
+  } as const;
+  return checkPaths(paths) ?? ask(read);
 }
 
-function* getMany(keys: LiveKeys, read: RequestOf<'json-select-many'>, effort: Effort): Work<Result> {
+export function* getMany(
+  keys: LiveKeys,
+  read: RequestOf<'json-select-many'>,
+  effort: Effort,
+  rules: Rules,
+): Work<Result> {
   const { bucket, keys: names, path } = read;
-  const query = parseQuery(path, rulesOf(read));
+  const query = rules.parse(path);
   const answer = new AnswerList();
   for (const key of names) {
-    const document = yield* openIfJson(keys, { bucket, key }, query, effort);
+    const document = yield* openIfJson(keys, { bucket, key }, query, effort, rules);
     const selected =
       document === null ? undefined : yield* selectedBy(document, query, query.isLegacy ? 'first' : 'all');
     answer.add(document === null || selected === undefined ? null : yield* document.answer(selected));
@@ -173,9 +204,15 @@ function* getMany(keys: LiveKeys, read: RequestOf<'json-select-many'>, effort: E
   return answer.result();
 }
 
-function* openIfJson(keys: LiveKeys, key: OfKey, query: Query, effort: Effort): Work<Document | null> {
+function* openIfJson(
+  keys: LiveKeys,
+  key: OfKey,
+  query: Query,
+  effort: Effort,
+  rules: Rules,
+): Work<Document | null> {
   try {
-    return yield* Document.open(keys, key, [query], 0, effort);
+    return yield* Document.open(keys, key, [query], 0, effort, rules);
   } catch (error) {
     if (error instanceof WrongType) return null;
     throw error;

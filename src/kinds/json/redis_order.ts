@@ -12,8 +12,23 @@ export function compareSteps(one: Step, other: Step): number {
   return isIndex ? Number(other) - Number(one) : compareCodePoints(`${one}`, `${other}`);
 }
 
+/** Keeps the outcome of the place that RedisJSON changes last, which is what a legacy path answers. Undefined is no outcome. */
+export function* lastInRedis<Outcome>(
+  places: readonly { readonly path: readonly Step[] }[],
+  outcomes: Outcome[],
+  effort: Effort,
+): Work<Outcome[]> {
+  let last = outcomes.findIndex((one) => one !== undefined);
+  for (const [at, { path }] of places.entries()) {
+    if (outcomes[at] !== undefined && comparePaths(path, places[last].path) >= 0) last = at;
+    effort.spend(8 + path.length);
+    if (effort.isDue) yield effort.take();
+  }
+  return [outcomes[last]];
+}
+
 /** A part comes before what contains it. */
-export function comparePaths(one: readonly Step[], other: readonly Step[]): number {
+function comparePaths(one: readonly Step[], other: readonly Step[]): number {
   for (let at = 0; at < one.length && at < other.length; at++)
     if (one[at] !== other[at]) return compareSteps(one[at], other[at]);
   return other.length - one.length;

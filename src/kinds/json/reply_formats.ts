@@ -16,7 +16,6 @@ import { COMPACT, isObject, type Json, typeOfJson } from './json_tree.ts';
 /** EXPAND1 leaves strings, arrays and objects as JSON text. */
 const FORMATS = ['EXPAND1', 'EXPAND'] as const;
 export interface WithFormat {
-  /** Only in second versions. */
   readonly format?: (typeof FORMATS)[number];
 }
 

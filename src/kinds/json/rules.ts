@@ -1,48 +1,39 @@
-/** Which rules a `JSON.*` request follows. The request says so, since what a log entry writes and answers must never change. */
-
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
-import * as field from '../../kv/requests/field_codecs.ts';
-import type { ProtocolLimits } from '../../protocol/command.ts';
-import type { Definition } from '../../protocol/definition.ts';
-import { inTwoVersions, isVersion2, version2Of } from '../collection/version_2.ts';
-
 /**
- * - `first`: those of peer revision 16, with their faults;
- * - `corrected`: RedisJSON 8.8's rules for what is selected and stored;
- * - `redis`: also its spelling of numbers, strings and errors, and its order of members (`--answers redis`).
+ * RedisJSON 8.8's rules for what a path selects, and for how values and errors are spelled. Commands reach them through an object,
+ * so that `src/migrate/json` can apply the same commands by the rules of an old log entry.
  */
-export type Rules = 'first' | 'corrected' | 'redis';
 
-export interface WithRules {
-  /** Only in second versions. */
-  readonly answers?: 'redis';
-}
+import { Refused } from '../../kv/records/live_keys.ts';
+import { DOCUMENT, type Head, type StoredValue } from '../../kv/records/stored_value.ts';
+import { printFloat } from './floats.ts';
+import { type Json, sizeOf } from './json_tree.ts';
+import { Selection } from './query.ts';
+import { parseQuery, type Query } from './query_parser.ts';
+import { followOrder, lastInRedis } from './redis_order.ts';
+import { respell } from './spelling.ts';
 
-export const RULES_FIELD = { answers: field.optional(field.oneOf('redis')) };
+/** What a refusal is about. */
+export type Fault =
+  | { readonly in: 'key' | 'operand' }
+  | { readonly in: 'path'; readonly query: Query; readonly orIs?: string | undefined }
+  | { readonly in: 'type'; readonly expected: string; readonly found: Json };
 
-export function rulesOf(request: WithRules & { readonly type: string }): Rules {
-  return isVersion2(request) ? (request.answers ?? 'corrected') : 'first';
-}
+export const RULES = {
+  parse: (path: string): Query => parseQuery(path),
+  Selection,
+  spell: respell,
+  printFloat: (value: number): string => printFloat(value),
+  /** Whether arithmetic takes the number as an integer. */
+  isExact: (number: string): boolean => /^-?\d{1,400}$/.test(number),
+  /** Null if the other members keep their order when one is deleted. */
+  followOrder: followOrder as typeof followOrder | null,
+  /** Null if a legacy path answers for the last place that it selects. */
+  answeredOutcomes: lastInRedis as typeof lastInRedis | null,
+  /** Whether the key goes when a delete leaves this root. */
+  endsKey: (root: Json): boolean => typeof root !== 'string' && sizeOf(root) === 0,
+  /** The head of a value that replaces `found`. */
+  headAfter: (_found: StoredValue | null): Head => DOCUMENT,
+  refusal: (message: string, _fault: Fault): Refused => new Refused(message),
+};
 
-export function withCorrection(first: Definition): Definition[] {
-  return inTwoVersions(first, (request) =>
-    'isNarrow' in request ? PeerRevision.NarrowPaths : PeerRevision.Corrections,
-  );
-}
-
-export function knowsCorrections(context: ProtocolLimits): boolean {
-  return mayUse(context, PeerRevision.Corrections);
-}
-
-/**
- * Gives the request the latest rules that all members know. One with an option that the first version lacks is a second version
- * already, and the router refuses it until the upgrade is finished.
- */
-export function withLatestRules<Some extends { readonly type: string }>(
-  request: Some,
-  limits: ProtocolLimits,
-): Some {
-  if (!knowsCorrections(limits)) return request;
-  const type = isVersion2(request) ? request.type : version2Of(request.type);
-  return { ...request, type, answers: 'redis' };
-}
+export type Rules = Readonly<typeof RULES>;

@@ -18,31 +18,26 @@ export function divideRename(write: RequestOf<'rename'>): Division {
   const { bucket, key, to, target } = write;
   const removal: PointWrite = { type: 'delete', bucket, keys: [key] };
   return transfer(write, { bucket, key: to }, target, NO_SUCH_KEY, (set) => ({
-    parts: [named(write, 'rename_from', write, removal), named(write, 'rename_to', { bucket, key: to }, set)],
+    parts: [named('rename_from', write, removal), named('rename_to', { bucket, key: to }, set)],
     join: () => (target === 'absent' ? ONE : OK),
   }));
 }
 
-export function divideCopy(write: RequestOf<'copy' | 'copy-any'>): Division {
+export function divideCopy(write: RequestOf<'copy'>): Division {
   const to = { bucket: write.toBucket, key: write.to };
   return transfer(write, to, write.target, ZERO, (set) => ({
-    parts: [named(write, 'copy_to', to, set)],
+    parts: [named('copy_to', to, set)],
     join: () => ONE,
   }));
 }
 
 /** The part with the keyspace event of the whole command. */
-function named(
-  { namesEvents }: { readonly namesEvents?: boolean },
-  event: string,
-  { bucket, key }: OfKey,
-  write: PointWrite,
-): PointWrite {
-  return namesEvents === true ? { type: 'named-write', bucket, key, event, write } : write;
+function named(event: string, { bucket, key }: OfKey, write: PointWrite): PointWrite {
+  return { type: 'named-write', bucket, key, event, write };
 }
 
 function transfer(
-  { bucket, key, keepsMark }: RequestOf<'rename' | 'copy' | 'copy-any'>,
+  { bucket, key }: RequestOf<'rename' | 'copy'>,
   to: OfKey,
   target: 'any' | 'absent',
   ifMissing: Result,
@@ -53,7 +48,7 @@ function transfer(
       { type: 'expiry', bucket, key, from: 'epoch', unit: 'ms' },
       { type: 'get-many', bucket, keys: [key], skipsLong: true },
       { type: 'exists', bucket: to.bucket, keys: [to.key] },
-      { type: keepsMark === true ? 'redis-type' : 'kind', bucket, key },
+      { type: 'kind', bucket, key },
     ],
     next([expiresAt, values, existing, kind]) {
       const [ms, value] = [countOf(expiresAt), bytesOf(itemsOf(values)[0])];

@@ -57,7 +57,6 @@ export const EXPIRY = [
       expiry: expiryTimeField,
       when: field.oneOf('always', 'never-expires', 'expires', 'later', 'sooner', 'expires-and-sooner'),
     },
-    peerRevision: ({ when }) => (when === 'expires-and-sooner' ? 4 : 0),
     wholeValueBytes: valueLength,
     run: expire,
   }),

@@ -1,4 +1,4 @@
-/** One page of the search for big keys. A node asks only its own replicas for it, so it has no command and no peer revision. */
+/** One page of the search for big keys. A node asks only its own replicas for it, so it has no command. */
 
 import { size } from '../../base/sizes.ts';
 import { compareBytes } from '../../codec/bytes.ts';

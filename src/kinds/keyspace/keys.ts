@@ -1,6 +1,5 @@
 /** Commands on named keys of any kind. They ask the value's `ValueKind` for whatever differs between kinds. */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes, utf8 } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import { kindOfValue, type Members } from '../../kv/records/kind.ts';
@@ -30,14 +29,11 @@ import {
   writesKey,
 } from '../../protocol/definition.ts';
 import { redisTypeOf } from '../json/document_type.ts';
-import { knowsCorrections } from '../json/rules.ts';
 import { divideCopy, divideRename } from './across_shards.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
-    /** Like `kind`, but a document is no string. */
-    'redis-type': OfKey;
-    /** The name of the value's kind, or `none`. */
+    /** The name of the value's type, or `none`. */
     kind: OfKey;
     /** Counts the given keys that exist. A key named twice counts twice, as in Redis. */
     exists: OfKeys;
@@ -50,16 +46,13 @@ declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** The key `to` gets the value and the expiry. */
     rename: OfKey & Target;
-    /** Refuses a vector set, as it did when earlier versions logged it. */
     copy: Copy;
-    'copy-any': Copy;
   }
 }
 
 interface Target {
-  /** All members know `named-write`. Only the node that divides the command among shards reads this. */
+  /** A node of 1.2.0 needs these two to divide the command among shards. */
   readonly namesEvents?: boolean;
-  /** Likewise, all members know the mark of documents. */
   readonly keepsMark?: boolean;
   readonly to: Uint8Array;
   readonly target: 'any' | 'absent';
@@ -92,38 +85,21 @@ const targetFields = {
   namesEvents: field.optional(field.flag),
   keepsMark: field.optional(field.flag),
 };
-const COPIES = {
-  is: 'point-write',
-  fields: { ...field.ofKey, toBucket: field.text, ...targetFields },
-  keys: (write: Copy): OfKey[] => [write, { bucket: write.toBucket, key: write.to }],
-  onlyReadsFirstKey: true,
-  divide: divideCopy,
-} as const;
+const DIVISION_FLAGS = { namesEvents: true, keepsMark: true };
 
 export const KEYS = [
   define('kind', {
+    tag: 'redis-type',
     commands: {
       TYPE: {
         ...fast(READS),
         help: ['key', 'The type of the value, or none'],
         args: [1, 1],
-        parse([key], context) {
-          const type = knowsCorrections(context) ? 'redis-type' : 'kind';
-          return checkKeys([key], context) ?? ask({ type, bucket: context.bucket, key });
-        },
+        parse: oneKey((key, bucket) => ({ type: 'kind', bucket, key })),
       },
     },
     is: 'point-read',
     fields: field.ofKey,
-    run(keys, { bucket, key }) {
-      const found = keys.find(bucket, key);
-      return { type: 'word', word: found === null ? 'none' : kindOfValue(found).name };
-    },
-  }),
-  define('redis-type', {
-    is: 'point-read',
-    fields: field.ofKey,
-    peerRevision: PeerRevision.Corrections,
     run(keys, { bucket, key }) {
       const found = keys.find(bucket, key);
       return { type: 'word', word: found === null ? 'none' : redisTypeOf(found) };
@@ -158,13 +134,13 @@ export const KEYS = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, ...targetFields },
-    peerRevision: 4,
     keys: (write) => [write, { bucket: write.bucket, key: write.to }],
     wholeValueBytes: valueLength,
     divide: divideRename,
     run: rename,
   }),
   define('copy', {
+    tag: 'copy-any',
     commands: {
       COPY: {
         ...WRITES,
@@ -174,24 +150,12 @@ export const KEYS = [
         parse: parseCopy,
       },
     },
-    ...COPIES,
-    peerRevision: 4,
-    wholeValueBytes: (keys, write) =>
-      laterMembersOf(keys, write)?.copiedBytes(keys, write) ?? valueLength(keys, write),
-    run(keys, write) {
-      const members = laterMembersOf(keys, write);
-      return members === undefined ? copy(keys, write) : copyMembers(keys, write, members);
-    },
-  }),
-  define('copy-any', {
-    ...COPIES,
-    peerRevision: PeerRevision.CopiedMembers,
-    wholeValueBytes: (keys, write) =>
-      membersOf(keys, write)?.copiedBytes(keys, write) ?? valueLength(keys, write),
-    run(keys, write) {
-      const members = membersOf(keys, write);
-      return members === undefined ? copy(keys, write) : copyMembers(keys, write, members);
-    },
+    is: 'point-write',
+    fields: { ...field.ofKey, toBucket: field.text, ...targetFields },
+    keys: (write) => [write, { bucket: write.toBucket, key: write.to }],
+    onlyReadsFirstKey: true,
+    divide: divideCopy,
+    ...copying(membersOf),
   }),
   define('describe', {
     commands: {
@@ -217,7 +181,6 @@ export const KEYS = [
     },
     is: 'point-read',
     fields: { ...field.ofKey, aspect: field.oneOf('encoding', 'bytes', 'all-bytes') },
-    peerRevision: ({ aspect }) => (aspect === 'all-bytes' ? PeerRevision.CopiedMembers : 4),
     run(keys, read) {
       const found = keys.find(read.bucket, read.key);
       if (found === null) return NO_VALUE;
@@ -265,7 +228,7 @@ function parseRename([key, to]: readonly Uint8Array[], context: CommandContext, 
   const target = verb === 'RENAME' ? 'any' : 'absent';
   return (
     checkKeys([key, to], context) ??
-    ask({ type: 'rename', bucket: context.bucket, key, to, target, ...divisionFlags(context) })
+    ask({ type: 'rename', bucket: context.bucket, key, to, target, ...DIVISION_FLAGS })
   );
 }
 
@@ -279,6 +242,18 @@ function rename(keys: LiveKeys, { bucket, key, to, target }: RequestOf<'rename'>
     keys.putFrom({ bucket, key }, { bucket, key: to }, value, found.expiresAtMs, found);
   }
   return target === 'absent' ? ONE : OK;
+}
+
+/** The execution of COPY. @param membersOf Undefined for a value that lies in its key's record. */
+export function copying(membersOf: (keys: LiveKeys, key: OfKey) => Members | undefined) {
+  return {
+    wholeValueBytes: (keys: LiveKeys, write: Copy): number =>
+      membersOf(keys, write)?.copiedBytes(keys, write) ?? valueLength(keys, write),
+    run(keys: LiveKeys, write: Copy): Result | Work<Result> {
+      const members = membersOf(keys, write);
+      return members === undefined ? copy(keys, write) : copyMembers(keys, write, members);
+    },
+  };
 }
 
 function copy(keys: LiveKeys, write: Copy): Result {
@@ -319,20 +294,6 @@ function membersOf(keys: LiveKeys, { bucket, key }: OfKey): Members | undefined 
   return found === null ? undefined : kindOfValue(found).members;
 }
 
-/** A value of a later kind proves that all replicas can copy it, even to a node that has not heard from them yet. */
-function laterMembersOf(keys: LiveKeys, { bucket, key }: OfKey): Members | undefined {
-  const touchedBytes = keys.touchedBytes;
-  const found = keys.find(bucket, key);
-  // Earlier versions did not make this lookup, and all must abort the same transactions.
-  keys.touchedBytes = touchedBytes;
-  const kind = found && kindOfValue(found);
-  return kind !== null && kind.copy === undefined ? kind.members : undefined;
-}
-
-function knowsMembers(context: CommandContext): boolean {
-  return mayUse(context, PeerRevision.CopiedMembers);
-}
-
 function parseCopy([key, to, ...options]: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const { bucket } = context;
   let toBucket = bucket;
@@ -347,16 +308,10 @@ function parseCopy([key, to, ...options]: readonly Uint8Array[], context: Comman
   }
   if (toBucket === bucket && equalBytes(key, to))
     return invalid('source and destination objects are the same');
-  const type = knowsMembers(context) ? 'copy-any' : 'copy';
   return (
     checkKeys([key, to], context) ??
-    ask({ type, bucket, key, toBucket, to, target, ...divisionFlags(context) })
+    ask({ type: 'copy', bucket, key, toBucket, to, target, ...DIVISION_FLAGS })
   );
-}
-
-function divisionFlags(context: CommandContext): Pick<Target, 'namesEvents' | 'keepsMark'> {
-  if (knowsCorrections(context)) return { namesEvents: true, keepsMark: true };
-  return mayUse(context, PeerRevision.Notifications) ? { namesEvents: true } : {};
 }
 
 function parseFrequency(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
@@ -377,6 +332,7 @@ function parseUsage([key, option, count]: readonly Uint8Array[], context: Comman
   if (option !== undefined && (!isWord(option, 'SAMPLES') || count === undefined))
     return syntaxError('MEMORY USAGE', option);
   if (count !== undefined && parseInteger(count) === null) return NOT_AN_INTEGER;
-  const aspect = knowsMembers(context) ? 'all-bytes' : 'bytes';
-  return checkKeys([key], context) ?? ask({ type: 'describe', bucket: context.bucket, key, aspect });
+  return (
+    checkKeys([key], context) ?? ask({ type: 'describe', bucket: context.bucket, key, aspect: 'all-bytes' })
+  );
 }

@@ -1,6 +1,5 @@
 /** MOVE: takes a key to another bucket. Members stay where they are, and so does the key's shard, which its name alone decides. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { ONE, ZERO } from '../../kv/requests/answers.ts';
@@ -30,7 +29,6 @@ export const MOVE = define('move', {
   },
   is: 'point-write',
   fields: { ...field.ofKey, toBucket: field.text },
-  peerRevision: PeerRevision.Collections,
   keys: (write) => [write, { bucket: write.toBucket, key: write.key }],
   wholeValueBytes: valueLength,
   run: move,

@@ -1,9 +1,8 @@
 /** The requests behind keyspace notifications. `CONFIG` makes the first two. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { EVENTS_SETTING, shownFlags } from '../../kv/events/event_flags.ts';
-import { isPointWrite, operationOf, peerRevisionNeeded } from '../../kv/operations/operation.ts';
+import { formOf, isPointWrite, operationOf, peerRevisionNeeded } from '../../kv/operations/operation.ts';
 import { nested } from '../../kv/operations/request_codec.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -26,14 +25,11 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-const peerRevision = PeerRevision.Notifications;
-
 export const NOTIFICATIONS = [
   define('set-notified', {
     is: 'large-write',
     label: 'config|set',
     fields: { flags: field.text },
-    peerRevision,
     apply({ store }, { flags }) {
       store.updateCatalogue({ notified: flags });
       return OK;
@@ -43,7 +39,6 @@ export const NOTIFICATIONS = [
     is: 'key-scan',
     label: 'config|get',
     fields: { visible: field.patterns },
-    peerRevision,
     scriptRefusal: 'This Redis command is not allowed from script',
     merge: (_read, one) => one,
     start({ state }) {
@@ -56,13 +51,12 @@ export const NOTIFICATIONS = [
   define('named-write', {
     is: 'point-write',
     fields: { ...field.ofKey, event: field.text, write: nested(isPointWrite, 'a named write') },
-    peerRevision: ({ write }) => Math.max(peerRevision, peerRevisionNeeded(write)),
-    run: (keys, { write }) => operationOf(write).run(keys, write),
+    peerRevision: ({ write }) => peerRevisionNeeded(write),
+    run: (keys, { write }) => formOf(write).run(keys, write),
   }),
   define('flush-keys', {
     is: 'point-write',
     fields: field.ofKeys,
-    peerRevision: PeerRevision.Corrections,
     run(keys, flush) {
       const write = { ...flush, type: 'delete' } as const;
       return operationOf(write).run(keys, write);

@@ -1,6 +1,5 @@
 /** Commands that list the keys of a bucket, of any kind: SCAN, KEYS, RANDOMKEY and RANGE. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { copyRange, equalBytes } from '../../codec/bytes.ts';
 import type { ScanContext } from '../../kv/operations/operation.ts';
 import { storeRange } from '../../kv/operations/scanned_keys.ts';
@@ -38,7 +37,6 @@ import { ANY, define, readsKey } from '../../protocol/definition.ts';
 import { parseCursor } from '../../protocol/scan_cursor.ts';
 import { chunkedFormOf } from '../collection/collection_head.ts';
 import { JSON_TYPE, mayBeDocument, redisTypeOf } from '../json/document_type.ts';
-import { knowsCorrections } from '../json/rules.ts';
 import { listKeys } from './listed_keys.ts';
 import { mergeKeys, mergePages, mergeRandomKeys, narrowToPage, PAGE_BYTES } from './merged_scans.ts';
 import { drawKey } from './random_key.ts';
@@ -100,11 +98,6 @@ export const SCANS = [
       kind: field.optional(kindName),
       ...UNDER_LOCK,
     },
-    // Filtering by type needs nodes that know the type. An older node would ignore the filter.
-    peerRevision: ({ kind = '' }) =>
-      STRING_FILTERS.has(kind)
-        ? PeerRevision.Corrections
-        : (valueKinds().find(({ name }) => name === kind)?.peerRevision ?? 0),
     merge: mergePages,
     narrow: narrowToPage,
     start: startPage,
@@ -147,7 +140,6 @@ export const SCANS = [
     },
     is: 'key-scan',
     fields: { bucket: field.text, seed: field.number, visible: field.patterns, ...UNDER_LOCK },
-    peerRevision: 4,
     merge: mergeRandomKeys,
     start: (scanning, read) => chainReads(drawKey(read), (page) => startPage(scanning, page)),
   }),
@@ -179,7 +171,7 @@ function parseScan(args: readonly Uint8Array[], context: CommandContext): Client
       if (isInvalid(parsed)) return parsed;
       pattern = parsed;
     } else if (isWord(args[at], 'TYPE')) {
-      kind = parseType(argument, context);
+      kind = parseType(argument);
       // An unknown type matches no key.
       to = kind === undefined ? EMPTY : null;
     } else if (isWord(args[at], 'COUNT')) {
@@ -205,9 +197,8 @@ function parseScan(args: readonly Uint8Array[], context: CommandContext): Client
   return isRemembered ? { verb: 'scan-on', cursor, request } : ask(request, 'page');
 }
 
-function parseType(word: Uint8Array, context: CommandContext): string | undefined {
+function parseType(word: Uint8Array): string | undefined {
   const kind = valueKinds().find(({ name }) => isWord(word, name.toUpperCase()))?.name;
-  if (!knowsCorrections(context)) return kind;
   if (printable(word).toUpperCase() === JSON_TYPE.toUpperCase()) return 'document';
   return kind === 'string' ? 'plain-string' : kind;
 }

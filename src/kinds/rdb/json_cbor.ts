@@ -5,7 +5,7 @@
 
 import { strictUtf8 } from '../../codec/bytes.ts';
 import { decodeHalf, type FloatType, printFloat } from '../json/floats.ts';
-import { DEPTH_MAX } from '../json/json_edit.ts';
+import { DEPTH_MAX } from '../json/json_scan.ts';
 import { RdbError } from './rdb_input.ts';
 
 const Major = { unsigned: 0, negative: 1, bytes: 2, text: 3, array: 4, map: 5, tag: 6 } as const;

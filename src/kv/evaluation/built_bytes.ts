@@ -19,7 +19,6 @@ import type { StateMachine } from '../state_machine.ts';
 /** These build a value from other keys. Each has the position of its destination among its keys. */
 const BUILDING: ReadonlyMap<string, number> = new Map<PointWrite['type'], number>([
   ['copy', 1],
-  ['copy-any', 1],
   ['set-store', 0],
   ['zset-store-combined', 0],
   ['zset-store-range', 0],

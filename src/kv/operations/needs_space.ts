@@ -21,7 +21,6 @@ const FREEING: ReadonlySet<string> = new Set<PointWrite['type']>([
   'persist',
   'json-delete',
   'json-remove',
-  'json-remove-v2',
   'vector-remove',
   'hash-delete',
   'hash-expire',

@@ -57,7 +57,7 @@ export interface Header extends Head {
   readonly expiresAtMs: number;
 }
 
-/** The record of a key, as its kind works with it. Its tag is not 0. */
+/** The record of a key, as its kind works with it. */
 export abstract class DecodedValue extends DecodedRecord implements Header {
   abstract readonly tag: number;
   abstract readonly collection: number;
@@ -66,12 +66,12 @@ export abstract class DecodedValue extends DecodedRecord implements Header {
 
   /** The length of the encoded header. */
   get start(): number {
-    const { revision, expiresAtMs, collection } = this;
+    const { tag, revision, expiresAtMs, collection } = this;
     return (
       1 +
       varintSize(revision) +
       (expiresAtMs === NEVER ? 0 : varintSize(expiresAtMs)) +
-      varintSize(collection)
+      (tag === PLAIN.tag ? 0 : varintSize(collection))
     );
   }
 
@@ -84,9 +84,9 @@ export abstract class DecodedValue extends DecodedRecord implements Header {
   /** Writes the header at the start of `bytes`, and returns its end. */
   protected writeHeader(bytes: Uint8Array): number {
     const { tag, revision, expiresAtMs, collection } = this;
-    const end = writeVarint(bytes, writePlainHeader(bytes, revision, expiresAtMs), collection);
+    const end = writePlainHeader(bytes, revision, expiresAtMs);
     bytes[0] |= tag << TAG_SHIFT;
-    return end;
+    return tag === PLAIN.tag ? end : writeVarint(bytes, end, collection);
   }
 }
 
@@ -237,6 +237,7 @@ export function encodeWithExpiry(found: StoredValue, revision: Index, expiresAtM
 /** Whether the record has a type tag, that is, holds something other than a plain string. */
 export function isTagged(record: AnyValue): boolean {
   if (ArrayBuffer.isView(record)) return record[0] > FORM_MASK;
+  if (record instanceof DecodedValue) return record.tag !== PLAIN.tag;
   return record instanceof DecodedRecord || record.head[0] > FORM_MASK;
 }
 

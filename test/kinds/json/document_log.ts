@@ -1,15 +1,18 @@
 /** A seeded log of commands on a few documents of some kilobytes, and a node that applies it. */
 
 import { SimRandom } from '../../../sim/env/random.ts';
+import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { crc32 } from '../../../src/codec/crc32.ts';
 import { DATA_COMMANDS } from '../../../src/kinds/index.ts';
 import { isPointWrite, operationOf } from '../../../src/kv/operations/operation.ts';
+import { decodeRequest, encodeRequest } from '../../../src/kv/operations/request_codec.ts';
 import { encodeWrite } from '../../../src/kv/operations/write_codec.ts';
 import { LiveKeys } from '../../../src/kv/records/live_keys.ts';
 import { type Point, VALUE_BYTES_MAX } from '../../../src/kv/requests/request.ts';
 import { StateDigest } from '../../../src/kv/state_digest.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
+import '../../../src/migrate/index.ts';
 import { DEFAULT_LIMITS } from '../../../src/protocol/command.ts';
 import { makeCommand } from '../../../src/protocol/command_table.ts';
 import { Rig, TINY } from '../../lsm/rig.ts';
@@ -17,14 +20,27 @@ import { memoryKeys } from '../collection/memory_keys.ts';
 
 type Words = readonly (string | number)[];
 
-export function request(words: Words, revision = 17, answers: 'envelopedb' | 'redis' = 'envelopedb'): Point {
+/** The rules of release 1.0, the default of 1.1 and 1.2, and their `--answers redis`. */
+export type OldRules = 'first' | 'default' | 'redis';
+
+export function request(words: Words, revision = PEER_REVISION): Point {
   const [verb, ...args] = words.map((word) => utf8(String(word)));
   const limits = { ...DEFAULT_LIMITS, valueBytes: VALUE_BYTES_MAX, commonRevision: () => revision };
   const command = makeCommand(verb, args, { ...limits, commands: DATA_COMMANDS, bucket: 'b', used: [] });
   if (command.verb !== 'ask') throw new Error(`${words.join(' ')} is no request`);
-  const { answers: _redis, ...without } = command.request as Point & { answers?: string };
-  if (answers !== 'redis' && without.type === 'redis-type') return { ...without, type: 'kind' };
-  return (answers === 'redis' ? command.request : without) as Point;
+  return command.request as Point;
+}
+
+/** The request as an earlier release has logged it. */
+export function oldRequest(words: Words, rules: OldRules, paths: 'narrow' | 'whole' = 'whole'): Point {
+  const today = request(words, `${words[0]}`.startsWith('JSON.') ? PEER_REVISION : 20);
+  const [tag, ...fields] = encodeRequest({
+    ...today,
+    answers: rules === 'redis' ? rules : undefined,
+    ...((rules === 'first' || paths === 'whole') && { isNarrow: undefined }),
+  } as Point);
+  const isPlain = today.type === 'kind' ? rules !== 'redis' : rules === 'first' && 'answers' in today;
+  return decodeRequest([isPlain ? today.type : tag, ...fields]) as Point;
 }
 
 export function openNode(residentBytes = 32 * 1024 * 1024) {
@@ -45,14 +61,23 @@ export function openNode(residentBytes = 32 * 1024 * 1024) {
 }
 
 /** Checksums of what the log has written, answered and counted. */
-export function applyLog(node: ReturnType<typeof openNode>, seed: string, entries: number, revision: number) {
+export function applyLog(
+  node: ReturnType<typeof openNode>,
+  seed: 'documents' | 'parts',
+  entries: number,
+  paths: 'narrow' | 'whole',
+) {
   const { rig, store, machine, apply } = node;
   const random = new SimRandom(seed);
-  const draw = drawerOf(random);
+  const draw = drawerOf(random, seed);
+  const drawRules = (): OldRules => {
+    const [isFirst, isRedis] = [random.chance(200), random.chance(400)];
+    return isFirst ? 'first' : isRedis ? 'redis' : 'default';
+  };
   const sums = { records: 0, replies: 0, counted: 0 };
   for (let index = 1; index <= entries; index++) {
     const points = Array.from({ length: random.chance(150) ? 3 : 1 }, () =>
-      request(draw(), random.chance(200) ? 16 : revision, random.chance(400) ? 'redis' : 'envelopedb'),
+      oldRequest(draw(), drawRules(), paths),
     );
     sums.replies = addResult(sums.replies, apply(...points));
     const keys = new LiveKeys(store, { ...memoryKeys().keys.state, nowMs: machine.nowMs });
@@ -93,7 +118,7 @@ const SCALARS = [
 /** Opening these changes their text. */
 const IRREGULAR = ['{"n1":1,"n2":2,"n1":3}', '{"\\u006e1":[1]}', `{"n\\/":["${'t'.repeat(800)}"]}`];
 
-function drawerOf(random: SimRandom): () => Words {
+function drawerOf(random: SimRandom, subject: 'documents' | 'parts'): () => Words {
   const many = (count: number, make: (at: number) => string) =>
     Array.from({ length: count }, (_none, at) => make(at));
   const name = () => `n${random.below(random.pick([4, 130]))}`;
@@ -164,6 +189,26 @@ function drawerOf(random: SimRandom): () => Words {
     () => ['COPY', 'k0', 'k1', 'REPLACE'],
     () => ['RENAME', key(), key()],
   ];
+  const part = () =>
+    random.pick(['', '', 'd[1].']) +
+    random.pick([
+      `o.${name()}`,
+      `a[${random.below(130)}]`,
+      random.pick(['o', 'a', 'n0', 'o[0]', 'a.b', 'x.y']),
+    ]) +
+    random.pick(['', '', '', '.n1', '[1]', '[2]', '["\\n"]']);
+  const ofOnePart: (() => Words)[] = [
+    () => ['JGET', key(), part()],
+    () => ['JSET', key(), part(), value()],
+    () => ['JDEL', key(), part()],
+    () => ['JINCR', key(), part(), random.pick(['1', '0.5'])],
+  ];
+  const ofWhole: (() => Words)[] = [
+    () => ['SET', key(), whole()],
+    () => [random.pick(['JSET', 'JSON.SET']), key(), '$', whole()],
+  ];
+  if (subject === 'parts')
+    return () => random.pick(random.chance(50) ? ofWhole : random.chance(70) ? ofStrings : ofOnePart)();
   return () =>
     random.chance(40)
       ? ['JSON.SET', key(), '$', whole()]
@@ -175,5 +220,5 @@ export function deleteAtLimit({ apply }: ReturnType<typeof openNode>, padding: n
   const document = { o: { a: 1, long: 'b'.repeat(799_000), c: 2 }, a: [1, 2], pad: 'p'.repeat(16 * padding) };
   apply(request(['JSON.SET', 'k', '$', JSON.stringify(document)]));
   for (let left = 2; left > 0; left--) apply(request(['JSON.TYPE', 'k']));
-  return apply(request(['JSON.DEL', 'k', `$.*[?(${'@>5||'.repeat(998)}@==1)]`], 17, 'redis'));
+  return apply(request(['JSON.DEL', 'k', `$.*[?(${'@>5||'.repeat(998)}@==1)]`]));
 }

@@ -1,6 +1,5 @@
 /** A hot document stays parsed. No record, reply, count or digest may depend on that. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import { DocumentRecord } from '../../../src/kinds/json/document_record.ts';
@@ -18,7 +17,7 @@ afterEach(() => {
 
 function hotNode(json: string) {
   const node = openNode();
-  const run = (...words: string[]) => node.apply(request(words, PeerRevision.NarrowPaths));
+  const run = (...words: string[]) => node.apply(request(words));
   run('JSON.SET', 'k', '$', json);
   run('JSON.TYPE', 'k');
   run('JSON.TYPE', 'k');
@@ -26,9 +25,8 @@ function hotNode(json: string) {
 }
 
 describe('a log of documents', () => {
-  /** The figures of commit a4424536, which parses the text for each command. */
-  const earlier = { records: 1018907103, replies: 733399163, counted: 57322826 };
-  const digests = new Set<string>();
+  /** The figures of release 1.2.0. */
+  const earlier = { records: 3167247985, replies: 733399163, counted: 57165220 };
 
   it.each([
     ['no resident set', 0, []],
@@ -40,20 +38,26 @@ describe('a log of documents', () => {
     (_name, residentBytes, tiny) => {
       setTinySizes(tiny);
       const node = openNode(residentBytes);
-      expect(applyLog(node, 'documents', 2000, PeerRevision.Corrections)).toEqual(earlier);
-      expect(node.digest.windows).not.toEqual([]);
-      expect(digests.add(JSON.stringify(node.digest.windows)).size).toBe(1);
+      expect(applyLog(node, 'documents', 2000, 'whole')).toEqual(earlier);
+      expect(node.digest.windows.at(-1)?.digest).toBe(1788140777);
     },
     60_000,
   );
 
+  it('gives with JGET and its relatives what 1.2.0 gives, which scans the text for each', () => {
+    const node = openNode();
+    expect({ ...applyLog(node, 'parts', 2000, 'whole'), digest: node.digest.windows.at(-1)?.digest }).toEqual(
+      { records: 2419407094, replies: 1861909024, counted: 42940142, digest: 563387644 },
+    );
+  }, 60_000);
+
   it('only counts less with narrow requests', () => {
-    const { counted, ...rest } = applyLog(openNode(), 'documents', 2000, PeerRevision.NarrowPaths);
+    const { counted, ...rest } = applyLog(openNode(), 'documents', 2000, 'narrow');
     expect(earlier).toMatchObject(rest);
     expect(counted).toBeLessThan(earlier.counted);
   }, 60_000);
 
-  it('meets the limit of steps exactly where that commit does', () => {
+  it('meets the limit of steps exactly where 1.2.0 does', () => {
     expect(deleteAtLimit(openNode(), 32_937)).toEqual({ type: 'count', count: 2 });
     expect(deleteAtLimit(openNode(), 32_938)).toMatchObject({
       message: expect.stringContaining('max JSON steps'),
@@ -84,6 +88,17 @@ describe('a hot document', () => {
     run('JSON.ARRPOP', 'k', '$', '0');
     expect(record().root.spans.filter((span) => !before.has(span))).toHaveLength(2);
     expect(encoding).not.toHaveBeenCalled();
+  });
+
+  it.each(['JSON.SET k $', 'SET k'])('is not scanned by JGET and its relatives after %s', (command) => {
+    const { run, record } = hotNode('0');
+    run(...command.split(' '), LONG);
+    for (const _ of [1, 2]) run('JGET', 'k', '[0]');
+    const before = new Set(record().root.spans);
+    run('JINCR', 'k', '[5000].id', '1');
+    run('JSET', 'k', '[10000]', '1');
+    run('JDEL', 'k', '[0].id');
+    expect(record().root.spans.filter((span) => !before.has(span))).toHaveLength(3);
   });
 
   it('is encoded whole by a TextEncoder that stops early in a buffer that fits exactly, as that of Node 26 does', () => {
@@ -131,7 +146,6 @@ describe('a hot document', () => {
 describe('100 appends to a document of 500 kB', () => {
   const SCRIPT =
     "for n = 1, 100 do for _, key in ipairs(KEYS) do redis.call('JSON.ARRAPPEND', key, '$', n) end end";
-  const TOO_MUCH = expect.stringContaining('max transaction value bytes');
 
   function appendTo(rig: ShardRig, keys: string[]): unknown[] {
     const client = rig.client();
@@ -153,15 +167,10 @@ describe('100 appends to a document of 500 kB', () => {
     rig.operate('SHARD SPLIT INTO 2');
     expect(appendTo(rig, ['a', 'b'])).toEqual([expect.any(Array), null, 10_200, 10_200]);
   });
-
-  it('abort while an upgrade is held', () => {
-    const rig = new ShardRig(1, { holdRevision: PeerRevision.Corrections });
-    expect(appendTo(rig, ['a'])).toEqual([TOO_MUCH, TOO_MUCH, 10_000]);
-  });
 });
 
 it('a request is narrow if its path names one place', () => {
-  const isNarrow = (path: string) => 'isNarrow' in request(['JSON.DEL', 'k', path], PeerRevision.NarrowPaths);
+  const isNarrow = (path: string) => 'isNarrow' in request(['JSON.DEL', 'k', path]);
   const narrow = ['$', '.a.b', '$.a:b[-1]', '$["a,*"]'];
   expect([...narrow, '$..a', '$.*', '$[0,1]', '$[1:]', '$[?(@)]'].filter(isNarrow)).toEqual(narrow);
 });

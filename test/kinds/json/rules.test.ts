@@ -1,18 +1,43 @@
 /**
- * Where RedisJSON 8.8's rules differ from those of peer revision 16. No Redis here has the module, so the new answers follow its source.
- * The old answers are those of release 1.0, and must never change.
+ * Where RedisJSON 8.8's rules differ from those of old log entries. No Redis here has the module, so today's answers follow its source.
+ * The old answers must never change.
  */
 import { describe, expect, it } from 'vitest';
+import { answerOfReply } from '../../../sim/database/spec/answer.ts';
+import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
+import { runPoint } from '../../../src/kv/operations/operation.ts';
+import type { Point } from '../../../src/kv/requests/request.ts';
+import { isWork } from '../../../src/kv/slices.ts';
+import { finish } from '../../../src/kv/work.ts';
+import { plainAnswer } from '../../../src/protocol/answer.ts';
+import { writeReply } from '../../../src/protocol/reply_writer.ts';
 import { ShardRig } from '../../shards/rig.ts';
+import { memoryKeys } from '../collection/memory_keys.ts';
+import { type OldRules, oldRequest, request } from './document_log.ts';
 
-const first = new ShardRig(1, { peerRevision: 16 }).client();
 const rig = new ShardRig(1);
-const corrected = rig.client();
+const client = rig.client();
+const { keys } = memoryKeys();
 
 /** The reply, and the document afterwards if it has changed. */
-function outcome(client: typeof first, json: string, command: string): unknown[] {
+function outcome(json: string, command: string): unknown[] {
   const [, reply, after] = client.pipeline(['SET', 'k', json], `JSON.${command}`, 'GET k');
   return after === json ? [reply] : [reply, after];
+}
+
+/** The same for a log entry. */
+function oldOutcome(rules: OldRules, json: string, command: string): unknown[] {
+  const logged = oldRequest(`JSON.${command}`.split(' '), rules);
+  const [, reply, after] = [request(['SET', 'k', json]), logged, request(['GET', 'k'])].map(applied);
+  return after === json ? [reply] : [reply, after];
+}
+
+function applied(point: Point): unknown {
+  const started = runPoint(keys, point);
+  const reader = new ReplyReader();
+  reader.push(writeReply(plainAnswer(isWork(started) ? finish(started) : started), 2));
+  const reply = reader.next() as ClientReply;
+  return reply.type === 'error' ? `-${reply.text}` : answerOfReply(reply);
 }
 
 const POSTS = '[{"id":1,"tags":["red"]},{"id":2,"tags":["blue","red"]}]';
@@ -43,8 +68,13 @@ const CORRECTIONS: Row[] = [
   ['[[1],[2]]', 'ARRPOP k .*', ['2', '[[],[]]'], ['1', '[[],[]]']],
 ];
 
-it.each(CORRECTIONS)('on %s, %s is corrected, and its old request is not', (json, command, before, after) =>
-  expect([first, corrected].map((client) => outcome(client, json, command))).toEqual([before, after]));
+it.each(
+  CORRECTIONS,
+)('on %s, %s follows RedisJSON, but not in an entry of release 1.0', (json, command, before, after) => {
+  expect(outcome(json, command)).toEqual(after);
+  expect(oldOutcome('default', json, command)).toEqual(after);
+  expect(oldOutcome('first', json, command)).toEqual(before);
+});
 
 const MEMBERS = '{"a":1,"b":2,"c":3,"d":4}';
 const SPELLED = '[1.50,1E2,1e+30,-0,"\\u00e9\\/\\n"]';
@@ -52,7 +82,6 @@ const SPELLINGS: Row[] = [
   ['0', `SET k $ ${SPELLED}`, ['OK', SPELLED], ['OK', '[1.5,100.0,1e30,-0.0,"é/\\n"]']],
   ['0', 'SET k $ 1e999', ['OK', '1e999'], ['-ERR number out of range']],
   ['1e20', 'NUMMULTBY k . 10', ['1e+21', '1e+21'], ['1e21', '1e21']],
-  ['1', `NUMINCRBY k . ${10n ** 19n}`, Array(2).fill(`${10n ** 19n + 1n}`), ['1e19', '1e19']],
   [MEMBERS, 'DEL k $["b","a"]', [2, '{"c":3,"d":4}'], [2, '{"d":4,"c":3}']],
   [
     MEMBERS,
@@ -69,8 +98,29 @@ const SPELLINGS: Row[] = [
   ],
 ];
 
-it.each(SPELLINGS)('on %s, %s has the spelling of Redis', (json, command, before, after) =>
-  expect([first, corrected].map((client) => outcome(client, json, command))).toEqual([before, after]));
+it.each(
+  SPELLINGS,
+)('on %s, %s has the spelling of Redis, but not in an entry without `answers`', (json, command, before, after) => {
+  expect(outcome(json, command)).toEqual(after);
+  expect(oldOutcome('default', json, command)).toEqual(before);
+  expect(oldOutcome('first', json, command)).toEqual(before);
+});
+
+describe('arithmetic on integers of 64 bits without a sign', () => {
+  const [json, command] = ['[18446744073709551614]', 'NUMINCRBY k [0] 1'];
+  const exact = ['18446744073709551615', '[18446744073709551615]'];
+
+  it('is exact', () => expect(outcome(json, command)).toEqual(exact));
+
+  it('is exact during an upgrade, in a form that 1.2.0 knows', () => {
+    const held = request(`JSON.${command}`.split(' '), 20);
+    expect(held).not.toHaveProperty('answers');
+    expect([request(['SET', 'k', json]), held, request(['GET', 'k'])].map(applied).slice(1)).toEqual(exact);
+  });
+
+  it('rounds in an entry of `--answers redis`', () =>
+    expect(oldOutcome('redis', json, command)[0]).toBe('1.8446744073709552e19'));
+});
 
 it.each([
   ['{}', 'DEL k $.a', [0]],
@@ -80,8 +130,8 @@ it.each([
   ['{"a":1}', 'MERGE k $ {"a":null}', ['OK', '{}']],
   ['{"format":[1],"b":2}', 'GET k format b', ['{"format":[1],"b":2}']],
   ['{"format":[1]}', 'ARRPOP k format 0', ['1', '{"format":[]}']],
-])('on %s, %s does what it did', (json, command, same) =>
-  expect([first, corrected].map((client) => outcome(client, json, command))).toEqual([same, same]));
+])('on %s, %s does the same by all rules', (json, command, same) =>
+  expect([outcome(json, command), oldOutcome('first', json, command)]).toEqual([same, same]));
 
 describe('an option of RedisJSON', () => {
   it.each([
@@ -91,10 +141,7 @@ describe('an option of RedisJSON', () => {
     ['0', 'SET k $ [[1,3.14159],3.14159] XX FPHA fp16', ['OK', '[[1.0,3.14],3.14159]']],
     ['0', 'SET k $ [7e4] FPHA FP16', ['-ERR value out of range for F16']],
     ['[[1,"a"]]', 'ARRPOP k FORMAT EXPAND $', [[[1, 'a']], '[]']],
-  ])('on %s, %s waits for the upgrade', (json, command, after) => {
-    expect(outcome(corrected, json, command)).toEqual(after);
-    expect(outcome(first, json, command)).toEqual([expect.stringMatching(/^-.*(upgrade|revision)/)]);
-  });
+  ])('on %s, %s works', (json, command, after) => expect(outcome(json, command)).toEqual(after));
 
   it.each([
     ['SET k $ 1 FPHA FP8', 'invalid FPHA type'],
@@ -105,16 +152,16 @@ describe('an option of RedisJSON', () => {
     ['GET k FORMAT STRINGS', 'wrong reply format'],
     ['ARRPOP k FORMAT EXPAND .', 'only with FORMAT STRINGS'],
   ])('%s is refused', (command, why) =>
-    expect(outcome(corrected, '[0]', command)).toEqual([expect.stringContaining(why)]));
+    expect(outcome('[0]', command)).toEqual([expect.stringContaining(why)]));
 
   it('FORMAT EXPAND1 answers a list of texts for each path', () =>
-    expect(outcome(corrected, '[[1],"a"]', 'GET k FORMAT EXPAND1 $.* .x')).toEqual([[['[1]', '"a"'], []]]));
+    expect(outcome('[[1],"a"]', 'GET k FORMAT EXPAND1 $.* .x')).toEqual([[['[1]', '"a"'], []]]));
 
   it.each([
     ['GET k FORMAT EXPAND $[0]', [[[['a', [1, 2], 'b', ['c', []]]]]]],
     ['ARRPOP k FORMAT EXPAND $', [[['a', [1, 2], 'b', ['c', []]]], '[]']],
   ])("%s keeps an object's arrays nested in RESP2", (command, expected) =>
-    expect(outcome(corrected, '[{"a":[1,2],"b":{"c":[]}}]', command)).toEqual(expected));
+    expect(outcome('[{"a":[1,2],"b":{"c":[]}}]', command)).toEqual(expected));
 
   it("FORMAT EXPAND answers in RESP3's types", () => {
     const client = rig.client();
@@ -125,8 +172,8 @@ describe('an option of RedisJSON', () => {
   });
 });
 
-it('a script sees an expanded object as it does on earlier nodes of revision 17', () => {
-  corrected.ask(['SET', 'k', '{"a":[1,2],"b":{"c":[]}}']);
+it('a script gets the arrays of an expanded object inlined', () => {
+  client.ask(['SET', 'k', '{"a":[1,2],"b":{"c":[]}}']);
   const source = "return redis.call('JSON.GET', KEYS[1], 'FORMAT', 'EXPAND', '$')";
-  expect(corrected.ask(['EVAL', source, '1', 'k'])).toEqual([[['a', 1, 2, 'b', ['c']]]]);
+  expect(client.ask(['EVAL', source, '1', 'k'])).toEqual([[['a', 1, 2, 'b', ['c']]]]);
 });

@@ -15,7 +15,7 @@ const MIB = 1024 * 1024;
 
 function run(...words: string[]) {
   const [verb, ...args] = words.map(utf8);
-  const command = makeCommand(verb, args, { ...CONTEXT, valueBytes: 16 * MIB, commonRevision: () => 16 });
+  const command = makeCommand(verb, args, { ...CONTEXT, valueBytes: 16 * MIB });
   if (command.verb !== 'ask' || !isPoint(command.request)) return expect.fail(JSON.stringify(command));
   const started = runPoint(keys, command.request);
   if (!isWork(started)) return { result: started, slices: 1 };

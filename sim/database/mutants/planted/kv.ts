@@ -180,9 +180,9 @@ export const KV_MUTANTS: readonly Mutant[] = [
   {
     name: 'json-array-closed',
     what: 'JSET refuses to add an element at the end of an array',
-    file: 'src/kinds/json/json_edit.ts',
-    find: 'last > items) return failed(',
-    replace: 'last >= items) return failed(',
+    file: 'src/kinds/json/part_commands.ts',
+    find: 'last > parent.size)',
+    replace: 'last >= parent.size)',
   },
   {
     name: 'parsed-document-keeps-spelling',

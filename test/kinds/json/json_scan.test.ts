@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { compact, scanJson } from '../../src/kinds/json/json_scan.ts';
-import { SLICE_COST } from '../../src/kv/slices.ts';
-import { finish, type Work } from '../../src/kv/work.ts';
-import { runs } from '../long.ts';
+import { compact, scanJson } from '../../../src/kinds/json/json_scan.ts';
+import { SLICE_COST } from '../../../src/kv/slices.ts';
+import { finish, type Work } from '../../../src/kv/work.ts';
+import { runs } from '../../long.ts';
 
 const TOKENS = [
   ...'{}[],:"\\ \n\t\r\u0001\u00a0\ufeff-+.0e1Eu/',
