@@ -344,8 +344,8 @@ export class Database {
   }
 
   /**
-   * Syncs all earlier writes, including buffered and queued ones, and unlocks the directory. Writes that wait for disk
-   * space fail with `CLOSED`. Running checkpoints and backups fail. Idempotent.
+   * Syncs all earlier writes, including buffered and queued ones, flushes for up to 5 s, and unlocks the directory. Writes
+   * that wait for disk space fail with `CLOSED`. Running checkpoints and backups fail. Idempotent.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();

@@ -28,6 +28,7 @@ import { StateMachine } from '../kv/state_machine.ts';
 import { EntryKind } from '../log/entry.ts';
 import type { Log } from '../log/log.ts';
 import { recordBytes } from '../log/record.ts';
+import { closeFlushed } from '../lsm/close_flushed.ts';
 import { FreeSpace } from '../lsm/free_space.ts';
 import type { IteratorRange } from '../lsm/iterator_range.ts';
 import type { AbandonMerge, Store } from '../lsm/store.ts';
@@ -339,7 +340,7 @@ export class Engine {
   }
 
   /**
-   * Executes the queued writes, syncs the log and closes the files. Writes that wait for disk space are refused.
+   * Executes the queued writes, syncs the log, flushes and closes the files. Writes that wait for disk space are refused.
    * Idempotent; `done` is called asynchronously.
    */
   close(done: (error: Error | null) => void): void {
@@ -378,8 +379,9 @@ export class Engine {
     this.#wal.flush();
     this.#log.close((error) => {
       this.#wal.settle(error ?? this.#refusal());
-      this.#store.close();
-      done(error ?? this.#wal.failure);
+      const failure = error ?? this.#wal.failure;
+      if (failure !== null) this.#store.close();
+      closeFlushed([this.#store], this.#options.clock, () => done(failure));
     });
   }
 

@@ -50,6 +50,8 @@ export class Flusher {
   #retry: Timer | null = null;
   /** The error while a flush waits for disk space, otherwise null. */
   outOfSpace: Error | null = null;
+  /** Builds tables on this thread, even if the store has another. */
+  avoidsThread = false;
   #incoming: PendingSnapshotInstall | null = null;
   #waiters: { readonly index: Index; readonly done: Done }[] = [];
   /** Flushes, and the table bytes they wrote, since the store was opened. */
@@ -129,7 +131,8 @@ export class Flusher {
       nextNumber: this.#tables.nextNumber,
       isUrgent: this.#host.isUrgent,
     };
-    this.#build = startBuild(this.#settings, job, (outcome) => this.#onBuilt(outcome, onBuilt));
+    const settings = this.avoidsThread ? { ...this.#settings, runBuilder: null } : this.#settings;
+    this.#build = startBuild(settings, job, (outcome) => this.#onBuilt(outcome, onBuilt));
   }
 
   #commit(built: readonly TableReader[], coveredIndex: Index): void {

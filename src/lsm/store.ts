@@ -47,6 +47,9 @@ export type { RepairPlace } from './range_repair.ts';
 export type { ReadSnapshot } from './read_snapshot.ts';
 export type { StoreOptions, StoreStatistics, WritePressure } from './store_options.ts';
 
+/** A last flush below this size takes less time than the start of a thread. */
+const THREADLESS_FLUSH_BYTES = 1024 * 1024;
+
 /** When a memtable is this full, a flush is likely, and the run builder is asked to start up. */
 const PREPARE_AT = 0.0625;
 type Done = (error: Error | null) => void;
@@ -373,6 +376,14 @@ export class Store implements StoreEvents {
     this.#background.rotateApplied();
     if (this.#memtables.waiting === 0) this.#options.clock.later(() => done(null));
     else this.#background.flusher.awaitFlush(done);
+  }
+
+  /** Like `flush`, before `close`: compactions end, and a store that is being replaced or repaired is closed instead. */
+  flushLast(done: Done): void {
+    if (this.#background.flusher.isInstalling || this.#background.repair.isActive) this.close();
+    else this.#background.compactor.pause();
+    this.#background.flusher.avoidsThread = this.unflushedBytes < THREADLESS_FLUSH_BYTES;
+    this.flush(done);
   }
 
   /**

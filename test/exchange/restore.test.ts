@@ -1,7 +1,7 @@
 /** RESTORE of payloads that no Redis would make, at a simulated node. `test/process/dump_restore` has those of real servers. */
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { PeerRevision } from '../../src/base/peer_revision.ts';
+import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import * as encode from '../../src/kinds/rdb/encode.ts';
 import { ValueType } from '../../src/kinds/rdb/layout.ts';
@@ -79,7 +79,7 @@ describe('RESTORE', () => {
     );
     expect(batch.isFull).toBe(true);
 
-    const client = new ShardRig(1, { peerRevision: PeerRevision.Corrections - 1 }).client();
+    const client = new ShardRig(1).client();
     const replies = client.pipeline(
       ...[20, 400].map((matches) => ['RESTORE', 'k', '0', compressedList(matches), 'REPLACE']),
       'MULTI',
@@ -88,17 +88,7 @@ describe('RESTORE', () => {
       ['EVAL', "return redis.call('RESTORE', 'called', 0, ARGV[1])", '0', compressedList(1)],
       ...['k', 'queued', 'called'].map((key) => ['LLEN', key]),
     );
-    expect(replies).toEqual([
-      'OK',
-      expect.stringContaining('max restored'),
-      'OK',
-      'QUEUED',
-      ['OK'],
-      'OK',
-      2641,
-      133,
-      133,
-    ]);
+    expect(replies).toEqual(['OK', 'OK', 'OK', 'QUEUED', ['OK'], 'OK', 52801, 133, 133]);
   });
 
   it('takes a large payload in a transaction and a script, and changes nothing if its end is damaged', () => {
@@ -195,6 +185,18 @@ describe('RESTORE', () => {
       'del',
       undefined,
     ]);
+  });
+
+  it.each([
+    [OLDEST_PEER_REVISION, '[1e2]'],
+    [PEER_REVISION, '[100.0]'],
+  ])('of a packed document stores at peer revision %i what all members store', (holdRevision, stored) => {
+    setTinySizes(['parsed-payload-bytes']);
+    onTestFinished(() => setTinySizes([]));
+    const text = `[1e2]${' '.repeat(40)}`;
+    const payload = payloadOf(ValueType.module, moduleId('ReJSON-RL', 3), 5, string(text), 0);
+    const client = new ShardRig(1, { holdRevision }).client();
+    expect(client.pipeline(['RESTORE', 'k', '0', payload], 'GET k')).toEqual(['OK', stored]);
   });
 
   it.skipIf(!HAS_REDIS_8).each(['parsed', 'applied'])(

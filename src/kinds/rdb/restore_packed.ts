@@ -7,10 +7,10 @@
  */
 
 import { toError } from '../../base/errors.ts';
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
+import { knows, mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { isPointWrite, runPoint } from '../../kv/operations/operation.ts';
-import { nested } from '../../kv/operations/request_codec.ts';
+import { decodeRequest, encodeRequest, nested } from '../../kv/operations/request_codec.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import {
@@ -135,11 +135,18 @@ export function* build(keys: LiveKeys, restore: Restore, commands: Commands, par
     if (isInvalid(write)) throw new Refused(write.message);
     isEmpty &&= isWord(part.words[0], 'DEL');
     yield COMMAND_STEPS + part.words.length + recordCost(key.length, 0);
-    yield* run(keys, write);
+    yield* run(keys, knows(revision, PeerRevision.RedisAnswers) ? write : withoutAnswers(write));
   }
   if (isEmpty) throw new Refused(BAD_FORMAT);
   for (const write of writes) yield* run(keys, write);
   keys.touchedBytes = bytes;
+}
+
+/** 1.2.0 stores a document of a payload with its numbers spelled as they are given. */
+function withoutAnswers(write: PointWrite): PointWrite {
+  if (!('answers' in write)) return write;
+  const { answers: _answers, ...rest } = write;
+  return decodeRequest(encodeRequest(rest as PointWrite)) as PointWrite;
 }
 
 function* run(keys: LiveKeys, write: PointWrite): Work<void> {

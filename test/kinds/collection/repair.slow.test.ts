@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { repairCollections } from '../../../src/kinds/repair_collections.ts';
@@ -35,7 +34,6 @@ function opened() {
     const [verb, ...args] = line.split(' ').map(utf8);
     const command = makeCommand(verb, args, {
       ...CONTEXT,
-      commonRevision: () => PeerRevision.ChunkedBitmaps,
     });
     if (command.verb !== 'ask') throw new Error(`not a request: ${line}`);
     const write = {

@@ -1,6 +1,5 @@
 /** Strings that APPEND and SETRANGE have cut into chunks. `string_views/long_bitmaps.slow.test.ts` has what they share with bitmaps. */
 import { describe, expect, it } from 'vitest';
-import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { Bucket } from '../../../src/embedded/bucket.ts';
 import { dumpValue } from '../../../src/kinds/collection/whole_value.ts';
@@ -17,7 +16,7 @@ describe('a long string', () => {
     const { run, writtenBy } = loneMachine();
     run(`SET k ${LONG}`);
     for (const change of ['APPEND k x', 'SETRANGE k 0 L'])
-      expect(writtenBy(change, PeerRevision.ChunkedStrings - 1)).toBeGreaterThan(LONG.length);
+      expect(writtenBy(change, 19)).toBeGreaterThan(LONG.length);
     run('APPEND k y');
     for (const change of ['APPEND k z', 'SETRANGE k 1 O']) expect(writtenBy(change)).toBeLessThan(4500);
     expect(run('GET k')).toMatchObject({ value: utf8(`LO${LONG.slice(2)}xyz`) });

@@ -1,7 +1,6 @@
 /** Bitmaps that are stored in chunks: their limits and costs, and the commands that know only strings. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { problemOfRecords } from '../../../sim/database/world/audit/records.ts';
-import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { isPoint, runPoint } from '../../../src/kv/operations/operation.ts';
@@ -16,7 +15,7 @@ const TOO_LONG = expect.stringMatching(/read it in parts with GETRANGE \(max val
 
 afterEach(() => void setTinySizes([]));
 
-const opened = () => loneMachine(PeerRevision.ChunkedBitmaps);
+const opened = () => loneMachine();
 
 describe('a bitmap', () => {
   it('has up to 2^32 bits, whose zeros take no space', () => {
@@ -70,9 +69,9 @@ describe('a bitmap', () => {
     expect(problemOfRecords(store)).toBeNull();
   });
 
-  it('stays a plain string while a member lacks chunks, and earlier requests work on chunks', () => {
+  it('stays a plain string under old requests, which also work on chunks', () => {
     const { run, writtenBy } = opened();
-    const earlier = PeerRevision.ChunkedBitmaps - 1;
+    const earlier = 15;
     for (const beyond of [
       `SETBIT a ${128 * MIB} 1`,
       `BITFIELD a SET u1 ${128 * MIB} 1`,

@@ -7,7 +7,6 @@ import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
 import type { Talk } from '../../../sim/database/explore/talks/talk.ts';
 import { bytesOf, groupsOf, textOf } from '../../../sim/database/model/reply.ts';
 import { assert } from '../../../src/base/assert.ts';
-import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { repairCollections } from '../../../src/kinds/repair_collections.ts';
 import { isPoint, runPoint } from '../../../src/kv/operations/operation.ts';
 import { emptyCatalogue, ownerKey, recordsIn } from '../../../src/kv/records/collections.ts';
@@ -180,7 +179,6 @@ function runOn(store: Draft, text: string, nowMs = 1): string[] {
     commands: COMMAND_TABLE,
     bucket: BUCKET,
     used: [],
-    commonRevision: () => PeerRevision.Corrections,
   };
   const command = makeCommand(verb, args, context);
   assert(command.verb === 'ask' && isPoint(command.request), 'the command names its keys', { text });
