@@ -14,6 +14,7 @@ import type { Timer } from '../../io/clock.ts';
 import type { GroupId } from '../../log/entry.ts';
 import type { GroupLog } from '../../log/group_log.ts';
 import type { Log } from '../../log/log.ts';
+import { closeFlushed } from '../../lsm/close_flushed.ts';
 import { ResidentBudget } from '../../lsm/resident_budget.ts';
 import type { Store } from '../../lsm/store.ts';
 import { type Commands, DEFAULT_LIMITS } from '../../protocol/command.ts';
@@ -328,8 +329,8 @@ export class Node {
   }
 
   /**
-   * Shuts down gracefully: transfers leadership, answers pending requests (both within a time limit), syncs the log and
-   * closes the files. If the node is already stopping, `done` is called at once.
+   * Shuts down gracefully: transfers leadership, answers pending requests (both within a time limit), syncs the log,
+   * flushes and closes the files. If the node is already stopping, `done` is called at once.
    */
   stop(done: (error: Error | null) => void): void {
     if (this.isStopped) {
@@ -353,11 +354,10 @@ export class Node {
   #close(done: (error: Error | null) => void): void {
     this.#shutDown('in-order');
     this.#log.close((error) => {
-      for (const { store, hardState } of this.#groups.values()) {
-        store.close();
-        hardState.close();
-      }
-      this.#peers.trust.keyring.stop(() => done(error));
+      for (const { hardState } of this.#groups.values()) hardState.close();
+      const stores = [...this.#groups.values()].map(({ store }) => store);
+      if (error !== null) for (const store of stores) store.close();
+      closeFlushed(stores, this.#options.clock, () => this.#peers.trust.keyring.stop(() => done(error)));
     });
   }
 
