@@ -165,6 +165,15 @@ describe('vector indexes', () => {
     expect(say(`VINDEX LIST\n${once}\n${once}\nVINDEX INFO i`)).toMatch(/^\+i \+OK \+OK -ERR/);
   });
 
+  it('find the keys that they have not read yet', () => {
+    const { say } = start();
+    // A tick reads only one value of this length.
+    for (let n = 0; n < 9; n++) say(`SET k${n} {"e":[${n}],"pad":"${'x'.repeat(40_000)}"}`);
+    expect(
+      say('VINDEX CREATE i PATH e DIM 1 METRIC l2\nVSEARCH i K 1 VECTOR 8 NOCONTENT\nVINDEX INFO i'),
+    ).toMatch(/\$2 k8 .*building/);
+  });
+
   it('have names of their own, apart from those of FT.CREATE', () => {
     const { say } = start();
     say(DOCUMENTS);

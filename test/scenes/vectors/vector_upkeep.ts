@@ -45,7 +45,9 @@ export const SCENES = [
   scene('MEMORY USAGE estimates a large vector set from all its parts', onOwnNode(large)),
   scene('vectors that move far from the first ones cause a rebuild', onOwnNode(drift)),
   scene('an index lists the documents that it has skipped', onOwnNode(skipped)),
-  scene('the shards of an index answer as one during a split', onOwnNode(splitIndex)),
+  scene('the shards of an index answer as one during a split', onOwnNode(splitIndex), {
+    tiny: ['search-backlog'],
+  }),
   scene('a repair keeps all that the live records of a vector set say', onOwnNode(repair)),
 ];
 
