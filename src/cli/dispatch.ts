@@ -39,6 +39,7 @@ async function commandsFor(first: string): Promise<readonly Subcommand[]> {
   const nodes = async () => (await import('./node_commands.ts')).NODE_COMMANDS;
   if (NODE_NAMES.includes(first)) return await nodes();
   const { CONSOLE_COMMANDS } = await import('./console_commands.ts');
+  if (CONSOLE_COMMANDS.some(({ name }) => name === first)) return CONSOLE_COMMANDS;
   const { TOOL_COMMANDS } = await import('./tool_commands.ts');
   const { EXCHANGE_COMMANDS } = await import('./exchange_commands.ts');
   const tools = [...CONSOLE_COMMANDS, ...TOOL_COMMANDS, ...EXCHANGE_COMMANDS];
@@ -72,7 +73,7 @@ async function main(argv: readonly string[]): Promise<void> {
   for (const warning of configured.warnings) process.stderr.write(`envelopedb: ${warning}\n`);
   if (!isDry) return await command.run(configured.values, []);
   const { checkNode } = await import('./node_commands.ts');
-  checkNode(command, configured.values);
+  await checkNode(command, configured.values);
   process.stdout.write(describeConfiguration(command, configured));
 }
 

@@ -5,13 +5,12 @@ import type { LogLevel } from '../io/logger.ts';
 import { MEMBERS_MAX } from '../raft/configuration.ts';
 import { SHARDS_MAX } from '../server/cluster/shards/shard_settings.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
-import { type ClusterCommand, runCluster } from './cluster.ts';
+import type { ClusterCommand } from './cluster.ts';
 import { ADMIN_PORT_DISTANCE, CLUSTER_PORT_DISTANCE, PORT_MAX } from './cluster_ports.ts';
 import { DEFAULT_NODES } from './cluster_size.ts';
 import { DISCOVERY_FLAGS } from './discovery_settings.ts';
 import { given, givenPath } from './given.ts';
-import { startNode } from './host.ts';
-import { hostOptionsOf, type NodeCommand, runNode } from './node.ts';
+import type { NodeCommand } from './node.ts';
 import { choiceOption, count, type OptionSpec, port, textOption } from './options.ts';
 import { checkProxy, PROXY_COMMAND } from './proxy.ts';
 import { LOGIN_FLAGS, PEER_FLAGS, PORT_FLAGS, SERVING_FLAGS, securityOf } from './security_flags.ts';
@@ -69,7 +68,7 @@ function portOrAuto(values: Values, option: string): number | 'auto' {
 }
 
 /** Validates the options as far as possible without starting a node. */
-export function checkNode({ name }: Subcommand, values: Values): void {
+export async function checkNode({ name }: Subcommand, values: Values): Promise<void> {
   if (name === PROXY_COMMAND.name) {
     checkProxy(values);
     return;
@@ -79,7 +78,7 @@ export function checkNode({ name }: Subcommand, values: Values): void {
   for (const host of ['host', 'admin-host'])
     if (host in values) given(`--${host}`, parseHost(String(values[host])));
   if (name === 'cluster') clusterCommandOf(values);
-  if (name === 'node' && values.port !== 0) hostOptionsOf(nodeCommandOf(values));
+  if (name === 'node' && values.port !== 0) (await import('./node.ts')).hostOptionsOf(nodeCommandOf(values));
 }
 
 export const NODE_COMMANDS: readonly Subcommand[] = [
@@ -127,6 +126,7 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
       ),
     },
     run: async (values) => {
+      const { runCluster } = await import('./cluster.ts');
       await runCluster(clusterCommandOf(values));
     },
   },
@@ -171,6 +171,7 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
     },
     run: async (values) => {
       if (values.port === 0) throw new UsageError('PORT is missing');
+      const { runNode } = await import('./node.ts');
       await runNode(nodeCommandOf(values));
     },
   },
@@ -192,6 +193,7 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
     run: async (values) => {
       const common = commonOptionsOf(values);
       const self = { host: given('--host', parseHost(String(values.host))), port: Number(values.port) };
+      const { startNode } = await import('./host.ts');
       await startNode({ ...common, type: 'founder', id: 1, members: [self], directory: common.data });
     },
   },

@@ -10,14 +10,12 @@ import { NodeNetwork } from '../io/node/network.ts';
 import { containerLimitBytes } from '../io/node/process_memory.ts';
 import { NodeRandom } from '../io/node/random.ts';
 import { notifySystemd } from '../io/node/systemd.ts';
-import { RedisProxy } from '../proxy/proxy.ts';
 import { PROXY_TIMEOUT_MS } from '../proxy/proxy_options.ts';
 import { budgetWithin, clientShareOf, PROXY_BYTES_MIN } from '../server/options/memory_plan.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given, givenPath } from './given.ts';
 import { spaceOutCollections } from './heap.ts';
-import { loggerOf, warnOfBudget } from './host.ts';
 import { guardMemory } from './memory_guard.ts';
 import { bytes, ms, port, textOption } from './options.ts';
 import { accessOf, TLS_FLAGS } from './security_flags.ts';
@@ -101,6 +99,8 @@ export function checkProxy(values: Values): { nodes: readonly Address[]; listen:
 /** Returns once the proxy listens; a signal stops it. */
 async function runProxy(values: Values): Promise<void> {
   const { nodes, listen } = checkProxy(values);
+  const { RedisProxy } = await import('../proxy/proxy.ts');
+  const { loggerOf, warnOfBudget } = await import('./host.ts');
   const logger = loggerOf({ logLevel: values['log-level'] as LogLevel, flags: values });
   const [keyBytes, valueBytes] = [Number(values['key-bytes-max']), Number(values['value-bytes-max'])];
   const socket = listen.find((address) => address.port === 0)?.host;

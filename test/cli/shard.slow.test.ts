@@ -64,8 +64,8 @@ it.each([
   [{ replicas: 2 }, '--replicas needs --shards'],
   [{ shards: 2, replicas: 4 }, 'more than the 3 nodes'],
   [{ port: 65_533, nodes: 4 }, 'would pass port 65535'],
-])('refuses a cluster with %o', (values, why) => {
-  expect(() => checkNode(CLUSTER, { ...defaultsOf(CLUSTER.options), ...values })).toThrow(why);
+])('refuses a cluster with %o', async (values, why) => {
+  await expect(checkNode(CLUSTER, { ...defaultsOf(CLUSTER.options), ...values })).rejects.toThrow(why);
 });
 
 it('takes a zone of one word from the environment', () => {

@@ -13,11 +13,9 @@ import { escapeText } from '../../../display/escape.ts';
 import { rawReply } from '../../../display/format_reply.ts';
 import { splitLine } from '../../../display/split_line.ts';
 import { keywordOf, type Words } from '../../../display/words.ts';
-import { help, overview } from './help.ts';
 import { History } from './history.ts';
 import { pipedLines } from './piped_lines.ts';
 import { Session } from './session.ts';
-import { typedLines } from './typed_lines.ts';
 
 export interface CliOptions {
   readonly address: Address;
@@ -59,6 +57,7 @@ async function runOnce(session: Session, words: Words): Promise<void> {
 async function runTyped(session: Session): Promise<void> {
   const path = process.env.ENVELOPEDB_HISTORY ?? join(homedir(), '.envelopedb_history');
   const fail = (why: string): void => warn(`(error) ${why}`);
+  const { typedLines } = await import('./typed_lines.ts');
   warn('Tab completes, HELP lists the commands, Ctrl-D leaves.');
   for await (const line of typedLines(session, new History(path, warn))) {
     const next = await runLine(session, line, fail).catch((error) => fail(toError(error).message));
@@ -114,6 +113,8 @@ async function runWords(
   };
   if (verb === 'QUIT' || verb === 'EXIT') return 'quit';
   if (verb === 'HELP') {
+    // Only help and completion need the command table, which takes far longer to load than all else here.
+    const { help, overview } = await import('./help.ts');
     const topic = keywordOf(words[1]);
     const lines = topic === '' && isTTY ? overview(width) : help(topic);
     if (lines === null) fail(`unknown command '${topic}'; HELP lists them all`);
