@@ -8,9 +8,8 @@
  * and it keeps the search small.
  */
 
-import { CHECK_DEFAULTS, checkPiece, wasAnswered } from './check_calls.ts';
+import { CHECK_DEFAULTS, checkPiece } from './check_calls.ts';
 import { alignColumns } from './describe.ts';
-import { EmptyHistoryError } from './empty_history.ts';
 import { explain } from './explain.ts';
 import type { Operation, OperationKind, Part } from './history.ts';
 import type { Call, KeyOp, Op, Result } from './model.ts';
@@ -29,23 +28,8 @@ export type Verdict =
   /** Gave up: neither proven nor refuted. */
   | { readonly ok: null; readonly key: string; readonly statesVisited: number };
 
-export interface CheckOptions {
-  /** How many states the search may visit for each key before it gives up. */
-  readonly statesMax: number;
-}
-
-/** Operations that happen at equal times are concurrent. @throws EmptyHistoryError if no operation was answered. */
-export function checkLinearizability(
-  history: readonly Operation[],
-  { statesMax }: CheckOptions = CHECK_DEFAULTS,
-): Verdict {
-  if (!history.some((operation) => wasAnswered(toCall(operation))))
-    throw new EmptyHistoryError(history.length);
-  return checkWithin(history, { statesMax });
-}
-
-/** Like `checkLinearizability`, with any of the search's limits. Accepts an empty history. */
-export function checkWithin(history: readonly Operation[], limits: Partial<Limits>): Verdict {
+/** Operations that happen at equal times are concurrent. */
+export function checkLinearizability(history: readonly Operation[], limits: Partial<Limits> = {}): Verdict {
   const verdict = checkPiece(history.flatMap(toCalls), { ...CHECK_DEFAULTS, ...limits, order: 'program' });
   switch (verdict.type) {
     case 'linearizable':

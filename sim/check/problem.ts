@@ -86,7 +86,7 @@ export function buildProblem(calls: readonly Call[], machine: Machine, order: Or
   return { machine, steps, classes, unknownCount, needs };
 }
 
-export function isUnknown(call: Call): boolean {
+function isUnknown(call: Call): boolean {
   return call.return === null;
 }
 

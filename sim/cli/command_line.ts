@@ -4,7 +4,7 @@ import { Command, Option } from 'commander';
 import { SIM } from '../root.ts';
 import { count, UsageError } from './arguments.ts';
 
-export const CHECK_EXIT_CODES = '0 when every check held, 1 when one did not, 2 for wrong usage';
+const CHECK_EXIT_CODES = '0 when every check held, 1 when one did not, 2 for wrong usage';
 
 /** Its `parse` throws UsageError. After `--help` it ends the process. */
 export function commandLine(name: string, description: string, exitCodes = CHECK_EXIT_CODES): Command {

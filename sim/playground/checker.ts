@@ -5,7 +5,7 @@
  * Keys are checked when the verdict is asked for, so a replay checks each only once.
  */
 import { History, type Operation } from '../check/history.ts';
-import { checkWithin } from '../check/linearizability.ts';
+import { checkLinearizability } from '../check/linearizability.ts';
 import type { Failure } from '../database/world/result.ts';
 import { seconds } from './seconds.ts';
 import { VISITOR } from './world_options.ts';
@@ -82,7 +82,7 @@ export class Checker {
     const isEvidence = ({ kind, invokedAt, returnedAt }: Operation): boolean =>
       kind === 'get' ? returnedAt !== null && returnedAt <= endUs : invokedAt <= endUs;
     const operations = this.history.operations().filter((one) => one.key === key && isEvidence(one));
-    const verdict = checkWithin(operations, { statesMax: STATES_MAX });
+    const verdict = checkLinearizability(operations, { statesMax: STATES_MAX });
     if (verdict.ok === null) this.#undecidedKeys.add(key);
     else this.#undecidedKeys.delete(key);
     return verdict.ok === false ? explain(verdict.operations) : null;

@@ -23,7 +23,7 @@ export function playCommand(args: readonly string[]): number {
   return session.verdict().failure === null ? 0 : 1;
 }
 
-export function describeSession(session: Session): string {
+function describeSession(session: Session): string {
   const { journal, prompt } = session.cluster;
   const typed = prompt.exchanges.map(({ atUs, node, command, reply }) => ({
     atUs,

@@ -56,7 +56,7 @@ export function bundlePage(): string {
 }
 
 /** Escapes JSON for a script element, so that it cannot close the element or start a comment. */
-export function escapeJson(json: string): string {
+function escapeJson(json: string): string {
   return json.replaceAll('<', '\\u003c').replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029');
 }
 

@@ -84,7 +84,7 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-export function applyWrite(model: Map<string, string>, one: Write): void {
+function applyWrite(model: Map<string, string>, one: Write): void {
   switch (one.do) {
     case 'put':
       model.set(one.key, one.value);
@@ -99,7 +99,7 @@ export function applyWrite(model: Map<string, string>, one: Write): void {
   }
 }
 
-export function writeTo(store: Store, one: Write): void {
+function writeTo(store: Store, one: Write): void {
   if (one.do === 'put') store.put(utf8(one.key), utf8(one.value));
   else if (one.do === 'delete') store.delete(utf8(one.key));
   else store.deleteRange(utf8(one.gte), utf8(one.lt));

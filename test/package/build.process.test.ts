@@ -252,8 +252,7 @@ describe('the installed package', () => {
   });
 
   it('has types that reject wrong arguments to its entry points', () => {
-    consumer.check({
-      'types.ts': `import { type Bucket, type DatabaseStatistics, json, open } from 'envelopedb';
+    typed['types.ts'] = `import { type Bucket, type DatabaseStatistics, json, open } from 'envelopedb';
       import { EnvelopeLevel } from 'envelopedb/level';
       import { playLab } from 'envelopedb/sim';
       const db = await open('./data');
@@ -267,7 +266,6 @@ describe('the installed package', () => {
       await level.batch().put('b', 2).write({ sync: true });
       // @ts-expect-error: its values are numbers.
       await level.put('a', 'text');
-      console.log(score, bytes, stats.levels, (await playLab({ nodes: 1 }, 1)).failure);`,
-    });
+      console.log(score, bytes, stats.levels, (await playLab({ nodes: 1 }, 1)).failure);`;
   });
 });

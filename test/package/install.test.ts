@@ -134,9 +134,9 @@ beforeAll(() => {
   const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
   // The Dockerfile looks up this one's version.
   manifest.devDependencies = { '@aws-sdk/client-s3': manifest.devDependencies['@aws-sdk/client-s3'] };
-  // The same script has built `dist` for this run. Its source maps are a third of the files that npm packs and unpacks.
+  // The same script has built `dist` for this run. Its source maps are nearly half of the files that npm packs and unpacks.
   buildOnce();
-  manifest.scripts.build = `cp -R '${join(ROOT, 'dist')}' dist${IS_LONG ? '' : " && find dist -name '*.map' -delete"}`;
+  manifest.scripts.build = `tar -cf - -C '${ROOT}' ${IS_LONG ? '' : "--exclude='*.map'"} dist | tar -xf -`;
   writeFileSync(join(repository, 'package.json'), JSON.stringify(manifest, null, 2));
 });
 
@@ -173,19 +173,8 @@ describe('the package with install scripts blocked', () => {
       300_000,
     );
 
-  it('runs from a folder whose dependencies are installed, and follows its sources', () => {
-    symlinkSync(join(ROOT, 'node_modules'), join(repository, 'node_modules'));
-    const project = install('folder', repository);
-    expect(run(project, 'node', 'program.js')).toBe('100 1\n');
-    const source = join(repository, 'src/codec/encoding.ts');
-    const text = readFileSync(source, 'utf8');
-    writeFileSync(source, text.replace('JSON.parse(text)', '({ score: 7 })'));
-    expect(run(project, 'node', 'program.js')).toBe('7 1\n');
-    writeFileSync(source, text);
-  });
-
   it('stops cleanly on a signal that arrives while it compiles its sources', () => {
-    rmSync(join(repository, 'dist'), { recursive: true, force: true });
+    symlinkSync(join(ROOT, 'node_modules'), join(repository, 'node_modules'));
     const signal = `import fs from 'node:fs'; import module from 'node:module';
       const { mkdtempSync } = fs;
       fs.mkdtempSync = (prefix) => process.kill(process.pid, 'SIGTERM') && mkdtempSync(prefix);
@@ -207,6 +196,17 @@ describe('the package with install scripts blocked', () => {
       killSignal: 'SIGKILL',
     });
     expect([status, stderr]).toEqual([0, expect.stringContaining('stopping cause=SIGTERM')]);
+  });
+
+  // It starts with the `dist` that the previous test has made.
+  it('runs from a folder whose dependencies are installed, and follows its sources', () => {
+    const project = install('folder', repository);
+    expect(run(project, 'node', 'program.js')).toBe('100 1\n');
+    const source = join(repository, 'src/codec/encoding.ts');
+    const text = readFileSync(source, 'utf8');
+    writeFileSync(source, text.replace('JSON.parse(text)', '({ score: 7 })'));
+    expect(run(project, 'node', 'program.js')).toBe('7 1\n');
+    writeFileSync(source, text);
   });
 
   it('runs from a release, which contains no sources and needs no build tools', async () => {

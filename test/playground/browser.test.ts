@@ -120,7 +120,9 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
     ['stale-read', 'GET door'],
   ])('plays %s to its end, with the hash and verdict of the command line', async (story, event) => {
     if (page.url() === 'about:blank') await open('v1/free/t=0');
-    await page.selectOption('#speed', 'real time');
+    // A story stops by itself, so it can run faster than a visitor may choose.
+    await page.evaluate("document.querySelector('#speed').add(new Option('fast', '8'))");
+    await page.selectOption('#speed', 'fast');
     await page.click(`#story-${story}`);
     await see(event);
     const { link, hash } = await rest();

@@ -42,7 +42,7 @@ export function messageText(message: Message): string {
   }
 }
 
-export function entryText({ index, term, kind, payload }: Entry): string {
+function entryText({ index, term, kind, payload }: Entry): string {
   return `${index}/${term}:${payloadText(kind, payload)}`;
 }
 

@@ -22,6 +22,10 @@ const OPTIONS = {
 } as const;
 
 describe('a campaign', () => {
+  const [first, second] = ['1', '2'].map((seed) =>
+    runSeed(seed, { stormMs: OPTIONS.stormMs, trials: 'none' }),
+  );
+
   it('names the seed whose thread has died', async () => {
     // An invalid number, which crashes the worker thread.
     const campaign = new Campaign({ ...OPTIONS, first: 77, stormMs: 1n as unknown as number });
@@ -73,13 +77,6 @@ describe('a campaign', () => {
     );
   });
 
-  it('that runs no targeted trials reports only the coverage of its cluster runs', async () => {
-    const summary = await new Campaign({ ...OPTIONS, seeds: 1, trials: 'none' }).run();
-    const { events, marks } = runSeed('1', { stormMs: OPTIONS.stormMs, trials: 'none' });
-    expect(summary).toMatchObject({ ok: true, events });
-    expect(Object.keys(summary.marks)).toEqual(marks);
-  });
-
   if (IS_LONG)
     it('lists the branches that it never ran, and the features that never met', async () => {
       const summary = await new Campaign({ ...OPTIONS, seeds: 2, trials: 'none', coverage: true }).run();
@@ -90,41 +87,37 @@ describe('a campaign', () => {
       expect(unreached).toContain('inheritJournal(');
       expect(unreached).not.toContain('applyNothing(');
       expect(formatSummary(summary)).toMatch(/never run: src\/kv\/shard\/split.ts, from lines \d+/);
-      const [one, other] = ['1', '2'].map(
-        (seed) => runSeed(seed, { stormMs: 200, trials: 'none' }).features?.[0] ?? [],
-      );
+      const [one, other] = [first, second].map(({ features }) => features?.[0] ?? []);
       const [onlyInOne] = one.filter((feature) => !other.includes(feature));
       expect(summary.featuresNeverMet?.[onlyInOne]).toEqual(
         other.filter((feature) => !one.includes(feature)).sort(),
       );
     });
 
-  it('reports progress after a seed once the reporting interval has passed', async () => {
+  it('reports its progress, and ends early once it has both enough seeds and the wanted marks', async () => {
     const shown: string[] = [];
     let nowMs = 0;
     const line = new ProgressLine({ isTTY: false, write: (text) => shown.push(text) }, () => {
       nowMs += 60_000;
       return nowMs;
     });
-    const summary = await new Campaign({ ...OPTIONS, seeds: 2, trials: 'none' }, line).run();
+    const enough = { seeds: 1, marks: second.marks.filter((mark) => !first.marks.includes(mark)) };
+    const summary = await new Campaign({ ...OPTIONS, seeds: 3, trials: 'none', enough }, line).run();
     const marks = Object.keys(summary.marks).length;
     expect(shown).toHaveLength(2);
     expect(shown[0]).toMatch(
-      /^1\/2 seeds, \d+ events, [\d.]+ s simulated \([\d.]+ s\/s\), \d+ marks, 0 failed\n$/,
+      /^1\/3 seeds, \d+ events, [\d.]+ s simulated \([\d.]+ s\/s\), \d+ marks, 0 failed; \d+ marks to go: /,
     );
-    expect(shown[1]).toContain(`2/2 seeds, ${summary.events} events, `);
+    expect(shown[1]).toContain(`2/3 seeds, ${summary.events} events, `);
     expect(shown[1]).toContain(`, ${marks} marks, 0 failed`);
   });
 
-  it('ends early once it has both enough seeds and the wanted marks', async () => {
-    const [first, second] = ['1', '2'].map((seed) => runSeed(seed, { stormMs: 200, trials: 'none' }).marks);
-    const onlyInSecond = second.filter((mark) => !first.includes(mark));
-    const seedsUntil = async (seeds: number, marks: readonly string[]) =>
-      (await new Campaign({ ...OPTIONS, seeds: 3, trials: 'none', enough: { seeds, marks } }).run()).seeds;
-    expect([await seedsUntil(1, onlyInSecond), await seedsUntil(2, first)]).toEqual([2, 2]);
+  it('does not end early before it has enough seeds', async () => {
+    const enough = { seeds: 2, marks: first.marks };
+    expect((await new Campaign({ ...OPTIONS, seeds: 3, trials: 'none', enough }).run()).seeds).toBe(2);
   });
 
-  it('returns the results so far when it is stopped', async () => {
+  it('returns the results so far when it is stopped, and without trials only the marks of its world', async () => {
     let nowMs = 0;
     const line = new ProgressLine({ write: () => campaign.stop() }, () => {
       nowMs += 60_000;
@@ -132,6 +125,7 @@ describe('a campaign', () => {
     });
     const campaign = new Campaign({ ...OPTIONS, trials: 'none' }, line);
     const summary = await campaign.run();
-    expect(summary).toMatchObject({ ok: true, seeds: 1, failed: [] });
+    expect(summary).toMatchObject({ ok: true, seeds: 1, failed: [], events: first.events });
+    expect(Object.keys(summary.marks)).toEqual(first.marks);
   });
 });

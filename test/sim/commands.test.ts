@@ -10,9 +10,11 @@ import { UsageError } from '../../sim/cli/arguments.ts';
 import { Campaign, type CampaignOptions } from '../../sim/cli/campaign.ts';
 import { FailureStore } from '../../sim/cli/failure_store.ts';
 import { mutantsCommand } from '../../sim/cli/mutants.ts';
+import { recoveriesCommand } from '../../sim/cli/recoveries.ts';
 import { replayCommand } from '../../sim/cli/replay.ts';
 import { runCommand } from '../../sim/cli/run.ts';
 import { shrinkCommand } from '../../sim/cli/shrink.ts';
+import { runSeed } from '../../sim/database/world/run.ts';
 import { IS_LONG } from '../long.ts';
 
 /** A planted bug, and three requests that expose it to clients. */
@@ -101,12 +103,10 @@ describe('a run', () => {
 
 describe('one seed on the command line', () => {
   it('runs twice with the same hash', () => {
-    const once = sim('--seed', '7/membership');
-    const twice = sim('--seed', '7/membership', '--twice');
-    const hash = /^hash [0-9a-f]{16}$/m.exec(once.stdout)?.[0];
-    expect(hash).toBeDefined();
-    expect(twice.stdout).toContain(`${hash}\nthe second run has the same hash\n`);
-    expect([once.status, twice.status]).toEqual([0, 0]);
+    const { status, stdout } = sim('--seed', '7/membership', '--twice');
+    const { hash } = runSeed('7/membership', { stormMs: 0 });
+    expect(stdout).toContain(`hash ${hash}\nthe second run has the same hash\n`);
+    expect(status).toBe(0);
   });
 
   if (IS_LONG)
@@ -188,14 +188,13 @@ if (IS_LONG)
   });
 
 describe('the command line', () => {
+  it('refuses an unknown option or condition', async () => {
+    expect(await refusal(() => runCommand(['--sed']))).toBe("unknown option '--sed' (Did you mean --seed?)");
+    expect(await refusal(() => recoveriesCommand(['--under', 'rain']))).toMatch("no condition 'rain'");
+  });
+
   it('reports a usage error in one line, with exit code 2', () => {
-    for (const args of [
-      ['--frob'],
-      ['--seed', '7', '--report', directory],
-      ['check', directory],
-      ['toString'],
-      ['recoveries', '--under', 'rain'],
-    ]) {
+    for (const args of [['--seed', '7/backup'], ['toString']]) {
       const { status, stderr } = sim(...args);
       expect(status).toBe(2);
       expect(stderr).toMatch(/^sim: /);

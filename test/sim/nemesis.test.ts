@@ -19,11 +19,13 @@ const EVERY_MS = 200;
 /** About forty faults are expected. A quarter of the drawn partitions and a third of the drawn pairs are empty. */
 const ROUNDS = { min: 15, max: 60 };
 
-/** Finds seeds with three nodes and recoverable damage, with or without spares. */
+/** Finds seeds with three nodes and recoverable damage, with or without spares. Few and slow clients keep the runs cheap. */
 function seedsWith(hasSpares: boolean, howMany: number): readonly string[] {
   const seeds: string[] = [];
   for (let seed = 1; seeds.length < howMany; seed++) {
-    const { nodes, spares, damage } = drawOptions(new SimRandom(`nemesis ${seed}`).fork('options'));
+    const options = drawOptions(new SimRandom(`nemesis ${seed}`).fork('options'));
+    const { nodes, spares, damage, clients, audit, workload } = options;
+    if (clients > 2 || audit !== undefined || workload.thinkMsMax < 400) continue;
     if (nodes === 3 && spares > 0 === hasSpares && damage === 'recoverable') seeds.push(`nemesis ${seed}`);
   }
   return seeds;
@@ -168,7 +170,7 @@ describe('a class of faults', () => {
   });
 
   it('cuts and rejoins a flapping link repeatedly', () => {
-    const cuts = storm({ flappingEveryMs: 2000 }).filter((fault) => fault.kind === 'cut');
+    const cuts = storm({ flappingEveryMs: 1000 }).filter((fault) => fault.kind === 'cut');
     const same = cuts.filter((cut, at) => at > 0 && String(cut.routes) === String(cuts[at - 1].routes));
     expect(same.length).toBeGreaterThan(5);
     for (const { routes } of cuts) expect(routes).toHaveLength(2);

@@ -82,20 +82,13 @@ describe('a saved scenario fails with its planted bug', () => {
 describe('a scenario', () => {
   const { scenario, result } = recordSeed('7', 4000, 'none');
 
-  it('replays the run of its seed', () => {
-    const again = runScenario(scenario);
-    expect(again).toMatchObject({
-      failure: null,
-      events: result.events,
-      operations: result.operations,
-      entries: result.entries,
-    });
-  });
-
-  it('is unchanged by saving and parsing', () => {
+  it('is unchanged by saving and parsing, and replays the run of its seed', () => {
     const read = parseScenario(encodeScenario(scenario));
     expect(read).toEqual(scenario);
-    expect(runScenario(read).hash).toBe(runScenario(scenario).hash);
+    const { events, operations, entries } = result;
+    const again = runScenario(read);
+    expect(again).toMatchObject({ failure: null, events, operations, entries });
+    expect(again.hash).toBe(runScenario(scenario).hash);
   });
 
   it('is described with a line per event', () => {

@@ -8,32 +8,21 @@ import { IS_LONG } from '../long.ts';
 const STORM_MS = 5000;
 
 describe('the simulated world', () => {
-  it('runs a seed the same way twice, event by event', () => {
+  it('runs a seed the same way twice, with and without tracing, and other seeds differently', () => {
+    const hashes = new Set<string>();
     for (const [seed, trials] of [
       ['2', IS_LONG ? 'all' : 'none'],
       ['3', 'none'],
       ['any text is a seed', 'none'],
     ] as const) {
+      let lines = 0;
       const first = runSeed(seed, { stormMs: STORM_MS, trials });
-      const second = runSeed(seed, { stormMs: STORM_MS, trials });
-      expect(second).toEqual(first);
+      expect(runSeed(seed, { stormMs: STORM_MS, trials, onLine: () => lines++ })).toEqual(first);
       expect(first.failure).toBeNull();
-      expect(first.events).toBeGreaterThan(100);
+      expect(Math.min(first.events, lines)).toBeGreaterThan(100);
+      hashes.add(first.hash);
     }
-  });
-
-  it('runs different seeds differently', () => {
-    const hashes = new Set(
-      ['1', '2', '3'].map((seed) => runSeed(seed, { stormMs: 1000, trials: 'none' }).hash),
-    );
     expect(hashes.size).toBe(3);
-  });
-
-  it('gives the same hash with and without tracing', () => {
-    const lines: string[] = [];
-    const watched = runSeed('7', { stormMs: 1000, trials: 'none', onLine: (line) => lines.push(line) });
-    expect(runSeed('7', { stormMs: 1000, trials: 'none' }).hash).toBe(watched.hash);
-    expect(lines.length).toBeGreaterThan(100);
   });
 });
 

@@ -20,7 +20,7 @@ import { pictureOf } from './picture.ts';
  * The smallest timeouts that still distinguish all cases. After hearing from its leader, a follower refuses to vote for 2
  * ms, and starts an election after 3 ms. A leader's heartbeat and quorum check coincide.
  */
-export const MODEL_TIMING = { heartbeatMs: 2, electionTimeoutMs: 2 };
+const MODEL_TIMING = { heartbeatMs: 2, electionTimeoutMs: 2 };
 const JITTER_MS = 1;
 const random: Random = { below: (bound) => Math.min(JITTER_MS, bound - 1) };
 /** The core compares elapsed times only with the election timeout, so all longer times are equivalent. */

@@ -31,7 +31,7 @@ export function saveStep(step: Step): SavedStep {
 }
 
 /** @returns null when `state` does not allow the step. */
-export function findStep(model: Model, state: GlobalState, saved: SavedStep): Step | null {
+function findStep(model: Model, state: GlobalState, saved: SavedStep): Step | null {
   const text = JSON.stringify(saved);
   return model.steps(state).find((step) => JSON.stringify(saveStep(step)) === text) ?? null;
 }

@@ -98,7 +98,7 @@ class Timeout {
   }
 }
 
-export function abortError({ reason }: AbortSignal): Error {
+function abortError({ reason }: AbortSignal): Error {
   return Object.assign(new Error('The operation was aborted', { cause: reason }), {
     name: 'AbortError',
     code: 'ABORT_ERR',

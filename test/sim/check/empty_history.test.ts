@@ -1,9 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { CHECK_DEFAULTS, checkCalls } from '../../../sim/check/check_calls.ts';
-import { EmptyHistoryError } from '../../../sim/check/empty_history.ts';
-import { History } from '../../../sim/check/history.ts';
 import { formatHistory } from '../../../sim/check/history_file.ts';
-import { checkLinearizability } from '../../../sim/check/linearizability.ts';
 import type { Call } from '../../../sim/check/model.ts';
 import { HistoryStream } from '../../../sim/check/stream.ts';
 import { runCheck } from './run_check.ts';
@@ -45,14 +42,5 @@ describe('a history in which nothing succeeded', () => {
     expect(streamed([REFUSED, FAILED_CAS])).toBe('linearizable');
     expect((await runCheck(formatHistory([FAILED_CAS]).replace('"7"', 'null'))).code).toBe(1);
     expect(await runCheck(formatHistory([REFUSED, FAILED_CAS]))).toMatchObject({ code: 2 });
-  });
-
-  it('is an error in a recorded History', () => {
-    const history = new History();
-    expect(() => checkLinearizability(history.operations())).toThrow(EmptyHistoryError);
-    history.unknown(history.invoke(0, 'k', 'set', '1', 1));
-    expect(() => checkLinearizability(history.operations())).toThrow('no operation succeeded');
-    history.ok(history.invoke(0, 'k', 'cas', '2', 2, { expected: '7' }), '0', 3);
-    expect(checkLinearizability(history.operations()).ok).toBe(true);
   });
 });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Operation } from '../../../sim/check/history.ts';
-import { checkLinearizability, checkWithin, formatOperations } from '../../../sim/check/linearizability.ts';
+import { checkLinearizability, formatOperations } from '../../../sim/check/linearizability.ts';
 import { runs } from '../../long.ts';
 
 /** `[client, kind, argument or result, invoked, returned]`. `returned` is null if the outcome is unknown. */
@@ -120,7 +120,7 @@ describe('linearizability', () => {
         const expected = someOrderExplains(operations, null, new Set());
         if (expected) confirmed++;
         else refuted++;
-        expect(checkWithin(operations, {}).ok).toBe(expected);
+        expect(checkLinearizability(operations).ok).toBe(expected);
       }),
       { numRuns: runs(3000) },
     );
@@ -132,7 +132,7 @@ describe('linearizability', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(1000), { minLength: 60, maxLength: 200 }), (draws) => {
         const { operations, values } = atomicRun(draws);
-        expect(checkWithin(operations, {}).ok).toBe(true);
+        expect(checkLinearizability(operations).ok).toBe(true);
         const reads = operations.filter(({ kind, returnedAt }) => kind === 'get' && returnedAt !== null);
         const victim = reads[reads.length - 1];
         if (victim === undefined) return;

@@ -5,6 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { exploreCommand } from '../../../sim/cli/explore.ts';
 import { writeCorpus } from '../../../sim/database/explore/corpus_file.ts';
 import { encodeShortScenario, parseShortScenario } from '../../../sim/database/explore/scenario_file.ts';
 import { IS_LONG } from '../../long.ts';
@@ -34,22 +35,23 @@ if (IS_LONG)
     expect(readFileSync(file, 'utf8')).toBe(TEXT);
   });
 
-it('a corpus with a bad line is refused, with its number', () => {
+it('a corpus with a bad line is refused, with its number', async () => {
   const bad = join(folder, 'bad.jsonl');
   writeFileSync(bad, `\ufeff${TEXT}{}`);
-  const { status, stderr } = sim('explore', '--corpus', bad);
-  expect(stderr).toContain(`line 2 of ${bad} is not a short scenario`);
-  expect(status).toBe(2);
+  await expect(exploreCommand(['--corpus', bad])).rejects.toMatchObject({
+    code: 'FORMAT',
+    message: expect.stringContaining(`line 2 of ${bad} is not a short scenario`),
+  });
 });
 
-it('a compressed corpus is read, and a damaged one is refused', () => {
+it('a compressed corpus is read, and a damaged one is refused', async () => {
   const packed = join(folder, 'packed.jsonl.gz');
   writeCorpus(packed, [TEXT, '{}']);
-  expect(sim('explore', '--corpus', packed).stderr).toContain('line 2 of');
+  await expect(exploreCommand(['--corpus', packed])).rejects.toThrow('line 2 of');
   writeFileSync(packed, readFileSync(packed).subarray(0, -5));
-  expect(sim('explore', '--corpus', packed)).toMatchObject({
-    status: 2,
-    stderr: expect.stringContaining('is damaged'),
+  await expect(exploreCommand(['--corpus', packed])).rejects.toMatchObject({
+    code: 'USAGE',
+    message: expect.stringContaining('is damaged'),
   });
 });
 

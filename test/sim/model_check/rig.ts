@@ -5,7 +5,7 @@ import type { Persistence } from '../../../sim/database/model_check/model_node.t
 import { RAFT_MUTANTS } from '../../../sim/database/model_check/mutants.ts';
 import { loadOpenedRaft } from '../../../sim/database/model_check/opened_raft.ts';
 
-export const NOTHING: Bounds = {
+const NOTHING: Bounds = {
   entries: 0,
   reads: 0,
   crashes: 0,

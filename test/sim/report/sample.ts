@@ -9,7 +9,7 @@ import {
   type RunRecord,
 } from '../../../sim/report/record.ts';
 
-export const APPEND: MessageRecord = {
+const APPEND: MessageRecord = {
   from: 1,
   to: 2,
   sentUs: 2000,
@@ -23,7 +23,7 @@ export const APPEND: MessageRecord = {
   connection: 1,
 };
 
-export const ACCEPTED: MessageRecord = {
+const ACCEPTED: MessageRecord = {
   ...APPEND,
   from: 2,
   to: 1,

@@ -10,7 +10,7 @@ import { bucketName } from '../clients/workload.ts';
 export type FindCommitted = (bucket: string, key: string, value: string) => number | null;
 
 /** The unique value that identifies a write, or null if the operation has none. */
-export function valueOfWrite({ kind, argument, parts }: Operation): string | null {
+function valueOfWrite({ kind, argument, parts }: Operation): string | null {
   // A multi-key write is identified by its first value, which is written to `operation.key`.
   if (kind === 'mset' || kind === 'txn' || kind === 'exec') return parts?.[0]?.value ?? null;
   // Increments repeat the same amounts, so they are not unique.

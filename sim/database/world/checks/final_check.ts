@@ -7,7 +7,7 @@
  */
 
 import type { History, Operation } from '../../../check/history.ts';
-import { checkWithin, formatOperations } from '../../../check/linearizability.ts';
+import { checkLinearizability, formatOperations } from '../../../check/linearizability.ts';
 import { stepBudget } from '../../../check/step_budget.ts';
 import type { StreamVerdict } from '../../../check/stream.ts';
 import { findWrite, refusedButCommitted } from './acknowledgements.ts';
@@ -69,7 +69,7 @@ export class FinalCheck {
   #checkWhole({ type, keys }: Refutation): void {
     // If a violation is known to exist, search without a step budget. If the first check only gave up, use a fixed budget.
     const limits = type === 'gave up' ? { isOver: stepBudget(SEARCH_STEPS_MAX) } : {};
-    const verdict = checkWithin(this.#world.history.operations(), limits);
+    const verdict = checkLinearizability(this.#world.history.operations(), limits);
     if (verdict.ok === false) {
       this.#world.onOffending(verdict.operations);
       this.#world.fail('linearizability', `${verdict.explanation}\n${formatOperations(verdict.operations)}`);

@@ -101,7 +101,7 @@ function applyToMachine(
   }
 }
 
-export function applyDiskFault(world: WorldState, machine: Machine, fault: DiskFaultAction): void {
+function applyDiskFault(world: WorldState, machine: Machine, fault: DiskFaultAction): void {
   const { disk, id } = machine;
   if (!world.atlas.allows(id, injuryOf(fault))) return;
   switch (fault.kind) {
