@@ -90,7 +90,9 @@ describe('a stored user', () => {
       const stored = applyRules('ann', drawRules(random));
       const changed = changeUser('ann', ['on', '~a'], COMMAND_TABLE, stored);
       const copied = changeUser('bob', shownUser(stored, COMMAND_TABLE).commands, COMMAND_TABLE);
-      const rights = [...FORMER.keys()].filter((name) => judge(stored.commands, FORMER, name)).sort();
+      const rights = EARLIER_LEAVES.map(({ name }) => name)
+        .filter((name) => judge(stored.commands, FORMER, name))
+        .sort();
       for (const user of [stored, changed, copied])
         expect(allowed(user).sort(), String(stored.commands)).toEqual(rights);
     }

@@ -7,20 +7,7 @@ import { CONNECTION_COMMANDS } from '../../protocol/connection_commands.ts';
 import type { Documented } from '../../protocol/definition.ts';
 import { FEATURES } from './running_features.ts';
 
-/** COMMAND and ACL CAT list these verbs first. The other commands follow, and need no place here. */
-const LISTED_FIRST = `
-  GET SET SETX SETNX GETSET SETEX PSETEX GETDEL GETEX GETREV APPEND STRLEN TYPE GETRANGE SETRANGE DEL UNLINK
-  EXISTS TOUCH RENAME RENAMENX COPY OBJECT MEMORY INCRBYFLOAT INCR DECR INCRBY DECRBY MGET MSET MSETNX
-  EXPIRE PEXPIRE EXPIREAT PEXPIREAT TTL PTTL EXPIRETIME PEXPIRETIME PERSIST JGET JSET JDEL JINCR VADD VREM
-  VSETATTR VSIM VCARD VDIM VEMB VGETATTR VISMEMBER VINFO VLINKS VRANDMEMBER VRANGE VINDEX VSEARCH SCAN KEYS
-  RANDOMKEY RANGE FEED DBSIZE LIST DROP FLUSHDB FLUSHALL EVAL EVALSHA EVAL_RO EVALSHA_RO READ CONSISTENCY
-  ERRORS MULTI EXEC DISCARD WATCH UNWATCH TXN SESSION USE SELECT MEMBER HELLO AUTH MERGE FLUSH INFO
-  ROLE TIME WAIT CONFIG SLOWLOG BACKUP CLIENT CLUSTER SCRIPT ACL READONLY READWRITE ASKING PING ECHO COMMAND
-  RESET QUIT`
-  .trim()
-  .split(/\s+/);
-
-/** The same for the commands of a connection and of the features, here and in HELP. They come after MEMBER. */
+/** The order of the commands of a connection and of the features in COMMAND and HELP. They come after MEMBER, and others follow. */
 const NODE_VERBS = `
   SCRIPT FUNCTION ERRORS PING ECHO HELLO AUTH CLIENT RESET QUIT CLUSTER SHARD SENTINEL WAIT WAITAOF READONLY
   READWRITE ASKING INFO ROLE SLOWLOG MONITOR LATENCY TRAFFIC CONFIG ACL MODULE MERGE FLUSH BACKUP TIME COMMAND PUBLISH
@@ -38,9 +25,7 @@ const described = ofKinds.flatMap((row) =>
   row[0] === 'MEMBER' ? [row, ...beginningWith(NODE_VERBS, ofNode)] : [row],
 );
 
-export const COMMANDS: Readonly<Record<string, Documented>> = Object.fromEntries(
-  beginningWith(LISTED_FIRST, described),
-);
+export const COMMANDS: Readonly<Record<string, Documented>> = Object.fromEntries(described);
 assert(Object.keys(COMMANDS).length === described.length, 'each verb has one definition');
 
 export const COMMAND_TABLE: CommandTable = new CommandTable(COMMANDS);

@@ -138,18 +138,16 @@ export class BlockedClients {
     for (const { bucket, key } of waiter.isInLine ? awaitedKeys(request) : keys)
       this.#enqueue(waiter, bucket, key);
     this.#confirmTimer ??= clock.after(CONFIRM_STEP_MS, this.#confirm);
-    const isFirst = !isWrite(request) || waiter.queues.every(({ sleepers }) => sleepers === 1);
-    // Only an attempt waits for the connection's write of unknown outcome, which must not take effect after a timeout.
-    const mustAttempt = !from.client.isSettled;
-    if (waiter.isInLine) {
-      if (mustAttempt || (isFirst && this.#mayFindElement(waiter))) this.#attempt(waiter);
-      else this.#tickets.join(waiter);
+    if (!waiter.isInLine) {
+      // The watch goes first, so that the leader reports every write after the attempt.
+      this.#watchRemotely([waiter]);
+      this.#attempt(waiter);
       return;
     }
-    // The watch goes first, so that the leader reports every write after the attempt.
-    this.#watchRemotely([waiter]);
-    if (mustAttempt || isFirst) this.#attempt(waiter);
-    else for (const queue of waiter.queues) this.#checks.plan(queue);
+    const isFirst = waiter.queues.every(({ sleepers }) => sleepers === 1);
+    // Only an attempt waits for the connection's write of unknown outcome, which must not take effect after a timeout.
+    if (!from.client.isSettled || (isFirst && this.#mayFindElement(waiter))) this.#attempt(waiter);
+    else this.#tickets.join(waiter);
   }
 
   /** Ends the client's wait, if it has one. It makes no further attempt. */
@@ -284,10 +282,8 @@ export class BlockedClients {
       if (waiter.isInLine) this.#tickets.join(waiter);
     }
     if (waiter.isInLine) return;
-    // A waiter that leaves may have been counted on to take an element that is still there.
-    // A follower may not have applied the attempt yet, and would offer that element again.
-    for (const queue of waiter.queues)
-      if (queue.isStale || !queue.waiters.has(waiter)) this.#checks.plan(queue, 'leader');
+    // The key was written during the attempt, which may have missed that.
+    for (const queue of waiter.queues) if (queue.isStale) this.#checks.plan(queue, 'leader');
   }
 
   #setAttempting(waiter: Waiter, change: 1 | -1): void {

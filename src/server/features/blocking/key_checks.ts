@@ -1,8 +1,7 @@
 /**
- * Wakes the blocked clients that need no place in a leader's line: those that only read, as XREAD does, and all of them while a
- * member of the cluster is too old to keep lines.
+ * Wakes the blocked clients that only read, as XREAD does. They take nothing, so they need no place in a leader's line.
  *
- * When an applied entry writes a key (`key_watches.ts`), this node tries the key's waiters on a draft, oldest first
+ * When an applied entry writes a key (`key_watches.ts`), this node tries the key's waiters
  * (`kv/transactions/readiness.ts`). Only those that would get something make a new attempt.
  */
 

@@ -103,10 +103,6 @@ export class TransactionQueue extends Multi<QueuedCommand | PackedCommand, Guard
     return this.commands as QueuedCommand[];
   }
 
-  get isWatching(): boolean {
-    return this.watched.length > 0;
-  }
-
   open(bucket: string): Reply {
     this.bucketBefore ??= bucket;
     return this.begin();
