@@ -38,7 +38,7 @@ export type ClientCommand =
       readonly verb: 'exec';
       readonly once: { readonly session: number; readonly number: number } | null;
     }
-  | { readonly verb: 'watch'; readonly request: Extract<Request, { type: 'revisions' | 'watch' }> }
+  | { readonly verb: 'watch'; readonly request: Extract<Request, { type: 'watch' }> }
   /** After `evalsha` the source of the request is the digest of the script, and after `fcall` the name of the function. */
   | { readonly verb: 'eval' | 'evalsha' | 'fcall'; readonly request: Script }
   /** A command that the node answers immediately from its local state. The user must be allowed to read `about`. */
@@ -178,8 +178,8 @@ export interface ProtocolLimits {
   /** Longest line of the text dialect in bytes, its end not counted. */
   readonly lineBytes: number;
   /**
-   * The peer revision that every member is known to understand; absent: 0. A command that has gained a new request keeps its
-   * earlier one below that request's revision, so it works throughout a rolling upgrade.
+   * The peer revision that every member is known to understand; absent: that of the last release. A command that has gained a
+   * new request keeps its earlier one below that request's revision, so it works throughout a rolling upgrade.
    */
   readonly commonRevision?: () => number;
   /** How many databases SELECT can choose. Default: 16. */

@@ -4,7 +4,7 @@ import { LAST_FLUSH_MS_MAX } from '../../src/lsm/close_flushed.ts';
 import type { RunBuilder } from '../../src/lsm/run_builder.ts';
 import { bucketOf, EngineRig, settled } from './rig.ts';
 
-const STUCK_THREAD: RunBuilder = { build: () => ({ steps: 0, stop() {} }) };
+const STUCK_THREAD: RunBuilder = { prepare() {}, build: () => ({ steps: 0, stop() {} }) };
 
 /** Closes a store with one value, and opens it again. */
 async function restart(value: string, runBuilder: RunBuilder | null, beforeClose = (_rig: EngineRig) => {}) {

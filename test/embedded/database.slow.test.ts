@@ -20,6 +20,7 @@ import {
 import { silentLogger } from '../../src/io/logger.ts';
 import { NodeClock } from '../../src/io/node/clock.ts';
 import { NodeDisk } from '../../src/io/node/disk.ts';
+import { encodeWrite } from '../../src/kv/operations/write_codec.ts';
 import { EntryKind } from '../../src/log/entry.ts';
 import { Log } from '../../src/log/log.ts';
 
@@ -99,7 +100,7 @@ describe('an embedded store', () => {
     expect([read(snapshot), bytes?.length, same]).toEqual([{ name: 'A' }, 12, { name: 'A' }]);
   });
 
-  it('reads keys from both the tables and the log', async () => {
+  it('reads keys from a merged table and from that of its close', async () => {
     const bucket = db.bucket();
     for (let i = 0; i < 50; i++) await bucket.put(`k${i}`, 'old', { durability: 'buffered' });
     await db.flush();
@@ -109,7 +110,7 @@ describe('an embedded store', () => {
     await reopen();
     const found = db.bucket().getMany(['k6', 'k7', 'k8', 'k99']);
     expect(found).toEqual(['old', 'new', 'newer', undefined]);
-    expect(db.stats().tables).toBe(1);
+    expect(db.stats().tables).toBe(2);
   });
 
   it('scans a snapshot of a range in both directions', async () => {
@@ -494,8 +495,6 @@ describe('an embedded store', () => {
   });
 
   it('stops its worker thread when opening fails', async () => {
-    await db.bucket().put('a', 'x'.repeat(4096));
-    await db.bucket().put('b', 'x');
     await db.close();
     const clock = new NodeClock();
     const place = {
@@ -508,8 +507,12 @@ describe('an embedded store', () => {
       Log.open(place, (outcome) => (outcome.ok ? resolve(outcome.value) : reject(outcome.error)));
     });
     const entries = log.group(1);
-    const index = entries.lastIndex + 1;
-    entries.append({ index, term: 1, kind: EntryKind.Command, payload: new Uint8Array([255]) });
+    const set = encodeWrite(
+      { type: 'set', bucket: 'b', key: Uint8Array.of(1), value: new Uint8Array(4096) },
+      0,
+    );
+    for (const payload of [set, set, Uint8Array.of(255)])
+      entries.append({ index: entries.lastIndex + 1, term: 1, kind: EntryKind.Command, payload });
     await new Promise((resolve) => log.close(resolve));
 
     const begun: Worker[] = [];
@@ -631,8 +634,7 @@ describe('an embedded store', () => {
     writes.push(...fill('c'));
     const flushed = db.flush();
     await db.close();
-    await expect(flushed).rejects.toMatchObject({ code: 'CLOSED' });
-    await Promise.all(writes);
+    await Promise.all([...writes, flushed]);
     db = await open(directory);
     expect(await db.bucket().count()).toBe(600);
   });

@@ -31,8 +31,12 @@ export function flush(rig: EngineRig, engine: Engine): void {
   rig.pass(200_000);
 }
 
+/** The store goes first, so that no last flush covers the tail of the log. */
 export function close(rig: EngineRig, engine: Engine): void {
-  rig.process.run(() => engine.close(() => {}));
+  rig.process.run(() => {
+    engine.close(() => {});
+    engine.store.close();
+  });
   rig.pass(200_000);
 }
 

@@ -66,7 +66,6 @@ export const TALLY: Kind = {
   value: {
     tag,
     name: 'tally',
-    peerRevision: 0,
     size: (_keys, _key, found) => leadingVarint(found.value),
     encoding: () => 'raw',
     copy: 'a tally cannot be copied',

@@ -10,7 +10,7 @@ import { toError } from '../../base/errors.ts';
 import { knows, mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { isPointWrite, runPoint } from '../../kv/operations/operation.ts';
-import { decodeRequest, encodeRequest, nested } from '../../kv/operations/request_codec.ts';
+import { nested } from '../../kv/operations/request_codec.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import {
@@ -24,6 +24,7 @@ import type { Work } from '../../kv/work.ts';
 import { type Invalid, invalid, isInvalid, isWord } from '../../protocol/arguments.ts';
 import { type CommandContext, type Commands, DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { type Definition, define } from '../../protocol/definition.ts';
+import { withoutAnswers } from '../json/command_parts.ts';
 import { type KeyPart, KeyWrites, toBuffer } from './key_writes.ts';
 import { CHECKSUM_BYTES, Checksum, LENGTH_64, ValueType } from './layout.ts';
 import { ENDS_EARLY, openPayload } from './payload.ts';
@@ -135,18 +136,13 @@ export function* build(keys: LiveKeys, restore: Restore, commands: Commands, par
     if (isInvalid(write)) throw new Refused(write.message);
     isEmpty &&= isWord(part.words[0], 'DEL');
     yield COMMAND_STEPS + part.words.length + recordCost(key.length, 0);
-    yield* run(keys, knows(revision, PeerRevision.RedisAnswers) ? write : withoutAnswers(write));
+    // 1.2.0 stores a document with its numbers spelled as they are given.
+    const isAsGiven = write.type === 'json-put' && !knows(revision, PeerRevision.RedisAnswers);
+    yield* run(keys, isAsGiven ? (withoutAnswers(write) as PointWrite) : write);
   }
   if (isEmpty) throw new Refused(BAD_FORMAT);
   for (const write of writes) yield* run(keys, write);
   keys.touchedBytes = bytes;
-}
-
-/** 1.2.0 stores a document of a payload with its numbers spelled as they are given. */
-function withoutAnswers(write: PointWrite): PointWrite {
-  if (!('answers' in write)) return write;
-  const { answers: _answers, ...rest } = write;
-  return decodeRequest(encodeRequest(rest as PointWrite)) as PointWrite;
 }
 
 function* run(keys: LiveKeys, write: PointWrite): Work<void> {

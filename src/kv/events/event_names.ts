@@ -18,7 +18,6 @@ type Rule<Write> = (write: Write, key: Written) => readonly KeyEvent[];
 type Naming<Write> = string | ((write: Write, key: Written) => string);
 
 const DEL: KeyEvent = ['g', 'del'];
-const SECOND_VERSION = /-v2$/;
 
 /** A write that changes a value. If nothing is left of it, `del` follows. */
 function edits<Write>(eventClass: EventClass, name: Naming<Write>): Rule<Write> {
@@ -154,7 +153,7 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
 };
 
 export function ruleOf(write: PointWrite): Rule<PointWrite> | undefined {
-  return RULES[firstVersionOf(write)] as Rule<PointWrite> | undefined;
+  return RULES[write.type] as Rule<PointWrite> | undefined;
 }
 
 /**
@@ -183,9 +182,5 @@ const MANNERS: { readonly [Type in PointWrite['type']]?: Manner } = {
 };
 
 export function mannerOf(write: PointWrite): Manner | undefined {
-  return MANNERS[firstVersionOf(write)];
-}
-
-function firstVersionOf({ type }: PointWrite): PointWrite['type'] {
-  return type.replace(SECOND_VERSION, '') as PointWrite['type'];
+  return MANNERS[write.type];
 }

@@ -22,18 +22,13 @@ export interface ValueKind {
   readonly isVariant?: true;
   /** For a variant of strings: see `LiveKeys.asString`. */
   readonly asString?: (keys: LiveKeys, found: StoredValue) => StoredValue;
-  /** The first peer revision whose nodes know the kind. */
-  readonly peerRevision?: number;
   /** The bytes that MEMORY USAGE reports, without those of the key. */
   size(keys: LiveKeys, key: OfKey, found: StoredValue): number;
   /** The answer of OBJECT ENCODING. */
   encoding(found: StoredValue): string;
-  /**
-   * For COPY: copies the value's members, if any, and returns the new value's header. A string is an error to reply.
-   * A kind that came after `PeerRevision.CopiedMembers` needs only `members`.
-   */
+  /** For COPY of a value without `members`: returns the new value's header. A string is an error to reply. */
   readonly copy?: ((keys: LiveKeys, found: StoredValue) => Head) | string;
-  /** Takes the place of `size` and `copy` in the requests of `PeerRevision.CopiedMembers`. Those two remain for earlier log entries. */
+  /** Takes the place of `size` and `copy`. */
   readonly members?: Members;
   /** How many keys the sweep counts for a value with members, if that is not `COLLECTION_KEYS`. It must never change. */
   readonly sweptKeys?: (found: StoredValue) => number;
