@@ -1,69 +1,11 @@
 import { EnvelopeError } from './errors.ts';
 
 /**
- * The peer revision that brought each **capability**. A node announces its own in each hello and pong, and is sent nothing newer. A leader
- * proposes a new kind of entry only once every member knows it. Revision 0 announces none.
+ * The **capabilities** that the last release lacks, and the peer revision that brought each. A node announces its own revision in
+ * each hello and pong, and is sent nothing newer. A leader proposes a new kind of entry only once every member knows it.
  */
 export const PeerRevision = {
-  /** Responses come on the connection of their request. */
-  AnswersInPlace: 1,
-  TurnedAway: 2,
-  /** One frame carries several requests. */
-  Batches: 3,
-  /** Also the cluster secret, and several requests. */
-  Users: 4,
-  Vectors: 5,
-  ErasingEntries: 6,
-  /** An earlier leader judges a whole batch by its first request, so it gets only reads, only writes or only scripts. */
-  MixedBatches: 7,
-  Shards: 8,
-  Lanes: 9,
-  /** COPY and MEMORY USAGE read the members of a collection. */
-  CopiedMembers: 10,
-  VectorTools: 10,
-  /** Hashes, lists, sets, sorted sets, streams and bit commands. */
-  Collections: 11,
-  PubSub: 11,
-  /** Revision 12 also brought fences. */
   SecondVersions: 12,
-  ClusterPorts: 12,
-  LockQueues: 12,
-  NumberedMessages: 12,
-  PackedWrites: 12,
-  SharedCursors: 12,
-  StopChecks: 12,
-  WaitingLines: 12,
-  WatchOfMissingKeys: 12,
-  ChecksumDigests: 13,
-  SharedSources: 13,
-  Bundles: 14,
-  /** Entries name their batch, whose results a node can recall. */
-  Origins: 15,
-  /** Scripts in lanes and across shards, and the calls of the proxy. */
-  SpanningScripts: 15,
-  /** The `JSON.*` commands. */
-  JsonPaths: 16,
-  /** HEXPIRE and its relatives. */
-  FieldExpiry: 16,
-  Geo: 16,
-  /** Keyspace events, and the feeds behind them and CLIENT TRACKING. */
-  Notifications: 16,
-  /** Long bitmaps are stored in chunks. */
-  ChunkedBitmaps: 16,
-  /** DUMP and RESTORE. */
-  Payloads: 16,
-  /** Requests that correct what those of revision 16 write or report, such as RedisJSON's rules for paths. */
-  Corrections: 17,
-  /** `JSON.*` requests that count only a share of their document in a transaction. */
-  NarrowPaths: 18,
-  /** Across shards: reads without locks, rounds that lock keys and that nodes share, and commits that carry the writes. */
-  SharedRounds: 19,
-  /** The commands and options that Redis 8.2 to 8.8 added to strings, bits and streams, and Redis 8.10's payloads. */
-  Redis8Commands: 20,
-  /** APPEND and SETRANGE cut a long string into chunks too. */
-  ChunkedStrings: 20,
-  /** The `FT.*` commands. */
-  Search: 20,
   /** Peers prove that they belong to a cluster whose clients need a login. */
   PeerProofs: 21,
   /** The cluster's time returns to clocks that were corrected. */
