@@ -2,11 +2,11 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Address, parseAddress } from '../base/address.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
-import { Client } from '../client/client.ts';
 import { isTransient } from '../client/error_reason.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { given } from './given.ts';
 import { Progress } from './progress.ts';
+import { withClient } from './with_client.ts';
 
 export interface CanStopOptions {
   /** host:port of any node of the cluster. */
@@ -18,7 +18,6 @@ export interface CanStopOptions {
 
 const MUST_NOT_STOP_STATUS = 3;
 const POLL_MS = 200;
-/** A frozen node accepts the connection and never answers. */
 const REPLY_MS = 15_000;
 
 /** @param id Null for the node that is asked. */
@@ -43,17 +42,11 @@ async function objectionTo(
   address: Address,
   access?: AccessOptions,
 ): Promise<string | null> {
-  const client = await Client.connect(address, access);
-  const timer = setTimeout(() => client.close(), REPLY_MS);
-  try {
-    const reply = await client.command('MEMBER', 'CANSTOP', ...(id === null ? [] : [id]));
-    if (reply.type !== 'error') return null;
-    const why = reply.text.replace(/^ERR /, '');
-    if (why.includes('must not be stopped')) return why;
-    if (isTransient(reply.text)) return `no node may be stopped now: ${why}`;
-    throw new EnvelopeError('REPLY', why);
-  } finally {
-    clearTimeout(timer);
-    client.close();
-  }
+  const words = ['MEMBER', 'CANSTOP', ...(id === null ? [] : [id])];
+  const reply = await withClient(address, access, REPLY_MS, (client) => client.command(...words));
+  if (reply.type !== 'error') return null;
+  const why = reply.text.replace(/^ERR /, '');
+  if (why.includes('must not be stopped')) return why;
+  if (isTransient(reply.text)) return `no node may be stopped now: ${why}`;
+  throw new EnvelopeError('REPLY', why);
 }

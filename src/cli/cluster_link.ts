@@ -1,12 +1,12 @@
 /** The connection of a command that runs for long. It starts at one node, and goes on at the other members if that one fails. */
 import { type Address, isSameAddress, parseAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
-import { Client } from '../client/client.ts';
+import type { Client } from '../client/client.ts';
 import { isDenied } from '../client/error_reason.ts';
 import { type Attempt, isInDoubt, Link } from '../client/link.ts';
-import type { ClientReply } from '../client/reply_reader.ts';
 import { type AccessOptions, type ClientSeams, seamsFor } from '../client/seams.ts';
-import { infoFieldsOf, textOf } from '../display/replies.ts';
+import { infoFieldsOf } from '../display/replies.ts';
+import { acceptedText, withClient } from './with_client.ts';
 
 const POLICY = { dialMs: 3000, replyMs: 5000, errorCodes: 'optional' } as const;
 /** A command fails if no node has answered it within this time. */
@@ -81,17 +81,6 @@ export class ClusterLink {
 }
 
 async function readInfo(address: Address, access: AccessOptions): Promise<ReadonlyMap<string, string>> {
-  const client = await Client.connect(address, access);
-  const timer = setTimeout(() => client.close(), POLICY.replyMs);
-  try {
-    return infoFieldsOf(acceptedText(await client.command('INFO', 'envelopedb', 'stats')));
-  } finally {
-    clearTimeout(timer);
-    client.close();
-  }
-}
-
-function acceptedText(reply: ClientReply): string {
-  if (reply.type === 'error') throw new EnvelopeError('REPLY', reply.text.replace(/^ERR /, ''));
-  return textOf(reply);
+  const ask = (client: Client) => client.command('INFO', 'envelopedb', 'stats');
+  return infoFieldsOf(acceptedText(await withClient(address, access, POLICY.replyMs, ask)));
 }

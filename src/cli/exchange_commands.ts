@@ -1,6 +1,7 @@
 /** `envelopedb export` and `envelopedb import`. Both report on standard error: standard output is for data. */
 
 import { parseAddresses } from '../base/address.ts';
+import { counted } from '../base/counted.ts';
 import { formatBytes } from '../display/figures.ts';
 import type { TransferOptions } from '../tools/exchange/transfer.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
@@ -156,8 +157,4 @@ function withProgress<Result>(
       process.stderr.write(`${label}: ${formatBytes(bytes)}\n`);
     }
   }).finally(() => progress.end());
-}
-
-function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }

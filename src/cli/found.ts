@@ -5,10 +5,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Address, formatAddress, parseAddress } from '../base/address.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
-import { Client } from '../client/client.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { FOUND, NOT_A_MEMBER, NOT_FOUNDING } from '../server/discovery/waiting_port.ts';
 import { given } from './given.ts';
+import { withClient } from './with_client.ts';
 
 export interface FoundOptions {
   /** host:port of the first founder. */
@@ -20,7 +20,6 @@ export interface FoundOptions {
 
 const WAIT_MS = 120_000;
 const POLL_MS = 250;
-/** A hung node does not close its connections. */
 const ATTEMPT_MS = 5000;
 
 /** Returns the text to print. */
@@ -40,12 +39,7 @@ export async function runFound({ node, access, waitMs }: FoundOptions): Promise<
 async function ask(address: Address, tls: AccessOptions['tls']): Promise<string | null> {
   let text: string;
   try {
-    const client = await Client.connect(address, tls && { tls });
-    const timer = setTimeout(() => client.close(), ATTEMPT_MS);
-    const reply = await client.command(...FOUND).finally(() => {
-      clearTimeout(timer);
-      client.close();
-    });
+    const reply = await withClient(address, tls && { tls }, ATTEMPT_MS, (client) => client.command(...FOUND));
     text = reply.type === 'error' ? reply.text.replace(/^ERR /, '') : '';
   } catch (error) {
     return toError(error).message;

@@ -1,5 +1,6 @@
 /** `envelopedb import --from URL`: reads its options, and reports on standard error. */
 
+import { counted } from '../base/counted.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { escapeBytes } from '../display/escape.ts';
@@ -12,7 +13,6 @@ import {
   importFromRedis,
   type RedisImportOptions,
 } from '../tools/exchange/from_redis/import_from_redis.ts';
-import { counted } from '../tools/exchange/from_redis/omissions.ts';
 import { parseRedisUrl, type RedisPlace } from '../tools/exchange/from_redis/redis_url.ts';
 import { exitOnSignal } from '../tools/exchange/transfer.ts';
 import { UsageError, type Values } from './args.ts';

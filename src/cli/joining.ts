@@ -5,6 +5,7 @@
  */
 
 import { networkInterfaces } from 'node:os';
+import { setTimeout as pause } from 'node:timers/promises';
 import { type Address, formatAddress, isLoopback, parseAddress, storedAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { Client } from '../client/client.ts';
@@ -58,7 +59,7 @@ export async function askToJoin(request: JoinRequest): Promise<Membership> {
         const seconds = Math.ceil(leftMs / 1000);
         process.stderr.write(`envelopedb: waiting to join, for up to ${seconds} s more: ${reported}\n`);
       }
-      await new Promise((wake) => setTimeout(wake, PAUSE_MS));
+      await pause(PAUSE_MS);
     }
   }
 }

@@ -4,10 +4,11 @@ import { parseAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { Client } from '../client/client.ts';
 import type { AccessOptions } from '../client/seams.ts';
-import { textOf } from '../display/replies.ts';
+import { infoFieldsOf, textOf } from '../display/replies.ts';
 import { runFound } from './found.ts';
 import { given } from './given.ts';
 import { runShrink } from './shrink.ts';
+import { acceptedText } from './with_client.ts';
 
 export interface MemberCommand {
   readonly action: string;
@@ -69,8 +70,7 @@ export async function runMember(command: MemberCommand): Promise<string> {
         const info = await client.command('INFO');
         warnOfUnreachable(textOf(info));
         if (showsVersions !== true) return joinLines(['NODE ADDRESS ROLE', ...rows]);
-        if (info.type === 'error') throw new EnvelopeError('REPLY', info.text.replace(/^ERR /, ''));
-        return tableWithVersions(rows, textOf(info));
+        return tableWithVersions(rows, infoFieldsOf(acceptedText(info)));
       }
       case 'integer':
         if (action === 'add' && (await isVoter(client, reply.value))) {
@@ -96,16 +96,15 @@ function joinLines(lines: readonly string[]): string {
 }
 
 /** The role stays last, because it may have two words. */
-function tableWithVersions(rows: readonly string[], info: string): string {
-  const field = (name: string): string | undefined => new RegExp(`^${name}:(.*)`, 'm').exec(info)?.[1];
+function tableWithVersions(rows: readonly string[], info: ReadonlyMap<string, string>): string {
   const columns = ['versions', 'peer_revisions'].map(
-    (name) => new Map((field(name) ?? '').split(' ').map((pair) => pair.split('=') as [string, string])),
+    (name) => new Map((info.get(name) ?? '').split(' ').map((pair) => pair.split('=') as [string, string])),
   );
   const lines = rows.map((row) => {
     const [id, address, ...role] = row.split(' ');
     return [id, address, ...columns.map((column) => column.get(id) ?? 'unknown'), ...role].join(' ');
   });
-  return joinLines(['NODE ADDRESS VERSION REVISION ROLE', ...lines, `upgrade: ${field('upgrade')}`]);
+  return joinLines(['NODE ADDRESS VERSION REVISION ROLE', ...lines, `upgrade: ${info.get('upgrade')}`]);
 }
 
 /** Warns on standard error, because programs parse the table on standard output. */

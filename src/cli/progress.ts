@@ -67,5 +67,3 @@ export class Progress {
     this.#isDrawn = false;
   }
 }
-
-export const describeBytes = formatBytes;

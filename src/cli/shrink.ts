@@ -1,6 +1,7 @@
 /** `envelopedb member shrink COUNT`: repeats `MEMBER SHRINK`, which takes one step at a time, and shows its progress. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Address, parseAddress } from '../base/address.ts';
+import { counted } from '../base/counted.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import { isDenied } from '../client/error_reason.ts';
 import type { AccessOptions } from '../client/seams.ts';
@@ -40,7 +41,7 @@ export async function runShrink(word: string, { node, access, waitMs = 0 }: Shri
       return 'the cluster has no leader, and no node knows of a member to remove: nothing was changed\n';
     for (; ; await pause(POLL_MS)) {
       const state = await step(link, count);
-      if (state === 'OK') return `the cluster has at most ${count} member${count === 1 ? '' : 's'}\n`;
+      if (state === 'OK') return `the cluster has at most ${counted(count, 'member')}\n`;
       const isLate = performance.now() >= deadlineMs;
       if (state.startsWith(REFUSAL) && (isLate || waitMs === 0)) {
         process.exitCode = REFUSED_STATUS;

@@ -9,7 +9,7 @@ import { strictUtf8 } from '../codec/bytes.ts';
 import { escapeBytes, escapeText, quote } from './escape.ts';
 import { type Formatter, formatReply, labelled, numbered } from './format_reply.ts';
 import { appendNumbers, briefJson } from './json.ts';
-import { bytesOf, itemsOf } from './replies.ts';
+import { bytesOf, inRows, itemsOf } from './replies.ts';
 import { isExec, keywordOf, type Words } from './words.ts';
 
 type Items = readonly ClientReply[];
@@ -106,7 +106,7 @@ function hits(columns: readonly ((item: ClientReply) => string)[]): Formatter {
   return (reply, width) => {
     const items = itemsOf(reply).flatMap((item) => (item.type === 'array' ? itemsOf(item) : [item]));
     if (items.length === 0 || items.length % columns.length !== 0) return formatReply(reply, width);
-    const rows = rowsOf(items, columns.length).map((row) => row.map((item, at) => columns[at](item)));
+    const rows = inRows(items, columns.length).map((row) => row.map((item, at) => columns[at](item)));
     const widths = columns.map((_format, at) => columnWidth(rows.map((row) => row[at])));
     return numbered(rows, width, (row) => [
       row
@@ -123,7 +123,7 @@ const search: Formatter = (reply, width) =>
 
 function pairs(formatValue: Formatter, formatName: (name: ClientReply) => string): Formatter {
   return arrayFormatter((items, width) => {
-    const rows = rowsOf(items, 2);
+    const rows = inRows(items, 2);
     const names = rows.map(([name]) => formatName(name));
     const cells = columnWidth(names);
     return rows.flatMap(([, value], at) =>
@@ -138,12 +138,6 @@ const fields: Formatter = pairs((value, width) => {
   if (items.some((item) => item.type === 'array')) return listOf(fields)(value, width);
   return [(items.length > 0 ? items : [value]).map(quoted).join(' ')];
 }, bare);
-
-function rowsOf(items: Items, length: number): Items[] {
-  return Array.from({ length: items.length / length }, (_none, row) =>
-    items.slice(row * length, (row + 1) * length),
-  );
-}
 
 function columnWidth(cells: readonly string[]): number {
   return cells.reduce((most, { length }) => (length > COLUMN_CELLS_MAX ? most : Math.max(most, length)), 0);

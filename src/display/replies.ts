@@ -19,6 +19,12 @@ export function numberOf(reply: ClientReply | undefined): number {
   return reply?.type === 'integer' || reply?.type === 'big-integer' ? Number(reply.value) : 0;
 }
 
+export function inRows<Item>(items: readonly Item[], width: number): Item[][] {
+  return Array.from({ length: items.length / width }, (_none, at) =>
+    items.slice(width * at, width * (at + 1)),
+  );
+}
+
 /** The names and values of a reply such as VINFO's. */
 export function fieldsOf(reply: ClientReply): Map<string, string> {
   const texts = itemsOf(reply).map((item) => (item.type === 'integer' ? String(item.value) : textOf(item)));

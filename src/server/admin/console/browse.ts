@@ -1,69 +1,29 @@
 /** Reads keys and their values for the console, a page at a time whatever their size. */
 import type { ClientReply } from '../../../client/reply_reader.ts';
 import { utf8 } from '../../../codec/bytes.ts';
+import { type Cell, type Place as PagePlace, readCollectionPage } from '../../../display/collection_page.ts';
 import { escapeBytes, escapeName, escapeText, fromLatin1, toLatin1 } from '../../../display/escape.ts';
 import { formatBytes } from '../../../display/figures.ts';
 import { prettyJson } from '../../../display/json.ts';
 import { type KeyQuery, readKeyPage } from '../../../display/key_page.ts';
 import type { Ask } from '../../../display/replies.ts';
-import { bytesOf, fieldsOf, itemsOf, numberOf, textOf } from '../../../display/replies.ts';
+import { bytesOf, fieldsOf, inRows, itemsOf, numberOf, textOf } from '../../../display/replies.ts';
 import { checksumOf, headOf, keyName, SHOWN_BYTES, shownExactly } from './names.ts';
 import type { KeyList, Table, ValuePage } from './views.ts';
 
 const STRING_PAGE_BYTES = 32 * 1024;
-const MEMBERS_MAX = 100;
-/** A page has fewer members if those of average size would exceed this. */
 const PAGE_BYTES = 256 * 1024;
 const ENTRY_FIELDS_SHOWN = 20;
 const GROUPS_SHOWN = 1000;
 const TRAIL_MAX = 32;
 
-interface Place {
-  readonly ask: Ask;
-  readonly key: Uint8Array;
-  /** A `next` of an earlier page, or empty for the first. */
-  readonly from: string;
+interface Place extends PagePlace {
   /** Asks for a page of this `CutCell` of the page at `from`, beginning at the byte `memberFrom`. */
   readonly member?: string;
   readonly memberFrom?: string;
 }
 
-/** A figure or an id; a member; or the fields and values of a stream's entry. */
-type Cell = string | Uint8Array | readonly ClientReply[];
 type TextPage = Pick<ValuePage, 'summary' | 'content' | 'next'>;
-
-interface Collection {
-  readonly members: readonly [one: string, several: string];
-  readonly sizeVerb: string;
-  readonly titles: readonly string[];
-  read(place: Place, count: number, size: number): Promise<{ rows: Cell[][]; next: string | null }>;
-}
-
-const MEMBERS = ['member', 'members'] as const;
-const ELEMENTS = ['element', 'elements'] as const;
-
-const COLLECTIONS = new Map<string, Collection>([
-  [
-    'hash',
-    { members: ['field', 'fields'], sizeVerb: 'HLEN', titles: ['Field', 'Value'], read: scanned('HSCAN', 2) },
-  ],
-  ['set', { members: MEMBERS, sizeVerb: 'SCARD', titles: ['Member'], read: scanned('SSCAN', 1) }],
-  ['list', { members: ELEMENTS, sizeVerb: 'LLEN', titles: ['Index', 'Element'], read: ranked('LRANGE') }],
-  [
-    'zset',
-    {
-      members: MEMBERS,
-      sizeVerb: 'ZCARD',
-      titles: ['Rank', 'Member', 'Score'],
-      read: ranked('ZRANGE', 'WITHSCORES'),
-    },
-  ],
-  [
-    'stream',
-    { members: ['entry', 'entries'], sizeVerb: 'XLEN', titles: ['Id', 'Fields'], read: readEntries },
-  ],
-  ['vectorset', { members: ELEMENTS, sizeVerb: 'VCARD', titles: ['Element'], read: readElements }],
-]);
 
 export async function listKeys(ask: Ask, query: KeyQuery): Promise<KeyList> {
   const { entries, next } = await readKeyPage(ask, query);
@@ -87,17 +47,13 @@ export async function readValuePage(place: Place): Promise<ValuePage> {
   const type = textOf(await ask('TYPE', key));
   const head = { name: escapeName(key), type, ttlMs: numberOf(await ask('PTTL', key)) };
   if (type === 'string') return { ...head, ...(await readString(place)) };
-  const collection = COLLECTIONS.get(type);
-  if (collection === undefined) return { ...head, summary: '', content: 'There is no such key.', next: null };
-  const { members, sizeVerb, titles, read } = collection;
-  const size = numberOf(await ask(sizeVerb, key));
-  const bytes = numberOf(await ask('MEMORY', 'USAGE', key));
-  const count = Math.max(1, Math.min(Math.floor((PAGE_BYTES * size) / (1 + bytes)), MEMBERS_MAX));
-  const { rows, next } = await read(place, count, size);
+  const page = await readCollectionPage(place, type, PAGE_BYTES);
+  if (page === null) return { ...head, summary: '', content: 'There is no such key.', next: null };
+  const { rows, next, titles, size, bytes, noun } = page;
   if (place.member) return { ...head, ...readMember(rows.flat(), place) };
   return {
     ...head,
-    summary: `${size.toLocaleString('en')} ${members[size === 1 ? 0 : 1]}, ${formatBytes(bytes)}`,
+    summary: `${size.toLocaleString('en')} ${noun}, ${formatBytes(bytes)}`,
     content: { titles, rows: rows.map((row) => row.map(showCell)) },
     ...(type === 'stream' && { groups: await readGroups(place) }),
     next,
@@ -128,7 +84,7 @@ function showCell(cell: Cell): Table['rows'][number][number] {
 }
 
 function showFields(items: readonly ClientReply[]): [text: string, isCut: boolean] {
-  const pairs = inRows(items.slice(0, 2 * ENTRY_FIELDS_SHOWN), 2);
+  const pairs = inRows(items.slice(0, 2 * ENTRY_FIELDS_SHOWN).map(bytesOf), 2);
   const lines = pairs.map((pair) => pair.map(shownExactly).join(': '));
   if (items.length > 2 * pairs.length) return [[...lines, '…'].join('\n'), true];
   return [lines.join('\n'), pairs.flat().some(({ length }) => length > SHOWN_BYTES)];
@@ -156,37 +112,6 @@ function textPageOf(read: Uint8Array, start: number, size: number): TextPage {
   };
 }
 
-function scanned(verb: string, width: number): Collection['read'] {
-  return async ({ ask, key, from }, count) => {
-    const [cursor, items] = itemsOf(await ask(verb, key, from || '0', 'COUNT', `${count}`));
-    return { rows: inRows(itemsOf(items), width), next: textOf(cursor) === '0' ? null : textOf(cursor) };
-  };
-}
-
-/** @param options Each adds a column. */
-function ranked(verb: string, ...options: string[]): Collection['read'] {
-  return async ({ ask, key, from }, count, size) => {
-    const start = Number(from);
-    const items = itemsOf(await ask(verb, key, `${start}`, `${start + count - 1}`, ...options));
-    return {
-      rows: inRows(items, 1 + options.length).map((row, at) => [`${start + at}`, ...row]),
-      next: start + count < size ? `${start + count}` : null,
-    };
-  };
-}
-
-async function readEntries({ ask, key, from }: Place, count: number): ReturnType<Collection['read']> {
-  const entries = itemsOf(await ask('XRANGE', key, from || '-', '+', 'COUNT', `${count + 1}`)).map(itemsOf);
-  const rows = entries.slice(0, count).map(([id, fields]) => [textOf(id), itemsOf(fields)]);
-  return { rows, next: entries.length > count ? textOf(entries[count][0]) : null };
-}
-
-async function readElements({ ask, key, from }: Place, count: number): ReturnType<Collection['read']> {
-  const names = itemsOf(await ask('VRANGE', key, fromLatin1(from || '-'), '+', `${count + 1}`));
-  const next = names.length > count ? `[${toLatin1(bytesOf(names[count]))}` : null;
-  return { rows: inRows(names.slice(0, count), 1), next };
-}
-
 async function readGroups({ ask, key }: Place): Promise<Table> {
   const groups = itemsOf(await ask('XINFO', 'GROUPS', key)).slice(0, GROUPS_SHOWN);
   const names = ['consumers', 'pending', 'lag', 'last-delivered-id'];
@@ -202,10 +127,4 @@ async function readGroups({ ask, key }: Place): Promise<Table> {
       ];
     }),
   };
-}
-
-function inRows(items: readonly ClientReply[], width: number): Uint8Array[][] {
-  return Array.from({ length: items.length / width }, (_none, at) =>
-    items.slice(width * at, width * (at + 1)).map(bytesOf),
-  );
 }

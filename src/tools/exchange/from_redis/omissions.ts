@@ -3,6 +3,7 @@
  * commands that both have.
  */
 
+import { counted } from '../../../base/counted.ts';
 import { OTHER_PROJECTION } from '../../../kinds/rdb/read_module.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { type Exporting, itemsOf, type ReadReply } from '../../../protocol/kind_exchange.ts';
@@ -70,8 +71,4 @@ export function* withOmissions(key: Uint8Array, exporting: Exporting): Exporting
 
 export function farExpiry(key: Uint8Array): string {
   return `the key '${printable(key)}' expires after the year 5138: in the copy it never does`;
-}
-
-export function counted(count: number, one: string, many = `${one}s`): string {
-  return `${count} ${count === 1 ? one : many}`;
 }

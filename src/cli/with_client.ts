@@ -1,0 +1,30 @@
+/** A connection for the few commands of one step of a tool. */
+import type { Address } from '../base/address.ts';
+import { EnvelopeError } from '../base/errors.ts';
+import { Client } from '../client/client.ts';
+import type { ClientReply } from '../client/reply_reader.ts';
+import type { AccessOptions } from '../client/seams.ts';
+import { textOf } from '../display/replies.ts';
+
+/** @param limitMs Then the commands fail, because a frozen node accepts the connection and never answers. */
+export async function withClient<Result>(
+  address: Address,
+  access: AccessOptions | undefined,
+  limitMs: number,
+  use: (client: Client) => Promise<Result>,
+): Promise<Result> {
+  const client = await Client.connect(address, access);
+  const timer = setTimeout(() => client.close(), limitMs);
+  try {
+    return await use(client);
+  } finally {
+    clearTimeout(timer);
+    client.close();
+  }
+}
+
+/** @throws EnvelopeError `REPLY` for an error reply. */
+export function acceptedText(reply: ClientReply): string {
+  if (reply.type === 'error') throw new EnvelopeError('REPLY', reply.text.replace(/^ERR /, ''));
+  return textOf(reply);
+}
