@@ -39,6 +39,6 @@ await bundle({
   splitting: true,
   packages: 'bundle',
   // These cannot be bundled: they load files at run time, or call `require` for Node's modules.
-  external: ['prom-client', 'tar', 'crc-32'],
+  external: ['commander', 'prom-client', 'tar', 'crc-32'],
   mainFields: ['module', 'main'],
 });
