@@ -1,10 +1,10 @@
 /** No error repeats a password, however the line around it was damaged. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { parseAddress } from '../../src/base/address.ts';
 import { configure } from '../../src/cli/config.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { ShardRig } from '../shards/rig.ts';
 
 const SECRET = 'hunter2';
@@ -66,8 +66,7 @@ it('the error for a URL in place of an address hides its login', () => {
 });
 
 it("the error for Redis' configuration in place of ours names the line, and quotes none", () => {
-  const directory = mkdtempSync(join(tmpdir(), 'envelopedb-secrets-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchFolder();
   const config = join(directory, 'redis.conf');
   writeFileSync(config, `port 6379\nrequirepass ${SECRET}\n`);
   const spec = { name: 'node', summary: '', usage: '', positionals: [], options: {} };

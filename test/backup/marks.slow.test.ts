@@ -1,17 +1,16 @@
 /** A store's mark, as this release meets it. `test/process/held_upgrade` has release 1.0.0. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { runRestore } from '../../src/cli/backup.ts';
 import { offlineDisk } from '../../src/cli/store_directory.ts';
 import { open } from '../../src/index.ts';
 import { readState, renewManifest } from '../../src/lsm/store_files.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 it("a later release's store is neither opened nor restored, and stays as it is", async () => {
-  const root = mkdtempSync(join(tmpdir(), 'envelopedb-marks-'));
-  onTestFinished(() => rmSync(root, { recursive: true, force: true }));
+  const root = scratchFolder();
   const [store, tables, disk] = [`${root}/store`, `${root}/store/tables`, offlineDisk()];
   const db = await open(store, { background: 'steps' });
   await db.bucket().put('k', 'v');

@@ -1,24 +1,22 @@
 /** Clearing a node's directory, also when it is interrupted. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { clearDirectory } from '../../src/cli/clear_directory.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 const FILES = ['vote-a', 'vote-b', 'founder.json', 'identity.json', 'identity-2', 'identity-3.new', 'odd'];
 const SHARD_FILES = ['shard-0/vote-a', 'shard-0/snapshot', 'shard-0/vectors-3', 'shard-8192/vote-b'];
 let directory = '';
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'envelopedb-clear-'));
+  directory = scratchFolder();
   for (const part of ['log', 'tables', 'shard-0/tables', 'shard-0/tables.old', 'shard-8192/tables.new']) {
     mkdirSync(join(directory, part), { recursive: true });
     writeFileSync(join(directory, part, 'content'), '');
   }
   for (const name of [...FILES, ...SHARD_FILES, 'of-somebody-else']) writeFileSync(join(directory, name), '');
 });
-
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 it('removes all files of a node, and nothing else', () => {
   clearDirectory(directory);

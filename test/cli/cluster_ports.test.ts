@@ -1,13 +1,12 @@
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { defaultClusterPort } from '../../src/cli/cluster_ports.ts';
 import { freeRange } from '../process/ports.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 it('gives `cluster` cluster ports for new data, but not unasked for data from before them', async () => {
-  const data = mkdtempSync(join(tmpdir(), 'envelopedb-ports-'));
-  onTestFinished(() => rmSync(data, { recursive: true }));
+  const data = scratchFolder();
   const free = await freeRange(4);
   const ports = [free - 1000, free - 999];
   const wanted = { data, clear: false, host: '127.0.0.1', ports, reserved: [] };

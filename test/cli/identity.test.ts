@@ -1,16 +1,14 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { founderIdentity } from '../../src/cli/identity.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 let directory = '';
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'envelopedb-identity-'));
+  directory = scratchFolder();
 });
-
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 it('keeps the identity and rewrites its file at each start, in case it was never synced', () => {
   const identity = founderIdentity(directory);

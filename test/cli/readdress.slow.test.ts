@@ -1,23 +1,21 @@
 /** The directories that `envelopedb readdress` refuses. `test/process/readdress` moves a cluster with it. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { runReaddress } from '../../src/cli/readdress.ts';
 import { Client } from '../../src/client/client.ts';
 import { open } from '../../src/index.ts';
 import { eventually } from '../process/cluster.ts';
 import { freePorts } from '../process/ports.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { startCli } from './run_cli.ts';
 
 const PEERS = '10.0.0.1:9001';
 let root = '';
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), 'envelopedb-readdress-'));
+  root = scratchFolder();
 });
-
-afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 it('readdress refuses a directory that does not belong to a node', async () => {
   await expect(runReaddress(join(root, 'none'), PEERS)).rejects.toThrow('there is no directory');

@@ -1,13 +1,12 @@
 /** `envelopedb repair` as a process, and the stores that it makes. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { Client, open } from '../../src/index.ts';
 import { NodeDisk } from '../../src/io/node/disk.ts';
 import { HardStateFile } from '../../src/replica/hard_state_file.ts';
 import { freePorts } from '../process/ports.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { runCli, startCli } from './run_cli.ts';
 
 /** Each test starts several processes, which takes seconds on a busy machine. */
@@ -16,7 +15,7 @@ vi.setConfig({ testTimeout: 120_000 });
 let root = '';
 
 beforeEach(async () => {
-  root = mkdtempSync(join(tmpdir(), 'envelopedb-repair-'));
+  root = scratchFolder();
   const db = await open(`${root}/db`, { background: 'steps', tuning: { blockBytes: 256 } });
   const users = db.bucket('users');
   const writes = Array.from({ length: 100 }, (_none, at) => users.put(`user-${100 + at}`, `value ${at}`));
@@ -25,8 +24,6 @@ beforeEach(async () => {
   await users.put('user-100', 'from the log');
   await db.close();
 });
-
-afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 function damage(part: string, offset: number): string {
   const name = readdirSync(`${root}/db`, { recursive: true, encoding: 'utf8' }).find((one) =>

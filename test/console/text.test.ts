@@ -1,9 +1,8 @@
-import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import fc from 'fast-check';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { escapeName, quote } from '../../src/display/escape.ts';
 import { prettyJson } from '../../src/display/json.ts';
@@ -15,6 +14,7 @@ import { pipedLines } from '../../src/tools/console/prompt/piped_lines.ts';
 import { complete, hint } from '../../src/tools/console/prompt/suggestions.ts';
 import { fitCells, widthOf } from '../../src/tools/console/top/layout.ts';
 import { trafficBetween, UNKNOWN_TRAFFIC } from '../../src/tools/console/top/traffic.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 const SEEDED = { seed: 25, numRuns: 200 };
 const anyText = fc.oneof(fc.string(), fc.string({ unit: 'binary' }), fc.string({ unit: 'grapheme' }));
@@ -114,8 +114,7 @@ describe('the prompt', () => {
   });
 
   it('keeps its history private and free of passwords', () => {
-    const directory = mkdtempSync(join(tmpdir(), 'envelopedb-history-'));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const directory = scratchFolder();
     const path = join(directory, 'history');
     writeFileSync(path, 'PING\n', { mode: 0o644 });
     const history = new History(path, expect.fail);

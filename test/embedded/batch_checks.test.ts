@@ -1,8 +1,7 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Bucket, type Database, type If, json, open } from '../../src/index.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 let directory = '';
 let db: Database;
@@ -10,7 +9,7 @@ let users: Bucket<string, { name: string }>;
 let byEmail: Bucket<string, string>;
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'envelopedb-checks-'));
+  directory = scratchFolder();
   db = await open(directory);
   users = db.bucket('users', { values: json<{ name: string }>() });
   byEmail = db.bucket('users-by-email');
@@ -18,7 +17,6 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await db.close();
-  rmSync(directory, { recursive: true });
 });
 
 describe('a batch with checks', () => {

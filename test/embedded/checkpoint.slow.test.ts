@@ -10,17 +10,17 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type BackupProgress, CorruptionError, type Database, open } from '../../src/index.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 let root = '';
 let db: Database;
 
 /** Create many small tables and some unflushed log entries. */
 beforeEach(async () => {
-  root = mkdtempSync(join(tmpdir(), 'envelopedb-checkpoint-'));
+  root = scratchFolder();
   const tuning = { memtableBytes: 64 * 1024, tableBytes: 32 * 1024, mergeAtTables: 100 };
   db = await open(`${root}/db`, { background: 'steps', tuning });
   const bucket = db.bucket();
@@ -34,7 +34,6 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await db.close();
-  rmSync(root, { recursive: true, force: true });
 });
 
 async function valuesIn(directory: string): Promise<string[]> {

@@ -1,22 +1,17 @@
-/**
- * Users' tests may install fake timers and clocks. The store must keep using the real ones that it captured at load time.
- */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { open, verifyStore } from '../../src/index.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 let directory = '';
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'envelopedb-timers-'));
+  directory = scratchFolder();
 });
 
 afterEach(() => {
   vi.useRealTimers();
   vi.unstubAllGlobals();
-  rmSync(directory, { recursive: true });
 });
 
 async function useStore(): Promise<void> {

@@ -1,24 +1,18 @@
 /** An idle embedded store reclaims disk space automatically. */
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Engine } from '../../src/embedded/engine.ts';
 import { open } from '../../src/index.ts';
 import { storeKey } from '../../src/kv/records/key_space.ts';
 import { eventually } from '../process/cluster.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { EngineRig } from './rig.ts';
 
 const MINUTE_MS = 60_000;
-
-function temporaryDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'envelopedb-idle-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  return directory;
-}
 
 it.each([
   'open',
@@ -48,7 +42,7 @@ it.each([
 });
 
 it('removes the table files of a cleared bucket', async () => {
-  const directory = temporaryDirectory();
+  const directory = scratchFolder();
   const db = await open(directory, { tuning: { memtableBytes: 1 << 18, reclaimAfterMs: 20 } });
   const bytes = (): number =>
     readdirSync(join(directory, 'tables'))
@@ -73,6 +67,6 @@ it('does not keep a program alive that ends without closing it', async () => {
     await db.bucket('b').put('k', 'v');
     await db.flush();
     console.log('ended');`;
-  const args = ['--import', 'tsx', '--input-type=module', '-e', program, temporaryDirectory()];
+  const args = ['--import', 'tsx', '--input-type=module', '-e', program, scratchFolder()];
   expect((await promisify(execFile)(process.execPath, args, { timeout: 50_000 })).stdout).toBe('ended\n');
 });

@@ -1,6 +1,5 @@
 /** Search indexes of an embedded store. The queries themselves are tested with the commands. */
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, expectTypeOf, it, vi } from 'vitest';
@@ -9,6 +8,7 @@ import { Engine } from '../../src/embedded/engine.ts';
 import { type Database, open, type SearchIndexInfo, type SearchSchema } from '../../src/index.ts';
 import { Records } from '../../src/kinds/search/records.ts';
 import { Store } from '../../src/lsm/store.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { clustered, nearest } from '../vector/samples.ts';
 
 interface Film {
@@ -53,7 +53,7 @@ async function putMany(count: number, filmOf: (at: number) => Film, options = {}
 }
 
 beforeEach(async () => {
-  root = mkdtempSync(join(tmpdir(), 'envelopedb-search-'));
+  root = scratchFolder();
   db = await open(join(root, 'a'), { background: 'steps' });
 });
 
@@ -61,7 +61,6 @@ afterEach(async () => {
   setTinySizes([]);
   vi.restoreAllMocks();
   await db.close();
-  rmSync(root, { recursive: true });
 });
 
 describe('a search', () => {

@@ -1,9 +1,9 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { type Database, type OpenOptions, open } from '../../src/index.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { EngineRig } from './rig.ts';
 
 const SMALL = { memtableBytes: 256 * 1024, tableBytes: 32 * 1024, levelBytes: 1024 * 1024, mergeAtTables: 8 };
@@ -12,12 +12,11 @@ let directory = '';
 let db: Database;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'envelopedb-statistics-'));
+  directory = scratchFolder();
 });
 
 afterEach(async () => {
   await db.close();
-  rmSync(directory, { recursive: true });
 });
 
 async function opened(options: OpenOptions = {}): Promise<void> {

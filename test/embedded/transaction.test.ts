@@ -1,11 +1,8 @@
-/** Transactions are serializable under any number of concurrent callers and other writes. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Database, json, open, type Transaction } from '../../src/index.ts';
 import { runs } from '../long.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 /** More bytes than one event-loop turn executes, so later writes must queue. */
 const LARGE = 'x'.repeat(64 * 1024);
@@ -14,13 +11,12 @@ let directory = '';
 let db: Database;
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'envelopedb-transaction-'));
+  directory = scratchFolder();
   db = await open(directory);
 });
 
 afterEach(async () => {
   await db.close();
-  rmSync(directory, { recursive: true });
 });
 
 describe('a transaction', () => {

@@ -1,15 +1,6 @@
 /** Vector sets of an embedded store, on real files and threads, against exact search. */
 
-import {
-  copyFileSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { copyFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -24,6 +15,7 @@ import {
 } from '../../src/index.ts';
 import { Search } from '../../src/kinds/vector_set/search.ts';
 import { runs } from '../long.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { clustered, nearest, score } from '../vector/samples.ts';
 
 const dimensions = 48;
@@ -33,7 +25,7 @@ let db: Database;
 let draw: () => Float32Array;
 
 beforeEach(async () => {
-  root = mkdtempSync(join(tmpdir(), 'envelopedb-vectors-'));
+  root = scratchFolder();
   db = await open(join(root, 'a'), STEPS);
   // Graphs of this size would be scanned.
   setTinySizes(['graph-scanned-per-link']);
@@ -43,7 +35,6 @@ beforeEach(async () => {
 afterEach(async () => {
   setTinySizes([]);
   await db.close();
-  rmSync(root, { recursive: true });
 });
 
 type Item = { id: string; vector: Float32Array; attributes: { n: number } };

@@ -1,16 +1,15 @@
 /** Invalid arguments, as untyped JavaScript may pass them: each must cause an error that names it, and have no effect. */
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Bucket, type Database, DiskError, type OpenOptions, open } from '../../src/index.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 let root = '';
 let db: Database;
 let bucket: Bucket<string, string>;
 
 beforeEach(async () => {
-  root = mkdtempSync(join(tmpdir(), 'envelopedb-wrong-'));
+  root = scratchFolder();
   db = await open(`${root}/db`, { segmentBytes: 64 * 1024 });
   bucket = db.bucket('b');
   await bucket.put('a', '1');
@@ -19,7 +18,6 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await db.close();
-  rmSync(root, { recursive: true });
 });
 
 /** Bypasses the type checker. */

@@ -1,15 +1,14 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { open } from '../../src/index.ts';
 import { PROGRAM } from '../loader.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { clustered } from '../vector/samples.ts';
 
 it('repairs a vector set that lost its header, history and some elements, before the log is replayed', async () => {
-  const root = mkdtempSync(join(tmpdir(), 'envelopedb-repair-vectors-'));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = scratchFolder();
   const draw = clustered('repair', 32);
   const items = Array.from({ length: 800 }, (_none, at) => ({ id: `e${at % 700}`, vector: draw() }));
   const old = await open(join(root, 'store'), { background: 'steps' });

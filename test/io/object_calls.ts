@@ -1,11 +1,11 @@
 /** The calls of an `ObjectStore` as promises, and scratch files, for its tests. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { Outcome } from '../../src/base/errors.ts';
 import { openObjectStore } from '../../src/io/node/objects/open_object_store.ts';
 import type { ObjectPage, ObjectStore } from '../../src/io/object_store.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 function settled<Value>(call: (done: (outcome: Outcome<Value>) => void) => void): Promise<Value> {
   return new Promise((resolve, reject) =>
@@ -43,12 +43,6 @@ export async function open(address: string, encryptionKeyFile = '') {
   const store = await openObjectStore(address, { encryptionKeyFile });
   onTestFinished(() => store.close());
   return callsOf(store);
-}
-
-export function scratchFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'envelopedb-objects-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return folder;
 }
 
 export function scratchFile(content: string | Uint8Array): string {

@@ -17,7 +17,8 @@ import { isObjectAddress } from '../../src/io/node/objects/open_object_store.ts'
 import { readKeyFile } from '../../src/io/node/objects/read_key_file.ts';
 import { parseS3Address } from '../../src/io/node/objects/s3_address.ts';
 import { seal } from '../../src/io/node/objects/seal.ts';
-import { open, scratchFile, scratchFolder } from './object_calls.ts';
+import { scratchFolder } from '../scratch_folder.ts';
+import { open, scratchFile } from './object_calls.ts';
 
 const sha256 = (...parts: (string | Uint8Array)[]): Buffer =>
   parts.reduce((hash, part) => hash.update(part), createHash('sha256')).digest();

@@ -1,14 +1,14 @@
 /** Runs the commands of docs/redis.md as they are written, on free ports. */
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { canRun } from '../drivers/toolchain.ts';
 import { REDIS_7 } from '../kinds/beside_redis.ts';
 import { PROGRAM } from '../loader.ts';
 import { freeRange } from '../process/ports.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { until, urlOf } from './failover_run.ts';
 import { nodeLibraries } from './node_libraries.ts';
 import { Program } from './program.ts';
@@ -25,8 +25,7 @@ it.skipIf(!canRun('the move from Redis', hasTools ? null : 'Redis 7.0 with redis
   'moves a BullMQ application from Redis to three nodes in six commands',
   async () => {
     const libraries = await nodeLibraries();
-    const directory = mkdtempSync(join(tmpdir(), 'envelopedb-move-'));
-    onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+    const directory = scratchFolder();
     symlinkSync(libraries, join(directory, 'node_modules'));
     cpSync('test/jobs/node/mail_app.mjs', join(directory, 'app.mjs'));
     const firstPort = await freeRange(PORTS.length);

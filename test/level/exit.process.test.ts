@@ -1,10 +1,10 @@
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { EnvelopeLevel } from '../../src/embedded/level/index.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 const PROGRAM = fileURLToPath(new URL('exit_program.ts', import.meta.url));
 
@@ -13,8 +13,7 @@ it.each([
   ['kill', 'SIGKILL'],
   ['throw', 1],
 ])('keeps every awaited write of a program that ends by %s', async (ending, status) => {
-  const directory = mkdtempSync(join(tmpdir(), 'envelopedb-level-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchFolder();
   const ended = await new Promise((resolve) => {
     execFile(process.execPath, ['--import', 'tsx', PROGRAM, directory, ending], (error) =>
       resolve(error?.signal ?? error?.code ?? 0),

@@ -1,6 +1,5 @@
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { EntryStream } from 'level-read-stream';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -8,6 +7,7 @@ import { Database } from '../../src/embedded/database.ts';
 import { EnvelopeLevel } from '../../src/embedded/level/index.ts';
 import { open } from '../../src/index.ts';
 import { EngineRig } from '../embedded/rig.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 /** An order-preserving key encoding from the Level ecosystem, for arrays, numbers and strings. */
 const charwise = createRequire(import.meta.url)('charwise') as {
@@ -21,13 +21,12 @@ let directory = '';
 let db: EnvelopeLevel;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'envelopedb-level-'));
+  directory = scratchFolder();
   db = new EnvelopeLevel(directory);
 });
 
 afterEach(async () => {
   await db.close();
-  rmSync(directory, { recursive: true });
 });
 
 describe('a Level database', () => {

@@ -1,13 +1,12 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { NodeDisk } from '../../src/io/node/disk.ts';
 import { TableFile } from '../../src/lsm/table_file.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 it('a shared table file stays open until its last user closes it', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'envelopedb-table-file-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchFolder();
   const path = join(directory, 'table-1');
   writeFileSync(path, Uint8Array.of(1, 2, 3));
   const parent = TableFile.open(new NodeDisk({ reads: 'auto' }), path, 'error');

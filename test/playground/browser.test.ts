@@ -2,14 +2,14 @@
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { CHROMIUM, launchChromium } from '../chromium.ts';
 import { IS_LONG } from '../long.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 /** Only catches hangs. */
 const PATIENCE_MS = 120_000;
@@ -173,8 +173,7 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
     expect(await page.innerText('#verdict')).toContain('all is correct');
     expect(await layoutProblems()).toEqual([]);
 
-    const folder = mkdtempSync(join(tmpdir(), 'envelopedb-playground-'));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const folder = scratchFolder();
     const report = join(folder, 'run.html');
     const replayed = play(link, '--report', report);
     await page.click('#step');

@@ -1,17 +1,16 @@
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
+import { scratchFolder } from '../scratch_folder.ts';
 
 const run = promisify(execFile);
 const PLAYGROUND = ['--import', 'tsx', 'sim/playground/main.ts'];
 
 it('writes a static folder of under 1 MB compressed, with the licences of its libraries', async () => {
-  const parent = mkdtempSync(join(tmpdir(), 'envelopedb-playground-'));
-  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const parent = scratchFolder();
   const folder = join(parent, 'site');
   await run(process.execPath, [...PLAYGROUND, '--out', folder]);
   const names = readdirSync(folder).sort();

@@ -1,31 +1,24 @@
 /** A cluster whose tables are compressed. */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { runCli } from '../cli/run_cli.ts';
 import { IS_LONG } from '../long.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
+import { stoppedAfterTest } from './stopped_after_test.ts';
 
 const VALUES = 500;
 const VALUE_BYTES = 4000;
 /** Small, so that writes are soon flushed to tables. */
 const KEPT_LOG_BYTES = 1024 * 1024;
 
-let cluster: ProcessCluster | null = null;
-
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = null;
-});
-
 const valueAt = (n: number): string => `${n}:`.padEnd(VALUE_BYTES, '.');
 
 if (IS_LONG)
   it('a cluster stores data in tables a fraction of its size, and reads it back from them', async () => {
     const options = ['--log-bytes', String(KEPT_LOG_BYTES), '--compression', 'deflate'];
-    const running = await ProcessCluster.start(options);
-    cluster = running;
+    const running = stoppedAfterTest(await ProcessCluster.start(options));
     const leader = await running.leader();
     const client = await running.connect(leader);
     for (let n = 0; n < VALUES; n++) await client.set(`k${n}`, valueAt(n));

@@ -2,19 +2,13 @@
  * One node's tables are corrupted, both while it runs and while it is stopped. It repairs them and never answers wrongly.
  */
 import { closeSync, openSync, readdirSync, readSync, statSync, writeSync } from 'node:fs';
-import { afterEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
+import { stoppedAfterTest } from './stopped_after_test.ts';
 
 const KEYS = 300;
 const VALUE_BYTES = 2000;
-
-let cluster: ProcessCluster | null = null;
-
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = null;
-});
 
 function textFor(n: number): string {
   return `${n}:`.padEnd(VALUE_BYTES, '.');
@@ -61,8 +55,7 @@ async function mended(running: ProcessCluster, port: number): Promise<void> {
 }
 
 it('damaged tables are repaired from another node, and all reads stay correct meanwhile', async () => {
-  const running = await ProcessCluster.start();
-  cluster = running;
+  const running = stoppedAfterTest(await ProcessCluster.start());
   await running.leader();
   await running.allAnswer();
   const leader = await running.leader();

@@ -1,13 +1,13 @@
 /** A real server whose syncs fail when the test chooses. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Client } from '../../src/client/client.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { LOADER } from '../loader.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { eventually } from './cluster.ts';
 import { freePorts } from './ports.ts';
 
@@ -20,14 +20,13 @@ let child: ChildProcess | null = null;
 let said = '';
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'envelopedb-failed-disk-'));
+  directory = scratchFolder();
   [port = 0] = await freePorts(1);
   said = '';
 });
 
 afterEach(() => {
   child?.kill('SIGKILL');
-  rmSync(directory, { recursive: true, force: true });
 });
 
 /** Starts the server and waits until it answers. */

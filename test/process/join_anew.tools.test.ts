@@ -1,19 +1,12 @@
 /** `--join --clear` empties a node's directory so that it can rejoin as a new member, but only once the group accepts it. */
 import { existsSync } from 'node:fs';
-import { afterEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
-
-let cluster: ProcessCluster | null = null;
-
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = null;
-});
+import { stoppedAfterTest } from './stopped_after_test.ts';
 
 it('--join --clear keeps the directory while the node is still a member, and empties it once the node is removed', async () => {
-  const running = await ProcessCluster.start();
-  cluster = running;
+  const running = stoppedAfterTest(await ProcessCluster.start());
   const leader = await running.leader();
   await running.allAnswer();
   const [port = 0] = running.ports.filter((other) => other !== leader);

@@ -1,18 +1,11 @@
 /** With `--join` and no leader, the node waits and logs why. It joins once a leader is elected. */
-import { afterEach, it } from 'vitest';
+import { it } from 'vitest';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
-
-let cluster: ProcessCluster | null = null;
-
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = null;
-});
+import { stoppedAfterTest } from './stopped_after_test.ts';
 
 it('a node joins a leaderless group as soon as the group elects a leader', async () => {
-  const running = await ProcessCluster.start();
-  cluster = running;
+  const running = stoppedAfterTest(await ProcessCluster.start());
   await running.leader();
   for (const port of running.ports) await running.end(port, 'SIGKILL');
   const [first = 0, ...others] = running.ports;

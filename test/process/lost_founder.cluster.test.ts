@@ -1,19 +1,12 @@
 /** A founding node restarts with an empty directory. As docs/operations.md warns, it is refused and stops. */
 import { rmSync } from 'node:fs';
-import { afterEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
-
-let cluster: ProcessCluster | null = null;
-
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = null;
-});
+import { stoppedAfterTest } from './stopped_after_test.ts';
 
 it('a founding node that lost its data stops with an error that says what to do, and can rejoin under a new id', async () => {
-  const running = await ProcessCluster.start();
-  cluster = running;
+  const running = stoppedAfterTest(await ProcessCluster.start());
   await running.leader();
   await running.allAnswer();
   const leader = await running.leader();

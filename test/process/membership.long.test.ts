@@ -1,15 +1,9 @@
 /** Real processes: a cluster grows from three nodes to five and shrinks to three again while clients write. */
 import { rmSync } from 'node:fs';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
-
-let cluster: ProcessCluster | null = null;
-
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = null;
-});
+import { stoppedAfterTest } from './stopped_after_test.ts';
 
 /** Writes numbered keys one at a time over one connection to one node, and counts what fails. */
 class Writer {
@@ -44,8 +38,7 @@ async function voters(running: ProcessCluster, port: number, expected: string): 
 
 describe('a cluster of processes', () => {
   it('grows to five nodes, replaces one, and shrinks to three under load, and no operation fails', async () => {
-    const running = await ProcessCluster.start();
-    cluster = running;
+    const running = stoppedAfterTest(await ProcessCluster.start());
     const [first = 0] = running.ports;
     await running.leader();
     await running.allAnswer();

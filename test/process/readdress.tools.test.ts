@@ -1,17 +1,11 @@
 /** `envelopedb readdress` moves a cluster to new addresses, after nodes have joined and left it. */
 import { readFileSync, renameSync } from 'node:fs';
-import { afterEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { runReaddress } from '../../src/cli/readdress.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
-
-let cluster: ProcessCluster | null = null;
-
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = null;
-});
+import { stoppedAfterTest } from './stopped_after_test.ts';
 
 const votersAre = (running: ProcessCluster, port: number, voters: string): Promise<true> =>
   eventually(`the voters ${voters}`, 40_000, async () =>
@@ -19,8 +13,7 @@ const votersAre = (running: ProcessCluster, port: number, voters: string): Promi
   );
 
 it('a readdressed cluster keeps all its data and accepts a new node', async () => {
-  const running = await ProcessCluster.prepare();
-  cluster = running;
+  const running = stoppedAfterTest(await ProcessCluster.prepare());
   const [one = 0, two = 0, three = 0] = running.ports;
   const [four = 0, newTwo = 0, newThree = 0, newFour = 0, five = 0] = await freePorts(5);
   const directoryOf = (port: number): string => `${running.directory}/node-${port}`;

@@ -1,18 +1,12 @@
 /** A node loses its disk and is replaced under load, as in docs/operations.md, after the logs have been truncated. */
 import { rmSync } from 'node:fs';
-import { afterEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
+import { stoppedAfterTest } from './stopped_after_test.ts';
 
 const VALUE_BYTES = 4000;
 const KEPT_LOG_BYTES = 1024 * 1024;
-
-let cluster: ProcessCluster | null = null;
-
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = null;
-});
 
 /** Writes numbered keys through one node, several at a time, and records acknowledged and failed writes. */
 class Writer {
@@ -51,8 +45,7 @@ class Writer {
 }
 
 it('a replaced node is rebuilt from a snapshot while clients write, and then has all the data', async () => {
-  const running = await ProcessCluster.start(['--log-bytes', String(KEPT_LOG_BYTES)]);
-  cluster = running;
+  const running = stoppedAfterTest(await ProcessCluster.start(['--log-bytes', String(KEPT_LOG_BYTES)]));
   await running.leader();
   await running.allAnswer();
   const leader = await running.leader();

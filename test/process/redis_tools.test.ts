@@ -1,11 +1,11 @@
 /** redis-cli and redis-benchmark, and the commands of the README and docs/security.md, where the machine has those tools. */
 import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { scratchFolder } from '../scratch_folder.ts';
 import { ProcessCluster } from './cluster.ts';
 import { freeRange } from './ports.ts';
 import { RawConnection } from './raw_connection.ts';
@@ -78,8 +78,7 @@ describe.skipIf(!isThere)("Redis' tools", () => {
       String(await freeRange(3)),
     );
     const lines = [...manual.matchAll(/```sh\n(.*?)\n```/gs)].flatMap(([, block]) => block.split('\n'));
-    const cwd = mkdtempSync(join(tmpdir(), 'envelopedb-manual-'));
-    onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+    const cwd = scratchFolder();
     expect(lines).toHaveLength(10);
     for (const line of lines.slice(0, 4)) await shell(line, cwd);
     const nodes = spawn(process.execPath, [...ProcessCluster.program, ...lines[4].split(' ').slice(1)], {

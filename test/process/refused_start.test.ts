@@ -1,19 +1,12 @@
 /** A node that cannot start exits with an error that says why, so its supervisor sees the failure. */
 import { cpSync, readdirSync, rmSync } from 'node:fs';
-import { afterEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { open } from '../../src/index.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
-
-let cluster: ProcessCluster | null = null;
-
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = null;
-});
+import { stoppedAfterTest } from './stopped_after_test.ts';
 
 it('a node exits when its tables are ahead of its log, or its log is missing', async () => {
-  const running = await ProcessCluster.start();
-  cluster = running;
+  const running = stoppedAfterTest(await ProcessCluster.start());
   const leader = await running.leader();
   await running.allAnswer();
   const [port = 0] = running.ports.filter((other) => other !== leader);
@@ -47,8 +40,7 @@ it('a node exits when its tables are ahead of its log, or its log is missing', a
 });
 
 it('a node refuses to open an embedded store, and says how to convert it', async () => {
-  const running = await ProcessCluster.prepare();
-  cluster = running;
+  const running = stoppedAfterTest(await ProcessCluster.prepare());
   const [port = 0] = running.ports;
   const directory = `${running.directory}/node-${port}`;
   const store = await open(directory);

@@ -1,25 +1,18 @@
 /** Each node in turn is shut down cleanly and restarted. */
 
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { type Client, ClientError } from '../../src/client/client.ts';
 import { lastRelease } from '../earlier.ts';
 import { IS_LONG } from '../long.ts';
 import { ProcessCluster } from './cluster.ts';
 import { expectRollingUpgrade } from './rolling_upgrade.ts';
+import { stoppedAfterTest } from './stopped_after_test.ts';
 
 const EARLIER = await lastRelease();
 
-let cluster: ProcessCluster | null = null;
-
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = null;
-});
-
 describe('a rolling restart', () => {
   it('loses no write that a suspended follower had yet to forward when the leader stopped', async () => {
-    const running = await ProcessCluster.start();
-    cluster = running;
+    const running = stoppedAfterTest(await ProcessCluster.start());
     const leader = await running.leader();
     await running.allAnswer();
     const slow = running.ports.find((port) => port !== leader) ?? 0;
@@ -44,8 +37,7 @@ describe('a rolling restart', () => {
   });
 
   it('does not leave a client hanging if it connects while a node stops', async () => {
-    const running = await ProcessCluster.start();
-    cluster = running;
+    const running = stoppedAfterTest(await ProcessCluster.start());
     await running.leader();
     await running.allAnswer();
     const lost: string[] = [];

@@ -3,9 +3,7 @@
  * containers that share a volume.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readdirSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -13,6 +11,7 @@ import { EnvelopeError } from '../../src/base/errors.ts';
 import { type Database, open } from '../../src/index.ts';
 import { LOADER } from '../loader.ts';
 import { IS_LONG } from '../long.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { eventually } from './cluster.ts';
 import { freePorts } from './ports.ts';
 
@@ -76,13 +75,12 @@ let root = '';
 let talkers: Talker[] = [];
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), 'envelopedb-openers-'));
+  root = scratchFolder();
 });
 
 afterEach(async () => {
   for (const talker of talkers) await talker.kill();
   talkers = [];
-  rmSync(root, { recursive: true, force: true });
 });
 
 function start(place: 'here' | 'container', ...args: readonly string[]): Talker {

@@ -3,22 +3,15 @@
  * unreadable table is treated like any other damage. The test truncates a file, which fails in the same way as such a disk.
  */
 import { readdirSync, truncateSync } from 'node:fs';
-import { afterEach, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
+import { stoppedAfterTest } from './stopped_after_test.ts';
 
 const KEYS = 300;
 
-let cluster: ProcessCluster | null = null;
-
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = null;
-});
-
 it('a running node repairs a table that has become unreadable', async () => {
-  const running = await ProcessCluster.start(['--read-tables', 'pieces']);
-  cluster = running;
+  const running = stoppedAfterTest(await ProcessCluster.start(['--read-tables', 'pieces']));
   const leader = await running.leader();
   await running.allAnswer();
   const [port = 0] = running.ports.filter((other) => other !== leader);

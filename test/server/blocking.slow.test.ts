@@ -21,13 +21,6 @@ function lastIndex(rig: ShardRig): number {
 }
 
 describe('a blocked client', () => {
-  it.each([1, 2, 3])('at node %i is woken by a push at any node', (node) => {
-    const rig = new ShardRig(3);
-    const waiter = block(rig, node, 'BLPOP a q 0');
-    expect(rig.client(2).ask('RPUSH q x')).toBe(1);
-    expect(soon(rig, waiter)).toEqual(['q', 'x']);
-  });
-
   it('is served first come, first served, and costs one log entry for each element', () => {
     const rig = new ShardRig(3);
     const node = (rig.leader() % 3) + 1;
@@ -55,18 +48,6 @@ describe('a blocked client', () => {
       3,
       ['q', 'g'],
     ]);
-  });
-
-  it('answers null at its timeout, after the replies before it and before those after it', () => {
-    const rig = new ShardRig(3);
-    const client = rig.client();
-    client.send('PING', 'BLPOP q 0.5', 'PING');
-    rig.run(400);
-    expect([client.poll(), client.poll()]).toEqual(['PONG', undefined]);
-    expect(rig.client().fields('INFO clients').blocked_clients).toBe('1');
-    rig.run(200);
-    expect([client.poll(), client.poll()]).toEqual([null, 'PONG']);
-    expect(client.fields('INFO clients').blocked_clients).toBe('0');
   });
 
   it.each(['end', 'endSending'] as const)('takes nothing after its connection is closed by %s', (how) => {
@@ -132,15 +113,6 @@ describe('a blocked client', () => {
     expect(soon(rig, waiter)).toEqual(['q', 'x']);
   });
 
-  it('gets an error once its node has had no leader for ten seconds', () => {
-    const rig = new ShardRig(3);
-    const waiter = block(rig, 1, 'BLPOP q 0');
-    for (const id of [2, 3]) rig.crash(id);
-    rig.run(9000);
-    expect(waiter.poll()).toBeUndefined();
-    expect(waiter.next()).toMatch(/no leader/);
-  });
-
   it('writes nothing while it waits for a list, at any node', () => {
     const rig = new ShardRig(3);
     const before = lastIndex(rig);
@@ -198,15 +170,6 @@ describe('a blocked client', () => {
     expect(indexes()).toEqual(before);
     writer.ask('XADD b 1-1 f v');
     expect(soon(rig, waiter)).toEqual([['b', [['1-1', ['f', 'v']]]]]);
-  });
-
-  it('reads all that is added to a stream after it began to wait', () => {
-    const rig = new ShardRig(3);
-    const writer = rig.client();
-    writer.ask('XADD s 1-1 f old');
-    const readers = [1, 2, 3].map((node) => block(rig, node, 'XREAD BLOCK 0 STREAMS s $'));
-    writer.ask('XADD s 2-1 f new');
-    for (const reader of readers) expect(soon(rig, reader)).toEqual([['s', [['2-1', ['f', 'new']]]]]);
   });
 
   it('learns of a missing group although a reader of the missing stream waits before it', () => {

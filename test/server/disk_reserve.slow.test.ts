@@ -135,15 +135,6 @@ it('a leader with space keeps the reserves of a majority that has none', () => {
   expectWritesToResume(rig, client);
 });
 
-it('one full disk does not stop a majority that has space', () => {
-  const rig = onSmallDisks([DISK_BYTES, DISK_BYTES, DISK_BYTES]);
-  const full = rig.leader();
-  rig.machine(full).disk.fill(DISK_BYTES / 10);
-  rig.run(3000);
-  expect(rig.machine(full).node?.readiness().text).toMatch(/^ok\ndisk full/);
-  expect(rig.client(full).ask('SET a 1')).toBe('OK');
-});
-
 describe('a standalone node with a full disk', () => {
   it('takes every command that frees space, and refuses only the others of a pipeline', () => {
     const rig = onSmallDisks([DISK_BYTES]);

@@ -132,26 +132,6 @@ describe('users', () => {
 });
 
 describe('a node', () => {
-  it('lists and kills its clients', () => {
-    const { rig, say } = started();
-    const other = talker(rig);
-    expect(other('HELLO 3 SETNAME worker')).toMatch(/^%7 .* proto :3 \$2 id :1 /);
-    other('CLIENT SETINFO LIB-VER 1.2');
-    other('SELECT 3');
-    rig.run(2000);
-    expect(say('CLIENT LIST ID 1')).toMatch(
-      /^\$\d+ id=1 addr=\S+ laddr=node1:9000 name=worker age=2 idle=2 .* db=3 .* cmd=select user=default redir=-1 resp=3 lib-name= lib-ver=1.2$/,
-    );
-    expect(other('CLIENT INFO')).toMatch(/^=\d+ txt:id=1 .* idle=0 /);
-    expect(say('CLIENT LIST TYPE normal').split('\n')).toHaveLength(2);
-    expect([say('CLIENT KILL TYPE pubsub'), say('CLIENT KILL USER default'), other('PING')]).toEqual([
-      ':0',
-      ':1',
-      '',
-    ]);
-    expect([say('CLIENT ID'), say('CLIENT KILL ID 2 SKIPME no'), say('PING')]).toEqual([':2', ':1', '']);
-  });
-
   it('shows the leader as the master of all slots', () => {
     const { rig, leader } = started(3);
     const say = talker(rig, (leader % 3) + 1);

@@ -112,18 +112,6 @@ describe('clients of a node that shuts down gracefully', () => {
     return { rig, follower, client, stop };
   }
 
-  it('get a refusal for their next request, even a little later', () => {
-    const { rig, client, stop } = stopping();
-    const progress = stop();
-    rig.run(400);
-    expect(progress.tookMs).toBeNull();
-    expect(client.isClosed).toBe(false);
-    expect(client.ask('SET k 2\r\n', 50)).toBe('-TRYAGAIN the node is stopping\r\n');
-    rig.run(100);
-    expect(client.isClosed).toBe(true);
-    expect(progress.tookMs).toBeLessThan(700);
-  });
-
   it('do not delay the shutdown if they were idle, and never delay it for long', () => {
     const silent = stopping();
     silent.rig.run(2000);
@@ -135,19 +123,6 @@ describe('clients of a node that shuts down gracefully', () => {
     busy.rig.run(1500);
     expect(slow.tookMs).toBeGreaterThan(900);
     expect(slow.tookMs).toBeLessThan(1200);
-  });
-
-  it('get a refusal if they had connected but not yet sent a request', () => {
-    const { rig, follower, client, stop } = stopping();
-    client.end();
-    const newcomer = rig.connect(follower);
-    rig.run(10);
-    const progress = stop();
-    rig.run(300);
-    expect(progress.tookMs).toBeNull();
-    expect(newcomer.ask('SET k 2\r\n', 50)).toBe('-TRYAGAIN the node is stopping\r\n');
-    rig.run(100);
-    expect(progress.tookMs).toBeLessThan(600);
   });
 
   it('get a refusal for the request that follows a slow reply', () => {

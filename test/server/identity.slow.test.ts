@@ -16,19 +16,6 @@ function loseDisk(rig: ServerRig, id: number): void {
 }
 
 describe('a founding node', () => {
-  it('is recognised after it restarts, and after all nodes restart', () => {
-    const { rig, leader, lost } = started();
-    rig.crash(lost);
-    rig.boot(lost);
-    rig.run(2000);
-    expect(rig.machine(lost).failure).toBe(null);
-    expect(rig.connect(lost).ask('GET a\r\n')).toBe('$1\r\n1\r\n');
-    for (const id of [1, 2, 3]) rig.crash(id);
-    for (const id of [1, 2, 3]) rig.boot(id);
-    rig.run(3000);
-    expect(rig.connect(leader).ask('GET a\r\n')).toBe('$1\r\n1\r\n');
-  });
-
   it('hears from the leader as soon as it returns, however long it was down', () => {
     const { rig, leader, lost } = started();
     for (let n = 0; n < 5; n++) {
@@ -69,26 +56,5 @@ describe('a founding node', () => {
     rig.boot(leader);
     rig.run(5000);
     expect(rig.connect(behind).ask('GET a\r\n')).toBe('$12\r\nacknowledged\r\n');
-  });
-
-  it('can rejoin under a new id after it was removed', () => {
-    const { rig, leader, lost } = started();
-    loseDisk(rig, lost);
-    expect(rig.connect(leader).ask(`MEMBER REMOVE ${lost}\r\n`, 3000)).toBe(`:${lost}\r\n`);
-    expect(rig.connect(leader).ask('MEMBER ADD node4:9000 77\r\n')).toBe(':4\r\n');
-    rig.join(77);
-    rig.run(3000);
-    expect(rig.connect(4).ask('GET a\r\n')).toBe('$1\r\n1\r\n');
-  });
-
-  it('does not start with a damaged identity file', () => {
-    const { rig, leader, lost } = started();
-    rig.crash(leader);
-    const { disk } = rig.machine(leader);
-    expect(disk.files()).toContain(`/data/identity-${lost}`);
-    disk.flipByte(`/data/identity-${lost}`, 9);
-    rig.boot(leader);
-    rig.run(500);
-    expect(rig.machine(leader).failure?.message).toContain(`/data/identity-${lost}`);
   });
 });

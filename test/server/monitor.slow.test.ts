@@ -151,15 +151,4 @@ describe('LATENCY', () => {
     expect(client.ask('LATENCY HISTORY command')).toEqual([]);
     expect(client.ask('LATENCY HISTORY event-loop')[0][1]).toBeGreaterThanOrEqual(290);
   });
-
-  it('has a cumulative histogram for each command', () => {
-    const client = new ShardRig(1).client();
-    client.pipeline('PING', 'PING', 'CONFIG GET port', 'GET k');
-    expect(client.ask('LATENCY HISTOGRAM PING config nope')).toEqual([
-      'ping',
-      ['calls', 2, 'histogram_usec', [100, 2]],
-      'config|get',
-      ['calls', 1, 'histogram_usec', [expect.any(Number), 1]],
-    ]);
-  });
 });

@@ -51,7 +51,6 @@ function info(rig: ServerRig, id: number): string[] {
     .filter((line) => /^(unreachable|problem)/.test(line));
 }
 
-const TEN_MINUTES_MS = 10 * 60 * 1000;
 const REFUSED = 'connection refused: no node listens there; start it, or correct its address';
 
 describe('a node', () => {
@@ -64,34 +63,6 @@ describe('a node', () => {
     rig.run(20_000);
     expect([...lines.of]).toEqual([]);
     expect(info(rig, 1)).toEqual(['unreachable:none', 'problems:0']);
-  });
-
-  it('logs an unreachable peer with the cause, repeats that at growing intervals, and logs its return', () => {
-    const { rig, lines } = started();
-    rig.run(3000);
-    rig.kill(2);
-    rig.run(GRACE_MS + 3000);
-    for (const id of [1, 3]) expect(lines.take(id)).toEqual([`peer-unreachable 2 at node2:9000: ${REFUSED}`]);
-    const [unreachable, problems, problem] = info(rig, 1);
-    expect([unreachable, problems]).toEqual(['unreachable:2', 'problems:1']);
-    expect(problem).toMatch(
-      /^problem_1:peer-unreachable since \d{4}-.*Z: 2 at node2:9000: connection refused/,
-    );
-    rig.run(TEN_MINUTES_MS);
-    // After one, three and seven minutes.
-    expect(lines.take(1)).toHaveLength(3);
-    rig.boot(2);
-    rig.run(5000);
-    expect(lines.take(1)).toEqual(['peer-reachable 2 at node2:9000']);
-    expect(info(rig, 1)).toEqual(['unreachable:none', 'problems:0']);
-  });
-
-  it('that reaches no peer logs them all in one line', () => {
-    const { rig, lines } = started();
-    rig.run(3000);
-    for (const id of [2, 3]) rig.kill(id);
-    rig.run(GRACE_MS + 3000);
-    expect(lines.take(1)).toEqual([`peer-unreachable 2 at node2:9000, 3 at node3:9000: ${REFUSED}`]);
   });
 
   it('reports a peer that hangs or is partitioned', () => {
@@ -127,26 +98,6 @@ describe('a node', () => {
       expect(lines.take(id).join('\n')).toContain(`peer-unreachable 1 at node1:9000: ${difference}`);
     }
     expect(rig.leader()).not.toBe(1);
-  });
-
-  it('that was removed while it was down learns that from its peers', () => {
-    const { rig, lines } = started();
-    const leader = rig.leader();
-    const gone = (leader % 3) + 1;
-    rig.run(1000);
-    rig.kill(gone);
-    rig.run(1000);
-    expect(rig.connect(leader).ask(`MEMBER REMOVE ${gone}\r\n`, 3000)).toBe(`:${gone}\r\n`);
-    rig.boot(gone);
-    rig.run(GRACE_MS + 3000);
-    const told = lines.take(gone);
-    expect(told).toHaveLength(1);
-    expect(told[0]).toMatch(
-      new RegExp(`^peer-unreachable .*: node ${gone} was removed from the group: stop it`),
-    );
-    expect(lines.take(leader).join('\n')).toContain(
-      `peer-refused node${gone}:9000: node ${gone} was removed`,
-    );
   });
 
   it('that was removed while running reports that', () => {

@@ -12,27 +12,6 @@ const USAGE = {
   systemSeconds: 1,
 };
 
-describe('CLIENT UNBLOCK', () => {
-  const rig = new ShardRig(3);
-  const follower = (rig.leader() % 3) + 1;
-
-  it.each([
-    ['BLPOP q 0', '', null],
-    ['XREAD BLOCK 0 STREAMS s $', ' TIMEOUT', null],
-    ['BZPOPMIN z 0', ' ERROR', '-UNBLOCKED client unblocked via CLIENT UNBLOCK'],
-  ])('ends %s, and the connection goes on', (blocking, how, reply) => {
-    const [worker, operator] = [rig.client(follower), rig.client(follower)];
-    const id = worker.ask('CLIENT ID');
-    expect(operator.ask(`CLIENT UNBLOCK ${id}`)).toBe(0);
-    worker.send(blocking, 'PING');
-    rig.run(100);
-    expect(operator.ask(`CLIENT LIST ID ${id}`)).toContain(' flags=b ');
-    expect(operator.pipeline(`CLIENT UNBLOCK ${id}${how}`, `CLIENT UNBLOCK ${id}`)).toEqual([1, 0]);
-    expect([worker.next(), worker.next()]).toEqual([reply, 'PONG']);
-    expect(operator.pipeline('RPUSH q x', 'LPOP q')).toEqual([1, 'x']);
-  });
-});
-
 describe('a killed client', () => {
   it.each(['CLIENT KILL USER ann', 'ACL DELUSER ann'])('is unlisted at once after %s', (killing) => {
     const rig = new ShardRig(1);

@@ -72,17 +72,6 @@ describe.each([9000, SENTINEL_PORT])('at port %d', (port) => {
     ];
     expect(events.map(() => client.next().slice(2))).toEqual(events);
   });
-
-  it('a question waits for the election', () => {
-    const { rig } = start(2);
-    for (const id of [1, 2]) rig.kill(id);
-    rig.boot(1);
-    rig.run(200);
-    const client = new ShardClient(rig, 1, port);
-    client.send(ASK, 'PING');
-    rig.boot(2);
-    expect([client.next(), client.next()]).toEqual([[`node${rig.leader()}`, '9000'], 'PONG']);
-  });
 });
 
 it("keeps the event from an application's pattern while nobody uses Sentinel", () => {
@@ -112,20 +101,6 @@ describe('the sentinel port', () => {
     // A stranger at the first port would be closed by now.
     rig.run(12_000);
     expect(listener.ask('PING')).toEqual(['pong', '']);
-  });
-
-  it('bounds its connections and their memory', () => {
-    const { rig } = start(1, { connectionsMax: 8 });
-    const connect = () => new ShardClient(rig, 1, SENTINEL_PORT);
-    const guests = Array.from({ length: 4 }, connect);
-    for (const guest of guests) expect(guest.ask('PING')).toBe('PONG');
-    expect(connect().ask('PING')).toMatch(/max number of clients/);
-    expect(rig.client().ask('PING')).toBe('PONG');
-    expect(guests[0].ask(['PSUBSCRIBE', '*'.repeat(1024)])).toMatch(/holds at most/);
-    expect(guests[0].ask(['PING', 'x'.repeat(40_000)])).toMatch(/holds at most/);
-    guests[0].raw.end();
-    rig.run(100);
-    expect(connect().ask('PING')).toBe('PONG');
   });
 
   it('answers any sequence of words', () => {

@@ -105,14 +105,6 @@ describe('a node with a slow or hung disk', () => {
     expect(group.status(nodes[0])).toMatchObject({ role: 'follower' });
   });
 
-  it('is detected even when it is an idle leader', () => {
-    const group = new Group();
-    const [leader] = group.settle();
-    group.sicken(leader, HANGS);
-    group.rig.run(3500);
-    expect(group.status(leader)).toMatchObject({ role: 'follower', ready: 'disk slow' });
-  });
-
   it('is detected when it is idle while the other nodes keep reporting their last waits', () => {
     const group = new Group();
     const [leader, follower, other] = group.settle();

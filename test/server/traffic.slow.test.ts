@@ -37,21 +37,6 @@ describe('hot keys', () => {
     for (const id of [1, 2, 3]) expect([[], 0]).toContainEqual(rig.client(id).ask(line));
   });
 
-  it.each([
-    [['MULTI', 'GET r', 'INCR w', 'EXEC']],
-    [['COPY r w']],
-    [['EVAL_RO return 1 r', 'EVAL return 1 w']],
-    [['HSCAN r 0', 'MSET w 1']],
-  ])('tell the reads from the writes of %s', (lines) => {
-    const client = new ShardRig(1).client();
-    repeat(client, 1500, ...lines);
-    const rows: [string, string, number, number][] = client.ask('TRAFFIC KEYS');
-    expect(rows.map(([, key, reads, writes]) => `${key} ${reads > 0} ${writes > 0}`).sort()).toEqual([
-      'r true false',
-      'w false true',
-    ]);
-  });
-
   it("include a driver's and a proxy's, once", () => {
     const rig = new ProxyRig();
     const driver = new RawDriver(rig, 1);

@@ -1,14 +1,14 @@
 /** The tools for stopped nodes, on a directory with shards. */
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { runVerify } from '../../src/cli/verify.ts';
 import { Target } from '../../src/directory/target.ts';
 import { open } from '../../src/index.ts';
 import { inspect } from '../../src/tools/inspect/inspect.ts';
 import { copyStore } from '../../src/tools/inspect/store_copy.ts';
 import { verify } from '../../src/tools/inspect/verify.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { ShardRig } from './rig.ts';
 import { QUIET, runTool } from './tool_rig.ts';
 
@@ -98,8 +98,7 @@ describe('an offline copy', () => {
 });
 
 it("open refuses a directory with shards, and the tools a shard's directory alone", async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'envelopedb-shards-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchFolder();
   await (await open(directory)).close();
   mkdirSync(join(directory, 'shard-0/tables'), { recursive: true });
   await expect(open(directory)).rejects.toMatchObject({ code: 'NODE' });

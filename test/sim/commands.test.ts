@@ -1,10 +1,9 @@
 /** The simulator's commands report bad arguments clearly before doing any work, and write usable files. */
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { checkCommand } from '../../sim/check/command.ts';
 import { UsageError } from '../../sim/cli/arguments.ts';
 import { Campaign, type CampaignOptions } from '../../sim/cli/campaign.ts';
@@ -16,6 +15,7 @@ import { runCommand } from '../../sim/cli/run.ts';
 import { shrinkCommand } from '../../sim/cli/shrink.ts';
 import { runSeed } from '../../sim/database/world/run.ts';
 import { IS_LONG } from '../long.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 /** A planted bug, and three requests that expose it to clients. */
 const UNASKED = ['--mutant', 'reads-of-a-follower-unasked'];
@@ -26,11 +26,7 @@ const QUICK_SEED = '2';
 let directory = '';
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'envelopedb-sim-commands-'));
-});
-
-afterEach(() => {
-  rmSync(directory, { recursive: true, force: true });
+  directory = scratchFolder();
 });
 
 /** Runs a command that must fail with a usage error, and returns the message. */

@@ -1,10 +1,9 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { FaultAction, TimedFault } from '../../sim/database/world/faults/faults.ts';
 import { recordSeed, runScenario } from '../../sim/database/world/run.ts';
 import {
@@ -17,6 +16,7 @@ import { withoutNode } from '../../sim/database/world/shrink.ts';
 import { ROOT } from '../../sim/root.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { IS_LONG, runs } from '../long.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 /** Faults that a short storm seldom draws. */
 const ALL_FAULTS: readonly TimedFault[] = (
@@ -68,8 +68,7 @@ describe('a saved scenario fails with its planted bug', () => {
   if (IS_LONG)
     it('script_meets_its_repeat with round-forgets-its-lanes', () => {
       const scenario = parseScenario(readFileSync(`${SCENARIOS}/script_meets_its_repeat.json`, 'utf8'));
-      const folder = mkdtempSync(join(tmpdir(), 'envelopedb-scenario-'));
-      onTestFinished(() => rmSync(folder, { recursive: true }));
+      const folder = scratchFolder();
       const isFound = (seed: string): boolean => {
         const file = join(folder, `${seed}.json`);
         writeFileSync(file, encodeScenario({ ...scenario, seed }));

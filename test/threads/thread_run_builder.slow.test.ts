@@ -1,5 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
@@ -13,6 +12,7 @@ import { canMap } from '../../src/io/node/mmap.ts';
 import { Store, type StoreOptions } from '../../src/lsm/store.ts';
 import { ThreadRunBuilder } from '../../src/threads/thread_run_builder.ts';
 import { settle } from '../io/node_harness.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 
 const MIB = 1024 * 1024;
 /** A few hundred writes make dozens of flushes and merges of several tables each. */
@@ -28,13 +28,12 @@ let directory: string;
 let builder: ThreadRunBuilder;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'envelopedb-threads-'));
+  directory = scratchFolder();
   builder = new ThreadRunBuilder('auto');
 });
 
 afterEach(async () => {
   await builder.close();
-  rmSync(directory, { recursive: true });
 });
 
 function open(options: Partial<StoreOptions> = {}): Promise<Store> {

@@ -1,11 +1,11 @@
 /** Recall on ill-behaved vectors, at default settings, against an exact search that shares no code with the product. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { type Database, open, type Vectors } from '../../src/index.ts';
 import { IS_LONG } from '../long.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { type Distribution, drawDistribution, drawVectors, PLAIN } from './distributions.ts';
 import { score } from './samples.ts';
 
@@ -18,14 +18,13 @@ let root = '';
 let db: Database;
 
 beforeEach(async () => {
-  root = mkdtempSync(join(tmpdir(), 'envelopedb-recall-'));
+  root = scratchFolder();
   db = await open(join(root, 'a'), STEPS);
 });
 
 afterEach(async () => {
   setTinySizes([]);
   await db.close();
-  rmSync(root, { recursive: true });
 });
 
 /** Adds the vectors in parts of `partSize`, and lets the index catch up after each. */

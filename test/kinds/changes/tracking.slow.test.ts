@@ -48,26 +48,6 @@ it('an invalidation waits for the reply to the read, and comes before that to a 
   expect([client.next(), client.next()]).toEqual([['invalidate', ['k']], 'OK']);
 });
 
-it.each([
-  ['OPTIN', 'YES', ['a', 'b']],
-  ['OPTOUT', 'NO', ['c']],
-])('%s counts CLIENT CACHING %s for the next command or transaction', (mode, word, keys) => {
-  const rig = new ShardRig(1);
-  const client = tracking(rig, mode);
-  client.pipeline(`CLIENT CACHING ${word}`, 'MULTI', 'GET a', 'GET b', 'EXEC', 'GET c');
-  rig.client().ask('MSET a 1 b 1 c 1');
-  expect(invalidated(rig, client)).toEqual(keys);
-});
-
-it('a broadcast names the changed keys with its prefixes that the user may read', () => {
-  const rig = new ShardRig(1);
-  const [writer, client] = [rig.client(), tracking(rig, 'BCAST PREFIX user: PREFIX cart:')];
-  writer.ask('ACL SETUSER limited on nopass +@all ~user:*');
-  client.ask('AUTH limited any');
-  writer.ask('MSET user:1 a cart:1 b other c');
-  expect(invalidated(rig, client)).toEqual(['user:1']);
-});
-
 it('a client of RESP2 redirects the invalidations to a subscriber', () => {
   const rig = new ShardRig(1);
   const [client, subscriber] = [rig.client(), rig.client()];

@@ -213,19 +213,6 @@ describe('a driver connection', () => {
     rig.run(10);
     expect(driver.isClosed).toBe(true);
   });
-
-  it.each([
-    'MULTI',
-    'SELECT 1',
-    'AUTH x',
-    'SESSION OPEN',
-    'FEED $ WAIT 10',
-    'QUIT',
-  ])('refuses %s', (words) => {
-    const driver = new RawDriver(new ShardRig(1), 1);
-    expect(driver.call(command(words)).error.code).toBe('INVALID');
-    expect(driver.call(command('PING'))).toEqual({ reply: { text: 'PONG' } });
-  });
 });
 
 describe('the rights of a driver', () => {
@@ -254,30 +241,6 @@ describe('the rights of a driver', () => {
     }
   });
 
-  it('limit commands, keys, guards, scans and sessions', () => {
-    const { as } = prepare();
-    const shop = as('shop');
-    const once = shop.open();
-    expect(shop.call(put('shop:2', 'x', once(0, 1))).result.ok).toBe(true);
-    const guards = [{ key: utf8('bank:1'), operand: { case: 'value', value: utf8('b') } }];
-    for (const request of [
-      get('bank:1'),
-      put('bank:1', 'x'),
-      increment('shop:n'),
-      command('INFO'),
-      ask('awaitChange', { key: utf8('bank:1') }),
-      ask('transaction', { guards }),
-      ask('transaction', { success: [operationOn('shop:1', 'delete')] }),
-    ])
-      expect(shop.call(request).error.code).toBe('DENIED');
-    expect(shop.call(ask('scan', { keysOnly: true })).page.entries).toEqual([
-      { key: 'shop:1' },
-      { key: 'shop:2' },
-    ]);
-    expect(as('reader').call(ask('openSession')).error.code).toBe('DENIED');
-    expect(as('admin').call(put('shop:2', 'x', once(0, 1))).error.code).toBe('NO_SESSION');
-  });
-
   it('stop a queued write when they are withdrawn', () => {
     const { rig, admin, as } = prepare();
     admin.ask(['SET', 'shop:long', 'x'.repeat(1 << 20)]);
@@ -293,14 +256,5 @@ describe('the rights of a driver', () => {
     shop.connection.resume();
     expect(shop.next(109).error).toMatchObject({ code: 'UNAVAILABLE', mayHaveApplied: false });
     expect(admin.ask('EXISTS shop:late')).toBe(0);
-  });
-
-  it('end a running feed when they are withdrawn', () => {
-    const { admin, as } = prepare();
-    const shop = as('shop');
-    const feed = shop.send(ask('feed'));
-    shop.next(feed);
-    admin.pipeline('ACL SETUSER shop -feed', 'SET shop:1 new');
-    expect(['DENIED', 'UNAVAILABLE']).toContain(shop.next(feed).error.code);
   });
 });

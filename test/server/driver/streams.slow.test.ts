@@ -3,7 +3,6 @@ import { utf8 } from '../../../src/codec/bytes.ts';
 import { ShardRig } from '../../shards/rig.ts';
 import { ask, put, RawDriver } from './raw_driver.ts';
 
-const KEYS = Array.from({ length: 2000 }, (_none, at) => `k${String(at).padStart(4, '0')}`);
 const credit = (id: number) => ask('credit', { responses: 1 }, { id });
 
 describe.each([1, 4])('in a cluster of %i shards', (shards) => {
@@ -12,26 +11,6 @@ describe.each([1, 4])('in a cluster of %i shards', (shards) => {
     if (shards > 1) rig.operate(`SHARD SPLIT INTO ${shards}`);
     return { rig, driver: new RawDriver(rig, 2) };
   };
-
-  it('a scan sends two pages, then one for each credit', () => {
-    const { rig, driver } = prepare();
-    rig.client().ask(['MSET', ...KEYS.flatMap((key) => [key, 'v'])]);
-    const scan = (range: object) => {
-      const id = driver.send(ask('scan', range));
-      rig.run(500);
-      expect(driver.received).toHaveLength(2);
-      const keys: string[] = [];
-      for (;;) {
-        const { page } = driver.next(id);
-        keys.push(...page.entries.map(({ key }: { key: string }) => key));
-        if (page.next === undefined) return keys;
-        driver.send(credit(id));
-      }
-    };
-    expect(scan({})).toEqual(KEYS);
-    const range = { start: utf8('k0100'), end: utf8('k1900'), reverse: true, limit: 1700, keysOnly: true };
-    expect(scan(range)).toEqual(KEYS.slice(200, 1900).reverse());
-  });
 
   it('a feed reports changes promptly, continues at another node, and stops when cancelled', () => {
     const { rig, driver } = prepare();

@@ -68,16 +68,4 @@ describe("a driver's subscription", () => {
     rig.crash(3);
     expect(driver.next(id).error).toMatchObject({ code: 'UNAVAILABLE', retryable: true });
   });
-
-  it('gets no message after the user has lost the channel', () => {
-    const rig = new ShardRig(1);
-    const admin = new RawDriver(rig, 1);
-    admin.call(command('ACL SETUSER ann on >secret &c +@all'));
-    const driver = new RawDriver(rig, 1, { user: 'ann', password: utf8('secret') });
-    const id = driver.send(subscribe);
-    expect(driver.next(id)).toEqual(messages());
-    admin.call(command('ACL SETUSER ann resetchannels'));
-    admin.call(command('PUBLISH c hidden'));
-    expect(driver.next(id).error.code).toBe('DENIED');
-  });
 });

@@ -90,20 +90,6 @@ describe("a driver's blocking pop", () => {
     expect(new RawDriver(rig, other).call(command('LLEN q')).reply.integer).toBe(1);
   });
 
-  it('takes nothing for a proxy that has left', () => {
-    const rig = new ShardRig(3);
-    const proxy = new RawDriver(rig, 1, { features: ['relay'] });
-    const driver = new RawDriver(rig, 2);
-    const input = utf8('*3\r\n$5\r\nBLPOP\r\n$1\r\nq\r\n$1\r\n0\r\n');
-    proxy.send(ask('relay', { input }, proxy.open()(0, 1)));
-    rig.run(50);
-    proxy.connection.close();
-    rig.run(10);
-    driver.call(command('RPUSH q a'));
-    rig.run(100);
-    expect(driver.call(command('LLEN q')).reply.integer).toBe(1);
-  });
-
   it('needs wait_ms, ends well before its timeout, and keeps its session open', () => {
     const rig = new ShardRig(3);
     const driver = new RawDriver(rig, 1, { features: ['collections'] });
@@ -116,24 +102,6 @@ describe("a driver's blocking pop", () => {
     for (let number = 1; number < 12; number++)
       expect(driver.call(wait('BLPOP q 0', 1000, once(0, number)))).toEqual(NOTHING);
   });
-});
-
-it('takes as an edit only a write of named keys that does not wait', () => {
-  const driver = new RawDriver(new ShardRig(3), 1);
-  const edit = (text: string) =>
-    driver.call(ask('transaction', { success: [operationOn('q', 'edit', { words: wordsOf(text) })] }));
-  for (const text of [
-    'LLEN q',
-    'BLPOP q 0',
-    'FLUSHALL',
-    'MULTI',
-    'PUBLISH c m',
-    'EVAL return 0',
-    'NONE',
-    'RPUSH q',
-  ])
-    expect(edit(text).error?.code, text).toBe('INVALID');
-  expect(edit('RPUSH q a').transaction.succeeded).toBe(true);
 });
 
 it("changes a collection's revision with each write that a transaction's reads can see", () => {

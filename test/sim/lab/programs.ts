@@ -1,16 +1,14 @@
 /** Runs programs as simulated processes, and in real Node. */
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { onTestFinished } from 'vitest';
 import type { Lab } from '../../../sim/lab/lab.ts';
 import { play } from '../../../sim/lab/play.ts';
+import { scratchFolder } from '../../scratch_folder.ts';
 
 /** Writes the files into a new folder, and returns the path of the first. */
 export function written(files: Record<string, string | Buffer>): string {
-  const folder = mkdtempSync(join(tmpdir(), 'envelopedb-program-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = scratchFolder();
   for (const [name, text] of Object.entries(files)) {
     mkdirSync(dirname(join(folder, name)), { recursive: true });
     writeFileSync(join(folder, name), text);
