@@ -1,6 +1,7 @@
 /** A short scenario as one line of JSON. A run of one character is written as `_…250…`; no request has that mark, since they are Latin-1. */
 
 import { EnvelopeError, toError } from '../../../src/base/errors.ts';
+import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { sizeNames } from '../../../src/base/sizes.ts';
 import { SLOTS } from '../../../src/codec/slots.ts';
 import { commandsIn } from '../model/request.ts';
@@ -70,7 +71,7 @@ function checkSetup({
   settings = [],
   tiny = [],
   maybes = {},
-  revision = 0,
+  revision = OLDEST_PEER_REVISION,
   lastIndex = 0,
   events = '',
 }: Setup): void {
@@ -97,7 +98,10 @@ function checkSetup({
       [...HARMLESS_MAYBES, ...DISTURBING_MAYBES].includes(name) && isCount(permille),
       `\`setup.maybes\`: ${name} is not a rare path with a chance`,
     );
-  expect(isCount(revision), '`setup.revision` is not a whole number');
+  expect(
+    revision === OLDEST_PEER_REVISION,
+    `\`setup.revision\` is not ${OLDEST_PEER_REVISION}, from which a cluster upgrades`,
+  );
   expect(isCount(lastIndex), '`setup.lastIndex` is not a whole number');
   expect(typeof events === 'string', '`setup.events` is not a text');
 }

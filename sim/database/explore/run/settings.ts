@@ -93,7 +93,6 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   'narrow-window': { network: { windowBytes: 512, highWaterBytes: 64 } },
   zones: { node: (id) => ({ zone: `zone${id % 3}` }) },
   secret: { node: () => ({ security: { clusterSecret: { secret: 'shared', stage: 'require' } } }) },
-  'redis-answers': {},
   /** Each vote, election and start is followed by a look at what a power cut would leave. */
   'power-cuts': { isDear: true },
   /** After the last step all machines lose power, and all keys are read again. */
