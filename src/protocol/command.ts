@@ -27,7 +27,6 @@ export type ClientCommand =
       readonly form?: AnswerForm;
     }
   | { readonly verb: 'use'; readonly bucket: string }
-  /** From now on this connection addresses that group. */
   /** Sets the consistency level of this connection's reads. Null asks for the current level. */
   | { readonly verb: 'consistency'; readonly terms: ReadTerms | null }
   /** Sets whether error replies begin with a code. */

@@ -110,7 +110,7 @@ export function itemsInResp2({ type, items }: Extract<Reply, { items: unknown }>
   return type === 'flat-map' ? items.flatMap((item) => (item.type === 'array' ? item.items : item)) : items;
 }
 
-/** A logged script must compute the same on every node, and earlier nodes inline the arrays of nested maps too. */
+/** A script gets the arrays of nested maps inlined too. */
 export function itemsInScript(reply: Extract<Reply, { items: unknown }>): readonly Reply[] {
   return itemsInResp2('isFlatInScripts' in reply ? { type: 'flat-map', items: reply.items } : reply);
 }

@@ -114,7 +114,6 @@ export class Forecast {
         interpret,
         clock,
         limits,
-        mayFlush: () => true,
       };
       const { write, result, crossesSlots, attempt } = yield* evaluate(fork.machine, request, options);
       this.#latest =

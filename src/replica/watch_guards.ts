@@ -22,15 +22,13 @@ export type Decided<R> = { readonly request: R; readonly refusal: null } | { rea
 
 const CATCHING_UP = errorResult('unavailable', 'the leader is catching up with its log');
 /** Frequent writes that never create a key. Any other write of a key counts as creating it. */
-const NEVER_CREATING: ReadonlySet<string> = new Set(
-  [
-    'flush-keys',
-    'delete-compared',
-    ...['delete', 'get-delete', 'get-expire', 'expire', 'persist', 'hash-delete', 'set-remove', 'set-pop'],
-    ...['list-pop', 'list-pop-first', 'list-remove', 'list-trim'],
-    ...['zset-pop', 'zset-pop-first', 'zset-remove', 'zset-remove-range'],
-  ].flatMap((type) => [type, `${type}-v2`]),
-);
+const NEVER_CREATING: ReadonlySet<string> = new Set([
+  'flush-keys',
+  'delete-compared',
+  ...['delete', 'get-delete', 'get-expire', 'expire', 'persist', 'hash-delete', 'set-remove', 'set-pop'],
+  ...['list-pop', 'list-pop-first', 'list-remove', 'list-trim'],
+  ...['zset-pop', 'zset-pop-first', 'zset-remove', 'zset-remove-range'],
+]);
 
 export function hasMissingGuards(request: Request): boolean {
   if (request.type === 'set') return false;

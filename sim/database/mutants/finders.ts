@@ -10,7 +10,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'catch-up profile': `
     log-ahead-of-the-snapshot`,
   'collection-shards profile': `
-    round-forgets-its-lanes commit-reported-as-abort parent-serves-reads own-drop-by-old-rules
+    round-forgets-its-lanes commit-reported-as-abort parent-serves-reads
     sleeps-on-a-restarted-leader read-across-ignores-locks round-touches-unlocked-keys
     unconfirmed-decision-forgotten repeat-without-its-lane own-lane-shared frozen-coordinator-awaited
     frozen-coordinator-keeps-locks commit-learned-beyond-match

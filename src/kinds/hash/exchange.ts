@@ -4,8 +4,8 @@ import { EnvelopeError } from '../../base/errors.ts';
 import { EXPIRY_FIELD, type Exporting, integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
 import { collectionExchange, exportScan, type MakeRecord, MISSING } from '../collection/exchange.ts';
 
-/** The answers of a server that has no expiry of fields. */
-const UNSUPPORTED = /unknown command|upgrade/i;
+/** The answer of a server that has no expiry of fields. */
+const UNSUPPORTED = /unknown command/i;
 
 export const HASH_EXCHANGE = collectionExchange({
   marker: 'hash',

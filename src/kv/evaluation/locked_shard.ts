@@ -36,7 +36,7 @@ export const NEW_SESSION: Result = { type: 'nothing' };
 /** The transaction was aborted, or this replica can no longer show the locked state. */
 export class LockLost extends Error {}
 
-export interface LockedReplica extends Pick<WorkspaceOptions, 'mayFlush'> {
+export interface LockedReplica {
   readonly stateMachine: StateMachine;
   /** False while its store must not be read. */
   readonly isReadable: () => boolean;
@@ -90,7 +90,7 @@ export class LockedShard {
     const shard = stateMachine.shard && { ...stateMachine.shard, ...slots, intents: new Map() };
     this.#replica = replica;
     this.#isValid = isValid;
-    this.#options = { index, timeMs, limits, mayFlush: replica.mayFlush, isPart: true };
+    this.#options = { index, timeMs, limits, isPart: true };
     const draft = stateMachine.draft();
     draft.put(lastIdKey, FORK_IDS);
     // The writes will take effect as of the lock's time, whatever ticks have followed it.

@@ -46,8 +46,6 @@ export interface WorkspaceOptions {
   readonly index: Index;
   readonly timeMs: number;
   readonly limits: ScriptLimits;
-  /** Whether all members can apply `flush-keys`. */
-  readonly mayFlush?: (() => boolean) | undefined;
   /** A coordinator divides each command among the shards, so a scan asks for this shard's part alone. */
   readonly isPart?: true;
 }
@@ -95,7 +93,6 @@ export class Workspace {
   readonly #draft: Draft;
   readonly #keys: LiveKeys;
   readonly #isPart: boolean;
-  readonly #mayFlush: WorkspaceOptions['mayFlush'];
   readonly #effects: ScriptEffects;
   /** The cost of the commands that have ended without yielding it. */
   #steps = 0;
@@ -110,7 +107,7 @@ export class Workspace {
   #slot = -1;
 
   /** @param base Is not changed. */
-  constructor(base: StateMachine, { index, timeMs, limits, mayFlush, isPart }: WorkspaceOptions) {
+  constructor(base: StateMachine, { index, timeMs, limits, isPart }: WorkspaceOptions) {
     const { nowMs, wallOffsetMs, drops, nextDueMs, catalogue, shard } = base.state;
     this.limits = limits;
     this.#effects = new ScriptEffects();
@@ -126,7 +123,6 @@ export class Workspace {
       shard,
     });
     this.#keys.revision = index;
-    this.#mayFlush = mayFlush;
     this.#isPart = isPart === true;
   }
 
@@ -326,8 +322,7 @@ export class Workspace {
     const keys = listed.items.flatMap((item) =>
       item.type === 'value' && item.value !== null ? [item.value] : [],
     );
-    const isSilent = keys.length > 0 && this.#mayFlush?.() === true;
-    const started = this.call({ type: isSilent ? 'flush-keys' : 'delete', bucket, keys });
+    const started = this.call({ type: keys.length > 0 ? 'flush-keys' : 'delete', bucket, keys });
     if (isWork(started)) yield* started;
     return { type: 'ok' };
   }

@@ -86,10 +86,6 @@ export function crossSlot(what: string): Result {
   return { type: 'script-error', message: `CROSSSLOT ${what}: give the keys the same {tag}` };
 }
 
-export const SCRIPT_SPANS_SHARDS = crossSlot(
-  'until all nodes are upgraded, the keys of a script, or of a transaction with a script or a scan, must lie in one shard',
-);
-
 export function isCrossSlot(message: string): boolean {
   return message.startsWith('CROSSSLOT ') && message.endsWith('give the keys the same {tag}');
 }

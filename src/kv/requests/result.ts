@@ -106,7 +106,6 @@ export const FAILURES = {
   ],
   'leaves-shard': ['invalid', 'the script needs keys of another shard'],
   'session-unproven': ['unavailable', 'the shard needs a later proof that the session is open'],
-  'no-origins': ['unavailable', 'a member cannot apply entries with an origin'],
   'index-behind': [
     'unavailable',
     'the search index is still reading existing keys, or removing many expired ones: see FT.INFO',

@@ -38,7 +38,7 @@ for (const [effect, types] of [
   [NEITHER, ['stream-create-consumer', 'stream-set-consumer', 'stream-release']],
   [NEITHER, ['stream-set-retention', 'stream-record-message']],
 ] as const) {
-  for (const type of types) EFFECTS.set(type, effect).set(`${type}-v2`, effect);
+  for (const type of types) EFFECTS.set(type, effect);
 }
 
 export function visitEffects(write: Write, visit: EffectVisitor): void {

@@ -127,7 +127,7 @@ function open(hosted: HostedGroup, txn: string, { scriptLimits }: NodeOptions): 
 function replicaOf({ stateMachine, replica }: HostedGroup): LockedReplica {
   const isReadable = (): boolean =>
     !replica.isStopped && !replica.isInstalling && replica.maintenance.refusal === null;
-  return { stateMachine, isReadable, mayFlush: () => true };
+  return { stateMachine, isReadable };
 }
 
 /** A later attempt may find the damage repaired, or ask another replica. */
