@@ -1,5 +1,6 @@
 /** Commands that list the keys of a bucket, of any kind: SCAN, KEYS, RANDOMKEY and RANGE. */
 
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { copyRange, equalBytes } from '../../codec/bytes.ts';
 import type { ScanContext } from '../../kv/operations/operation.ts';
 import { storeRange } from '../../kv/operations/scanned_keys.ts';
@@ -36,7 +37,7 @@ import { ask } from '../../protocol/command.ts';
 import { ANY, define, readsKey } from '../../protocol/definition.ts';
 import { parseCursor } from '../../protocol/scan_cursor.ts';
 import { chunkedFormOf } from '../collection/collection_head.ts';
-import { JSON_TYPE, mayBeDocument, redisTypeOf } from '../json/document_type.ts';
+import { JSON_TYPE, looksLikeDocument, redisTypeOf } from '../json/document_type.ts';
 import { listKeys } from './listed_keys.ts';
 import { mergeKeys, mergePages, mergeRandomKeys, narrowToPage, PAGE_BYTES } from './merged_scans.ts';
 import { drawKey } from './random_key.ts';
@@ -56,16 +57,12 @@ const FIRST = new Uint8Array([0x2d]);
 const LAST = new Uint8Array([0x2b]);
 const READS = { ...readsKey('keyspace', 'keyspace'), keys: 'none' } as const;
 
-/** What a `range` may ask for besides the name of a kind. */
-const STRING_FILTERS = new Map<string, (found: StoredValue) => boolean>([
-  ['document', isDocument],
-  ['possible-document', mayBeDocument],
-  ['plain-string', (found) => redisTypeOf(found) === 'string'],
-]);
+/** What a `range` may ask for besides the name of a kind. `possible-document` suspects every string to be one without a mark. */
+const STRING_FILTERS = ['document', 'possible-document', 'plain-string'];
 
 const kindName: field.Codec<string> = {
   encode: (name) => name,
-  decode: (raw) => field.oneOf(...valueKinds().map(({ name }) => name), ...STRING_FILTERS.keys()).decode(raw),
+  decode: (raw) => field.oneOf(...valueKinds().map(({ name }) => name), ...STRING_FILTERS).decode(raw),
 };
 
 export const SCANS = [
@@ -171,7 +168,7 @@ function parseScan(args: readonly Uint8Array[], context: CommandContext): Client
       if (isInvalid(parsed)) return parsed;
       pattern = parsed;
     } else if (isWord(args[at], 'TYPE')) {
-      kind = parseType(argument);
+      kind = parseType(argument, context);
       // An unknown type matches no key.
       to = kind === undefined ? EMPTY : null;
     } else if (isWord(args[at], 'COUNT')) {
@@ -197,9 +194,10 @@ function parseScan(args: readonly Uint8Array[], context: CommandContext): Client
   return isRemembered ? { verb: 'scan-on', cursor, request } : ask(request, 'page');
 }
 
-function parseType(word: Uint8Array): string | undefined {
+function parseType(word: Uint8Array, context: CommandContext): string | undefined {
   const kind = valueKinds().find(({ name }) => isWord(word, name.toUpperCase()))?.name;
-  if (printable(word).toUpperCase() === JSON_TYPE.toUpperCase()) return 'document';
+  if (printable(word).toUpperCase() === JSON_TYPE.toUpperCase())
+    return mayUse(context, PeerRevision.RedisAnswers) ? 'document' : 'possible-document';
   return kind === 'string' ? 'plain-string' : kind;
 }
 
@@ -317,10 +315,14 @@ class Page implements KeyCollector {
   readonly #live: LiveKeys;
   /** Null if the page needs no snapshot: it reads no values, or no value lies outside its key's record. */
   readonly #reading: Reading | null;
+  /** Strings up to this revision count as documents if they look like one. */
+  readonly #unmarkedUpTo: number;
 
   constructor({ store, state }: ScanContext, read: RequestOf<'range'>) {
+    const noted = read.kind === 'document' ? (state.catalogue.unmarkedUpTo ?? 0) : 0;
+    this.#unmarkedUpTo = read.kind === 'possible-document' ? Number.POSITIVE_INFINITY : noted;
     this.#reading =
-      (read.answer === 'entries' || read.kind === 'possible-document') && state.catalogue.sets > 0
+      (read.answer === 'entries' || this.#unmarkedUpTo > 0) && state.catalogue.sets > 0
         ? new Reading(store, state, null)
         : null;
     this.#live = this.#reading?.keys ?? new LiveKeys(store, state);
@@ -354,10 +356,12 @@ class Page implements KeyCollector {
   }
 
   #isOfKind(stored: StoredValue, kind: string): boolean {
-    const isJoined = kind === 'possible-document' && chunkedFormOf(stored) === 'text';
-    const found = isJoined ? (this.#live.asString(stored) ?? stored) : stored;
-    if (kind === 'possible-document' && !isDocument(found)) this.#bytes += found.length;
-    return STRING_FILTERS.get(kind)?.(found) ?? kind === kindOfValue(found).name;
+    if (kind === 'plain-string') return redisTypeOf(stored) === 'string';
+    if (!STRING_FILTERS.includes(kind)) return kind === kindOfValue(stored).name;
+    if (isDocument(stored) || stored.revision > this.#unmarkedUpTo) return isDocument(stored);
+    const found = chunkedFormOf(stored) === 'text' ? (this.#live.asString(stored) ?? stored) : stored;
+    this.#bytes += found.length;
+    return looksLikeDocument(found);
   }
 
   release(): void {
