@@ -228,6 +228,6 @@ export function* applyTick(
       : { type: 'value', value: pruneExpiryIndex(store, keys, pruneFrom, expired) };
   sweep(store, keys, applying.journal, sweptBytesPerKey);
   sweepForeignKeys(applying);
-  for (const follower of store.followers) yield* follower.catchUp();
+  for (const follower of store.followers) if (follower.catchUp) yield* follower.catchUp();
   return result;
 }

@@ -156,7 +156,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'scenes of replication/slow_link': `
     chunks-pile-up heartbeats-behind-bulk long-entries-repeated pings-behind-bulk`,
   'scenes of vectors/vector_upkeep': `
-    vector-centre-depends-on-timing`,
+    vector-centre-depends-on-timing vector-search-skips-backlog`,
   'search profile': `
     search-alter-reads-nothing search-answers-amid-backlog search-backlog-lacks-last-key
     search-drop-leaves-records search-finds-keys-of-other-shard search-follows-one-key
@@ -200,7 +200,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     vector-failed-index-stays-down vector-failed-survey-not-repeated vector-flushed-key-found
     vector-graph-depends-on-threads vector-graph-depends-on-timing vector-index-behind-snapshot
     vector-overwritten-set-stays vector-range-not-erased vector-removed-element-found vector-search-keeps-pin
-    vector-search-repeats-element vector-search-skips-backlog vector-search-wrong-direction`,
+    vector-search-repeats-element vector-search-wrong-direction`,
   'vote trial': `
     directory-name-not-synced failed-vote-sync-ignored named-before-durable one-vote-copy-enough
     vote-never-synced votes-written-together`,

@@ -11,7 +11,6 @@ import { VectorIndexes } from './indexes.ts';
 import { collectionOfLive, isHeaderKey, lastNumberOf } from './records.ts';
 
 export class VectorUpkeep implements Follower {
-  readonly hasBacklog = false;
   readonly #store: FollowerHost;
   /** The collections that this entry has written or released. */
   readonly #changed = new Set<number>();
@@ -27,14 +26,6 @@ export class VectorUpkeep implements Follower {
     if (this.#written.length > 0) this.#written = [];
   }
 
-  watches(): boolean {
-    return false;
-  }
-
-  watchedIn(): Uint8Array[] {
-    return [];
-  }
-
   onRecordWritten(key: Uint8Array): void {
     if (isHeaderKey(key)) this.#note(lastNumberOf(key));
     const id = collectionOfLive(key);
@@ -44,8 +35,6 @@ export class VectorUpkeep implements Follower {
   onReleased(collection: number): void {
     this.#note(collection);
   }
-
-  onErased(): void {}
 
   *settle(_writtenKeys: readonly Uint8Array[], owned: Set<number>): Work<void> {
     const orphans: Collection[] = [];
@@ -65,8 +54,6 @@ export class VectorUpkeep implements Follower {
     for (let at = 0; indexes instanceof VectorIndexes && at < this.#written.length; at += 2)
       indexes.onElementWritten(this.#written[at], this.#written[at + 1]);
   }
-
-  *catchUp(): Work<void> {}
 
   #note(id: number): void {
     this.#changed.add(id);

@@ -30,7 +30,7 @@ export function eraseBuckets(store: Upkeep, keys: LiveKeys, bucket: string | nul
   const isCutShort = owners.length === ERASED_SETS_MAX;
   store.counts?.endIn(range);
   store.unwatched.deleteRange(range.gte, isCutShort ? keyAfter(owners[owners.length - 1]) : range.lt);
-  for (const follower of store.followers) follower.onErased(bucket);
+  for (const follower of store.followers) follower.onErased?.(bucket);
   if (Number.isFinite(firstExpiry(store)) && (bucket === null || keysIn(store, CLIENT_RANGE, 1).length === 0))
     clearExpiryIndex(store, keys);
   for (const key of owners) {

@@ -77,28 +77,28 @@ export interface Members {
 /** Hooks that keep a data type's own records consistent with the keys while an entry is applied. Not a Raft follower. */
 export interface Follower {
   /** Whether `settle` must see a write of this user key. Called for every write, so it must be cheap. */
-  watches(key: Uint8Array): boolean;
+  watches?(key: Uint8Array): boolean;
   /** The store keys that it watches in a range, which is about to be deleted. */
-  watchedIn(range: Required<KeyRange>): Uint8Array[];
+  watchedIn?(range: Required<KeyRange>): Uint8Array[];
   /** A record outside the user keys was written. */
-  onRecordWritten(key: Uint8Array): void;
+  onRecordWritten?(key: Uint8Array): void;
   /** A key no longer refers to this collection. After a RENAME, another key may refer to it. */
-  onReleased(collection: number): void;
+  onReleased?(collection: number): void;
   /** All keys of the bucket (null: of all buckets) were erased by a range tombstone. */
-  onErased(bucket: string | null): void;
+  onErased?(bucket: string | null): void;
   /**
    * Called at the end of a log entry. It frees the collections of this data type that no key refers to any more.
    * @param held The collections that the written keys refer to. Add those that this call has dealt with.
    */
   settle(writtenKeys: readonly Uint8Array[], held: Set<number>): Work<void>;
   /** Called after the entry's last pause. An index that was woken earlier would not see the entry's writes. */
-  onSettled(): void;
+  onSettled?(): void;
   /** Forgets what it has noted during the previous entry. */
-  reset(): void;
+  reset?(): void;
   /** Whether `catchUp` has work. */
-  readonly hasBacklog: boolean;
+  readonly hasBacklog?: boolean;
   /** Does a bounded part of the backlog. Each tick calls it. */
-  catchUp(): Work<void>;
+  catchUp?(): Work<void>;
   /** For a follower in `src/migrate`: whether `migrate` would convert records. */
   readonly hasOldForms?: boolean;
   migrate?(): void;

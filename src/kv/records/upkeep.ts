@@ -74,7 +74,7 @@ export class Upkeep implements FollowerHost {
     if (this.needsSettling) {
       this.needsSettling = false;
       this.#loose = [];
-      for (const follower of this.followers) follower.reset();
+      for (const follower of this.followers) follower.reset?.();
     }
     this.unwatched.beginEntry(index);
   }
@@ -99,7 +99,7 @@ export class Upkeep implements FollowerHost {
   deleteRange(gte: Uint8Array, lt: Uint8Array): void {
     for (const key of this.ownersIn({ gte, lt })) this.#noteKey(key);
     for (const follower of this.followers)
-      for (const key of follower.watchedIn({ gte, lt })) this.#noteKey(key);
+      for (const key of follower.watchedIn?.({ gte, lt }) ?? []) this.#noteKey(key);
     this.counts?.endIn({ gte, lt });
     this.unwatched.deleteRange(gte, lt);
   }
@@ -153,12 +153,12 @@ export class Upkeep implements FollowerHost {
       yield* eraseCollection(this.unwatched, id);
       yield ERASE_COST;
     }
-    for (const follower of this.followers) follower.onSettled();
+    for (const follower of this.followers) follower.onSettled?.();
   }
 
   #isWatched(key: Uint8Array): boolean {
     const { followers } = this;
-    for (let at = 0; at < followers.length; at++) if (followers[at].watches(key)) return true;
+    for (let at = 0; at < followers.length; at++) if (followers[at].watches?.(key)) return true;
     return false;
   }
 
@@ -180,7 +180,7 @@ export class Upkeep implements FollowerHost {
   }
 
   #noteRecord(key: Uint8Array, value: AnyValue): void {
-    for (const follower of this.followers) follower.onRecordWritten(key);
+    for (const follower of this.followers) follower.onRecordWritten?.(key);
     if (!equalBytes(key, lastIdKey)) return;
     // A transaction can create a collection and delete its key again, so that no owner record ever names it.
     for (let id = leadingVarint(this.get(lastIdKey)) + 1; id <= leadingVarint(wholeOf(value)); id++)
@@ -212,6 +212,6 @@ export class Upkeep implements FollowerHost {
   #release({ tag, collection }: Head): void {
     const follower = this.#followerByTag.get(tag);
     if (follower === undefined) this.#loose.push(collection);
-    else follower.onReleased(collection);
+    else follower.onReleased?.(collection);
   }
 }

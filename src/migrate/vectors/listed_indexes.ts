@@ -1,5 +1,6 @@
 /**
  * Keeps the vector indexes of `Catalogue.indexes` true, with the very writes of 1.2.0, whose replicas may apply the same entries.
+ * So a deleted range, which only an embedded store logs, does not update them.
  * `migrate` makes search indexes of them. Each keeps its collection, so no graph is built again and no search waits.
  */
 
@@ -84,11 +85,6 @@ export class ListedIndexes implements Follower {
     return indexes.length > 0 && covers(indexes, key);
   }
 
-  /** The logged deletions of ranges have never updated such an index. */
-  watchedIn(): Uint8Array[] {
-    return [];
-  }
-
   onErased(bucket: string | null): void {
     const isEmptied = (index: VectorIndex): boolean => bucket === null || index.bucket === bucket;
     if (!this.#indexes.some(isEmptied)) return;
@@ -114,14 +110,6 @@ export class ListedIndexes implements Follower {
     const rest = yield* backfill(this.#store, index, BACKFILL, this.#update);
     this.#store.updateCatalogue({ indexes: indexes.with(indexes.indexOf(index), rest) });
   }
-
-  reset(): void {}
-
-  onRecordWritten(): void {}
-
-  onReleased(): void {}
-
-  onSettled(): void {}
 
   readonly #update: Update<VectorIndex> = (index, keys, bytesMax) =>
     updateVectors(this.#store, index, keys, bytesMax);

@@ -115,12 +115,6 @@ export class SearchUpkeep implements Follower {
     return coveredKeysIn(this.#store, this.#indexes, range);
   }
 
-  onRecordWritten(): void {}
-
-  onReleased(): void {}
-
-  onSettled(): void {}
-
   /** As in Redis, flushing a database drops its indexes. A vector index is only emptied. */
   onErased(bucket: string | null): void {
     for (const index of this.#indexes) {
