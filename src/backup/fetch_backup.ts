@@ -20,9 +20,10 @@ import {
   shardsWithDirectory,
 } from '../directory/paths.ts';
 import type { Target } from '../directory/target.ts';
+import { writeFile } from '../directory/write_file.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Compression } from '../io/compression.ts';
-import type { Disk } from '../io/disk.ts';
+import type { AppendFile, Disk } from '../io/disk.ts';
 import type { Steps } from '../io/steps.ts';
 import { shardOfGroup } from '../kv/shard/shard_group.ts';
 import type { GroupId, Index } from '../log/entry.ts';
@@ -198,7 +199,7 @@ class BackupFetcher {
     if (!isInBase && (yield* this.#isAt(path, held, table))) return yield* syncFile(disk, path, table.bytes);
     if (disk.exists(path)) disk.remove(path);
     if (isInBase) yield* linkOrCopy(disk, earlier, `${path}.new`);
-    else yield* this.#fetch(held, table, `${path}.new`);
+    else yield* writeFile(disk, `${path}.new`, (file) => this.#fetch(held, table, file));
     disk.rename(`${path}.new`, path);
   }
 
@@ -219,21 +220,15 @@ class BackupFetcher {
     }
   }
 
-  *#fetch({ link, group }: HeldGroup, { number: table, bytes }: OfferedTable, path: string): Steps<void> {
-    const { disk, bytesPerSecond } = this.#options;
+  *#fetch({ link, group }: HeldGroup, { number: table, bytes }: OfferedTable, file: AppendFile): Steps<void> {
+    const { bytesPerSecond } = this.#options;
     const pieceBytes = Math.min(PIECE_BYTES_MAX, Math.ceil(bytesPerSecond / PIECES_PER_SECOND_MIN));
-    const file = disk.create(path);
-    try {
-      while (file.position < bytes) {
-        const length = Math.min(pieceBytes, bytes - file.position);
-        const reading = link.read({ shard: shardOfGroup(group), table, offset: file.position }, length);
-        file.append(yield* this.#parts.tables.paced(reading, length));
-        this.#fetchedBytes += length;
-        this.#reportProgress(file.position);
-      }
-      yield (done) => file.sync(done);
-    } finally {
-      file.close();
+    while (file.position < bytes) {
+      const length = Math.min(pieceBytes, bytes - file.position);
+      const reading = link.read({ shard: shardOfGroup(group), table, offset: file.position }, length);
+      file.append(yield* this.#parts.tables.paced(reading, length));
+      this.#fetchedBytes += length;
+      this.#reportProgress(file.position);
     }
   }
 

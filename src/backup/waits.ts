@@ -1,5 +1,4 @@
 /** The ways in which the concurrent tasks of a backup wait: for time, for each other, and for work begun earlier. */
-import type { Outcome } from '../base/errors.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Steps } from '../io/steps.ts';
 
@@ -42,16 +41,16 @@ export class Waits {
 }
 
 /** Begins an operation at once. The steps wait for its outcome, and need not be run. */
-export function begin<Value>(
-  start: (done: (outcome: Outcome<Value>) => void) => void,
-): Steps<Outcome<Value>> {
-  let outcome: Outcome<Value> | null = null;
+export function begin<Ending extends object>(
+  start: (done: (outcome: Ending) => void) => void,
+): Steps<Ending> {
+  let outcome: Ending | null = null;
   let onOutcome = (): void => {};
   start((found) => {
     outcome = found;
     onOutcome();
   });
-  return (function* (): Steps<Outcome<Value>> {
+  return (function* (): Steps<Ending> {
     while (outcome === null) {
       yield (done) => {
         onOutcome = () => done(null);

@@ -4,19 +4,13 @@ import { createReadStream, existsSync, statSync } from 'node:fs';
 import { type Address, parseAddresses } from '../base/address.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import { LIST, storeFiles } from '../directory/paths.ts';
-import { Target } from '../directory/target.ts';
-import { NodeClock } from '../io/node/clock.ts';
-import { nodeCompressions } from '../io/node/compression.ts';
-import { nodeSecrets } from '../io/node/secrets.ts';
-import { runSteps } from '../io/steps.ts';
 import type { FoundingBackup } from '../server/discovery/discovery.ts';
 import { UsageError, type Values } from './args.ts';
 import { withInput } from './backup_input.ts';
 import { given, givenPath } from './given.ts';
 import { parseTime } from './moment_time.ts';
 import { type OptionSpec, textOption } from './options.ts';
-import { Progress } from './progress.ts';
-import { assertStore, offlineDisk } from './store_directory.ts';
+import { offlineDisk } from './store_directory.ts';
 
 export const DISCOVERY_FLAGS = {
   discover: {
@@ -78,7 +72,9 @@ export function foundingBackupOf(
     restore: (moment, node, identity, done) =>
       void sourceOf()
         .then((source) =>
-          source.withMoment(moment, (backup) => restoreFounder(backup, directory, { peers, node, identity })),
+          source.withMoment(moment, async (backup) =>
+            (await import('./live_backup.ts')).restoreFounder(backup, directory, { peers, node, identity }),
+          ),
         )
         .then(
           () => done(null),
@@ -124,32 +120,4 @@ async function fingerprintOf(path: string): Promise<string> {
   for (const file of names?.map((name) => `${path}/${name}`) ?? [path])
     for await (const piece of createReadStream(file)) hash.update(piece);
   return `sha256:${hash.digest('hex').slice(0, 32)}`;
-}
-
-/** The node's process holds the lock of the directory. */
-async function restoreFounder(
-  backup: string,
-  directory: string,
-  member: { readonly peers: readonly Address[]; readonly node: number; readonly identity: number },
-): Promise<void> {
-  const { restoreNode } = await import('../backup/restore/restore_node.ts');
-  const [disk, clock] = [offlineDisk(), new NodeClock()];
-  assertStore(disk, backup);
-  const progress = new Progress(process.stderr);
-  const options = {
-    disk,
-    clock,
-    secrets: nodeSecrets,
-    compressions: nodeCompressions,
-    member,
-    onProgress: progress.show,
-  };
-  await new Promise<void>((resolve, reject) =>
-    runSteps(
-      restoreNode(backup, new Target(disk, directory), options),
-      clock,
-      () => null,
-      (outcome) => (outcome.ok ? resolve() : reject(outcome.error)),
-    ),
-  ).finally(() => progress.end());
 }

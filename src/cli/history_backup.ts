@@ -16,12 +16,13 @@ import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { isObjectAddress } from '../io/node/objects/open_object_store.ts';
 import { NodeRandom } from '../io/node/random.ts';
+import { runToEnd } from '../io/node/run_to_end.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
 import { UsageError, type Values } from './args.ts';
 import { runBackup } from './backup.ts';
 import { ARCHIVE } from './backup_input.ts';
 import { given } from './given.ts';
-import { type HistorySettings, run, withStore } from './history_source.ts';
+import { type HistorySettings, withStore } from './history_source.ts';
 import { localTime } from './moment_time.ts';
 import type { Progress } from './progress.ts';
 import { withScratch } from './scratch.ts';
@@ -110,7 +111,7 @@ export async function backUpStoreToHistory(
         timeMs,
         onProgress,
       };
-      return describeUpload(address, await run(uploadBackup(copy, options)));
+      return describeUpload(address, await runToEnd(uploadBackup(copy, options)));
     }),
   );
 }

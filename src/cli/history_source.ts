@@ -17,7 +17,7 @@ import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockDirectory } from '../io/node/directory_lock.ts';
 import { isObjectAddress, openObjectStore } from '../io/node/objects/open_object_store.ts';
-import { runSteps, type Steps } from '../io/steps.ts';
+import { runToEnd } from '../io/node/run_to_end.ts';
 import { describeBuckets, describeExpired, describeMs } from './history_words.ts';
 import { localTime, parseTime } from './moment_time.ts';
 import { Progress } from './progress.ts';
@@ -44,17 +44,6 @@ export function isHistory(address: string): boolean {
   const log = join(address, FOLDERS.log);
   if (!existsSync(log) || existsSync(join(address, 'tables'))) return false;
   return readdirSync(log).some((name) => parseLogName(FOLDERS.log + name) !== null);
-}
-
-export function run<Value>(steps: Steps<Value>): Promise<Value> {
-  return new Promise((resolve, reject) => {
-    runSteps(
-      steps,
-      new NodeClock(),
-      () => null,
-      (outcome) => (outcome.ok ? resolve(outcome.value) : reject(outcome.error)),
-    );
-  });
 }
 
 export async function withStore<Value>(
@@ -84,7 +73,7 @@ export function withHistory<Value>(
     // One page is quick, and prints nothing.
     const onProgress = (count: number): void =>
       count > 1000 ? progress.note(`listing: ${count} objects`) : undefined;
-    const outline = await run(readOutline(store, { onProgress }));
+    const outline = await runToEnd(readOutline(store, { onProgress }));
     progress.end();
     return await use({ store, outline, progress });
   });
@@ -108,7 +97,7 @@ export async function announceMoment(
     timeMs: at?.ms ?? Number.POSITIVE_INFINITY,
     history: query.history.trim().toLowerCase() || null,
   };
-  const moment = await run(chooseMoment(store, outline, { ...wanted, ...FORMATS, historyOption }));
+  const moment = await runToEnd(chooseMoment(store, outline, { ...wanted, ...FORMATS, historyOption }));
   const [{ timeMs }, { name, end }] = [moment.log, moment.line];
   output.write(`restoring the moment ${localTime(timeMs)} of history ${name}\n`);
   const isNewest = timeMs >= end.lastMoment.timeMs;
@@ -116,7 +105,7 @@ export async function announceMoment(
     const why = isNewest ? 'the history ends there' : 'a gap follows it';
     output.write(`that is ${describeMs(at.ms - timeMs)} before the time that you gave: ${why}\n`);
   }
-  for (const { bucket, beforeMs } of (await run(recentDrops(store, moment))).slice(-1))
+  for (const { bucket, beforeMs } of (await runToEnd(recentDrops(store, moment))).slice(-1))
     output.write(
       `this moment is after the emptying of ${describeBuckets(bucket)}: to undo that, restore --at ${localTime(beforeMs)}, which lacks all later writes\n`,
     );
@@ -146,7 +135,7 @@ export async function withBackupOf<Value>(
   const lock = lockDirectory(scratch);
   let isKept = true;
   try {
-    const { directory, expired } = await run(
+    const { directory, expired } = await runToEnd(
       restoreMoment(moment, {
         store,
         scratch,
@@ -198,7 +187,7 @@ export function withMoment<Value>(
   use: (backupDirectory: string) => Promise<Value>,
 ): Promise<Value> {
   return withHistory(address, settings, async (history) => {
-    const moment = await run(momentNamed(history.store, history.outline, name));
+    const moment = await runToEnd(momentNamed(history.store, history.outline, name));
     if (moment === null)
       throw new EnvelopeError('USAGE', `${address} cannot restore the moment ${name} any more`);
     return await withBackupOf(

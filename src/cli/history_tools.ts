@@ -7,10 +7,11 @@ import { verifyHistory } from '../backup/history/verify_history.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { formatBytes } from '../display/figures.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
+import { runToEnd } from '../io/node/run_to_end.ts';
 import type { Values } from './args.ts';
 import { scratchParentFor } from './backup_input.ts';
 import { settingsOf } from './history_backup.ts';
-import { announceMoment, FORMATS, run, withBackupOf, withHistory } from './history_source.ts';
+import { announceMoment, FORMATS, withBackupOf, withHistory } from './history_source.ts';
 import { counted, describeBuckets, describeExpired } from './history_words.ts';
 import { localTime } from './moment_time.ts';
 import { Printer } from './printer.ts';
@@ -46,7 +47,9 @@ export function inspectHistory(address: string, values: Values): Promise<boolean
   return withHistory(address, settingsOf(values), async ({ store, outline }) => {
     if (outline.stretches.every(({ base }) => base === null))
       throw new EnvelopeError('USAGE', whyEmpty(address, outline, null));
-    const { items, unreadDrops } = await run(listHistory(store, outline, Number(values.limit) || DROPS_MAX));
+    const { items, unreadDrops } = await runToEnd(
+      listHistory(store, outline, Number(values.limit) || DROPS_MAX),
+    );
     const lines = values.json === true ? items.map(itemAsJson) : linesOf(items);
     if (unreadDrops > 0 && values.json !== true)
       lines.push(`${unreadDrops} earlier times with drops are not shown: see --limit`);
@@ -62,7 +65,7 @@ export function verifyWholeHistory(address: string, values: Values): Promise<boo
   return withHistory(address, settingsOf(values), async ({ store, outline, progress }) => {
     if (outline.bases.length === 0) throw new EnvelopeError('USAGE', whyEmpty(address, outline, null));
     const onProgress = (done: number, of: number): void => progress.show('checking', done, of, 'objects');
-    const { damage, objects, bytes, entries } = await run(
+    const { damage, objects, bytes, entries } = await runToEnd(
       verifyHistory(store, outline, { compressions: nodeCompressions, formatTime: localTime, onProgress }),
     );
     progress.end();
@@ -78,7 +81,7 @@ export function verifyWholeHistory(address: string, values: Values): Promise<boo
 export function deleteNamedHistory(address: string, name: string, values: Values): Promise<string> {
   return withHistory(address, settingsOf(values), async ({ store, outline }) => {
     const options = { ...FORMATS, nowMs: Date.now() };
-    const objects = await run(deleteHistory(store, outline, name.trim().toLowerCase(), options));
+    const objects = await runToEnd(deleteHistory(store, outline, name.trim().toLowerCase(), options));
     return `${address}: history ${name} is deleted (${counted(objects, 'object')})\n`;
   });
 }

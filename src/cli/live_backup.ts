@@ -15,6 +15,8 @@ import { formatBytes } from '../display/figures.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockDirectory } from '../io/node/directory_lock.ts';
+import type { NodeDisk } from '../io/node/disk.ts';
+import { runToEnd } from '../io/node/run_to_end.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
 import { pack } from './archive.ts';
 import { UsageError, type Values } from './args.ts';
@@ -160,25 +162,34 @@ function restoreTargetsOf(directory: string, values: Values): Place[] | null {
 }
 
 async function restoreNodes(backup: string, places: readonly Place[]): Promise<string> {
+  for (const { path, member } of places)
+    await withRestoreOptions(backup, member, (options) =>
+      runCopy(options.disk, { source: backup, path }, (target) => restoreNode(backup, target, options)),
+    );
+  return `restored, every checksum holds. To start:\n${places.map(({ start }) => `  envelopedb ${start}\n`).join('')}`;
+}
+
+/** For `--restore-from`. The node's process holds the lock of the directory. */
+export async function restoreFounder(
+  backup: string,
+  directory: string,
+  member: RestoreOptions['member'],
+): Promise<void> {
+  await withRestoreOptions(backup, member, (options) =>
+    runToEnd(restoreNode(backup, new Target(options.disk, directory), options)),
+  );
+}
+
+async function withRestoreOptions(
+  backup: string,
+  member: RestoreOptions['member'],
+  use: (options: RestoreOptions & { readonly disk: NodeDisk }) => Promise<unknown>,
+): Promise<void> {
   const disk = offlineDisk();
   assertStore(disk, backup);
   const progress = new Progress(process.stderr);
-  const options = {
-    disk,
-    secrets: nodeSecrets,
-    clock: new NodeClock(),
-    compressions: nodeCompressions,
-    onProgress: progress.show,
-  };
-  try {
-    for (const { path, member } of places)
-      await runCopy(disk, { source: backup, path }, (target) =>
-        restoreNode(backup, target, { ...options, member }),
-      );
-  } finally {
-    progress.end();
-  }
-  return `restored, every checksum holds. To start:\n${places.map(({ start }) => `  envelopedb ${start}\n`).join('')}`;
+  const seams = { disk, secrets: nodeSecrets, clock: new NodeClock(), compressions: nodeCompressions };
+  await use({ ...seams, member, onProgress: progress.show }).finally(() => progress.end());
 }
 
 function quoted(word: string): string {

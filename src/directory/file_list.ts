@@ -6,6 +6,7 @@
  * length and name, separated by spaces. The last line is `end` and the CRC-32 of all earlier lines, including their line
  * feeds.
  */
+
 import { CorruptionError } from '../base/errors.ts';
 import { equalBytes, fromUtf8, utf8 } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
@@ -13,6 +14,7 @@ import type { Disk } from '../io/disk.ts';
 import type { Steps } from '../io/steps.ts';
 import { type CopiedFile, checksumOf } from './file_copy.ts';
 import { LIST, storeFiles } from './paths.ts';
+import { writeFile } from './write_file.ts';
 
 const HEAD = 'envelopedb backup 1';
 
@@ -27,14 +29,8 @@ export function* listStore(disk: Disk, directory: string): Steps<void> {
   yield* writeList(disk, directory, list);
 }
 
-export function* writeList(disk: Disk, directory: string, files: FileList): Steps<void> {
-  const file = disk.create(`${directory}/${LIST}`);
-  try {
-    file.append(encodeList(files));
-    yield (done) => file.sync(done);
-  } finally {
-    file.close();
-  }
+export function writeList(disk: Disk, directory: string, files: FileList): Steps<void> {
+  return writeFile(disk, `${directory}/${LIST}`, encodeList(files));
 }
 
 /** Returns null if the directory has no list. @throws CorruptionError, DiskError */

@@ -2,10 +2,10 @@
 import { existsSync, lstatSync, mkdirSync, readlinkSync, realpathSync } from 'node:fs';
 import { dirname, relative, resolve, sep } from 'node:path';
 import { EnvelopeError } from '../base/errors.ts';
-import { NodeClock } from '../io/node/clock.ts';
 import { lockDirectory } from '../io/node/directory_lock.ts';
 import type { NodeDisk } from '../io/node/disk.ts';
-import { runSteps, type Steps } from '../io/steps.ts';
+import { runToEnd } from '../io/node/run_to_end.ts';
+import type { Steps } from '../io/steps.ts';
 import { Target } from './target.ts';
 
 /** Resolves symbolic links in a path whose last components may not exist. */
@@ -46,7 +46,7 @@ export async function runCopy<T>(
   disk: NodeDisk,
   { source, path }: { readonly source: string | null; readonly path: string },
   make: (target: Target) => Steps<T>,
-  whyStop: () => Error | null = () => null,
+  whyStop?: () => Error | null,
 ): Promise<T> {
   if (source !== null) assertOutside(source, path);
   const target = new Target(disk, path);
@@ -57,13 +57,7 @@ export async function runCopy<T>(
   const lock = lockDirectory(target.partial, `${target.partial}${isLockInside ? '/' : '.'}LOCK`);
   let isDone = false;
   try {
-    const steps = make(target);
-    const result = await new Promise<T>((resolve, reject) => {
-      runSteps(steps, new NodeClock(), whyStop, (outcome) => {
-        if (outcome.ok) resolve(outcome.value);
-        else reject(outcome.error);
-      });
-    });
+    const result = await runToEnd(make(target), whyStop);
     isDone = true;
     return result;
   } finally {

@@ -2,14 +2,15 @@
 import { expect, it } from 'vitest';
 import { linesOf } from '../../src/backup/history/lines.ts';
 import { verifyHistory } from '../../src/backup/history/verify_history.ts';
-import { run, withHistory } from '../../src/cli/history_source.ts';
+import { withHistory } from '../../src/cli/history_source.ts';
+import { runToEnd } from '../../src/io/node/run_to_end.ts';
 
 it('the notes of a stored history are read', () =>
   withHistory('test/backup/fixtures/lines', { encryptionKeyFile: '' }, async ({ store, outline }) => {
     expect([outline.ends.length, outline.deleting.length]).toEqual([2, 1]);
-    const names = (await run(linesOf(store, outline))).map(({ name }) => name.replace(/\w/g, 'x'));
+    const names = (await runToEnd(linesOf(store, outline))).map(({ name }) => name.replace(/\w/g, 'x'));
     const [short, long] = ['x'.repeat(12), 'x'.repeat(20)];
     expect(names).toEqual([`${short}-${short}`, `${short}-${short}`, long]);
     const options = { compressions: [], formatTime: String, onProgress: () => {} };
-    expect((await run(verifyHistory(store, outline, options))).damage).toEqual([]);
+    expect((await runToEnd(verifyHistory(store, outline, options))).damage).toEqual([]);
   }));

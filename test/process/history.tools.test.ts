@@ -4,9 +4,10 @@ import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs'
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { GRACE_MS } from '../../src/backup/history/pieces.ts';
 import { deleteHistory } from '../../src/backup/history/pruning.ts';
-import { FORMATS, run, withHistory } from '../../src/cli/history_source.ts';
+import { FORMATS, withHistory } from '../../src/cli/history_source.ts';
 import { Client } from '../../src/client/client.ts';
 import { itemsOf, textOf } from '../../src/display/replies.ts';
+import { runToEnd } from '../../src/io/node/run_to_end.ts';
 import { HAS_MINIO, HAS_SEAWEED, startMinio, startSeaweed, useEnvironment } from '../backup/s3_servers.ts';
 import { HISTORY_KEY_TEXT, HISTORY_KEYS } from '../fixtures/with_history.ts';
 import { IS_LONG } from '../long.ts';
@@ -114,7 +115,7 @@ it.skipIf(!HAS_MINIO)('two clusters at one address in MinIO are two histories', 
   expect(await place.run('delete-history', address, names[0])).toContain('its cluster may be running');
   const options = { ...FORMATS, nowMs: Date.now() + 2 * GRACE_MS };
   await withHistory(address, { encryptionKeyFile: '' }, ({ store, outline }) =>
-    run(deleteHistory(store, outline, names[0], options)),
+    runToEnd(deleteHistory(store, outline, names[0], options)),
   );
   expect(await place.run('verify', address)).toContain('every checksum holds');
   expect(await place.run('restore', address, `${place.directory}/store`)).toContain(`of history ${names[1]}`);

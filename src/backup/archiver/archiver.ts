@@ -9,7 +9,7 @@
  * one's are enough for a restore.
  */
 
-import { EnvelopeError, toError } from '../../base/errors.ts';
+import { EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Compression } from '../../io/compression.ts';
@@ -317,7 +317,7 @@ export class Archiver {
   /** A store that does not answer is asked again after the next base. */
   *#warnOfKeptSpace(): Steps<void> {
     const { objects, onEvent } = this.#options;
-    const why = yield* begin<string | null>((done) => objects.whyRemovalsFreeNothing(done));
+    const why = yield* begin<Outcome<string | null>>((done) => objects.whyRemovalsFreeNothing(done));
     if (why.ok && why.value !== null) onEvent({ type: 'space-kept', why: why.value });
   }
 

@@ -14,6 +14,7 @@ import {
   pieceDigest,
   type TransferAnswer,
 } from '../../wire/backup/table_transfer.ts';
+import { begin } from '../waits.ts';
 
 /** The reply timeout is long because BACKUP KEEP waits for a flush. */
 const POLICY = { dialMs: 5000, replyMs: 60_000, errorCodes: 'optional' } as const;
@@ -75,32 +76,19 @@ export class RemoteTables {
   }
 
   #send(words: readonly (string | number)[]): Steps<Answer> {
-    const pending: Pending = { attempt: null, onAttempt: () => {} };
-    this.#link.attempt({ commands: [['BACKUP', ...words.map(String)]] }, (attempt) => {
-      pending.attempt = attempt;
-      pending.onAttempt();
-    });
-    return this.#receive(pending);
+    const commands = [['BACKUP', ...words.map(String)]];
+    return this.#receive(begin<Attempt>((done) => this.#link.attempt({ commands }, done)));
   }
 
-  *#receive(pending: Pending): Steps<Answer> {
-    while (pending.attempt === null) {
-      yield (done) => {
-        pending.onAttempt = () => done(null);
-      };
-    }
+  *#receive(attempting: Steps<Attempt>): Steps<Answer> {
+    const attempt = yield* attempting;
     try {
-      return answerOf(pending.attempt);
+      return answerOf(attempt);
     } catch (error) {
       this.failures++;
       throw error;
     }
   }
-}
-
-interface Pending {
-  attempt: Attempt | null;
-  onAttempt: () => void;
 }
 
 function wordsOf({ shard, table, offset }: Piece, length: number): number[] {

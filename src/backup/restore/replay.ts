@@ -8,6 +8,7 @@ import { sometimes } from '../../base/rare.ts';
 import { linkOrCopy } from '../../directory/file_copy.ts';
 import { SHARDS_FILE, shardDirectory } from '../../directory/paths.ts';
 import { encodeShardsFile } from '../../directory/shards_file.ts';
+import { writeFile } from '../../directory/write_file.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
@@ -30,7 +31,7 @@ import { GROUP, writeManifest } from '../../tools/inspect/new_store.ts';
 import { type EntryRun, unpackEntries } from '../../wire/backup/history_transfer.ts';
 import { titleOf } from '../cluster/log_reader.ts';
 import { portableSettings, SETTINGS_KEY } from './restored_shards.ts';
-import { type GroupTables, writeFile, writeStore } from './store_writing.ts';
+import { type GroupTables, writeStore } from './store_writing.ts';
 
 import '../../migrate/index.ts';
 
@@ -163,9 +164,7 @@ export class Replay {
     }
     yield* writeStore(this.#options, directory, all);
     if (all.length > 1)
-      yield* writeFile(disk, `${directory}/${SHARDS_FILE}`, (file) =>
-        file.append(encodeShardsFile({ id, settings })),
-      );
+      yield* writeFile(disk, `${directory}/${SHARDS_FILE}`, encodeShardsFile({ id, settings }));
   }
 
   close(): void {

@@ -11,6 +11,7 @@ import { utf8 } from '../../codec/bytes.ts';
 import { linkOrCopy } from '../../directory/file_copy.ts';
 import { listStore } from '../../directory/file_list.ts';
 import { DIRECTORIES, MOMENT_FILE, parentOf, removeTree } from '../../directory/paths.ts';
+import { writeFile } from '../../directory/write_file.ts';
 import type { AppendFile } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
@@ -21,7 +22,6 @@ import { type BaseName, baseName, logName, stampText } from '../history/names.ts
 import { basesOf, type Moment, namesOf, pathTo } from '../history/outline.ts';
 import { type Expired, expiredKeys } from './expired_keys.ts';
 import { Replay, type ReplayOptions } from './replay.ts';
-import { writeFile } from './store_writing.ts';
 
 /** How many objects are fetched at a time. Most log objects are small. */
 const PIECES_AHEAD = 4;
@@ -106,7 +106,7 @@ function* replayOn(
     const expired = yield* expiredKeys(replay.groups.values(), moment.log.timeMs, Math.floor(clock.wallMs()));
     yield* replay.finish(id, mark);
     const text = `${id} ${originOf(store, moment.log.history, positions)}`;
-    yield* writeFile(disk, `${directory}/${MOMENT_FILE}`, (file) => file.append(utf8(text)));
+    yield* writeFile(disk, `${directory}/${MOMENT_FILE}`, utf8(text));
     yield* listStore(disk, directory);
     return { directory, expired };
   } finally {
@@ -140,16 +140,10 @@ function* download(files: readonly BaseFile[], directory: string, options: Momen
       doneBytes += bytes.length;
       onProgress('downloading', doneBytes, totalBytes);
     }
-    yield (done) => file.sync(done);
   }
   for (const [copy, baseFile] of lacking) {
     // A file gets its name only after its sync, so one that is found under it is whole.
-    const file = disk.create(`${copy}.new`);
-    try {
-      yield* fill(file, baseFile);
-    } finally {
-      file.close();
-    }
+    yield* writeFile(disk, `${copy}.new`, (file) => fill(file, baseFile));
     disk.rename(`${copy}.new`, copy);
   }
   for (const file of files) {

@@ -17,6 +17,7 @@ import { readList } from '../../directory/file_list.ts';
 import { MOMENT_FILE, SHARDS_FILE, shardDirectory, shardsWithDirectory } from '../../directory/paths.ts';
 import { readShardsFile } from '../../directory/shards_file.ts';
 import type { Target } from '../../directory/target.ts';
+import { writeFile } from '../../directory/write_file.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Secrets } from '../../io/secrets.ts';
@@ -45,7 +46,7 @@ import { isNodeDirectory } from '../../tools/inspect/repair.ts';
 import { copyStore, type StoreCopy, type StoreCopyOptions } from '../../tools/inspect/store_copy.ts';
 import { HISTORY_KEY, ORIGIN_KEY } from '../../wire/backup/history_transfer.ts';
 import { placeShards, restoredSettings, SETTINGS_KEY } from './restored_shards.ts';
-import { type GroupTables, writeFile, writeStore } from './store_writing.ts';
+import { type GroupTables, writeStore } from './store_writing.ts';
 
 /** Records in key order. A null value deletes the key. */
 type Records = readonly (readonly [key: Uint8Array, value: Uint8Array | null])[];
@@ -113,7 +114,7 @@ export function* restoreNode(backup: string, target: Target, options: RestoreOpt
         ? yield* clusterNumber(options, `${partial}/tables`, (sharding?.id ?? '') + attempt)
         : clusterNumberOfMoment(options, moment + attempt, addresses);
     const identity = JSON.stringify({ identity: member.identity, node, cluster, addresses });
-    yield* writeFile(disk, `${partial}/identity.json`, (file) => file.append(utf8(`${identity}\n`)));
+    yield* writeFile(disk, `${partial}/identity.json`, utf8(`${identity}\n`));
   }
   const hasShard = (shard: number): boolean => own.has(shard);
   return yield* copyStore(disk, backup, target, { ...options, purpose: 'restore', hasShard, finish });
@@ -177,7 +178,7 @@ function* addTable(
   const { flushedIndex, nextFile: number, tables, mark = 0 } = readState(disk, directory);
   const index = flushedIndex + 1;
   const path = tablePath(directory, number);
-  yield* writeFile(disk, path, (file) => {
+  yield* writeFile(disk, path, function* (file) {
     const writer = new TableWriter(file, number, { ...DEFAULTS, compression: null });
     for (const [key, value] of recordsAt(index))
       writer.add(
@@ -186,7 +187,7 @@ function* addTable(
         value === null ? RecordKind.Tombstone : RecordKind.Put,
         value ?? new Uint8Array(0),
       );
-    Array.from(writer.finish());
+    for (const _step of writer.finish()) yield null;
   });
   const table = openTable(disk, path, number);
   const { low, end } = table;

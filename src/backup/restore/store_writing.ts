@@ -4,7 +4,7 @@ import { assert } from '../../base/assert.ts';
 import { writeLog } from '../../directory/log_writing.ts';
 import { isSystemEntry, shardDirectory } from '../../directory/paths.ts';
 import type { Clock } from '../../io/clock.ts';
-import type { AppendFile, Disk } from '../../io/disk.ts';
+import type { Disk } from '../../io/disk.ts';
 import { silentLogger } from '../../io/logger.ts';
 import type { Steps } from '../../io/steps.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
@@ -47,15 +47,4 @@ export function* writeStore(
     groups.flatMap(({ shard, index }) => (shard === null ? [] : [[groupOfShard(shard), index]])),
   );
   yield* writeLog({ disk, clock, logger: silentLogger }, log, first, shards);
-}
-
-/** Creates and syncs a file. */
-export function* writeFile(disk: Disk, path: string, fill: (file: AppendFile) => void): Steps<void> {
-  const file = disk.create(path);
-  try {
-    fill(file);
-    yield (done) => file.sync(done);
-  } finally {
-    file.close();
-  }
 }

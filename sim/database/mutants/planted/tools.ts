@@ -20,8 +20,8 @@ export const TOOLS_MUTANTS: readonly Mutant[] = [
   {
     name: 'backup-table-unsynced',
     what: 'a fetched table is renamed before it is synced',
-    file: 'src/backup/fetch_backup.ts',
-    find: '      yield (done) => file.sync(done);\n',
+    file: 'src/directory/write_file.ts',
+    find: '    yield (done) => file.sync(done);\n',
     replace: '',
   },
   {
