@@ -5,7 +5,7 @@ import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { footprintOf } from '../../src/kv/operations/footprint.ts';
 import { isWrite } from '../../src/kv/operations/operation.ts';
 import { DEFAULT_BUCKET } from '../../src/kv/requests/request.ts';
-import { RESP_CODEC } from '../../src/protocol/codecs.ts';
+import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { type ClientCommand, DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 
@@ -19,7 +19,7 @@ export interface Effects {
 }
 
 export function effectsOf(words: readonly Uint8Array[]): Effects {
-  const parser = RESP_CODEC.newParser(DEFAULT_LIMITS, COMMAND_TABLE);
+  const parser = new ClientParser(DEFAULT_LIMITS, COMMAND_TABLE);
   parser.push(encodeCommand(words));
   const command = parser.next();
   const names = parser.used.map(({ name }) => name);

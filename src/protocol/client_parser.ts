@@ -9,7 +9,6 @@
 import { UTF8_MARK } from '../codec/text_encoding.ts';
 import { DEFAULT_BUCKET } from '../kv/requests/request.ts';
 import type { Dialect } from './answer.ts';
-import type { CommandParser } from './client_codec.ts';
 import { ClientInput } from './client_input.ts';
 import type { ClientCommand, CommandContext, Commands, FoundCommand, ProtocolLimits } from './command.ts';
 import { RespParser } from './resp_parser.ts';
@@ -17,7 +16,7 @@ import { TextParser } from './text_parser.ts';
 
 const STAR = 0x2a;
 
-export class ClientParser implements CommandParser {
+export class ClientParser {
   readonly #input = new ClientInput();
   readonly #context: Omit<CommandContext, 'bucket' | 'used'> & { bucket: string; used: FoundCommand[] };
   #text: TextParser;
@@ -33,6 +32,7 @@ export class ClientParser implements CommandParser {
     this.#resp = new RespParser(this.#input, this.#context);
   }
 
+  /** The bucket that the next commands address. */
   get bucket(): string {
     return this.#context.bucket;
   }
@@ -41,22 +41,27 @@ export class ClientParser implements CommandParser {
     this.#context.bucket = name;
   }
 
+  /** The dialect of the last command returned. It decides the shape of some replies. */
   get dialect(): Dialect {
     return this.#dialect;
   }
 
+  /** The rows of the command table that the last command used. Access rules check them. */
   get used(): readonly FoundCommand[] {
     return this.#context.used;
   }
 
+  /** Bytes received and not parsed yet. */
   get unreadBytes(): number {
     return this.#input.bytes;
   }
 
+  /** The unread bytes plus the memory of a partly parsed command. */
   get heldBytes(): number {
     return this.#input.bytes + (this.#isInCommand ? this.#text.heldBytes + this.#resp.heldBytes : 0);
   }
 
+  /** Drops all buffered input and ignores further input. */
   abandon(): void {
     this.#isAbandoned = true;
     this.#input.clear();
@@ -71,14 +76,17 @@ export class ClientParser implements CommandParser {
     this.#isInCommand = false;
   }
 
+  /** No byte of a further command has arrived. */
   get isEmpty(): boolean {
     return !this.#isInCommand && this.#input.bytes === 0;
   }
 
+  /** The bytes must not change afterwards: commands may be views of them. */
   push(bytes: Uint8Array): void {
     if (!this.#isAbandoned) this.#input.push(bytes);
   }
 
+  /** Returns the next complete command, or null if it needs more bytes. */
   next(): ClientCommand | null {
     while (!this.#isAbandoned && (this.#isInCommand || this.#begin())) {
       this.#context.used = [];
@@ -94,6 +102,7 @@ export class ClientParser implements CommandParser {
    * Refuses an incomplete last command. A sender that is killed in the middle of a line also closes its stream cleanly, and
    * half a line may be a valid command that nobody meant.
    */
+  /** Called at the end of the input, after `next` returned null. Returns an invalid command if the last one is incomplete. */
   end(): ClientCommand | null {
     if (this.#isAbandoned) return null;
     const refusal =

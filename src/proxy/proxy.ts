@@ -8,10 +8,10 @@ import type { Failure } from '../client/driver/driver_error.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Connection, Listener } from '../io/network.ts';
 import type { Result } from '../kv/requests/result.ts';
-import { RESP_CODEC } from '../protocol/codecs.ts';
 import { DEFAULT_LIMITS, type ProtocolLimits } from '../protocol/command.ts';
 import { DATABASES_MAX } from '../protocol/databases.ts';
 import { errorReply } from '../protocol/reply.ts';
+import { styledReply } from '../protocol/styled_reply.ts';
 import { ScriptCache } from '../script/script_cache.ts';
 import { ClientMemory } from '../server/connection/client_memory.ts';
 import { CommandStatistics } from '../server/connection/command_statistics.ts';
@@ -31,7 +31,7 @@ import type { TrackingFeed } from './tracking_feed.ts';
 
 /** Kubernetes waits a second for a probe. */
 const PROBE_MS = 800;
-const TOO_MANY = RESP_CODEC.write(
+const TOO_MANY = styledReply(
   errorReply('max number of clients reached'),
   { protocol: 2, usesCodes: false },
   'unsafe',

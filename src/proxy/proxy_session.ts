@@ -15,8 +15,8 @@ import type { Clock } from '../io/clock.ts';
 import type { Connection, ConnectionHandler } from '../io/network.ts';
 import type { Result } from '../kv/requests/result.ts';
 import { plainAnswer } from '../protocol/answer.ts';
-import { RESP_CODEC } from '../protocol/codecs.ts';
 import { errorReply, type FailureCode, failureReply, type Reply } from '../protocol/reply.ts';
+import { styledReply } from '../protocol/styled_reply.ts';
 import { UNREAD_BYTES_MAX, WAITING_BYTES_MAX } from '../server/connection/back_pressure.ts';
 import { MEMORY_FULL } from '../server/connection/client_memory.ts';
 import { CommandLoop, type LoopedSession } from '../server/connection/command_loop.ts';
@@ -435,7 +435,7 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
   }
 
   #encode(reply: Reply): Uint8Array {
-    return RESP_CODEC.write(reply, this.client, 'unsafe');
+    return styledReply(reply, this.client, 'unsafe');
   }
 
   #close(): void {

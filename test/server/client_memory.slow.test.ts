@@ -2,7 +2,6 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
-import { RESP_CODEC } from '../../src/protocol/codecs.ts';
 import { ProxyRig } from '../proxy/rig.ts';
 import { ServerRig } from './rig.ts';
 
@@ -29,7 +28,7 @@ function withUnread(...shares: number[]) {
         reader.isDestroyed = true;
       },
     };
-    const session = frontends.openSession(reader as unknown as Connection, RESP_CODEC);
+    const session = frontends.openSession(reader as unknown as Connection);
     session.onData(utf8('PING\n'));
     return Object.assign(reader, { session });
   });

@@ -4,7 +4,6 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import type { RequestBatch } from '../../src/kv/operations/request_batch.ts';
 import { errorResult, type Result } from '../../src/kv/requests/result.ts';
-import { RESP_CODEC } from '../../src/protocol/codecs.ts';
 import { loneFrontends } from './lone_frontends.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
@@ -215,7 +214,6 @@ describe('a session at shutdown', () => {
     const store = { merge: (done: (error: Error | null) => void) => merges.push(done) };
     const session = loneFrontends((task) => later.push(task), { route: refuse }, store).openSession(
       connection as unknown as Connection,
-      RESP_CODEC,
     );
     session.onData(utf8('PING\nMERGE\nSET k 1\nMERGE\nPING\n'));
     expect(merges).toHaveLength(1);

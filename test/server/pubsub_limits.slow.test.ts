@@ -3,7 +3,6 @@
 import { expect, it, vi } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
-import { RESP_CODEC } from '../../src/protocol/codecs.ts';
 import { PUBSUB } from '../../src/server/features/pubsub/index.ts';
 import { ShardRig } from '../shards/rig.ts';
 
@@ -31,7 +30,7 @@ function start(nodes = 1) {
         connection.isDestroyed = true;
       },
     };
-    const session = frontends.openSession(connection as unknown as Connection, RESP_CODEC);
+    const session = frontends.openSession(connection as unknown as Connection);
     const send = (text: string): void => session.onData(utf8(`${text}\n`));
     send(line);
     return Object.assign(connection, { send });

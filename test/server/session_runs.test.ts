@@ -4,7 +4,6 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import type { RequestBatch } from '../../src/kv/operations/request_batch.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
-import { RESP_CODEC } from '../../src/protocol/codecs.ts';
 import type { Session } from '../../src/server/frontends/resp/session.ts';
 import { loneFrontends } from './lone_frontends.ts';
 import { ServerRig } from './rig.ts';
@@ -41,7 +40,6 @@ class Waiting {
     };
     this.session = loneFrontends((task) => this.#later.push(task), { route }).openSession(
       this.connection as unknown as Connection,
-      RESP_CODEC,
     );
   }
 

@@ -54,16 +54,19 @@ declare module '../../kv/requests/request.ts' {
 }
 
 /** Each name of a patch is looked up in all spans of its object. For a longer patch, opening the whole text is cheaper. */
-export const LAZY_PATCH_CHARACTERS_MAX = 16 * 1024;
+const LAZY_PATCH_CHARACTERS_MAX = 16 * 1024;
 const MODES = ['any', 'absent', 'present', 'merge'] as const;
 type Mode = (typeof MODES)[number];
 
-export interface Put {
+interface Put {
   readonly json: string;
   readonly mode: Mode;
   /** The option FPHA. */
   readonly floats?: FloatType;
 }
+
+/** Another way to put a value into an opened document, for old log entries. Returns whether the document has changed. */
+export type Putting = (document: Document, query: Query, operand: Operand, mode: Mode) => Work<boolean>;
 
 export const JSON_PUTS = [
   define('json-put', {
@@ -175,9 +178,9 @@ export function* putOne(
   write: RequestOf<'json-put'>,
   effort: Effort,
   rules: Rules,
-  putting = put,
+  putting?: Putting,
 ): Work<Result> {
-  const document = yield* putting(keys, write, null, rules.parse(write.path), write, effort, rules);
+  const document = yield* put(keys, write, null, rules.parse(write.path), write, effort, rules, putting);
   if (document === null) return NO_VALUE;
   yield* document.save(keys, write);
   return OK;
@@ -188,7 +191,7 @@ export function* putMany(
   write: RequestOf<'json-put-many'>,
   effort: Effort,
   rules: Rules,
-  putting = put,
+  putting?: Putting,
 ): Work<Result> {
   const { bucket, keys: names, paths, values } = write;
   const changed = new Map<string, { readonly key: Uint8Array; readonly contents: Contents }>();
@@ -198,7 +201,7 @@ export function* putMany(
     const earlier = changed.get(nameOf(key))?.contents ?? null;
     const query = queries.get(paths[at]) ?? rules.parse(paths[at]);
     queries.set(paths[at], query);
-    const document = yield* putting(
+    const document = yield* put(
       keys,
       { bucket, key },
       earlier,
@@ -206,6 +209,7 @@ export function* putMany(
       { json: values[at], mode: 'any' },
       effort,
       rules,
+      putting,
     );
     const contents = document && (yield* document.close());
     if (contents !== null) changed.set(nameOf(key), { key, contents });
@@ -229,6 +233,7 @@ function* put(
   { json, mode, floats }: Put,
   effort: Effort,
   rules: Rules,
+  putting?: Putting,
 ): Work<Document | null> {
   const operand = yield* operandOf(json, rules, floats);
   const exists = earlier !== null || keys.findValue(key.bucket, key.key) !== null;
@@ -241,6 +246,7 @@ function* put(
     ? Document.open(keys, key, [query], below, effort, rules)
     : Document.of(earlier, [query], below, effort, rules);
   if (document === null) throw new Refused('new objects must be created at the root');
+  if (putting !== undefined) return (yield* putting(document, query, operand, mode)) ? document : null;
   // RedisJSON finds the places of all parts of a JSON.MSET before it changes any.
   const before = earlier === null ? null : yield* Document.open(keys, key, [query], 0, effort, rules);
   if (mode === 'absent') staticSteps(query);

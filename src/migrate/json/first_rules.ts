@@ -1,8 +1,8 @@
 /** The rules of the `JSON.*` requests of release 1.0, as far as they differ from the default rules of later ones. */
 
-import { checkDepth, Document, keptHead, operandOf, WHOLE } from '../../kinds/json/document.ts';
-import { areEqual, compareScalars, Effort, isArray, isObject, openJson } from '../../kinds/json/json_tree.ts';
-import { LAZY_PATCH_CHARACTERS_MAX, merged, newMember, type putOne } from '../../kinds/json/puts.ts';
+import { checkDepth, keptHead, WHOLE } from '../../kinds/json/document.ts';
+import { areEqual, compareScalars, isArray, isObject, openJson } from '../../kinds/json/json_tree.ts';
+import { merged, newMember, type Putting } from '../../kinds/json/puts.ts';
 import { type Place, Selection, type Values } from '../../kinds/json/query.ts';
 import {
   type Comparison,
@@ -13,7 +13,6 @@ import {
   type Term,
 } from '../../kinds/json/query_parser.ts';
 import type { Rules } from '../../kinds/json/rules.ts';
-import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
 import { DEFAULT_RULES } from './default_rules.ts';
 
@@ -59,28 +58,10 @@ export const FIRST_RULES: Rules = {
 };
 
 /** Each part of a JSON.MSET sees the parts before it, NX takes any path, and a patch that is `null` deletes a member. */
-export const firstPut: NonNullable<Parameters<typeof putOne>[4]> = function* (
-  keys,
-  key,
-  earlier,
-  query,
-  { json, mode },
-  effort,
-  rules,
-) {
-  const operand = yield* operandOf(json, rules);
-  const exists = earlier !== null || keys.findValue(key.bucket, key.key) !== null;
-  if (!exists && mode === 'present') return null;
-  if (query.segments.length === 0 && (mode !== 'merge' || !exists))
-    return exists && mode === 'absent' ? null : new Document(operand.text, new Effort(), rules);
-  if (mode === 'merge' && operand.text.length > LAZY_PATCH_CHARACTERS_MAX) effort.mayEstimate = false;
-  const below = mode === 'merge' ? operand.depth : 0;
-  const document = yield* earlier === null
-    ? Document.open(keys, key, [query], below, effort, rules)
-    : Document.of(earlier, [query], below, effort, rules);
-  if (document === null) throw new Refused('new objects must be created at the root');
+export const firstPut: Putting = function* (document, query, operand, mode) {
+  const { effort } = document;
   const selected = yield* document.select(query.segments);
-  if (mode === (selected.length === 0 ? 'present' : 'absent')) return null;
+  if (mode === (selected.length === 0 ? 'present' : 'absent')) return false;
   const places = selected.length === 0 ? yield* newMember(document, query) : selected;
   const patch = mode === 'merge' ? yield* openJson(operand.text, WHOLE, effort) : null;
   for (const place of places) {
@@ -90,5 +71,5 @@ export const firstPut: NonNullable<Parameters<typeof putOne>[4]> = function* (
     effort.spend(1);
     if (effort.isDue) yield effort.take();
   }
-  return places.length > 0 ? document : null;
+  return places.length > 0;
 };

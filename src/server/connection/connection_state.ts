@@ -2,12 +2,12 @@
 
 import type { Connection } from '../../io/network.ts';
 import { DEFAULT_BUCKET } from '../../kv/requests/request.ts';
-import type { CommandParser } from '../../protocol/client_codec.ts';
+import type { ClientParser } from '../../protocol/client_parser.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { Tracker } from './tracker.ts';
 
 /** What commands read of a connection's input, whatever its protocol. */
-export type ParserState = Pick<CommandParser, 'bucket' | 'used' | 'unreadBytes'>;
+export type ParserState = Pick<ClientParser, 'bucket' | 'used' | 'unreadBytes'>;
 
 export class ConnectionState<Parser extends ParserState = ParserState> {
   readonly id: number;

@@ -1,7 +1,6 @@
 /** Gives the sessions of each protocol what they need of the node and of its features. */
 
 import type { Connection } from '../../io/network.ts';
-import type { ClientCodec } from '../../protocol/client_codec.ts';
 import type { PieceExchange } from '../cluster/piece_exchange.ts';
 import { BLOCKING } from '../features/blocking/index.ts';
 import { CURSORS } from '../features/cursors/index.ts';
@@ -31,7 +30,7 @@ import { Session, type SessionParts } from '../frontends/resp/session.ts';
 
 export interface Frontends {
   /** For text and RESP. */
-  openSession(connection: Connection, codec: ClientCodec, port?: 'first' | 'cluster'): Session;
+  openSession(connection: Connection, port?: 'first' | 'cluster'): Session;
   /** For drivers and proxies. */
   openDriverSession(connection: Connection): DriverSession;
 }
@@ -99,8 +98,8 @@ export function assembleFrontends(
     nodesFor: (client) => clusterNodesOf(client, topology),
   });
   return {
-    openSession: (connection, codec, port) =>
-      new Session(connection, session, codec, port === 'cluster' ? new MasterShare(shards, cursors) : null),
+    openSession: (connection, port) =>
+      new Session(connection, session, port === 'cluster' ? new MasterShare(shards, cursors) : null),
     openDriverSession: (connection) => new DriverSession(connection, driver, hub),
   };
 }

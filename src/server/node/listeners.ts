@@ -2,9 +2,9 @@
 
 import { toError } from '../../base/errors.ts';
 import type { Address, Connection, ConnectionHandler, Listener } from '../../io/network.ts';
-import { RESP_CODEC } from '../../protocol/codecs.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { errorReply, type Reply } from '../../protocol/reply.ts';
+import { styledReply } from '../../protocol/styled_reply.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { ErrorCode } from '../../wire/envelopedb_pb.ts';
 import { PREAMBLE as DRIVER_PREAMBLE } from '../../wire/frame_reader.ts';
@@ -225,7 +225,7 @@ export class Listeners {
       }
       if (refusal === null && isDriver) return frontends.openDriverSession(connection);
       if (refusal === null)
-        return frontends.openSession(connection, RESP_CODEC, rules.isClusterPort ? 'cluster' : 'first');
+        return frontends.openSession(connection, rules.isClusterPort ? 'cluster' : 'first');
       refusals.onStranger(connection.remote, refusal);
       code = ErrorCode.UNAUTHENTICATED;
       why = refusal;
@@ -238,7 +238,7 @@ export class Listeners {
     connection.write(
       isDriver
         ? refusalBytes({ code, message: why })
-        : RESP_CODEC.write(reply, { protocol: 2, usesCodes: false }, 'unsafe'),
+        : styledReply(reply, { protocol: 2, usesCodes: false }, 'unsafe'),
     );
     connection.close();
     return this.#ignore(connection);

@@ -238,11 +238,11 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'unknown-outcome-invites-retry',
-    what: 'RESP3 answers TRYAGAIN for a write that may have taken effect',
+    what: 'A node answers TRYAGAIN for a write that may have taken effect',
     file: 'src/server/frontends/conversation/responder.ts',
-    find: 'this.#codec.write(reply, slot, retry);',
+    find: 'styledReply(reply, slot, retry);',
     replace:
-      "this.#codec.write(reply.code === 'unknown' && !slot.usesCodes ? { ...reply, code: 'unavailable' } : reply, slot, 'now');",
+      "styledReply(reply.code === 'unknown' && !slot.usesCodes ? { ...reply, code: 'unavailable' } : reply, slot, 'now');",
   },
   {
     name: 'users-unasked-after-start',

@@ -10,7 +10,6 @@ import type { ClientReply } from '../../../client/reply_reader.ts';
 import type { Ask } from '../../../display/replies.ts';
 import type { Connection, ConnectionHandler } from '../../../io/network.ts';
 import { DEFAULT_BUCKET } from '../../../kv/requests/request.ts';
-import { RESP_CODEC } from '../../../protocol/codecs.ts';
 import type { Commands } from '../../../protocol/command.ts';
 import { DATABASES_MAX, databaseOfBucket } from '../../../protocol/databases.ts';
 import { USERS } from '../../features/users/index.ts';
@@ -47,7 +46,7 @@ export async function withLocalClient<Value>(
   const { clock } = options;
   const [near, far] = [new PipeEnd(caller), new PipeEnd(caller)];
   [near.other, far.other] = [far, near];
-  far.handler = frontends.openSession(far, RESP_CODEC);
+  far.handler = frontends.openSession(far);
   const state = [...clients.sessions.keys()].findLast(({ connection }) => connection === far);
   state?.logIn(caller.login, features.stateOf(USERS).users);
   if (state !== undefined) state.name = 'console';

@@ -7,8 +7,7 @@ import { toError } from '../../../base/errors.ts';
 import type { Connection, ConnectionHandler } from '../../../io/network.ts';
 import { nameOf } from '../../../kv/records/key_name.ts';
 import { fatal } from '../../../protocol/arguments.ts';
-import type { CommandParser } from '../../../protocol/client_codec.ts';
-import { RESP_CODEC } from '../../../protocol/codecs.ts';
+import { ClientParser } from '../../../protocol/client_parser.ts';
 import { type ClientCommand, DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import { REDIS_VERSION } from '../../../protocol/redis_version.ts';
 import { errorReply, OK, type Reply, replyOf } from '../../../protocol/reply.ts';
@@ -40,7 +39,7 @@ export class SentinelSession implements ConnectionHandler {
   readonly connection: Connection;
   protocol: Protocol = 2;
   readonly #parts: SentinelParts;
-  readonly #parser: CommandParser;
+  readonly #parser: ClientParser;
   readonly #subscriber: Subscriber;
   /** `waiting`: for a leader. */
   #state: 'reading' | 'waiting' | 'closed' = 'reading';
@@ -51,7 +50,7 @@ export class SentinelSession implements ConnectionHandler {
     this.connection = connection;
     this.#parts = parts;
     parts.sentinel.portConnections++;
-    this.#parser = RESP_CODEC.newParser(DEFAULT_LIMITS, {
+    this.#parser = new ClientParser(DEFAULT_LIMITS, {
       all: [],
       find: (verb, start, end) => {
         const found = parts.commands.find(verb, start, end);

@@ -13,9 +13,9 @@ import {
   sameTerms,
 } from '../../../kv/requests/request.ts';
 import type { Dialect } from '../../../protocol/answer.ts';
-import type { ReplyStyle } from '../../../protocol/client_codec.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
 import type { Reply } from '../../../protocol/reply.ts';
+import type { ReplyStyle } from '../../../protocol/styled_reply.ts';
 import {
   bytesOfCommand,
   bytesOfRequest,

@@ -2,8 +2,8 @@
 
 import { errorResult, type PiecesResult, type Result } from '../../../kv/requests/result.ts';
 import { ValueList } from '../../../kv/requests/value_list.ts';
-import type { ClientCodec, RetryAdvice } from '../../../protocol/client_codec.ts';
 import type { Protocol } from '../../../protocol/reply_writer.ts';
+import { type RetryAdvice, styledReply } from '../../../protocol/styled_reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { Clients } from '../../clients/clients.ts';
 import type { PieceExchange } from '../../cluster/piece_exchange.ts';
@@ -27,20 +27,17 @@ export interface LongAnswerSender {
 }
 
 export class Responder {
-  readonly #codec: ClientCodec;
   readonly #client: ClientState;
   readonly #conversation: Conversation;
   readonly #parts: ResponderParts;
   readonly #sender: LongAnswerSender;
 
   constructor(
-    codec: ClientCodec,
     client: ClientState,
     conversation: Conversation,
     parts: ResponderParts,
     sender: LongAnswerSender,
   ) {
-    this.#codec = codec;
     this.#client = client;
     this.#conversation = conversation;
     this.#parts = parts;
@@ -81,7 +78,7 @@ export class Responder {
         countError(counts, reply.code);
         totals.errors++;
       }
-      const bytes = this.#codec.write(reply, slot, retry);
+      const bytes = styledReply(reply, slot, retry);
       totals.bytesOut += bytes.length;
       longest = Math.max(longest, bytes.length);
       output.push(bytes);

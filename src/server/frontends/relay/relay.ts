@@ -16,7 +16,6 @@ import type { Message } from '../../../kv/transactions/messages.ts';
 import { hasLostAnswer, isNotOpen } from '../../../kv/transactions/sessions.ts';
 import { KeyCollector } from '../../../kv/transactions/touched_keys.ts';
 import type { ClientParser } from '../../../protocol/client_parser.ts';
-import { RESP_CODEC } from '../../../protocol/codecs.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
 import { errorReply, type Reply } from '../../../protocol/reply.ts';
 import type { Protocol } from '../../../protocol/reply_writer.ts';
@@ -346,7 +345,7 @@ export class Relay implements MessageSink {
     const ms = this.#wait === null ? parts.clock.monotonicMs() - this.#startedAtMs : 0;
     // Other calls have used the parser meanwhile. A SELECT in a transaction takes effect now.
     parser.bucket = this.#commands.bucket;
-    const responder = new Responder(RESP_CODEC, this.#client, conversation, parts, this);
+    const responder = new Responder(this.#client, conversation, parts, this);
     const replies =
       this.#commands.batch.slots.length === 0
         ? []

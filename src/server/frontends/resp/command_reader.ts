@@ -2,7 +2,7 @@
 
 import { bytesOfFields } from '../../../kv/requests/request.ts';
 import { fatal } from '../../../protocol/arguments.ts';
-import type { CommandParser } from '../../../protocol/client_codec.ts';
+import type { ClientParser } from '../../../protocol/client_parser.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
 import { failureReply } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
@@ -20,7 +20,7 @@ const NO_MEMORY = { verb: 'invalid', message: MEMORY_FULL, code: 'overloaded', f
 export class CommandReader {
   /** `ended`: the client has finished sending. `cut`: the node stops, and will not read the rest. */
   input: 'open' | 'ended' | 'cut' = 'open';
-  readonly #client: ClientState<CommandParser>;
+  readonly #client: ClientState<ClientParser>;
   readonly #conversation: Conversation;
   /** How many bytes the client has sent without being logged in. */
   #strangerBytes = 0;
@@ -28,7 +28,7 @@ export class CommandReader {
   /** All bytes received. */
   receivedBytes = 0;
 
-  constructor(client: ClientState<CommandParser>, conversation: Conversation) {
+  constructor(client: ClientState<ClientParser>, conversation: Conversation) {
     this.#client = client;
     this.#conversation = conversation;
   }

@@ -1,6 +1,6 @@
 /**
  * One client connection: reads commands, executes them in order, and replies in order. The session controls order and flow;
- * the codec knows the bytes, and `conversation.ts` knows what each command means.
+ * the parser and `styled_reply.ts` know the bytes, and `conversation.ts` knows what each command means.
  *
  * Commands execute in batches (`pending_batch.ts`). One batch is in flight at a time, and commands that arrive meanwhile form the
  * next one. So a client always reads its own earlier writes, and its writes take effect in the order sent.
@@ -20,9 +20,10 @@ import { inPiecesIfLong } from '../../../kv/reads/long_answer.ts';
 import type { Point, ReadTerms, Request } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
-import type { ClientCodec, CommandParser, RetryAdvice } from '../../../protocol/client_codec.ts';
+import { ClientParser } from '../../../protocol/client_parser.ts';
 import type { Ask, ClientCommand, Commands, ProtocolLimits, TaskCommand } from '../../../protocol/command.ts';
 import { failureReply, type Reply } from '../../../protocol/reply.ts';
+import type { RetryAdvice } from '../../../protocol/styled_reply.ts';
 import type { ClientState, Share } from '../../clients/client_state.ts';
 import { isFailure } from '../../clients/leader_wait.ts';
 import { isUnknown } from '../../cluster/routing/router_job.ts';
@@ -66,7 +67,7 @@ export class Session implements ConnectionHandler, LoopedSession {
   readonly #connection: Connection;
   readonly #loop: CommandLoop;
   readonly #parts: SessionParts;
-  readonly #client: ClientState<CommandParser>;
+  readonly #client: ClientState<ClientParser>;
   readonly #conversation: Conversation;
   readonly #reader: CommandReader;
   readonly #responder: Responder;
@@ -88,11 +89,11 @@ export class Session implements ConnectionHandler, LoopedSession {
   #startedAtMs = 0;
   #answeredAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(connection: Connection, parts: SessionParts, codec: ClientCodec, share: Share | null = null) {
+  constructor(connection: Connection, parts: SessionParts, share: Share | null = null) {
     this.#connection = connection;
     this.#parts = parts;
     const { clock, clients, limits, commands, onFailure } = parts;
-    const client = clients.add(connection, codec.newParser(limits, commands), this);
+    const client = clients.add(connection, new ClientParser(limits, commands), this);
     client.share = share;
     client.review(parts.users);
     this.#client = client;
@@ -112,7 +113,7 @@ export class Session implements ConnectionHandler, LoopedSession {
       this.#loop.proceed,
       () => this.#loop.isPaused && !this.#loop.hasUnread,
     );
-    this.#responder = new Responder(codec, client, this.#conversation, parts, this.#sender);
+    this.#responder = new Responder(client, this.#conversation, parts, this.#sender);
     this.#preparation = new Preparation(client, this.#conversation, parts.features, this.#reader);
   }
 
