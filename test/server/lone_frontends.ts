@@ -1,5 +1,6 @@
 /** A node's frontends and features without users, over a router and a store that the test provides. */
 
+import { PEER_REVISION } from '../../src/base/peer_revision.ts';
 import type { Clock } from '../../src/io/clock.ts';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { Clients } from '../../src/server/clients/clients.ts';
@@ -46,7 +47,7 @@ export function loneFrontends(later: (task: () => void) => void, router: object,
     clock,
     shards,
     clients,
-    peers: { trust: { keyring: { notes: { loginRevision: 0 } } } },
+    peers: { upgrade: { mark: PEER_REVISION }, trust: { keyring: { notes: { loginRevision: 0 } } } },
     bus,
     commands: COMMAND_TABLE,
     limits: { ...DEFAULT_LIMITS },
