@@ -216,7 +216,7 @@ describe.skipIf(!HAS_PTY)('in a terminal', PATIENT, () => {
     const top = open(['top', '--interval-ms', '100']);
     await top.shows('7 Hot');
     await top.type('7', /KEY *\n\S+ +0 +default +the-hot-one/);
-    await top.type('b', /KEY *\n49KiB +string +default +the-big-one/);
+    await top.type('b', /KEY *\n48.8KiB +string +default +the-big-one/);
     await client.delete('the-big-one');
   });
 
