@@ -27,7 +27,7 @@ describe('envelopedb backup and restore', () => {
     const made = await runCli(['backup', `${root}/db/`, `${root}/copy`]);
     expect([made.code, made.stderr]).toEqual([0, '']);
     expect(made.stdout).toMatch(
-      /\/copy: complete, every checksum holds \(4 files, 16\.0 MiB, 1 tables, \d+ records of the log\)\n$/,
+      /\/copy: complete, every checksum holds \(5 files, 16MiB, 2 tables, \d+ records of the log\)\n$/,
     );
     expect(readdirSync(`${root}/copy`).sort()).toEqual(['BACKUP', 'log', 'tables']);
     const restored = await runCli(['restore', `${root}/copy`, `${root}/new/db`]);
