@@ -79,10 +79,13 @@ function install(name: string, from: string): string {
   return project;
 }
 
-/** The count includes the package itself. */
+/**
+ * The count includes the package itself, and outside a release the type stripper. A third of the packages are small
+ * libraries for the command line and the consoles, which the embedded store does not load.
+ */
 function expectFewPackages(project: string): void {
   const installed = run(project, 'npm', 'ls', '--all', '--parseable').trim().split('\n').slice(1);
-  expect(installed.length, installed.join('\n')).toBeLessThanOrEqual(31);
+  expect(installed.length, installed.join('\n')).toBeLessThanOrEqual(42);
 }
 
 /** Also shows that the SDK prints no warning, and that a folder does not load it. */
