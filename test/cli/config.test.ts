@@ -58,6 +58,7 @@ describe('settings', () => {
     ['log-levle = "warn"', "no setting 'log-levle'; did you mean 'log-level'?"],
     ['max-connections = 5', "did you mean 'connections-max'?"],
     ['[snapshots]\nbytesPerSecondMax = 1', "did you mean 'snapshot-bytes-per-second'?"],
+    ['vector-backfill-pause-ms = 5', 'vector-backfill-pause-ms was removed: delete it'],
     ['clear = true', 'clear can only be given as --clear'],
     ['\nhost: a', 'node.toml, line 2'],
     ['memory-bytes = "2G"', "not '2G'; it may have a unit: TiB, GiB"],
