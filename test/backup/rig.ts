@@ -44,7 +44,11 @@ export function contentsIn(rig: EngineRig, directory: string): Record<string, st
   if (opened === null) throw new Error('it does not open');
   if (!opened.ok) return opened.error;
   const contents = contentsOf(opened.value);
-  rig.process.run(() => opened.value.close(() => {}));
+  rig.process.run(() => {
+    opened.value.close(() => {});
+    // Without a last flush, the directory stays as it is.
+    opened.value.store.close();
+  });
   rig.pass(1_000_000);
   return contents;
 }

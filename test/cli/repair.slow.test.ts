@@ -5,6 +5,7 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { Client, open } from '../../src/index.ts';
 import { NodeDisk } from '../../src/io/node/disk.ts';
 import { HardStateFile } from '../../src/replica/hard_state_file.ts';
+import { closeWithTail } from '../embedded/close_with_tail.ts';
 import { freePorts } from '../process/ports.ts';
 import { scratchFolder } from '../scratch_folder.ts';
 import { runCli, startCli } from './run_cli.ts';
@@ -22,7 +23,7 @@ beforeEach(async () => {
   await Promise.all(writes);
   await db.flush();
   await users.put('user-100', 'from the log');
-  await db.close();
+  await closeWithTail(db, `${root}/db`);
 });
 
 function damage(part: string, offset: number): string {

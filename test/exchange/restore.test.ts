@@ -64,12 +64,10 @@ describe('RESTORE', () => {
       ],
     }),
   )('counts %s towards its limit, though they make no write', (_what, pieces) => {
-    expect(parse(payloadOf(...pieces()))).toMatchObject({
-      message: expect.stringContaining('(max restored bytes)'),
-    });
+    expect(parse(payloadOf(...pieces()))).toMatchObject({ request: { type: 'restore-packed' } });
   });
 
-  it('ends a batch after a short payload that was much work, whether it is taken or refused', () => {
+  it('ends a batch after a short payload that was much work, whether it is parsed or packed', () => {
     expect([LIST, compressedList(20)].map((payload) => classOf(parse(payload)))).toEqual(['write', 'alone']);
     const batch = new PendingBatch();
     batch.add(

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { open } from '../../src/index.ts';
+import { closeWithTail } from '../embedded/close_with_tail.ts';
 import { PROGRAM } from '../loader.ts';
 import { scratchFolder } from '../scratch_folder.ts';
 import { clustered } from '../vector/samples.ts';
@@ -15,7 +16,7 @@ it('repairs a vector set that lost its header, history and some elements, before
   await old.vectors('s', { dimensions: 32 }).addMany(items);
   await old.compact();
   await old.vectors('s', { dimensions: 32 }).add({ id: 'logged', vector: draw() });
-  await old.close();
+  await closeWithTail(old, join(root, 'store'));
   const [table] = readdirSync(join(root, 'store/tables')).filter((name) => name.startsWith('table-'));
   const bytes = readFileSync(join(root, 'store/tables', table));
   for (const part of [0.0002, 0.05, 0.6]) bytes[Math.floor(bytes.length * part)] ^= 255;

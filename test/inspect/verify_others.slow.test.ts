@@ -184,7 +184,7 @@ describe('tables without a log, or a log without tables,', () => {
     if (how === 'is empty') mkdirSync(`${directory}/log`);
     const missing = {
       path: `${directory}/log`,
-      what: 'the log is missing, and tables hold 201 writes of it',
+      what: 'the log is missing, and tables hold 202 writes of it',
     };
     expect(check().damage).toMatchObject([missing]);
     for (let attempt = 0; attempt < 2; attempt++) {

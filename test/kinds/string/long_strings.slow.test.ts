@@ -35,7 +35,7 @@ describe('a long string', () => {
   it('is found as a possible document, and can go to another shard at its longest', () => {
     const { machine, requestOf, run } = loneMachine();
     run(`APPEND k ["${LONG}"]`);
-    const page = machine.walk(requestOf('SCAN 0 TYPE ReJSON-RL') as never).step(100);
+    const page = machine.walk(requestOf('SCAN 0 TYPE ReJSON-RL', 20) as never).step(100);
     expect(page).toMatchObject({ items: [{ value: null }, { items: [{ value: utf8('k') }] }] });
     run(`APPEND k ${'x'.repeat(VALUE_BYTES_MAX - LONG.length - 4)}`);
     const dump = finish(dumpValue(machine.reading().keys, { bucket: CONTEXT.bucket, key: utf8('k') }));

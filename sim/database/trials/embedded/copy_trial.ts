@@ -269,12 +269,14 @@ class CopyTrial {
       for (let count = 0; count < writes; count++) this.#write(engine);
     });
     machine.pass(SETTLING_US);
-    machine.guarded(() =>
+    machine.guarded(() => {
       engine.close((error) => {
         if (error !== null) throw error;
         isClosed = true;
-      }),
-    );
+      });
+      // The last flush would cover them.
+      engine.store.close();
+    });
     machine.waitFor('close', () => isClosed);
     if (writes === 0) machine.guarded(() => checkNoUselessFiles(machine, engine, 'closed'));
     machine.checkReleased(0);
