@@ -87,7 +87,8 @@ it('a document is one record, which is imported whole or not at all', async () =
 it('an RDB export names the documents that would keep Redis from loading it', async () => {
   await ask(
     own,
-    'JSON.SET a $ 1e999',
+    'JSON.SET a $ 1',
+    'JSET a $ 1e999',
     'JSON.SET b $ "\\ud800"',
     `JSON.SET c $ ${'['.repeat(128)}${']'.repeat(128)}`,
   );
@@ -159,7 +160,8 @@ it('a copy keeps documents, and its comparison sees values instead of their spel
     () => {},
   );
   expect(await contentOf(own)).toEqual(await contentOf(other));
-  for (const cluster of [own, other]) await ask(cluster, 'JSON.MERGE doc $ {"x":null,"n":1.50}');
+  await ask(other, 'JSON.MERGE doc $ {"x":null,"n":1.50}');
+  await ask(own, 'JDEL doc x', 'JSET doc n 1.50');
   expect(await contentOf(own)).not.toEqual(await contentOf(other));
   expect(await found()).toEqual([]);
   await ask(own, 'PERSIST doc');
