@@ -12,13 +12,13 @@ import type { Expired } from '../backup/restore/expired_keys.ts';
 import { restoreMoment } from '../backup/restore/restore_moment.ts';
 import { Waits } from '../backup/waits.ts';
 import { EnvelopeError } from '../base/errors.ts';
-import { formatBytes } from '../display/figures.ts';
+import { formatBytes, formatMs } from '../display/figures.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockDirectory } from '../io/node/directory_lock.ts';
 import { isObjectAddress, openObjectStore } from '../io/node/objects/open_object_store.ts';
 import { runToEnd } from '../io/node/run_to_end.ts';
-import { describeBuckets, describeExpired, describeMs } from './history_words.ts';
+import { describeBuckets, describeExpired } from './history_words.ts';
 import { localTime, parseTime } from './moment_time.ts';
 import { Progress } from './progress.ts';
 import { offlineDisk } from './store_directory.ts';
@@ -103,7 +103,7 @@ export async function announceMoment(
   const isNewest = timeMs >= end.lastMoment.timeMs;
   if (at !== null && at.ms > timeMs + (isNewest ? 0 : SPAN_BREAK_MS)) {
     const why = isNewest ? 'the history ends there' : 'a gap follows it';
-    output.write(`that is ${describeMs(at.ms - timeMs)} before the time that you gave: ${why}\n`);
+    output.write(`that is ${formatMs(at.ms - timeMs)} before the time that you gave: ${why}\n`);
   }
   for (const { bucket, beforeMs } of (await runToEnd(recentDrops(store, moment))).slice(-1))
     output.write(

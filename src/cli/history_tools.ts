@@ -4,6 +4,7 @@ import { whyEmpty } from '../backup/history/choose_moment.ts';
 import { type Listed, listHistory } from '../backup/history/listing.ts';
 import { deleteHistory } from '../backup/history/pruning.ts';
 import { verifyHistory } from '../backup/history/verify_history.ts';
+import { counted } from '../base/counted.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { formatBytes } from '../display/figures.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
@@ -12,7 +13,7 @@ import type { Values } from './args.ts';
 import { scratchParentFor } from './backup_input.ts';
 import { settingsOf } from './history_backup.ts';
 import { announceMoment, FORMATS, withBackupOf, withHistory } from './history_source.ts';
-import { counted, describeBuckets, describeExpired } from './history_words.ts';
+import { describeBuckets, describeExpired } from './history_words.ts';
 import { localTime } from './moment_time.ts';
 import { Printer } from './printer.ts';
 

@@ -1,5 +1,6 @@
 /** Puts the figures of a history into words. */
 import type { Expired } from '../backup/restore/expired_keys.ts';
+import { counted } from '../base/counted.ts';
 
 const BUCKETS_NAMED_MAX = 5;
 
@@ -20,13 +21,4 @@ export function describeExpired(expired: Expired | null): string {
 /** @param bucket Null for all. */
 export function describeBuckets(bucket: string | null): string {
   return bucket === null ? 'all buckets' : `bucket ${JSON.stringify(bucket)}`;
-}
-
-export function counted(count: number, one: string, many = `${one}s`): string {
-  return `${count} ${count === 1 ? one : many}`;
-}
-
-export function describeMs(ms: number): string {
-  if (ms < 100_000) return `${(ms / 1000).toFixed(1)} s`;
-  return ms < 6_000_000 ? `${Math.round(ms / 60_000)} min` : `${(ms / 3_600_000).toFixed(1)} h`;
 }

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { fetchBackup } from '../backup/fetch_backup.ts';
 import { type RestoreOptions, restoreNode } from '../backup/restore/restore_node.ts';
 import { parseAddress, parseAddresses } from '../base/address.ts';
+import { counted } from '../base/counted.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { seamsFor } from '../client/seams.ts';
 import { readList } from '../directory/file_list.ts';
@@ -96,8 +97,7 @@ async function fetchBeside(base: string | null, path: string, values: Values): P
       fetchBackup(target, options),
     );
     const [{ index }, shards] = [positions[0], positions.length - 1];
-    const extent =
-      shards === 0 ? `at revision ${index}` : `with ${shards} ${shards === 1 ? 'shard' : 'shards'}`;
+    const extent = shards === 0 ? `at revision ${index}` : `with ${counted(shards, 'shard')}`;
     return `complete ${extent}, every checksum holds (${tables} tables, ${formatBytes(bytes)}; ${formatBytes(fetchedBytes)} fetched)\n`;
   } finally {
     progress.end();
