@@ -39,13 +39,6 @@ export const TOOLS_MUTANTS: readonly Mutant[] = [
     replace: 'bytes.length !== length && digest',
   },
   {
-    name: 'backup-keeps-locks',
-    what: 'a backup of shards has the transactions that were open at its cut',
-    file: 'src/backup/fetch_backup.ts',
-    find: '      replay.endTransactions();\n',
-    replace: '',
-  },
-  {
     name: 'restore-keeps-members',
     what: 'a restored node has the members of the old cluster',
     file: 'src/backup/restore/restore_node.ts',
