@@ -1,12 +1,12 @@
 /** Every replica applies a transaction in one event loop turn, so the bytes of values that it may process are limited. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import '../../src/kinds/index.ts';
 import { encodeWrite } from '../../src/kv/operations/write_codec.ts';
-import type { Guard, Point, Write } from '../../src/kv/requests/request.ts';
+import type { Guard, Point, PointWrite, Write } from '../../src/kv/requests/request.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { Rig, TINY } from '../lsm/rig.ts';
+import { asOf } from '../migrate/old_requests.ts';
 
 const MIB = 1024 * 1024;
 const bucket = 'default';
@@ -31,7 +31,8 @@ function transaction(...success: readonly Point[]): Write {
   return { type: 'transaction', guards: [], success, failure: [] };
 }
 
-const append: Point = { type: 'append', bucket, key, value: utf8('x') };
+/** In its old form it rewrites the whole value, however long that is. */
+const append = asOf(19, { type: 'append', bucket, key, value: utf8('x') }) as PointWrite;
 
 describe('a transaction over long values', () => {
   it('is refused, changing nothing, when it processes more than twice the maximum value size', () => {
