@@ -101,6 +101,7 @@ export const TIERS = {
     paths: [
       'src/cli/',
       'src/tools/',
+      'src/backup/',
       'src/display/',
       'docs/monitoring',
       ...pages('backups cli console deploy operations'),
@@ -110,7 +111,7 @@ export const TIERS = {
   upgrade: { runs: 'changed', paths: ['src/base/peer_revision.ts'], budgetSeconds: 200 },
   vector: {
     runs: 'changed',
-    paths: ['src/vector/', 'src/kinds/vector_set/', 'docs/vectors.md'],
+    paths: ['src/vector/', 'src/kinds/vector_set/', 'src/kinds/search/vector_index/', 'docs/vectors.md'],
     budgetSeconds: 100,
   },
   web: { runs: 'changed', paths: ['web/', 'src/server/admin/', 'src/display/page/'], budgetSeconds: 60 },
