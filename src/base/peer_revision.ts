@@ -5,7 +5,6 @@ import { EnvelopeError } from './errors.ts';
  * each hello and pong, and is sent nothing newer. A leader proposes a new kind of entry only once every member knows it.
  */
 export const PeerRevision = {
-  SecondVersions: 12,
   /** Peers prove that they belong to a cluster whose clients need a login. */
   PeerProofs: 21,
   /** The cluster's time returns to clocks that were corrected. */
