@@ -1,6 +1,6 @@
 /**
  * The tiers of the tests. A file's path names its tier, as a folder (`deploy/compose.test.ts`) or as a tag before `.test.ts`
- * (`server/bank.slow.test.ts`). The last such word counts, and a file without one is `quick`.
+ * (`server/watch.slow.test.ts`). The last such word counts, and a file without one is `quick`.
  *
  * Two more tags, which come last, say how a file runs, see `vitest.config.ts`: `isolated` and `alone`.
  */
