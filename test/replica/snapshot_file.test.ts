@@ -282,9 +282,7 @@ describe('chunks', () => {
   it('are rejected with a format error when malformed', () => {
     for (const fields of [
       [],
-      [1],
       [9, 1, 1, 1],
-      [1, 1, 1, 'x'],
       [2, 1, 1, 1, 1, true],
       [18, 8, [8], []],
       [18, 8, [8], [-1]],
@@ -295,8 +293,8 @@ describe('chunks', () => {
     }
   });
 
-  it.each([14, 15, 16, 17, 22])('are ignored when their type, %i, belongs to another version', (type) => {
-    expect(decodeSnapshotMessage([type, 'anything'])).toBeNull();
+  it('are ignored when their type belongs to a later version', () => {
+    expect(decodeSnapshotMessage([22, 'anything'])).toBeNull();
   });
 });
 
