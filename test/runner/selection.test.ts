@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { SHARES, select } from './selection.ts';
+import { SHARES, SUITES_SECONDS_MAX, select } from './selection.ts';
 
 const COMPOSE = 'test/deploy/compose.test.ts';
 const SYSTEMD = 'test/deploy/systemd.test.ts';
@@ -8,11 +8,11 @@ const FILES = [COMPOSE, SYSTEMD, GO];
 /** The three files fill only the first shares. */
 const NOBODYS_HOUR = SHARES - 1;
 
-function selectAfter(paths: string[] | null, hour = NOBODYS_HOUR) {
+function selectAfter(paths: string[] | null, hour = NOBODYS_HOUR, seconds = 1) {
   return select(FILES, {
     changes: paths && { paths, hour },
     helpersOf: (test) => (test === SYSTEMD ? ['test/process/ports.ts'] : []),
-    secondsOf: () => 1,
+    secondsOf: () => seconds,
   });
 }
 
@@ -36,6 +36,14 @@ it.each([
   [['.ci/run']],
 ])('every suite runs after the changes %j', (paths) => {
   expect(selectAfter(paths)).toMatchObject({ chosen: FILES, leftOut: [] });
+});
+
+it('files that do not fit into the time take turns, after those that have changed, and the run names them', () => {
+  const after = (paths: string[], hour: number) =>
+    selectAfter(['.ci/run', ...paths], hour, SUITES_SECONDS_MAX / 2);
+  expect([0, 1, 2].map((hour) => after([], hour).leftOut)).toEqual([[GO], [COMPOSE], [SYSTEMD]]);
+  const { chosen, reasons } = after([GO], 0);
+  expect([chosen, reasons.at(-1)]).toEqual([[COMPOSE, GO], `    ${SYSTEMD}`]);
 });
 
 it.each([1, 24])('runs that are %i hours apart take each unchanged file once in a round', (hours) => {

@@ -1,6 +1,6 @@
 /**
  * Chooses the files of the periphery's suites for a run of CI: the suites whose paths have changed, the tests that have changed
- * or whose helpers have, and a rotating share of the rest.
+ * or whose helpers have, and a rotating share of the rest. If those would take CI past its time, they take turns too.
  */
 import { type Changes, WINDOW_HOURS } from './changes.ts';
 import { PATHS_OF_ALL, TIERS, type Tier, tierOf } from './tiers.ts';
@@ -10,6 +10,9 @@ import { PATHS_OF_ALL, TIERS, type Tier, tierOf } from './tiers.ts';
  * Larger shares would have several files that each build another language's packages, which takes minutes on a new machine.
  */
 export const SHARES = 23;
+
+/** The recorded seconds of the suites' files that fit into CI's 25 minutes beside the tiers that always run. */
+export const SUITES_SECONDS_MAX = 1100;
 
 export interface SelectionOptions {
   /** Null chooses every file. */
@@ -26,11 +29,41 @@ export interface Selection {
 }
 
 /** @param files All files of the periphery's suites. */
-export function select(
+export function select(files: readonly string[], options: SelectionOptions): Selection {
+  const { chosen: wanted, reasons } = selectByChanges(files, options);
+  const chosen = fitting(wanted, options);
+  const over = wanted.filter((file) => !chosen.includes(file));
+  const why = `These wait for their turn, since the suites may take ${SUITES_SECONDS_MAX} s. \`--all\` runs them:`;
+  return {
+    chosen,
+    leftOut: files.filter((file) => !chosen.includes(file)),
+    reasons: over.length === 0 ? reasons : [...reasons, why, ...over.map((file) => `    ${file}`)],
+  };
+}
+
+/** Tests that have changed come first. The others follow share by share, from that of the hour on. */
+function fitting(files: readonly string[], { changes, secondsOf }: SelectionOptions): string[] {
+  const shares = deal(files, secondsOf);
+  const first = (changes?.hour ?? 0) % SHARES;
+  const inTurn = [...shares.slice(first), ...shares.slice(0, first)].flat();
+  const changed = inTurn.filter((file) => changes?.paths.includes(file));
+  const taken = new Set<string>();
+  let seconds = 0;
+  for (const file of new Set([...changed, ...inTurn])) {
+    // A file that runs alone takes both cores.
+    const cost = secondsOf(file) * (file.endsWith('.alone.test.ts') ? 2 : 1);
+    if (seconds + cost > SUITES_SECONDS_MAX) continue;
+    seconds += cost;
+    taken.add(file);
+  }
+  return files.filter((file) => taken.has(file));
+}
+
+function selectByChanges(
   files: readonly string[],
   { changes, helpersOf, secondsOf }: SelectionOptions,
-): Selection {
-  const all = (reason: string) => ({ chosen: files, leftOut: [], reasons: [`Every suite runs: ${reason}`] });
+): Omit<Selection, 'leftOut'> {
+  const all = (reason: string) => ({ chosen: files, reasons: [`Every suite runs: ${reason}`] });
   if (changes === null) return all('the history cannot tell what has changed');
   const changedAmong = (starts: readonly string[] = []): string | undefined =>
     changes.paths.find((path) => starts.some((start) => path.startsWith(start)));
@@ -61,7 +94,7 @@ export function select(
       ...others.filter((file) => inTurn.includes(file)).map((file) => `    ${file} runs in its turn`),
     );
   }
-  return { chosen: files.filter((file) => !leftOut.includes(file)), leftOut, reasons };
+  return { chosen: files.filter((file) => !leftOut.includes(file)), reasons };
 }
 
 /** Deals the files into shares of about equal cost: the dearest first, each to the share that is cheapest so far. */
