@@ -1,14 +1,25 @@
 /** What the simulator's commands share of their command lines. Commander parses them and writes their `--help`. */
 import { availableParallelism } from 'node:os';
-import { Command, Option } from 'commander';
+import { Command, Option, type ParseOptionsResult } from 'commander';
 import { SIM } from '../root.ts';
 import { count, UsageError } from './arguments.ts';
 
 const CHECK_EXIT_CODES = '0 when every check held, 1 when one did not, 2 for wrong usage';
 
+/** Commander takes the next word as an option's value even if it is an option, as in `--seed $UNSET --twice`. */
+class StrictCommand extends Command {
+  override parseOptions(words: string[]): ParseOptionsResult {
+    for (const { long, required } of this.options) {
+      if (required && words.some((word, at) => word === long && words[at + 1]?.startsWith('--')))
+        throw new UsageError(`${long} needs a value`);
+    }
+    return super.parseOptions(words);
+  }
+}
+
 /** Its `parse` throws UsageError. After `--help` it ends the process. */
 export function commandLine(name: string, description: string, exitCodes = CHECK_EXIT_CODES): Command {
-  return new Command(`${SIM} ${name}`)
+  return new StrictCommand(`${SIM} ${name}`)
     .description(description)
     .addHelpText('after', `\nExit code: ${exitCodes}.`)
     .configureOutput({ outputError: () => {} })

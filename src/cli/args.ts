@@ -92,7 +92,7 @@ export function parse(argv: readonly string[], specs: readonly CommandSpec[], pr
     });
   let parsed: Parsed | undefined;
   for (const spec of specs) {
-    declare(root, spec, (line) => {
+    declare(root, spec, argv, (line) => {
       parsed = line;
     });
   }
@@ -110,10 +110,17 @@ export function parse(argv: readonly string[], specs: readonly CommandSpec[], pr
 
 /** A message may quote a misplaced URL, or an unknown option with its value. */
 function withoutPasswords(message: string): string {
-  return message.replace(/(unknown option '[^=']*=).*'/s, "$1***'").replace(/:\/\/.*@/s, '://***@');
+  return message
+    .replace(/(unknown option '(?:-[^-](?!')|[^=']*=)).*'/s, "$1***'")
+    .replace(/:\/\/.*@/s, '://***@');
 }
 
-function declare(root: Command, spec: CommandSpec, onParsed: (parsed: Parsed) => void): void {
+function declare(
+  root: Command,
+  spec: CommandSpec,
+  argv: readonly string[],
+  onParsed: (parsed: Parsed) => void,
+): void {
   const { positionals, rest } = spec;
   const command = root
     .command(spec.name)
@@ -130,7 +137,8 @@ function declare(root: Command, spec: CommandSpec, onParsed: (parsed: Parsed) =>
   for (const [name, option] of Object.entries(spec.options)) {
     command.addOption(optionOf(name, option)).on(`option:${name}`, (text?: string | null) => {
       // `-h` names a host as in redis-cli, but without one it asks for help.
-      if (text === null && option.type === 'string' && option.short === 'h') command.help();
+      if (text === null && option.type === 'string' && option.short === 'h' && argv.includes('-h'))
+        command.help();
       given.push([name, text ?? undefined]);
     });
   }

@@ -167,6 +167,7 @@ describe('a usage error', () => {
     [['--clear', 'serve'], "unknown option '--clear'"],
     [['serve', '80', '--dat', 'x'], "unknown option '--dat'\n(Did you mean --data?)"],
     [['stop', '--password=secret'], "unknown option '--password=***'"],
+    [['stop', '-asecret'], "unknown option '-a***'"],
     [['redis://ann:secret@db'], "unknown command 'redis://***@db'"],
     [['serve'], "missing required argument 'PORT'"],
     [['serve', '80', '81'], "too many arguments for 'serve'. Expected 1 argument but got 2."],
@@ -237,6 +238,10 @@ describe('a subcommand whose arguments are a server command', () => {
     ['--port=7 -- GET -k', ['GET', '-k'], { port: '7' }],
   ])('reads its own options only before the server command: %s', (line, positionals, values) => {
     expect(cli(line)).toMatchObject({ kind: 'run', positionals, values });
+  });
+
+  it('refuses --host without a value, and runs nothing', () => {
+    expect(cli('--host --port 7 SET k v')).toMatchObject({ kind: 'print', exitCode: 2 });
   });
 
   it.each(['-h', '--help', 'db:1 -h', '-h -p 7', '-h db --help GET k'])('prints help for %s', (line) => {

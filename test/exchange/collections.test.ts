@@ -67,5 +67,5 @@ it('reads the URL of a Redis, and never repeats its password', () => {
     name: 'e',
     version: '1',
   });
-  expect(misplaced).toMatchObject({ text: expect.stringContaining("'redis://***@host'") });
+  expect(misplaced).toMatchObject({ exitCode: 2, text: expect.not.stringContaining('secret') });
 });

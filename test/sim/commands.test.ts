@@ -64,6 +64,10 @@ describe('a run', () => {
     expect(message).toBe(`${option} takes a whole number from 1 to 999999999, not '0'`);
   });
 
+  it('does not take an option for a missing value', async () => {
+    expect(await refusal(() => runCommand(['--seed', '--twice']))).toBe('--seed needs a value');
+  });
+
   it('refuses an empty seed', async () => {
     expect(await refusal(() => runCommand(['--seed', '']))).toBe('--seed takes a text that is not empty');
     expect(await refusal(() => shrinkCommand(['']))).toBe('a seed is a text that is not empty');
