@@ -121,6 +121,7 @@ describe('a key file', () => {
       KEY,
       Buffer.concat([KEY, Buffer.from('\n')]),
       utf16,
+      Buffer.concat([utf16, Buffer.from('\n')]),
       Buffer.from(utf16).swap16(),
     ])
       expect(KEY.equals(await readKeyFile(scratchFile(content)))).toBe(true);

@@ -6,7 +6,6 @@ import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { EnvelopeError, toError } from '../../../base/errors.ts';
-import { decodeText } from '../../../codec/text_encoding.ts';
 
 const KEY_BYTES = 32;
 const FILE_BYTES_MAX = 4096;
@@ -22,7 +21,7 @@ export async function readKeyFile(path: string): Promise<Uint8Array> {
     }
     throw new EnvelopeError('USAGE', `cannot read the key file ${path}: ${toError(error).message}`);
   });
-  const key = fromText(decodeText(file) ?? '') ?? fromRaw(file);
+  const key = fromText(file.toString('latin1')) ?? fromRaw(file);
   if (key === null) {
     const found = file.length === 0 ? 'is empty' : 'holds no key';
     const forms = '64 hex digits, 44 characters of base64, or 32 random bytes';
@@ -32,8 +31,9 @@ export async function readKeyFile(path: string): Promise<Uint8Array> {
   return key;
 }
 
+/** The digits are ASCII, so they are the same bytes in UTF-8 and UTF-16. */
 function fromText(text: string): Buffer | null {
-  const digits = text.replace(/\s/g, '');
+  const digits = text.replace(/[^!-~]/g, '');
   if (/^[\da-f]{64}$/i.test(digits)) return Buffer.from(digits, 'hex');
   return /^[\w+/-]{43}=$/.test(digits) ? Buffer.from(digits, 'base64') : null;
 }
