@@ -2,7 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Address, parseAddress } from '../base/address.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
-import { isTransient } from '../client/error_reason.ts';
+import { isTransient, messageOf } from '../client/error_reason.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { given } from './given.ts';
 import { Progress } from './progress.ts';
@@ -45,7 +45,7 @@ async function objectionTo(
   const words = ['MEMBER', 'CANSTOP', ...(id === null ? [] : [id])];
   const reply = await withClient(address, access, REPLY_MS, (client) => client.command(...words));
   if (reply.type !== 'error') return null;
-  const why = reply.text.replace(/^ERR /, '');
+  const why = messageOf(reply.text);
   if (why.includes('must not be stopped')) return why;
   if (isTransient(reply.text)) return `no node may be stopped now: ${why}`;
   throw new EnvelopeError('REPLY', why);

@@ -2,9 +2,11 @@
  * `envelopedb member found`: lets empty nodes found their cluster. The first founder does so only while this command keeps
  * asking, so that nodes which lose their disks later never begin anew by themselves.
  */
+
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Address, formatAddress, parseAddress } from '../base/address.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
+import { messageOf } from '../client/error_reason.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { FOUND, NOT_A_MEMBER, NOT_FOUNDING } from '../server/discovery/waiting_port.ts';
 import { given } from './given.ts';
@@ -40,7 +42,7 @@ async function ask(address: Address, tls: AccessOptions['tls']): Promise<string 
   let text: string;
   try {
     const reply = await withClient(address, tls && { tls }, ATTEMPT_MS, (client) => client.command(...FOUND));
-    text = reply.type === 'error' ? reply.text.replace(/^ERR /, '') : '';
+    text = reply.type === 'error' ? messageOf(reply.text) : '';
   } catch (error) {
     return toError(error).message;
   }

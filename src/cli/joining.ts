@@ -9,7 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type Address, formatAddress, isLoopback, parseAddress, storedAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { Client } from '../client/client.ts';
-import { isTransient, reasonOf } from '../client/error_reason.ts';
+import { isTransient, messageOf, reasonOf } from '../client/error_reason.ts';
 import type { ClientReply } from '../client/reply_reader.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { textOf } from '../display/replies.ts';
@@ -120,7 +120,7 @@ function throwAsRetryable(error: Error): never {
 }
 
 function refusal(reply: ClientReply): Error {
-  const why = reply.type === 'error' ? reply.text.replace(/^ERR /, '') : `a ${reply.type} reply`;
+  const why = reply.type === 'error' ? messageOf(reply.text) : `a ${reply.type} reply`;
   if (reply.type === 'error' && (isTransient(reply.text) || reasonOf(reply.text) === 'membership-busy'))
     return new RetryableError(why);
   return new EnvelopeError('JOIN', `the group does not add this node: ${why}`);

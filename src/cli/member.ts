@@ -3,6 +3,7 @@
 import { parseAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { Client } from '../client/client.ts';
+import { messageOf } from '../client/error_reason.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { infoFieldsOf, textOf } from '../display/replies.ts';
 import { runFound } from './found.ts';
@@ -62,7 +63,7 @@ export async function runMember(command: MemberCommand): Promise<string> {
     const reply = await client.command('MEMBER', action.replace('-', ''), ...words);
     switch (reply.type) {
       case 'error':
-        throw new EnvelopeError('REPLY', reply.text.replace(/^ERR /, ''));
+        throw new EnvelopeError('REPLY', messageOf(reply.text));
       case 'bulk': {
         const rows = textOf(reply)
           .split('\r\n')

@@ -1,7 +1,9 @@
 /** A connection for the few commands of one step of a tool. */
+
 import type { Address } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { Client } from '../client/client.ts';
+import { messageOf } from '../client/error_reason.ts';
 import type { ClientReply } from '../client/reply_reader.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { textOf } from '../display/replies.ts';
@@ -25,6 +27,6 @@ export async function withClient<Result>(
 
 /** @throws EnvelopeError `REPLY` for an error reply. */
 export function acceptedText(reply: ClientReply): string {
-  if (reply.type === 'error') throw new EnvelopeError('REPLY', reply.text.replace(/^ERR /, ''));
+  if (reply.type === 'error') throw new EnvelopeError('REPLY', messageOf(reply.text));
   return textOf(reply);
 }

@@ -35,6 +35,11 @@ const PREFIXES = [
 
 export type ErrorReason = (typeof PREFIXES)[number][0] | 'other';
 
+/** An error reply for a person: without the code, unless that names the cause. */
+export function messageOf(error: string): string {
+  return error.replace(/^(ERR|TRYAGAIN|CLUSTERDOWN|OOM) /, '');
+}
+
 export function reasonOf(error: string): ErrorReason {
   // The same messages come with Redis' codes, where those apply.
   const text = error.replace(/^(TRYAGAIN|CLUSTERDOWN|OOM) /, 'ERR ');
