@@ -46,7 +46,7 @@ export async function readValuePage(place: Place): Promise<ValuePage> {
   const { ask, key } = place;
   const type = textOf(await ask('TYPE', key));
   const head = { name: escapeName(key), type, ttlMs: numberOf(await ask('PTTL', key)) };
-  if (type === 'string') return { ...head, ...(await readString(place)) };
+  if (type === 'string' || type === 'ReJSON-RL') return { ...head, ...(await readString(place)) };
   const page = await readCollectionPage(place, type, PAGE_BYTES);
   if (page === null) return { ...head, summary: '', content: 'There is no such key.', next: null };
   const { rows, next, titles, size, bytes, noun } = page;
