@@ -18,8 +18,8 @@ import {
   type Definition,
   type FieldDefinition,
   findIndex,
+  ftIndexes,
   type SearchIndex as StoredIndex,
-  searchIndexes,
 } from '../kinds/search/define/definition.ts';
 import { parseFields } from '../kinds/search/define/definition_parser.ts';
 import { Schema, schemaOf } from '../kinds/search/define/schema.ts';
@@ -117,7 +117,7 @@ export class SearchIndex<K = string, D = unknown> {
   static namesIn({ engine }: SearchHost, bucket: Bucket<unknown, unknown>): string[] {
     Bucket.checkWritable(bucket, engine);
     engine.assertOpen();
-    const indexes = searchIndexes(engine.machine.state.catalogue);
+    const indexes = ftIndexes(engine.machine.state.catalogue);
     return indexes.flatMap((index) => (index.bucket === bucket.name ? index.name : [])).sort();
   }
 
