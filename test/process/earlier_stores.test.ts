@@ -19,6 +19,7 @@ import { HELD as COPIES } from '../fixtures/with_copies.ts';
 import { HELD as CORRECTIONS } from '../fixtures/with_corrections.ts';
 import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
+import { HELD as FINISHED_UPGRADE } from '../fixtures/with_finished_upgrade.ts';
 import { HELD as FIRST_RULES } from '../fixtures/with_first_rules.ts';
 import { HELD as JUMPS } from '../fixtures/with_jumps.ts';
 import { exchange, writesOf } from '../fixtures/with_lanes.ts';
@@ -135,6 +136,7 @@ it.each([
   ['with-search', '0ada1514', SEARCH],
   ['with-own-answers', '7b33cfd0', OWN_ANSWERS],
   ['with-jumps', 'd292347e', JUMPS],
+  ['with-finished-upgrade', 'ccf32344', FINISHED_UPGRADE],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
