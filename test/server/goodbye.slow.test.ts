@@ -4,6 +4,7 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import type { RequestBatch } from '../../src/kv/operations/request_batch.ts';
 import { errorResult, type Result } from '../../src/kv/requests/result.ts';
+import { keyIn, ShardRig } from '../shards/rig.ts';
 import { loneFrontends } from './lone_frontends.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
@@ -56,6 +57,28 @@ describe('a leader that shuts down gracefully', () => {
     restart(stopping);
     rig.run(2000);
     expect(rig.connect(leader).ask('GET k\r\n')).toBe('$4\r\nabcd\r\n');
+  });
+
+  it('tells its peers the last request that it read in each shard, so that they can resend the rest', () => {
+    const rig = new ShardRig(3);
+    rig.operate('SHARD SPLIT INTO 4');
+    const leaders = rig
+      .client()
+      .shards()
+      .map(({ leader }) => leader);
+    // One of three nodes leads at least two of four shards.
+    const [leader] = leaders.filter((one, at) => leaders.indexOf(one) !== at);
+    const keys = leaders.flatMap((one, at) => (one === leader ? keyIn(at, 4) : [])).slice(0, 2);
+    const stopping = { rig, leader, follower: (leader % 3) + 1 };
+    const clients = keys.map(() => rig.connect(stopping.follower));
+    expect(clients.map((client, at) => client.ask(`APPEND ${keys[at]} a\r\n`))).toEqual([':1\r\n', ':1\r\n']);
+    expect(clients[0].ask(`APPEND ${keys[0]} a\r\n`, 50)).toBe(':2\r\n');
+    holdUp(stopping);
+    for (const [at, client] of clients.entries()) client.send(`APPEND ${keys[at]} b\r\n`);
+    rig.run(50);
+    stop(stopping);
+    rig.run(STOP_MS);
+    expect(clients.map((client) => client.take())).toEqual([':3\r\n', ':2\r\n']);
   });
 
   it('lets forwarded writes take effect once when its final goodbye frame is lost', () => {
