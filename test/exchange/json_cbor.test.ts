@@ -59,21 +59,18 @@ it('reads any value, and makes JSON or an error of it after any damage', () =>
     RUNS,
   ));
 
-it.each([
-  [16, 'string'],
-  [17, 'ReJSON-RL'],
-])('at peer revision %d, RESTORE makes a %s of it', (peerRevision, type) => {
-  const client = new ShardRig(1, { peerRevision }).client();
+it('RESTORE makes a document of it', () => {
+  const client = new ShardRig(1).client();
   const payload = payloadOf(ValueType.module, moduleId('ReJSON-RL', 4), 5, string(cborOf({ a: [1.5] })), 0);
   expect(
     client.pipeline(
       'SADD k 1',
       ['RESTORE', 'k', '90000', payload, 'REPLACE'],
       'JSON.GET k',
-      'JSON.DEBUG TYPE k',
+      'TYPE k',
       'TTL k',
     ),
-  ).toEqual([1, 'OK', '{"a":[1.5]}', type, 90]);
+  ).toEqual([1, 'OK', '{"a":[1.5]}', 'ReJSON-RL', 90]);
 });
 
 it('RESTORE takes a document with more values than it may read without a pause', () => {

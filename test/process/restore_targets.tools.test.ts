@@ -69,7 +69,7 @@ describe('an existing target directory', () => {
     ['restore', 'restore backup'],
     ['restore of an archive', 'restore backup.tar --as server'],
     ['backup', 'backup backup'],
-    ['backup --from', 'backup --from $FROM'],
+    ['backup --node', 'backup --node $FROM'],
     ['repair', 'repair backup --to'],
   ])(
     `works for %s when it is a mount point with an unreadable lost+found and a read-only parent${left}`,

@@ -157,7 +157,7 @@ describe('a signal causes a clean shutdown', () => {
 
   it('while the nodes of a cluster start, and no node keeps running', async () => {
     const cluster = start([], ['cluster']);
-    await cluster.says('info starting');
+    await cluster.says('info starting version=');
     cluster.child.kill('SIGTERM');
     expect((await cluster.stopsCleanly()).match(/info stopped/g)).toHaveLength(3);
     expect(await Promise.all([port, port + 1, port + 2].map(isFree))).toEqual([true, true, true]);

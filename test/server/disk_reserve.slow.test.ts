@@ -5,7 +5,7 @@ import { type ShardClient, ShardRig } from '../shards/rig.ts';
 import { command, put, RawDriver } from './driver/raw_driver.ts';
 
 const DISK_BYTES = 2 << 20;
-const FULL = /^-(ERR|EXECABORT) .*has no space/;
+const FULL = /^-(OOM|EXECABORT) .*has no space/;
 
 /** Restarts the nodes with the default settings, on disks of these sizes. */
 function onSmallDisks(sizes: readonly number[], options: Partial<NodeOptions> = {}): ShardRig {

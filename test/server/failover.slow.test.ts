@@ -1,5 +1,7 @@
 /** A client of a surviving node gets the true answer to every command, and each takes effect once. */
+
 import { describe, expect, it } from 'vitest';
+import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { ShardRig } from '../shards/rig.ts';
 import { CASES, failOver, kill, leaderOf } from './failover_cases.ts';
 
@@ -53,7 +55,7 @@ it('writes once over a new link to a leader that dies before it has announced it
   process.pause();
   rig.network.resetConnections(`node${leader}`, `node${follower}`);
   rig.run(200);
-  expect(peers.peerRevisionOf(leader)).toBe(0);
+  expect(peers.peerRevisionOf(leader)).toBe(OLDEST_PEER_REVISION);
   rig.network.block(`node${leader}`, `node${follower}`);
   process.resume();
   client.send('INCR n');

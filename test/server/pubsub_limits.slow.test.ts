@@ -116,12 +116,9 @@ it('a burst of messages reaches each of many subscribers in order, and in few wr
 });
 
 it('a peer that does not answer is sent one window, and misses what exceeds its queue', () => {
-  const { rig, pubsub, peers, events } = start(3);
+  const { rig, pubsub, peers, events } = start(2);
   const send = vi.spyOn(peers, 'send');
-  const slow = (rig.leader() % 3) + 1;
-  rig.machine(slow).process.pause();
-  const revisionOf = peers.peerRevisionOf.bind(peers);
-  vi.spyOn(peers, 'peerRevisionOf').mockImplementation((peer) => (peer === slow ? revisionOf(peer) : 10));
+  rig.machine(3 - rig.leader()).process.pause();
   const payload = new Uint8Array(MIB / 4);
   for (let count = 0; count < 130; count++) pubsub.publish(message(payload), null);
   rig.run(100);

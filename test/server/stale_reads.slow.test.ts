@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ServerRig, type TestClient } from './rig.ts';
 
-const HELD_BACK = /^-ERR too stale: /;
+const HELD_BACK = /^-CLUSTERDOWN too stale: /;
 
 /** A group of three, with its leader and one follower. */
 function settle(): { rig: ServerRig; leader: number; follower: number } {
@@ -136,7 +136,7 @@ describe('a stale read', () => {
     rig.run(400);
     expect(far.take()).toBe('$1\r\n1\r\n');
     expect(far.ask('READ STALE MINREV 1000000 GET k\r\n', 1000)).toMatch(
-      /^-ERR too stale: revision 1000000 /,
+      /^-TRYAGAIN too stale: revision 1000000 /,
     );
   });
 
@@ -148,7 +148,7 @@ describe('a stale read', () => {
     rig.boot(follower);
     rig.run(500);
     expect(rig.connect(follower).ask('READ STALE MAXAGE 600000 GET k\r\n', 1000)).toBe(
-      '-ERR too stale: what this node has applied was not confirmed since it started, and 600000 ms are allowed (MAXAGE)\r\n',
+      '-CLUSTERDOWN too stale: what this node has applied was not confirmed since it started, and 600000 ms are allowed (MAXAGE)\r\n',
     );
   });
 

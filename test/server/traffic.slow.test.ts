@@ -159,5 +159,5 @@ it.each([
   client.ask('SET k v');
   for (const id of [2, 3]) rig.kill(id);
   rig.run(10_000);
-  expect(client.ask(line)).toMatch(/^-ERR /);
+  expect(client.ask(line)).toMatch(/^-CLUSTERDOWN /);
 });

@@ -283,10 +283,10 @@ describe('commands over several shards', () => {
 
 it('a transaction over shards is refused if a member does not know one of its commands', () => {
   const client = split().client(1);
-  client.ask(`VADD ${A} VALUES 2 1 1 a`);
-  const earliest = vi.spyOn(Peers.prototype, 'earliestMember').mockReturnValue({ id: 3, revision: 9 });
+  const earliest = vi.spyOn(Peers.prototype, 'earliestMember').mockReturnValue({ id: 3, revision: 20 });
   onTestFinished(() => earliest.mockRestore());
-  const run = () => client.pipeline('MULTI', `SET ${B} 1`, `VPROJECT ${A} 3`, 'EXEC').at(-1);
+  const run = () =>
+    client.pipeline('MULTI', `SET ${B} 1`, `ZUNIONSTORE ${A} 1 ${A} AGGREGATE COUNT`, 'EXEC').at(-1);
   expect(run()).toMatch(/upgrade all nodes first/);
   expect(client.ask(`EXISTS ${B}`)).toBe(0);
   earliest.mockRestore();

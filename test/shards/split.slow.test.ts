@@ -129,14 +129,6 @@ describe('a split', () => {
     expect(client.fields('INFO').cross_slot_scripts).toBe('3');
   });
 
-  it('is refused while the version of a member is unknown', () => {
-    const rig = new ShardRig(3);
-    for (const id of [1, 2, 3]) rig.crash(id);
-    for (const id of [1, 2]) rig.boot(id);
-    rig.leader();
-    expect(rig.client(1).ask('SHARD SPLIT INTO 2')).toMatch(/the version of node 3 is not known/);
-  });
-
   it('happens by itself above a size, and stops once the shards are below it', () => {
     const rig = filled(3, { store: { memtableBytes: 1 << 14, blockBytes: 512 } });
     const client = rig.client();

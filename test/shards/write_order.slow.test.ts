@@ -121,7 +121,7 @@ describe('a write of unknown outcome', () => {
     const { rig, followerOf, delayNextRun } = start(1);
     const client = rig.client(followerOf('q'));
     expect(client.ask('RPUSH q a')).toBe(1);
-    const deliver = delayNextRun('q', 'list-pop-first');
+    const deliver = delayNextRun('q', 'list-pop-first-v2');
     expect(client.ask('BLPOP q 0')).toMatch(UNKNOWN);
     expect(client.ask('LLEN q')).toBe(1);
     deliver();

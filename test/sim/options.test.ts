@@ -75,7 +75,7 @@ describe('the options drawn from a seed', () => {
     const inSources = new Set<string>();
     for (const path of readdirSync('src', { recursive: true, encoding: 'utf8' })) {
       // Simulated servers make no copies; the copy trial enables that rare path itself.
-      if (!path.endsWith('.ts') || path.includes('backup')) continue;
+      if (!path.endsWith('.ts') || /^(backup|directory)/.test(path)) continue;
       for (const [, name] of readFileSync(`src/${path}`, 'utf8').matchAll(/\bmaybe\('([^']+)'\)/g))
         inSources.add(name);
     }

@@ -39,8 +39,6 @@ export const REFUSALS = [
   'NOSCRIPT',
   'invalid DB index',
   'DB index is out of range',
-  'does not host group',
-  'UNWATCH first',
   'MULTI calls can not be nested',
   'without MULTI',
   'Transaction discarded',

@@ -6,6 +6,7 @@ import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
 import { fieldsOf, type Talk } from '../../../sim/database/explore/talks/talk.ts';
 import { Refusal } from '../../../sim/database/model/reply.ts';
 import type { Words } from '../../../sim/database/model/syntax.ts';
+import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import type { ScriptLimits } from '../../../src/kv/transactions/script_limits.ts';
 import { expectLast, lastReply } from '../rigs/cases.ts';
 import { THREE_SHARDS } from '../rigs/cluster.ts';
@@ -24,7 +25,6 @@ const LIMITED: readonly (readonly [Partial<ScriptLimits>, string, string])[] = [
   [{ scanRecordsMax: 1000 }, 'scan-records', "for i = 1, n do redis.pcall('KEYS', 'none*') end"],
 ];
 /** It has scripts across shards, but lacks the expiry of fields and RedisJSON's commands. */
-const EARLIER_REVISION = 15;
 const SPLIT = { splits: THREE_SHARDS };
 
 export const SCENES = [
@@ -44,11 +44,11 @@ export const SCENES = [
   ),
   scene('a transaction that meets too many bytes writes nothing', inOwnBucket(meetFixedLimits), SPLIT),
   scene('a transaction with too many commands across shards writes nothing', inOwnBucket(crossOften), SPLIT),
-  ...['HEXPIRE a 99 FIELDS 1 f', 'JSON.SET a $ 1'].map((newer) =>
+  ...['ZUNIONSTORE a 1 a AGGREGATE COUNT'].map((newer) =>
     scene(
       `no wrapping gets ${newer} past a member that lacks it`,
       inOwnBucket((t) => refuseNewer(t, newer)),
-      { nodes: 2, splits: [8000], revision: EARLIER_REVISION },
+      { nodes: 2, splits: [8000], revision: OLDEST_PEER_REVISION },
     ),
   ),
 ];

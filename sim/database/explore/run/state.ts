@@ -96,7 +96,7 @@ export class RunState implements Audited {
     return this.faults > 0;
   }
 
-  /** The flags of `notify-keyspace-events`, which earlier revisions lack. */
+  /** The flags of `notify-keyspace-events`. */
   get eventFlags(): string {
     return this.setup.events ?? '';
   }

@@ -167,7 +167,7 @@ export const RESIDENT_MUTANTS: readonly Mutant[] = [
     name: 'digest-depends-on-residency',
     what: 'a tree node counts in the digest only where it is written without a handle',
     file: 'src/kv/state_digest.ts',
-    find: 'else if (!(value instanceof DecodedRecord)) this.#add(',
+    find: 'else if (isOfKey || !(value instanceof DecodedRecord)) this.#add(',
     replace: 'else this.#add(',
   },
 ];

@@ -4,7 +4,7 @@
  *
  * A node that shuts down gracefully stops reading, and tells each sender the last request that it read. Frames sent before
  * that goodbye arrives are lost, but the node's own frames still arrive. An answer returns over its request's connection. If
- * that has closed, or either node runs an older version, it uses the answering node's own connection.
+ * that has closed, it uses the answering node's own connection.
  */
 
 import { lastReadOf, ReadRequests } from '../../../../src/server/peers/last_read.ts';

@@ -30,7 +30,7 @@ export class Oracle implements EntryListener {
   readonly commitOrder: CommitOrder;
   /** The answers that were checked exactly. */
   checked = 0;
-  /** Before peer revision 12, WATCH misses a key that is created and deleted again. */
+  /** The upgrade is not finished yet. */
   isBeforeUpgrade = false;
   onBegin: (call: Call) => void = () => {};
   onChecked: (call: Call, reply: Reply) => void = () => {};
