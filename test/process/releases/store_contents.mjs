@@ -4,7 +4,7 @@ export async function contentsOf(db, kinds) {
   const reads = {
     hash: async () => [...(await bucket.hash('hash').getAll())],
     list: () => bucket.list('list').range(0, -1),
-    stream: () => bucket.stream('stream').range(),
+    stream: () => bucket.stream('stream').range('-', '+', 1000),
   };
   const contents = { plain: [...db.bucket('plain').entries()] };
   for (const kind of kinds) contents[kind] = await reads[kind]();
