@@ -15,7 +15,7 @@ import {
 import { fieldList } from '../kv/requests/field_codecs.ts';
 import type { Request, RequestOf } from '../kv/requests/request.ts';
 
-/** What is left out is as in today's operation. */
+/** An old form inherits each trait that it omits from the current operation. */
 type Differences<R> = Partial<Pick<OperationSpec<R>, OldTraits & keyof OperationSpec<R>>>;
 
 export type OldForm<R> = Differences<R> &
