@@ -23,6 +23,8 @@ export const PeerRevision = {
   RedisAnswers: 21,
   /** VINDEX makes search indexes, and a tick migrates the vector indexes that are stored. */
   VectorFronts: 21,
+  /** Search shows one instant on shards and runs in transactions, and indexes log the changes of their posting lists. */
+  SearchChanges: 21,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];
