@@ -6,6 +6,7 @@ import type { Result } from '../requests/result.ts';
 import type { Work } from '../work.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView, StoreView } from './key_value_store.ts';
 import { LiveKeys, type MachineState } from './live_keys.ts';
+import { type HeldMemory, type Holder, ReadMemory } from './read_memory.ts';
 
 /** A read as a generator. It yields to end the current step. */
 export type Steps<T> = Generator<void, T, void>;
@@ -22,12 +23,13 @@ export interface DerivedIndexes {
 const RECORD_WORK = 400;
 const SKIPPED_AT_ONCE = size('collection-scan-skipped-records', 256, 2);
 
-export class Reading {
+export class Reading implements Holder {
   readonly view: PinnedView;
   readonly keys: LiveKeys;
   readonly indexes: DerivedIndexes | null;
   /** False in a script or transaction, which waits for no worker. */
   readonly mayWait: boolean;
+  readonly memory: HeldMemory;
   /** Nanoseconds left in this step. */
   allowance = 0;
   /** Set while the read waits for a worker. Called when the worker has answered. */
@@ -37,6 +39,7 @@ export class Reading {
     store: StoreView & Pick<KeyValueStore, 'pin' | 'keep'>,
     state: MachineState,
     indexes: DerivedIndexes | null,
+    memory = new ReadMemory(),
   ) {
     const view = store.pin?.() ?? {
       get: (key) => store.get(key),
@@ -47,6 +50,7 @@ export class Reading {
     this.view = view;
     this.mayWait = store.pin !== undefined;
     this.indexes = indexes;
+    this.memory = memory.open();
     this.keys = new LiveKeys(
       {
         get: (key) => view.get(key),
@@ -65,6 +69,17 @@ export class Reading {
   spend(work: number): boolean {
     this.allowance -= work;
     return this.allowance < 0;
+  }
+
+  /** Counts memory until the read ends: see `Holder`. If memory is short, the read waits at its next pause. */
+  hold(bytes: number): void {
+    this.memory.hold(bytes);
+  }
+
+  /** Idempotent. */
+  release(): void {
+    this.view.release();
+    this.memory.close();
   }
 
   /** Suspends the read until the task that `start` begins has called back. */
@@ -128,19 +143,20 @@ export class SteppedReading<T> {
       next = this.#steps.next();
       return next.done === true ? next.value : null;
     } finally {
-      if (next?.done !== false) reading.view.release();
+      if (next?.done !== false) reading.release();
     }
   }
 
   waits(resume: () => void): boolean {
-    if (this.#reading.onAnswer === null) return false;
-    this.#reading.onAnswer = resume;
+    const reading = this.#reading;
+    if (reading.onAnswer === null) return reading.memory.pauses(resume);
+    reading.onAnswer = resume;
     return true;
   }
 
   cancel(): void {
     this.#steps.return(null);
-    this.#reading.view.release();
+    this.#reading.release();
   }
 }
 
@@ -156,7 +172,7 @@ export interface SteppedRead {
   step(records: number): Result | null;
   /** How many of its allowed records the last step did not read, because large records made it stop early. */
   readonly unspent?: number;
-  /** Call it after an unfinished step. True: the read waits for a worker, and calls `resume` when it can continue. */
+  /** Call it after an unfinished step. True: the read waits for a worker or for memory, and calls `resume` when it can continue. */
   waits?(resume: () => void): boolean;
   /** Idempotent. A finished read need not be cancelled. */
   cancel(): void;
