@@ -32,6 +32,9 @@ export class Reading implements Holder {
   readonly memory: HeldMemory;
   /** Nanoseconds left in this step. */
   allowance = 0;
+  /** The nanoseconds that count towards a time limit: all that were spent while `isBilled`. */
+  billedWork = 0;
+  isBilled = true;
   /** Set while the read waits for a worker. Called when the worker has answered. */
   onAnswer: (() => void) | null = null;
 
@@ -68,6 +71,7 @@ export class Reading implements Holder {
   /** Charges work to this step. True: the read must pause, which invalidates its views of the store. */
   spend(work: number): boolean {
     this.allowance -= work;
+    if (this.isBilled) this.billedWork += work;
     return this.allowance < 0;
   }
 

@@ -30,6 +30,7 @@ const FIGURES = [
   'building',
 ] as const;
 const SKIPPED_KEYS_MAX = 20;
+const TAG_BYTES = 100;
 
 export interface IndexInfo extends Readonly<Record<(typeof FIGURES)[number], number>> {
   readonly name: string;
@@ -95,26 +96,21 @@ export function* tagsOfShard(view: IndexView, name: string): Steps<Value> {
   view.needs(field);
   const start = List.Tag + field.text;
   const held = new HeldBytes();
-  const lists: string[] = [];
-  yield* eachList(view, start, { is: 'prefix', text: '' }, (list) => {
-    lists.push(list);
-    held.add(sizeOfValue(null) + list.length);
-  });
   const tags: Value[] = [];
-  for (const list of lists) {
-    if (!view.hides || (yield* showsAny(view, list))) tags.push(bytesOfText(list, start.length));
-    if (view.reading.spend(100)) yield;
-  }
+  yield* eachList(view, start, { is: 'prefix', text: '' }, function* (list, head) {
+    if (view.hides && !(yield* showsAny(view, new ListMatcher(view, list, head)))) return;
+    tags.push(bytesOfText(list, start.length));
+    held.add(sizeOfValue(null) + list.length);
+    view.reading.hold(TAG_BYTES + list.length);
+  });
   return tags;
 }
 
-function* showsAny(view: IndexView, list: string): Steps<boolean> {
-  const all = new ListMatcher(view, list, view.records.get(Part.Head + list));
-  for (let id = all.candidate(1); id !== END; id = all.candidate(id + 1)) {
-    if (view.shows(id)) return true;
-    if (view.reading.spend(0)) yield;
-  }
-  return false;
+function* showsAny(view: IndexView, all: ListMatcher): Steps<boolean> {
+  let id = all.candidate(1);
+  for (; id !== END && !view.shows(id); id = all.candidate(id + 1)) if (view.reading.spend(0)) yield;
+  all.close();
+  return id !== END;
 }
 
 /** Sorted, and each once. */

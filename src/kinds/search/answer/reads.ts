@@ -8,7 +8,7 @@
 import { decode, encode } from '@msgpack/msgpack';
 import { utf8 } from '../../../codec/bytes.ts';
 import type { Combined } from '../../../kv/operations/operation.ts';
-import { Refused, wrongTypeResult } from '../../../kv/records/live_keys.ts';
+import { wrongTypeResult } from '../../../kv/records/live_keys.ts';
 import type { Reading, Steps } from '../../../kv/records/reading.ts';
 import type { RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
@@ -16,6 +16,7 @@ import type { Work } from '../../../kv/work.ts';
 import { findIndex, ftIndexes, UNKNOWN_INDEX } from '../define/definition.ts';
 import { IndexView } from '../match/index_view.ts';
 import { decodeStatistics, encodeStatistics, Matches, needsStatistics } from '../match/matches.ts';
+import { amidHidden, withinTime } from '../match/time_limit.ts';
 import { parseSearch, type SearchOptions, type Selection, TIMEOUT_MS_MAX } from '../parse/options.ts';
 import { parseCursorOptions, parsePipeline } from '../parse/pipeline.ts';
 import { bytesIn, isList, listIn, resultOfValue, type Value, valueOfResult } from '../values.ts';
@@ -139,9 +140,12 @@ function* partOf(
   { statistics }: Read,
 ): Steps<Value> {
   if (parsed.is === 'explain') return utf8(explain(view.schema, parsed.options.selection));
-  yield* view.removeExpired(parsed.is === 'info' ? 'go-on' : 'wait');
+  yield* amidHidden(view, view.removeExpired(parsed.is === 'info' ? 'go-on' : 'wait'));
   if (!('options' in parsed))
-    return yield* parsed.is === 'info' ? describeShard(view) : tagsOfShard(view, parsed.field);
+    return yield* amidHidden(
+      view,
+      parsed.is === 'info' ? describeShard(view) : tagsOfShard(view, parsed.field),
+    );
   const { selection } = parsed.options;
   const matches = yield* Matches.plan(view, selection);
   if (view.reading.keys.state.shard !== null && lacksStatistics(selection, statistics))
@@ -155,21 +159,6 @@ function* partOf(
 
 function lacksStatistics(selection: Selection, statistics: Uint8Array | undefined): boolean {
   return statistics === undefined && needsStatistics(selection);
-}
-
-/** The core has no clock, so the time is that which the steps estimate for themselves. */
-function* withinTime<T>(reading: Reading, timeoutMs: number, steps: Steps<T>): Steps<[T, workMs: number]> {
-  try {
-    for (let workMs = 0; workMs < timeoutMs; yield) {
-      const { allowance } = reading;
-      const next = steps.next();
-      workMs += (allowance - reading.allowance) / 1e6;
-      if (next.done === true) return [next.value, workMs];
-    }
-    throw new Refused(`Timeout limit was reached: the query takes more than ${timeoutMs} ms`);
-  } finally {
-    steps.return(undefined as T);
-  }
 }
 
 export function* combineParts(read: Read, results: readonly Result[]): Work<Combined> {

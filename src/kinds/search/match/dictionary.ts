@@ -1,40 +1,47 @@
 /** Finds the words or tags that a pattern selects, by reading the heads of the posting lists in order. */
 
 import { distance } from 'fastest-levenshtein';
-import { type ByteText, bytesOfText } from '../../../codec/byte_text.ts';
-import { GLOB_REST_BYTES_MAX, Glob } from '../../../kv/reads/glob.ts';
+import type { ByteText } from '../../../codec/byte_text.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import { decodedText, unescaped } from '../define/text.ts';
 import type { Pattern } from '../parse/query.ts';
 import { Part } from '../records.ts';
-import { refuse } from '../words.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
+import { wildcardTest } from './wildcard.ts';
+
+const RECORD_WORK = 500;
+const SKIPPED_AT_ONCE = 256;
 
 /**
  * @param lists What the names of the lists begin with, before the word or tag.
  * @param pattern Its letter case is that of the lists.
- * @param visit Gets a list's name, and a view of its head.
+ * @param visit Gets a list's name, and a view of its head. Steps that it returns run before the next list.
  */
 export function* eachList(
   view: IndexView,
   lists: ByteText,
   pattern: Pattern,
-  visit: (list: ByteText, head: Uint8Array) => void,
+  visit: (list: ByteText, head: Uint8Array) => Steps<void> | null,
 ): Steps<void> {
   const { records, reading } = view;
   if (pattern.is === 'equal') {
     const head = records.get(Part.Head + lists + pattern.text);
-    if (head !== null) visit(lists + pattern.text, head);
+    const steps = head && visit(lists + pattern.text, head);
+    if (steps !== null) yield* steps;
     if (reading.spend(LOOKUP_WORK)) yield;
     return;
   }
-  const fits = testOf(pattern);
-  yield* view.each(records.range(Part.Head + lists + startOf(pattern)), (at) => {
-    const term = records.nameAfter(Part.Head + lists, at.key());
-    reading.spend(term.length * (1 + (pattern.text.length >> 3)));
-    if (fits(term)) visit(lists + term, at.value());
-    return 'more';
-  });
+  const fits = testOf(pattern, (work) => reading.spend(work));
+  const heads = view.iterator(records.range(Part.Head + lists + startOf(pattern)));
+  for (let next = 'more'; next !== 'end'; ) {
+    const before = heads.records;
+    next = heads.nextWithin(SKIPPED_AT_ONCE);
+    const term = next === 'key' ? records.nameAfter(Part.Head + lists, heads.key()) : null;
+    const steps = term !== null && fits(term) ? visit(lists + term, heads.value()) : null;
+    if (steps !== null) yield* steps;
+    if (reading.spend(RECORD_WORK * (heads.records - before))) yield;
+  }
+  view.closeIterator(heads);
 }
 
 /** What all that the pattern selects begin with. */
@@ -43,8 +50,22 @@ function startOf({ is, text }: Pattern): ByteText {
   return is === 'prefix' ? text : '';
 }
 
-function testOf(pattern: Pattern): (term: ByteText) => boolean {
+/** @param spend Gets the work of each test, in nanoseconds. */
+export function testOf(
+  pattern: Pattern,
+  spend: (work: number) => void = () => {},
+): (term: ByteText) => boolean {
   const { text } = pattern;
+  if (pattern.is === 'wildcard') return wildcardTest(text, spend);
+  const fits = plainTestOf(pattern);
+  return (term) => {
+    spend(term.length * (1 + (text.length >> 3)));
+    return fits(term);
+  };
+}
+
+function plainTestOf(pattern: Pattern): (term: ByteText) => boolean {
+  const { is, text } = pattern;
   if (pattern.is === 'fuzzy') {
     const wanted = decodedText(text);
     return (term) => {
@@ -54,13 +75,7 @@ function testOf(pattern: Pattern): (term: ByteText) => boolean {
       );
     };
   }
-  if (pattern.is === 'wildcard') {
-    // Only `*` and `?` have a meaning here.
-    const escaped = text.replace(/\\.|\[/gs, (found) => (found === '[' ? '\\[' : found));
-    if (escaped.length > GLOB_REST_BYTES_MAX)
-      refuse(`a wildcard pattern has at most ${GLOB_REST_BYTES_MAX} bytes`);
-    const glob = new Glob(new Uint8Array(bytesOfText(escaped)));
-    return (term) => glob.matches(bytesOfText(term));
-  }
-  return pattern.is === 'suffix' ? (term) => term.endsWith(text) : (term) => term.includes(text);
+  if (is === 'equal') return (term) => term === text;
+  if (is === 'prefix') return (term) => term.startsWith(text);
+  return is === 'suffix' ? (term) => term.endsWith(text) : (term) => term.includes(text);
 }

@@ -42,6 +42,8 @@ export class IndexView {
   counts: Counts;
   /** Some documents may be hidden: ask `shows`. */
   readonly hides: boolean;
+  /** The user may not read some keys that the index covers. */
+  readonly isRestricted: boolean;
   /** By graph, the documents whose vectors have expired. */
   readonly expiredVectors = new Map<number, Set<number>>();
   readonly #visibility: Visibility;
@@ -57,6 +59,7 @@ export class IndexView {
     this.counts = this.records.loadCounts();
     const seesAll = index.prefixes.every((prefix) => visible?.some((one) => showsAllOf(one, prefix)) ?? true);
     this.#visibility = new Visibility(seesAll ? undefined : visible);
+    this.isRestricted = !seesAll;
     this.hides = !seesAll || (state.shard !== null && state.shard.sweepFrom !== null);
   }
 
@@ -89,7 +92,7 @@ export class IndexView {
   row(id: number): Row {
     const bytes = this.records.get(Part.Row + idText(id));
     assert(bytes !== null, 'an indexed document has a row', { id });
-    this.reading.spend(LOOKUP_WORK);
+    this.reading.spend(LOOKUP_WORK + 2 * bytes.length);
     return new Row(bytes);
   }
 
@@ -139,6 +142,10 @@ export class IndexView {
       if ((next === 'key' ? visit(iterator) : next) === 'end') break;
       if (this.reading.spend(RECORD_WORK * (iterator.records - before))) yield;
     }
+    this.closeIterator(iterator);
+  }
+
+  closeIterator(iterator: KeyValueIterator): void {
     iterator.close();
     this.#iterators.delete(iterator);
   }

@@ -12,6 +12,8 @@ import type { Scorer } from './scorer.ts';
 
 /** A seek costs as much as passing about this many blocks. */
 const PASSED_BLOCKS_MAX = 4;
+/** The planner counts an open list with a block up to this size. Only a word that one document repeats very often has a longer one. */
+const USUAL_BLOCK_BYTES = 4096;
 const NO_POSTINGS = new Uint8Array(0);
 
 export class ListMatcher extends Filter {
@@ -43,14 +45,25 @@ export class ListMatcher extends Filter {
     return this.reader.id;
   }
 
+  /** Frees what it holds, before the view closes. It must not be used again. */
+  close(): void {
+    if (this.#blocks !== null) this.view.closeIterator(this.#blocks);
+    this.#useBlock(NO_POSTINGS);
+  }
+
+  #useBlock(postings: Uint8Array): void {
+    const { reading } = this.view;
+    const before = Math.max(this.reader.bytes.length, USUAL_BLOCK_BYTES);
+    reading.hold(Math.max(postings.length, USUAL_BLOCK_BYTES) - before);
+    reading.spend(postings.length >> 2);
+    this.reader = new PostingReader(postings, this.list);
+  }
+
   /** Moves to the first block whose bound is at least `from`. */
   #load(from: number): void {
     const block = from <= this.#head.sealedId ? this.#blockFrom(from) : null;
     this.#bound = block === null ? END : lastIdIn(block.key());
-    this.reader = new PostingReader(
-      block === null ? this.#head.postings : slabCopy(block.value()),
-      this.list,
-    );
+    this.#useBlock(block === null ? this.#head.postings : slabCopy(block.value()));
     this.view.reading.spend(LOOKUP_WORK);
   }
 

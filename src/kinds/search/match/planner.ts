@@ -200,6 +200,7 @@ export class Planner {
         parts.push(word);
         if (this.words.push(word) > WORDS_MAX)
           refuse(`the query expands to more than ${WORDS_MAX} words (max query words): use a longer prefix`);
+        return null;
       });
     for (const field of searched) view.needs(field);
     yield* add(List.Word, { ...pattern, text }, searched);
@@ -235,6 +236,7 @@ export class Planner {
       yield* eachList(view, List.Tag + field.text, normal, (list, head) => {
         this.#hold(IDS_PER_LIST);
         lists.push(new ListMatcher(view, list, head));
+        return null;
       });
     }
     if (lists.length <= UNITED_TAGS_MAX) return unionOf(lists);
