@@ -55,10 +55,7 @@ const ADVICE: readonly (readonly [commands: readonly string[], advice: string])[
     ['FT.SPELLCHECK', 'FT.DICTADD', 'FT.DICTDEL', 'FT.DICTDUMP'],
     'spelling is left out; search for similar words, such as %helo%',
   ],
-  [
-    ['FT.SYNUPDATE', 'FT.SYNDUMP', 'FT.SYNADD'],
-    'synonyms are left out; search for a union, such as (car | auto)',
-  ],
+  [['FT.SYNADD'], 'use FT.SYNUPDATE'],
   [['FT.ADD', 'FT.GET', 'FT.MGET'], 'documents are ordinary keys; use HSET and HGETALL'],
   [['FT.DROP'], 'use FT.DROPINDEX'],
   [['FT.CONFIG'], 'search has no settings; give DIALECT and TIMEOUT with each query'],

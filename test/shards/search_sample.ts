@@ -13,10 +13,13 @@ export const SEARCH_WRITES = [
   ]),
   'FT.ALTER books SCHEMA ADD year NUMERIC SORTABLE',
   'FT.ALIASADD library books',
+  'FT.SYNUPDATE books pets dogs hounds',
 ];
 
 export const SEARCHES = [
   'FT._LIST',
+  'FT.SYNDUMP books',
+  'FT.SEARCH books hounds NOCONTENT SORTBY year',
   ['FT.SEARCH', 'library', '@year:[4 12]', 'NOCONTENT', 'SORTBY', 'year'],
   'FT.SEARCH books run NOCONTENT WITHSCORES SORTBY year LIMIT 0 30',
   'FT.SEARCH books @kind:{k1} NOCONTENT SORTBY year',

@@ -1,5 +1,6 @@
 /** The `FT.*` commands. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { wrongTypeResult } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -22,6 +23,7 @@ import { DEFINITION_BYTES_MAX } from './define/definition.ts';
 import { parseDefinition, parseFields } from './define/definition_parser.ts';
 import { Schema } from './define/schema.ts';
 import { PAGE_ROWS } from './parse/pipeline.ts';
+import { parseSynonyms, synonymsReply } from './synonyms/commands.ts';
 import { listIn, type Value, valueOfResult } from './values.ts';
 import { refuse, Words } from './words.ts';
 import { ACTIONS, defineIndex } from './write/upkeep.ts';
@@ -82,6 +84,15 @@ export const SEARCH_COMMANDS = [
         ofAlias('move-alias'),
       ),
       'FT.ALIASDEL': writes(['alias', 'Deletes an alias'], [1, 1], ofAlias('delete-alias')),
+      'FT.SYNUPDATE': writes(
+        ['index group [SKIPINITIALSCAN] word...', 'Adds words to a group of synonyms'],
+        [3, ANY],
+        (words) => ({
+          index: nameIn(words),
+          action: 'add-synonyms',
+          text: JSON.stringify(parseSynonyms(words)),
+        }),
+      ),
       'FT.DEL': {
         ...{
           group: 'search',
@@ -99,6 +110,7 @@ export const SEARCH_COMMANDS = [
     ...TRAITS,
     label: 'ft.create',
     fields: { bucket: field.text, index: field.text, action: field.oneOf(...ACTIONS), text: field.text },
+    peerRevision: ({ action }) => (action === 'add-synonyms' ? PeerRevision.SearchChanges : 0),
     apply: defineIndex,
   }),
   define('search', {
@@ -139,6 +151,11 @@ export const SEARCH_COMMANDS = [
       'FT.EXPLAIN': reads(['index query [option...]', 'How a query is understood'], [2, ANY], 'explain'),
       'FT.INFO': reads(['index', 'The definition and the state of a search index'], [1, 1], 'info'),
       'FT.TAGVALS': reads(['index field', 'The tags in a field of a search index'], [2, 2], 'tags'),
+      'FT.SYNDUMP': reads(
+        ['index', 'The synonyms of a search index, each with its groups'],
+        [1, 1],
+        'synonyms',
+      ),
       'FT._LIST': reads(['', 'The search indexes of the bucket'], [0, 0], 'list'),
     },
     is: 'collection-scan',
@@ -154,6 +171,7 @@ export const SEARCH_COMMANDS = [
       statistics: field.optional(field.bytes),
       visible: field.patterns,
     },
+    peerRevision: ({ command }) => (command === 'synonyms' ? PeerRevision.SearchChanges : 0),
     scan: scanShard,
     combine: combineParts,
   }),
@@ -190,6 +208,7 @@ function reads(help: Help, args: readonly [number, number], command: Read['comma
             formOf((described) => infoReply(infoOf(described))),
           );
         if (parsed.is === 'explain') return ask(read);
+        if (parsed.is === 'synonyms') return ask(read, formOf(synonymsReply));
         if (parsed.is === 'hybrid') return ask(read, formOf(hybridReply));
         if (parsed.is !== 'aggregate') return ask(read, formOf(namesReply));
         const { pageRows } = parsed.options;

@@ -1,13 +1,14 @@
 /**
- * Exports and imports the definitions of search indexes, and their aliases. The import builds an index from the keys. In JSON:
+ * Exports and imports the definitions of search indexes, their aliases and their synonyms. The import builds an index from the keys. In JSON:
  *
  *     {"search_index":"books","arguments":["ON","HASH","PREFIX","1","book:","SCHEMA","title","TEXT"]}
  *     {"search_index":"books","alias":"library"}
+ *     {"search_index":"books","synonym_group":"cars","synonyms":["auto","car"]}
  *
  * An import never replaces an index or moves an alias.
  */
 
-import { byteTextOf } from '../../codec/byte_text.ts';
+import { bytesOfText, byteTextOf } from '../../codec/byte_text.ts';
 import { equalBytes, fromUtf8 } from '../../codec/bytes.ts';
 import { isWord, printable } from '../../protocol/arguments.ts';
 import {
@@ -20,10 +21,12 @@ import {
   itemsOf,
   type ReadReply,
 } from '../../protocol/kind_exchange.ts';
+import { bytesOfReply } from '../collection/exchange.ts';
 import { toBuffer } from '../rdb/key_writes.ts';
 import { textOf } from '../vector_set/export.ts';
 import { type Definition, INDEX_EXISTS } from './define/definition.ts';
 import { parseDefinition, wordsOfDefinition } from './define/definition_parser.ts';
+import { type SynonymPair, updatesOf } from './synonyms/stored.ts';
 import { Words } from './words.ts';
 
 interface Index {
@@ -35,16 +38,24 @@ interface Index {
 
 const MARKER = 'search_index';
 const ALIAS_EXISTS = 'Alias already exists';
+/** By the verb of each sort of record, what precedes its first argument in a warning. */
+const LEFT_OUT: Readonly<Record<string, string>> = {
+  'FT.CREATE': 'the search index',
+  'FT.ALIASADD': 'the search alias',
+  'FT.SYNUPDATE': 'a group of synonyms of the search index',
+};
+/** How a node refuses FT.SYNDUMP where no index can have synonyms: in the last release, and during the upgrade from it. */
+const NO_SYNONYMS = /unknown command|upgrade all nodes first|finish the upgrade first/;
 
 export const SEARCH_EXCHANGE: DefinitionExchange = {
   marker: MARKER,
   exportAll,
   importCommand,
-  isCommand: ([verb]) => isWord(verb, 'FT.CREATE') || isWord(verb, 'FT.ALIASADD'),
+  isCommand: ([verb]) => Object.keys(LEFT_OUT).some((known) => isWord(verb, known)),
   namesBucket: () => false,
   isHarmless,
   notInRdb: ([verb, name]) =>
-    `the search ${verb === 'FT.CREATE' ? 'index' : 'alias'} '${printable(toBuffer(name))}' is left out: --format redis exports it`,
+    `${LEFT_OUT[String(verb)]} '${printable(toBuffer(name))}' is left out: --format redis exports it`,
 };
 
 function* exportAll(_bucket: string, prefix: Uint8Array): Exporting {
@@ -57,8 +68,41 @@ function* exportAll(_bucket: string, prefix: Uint8Array): Exporting {
     const index = yield* readIndex(name);
     if (typeof index === 'string')
       yield { warning: `search index '${name}' is not exported, because it cannot be read: ${index}` };
-    else if (coversAny(parseDefinition(new Words(index.words)), prefix)) yield { records: recordsOf(index) };
+    else if (coversAny(parseDefinition(new Words(index.words)), prefix)) {
+      yield { records: recordsOf(index) };
+      yield* exportSynonyms(name);
+    }
   }
+}
+
+/** Redis gives the same answer. */
+export function* exportSynonyms(name: string): Exporting {
+  const [reply] = yield { send: [['FT.SYNDUMP', name]] };
+  if (reply.type === 'error') {
+    if (!NO_SYNONYMS.test(reply.text))
+      yield {
+        warning: `the synonyms of search index '${name}' are left out, because they cannot be read: ${reply.text}`,
+      };
+    return;
+  }
+  const pairs = itemsOf(reply).flatMap((word, at, items) =>
+    at % 2 === 1
+      ? []
+      : itemsOf(items[at + 1]).map(
+          (group): SynonymPair => [byteTextOf(bytesOfReply(word)), byteTextOf(bytesOfReply(group))],
+        ),
+  );
+  for (const update of updatesOf(pairs)) {
+    const [group, ...synonyms] = update.map((text) => new Uint8Array(bytesOfText(text)));
+    const fields = { [MARKER]: name, synonym_group: group, synonyms };
+    yield { records: [{ words: synonymsCommand(name, group, synonyms), fields }] };
+  }
+}
+
+function synonymsCommand(name: Command[number], group: Uint8Array, synonyms: readonly Uint8Array[]): Command {
+  // A first synonym that is spelled like the option would be taken for it.
+  const option = synonyms.length > 0 && isWord(synonyms[0], 'SKIPINITIALSCAN') ? ['SKIPINITIALSCAN'] : [];
+  return ['FT.SYNUPDATE', name, group, ...option, ...synonyms];
 }
 
 /** Returns the error's text if the index cannot be read. @param name That of an index, or an alias. */
@@ -89,14 +133,18 @@ function recordsOf({ name, aliases, words }: Index): ExportRecord[] {
 }
 
 function importCommand(object: ImportedObject): Command {
-  const isAlias = object.fields.has('alias');
-  const known = isAlias ? [MARKER, 'alias'] : [MARKER, 'arguments', 'arguments_base64'];
-  for (const name of object.fields.keys())
-    if (!known.includes(name))
+  const names = [...object.fields.keys()];
+  const isAlias = names.includes('alias');
+  const isSynonyms = names.some((name) => name.startsWith('synonyms'));
+  const known = isAlias ? ['alias'] : isSynonyms ? ['synonym_group', 'synonyms'] : ['arguments'];
+  for (const name of names)
+    if (name !== MARKER && !known.includes(name.replace(/_base64$/, '')))
       object.refuse(
-        `the field ${JSON.stringify(name)} would be lost: "${MARKER}" takes "arguments" or "alias"`,
+        `the field ${JSON.stringify(name)} would be lost: "${MARKER}" takes "arguments", "alias", or "synonym_group" and "synonyms"`,
       );
   const name = object.bytes(MARKER);
+  if (isSynonyms && !isAlias)
+    return synonymsCommand(name, object.bytes('synonym_group'), object.list('synonyms'));
   return isAlias
     ? ['FT.ALIASADD', object.bytes('alias'), name]
     : ['FT.CREATE', name, ...object.list('arguments')];

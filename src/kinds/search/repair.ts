@@ -12,19 +12,30 @@ import { type Definition, type SearchIndex, searchIndexes } from './define/defin
 import { wordsOfDefinition } from './define/definition_parser.ts';
 import { loadDefinition } from './define/schema.ts';
 import { Records } from './records.ts';
+import {
+  pairsOf,
+  restoreSynonyms,
+  type SynonymUpdate,
+  survivingSynonyms,
+  updatesOf,
+} from './synonyms/stored.ts';
 import { newIndex } from './write/upkeep.ts';
 
 /** What a user has said about an index. */
 export interface DefinedIndex extends Pick<SearchIndex, 'bucket' | 'name' | 'aliases'> {
   readonly definition: Definition;
+  readonly synonyms: readonly SynonymUpdate[];
 }
 
 type Change = RequestOf<'search-define' | 'vindex-drop'>;
 
 export function definedIndexes(store: KeyValueStore): DefinedIndex[] {
   return searchIndexes(loadCatalogue(store)).flatMap(({ id, bucket, name, aliases }) => {
-    const definition = loadDefinition(new Records(store, id));
-    return definition === null ? [] : [{ bucket, name, aliases, definition }];
+    const records = new Records(store, id);
+    const definition = loadDefinition(records);
+    return definition === null
+      ? []
+      : [{ bucket, name, aliases, definition, synonyms: survivingSynonyms(records) }];
   });
 }
 
@@ -68,8 +79,9 @@ function storedDefinitions(store: KeyValueStore): Map<number, Definition> {
 export function restartIndexes(store: KeyValueStore, defined: readonly DefinedIndex[]): void {
   const catalogue = loadCatalogue(store);
   if (catalogue.searches === undefined) return;
-  const searches = defined.map(({ bucket, name, aliases, definition }) => {
+  const searches = defined.map(({ bucket, name, aliases, definition, synonyms }) => {
     const index = newIndex(store, bucket, name, definition);
+    restoreSynonyms(new Records(store, index.id), synonyms);
     return { ...index, aliases, backlog: backlogOf(store, index) };
   });
   saveCatalogue(store, { ...catalogue, searches });
@@ -77,17 +89,22 @@ export function restartIndexes(store: KeyValueStore, defined: readonly DefinedIn
 
 /**
  * The indexes that all shards shall have. A search fails unless they do, and a repaired shard may lag or have lost some. Where shards
- * disagree about a name, the definition with the most fields gets it.
+ * disagree about a name, the definition with the most fields gets it, and the synonyms of all.
  */
 export function commonIndexes(ofShards: readonly (readonly DefinedIndex[])[]): DefinedIndex[] {
   const taken = new Set<string>();
   const claims = (bucket: string | null, name: string): boolean =>
     taken.size < taken.add(JSON.stringify([bucket, name])).size;
+  const synonymsOf = ({ bucket, name }: DefinedIndex): SynonymUpdate[] => {
+    const same = ofShards.flat().filter((index) => index.bucket === bucket && index.name === name);
+    return updatesOf(same.flatMap(({ synonyms }) => pairsOf(synonyms)));
+  };
   return ofShards
     .flat()
     .sort((one, other) => other.definition.fields.length - one.definition.fields.length)
     .filter(({ bucket, name, definition }) => claims(definition.isVectorIndex ? null : bucket, name))
-    .map((index) => ({ ...index, aliases: index.aliases.filter((alias) => claims(index.bucket, alias)) }));
+    .map((index) => ({ ...index, aliases: index.aliases.filter((alias) => claims(index.bucket, alias)) }))
+    .map((index) => (index.definition.isVectorIndex ? index : { ...index, synonyms: synonymsOf(index) }));
 }
 
 /** The writes that turn a shard's own indexes into the common ones. */
@@ -108,6 +125,7 @@ export function changesOfIndexes(own: readonly DefinedIndex[], common: readonly 
       return [
         changeOf(index, 'create', JSON.stringify({ ...index.definition, options })),
         ...index.aliases.map((alias) => changeOf(index, 'add-alias', alias)),
+        ...index.synonyms.map((update) => changeOf(index, 'add-synonyms', JSON.stringify(update))),
       ];
     }),
   ];

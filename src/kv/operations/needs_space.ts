@@ -97,7 +97,7 @@ export function needsSpace(write: Write): boolean {
     ? needsSpace(write.write)
     : write.type === 'vindex-create' ||
         write.type === 'index-create' ||
-        (write.type === 'search-define' && /^(create|alter)/.test(write.action));
+        (write.type === 'search-define' && /^(create|alter|add-synonyms)/.test(write.action));
 }
 
 function needSpace(points: readonly Point[], edits?: Uint8Array): boolean {

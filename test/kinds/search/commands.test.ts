@@ -124,7 +124,7 @@ describe('a query', () => {
     ['@colour:{red}', '', /Unknown field `colour`/],
     ['@price:{3}', '', /Expected a TAG field/],
     ['$word', '', /No such parameter `word`/],
-    ['tea', 'HIGHLIGHT', /HIGHLIGHT is not supported/],
+    ['tea', 'EXPLAINSCORE', /EXPLAINSCORE is not supported/],
     ['@place:[WITHIN $shape]', '', /shapes is not supported/],
     ['('.repeat(300), '', /max query depth/],
     ['a '.repeat(70_000), '', /max query tokens/],

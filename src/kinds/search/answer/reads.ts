@@ -19,6 +19,7 @@ import { decodeStatistics, encodeStatistics, Matches, needsStatistics } from '..
 import { amidHidden, withinTime } from '../match/time_limit.ts';
 import { parseSearch, type SearchOptions, type Selection, TIMEOUT_MS_MAX } from '../parse/options.ts';
 import { parseCursorOptions, parsePipeline } from '../parse/pipeline.ts';
+import { dumpSynonyms } from '../synonyms/commands.ts';
 import { bytesIn, isList, listIn, resultOfValue, type Value, valueOfResult } from '../values.ts';
 import { refuse, Words } from '../words.ts';
 import { type Aggregation, aggregateShard, finishAggregate } from './aggregate.ts';
@@ -36,6 +37,7 @@ export const READ_COMMANDS = [
   'list',
   'explain',
   'hybrid',
+  'synonyms',
 ] as const;
 
 declare module '../../../kv/requests/request.ts' {
@@ -61,7 +63,7 @@ export type Parsed =
   | { readonly is: 'hybrid'; readonly options: Hybrid }
   | { readonly is: 'explain'; readonly options: SearchOptions }
   | { readonly is: 'aggregate'; readonly options: Aggregation; readonly words: readonly Uint8Array[] }
-  | { readonly is: 'info' | 'tags'; readonly index: string; readonly field: string }
+  | { readonly is: 'info' | 'tags' | 'synonyms'; readonly index: string; readonly field: string }
   | { readonly is: 'list' };
 
 const parsedByWords = new WeakMap<readonly Uint8Array[], Parsed>();
@@ -140,6 +142,7 @@ function* partOf(
   { statistics }: Read,
 ): Steps<Value> {
   if (parsed.is === 'explain') return utf8(explain(view.schema, parsed.options.selection));
+  if (parsed.is === 'synonyms') return yield* dumpSynonyms(view);
   yield* amidHidden(view, view.removeExpired(parsed.is === 'info' ? 'go-on' : 'wait'));
   if (!('options' in parsed))
     return yield* amidHidden(
@@ -180,7 +183,7 @@ export function* combineParts(read: Read, results: readonly Result[]): Work<Comb
 
 function* joinParts(parsed: Parsed, parts: readonly Value[]): Work<Value> {
   if (parsed.is === 'search') return yield* pageOf(parts, parsed.options);
-  if (parsed.is === 'explain') return parts[0];
+  if (parsed.is === 'explain' || parsed.is === 'synonyms') return parts[0];
   if (parsed.is === 'hybrid') return yield* fuseSides(parts, parsed.options);
   if (parsed.is === 'info') return joinDescriptions(parts);
   if (parsed.is !== 'aggregate') return yield* joinNames(parts);

@@ -13,6 +13,7 @@ import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import type { Work } from '../../../kv/work.ts';
 import { readScore, SCORE_BYTES } from '../../sorted_set/score.ts';
 import { type Field, has } from '../define/schema.ts';
+import { Highlighter } from '../highlight/highlighter.ts';
 import { Best, firstOf } from '../match/best.ts';
 import { ENTRIES_PER_ROW, type IndexView } from '../match/index_view.ts';
 import { type Batch, type Matches, positionOf } from '../match/matches.ts';
@@ -52,7 +53,17 @@ export function* searchShard(view: IndexView, matches: Matches, options: SearchO
   const [total, ranked] = yield* rankMatches(view, matches, options, loader, wanted);
   const hits: Value[] = [];
   let bytes = 0;
-  for (const rank of isShard ? ranked : ranked.slice(offset)) {
+  const shown = isShard ? ranked : ranked.slice(offset);
+  const highlighter =
+    options.marking &&
+    (yield* Highlighter.of(
+      view,
+      options,
+      options.marking,
+      shown.map((rank) => numberIn(rank[Hit.Id])),
+      matches.usedStatistics,
+    ));
+  for (const rank of shown) {
     const id = numberIn(rank[Hit.Id]);
     const { payloadField } = schema.definition;
     const hasPayload = payloadField !== undefined && options.flags.has('WITHPAYLOADS');
@@ -61,6 +72,7 @@ export function* searchShard(view: IndexView, matches: Matches, options: SearchO
       hasPayload ? ((yield* loader.stored(id, payloadField)) ?? null) : null,
       options.flags.has('NOCONTENT') ? [] : yield* fieldsOf(id, matches, options, loader, distances),
     ];
+    if (highlighter !== null) hit[Hit.Fields] = yield* highlighter.mark(id, listIn(hit[Hit.Fields]));
     hits.push(hit);
     bytes += sizeOfValue(hit);
     if (bytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());

@@ -33,8 +33,10 @@ const cachedStems = new Map<Language, Map<ByteText, ByteText>>();
 
 /** Yields the folded words of a text, one by one. */
 export class WordReader {
+  /** Where the last word is spelled in the text. */
+  start = 0;
+  end = 0;
   readonly #text: ByteText;
-  #at = 0;
 
   constructor(text: ByteText) {
     this.#text = text;
@@ -43,7 +45,7 @@ export class WordReader {
   next(): ByteText | null {
     const text = this.#text;
     const isInWord = (code: number): boolean => IS_IN_WORD[code] === 1 || code === BACKSLASH;
-    for (let at = this.#at; at < text.length; at++) {
+    for (let at = this.end; at < text.length; at++) {
       const start = at;
       let isEscaped = false;
       for (; at < text.length && isInWord(text.charCodeAt(at)); at++) {
@@ -51,13 +53,14 @@ export class WordReader {
         isEscaped = true;
         at++;
       }
-      this.#at = at;
+      this.start = start;
+      this.end = Math.min(at, text.length);
       if (at === start) continue;
       const spelled = text.slice(start, Math.min(at, start + 2 * WORD_BYTES_MAX));
       const word = isEscaped ? unescaped(spelled) : spelled;
       if (word !== '') return normalWord(word);
     }
-    this.#at = text.length;
+    this.end = text.length;
     return null;
   }
 }

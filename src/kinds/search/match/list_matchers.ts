@@ -88,7 +88,7 @@ export class WordMatcher extends ListMatcher {
   /** The fields in which it counts, by ordinal. Null: all. */
   readonly #fields: ReadonlySet<number> | null;
 
-  constructor(view: IndexView, list: ByteText, head: Uint8Array, fields: ReadonlySet<number> | null) {
+  constructor(view: IndexView, list: ByteText, head: Uint8Array | null, fields: ReadonlySet<number> | null) {
     super(view, list, head);
     this.#fields = fields;
   }

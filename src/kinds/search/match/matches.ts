@@ -69,6 +69,11 @@ export class Matches {
     return isPlain && this.#scorer === null && this.#nearest === null ? root.size : null;
   }
 
+  /** Those that it scores with. Null if no score depends on them. */
+  get usedStatistics(): Statistics | null {
+    return this.#statistics;
+  }
+
   distanceOf(name: string, id: number): number | null {
     return this.#planner.distances.get(name)?.get(id) ?? null;
   }

@@ -16,6 +16,8 @@ import { normalTag, normalWord, uncachedStemOf, WordReader } from '../define/tex
 import type { Selection } from '../parse/options.ts';
 import type { Clause, Nearness, Pattern } from '../parse/query.ts';
 import { ID_BYTES, List, lastIdIn, numberText, Part } from '../records.ts';
+import { synonymsOf } from '../synonyms/expansion.ts';
+import { SynonymMatcher } from '../synonyms/synonym_matcher.ts';
 import { refuse } from '../words.ts';
 import { eachList } from './dictionary.ts';
 import { ENTRIES_PER_ROW, type IndexView } from './index_view.ts';
@@ -205,7 +207,10 @@ export class Planner {
     for (const field of searched) view.needs(field);
     yield* add(List.Word, { ...pattern, text }, searched);
     const stemmed = searched.filter((field) => !has(field, 'NOSTEM'));
-    if (pattern.is === 'equal' && how === 'stemmed' && stemmed.length > 0) {
+    const expander = pattern.is === 'equal' && how === 'stemmed' ? this.#selection.expander : null;
+    if (expander === 'DEFAULT' || expander === 'SYNONYM')
+      parts.push(...(yield* this.#synonyms(text, searched)));
+    if ((expander === 'DEFAULT' || expander === 'SBSTEM') && stemmed.length > 0) {
       const stem = uncachedStemOf(text, this.#selection.language ?? schema.definition.language);
       yield* add(List.Stem, { is: 'equal', text: stem }, stemmed);
       if (stem !== text) yield* add(List.Word, { is: 'equal', text: stem }, stemmed);
@@ -214,6 +219,23 @@ export class Planner {
     for (const part of parts.length > UNITED_TAGS_MAX ? parts : [])
       if (part.candidate(1) > 0 && view.reading.spend(0)) yield;
     return unionOf(parts);
+  }
+
+  /** No matcher if the word has no synonyms. */
+  *#synonyms(word: ByteText, fields: readonly Field[]): Steps<Matcher[]> {
+    const view = this.#view;
+    const synonyms = yield* synonymsOf(view, word);
+    if (synonyms.length === 0) return [];
+    if (this.words.length + synonyms.length > WORDS_MAX)
+      refuse(`the query has more than ${WORDS_MAX} words with their synonyms (max query words)`);
+    const ordinals = new Set(fields.map(({ ordinal }) => ordinal));
+    const words: WordMatcher[] = [];
+    for (const list of synonyms.map((one) => List.Word + one)) {
+      words.push(new WordMatcher(view, list, view.records.get(Part.Head + list), ordinals));
+      if (words[words.length - 1].candidate(1) > 0 && view.reading.spend(0)) yield;
+    }
+    this.words.push(...words);
+    return [new SynonymMatcher(words)];
   }
 
   #emptyText(fields: Fields): Matcher {

@@ -3,12 +3,14 @@
 import { type ByteText, byteTextOf } from '../../../codec/byte_text.ts';
 import { parseLanguage } from '../define/definition_parser.ts';
 import type { Language } from '../define/stemmers.ts';
+import { Marking } from '../highlight/marking.ts';
 import { parseNumber } from '../values.ts';
 import { leftOut, refuse, type Words } from '../words.ts';
 import type { Clause, Nearness, Query } from './query.ts';
 import { allOf, circleOf, type Parameters, parseQuery } from './query_parser.ts';
 
 const SCORERS = ['BM25STD', 'BM25', 'TFIDF', 'TFIDF.DOCNORM', 'DISMAX', 'DOCSCORE'] as const;
+const EXPANDERS = ['DEFAULT', 'SBSTEM', 'SYNONYM'] as const;
 export type ScorerName = (typeof SCORERS)[number];
 
 /** Which documents a command is about, and how they score. */
@@ -18,6 +20,8 @@ export interface Selection extends Nearness {
   readonly parameters: Parameters;
   readonly dialect: number;
   readonly isVerbatim: boolean;
+  /** Whether a word also finds its stem, its synonyms, or both. */
+  readonly expander: (typeof EXPANDERS)[number];
   readonly language: Language | null;
   readonly inFields: readonly string[] | null;
   readonly inKeys: readonly Uint8Array[] | null;
@@ -39,6 +43,8 @@ export interface SearchOptions {
   readonly sortBy: { readonly name: string; readonly isDescending: boolean } | null;
   /** Null: the whole document. */
   readonly columns: readonly Column[] | null;
+  /** Null without HIGHLIGHT and SUMMARIZE. */
+  readonly marking: Marking | null;
   /** Such as `WITHSCORES` and `NOCONTENT`. */
   readonly flags: ReadonlySet<string>;
 }
@@ -48,7 +54,7 @@ export const TIMEOUT_MS_MAX = 30_000;
 const COLUMNS_MAX = 4096;
 const DIALECT_MAX = 4;
 const FLAGS = ['NOCONTENT', 'WITHSCORES', 'WITHPAYLOADS', 'WITHSORTKEYS'];
-const LEFT_OUT = ['SUMMARIZE', 'HIGHLIGHT', 'EXPANDER', 'EXPLAINSCORE', 'PAYLOAD', 'NOSTOPWORDS'];
+const LEFT_OUT = ['EXPLAINSCORE', 'PAYLOAD', 'NOSTOPWORDS'];
 
 export class SelectionParser {
   readonly filters: Clause[] = [];
@@ -65,6 +71,7 @@ export class SelectionParser {
       parameters: this.#parameters,
       dialect: 1,
       isVerbatim: false,
+      expander: 'DEFAULT',
       language: null,
       inFields: null,
       inKeys: null,
@@ -96,6 +103,8 @@ export class SelectionParser {
         return { dialect: words.integer(keyword, 1, DIALECT_MAX) };
       case 'VERBATIM':
         return { isVerbatim: true };
+      case 'EXPANDER':
+        return { expander: words.oneOf(keyword, EXPANDERS) };
       case 'LANGUAGE':
         return { language: parseLanguage(words) };
       case 'SLOP': {
@@ -137,12 +146,15 @@ export function parseSearch(words: Words): SearchOptions {
   let [offset, count] = [0, 10];
   let sortBy: SearchOptions['sortBy'] = null;
   let columns: Column[] | null = null;
+  let marking: Marking | null = null;
   while (words.hasMore) {
     const keyword = words.keyword();
     if (FLAGS.includes(keyword)) flags.add(keyword);
     else if (keyword === 'LIMIT') [offset, count] = parseLimit(words);
     else if (keyword === 'RETURN') columns = [...(columns ?? []), ...parseColumns(words.counted(keyword))];
     else if (keyword === 'SORTBY') sortBy = parseSortKey(words);
+    else if (keyword === 'HIGHLIGHT' || keyword === 'SUMMARIZE')
+      marking = Marking.with(marking, keyword, words);
     else if (keyword === 'FILTER') parser.filters.push(parseNumberFilter(words));
     else if (keyword === 'GEOFILTER') {
       const field = words.text(keyword);
@@ -151,13 +163,15 @@ export function parseSearch(words: Words): SearchOptions {
     } else parser.take(keyword);
   }
   if (columns?.length === 0) flags.add('NOCONTENT');
-  const isScored = count > 0 && (sortBy === null || flags.has('WITHSCORES'));
+  const isScored =
+    count > 0 && (sortBy === null || flags.has('WITHSCORES') || marking?.isSummarizing === true);
   return {
     selection: parser.finish(isScored ? 'wanted' : 'unwanted'),
     offset,
     count,
     sortBy,
     columns,
+    marking,
     flags,
   };
 }

@@ -46,6 +46,7 @@ import { Schema, saveDefinition, schemaOf } from '../define/schema.ts';
 import { asVectorIndex, vectorIndexes } from '../define/vector_index.ts';
 import { graphSpecOf } from '../define/vectors.ts';
 import { idText, Part, Records } from '../records.ts';
+import { addSynonyms } from '../synonyms/stored.ts';
 import { refuse } from '../words.ts';
 import { IndexWriter } from './index_writer.ts';
 import { updateVectors } from './vector_writer.ts';
@@ -59,6 +60,7 @@ export const ACTIONS = [
   'add-alias',
   'move-alias',
   'delete-alias',
+  'add-synonyms',
 ] as const;
 
 declare module '../../../kv/requests/request.ts' {
@@ -67,7 +69,7 @@ declare module '../../../kv/requests/request.ts' {
       readonly bucket: string;
       readonly index: string;
       readonly action: (typeof ACTIONS)[number];
-      /** A definition or a list of fields as JSON, or an alias. */
+      /** A definition, a list of fields or a `SynonymUpdate` as JSON, or an alias. */
       readonly text: string;
     };
   }
@@ -160,6 +162,7 @@ export class SearchUpkeep implements Follower {
       return;
     }
     const index = knownIndex(catalogue, bucket, name);
+    if (action === 'add-synonyms') return yield* addSynonyms(this.#recordsOf(index), JSON.parse(text));
     if (action === 'alter' || action === 'alter-without-scan')
       return yield* this.#alter(index, JSON.parse(text), action);
     if (action === 'drop-with-documents') yield* this.#deleteDocuments(keys, index);
