@@ -11,7 +11,7 @@ import { installFollower, installValueKind } from '../kv/records/kind.ts';
 import { CHECKED_READ } from '../kv/shard/checked_read.ts';
 import { INTENT_OPERATIONS } from '../kv/shard/intents.ts';
 import { LANE_WRITE } from '../kv/shard/lane_writes.ts';
-import { SCAN_CHECK } from '../kv/shard/scan_check.ts';
+import { SCAN_CHECK, SEARCH_PIN_OPERATIONS } from '../kv/shard/scan_check.ts';
 import { SHARD_SESSION_OPERATIONS } from '../kv/shard/shard_sessions.ts';
 import { SPLIT_OPERATIONS } from '../kv/shard/split.ts';
 import { READINESS } from '../kv/transactions/readiness.ts';
@@ -108,6 +108,7 @@ for (const core of [
   ...SHARD_SESSION_OPERATIONS,
   CHECKED_READ,
   SCAN_CHECK,
+  ...SEARCH_PIN_OPERATIONS,
   LANE_WRITE,
   READINESS,
   WATCH,

@@ -45,6 +45,7 @@ export class Journal {
   #start: Index;
   /** The start of `events`, before any was dropped. */
   #origin: Index;
+  #redefinedAt: Index = 0;
   #events: Journal | null = null;
   #older: Part | null = null;
   #newer: Part;
@@ -84,10 +85,21 @@ export class Journal {
     }
   }
 
+  /** The entry may have changed the definition of an index. */
+  onRedefined(revision: Index): void {
+    this.#redefinedAt = revision;
+  }
+
+  /** Whether an entry after `since` has done so. True also if that is too far back to tell. */
+  mayHaveRedefined(since: Index): boolean {
+    return since < Math.max(this.#start, this.#redefinedAt);
+  }
+
   /** A journal with the same changes so far. It shares their memory, so this takes no time. */
   fork(limits: JournalLimits): Journal {
     const fork = new Journal(this.#start, limits);
     fork.#origin = this.#origin;
+    fork.#redefinedAt = this.#redefinedAt;
     fork.#events = this.#events?.fork(limits) ?? null;
     fork.#older = this.#older;
     fork.#newer = this.#newer.fork(limits);

@@ -48,6 +48,7 @@ import {
 import type { Result } from './requests/result.ts';
 import { SetInPayload } from './requests/set_in_payload.ts';
 import { isTimeless } from './requests/write_batch.ts';
+import type { OnPin } from './shard/pinned_store.ts';
 import { firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { StateBefore } from './state_before.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
@@ -180,6 +181,8 @@ export class StateMachine {
 
   /** Starts a scan at the state machine's own time. Unlike `readLong`, it throws on corruption. */
   walk(request: Exclude<LongRead, { type: 'feed' }>): SteppedRead {
+    const { pinned } = request as OnPin;
+    if (pinned !== undefined) return this.walkOver(pinned, request);
     const store = this.#store;
     if (request.type === 'count' || request.type === 'census') {
       store.counts ??= new RecordCounts(store);
@@ -219,7 +222,7 @@ export class StateMachine {
     return this.#store.appliedIndex;
   }
 
-  get journal(): Pick<Journal, 'mayHavePut' | 'events' | 'start'> {
+  get journal(): Omit<Journal, 'add' | 'onRedefined'> {
     return this.#journal;
   }
 

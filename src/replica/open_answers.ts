@@ -33,8 +33,13 @@ export interface AnswerOwner {
 /** Gets null if the answer has ended early. */
 export type OnPiece = (piece: Piece | null) => void;
 
+/** A long answer, or a state that is pinned for a search of all shards. */
+type Answer = Pick<LongAnswer, 'nextPiece' | 'close'> & {
+  readonly reading: Pick<LongAnswer['reading'], 'view'>;
+};
+
 interface Open {
-  readonly answer: LongAnswer;
+  readonly answer: Answer;
   readonly owner: AnswerOwner;
   askedAtMs: number;
   /** The number of the latest piece that was asked for, from 1 on. */
@@ -59,7 +64,7 @@ export class OpenAnswers {
   }
 
   /** Takes over the answer, or returns null if too many are open. */
-  add(answer: LongAnswer, owner: AnswerOwner): PieceSource | null {
+  add(answer: Answer, owner: AnswerOwner): PieceSource | null {
     if (this.#open.size >= OPEN_ANSWERS_MAX) return null;
     const { id: node, clock, random } = this.#options;
     // Random, so that a restarted node does not continue one client's answer with another's.

@@ -19,6 +19,7 @@ import { SCENES as jsonTexts } from './keys/json_texts.ts';
 import { SCENES as keyPages } from './keys/key_pages.ts';
 import { SCENES as keySpace } from './keys/key_space.ts';
 import { SCENES as salvagedCollections } from './keys/salvaged_collections.ts';
+import { SCENES as searchInstants } from './keys/search_instants.ts';
 import { SCENES as sweeps } from './keys/sweeps.ts';
 import { SCENES as typeEdges } from './keys/type_edges.ts';
 import { SCENES as addresses } from './operations/addresses.ts';
@@ -69,6 +70,7 @@ export const SCENE_FILES: SceneFiles = {
   'keys/key_pages': keyPages,
   'keys/key_space': keySpace,
   'keys/salvaged_collections': salvagedCollections,
+  'keys/search_instants': searchInstants,
   'keys/sweeps': sweeps,
   'keys/type_edges': typeEdges,
   'operations/addresses': addresses,

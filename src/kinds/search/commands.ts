@@ -19,6 +19,7 @@ import { shortCursorIn } from '../../protocol/scan_cursor.ts';
 import { infoOf } from './answer/inspect.ts';
 import { combineParts, parseRead, READ_COMMANDS, scanShard } from './answer/reads.ts';
 import { hybridReply, infoReply, linesReply, namesReply, pageReply, searchReply } from './answer/replies.ts';
+import { sourcesOfSearch } from './answer/sources.ts';
 import { DEFINITION_BYTES_MAX } from './define/definition.ts';
 import { parseDefinition, parseFields } from './define/definition_parser.ts';
 import { Schema } from './define/schema.ts';
@@ -173,6 +174,7 @@ export const SEARCH_COMMANDS = [
     },
     peerRevision: ({ command }) => (command === 'synonyms' ? PeerRevision.SearchChanges : 0),
     scan: scanShard,
+    sources: sourcesOfSearch,
     combine: combineParts,
   }),
 ];

@@ -33,6 +33,7 @@ const KEYLESS: ReadonlySet<Request['type']> = new Set([
   'sessions-forget',
   'shard-adopt',
   'shard-mark',
+  'search-pin',
   'txn-continue',
   'txn-run',
   'txn-write',
@@ -86,6 +87,8 @@ export function shardRefusal(state: Holdings, request: Request): Result | null {
     return WRONG_SHARD;
   const footprint = footprintOf(request);
   if (footprint === 'all') {
+    // A search on a pinned state does not depend on this one.
+    if ('pinned' in request) return null;
     if (!isShard(state) || (request.type === 'txn-prepare' && request.end !== state.end)) return WRONG_SHARD;
     if ('lock' in request && request.lock !== undefined)
       return state.intents.has(request.lock) ? null : LOCKS_LATE;

@@ -9,7 +9,7 @@ import { maybe } from '../../base/rare.ts';
 import { sendsEvents } from '../events/event_flags.ts';
 import { runWithEvents } from '../events/key_events.ts';
 import type { Journal } from '../journal.ts';
-import type { KeyValueStore } from '../records/key_value_store.ts';
+import type { KeyRange, KeyValueStore } from '../records/key_value_store.ts';
 import type { LiveKeys, MachineState } from '../records/live_keys.ts';
 import { wrongTypeResult } from '../records/live_keys.ts';
 import type { Reading, SteppedRead, Steps } from '../records/reading.ts';
@@ -58,6 +58,15 @@ export interface ScanContext {
   readonly state: MachineState;
   /** A draft has none. */
   readonly counts?: RecordCounts | null;
+}
+
+/** What a search reads in one state of a shard. */
+export interface ScanSources {
+  /** The store keys on which its result depends, besides the definitions of indexes. */
+  readonly ranges: readonly Required<KeyRange>[];
+  /** Whether the derived indexes still serve that state. They wait for the search until `release`. */
+  isIntact(): boolean;
+  release(): void;
 }
 
 /** How a request is executed. A point request must do all checks before it writes, so that an error changes nothing. */
@@ -130,6 +139,8 @@ export interface Traits<R> {
   readonly merge?: (request: R, one: Result, other: Result) => Result;
   /** Takes the place of `merge`, `narrow` and `finish` where the work is long, or needs the results of all shards. */
   readonly combine?: (request: R, results: readonly Result[]) => Work<Combined>;
+  /** Required of a scan of an index that shows one instant of all shards. */
+  readonly sources?: (reading: Reading, request: R) => ScanSources;
   /** Restricts the scan, for the remaining shards, to the keys that can still change the merged result. */
   readonly narrow?: (request: R, merged: Result) => R;
   /** Turns the merged result of all shards into the client's. */
@@ -161,6 +172,7 @@ const DEFAULTS = {
   divide: null as ((point: Point, group: Grouping) => Division) | null,
   merge: null as ((read: LongRead, one: Result, other: Result) => Result) | null,
   combine: null as ((read: LongRead, results: readonly Result[]) => Work<Combined>) | null,
+  sources: null as ((reading: Reading, read: CollectionScan) => ScanSources) | null,
   narrow: (read: LongRead, _merged: Result): LongRead => read,
   finish: (_read: LongRead, merged: Result): Result => merged,
   run: throwWrongExecution as (keys: LiveKeys, point: Point) => ResultOrWork,

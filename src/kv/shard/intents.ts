@@ -379,6 +379,7 @@ function* executeWrites(
   for (const write of carried === undefined ? loadWrites(keys, txn) : decodeIntentWrites(carried)) {
     const isOfKeys = isPoint(write) || isOfScript(write);
     isAsPrepared ||= isOfKeys;
+    if (!isOfKeys) applying.journal.onRedefined(keys.revision);
     result = yield* runWrite(isOfKeys ? { ...applying, keys: asPrepared } : applying, write);
     keys.touchedBytes += isOfScript(write) ? takeTouchedBytes(asPrepared) : 0;
     yield 1;

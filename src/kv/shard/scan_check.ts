@@ -1,16 +1,22 @@
 /**
- * A shard's side of a scan at one instant (`server/cluster/transactions/instant_scans.ts`). It tells whether a range of keys is
- * still as it was at an index.
+ * A shard's side of a scan or a search at one instant (`server/cluster/transactions/instant_scans.ts`). It tells whether a range of
+ * keys is still as it was at an index.
  */
 
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { compareBytes } from '../../codec/bytes.ts';
+import type { Journal } from '../journal.ts';
 import { JournaledCells } from '../journaled_cells.ts';
-import { type Operation, operation } from '../operations/operation.ts';
-import { mayWriteIn } from '../operations/scanned_keys.ts';
+import { WRONG_SHARD } from '../operations/footprint.ts';
+import { isCollectionScan, type Operation, operation, operationOf } from '../operations/operation.ts';
+import { nested } from '../operations/request_codec.ts';
+import { mayWriteAnywhere, mayWriteIn } from '../operations/scanned_keys.ts';
 import { expiryKey, parseExpiryKey } from '../records/key_space.ts';
-import type { Cells, KeyRange } from '../records/key_value_store.ts';
+import type { KeyRange, StoreView } from '../records/key_value_store.ts';
+import type { MachineState } from '../records/live_keys.ts';
+import { OK } from '../requests/answers.ts';
 import * as field from '../requests/field_codecs.ts';
+import type { CollectionScan } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
 
 declare module '../requests/request.ts' {
@@ -26,6 +32,12 @@ declare module '../requests/request.ts' {
       readonly lt: Uint8Array;
     };
   }
+  interface KeyScans {
+    /** Pins the state for the search, if its sources have not changed after `since`, or if the shard has the `lock`. */
+    'search-pin': UnderLock & { readonly read: CollectionScan; readonly since: number };
+    /** Executes the search on a pinned state. */
+    'search-pinned': { readonly id: number; readonly read: CollectionScan };
+  }
 }
 
 /** So many records of the expiry index take some milliseconds. */
@@ -40,21 +52,57 @@ export const SCAN_CHECK: Operation = operation('scan-check', {
   fields: { ...field.ofKeys, since: field.number, end: field.number, gte: field.bytes, lt: field.bytes },
   peerRevision: PeerRevision.InstantScans,
   run({ cells, state }, { since, end, gte, lt }): Result {
-    const range = { gte, lt };
-    // The journal shows a transaction only once it has finished here, and an expiry only after the sweep.
     const value =
       state.shard?.end === end &&
       cells instanceof JournaledCells &&
-      !mayWriteIn(state.shard, range) &&
-      !cells.journal.mayHaveChangedIn(range, since) &&
-      (state.nextDueMs > state.nowMs || !mayHaveExpiredIn(cells, range, state.nextDueMs, state.nowMs));
+      isUnchangedIn(cells, state, cells.journal, [{ gte, lt }], since);
     return { type: 'flag', value };
   },
 });
 
+const searchField = nested(
+  (read): read is CollectionScan => isCollectionScan(read) && operationOf(read).sources !== null,
+  'a pin',
+);
+
+/** A node executes these in `server/cluster/shards/search_pins.ts`. Only the first reaches the state machine, for its read barrier. */
+export const SEARCH_PIN_OPERATIONS: readonly Operation[] = [
+  operation('search-pin', {
+    is: 'key-scan',
+    fields: { read: searchField, since: field.number, ...UNDER_LOCK, visible: field.patterns },
+    peerRevision: PeerRevision.SearchChanges,
+    start: () => ({ step: () => OK, cancel: () => {} }),
+  }),
+  operation('search-pinned', {
+    is: 'key-scan',
+    fields: { id: field.number, read: searchField, visible: field.patterns },
+    peerRevision: PeerRevision.SearchChanges,
+    answersValues: true,
+    start: () => ({ step: () => WRONG_SHARD, cancel: () => {} }),
+  }),
+];
+
+/** Whether the store keys of the ranges are certainly as they were at `since`, and no transaction is about to write one. */
+export function isUnchangedIn(
+  store: StoreView,
+  { shard, nextDueMs, nowMs }: MachineState,
+  journal: Pick<Journal, 'mayHaveChangedIn'>,
+  ranges: readonly Required<KeyRange>[],
+  since: number,
+): boolean {
+  // The journal shows a transaction only once it has finished here, and an expiry only after the sweep.
+  if (shard === null || mayWriteAnywhere(shard)) return false;
+  return ranges.every(
+    (range) =>
+      !mayWriteIn(shard, range) &&
+      !journal.mayHaveChangedIn(range, since) &&
+      (nextDueMs > nowMs || !mayHaveExpiredIn(store, range, nextDueMs, nowMs)),
+  );
+}
+
 /** Whether the expiry index has an entry of the range between the two times. True also if it has too many others to tell. */
 function mayHaveExpiredIn(
-  cells: Cells,
+  cells: StoreView,
   { gte, lt }: Required<KeyRange>,
   fromMs: number,
   toMs: number,

@@ -196,6 +196,7 @@ export class Shards implements ShardContext {
   /** Call it after the routers and replicas have stopped. */
   stop(): void {
     this.#timer?.cancel();
+    for (const shard of this.map.all) shard.closePins();
     this.#replicas.stop();
     for (const shard of this.map.all) shard.reviewWaiting();
     this.calls.stop();

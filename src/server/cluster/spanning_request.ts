@@ -8,7 +8,7 @@ import { targetOf } from './request_target.ts';
 import { isStaleRead, type Requester } from './routing/router_job.ts';
 import { call, type Task } from './shards/shard_calls.ts';
 import type { Shards } from './shards.ts';
-import { isInstantScan } from './transactions/instant_scans.ts';
+import { isInstantScan, isInstantSearch } from './transactions/instant_scans.ts';
 
 export function* executeSpanning(shards: Shards, request: Request, requester: Requester): Task<Result> {
   const { first, sessions, reads, scans, transactions, peers } = shards;
@@ -21,6 +21,8 @@ export function* executeSpanning(shards: Shards, request: Request, requester: Re
   if (!isWrite(request)) {
     if (isInstantScan(request) && mayUse(peers, PeerRevision.InstantScans))
       return yield* scans.execute(request, requester);
+    if (isInstantSearch(request) && mayUse(peers, PeerRevision.SearchChanges))
+      return yield* scans.search(request, requester);
     return yield* isPoint(request) && needsOneMoment(request)
       ? transactions.execute(request, null, requester)
       : reads.execute(request, requester);

@@ -106,8 +106,7 @@ export const SEARCH: Family = {
     reading('FT.SEARCH index query [NOCONTENT] [LIMIT 0 count] DIALECT 2', searchPlainly),
     reading('FT.SEARCH index query NOCONTENT SORTBY N (ASC|DESC) [LIMIT 0 count] DIALECT 2', searchPlainly),
     reading(`FT.SEARCH index query:nearest PARAMS 2 parameter vector ${NEAREST}`, searchNearest),
-    // Shards report their statistics at one moment, and their hits at a later one.
-    reading('FT.SEARCH index query:word NOCONTENT WITHSCORES DIALECT 2', searchWithScores, 'unsplit'),
+    reading('FT.SEARCH index query:word NOCONTENT WITHSCORES DIALECT 2', searchWithScores),
     reading(`FT.AGGREGATE index query ${GROUPS.replaceAll(/@(\w)/g, 'column$1')}`, aggregate),
   ],
 };

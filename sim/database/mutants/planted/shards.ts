@@ -98,6 +98,27 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replace: 'if (end > expected) {',
   },
   {
+    name: 'search-pins-any-state',
+    what: 'a shard pins its state for a search although a document has changed after the instant of the search',
+    file: 'src/server/cluster/shards/search_pins.ts',
+    find: 'sources?.ranges ?? []',
+    replace: '[]',
+  },
+  {
+    name: 'search-mixes-definitions',
+    what: 'a search has hits of the indexes before and after a change of their definition',
+    file: 'src/kv/shard/intents.ts',
+    find: '    if (!isOfKeys) applying.journal.onRedefined(keys.revision);\n',
+    replace: '',
+  },
+  {
+    name: 'search-leaves-its-pin',
+    what: 'a search of all shards reads the latest state of each, and not the pinned one',
+    file: 'src/server/cluster/shards/search_pins.ts',
+    find: 'terms: ANY_AGE, pinned }',
+    replace: 'terms: ANY_AGE }',
+  },
+  {
     name: 'border-slot-in-both-halves',
     what: 'the slot at which a shard splits stays in the parent too',
     file: 'src/codec/slots.ts',

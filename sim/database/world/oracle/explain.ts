@@ -23,6 +23,8 @@ import { liveIn, shardAt, slotOfKey, type Timeline, timeIn, wallOffsetIn } from 
 
 /** A read of several shards is left unchecked if their states can be combined in more ways than this. */
 const COMBINATIONS_MAX = 2000;
+const ONE_INSTANT =
+  /^(KEYS|DBSIZE|RANGE|RANDOMKEY|LIST|VSEARCH|FT\.(SEARCH|AGGREGATE|HYBRID|TAGVALS|_LIST))$/;
 /** The revision of what a script has written before it failed. It is above all others. */
 const UNLOGGED = Number.MAX_SAFE_INTEGER;
 
@@ -58,7 +60,7 @@ export function explain(
     answers.push(draft.changes.size === 0 ? answer : ['after a write that is in no log', answer]);
     return draft.changes.size === 0 && matches(answer, reply);
   };
-  // SCAN, searches and stale reads take no locks, so each shard shows its own moment. Any of those may be as early as its floor.
+  // SCAN and stale reads take no locks, so each shard shows its own moment. Any of those may be as early as its floor.
   const isPerShard = floors.size > 1 && isWords(call.request.action) && (call.keys === null || call.isStale);
   const earliest = { position: Math.min(...floors.values()) };
   for (const placement of placementsOf(call, timeline, floor)) {
@@ -68,7 +70,9 @@ export function explain(
   }
   if (isPerShard && showsOneInstant(call)) {
     for (let position = call.start; position <= timeline.position; position++) {
-      const views = [...floors.keys()].map((first) => viewsOf(call, timeline, first, call.start, position));
+      const views = [...floors.keys(), CATALOGUE].map((first) =>
+        viewsOf(call, timeline, first, call.start, position),
+      );
       if (views.reduce((product, { length }) => product * length, 1) > COMBINATIONS_MAX) return 'unchecked';
       for (const records of combine(views)) if (fits(records, TIMELESS)) return earliest;
     }
@@ -78,8 +82,9 @@ export function explain(
     views.push(definitions);
     if (views.reduce((product, { length }) => product * length, 1) > COMBINATIONS_MAX) return 'unchecked';
     for (const records of combine(views)) if (fits(records, TIMELESS)) return earliest;
-    // Each shard also looks up a search index at its own moment, so they may have searched different ones.
-    if (definitions.length > 1 && commandsIn(call.request.action)[0][0].startsWith('FT.')) return 'unchecked';
+    // Each shard then looks up a search index at its own moment, so they may have searched different ones.
+    const mayMix = (call.isStale || call.isBeforeUpgrade) && definitions.length > 1;
+    if (mayMix && commandsIn(call.request.action)[0][0].startsWith('FT.')) return 'unchecked';
   }
   return { answers };
 }
@@ -87,7 +92,7 @@ export function explain(
 /** Such a scan shows the writes of one position, though each shard has its own time. */
 function showsOneInstant({ request, isStale, isBeforeUpgrade }: Call): boolean {
   const [[verb]] = commandsIn(request.action);
-  return !isStale && !isBeforeUpgrade && ['KEYS', 'DBSIZE', 'RANGE', 'RANDOMKEY', 'LIST'].includes(verb);
+  return !isStale && !isBeforeUpgrade && ONE_INSTANT.test(verb);
 }
 
 function* placementsOf(call: Call, timeline: Timeline, floor: number): Iterable<Placement> {

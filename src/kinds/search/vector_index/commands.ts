@@ -10,7 +10,7 @@ import { ANY, parser, type VectorArguments } from '../../vector_set/vector_argum
 import { resultOfChange } from '../write/upkeep.ts';
 import { createIndex, dropIndex } from './changes.ts';
 import { mergeHits, mergeInfo, withoutDistances } from './merge.ts';
-import { scanIndex } from './reads.ts';
+import { scanIndex, sourcesOfScan } from './reads.ts';
 
 const READS = { group: 'vectors', access: 'read', keys: 'none', categories: ['read', 'search'] } as const;
 const WRITES = { group: 'vectors', access: 'write', keys: 'none', categories: ['write', 'search'] } as const;
@@ -22,7 +22,12 @@ export const VECTOR_INDEX_TRAITS = {
   scriptRefusal: 'VSEARCH and VINDEX are not allowed from script',
 };
 const WRITE = { is: 'large-write', ...VECTOR_INDEX_TRAITS, peerRevision: PeerRevision.VectorFronts } as const;
-const SCAN = { is: 'collection-scan', ...VECTOR_INDEX_TRAITS, scan: scanIndex } as const;
+const SCAN = {
+  is: 'collection-scan',
+  ...VECTOR_INDEX_TRAITS,
+  scan: scanIndex,
+  sources: sourcesOfScan,
+} as const;
 const restrictions = { visible: field.patterns, buckets: field.patterns };
 export const creationFields = {
   index: field.text,

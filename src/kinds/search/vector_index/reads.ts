@@ -2,7 +2,9 @@
 
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { hasKey } from '../../../codec/slots.ts';
+import type { ScanSources } from '../../../kv/operations/operation.ts';
 import { Visibility } from '../../../kv/reads/visibility.ts';
+import { coveredRanges } from '../../../kv/records/followed_index.ts';
 import { bucketPrefix } from '../../../kv/records/key_space.ts';
 import type { Reading } from '../../../kv/records/reading.ts';
 import { decodeStored } from '../../../kv/records/stored_value.ts';
@@ -16,6 +18,7 @@ import { recallFields } from '../../vector_set/recall.ts';
 import { type Accepts, LOOKUP_WORK, Search, vectorIndexesOf } from '../../vector_set/search.ts';
 import { vectorProblem } from '../../vector_set/set_points.ts';
 import { describe, fieldsResult, matcherOf } from '../../vector_set/set_scans.ts';
+import { NO_SOURCES, sourcesOf } from '../answer/sources.ts';
 import { vectorIndexes } from '../define/vector_index.ts';
 import { embeddingIn } from '../write/embedding.ts';
 import { documentAt, documentIn } from '../write/indexed_document.ts';
@@ -52,6 +55,13 @@ export function* scanIndex(reading: Reading, read: Read): Steps<Result> {
     },
     recall,
   );
+}
+
+/** Only a search depends on the documents: the counts of VINDEX INFO need no instant. */
+export function sourcesOfScan(reading: Reading, read: IndexScan): ScanSources {
+  const indexes = vectorIndexes(reading.keys.state.catalogue);
+  const index = read.type === 'index-search' ? indexes.find(({ name }) => name === read.index) : undefined;
+  return index === undefined ? NO_SOURCES : sourcesOf(reading, coveredRanges(index), [index.id]);
 }
 
 /**

@@ -16,6 +16,7 @@ import type { Router } from '../routing/router.ts';
 import type { RoutedReplica } from '../routing/router_job.ts';
 import { LockServer } from './lock_access.ts';
 import { LockQueue } from './lock_queue.ts';
+import { SearchPins } from './search_pins.ts';
 import type { ShardReport } from './shard_report.ts';
 
 /** What a shard needs to know of the rest of the cluster. */
@@ -44,6 +45,7 @@ export class Shard implements RoutedReplica {
   #hosted: HostedGroup | null = null;
   #queue: LockQueue | null = null;
   #lockServer: LockServer | null = null;
+  #pins: SearchPins | null = null;
   #lastLeader: NodeId | null = null;
   #heardIndex: Index = 0;
 
@@ -72,8 +74,14 @@ export class Shard implements RoutedReplica {
     const waitMs = () => (this.#neighbours.isDegraded() ? noLeaderMs : Math.max(noLeaderMs, answerMs / 2));
     this.#queue = hosted && new LockQueue(hosted, clock, waitMs);
     this.#lockServer = hosted && new LockServer(hosted, this.#shared.options, this.#shared.onFailure);
+    this.closePins();
+    this.#pins = hosted && new SearchPins(hosted, this.#shared.openAnswers);
     queue?.review();
     this.noticeLeader();
+  }
+
+  closePins(): void {
+    this.#pins?.closeAll();
   }
 
   /** The replica's state. Null while there is no replica, it is empty, or it still holds its parent's state. */
@@ -157,6 +165,8 @@ export class Shard implements RoutedReplica {
   execute(batch: RequestBatch, done: BatchDone, caller: Caller | null = null): void {
     const [first] = batch;
     if (this.#queue === null) done({ results: [], refusal: NOT_LEADER });
+    else if (first.type === 'search-pin') this.#pins?.pin(first, done);
+    else if (first.type === 'search-pinned') this.#pins?.read(first, done);
     else if (first.type === 'txn-run')
       this.#lockServer?.run(first, (result) => done({ results: [result], refusal: null }));
     else if (first.type === 'txn-prepare' && first.points.length === 0)

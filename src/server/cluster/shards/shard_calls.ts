@@ -20,6 +20,8 @@ export interface Call {
   readonly target: Target;
   readonly batch: RequestBatch;
   readonly requester?: Requester | null;
+  /** See `Router.route`. */
+  readonly reader?: 'nearest' | 'leader';
 }
 
 /** A call's results are those of its whole batch, or end with the first error. */
@@ -98,17 +100,18 @@ export class ShardCalls {
   #sendAll(calls: readonly Call[], done: (results: Result[][]) => void): void {
     const all = calls.map((): Result[] => []);
     let left = calls.length;
-    const send = ({ target, batch, requester = null }: Call, results: Result[]): void =>
+    const send = ({ target, batch, requester = null, reader = 'nearest' }: Call, results: Result[]): void =>
       target.router.route(
         batch.slice(results.length),
         (more) => {
           for (const result of more) results.push(withShardName(target, result));
           const failed = results.findIndex(isError);
           if (failed >= 0) results.length = failed + 1;
-          if (failed < 0 && results.length < batch.length) send({ target, batch, requester }, results);
+          if (failed < 0 && results.length < batch.length)
+            send({ target, batch, requester, reader }, results);
           else if (--left === 0) done(all);
         },
-        'nearest',
+        reader,
         requester,
       );
     if (left === 0) done(all);

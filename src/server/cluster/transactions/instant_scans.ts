@@ -1,11 +1,15 @@
 /**
- * Makes a scan of all shards show one instant.
+ * Makes a scan or a search of all shards show one instant.
  *
  * The first attempt takes no lock. It notes each shard's index before that shard's scan. When all have answered, it asks each
  * whether the scanned keys have changed since (`kv/shard/scan_check.ts`). If none has, all answers held between those two rounds.
  *
  * Otherwise it scans again while all shards are locked (`scan_locks.ts`). If the lock has ended too early for a shard, it asks for
  * a longer one.
+ *
+ * A search is long, and may ask each shard twice. So it first has each shard pin a state, and then reads only those. The instant is
+ * that at which this node has noted a committed index of each shard: a shard pins its state only if the index's documents and
+ * definitions have not changed since, as in `read_without_locks.ts`. Otherwise the shards pin under the lock, which ends then.
  */
 
 // The package's types need these declarations of the scans.
@@ -13,10 +17,12 @@ import '../../../kinds/keyspace/buckets.ts';
 import '../../../kinds/keyspace/scans.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { witness } from '../../../base/witness.ts';
+import { WRONG_SHARD } from '../../../kv/operations/footprint.ts';
 import { operationOf } from '../../../kv/operations/operation.ts';
+import { isDamage, isUnavailable } from '../../../kv/operations/request_batch.ts';
 import { isKeyScan, type KeyScan, rangeOfScan } from '../../../kv/operations/scanned_keys.ts';
-import { bytesOf } from '../../../kv/requests/division.ts';
-import { DEFAULT_BUCKET, type Read } from '../../../kv/requests/request.ts';
+import { bytesOf, countOf } from '../../../kv/requests/division.ts';
+import { type CollectionScan, DEFAULT_BUCKET, type Read } from '../../../kv/requests/request.ts';
 import { hasReason, type PieceSource, type Result } from '../../../kv/requests/result.ts';
 import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
 import { isStaleRead, type Requester, waitingSince } from '../routing/router_job.ts';
@@ -24,15 +30,19 @@ import type { Shard } from '../shards/shard.ts';
 import { type Call, isError, type Task } from '../shards/shard_calls.ts';
 import { AGAIN } from './cross_shard.ts';
 import { HOLD_MS, type ScanLockParts, ScanLocks } from './scan_locks.ts';
-import type { ShardReads } from './shard_reads.ts';
+import type { ShardPin, ShardReads } from './shard_reads.ts';
 
 export type InstantScan = KeyScan & Read;
 
+type Search = CollectionScan & Read;
+
 const ATTEMPTS_MIN = 4;
+/** The pause before a search begins again that a shard could not answer. */
+const RETRY_MS = 50;
 
 export interface InstantScanParts extends ScanLockParts {
   readonly reads: ShardReads;
-  /** Frees a long answer that nobody will fetch. */
+  /** Frees a pin, or a long answer that nobody will fetch. */
   readonly closeAnswer: (source: PieceSource) => void;
 }
 
@@ -46,6 +56,10 @@ export function isInstantScan(read: Read): read is InstantScan {
   return isKeyScan(read);
 }
 
+export function isInstantSearch(read: Read): read is Search {
+  return !isStaleRead(read) && operationOf(read).sources !== null;
+}
+
 export class InstantScans {
   readonly #parts: InstantScanParts;
   readonly #locks: ScanLocks;
@@ -57,20 +71,103 @@ export class InstantScans {
 
   /** A `wrong-shard` result means that the map was outdated. */
   *execute(read: InstantScan, requester: Requester): Task<Result> {
-    const { options, calls } = this.#parts;
-    const { clock, timeouts = DEFAULT_TIMEOUTS } = options;
     const unlocked = yield* this.#scan(read, requester, (result, checks) =>
       isUnchanged(read, result, checks),
     );
     if (unlocked !== null) return unlocked;
     sometimes('a scan of all shards meets a change');
+    return yield* this.#underLock(requester, (lock, waiting) => {
+      const locked = { ...read, lock };
+      witness?.onDerived(locked, read);
+      return this.#scan(locked, waiting, null);
+    });
+  }
+
+  /** A `wrong-shard` result means that the map was outdated. */
+  *search(read: Search, requester: Requester): Task<Result> {
+    const { options, calls, reads } = this.#parts;
+    const { clock, timeouts = DEFAULT_TIMEOUTS } = options;
+    let [waiting, deadlineMs] = [requester, Number.POSITIVE_INFINITY];
+    for (let attempts = 0; ; attempts++) {
+      // This node's replica may be damaged.
+      const pins = yield* this.#pinInstant(read, waiting, attempts % 2 === 0 ? 'nearest' : 'leader');
+      if (!(pins instanceof Map)) return pins;
+      const result = yield* reads.executePinned(read, waiting, pins);
+      this.#close(pins);
+      if (!isUnavailable(result) && !isDamage(result)) return result;
+      deadlineMs = Math.min(deadlineMs, clock.monotonicMs() + timeouts.noLeaderMs);
+      if (clock.monotonicMs() >= deadlineMs || requester.hasGivenUp || calls.isStopped) return result;
+      yield { pauseMs: RETRY_MS };
+      waiting = waitingSince(requester, clock.monotonicMs());
+    }
+  }
+
+  *#pinInstant(read: Search, requester: Requester, reader: ShardPin['reader']): Task<Pins | Result> {
+    let pins = yield* this.#pin(read, requester, reader);
+    // The first attempt may fail only because this node's indices are old. Beside steady writes a second one would be in vain.
+    if (pins === null && !this.#locks.isBusy) pins = yield* this.#pin(read, null, reader);
+    if (pins !== null) return pins;
+    sometimes('a search of all shards meets a change');
+    return yield* this.#underLock(requester, (lock, waiting) => this.#pin(read, waiting, reader, lock));
+  }
+
+  /** Returns null if the states may be of different instants. */
+  *#pin(
+    read: Search,
+    requester: Requester | null,
+    reader: ShardPin['reader'],
+    lock?: string,
+  ): Task<Pins | Result | null> {
+    const { map, options } = this.#parts;
+    const shards = map.all;
+    const ends = shards.map(({ end }) => end);
+    const answers = yield shards.map((shard): Call => {
+      const since = shards.length === 1 ? Number.MAX_SAFE_INTEGER : shard.committedIndex;
+      const pin = {
+        type: 'search-pin',
+        read,
+        since,
+        lock,
+        ...(read.terms && { terms: read.terms }),
+      } as const;
+      return { target: shard, batch: [pin], requester, reader };
+    });
+    const pins: Pins = new Map();
+    let failure: Result | null = null;
+    for (const [at, [answer]] of answers.entries()) {
+      if (answer.type !== 'list') {
+        failure ??= answer;
+        continue;
+      }
+      const [end, index, node, id] = answer.items.map(countOf);
+      shards[at].onCommitted(index);
+      if (id !== undefined)
+        pins.set(shards[at], { node, id, reader: node === options.id ? 'nearest' : 'leader' });
+      if (end === ends[at]) continue;
+      map.learnEnd(end);
+      failure = WRONG_SHARD;
+    }
+    if (failure === null && pins.size === shards.length) return pins;
+    this.#close(pins);
+    return failure;
+  }
+
+  #close(pins: Pins): void {
+    for (const pin of pins.values()) this.#parts.closeAnswer(pin);
+  }
+
+  /** @param attempt Returns null if the lock has ended too early for it. */
+  *#underLock<T>(
+    requester: Requester,
+    attempt: (lock: string, requester: Requester) => Task<T | null>,
+  ): Task<T | Result> {
+    const { options, calls } = this.#parts;
+    const { clock, timeouts = DEFAULT_TIMEOUTS } = options;
     let [holdMs, deadlineMs] = [HOLD_MS.value, Number.POSITIVE_INFINITY];
     for (let attempts = 1; ; attempts++) {
       const lock = yield* this.#locks.join(holdMs);
       if ('txn' in lock) {
-        const locked = { ...read, lock: lock.txn };
-        witness?.onDerived(locked, read);
-        const result = yield* this.#scan(locked, waitingSince(requester, clock.monotonicMs()), null);
+        const result = yield* attempt(lock.txn, waitingSince(requester, clock.monotonicMs()));
         lock.leave();
         if (result !== null) return result;
         holdMs *= 2;
@@ -101,6 +198,8 @@ export class InstantScans {
     return isError(result) && !hasReason(result, 'locks-late') ? result : null;
   }
 }
+
+type Pins = Map<Shard, ShardPin & PieceSource>;
 
 /** A shard's slots, and an index that it had applied before its scan began. */
 interface Start {

@@ -30,7 +30,7 @@ export interface ScanLockParts {
 
 export interface ScanLock {
   readonly txn: string;
-  /** Each scan calls it once, when it has ended. */
+  /** Each scan calls it once, when it has ended or has pinned its states. */
   leave(): void;
 }
 
@@ -64,6 +64,11 @@ export class ScanLocks {
     while (waiter.outcome === null && !calls.isStopped)
       yield { pauseMs: this.#answerMs, alarm: waiter.alarm };
     return waiter.outcome ?? AGAIN;
+  }
+
+  /** Scans wait for a lock, or the last one has ended just now. */
+  get isBusy(): boolean {
+    return this.#isServing || this.#parts.options.clock.monotonicMs() < this.#restsUntilMs;
   }
 
   get #answerMs(): number {

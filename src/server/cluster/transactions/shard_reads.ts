@@ -18,6 +18,7 @@ import { answerTooLong } from '../../../kv/requests/answers.ts';
 import { bytesOf, countOf, type Division, itemsOf } from '../../../kv/requests/division.ts';
 import { formatPosition, indexIn, type Mark, type Position } from '../../../kv/requests/position.ts';
 import type {
+  CollectionScan,
   LongRead,
   PointRead,
   Read,
@@ -30,7 +31,7 @@ import { errorResult, type Result, refusalResult } from '../../../kv/requests/re
 import { Slices } from '../../../kv/slices.ts';
 import { isClusterFailure, isStaleRead, type Requester } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';
-import { isError, type Task } from '../shards/shard_calls.ts';
+import { type Call, isError, type Task } from '../shards/shard_calls.ts';
 import type { ShardMap } from '../shards/shard_map.ts';
 import { divide } from './transaction_plan.ts';
 
@@ -58,6 +59,13 @@ interface Part {
   readonly asked: Read;
   readonly read: Read;
   readonly onScanned?: OnScanned | undefined;
+  readonly pin?: ShardPin | undefined;
+}
+
+/** A state that a replica keeps for a search (`search_pins.ts`), and the way to that replica. */
+export interface ShardPin {
+  readonly id: number;
+  readonly reader: 'nearest' | 'leader';
 }
 
 interface Answered {
@@ -111,10 +119,25 @@ export class ShardReads {
     const marks: Mark[] = [];
     const result = yield* isPoint(read) || 'key' in read
       ? this.#readKeys(read, marks, requester)
-      : this.#scan(read, shards, marks, requester, onScanned);
+      : this.#scan(
+          read,
+          shards.map((shard) => ({ ...partOf(shard, read), onScanned })),
+          marks,
+          requester,
+        );
     const { terms } = read;
     if (isError(result) || terms?.consistency !== 'stale' || terms.answer === 'plain') return result;
     return { type: 'list', items: [positionResult(marks), result] };
+  }
+
+  /** Executes a search on the pinned states of all shards. */
+  executePinned(
+    read: LongRead & Read,
+    requester: Requester,
+    pins: ReadonlyMap<Shard, ShardPin>,
+  ): Task<Result> {
+    const parts = [...pins].map(([shard, pin]) => ({ ...partOf(shard, read), pin }));
+    return this.#scan(read, parts, [], requester);
   }
 
   *#readKeys(read: Read, marks: Mark[], requester: Requester): Task<Result> {
@@ -143,15 +166,9 @@ export class ShardReads {
     }
   }
 
-  *#scan(
-    read: LongRead & Read,
-    shards: readonly Shard[],
-    marks: Mark[],
-    requester: Requester,
-    onScanned?: OnScanned,
-  ): Task<Result> {
+  *#scan(read: LongRead & Read, parts: readonly Part[], marks: Mark[], requester: Requester): Task<Result> {
     const { merge, narrow, finish, label, combine } = operationOf(read);
-    if (combine !== null) return yield* this.#scanAndCombine(read, combine, shards, marks, requester);
+    if (combine !== null) return yield* this.#scanAndCombine(read, combine, parts, marks, requester);
     if (merge === null) return errorResult('invalid', `'${label}' cannot read several shards`);
     // Merges results of equally many shards, so that each item is copied only log(shards) times.
     const stack: Result[] = [];
@@ -160,7 +177,6 @@ export class ShardReads {
       stack.push(isError(other) ? other : merge(read, one, other));
       return stack[stack.length - 1];
     };
-    const parts = shards.map((shard) => ({ ...partOf(shard, read), onScanned }));
     if (maybe('slow-scan')) yield { pauseMs: SLOW_SCAN_MS };
     const take = ({ result, mark }: Answered): Result | null => {
       stack.push(result);
@@ -180,17 +196,16 @@ export class ShardReads {
   *#scanAndCombine(
     asked: LongRead & Read,
     combine: NonNullable<Operation['combine']>,
-    shards: readonly Shard[],
+    firstParts: readonly Part[],
     marks: Mark[],
     requester: Requester,
   ): Task<Result> {
-    // A split between two rounds lowers a shard's `end`, and adds a shard that this list lacks. The old end exposes that.
-    const ends = shards.map(({ end }) => end);
     for (let read = asked; ; ) {
       const results: Result[] = [];
       let bytes = 0;
       marks.length = 0;
-      const parts = shards.map((shard, at) => ({ ...partOf(shard, read), end: ends[at] }));
+      // A split between two rounds lowers a shard's `end`, and adds a shard that this list lacks. The old end exposes that.
+      const parts = firstParts.map(({ shard, end, pin }) => ({ ...partOf(shard, read), end, pin }));
       const failure = yield* this.#ask(parts, requester, ({ result, mark }) => {
         results.push(result);
         marks.push(mark);
@@ -264,7 +279,11 @@ export class ShardReads {
   ): Task<Result | null> {
     for (let from = 0; from < parts.length; from += PARALLEL_MAX.value) {
       const batch = parts.slice(from, from + PARALLEL_MAX.value);
-      const answers = yield batch.map(({ shard, read, onScanned }) => {
+      const answers = yield batch.map(({ shard, read, onScanned, pin }): Call => {
+        if (pin !== undefined) {
+          const pinned = { type: 'search-pinned', id: pin.id, read: read as CollectionScan } as const;
+          return { target: shard, batch: [pinned], reader: pin.reader };
+        }
         const mark = { type: 'shard-mark', ...(read.terms && { terms: read.terms }) } as const;
         return {
           target: shard,
@@ -276,12 +295,12 @@ export class ShardReads {
         if (answer !== undefined)
           batch[at].onScanned?.(batch[at].shard, batch[at].end, countOf(itemsOf(before)[1]), answer);
       for (const [at, all] of answers.entries()) {
-        const { shard, end: expected, asked, read, onScanned } = batch[at];
+        const { shard, end: expected, asked, read, onScanned, pin } = batch[at];
         const results = onScanned === undefined || isError(all[0]) ? all : all.slice(1);
         onReadAnswered(shard, asked, read, results[0]);
         const error = results.find(isError);
         if (error !== undefined) return error;
-        const [end, index, rootIndex] = itemsOf(results[1]).map(countOf);
+        const [end, index, rootIndex] = pin ? [expected, 0, 0] : itemsOf(results[1]).map(countOf);
         if (end !== expected) {
           this.#map.learnEnd(end);
           return WRONG_SHARD;

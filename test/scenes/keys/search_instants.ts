@@ -1,0 +1,86 @@
+/** A search of all shards shows one instant, beside transactions, renames and changes of its index. */
+
+import { SCRATCH, type Talk } from '../../../sim/database/explore/talks/talk.ts';
+import type { Expected, Reply } from '../../../sim/database/model/reply.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
+import { THREE_SHARDS } from '../rigs/cluster.ts';
+import { type Scene, scene } from '../rigs/scene.ts';
+
+/** One in each shard. */
+const KEYS = ['a', 'b', 'c'];
+const SEARCHES = 24;
+const wordsOf = (command: string): Words => command.split(' ');
+
+export const SCENES = [
+  onShards('a sum sees no half of a transfer', (t) => {
+    run(t, 'FT.CREATE i SCHEMA n NUMERIC', ...KEYS.map((key) => `HSET ${key} n 100`));
+    const transfer = (turn: number) => [
+      'MULTI',
+      `HINCRBY ${KEYS[turn % 3]} n -7`,
+      `HINCRBY ${KEYS[(turn + 1) % 3]} n 7`,
+      'EXEC',
+    ];
+    const sum = 'FT.AGGREGATE i * GROUPBY 0 REDUCE SUM 1 @n AS sum';
+    searchBeside(t, transfer, sum, [1, ['sum', '300']]);
+  }),
+  onShards('a hash that is only renamed is found once, and scores alike', (t) => {
+    run(t, 'FT.CREATE i SCHEMA w TEXT t TAG', 'HSET a w ant t red', 'HSET other w bee');
+    const search = 'FT.AGGREGATE i ant ADDSCORES GROUPBY 0 REDUCE COUNT 0 AS n REDUCE SUM 1 @__score AS s';
+    searchBeside(t, rename, search, t.ask(wordsOf(search)) as Expected);
+  }),
+  onShards('the tags of a hash that is only renamed stay', (t) => {
+    run(t, 'FT.CREATE i SCHEMA t TAG', 'HSET a t red');
+    searchBeside(t, rename, 'FT.TAGVALS i t', ['red']);
+  }),
+  onShards('a vector that is only renamed is found once', (t) => {
+    run(t, 'VINDEX CREATE v PATH V DIM 2', 'SET a {"V":[1,2]}');
+    searchBeside(t, rename, 'VSEARCH v VECTOR VALUES 2 1 2 NOCONTENT', 1, (hits) => (hits as Reply[]).length);
+  }),
+  onShards('a search never mixes the two indexes of an alias', (t) => {
+    run(t, 'FT.CREATE i0 PREFIX 1 x SCHEMA n NUMERIC', 'FT.CREATE i1 PREFIX 1 y SCHEMA n NUMERIC');
+    // Only a mix of the two indexes has another count than 3.
+    run(
+      t,
+      'FT.ALIASADD now i0',
+      ...['x{a}', 'x{b}', 'x{b}2', 'y{a}', 'y{a}2', 'y{c}'].map((key) => `HSET ${key} n 1`),
+    );
+    searchBeside(t, (turn) => [`FT.ALIASUPDATE now i${(turn + 1) % 2}`], 'FT.SEARCH now * LIMIT 0 0', [3]);
+  }),
+];
+
+function rename(turn: number): string[] {
+  return [`RENAME ${KEYS[turn % 3]} ${KEYS[(turn + 1) % 3]}`];
+}
+
+function onShards(title: string, check: (t: Talk) => void): Scene {
+  return scene(title, (t) => check(t.aside()), { nodes: 3, splits: THREE_SHARDS });
+}
+
+function run(t: Talk, ...commands: string[]): void {
+  t.askAll(commands.map(wordsOf));
+}
+
+/** One client writes without a pause, while a client at each node searches. */
+function searchBeside(
+  t: Talk,
+  writesOf: (turn: number) => string[],
+  search: string,
+  expected: Expected,
+  shapeOf = (reply: Reply): Reply => reply,
+): void {
+  const [writer, ...readers] = ['w@2', 'r@1', 'r@2', 'r@3'].map((name) => t.as(name));
+  for (const one of [writer, ...readers]) one.expect('OK', ['SELECT', `${SCRATCH}`]);
+  let [turns, isWriting, isWanted] = [0, true, true];
+  const write = (): void => {
+    isWriting = isWanted;
+    if (!isWanted) return;
+    writer.line.add({ commands: writesOf(turns++).map(wordsOf), onReplies: write });
+    writer.line.flush();
+  };
+  write();
+  for (let at = 0; at < SEARCHES; at++)
+    t.compare(shapeOf(readers[at % 3].ask(wordsOf(search))), expected, wordsOf(search));
+  isWanted = false;
+  t.state.runUntil(1000, () => !isWriting);
+  if (turns < 5) t.fail(`has let only ${turns} writes pass`);
+}
