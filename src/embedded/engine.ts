@@ -393,7 +393,8 @@ export class Engine {
     const { catalogue, wallOffsetMs } = this.machine.state;
     const isCorrected = catalogue.jumps !== undefined || wallOffsetMs !== 0;
     if (!isCorrected && catalogue.searches === undefined) return;
-    const mark = isCorrected ? PeerRevision.CorrectedTime : SEARCH_MARK;
+    const searchMark = catalogue.searchLayout === undefined ? SEARCH_MARK : PeerRevision.SearchChanges;
+    const mark = isCorrected ? PeerRevision.CorrectedTime : searchMark;
     if (Math.max(this.#markAsked, this.#store.mark) >= mark) return;
     this.#markAsked = mark;
     this.#store.saveMark(mark, () => {});

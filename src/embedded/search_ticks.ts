@@ -9,6 +9,7 @@ import { monotonicMs, nextTurn } from '../io/node/timers.ts';
 import { searchIndexes } from '../kinds/search/define/definition.ts';
 import { Records } from '../kinds/search/records.ts';
 import { dueKeys } from '../kinds/search/write/upkeep.ts';
+import { MergePace } from '../kv/records/merge_pace.ts';
 import { written } from './bucket.ts';
 import type { Engine } from './engine.ts';
 
@@ -19,6 +20,7 @@ export class SearchTicks {
   readonly #engine: Engine;
   #ticking: Promise<void> | null = null;
   #reviewAtMs = 0;
+  readonly #mergePace = new MergePace();
 
   constructor(engine: Engine) {
     this.#engine = engine;
@@ -29,8 +31,8 @@ export class SearchTicks {
   }
 
   /** Writes one tick, in a turn of its own. Concurrent callers share it. */
-  tick(): Promise<void> {
-    this.#ticking ??= this.#tick().finally(() => {
+  tick(merges?: true): Promise<void> {
+    this.#ticking ??= this.#tick(merges).finally(() => {
       this.#ticking = null;
     });
     return this.#ticking;
@@ -52,20 +54,31 @@ export class SearchTicks {
     if (!this.hasIndexes || monotonicMs() < this.#reviewAtMs) return;
     this.#reviewAtMs = Number.POSITIVE_INFINITY;
     void nextTurn()
-      .then(() => this.sweep())
+      .then(() => this.#catchUp())
       .catch(() => {})
       .then(() => {
         this.#reviewAtMs = monotonicMs() + REVIEW_MS;
       });
   }
 
-  async #tick(): Promise<void> {
+  async #catchUp(): Promise<void> {
+    const { machine } = this.#engine;
+    while (machine.hasOldForms || machine.state.catalogue.staleKeys) await this.tick();
+    await this.sweep();
+    while (this.#mergePace.isDue(monotonicMs(), machine.unmergedBytes)) await this.tick(true);
+  }
+
+  async #tick(merges?: true): Promise<void> {
     await nextTurn();
     const { outOfSpace, machine } = this.#engine;
     // A tick may use the disk's reserve, which is meant for deletions.
-    if (outOfSpace !== null && machine.isIndexing)
+    if (outOfSpace !== null && (machine.isIndexing || merges))
       throw new EnvelopeError('NO_SPACE', `a search index cannot be built: ${outOfSpace.message}`);
-    await written(this.#engine, { type: 'tick' }, 'buffered');
+    await written(
+      this.#engine,
+      { type: 'tick', ...(machine.hasOldForms && { migrates: true }), ...(merges && { merges }) },
+      'buffered',
+    );
   }
 
   /** Names the first expired document of each index. Empty if there is none. */

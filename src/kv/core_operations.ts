@@ -124,12 +124,14 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       jumpedMs: field.optional(field.number),
       restores: field.optional(field.flag),
       migrates: field.optional(field.flag),
+      merges: field.optional(field.flag),
     },
-    peerRevision: ({ keepsExpired, wallOffsetMs, jumpedMs, restores, migrates }) =>
+    peerRevision: ({ keepsExpired, wallOffsetMs, jumpedMs, restores, migrates, merges }) =>
       Math.max(
         keepsExpired === undefined ? 0 : PeerRevision.KeptExpiries,
         (wallOffsetMs ?? jumpedMs ?? restores) === undefined ? 0 : PeerRevision.CorrectedTime,
         migrates === undefined ? 0 : PeerRevision.VectorFronts,
+        merges === undefined ? 0 : PeerRevision.SearchChanges,
       ),
     apply: applyTick,
   }),
@@ -209,7 +211,15 @@ function drop({ store, keys, journal }: ApplyContext, bucket: string | null): Re
 
 export function* applyTick(
   applying: ApplyContext,
-  { pruneFrom, keepsExpired, wallOffsetMs, jumpedMs, restores, migrates }: Omit<RequestOf<'tick'>, 'type'>,
+  {
+    pruneFrom,
+    keepsExpired,
+    wallOffsetMs,
+    jumpedMs,
+    restores,
+    migrates,
+    merges,
+  }: Omit<RequestOf<'tick'>, 'type'>,
   sweptBytesPerKey = SWEPT_BYTES_PER_KEY,
 ): Work<Result> {
   const { store, keys } = applying;
@@ -229,5 +239,6 @@ export function* applyTick(
   sweep(store, keys, applying.journal, sweptBytesPerKey);
   sweepForeignKeys(applying);
   for (const follower of store.followers) if (follower.catchUp) yield* follower.catchUp();
+  if (merges === true) for (const follower of store.followers) if (follower.merge) yield* follower.merge();
   return result;
 }

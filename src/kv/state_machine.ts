@@ -272,7 +272,15 @@ export class StateMachine {
     return this.#store.followers.some((follower) => follower.hasOldForms === true);
   }
 
-  /** Whether a tick would add existing keys to a new index. */
+  /** See `Follower.unmergedBytes`. */
+  get unmergedBytes(): number | null {
+    let sum: number | null = null;
+    for (const { unmergedBytes = null } of this.#store.followers)
+      if (unmergedBytes !== null) sum = (sum ?? 0) + unmergedBytes;
+    return sum;
+  }
+
+  /** Whether a tick would add keys to an index. */
   get isIndexing(): boolean {
     return this.#store.followers.some((follower) => follower.hasBacklog);
   }

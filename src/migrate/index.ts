@@ -13,6 +13,7 @@ import './json/index.ts';
 import './keyspace.ts';
 import './pops.ts';
 import './restore.ts';
+import './search/direct_lists.ts';
 import './streams.ts';
 import './strings.ts';
 import './vectors/index.ts';

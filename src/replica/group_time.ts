@@ -15,6 +15,7 @@ import { ClockAlarm } from '../kv/expiry/clock_alarm.ts';
 import { type AppliedTime, CorrectedTime } from '../kv/expiry/corrected_time.ts';
 import { isRestoring } from '../kv/expiry/restore_deadlines.ts';
 import { entryTimeOf } from '../kv/operations/write_codec.ts';
+import { MergePace } from '../kv/records/merge_pace.ts';
 import type { Write } from '../kv/requests/request.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { Term } from '../log/entry.ts';
@@ -41,6 +42,7 @@ export interface GroupTimeOptions {
     | 'isTickDue'
     | 'isIndexing'
     | 'hasOldForms'
+    | 'unmergedBytes'
     | 'appliedIndex'
     | 'isWorthPruning'
     | 'shard'
@@ -94,6 +96,7 @@ export class GroupTime {
   /** The last tick could not sweep all that was due. */
   #isSweepUnfinished = false;
   #indexingPause: Timer | null = null;
+  readonly #mergePace = new MergePace();
 
   /** This follower's clock at the last heartbeat. Null if that had no time. */
   #reading: ClockReading | null = null;
@@ -188,13 +191,13 @@ export class GroupTime {
   }
 
   /** Advances the state machine's time. Concurrent callers share one tick. */
-  tick(done: Done): void {
+  tick(done: Done, write: Write = { type: 'tick' }): void {
     if (this.#tickWaiters !== null) {
       this.#tickWaiters.push(done);
       return;
     }
     this.#tickWaiters = [done];
-    this.#options.propose({ type: 'tick' }, (result) => {
+    this.#options.propose(write, (result) => {
       const waiters = this.#tickWaiters ?? [];
       this.#tickWaiters = null;
       this.#onTicked();
@@ -219,7 +222,11 @@ export class GroupTime {
     }
     if (maybe('slow-sweep')) return;
     if (stateMachine.isIndexing && this.#indexingPause === null) {
-      this.#tickForIndex();
+      this.#tickForIndex({ type: 'tick' });
+      return;
+    }
+    if (this.#mergePace.isDue(nowMs, stateMachine.unmergedBytes) && this.#indexingPause === null) {
+      this.#tickForIndex({ type: 'tick', merges: true });
       return;
     }
     const { shard } = stateMachine;
@@ -338,7 +345,7 @@ export class GroupTime {
     this.#isSweepUnfinished = hasBacklog;
   }
 
-  #tickForIndex(): void {
+  #tickForIndex(write: Write): void {
     const { clock, planTurn, backfillPace } = this.#options;
     const resume = (): void => {
       this.#indexingPause = null;
@@ -349,6 +356,6 @@ export class GroupTime {
       const pauseMs = backfillPace?.pauseMs(proposedAtMs, clock.monotonicMs()) ?? 0;
       this.#indexingPause?.cancel();
       this.#indexingPause = pauseMs > 0 ? clock.after(pauseMs, resume) : null;
-    });
+    }, write);
   }
 }

@@ -3,13 +3,15 @@
  * first indexed. A record's **name** is the rest of its key, as text with one character for each byte.
  *
  * | name               | value                                                                                   |
+ * | `b` place          | a record of the buffer: see `postings/runs.ts`                                          |
  * | `c`                | the counts                                                                              |
  * | `e` key            | why the document was skipped                                                            |
  * | `f` field id       | a vector that is in no graph                                                            |
- * | `h` list           | the head of a posting list: see `posting_lists.ts`                                      |
+ * | `h` list           | the head of a posting list: see `postings/posting_lists.ts`                             |
  * | `k` key            | the document's id, its length, and all its entries, so that a write can take them back  |
  * | `n` id             | the document's row: see `row.ts`                                                        |
  * | `p` length list id | a block of a posting list                                                               |
+ * | `r`                | the list of runs. With a run's number, its directory; with a page's too, that page      |
  * | `s`                | the definition, as JSON                                                                 |
  * | `v` field value id | empty: a number, or a place as its geohash                                              |
  * | `w` key            | the time in the record `x` of a key that is skipped or filtered out                     |
@@ -20,6 +22,7 @@
  * A field is its ordinal in two bytes. An id and a time have six, big-endian.
  */
 
+import { assert } from '../../base/assert.ts';
 import { type ByteText, byteTextOf, writeText } from '../../codec/byte_text.ts';
 import { slabBytes } from '../../codec/slab.ts';
 import { VarintReader } from '../../codec/varint.ts';
@@ -28,6 +31,7 @@ import type { Cells, KeyRange } from '../../kv/records/key_value_store.ts';
 import { scoreKey } from '../sorted_set/score.ts';
 
 export const Part = {
+  Buffer: 'b',
   Counts: 'c',
   Skipped: 'e',
   Vector: 'f',
@@ -35,6 +39,7 @@ export const Part = {
   Document: 'k',
   Row: 'n',
   Block: 'p',
+  Runs: 'r',
   Definition: 's',
   Number: 'v',
   LeftOut: 'w',
@@ -52,18 +57,27 @@ export interface Counts {
   documents: number;
   /** The sum of the documents' lengths, in weighted words. */
   length: number;
-  /** Posting lists, and the postings in them. */
+  /** The lists that have a head, and the postings in all lists. */
   lists: number;
   postings: number;
   /** The records `x` and `e`. */
   timed: number;
   skipped: number;
+  /** The records of the buffer and their bytes, the runs, and the highest number of a run. */
+  buffered: number;
+  bufferedBytes: number;
+  runs: number;
+  lastRun: number;
 }
 
-const COUNTS = ['lastId', 'documents', 'length', 'lists', 'postings', 'timed', 'skipped'] as const;
+const EMPTY = new Uint8Array(0);
+/** The memory of a record in a memtable, without its key and value. */
+const RECORD_BYTES = 48;
 
 export class Records {
   readonly cells: Cells;
+  /** About the memory that its writes take. */
+  writtenBytes = 0;
   readonly #start: Uint8Array;
 
   constructor(cells: Cells, collection: number) {
@@ -97,25 +111,53 @@ export class Records {
     return this.cells.get(this.key(name));
   }
 
+  /** Like `get`, for a record that another one refers to. */
+  need(name: ByteText): Uint8Array {
+    const value = this.get(name);
+    if (value === null) assert(false, 'a search index has the records that it refers to', { name });
+    return value;
+  }
+
   put(name: ByteText, value: Uint8Array): void {
+    this.writtenBytes += RECORD_BYTES + name.length + value.length;
     this.cells.put(this.key(name), value);
   }
 
   delete(name: ByteText): void {
+    this.writtenBytes += RECORD_BYTES + name.length;
     this.cells.delete(this.key(name));
   }
 
   loadCounts(): Counts {
-    const counts = { lastId: 0, documents: 0, length: 0, lists: 0, postings: 0, timed: 0, skipped: 0 };
-    const bytes = this.get(Part.Counts);
-    const reader = bytes && new VarintReader(bytes);
-    if (reader !== null) for (const name of COUNTS) counts[name] = reader.read();
-    return counts;
+    const bytes = this.get(Part.Counts) ?? EMPTY;
+    const reader = new VarintReader(bytes);
+    const next = (): number => (reader.offset < bytes.length ? reader.read() : 0);
+    return {
+      lastId: next(),
+      documents: next(),
+      length: next(),
+      lists: next(),
+      postings: next(),
+      timed: next(),
+      skipped: next(),
+      buffered: next(),
+      bufferedBytes: next(),
+      runs: next(),
+      lastRun: next(),
+    };
   }
 
   saveCounts(counts: Counts): void {
-    this.put(Part.Counts, pack(COUNTS.map((name) => counts[name])));
+    const { lastId, documents, length, lists, postings, timed, skipped, buffered, runs } = counts;
+    const numbers = [lastId, documents, length, lists, postings, timed, skipped];
+    if (hasUnmerged(counts)) numbers.push(buffered, counts.bufferedBytes, runs, counts.lastRun);
+    this.put(Part.Counts, pack(numbers));
   }
+}
+
+/** Whether some changes have not reached the heads and blocks of their lists. */
+export function hasUnmerged({ buffered, runs }: Counts): boolean {
+  return buffered + runs > 0;
 }
 
 /** Also for a time. */

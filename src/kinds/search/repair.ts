@@ -84,7 +84,7 @@ export function restartIndexes(store: KeyValueStore, defined: readonly DefinedIn
     restoreSynonyms(new Records(store, index.id), synonyms);
     return { ...index, aliases, backlog: backlogOf(store, index) };
   });
-  saveCatalogue(store, { ...catalogue, searches });
+  saveCatalogue(store, { ...catalogue, searches, ...(catalogue.staleKeys && { staleKeys: null }) });
 }
 
 /**

@@ -99,6 +99,10 @@ export interface Follower {
   readonly hasBacklog?: boolean;
   /** Does a bounded part of the backlog. Each tick calls it. */
   catchUp?(): Work<void>;
+  /** Null if `merge` has no work. Otherwise it grows with the writes that leave some: see `merge_pace.ts`. */
+  readonly unmergedBytes?: number | null;
+  /** Does a bounded part of the work that only makes reads cheaper. A tick with `merges` calls it. */
+  merge?(): Work<void>;
   /** For a follower in `src/migrate`: whether `migrate` would convert records. */
   readonly hasOldForms?: boolean;
   migrate?(): void;

@@ -182,6 +182,8 @@ export interface OtherWrites {
     readonly restores?: boolean;
     /** Converts the records that have an old form: see `Follower.migrate`. */
     readonly migrates?: boolean;
+    /** Merges some buffered changes of indexes: see `Follower.merge`. */
+    readonly merges?: boolean;
   };
 }
 

@@ -164,6 +164,7 @@ class ReadsTrial {
           shard: null,
           isIndexing: false,
           hasOldForms: false,
+          unmergedBytes: null,
           isTickDue: () => false,
         },
         planTurn: () => {},

@@ -41,7 +41,7 @@ export interface IndexInfo extends Readonly<Record<(typeof FIGURES)[number], num
 }
 
 export function* describeShard(view: IndexView): Steps<Value> {
-  const { index, schema, counts, reading, hides } = view;
+  const { index, schema, counts, reading, hidesKeys: hides } = view;
   const skippedKeys: Value[] = [];
   let skipped = 0;
   yield* view.eachShown(Part.Skipped, (key, why) => {
@@ -54,6 +54,7 @@ export function* describeShard(view: IndexView): Steps<Value> {
   });
   const own = {
     ...counts,
+    lists: counts.lists + (yield* view.lists.countAdded()),
     scanned: index.scanned,
     vectorBytes: graphs.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0),
     pendingVectors: graphs.reduce((sum, { pending }) => sum + pending, 0),

@@ -91,6 +91,8 @@ declare module '../../../kv/records/live_keys.ts' {
   interface Catalogue {
     /** Absent until the first index is created. */
     readonly searches?: readonly SearchIndex[];
+    /** Indexes buffer the changes of their lists, and may have stale keys. A tick sets it once there is an index. */
+    readonly searchLayout?: 2;
   }
 }
 

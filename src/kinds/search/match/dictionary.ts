@@ -2,42 +2,69 @@
 
 import { distance } from 'fastest-levenshtein';
 import type { ByteText } from '../../../codec/byte_text.ts';
+import { slabCopy } from '../../../codec/slab.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import { decodedText, unescaped } from '../define/text.ts';
 import type { Pattern } from '../parse/query.ts';
+import { ALL_NAMES, type Gathered, sortedNames } from '../postings/runs.ts';
 import { Part } from '../records.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
+import type { PostingList } from './stored_lists.ts';
 import { wildcardTest } from './wildcard.ts';
 
 const RECORD_WORK = 500;
 const SKIPPED_AT_ONCE = 256;
 
+type Visit = (list: ByteText, stored: PostingList) => Steps<void> | null;
+
 /**
  * @param lists What the names of the lists begin with, before the word or tag.
  * @param pattern Its letter case is that of the lists.
- * @param visit Gets a list's name, and a view of its head. Steps that it returns run before the next list.
+ * @param visit Gets each list that has postings, in the order of their names. Steps that it returns run before the next list.
  */
-export function* eachList(
-  view: IndexView,
-  lists: ByteText,
-  pattern: Pattern,
-  visit: (list: ByteText, head: Uint8Array) => Steps<void> | null,
-): Steps<void> {
-  const { records, reading } = view;
+export function* eachList(view: IndexView, lists: ByteText, pattern: Pattern, visit: Visit): Steps<void> {
+  const { reading } = view;
   if (pattern.is === 'equal') {
-    const head = records.get(Part.Head + lists + pattern.text);
-    const steps = head && visit(lists + pattern.text, head);
+    const stored = view.lists.get(lists + pattern.text);
+    const steps = stored.count > 0 ? visit(lists + pattern.text, stored) : null;
     if (steps !== null) yield* steps;
     if (reading.spend(LOOKUP_WORK)) yield;
     return;
   }
-  const fits = testOf(pattern, (work) => reading.spend(work));
-  const heads = view.iterator(records.range(Part.Head + lists + startOf(pattern)));
-  for (let next = 'more'; next !== 'end'; ) {
+  const fitsTerm = testOf(pattern, (work) => reading.spend(work));
+  const fits = (list: ByteText): boolean => fitsTerm(list.slice(lists.length));
+  const start = lists + startOf(pattern);
+  yield* view.lists.withChanges(start, fits, (changes) => eachFitting(view, start, fits, changes, visit));
+}
+
+/** A new list has only changes, and no head yet. */
+function* eachFitting(
+  view: IndexView,
+  start: ByteText,
+  fits: (list: ByteText) => boolean,
+  changes: Gathered,
+  visit: Visit,
+): Steps<void> {
+  const { records, reading } = view;
+  const visitFilled = (list: ByteText, head: Uint8Array | null): Steps<void> | null => {
+    const stored = view.lists.of(list, head, changes.size === 0 ? '' : changes.get(list));
+    return stored.count > 0 ? visit(list, stored) : null;
+  };
+  const changed = yield* reading.run(sortedNames(changes));
+  const heads = view.iterator(records.range(Part.Head + start));
+  for (let [next, at] = ['more', 0]; next !== 'end'; ) {
     const before = heads.records;
     next = heads.nextWithin(SKIPPED_AT_ONCE);
-    const term = next === 'key' ? records.nameAfter(Part.Head + lists, heads.key()) : null;
-    const steps = term !== null && fits(term) ? visit(lists + term, heads.value()) : null;
+    const list = next === 'key' ? records.nameAfter(Part.Head, heads.key()) : null;
+    const passed = list ?? (next === 'end' ? ALL_NAMES.to : '');
+    // The pauses below would invalidate the view.
+    const head = list !== null && fits(list) ? slabCopy(heads.value()) : null;
+    for (; at < changed.length && changed[at] <= passed; at++) {
+      const steps = changed[at] === list ? null : visitFilled(changed[at], null);
+      if (steps !== null) yield* steps;
+      if (reading.spend(RECORD_WORK)) yield;
+    }
+    const steps = list !== null && head !== null ? visitFilled(list, head) : null;
     if (steps !== null) yield* steps;
     if (reading.spend(RECORD_WORK * (heads.records - before))) yield;
   }

@@ -1,12 +1,11 @@
 /**
  * One search's view of an index: the pinned records, and which of their documents count.
  *
- * The index has documents that have expired but are not swept yet. The view removes them in a draft of its own, by the code that will
- * remove them for good. It hides documents that the user may not read, and those that a split has given to another shard.
+ * It hides documents that the user may not read, and those that a split has given to another shard. Where the index is behind its
+ * keys, the view reads a draft that is not (`index_draft.ts`).
  */
 
 import { assert } from '../../../base/assert.ts';
-import { size } from '../../../base/sizes.ts';
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import { commonPrefixLength } from '../../../codec/bytes.ts';
 import { hasKey } from '../../../codec/slots.ts';
@@ -17,13 +16,12 @@ import type { IteratorRange, KeyValueIterator } from '../../../kv/records/key_va
 import { Refused } from '../../../kv/records/live_keys.ts';
 import type { Reading, Steps } from '../../../kv/records/reading.ts';
 import { failure } from '../../../kv/requests/result.ts';
-import { Draft } from '../../../kv/transactions/draft.ts';
 import type { SearchIndex } from '../define/definition.ts';
 import { type Field, type Schema, schemaOf } from '../define/schema.ts';
 import { type Counts, idText, Part, Records } from '../records.ts';
-import { IndexWriter } from '../write/index_writer.ts';
 import { Row } from '../write/row.ts';
-import { dueKeys } from '../write/upkeep.ts';
+import { type GoneIds, IndexDraft } from './index_draft.ts';
+import { StoredLists } from './stored_lists.ts';
 
 /** In nanoseconds: finding a record by its key, and passing one in order. */
 export const LOOKUP_WORK = 2500;
@@ -31,22 +29,24 @@ const RECORD_WORK = 500;
 /** Reading a row costs as much as passing so many entries of a numeric field. */
 export const ENTRIES_PER_ROW = LOOKUP_WORK / RECORD_WORK;
 const SKIPPED_AT_ONCE = 256;
-/** With more expired documents, a search waits for the sweep. */
-const DRAFTED_KEYS_MAX = size('search-drafted-keys', 1024, 64);
 
 export class IndexView {
   readonly reading: Reading;
   readonly index: SearchIndex;
   readonly schema: Schema;
   records: Records;
-  counts: Counts;
+  readonly counts: Counts;
+  lists: StoredLists;
   /** Some documents may be hidden: ask `shows`. */
-  readonly hides: boolean;
+  hides: boolean;
+  /** Some keys may be hidden, and `counts` includes their documents. */
+  readonly hidesKeys: boolean;
   /** The user may not read some keys that the index covers. */
   readonly isRestricted: boolean;
-  /** By graph, the documents whose vectors have expired. */
-  readonly expiredVectors = new Map<number, Set<number>>();
+  /** By graph, the documents whose vectors in it are outdated. */
+  expiredVectors = new Map<number, Set<number>>();
   readonly #visibility: Visibility;
+  #gone: GoneIds | null = null;
   readonly #iterators = new Set<KeyValueIterator>();
 
   /** @param visible The patterns of the keys that the user may read. */
@@ -60,27 +60,24 @@ export class IndexView {
     const seesAll = index.prefixes.every((prefix) => visible?.some((one) => showsAllOf(one, prefix)) ?? true);
     this.#visibility = new Visibility(seesAll ? undefined : visible);
     this.isRestricted = !seesAll;
-    this.hides = !seesAll || (state.shard !== null && state.shard.sweepFrom !== null);
+    this.hidesKeys = !seesAll || (state.shard !== null && state.shard.sweepFrom !== null);
+    this.hides = this.hidesKeys;
+    this.lists = new StoredLists(reading, this.records, this.counts);
   }
 
-  /** @param whenMany With `wait`, it throws `Refused` if it cannot remove them all. */
+  /**
+   * Allows for the keys that the index is behind on. Call it before anything is read.
+   * @param whenMany With `wait`, it throws `Refused` if too many of them still exist.
+   */
   *removeExpired(whenMany: 'wait' | 'go-on'): Steps<void> {
-    const { keys } = this.reading;
-    const due =
-      this.counts.timed === 0 ? [] : dueKeys(this.records, keys.state.nowMs, DRAFTED_KEYS_MAX.value + 1);
-    if (due.length === 0) return;
-    if (due.length > DRAFTED_KEYS_MAX.value && whenMany === 'wait')
-      throw new Refused(failure('index-behind'));
-    this.records = new Records(new Draft(keys.cells), this.index.id);
-    const { lastId } = this.counts;
-    const writer = new IndexWriter(this.index, this.records, keys, (graph, id, vector) => {
-      if (vector === null)
-        this.expiredVectors.set(graph, (this.expiredVectors.get(graph) ?? new Set()).add(id));
-      // A draft cannot add to a graph, so a key that has just become a document gets a flat vector.
-      return vector !== null && id <= lastId;
-    });
-    for (const key of due) yield* this.reading.run(writer.update(key));
-    this.counts = writer.counts;
+    const draft = new IndexDraft(this.reading, this.index, this.records, this.counts);
+    if (!draft.isBehind) return;
+    if (!(yield* draft.catchUp()) && whenMany === 'wait') throw new Refused(failure('index-behind'));
+    this.records = draft.records;
+    this.expiredVectors = draft.oldVectors;
+    this.lists = new StoredLists(this.reading, this.records, this.counts);
+    this.#gone = draft.gone;
+    this.hides ||= draft.gone.size > 0;
   }
 
   /** Call it before a field's entries are used. @throws Refused while the backlog has keys that may have this field. */
@@ -104,7 +101,9 @@ export class IndexView {
   }
 
   shows(id: number): boolean {
-    return !this.hides || this.showsKey(this.row(id).key);
+    return (
+      !this.hides || (this.#gone?.has(id) !== true && (!this.hidesKeys || this.showsKey(this.row(id).key)))
+    );
   }
 
   showsKey(key: Uint8Array): boolean {
@@ -113,11 +112,12 @@ export class IndexView {
 
   /** The number and the length of the documents that it shows. */
   *totals(): Steps<Pick<Counts, 'documents' | 'length'>> {
-    if (!this.hides) return this.counts;
+    if (!this.hidesKeys) return this.counts;
     const totals = { documents: 0, length: 0 };
     yield* this.eachShown(Part.Document, (_key, value) => {
       const reader = new VarintReader(value);
-      reader.read();
+      const id = reader.read();
+      if (this.#gone?.has(id) === true) return 'more';
       totals.documents++;
       totals.length += reader.read();
       return 'more';

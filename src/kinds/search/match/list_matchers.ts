@@ -4,11 +4,12 @@ import type { ByteText } from '../../../codec/byte_text.ts';
 import { slabCopy } from '../../../codec/slab.ts';
 import { VarintReader } from '../../../codec/varint.ts';
 import type { KeyValueIterator } from '../../../kv/records/key_value_store.ts';
+import { blockPrefix, PostingReader } from '../postings/posting_lists.ts';
 import { idText, lastIdIn } from '../records.ts';
-import { blockPrefix, decodeHead, type Head, PostingReader } from '../write/posting_lists.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
 import { END, Filter } from './matchers.ts';
 import type { Scorer } from './scorer.ts';
+import type { PostingList } from './stored_lists.ts';
 
 /** A seek costs as much as passing about this many blocks. */
 const PASSED_BLOCKS_MAX = 4;
@@ -21,18 +22,17 @@ export class ListMatcher extends Filter {
   readonly list: ByteText;
   protected reader: PostingReader;
   protected readonly view: IndexView;
-  readonly #head: Head;
+  readonly #stored: PostingList;
   #blocks: KeyValueIterator | null = null;
   /** The bound of the current block. It is `END` in the head. */
   #bound = 0;
 
-  /** @param head The record of the list's head, or null. */
-  constructor(view: IndexView, list: ByteText, head: Uint8Array | null) {
+  constructor(view: IndexView, list: ByteText, stored = view.lists.get(list)) {
     super();
     this.view = view;
     this.list = list;
-    this.#head = decodeHead(head && slabCopy(head));
-    this.size = this.#head.count;
+    this.#stored = stored;
+    this.size = stored.count;
     this.reader = new PostingReader(NO_POSTINGS, list);
   }
 
@@ -61,10 +61,17 @@ export class ListMatcher extends Filter {
 
   /** Moves to the first block whose bound is at least `from`. */
   #load(from: number): void {
-    const block = from <= this.#head.sealedId ? this.#blockFrom(from) : null;
-    this.#bound = block === null ? END : lastIdIn(block.key());
-    this.#useBlock(block === null ? this.#head.postings : slabCopy(block.value()));
+    const { sealedId, postings, changes } = this.#stored;
     this.view.reading.spend(LOOKUP_WORK);
+    if (from > sealedId) {
+      this.#bound = END;
+      this.#useBlock(postings);
+      return;
+    }
+    const block = this.#blockFrom(from);
+    this.#bound = block === null ? sealedId : lastIdIn(block.key());
+    const stored = block === null ? NO_POSTINGS : slabCopy(block.value());
+    this.#useBlock(changes.applyTo(stored, this.list, changes.after(from - 1), changes.after(this.#bound)));
   }
 
   #blockFrom(from: number): KeyValueIterator | null {
@@ -88,8 +95,8 @@ export class WordMatcher extends ListMatcher {
   /** The fields in which it counts, by ordinal. Null: all. */
   readonly #fields: ReadonlySet<number> | null;
 
-  constructor(view: IndexView, list: ByteText, head: Uint8Array | null, fields: ReadonlySet<number> | null) {
-    super(view, list, head);
+  constructor(view: IndexView, list: ByteText, stored: PostingList, fields: ReadonlySet<number> | null) {
+    super(view, list, stored);
     this.#fields = fields;
   }
 

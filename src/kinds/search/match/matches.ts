@@ -5,7 +5,6 @@ import { bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import type { Selection } from '../parse/options.ts';
 import { clausesIn, type Nearest } from '../parse/query.ts';
-import { Part } from '../records.ts';
 import { bytesIn, listIn, numberIn, type Value } from '../values.ts';
 import { refuse } from '../words.ts';
 import type { IndexView } from './index_view.ts';
@@ -83,7 +82,7 @@ export class Matches {
     const view = this.#view;
     const sizes = new Map(this.#planner.words.map(({ list, size }) => [list, size]));
     for (const list of view.hides ? sizes.keys() : []) {
-      const all = new ListMatcher(view, list, view.records.get(Part.Head + list));
+      const all = new ListMatcher(view, list);
       let shown = 0;
       for (let id = all.candidate(1); id !== END; id = all.candidate(id + 1)) {
         shown += Number(view.shows(id));

@@ -231,7 +231,7 @@ export class Planner {
     const ordinals = new Set(fields.map(({ ordinal }) => ordinal));
     const words: WordMatcher[] = [];
     for (const list of synonyms.map((one) => List.Word + one)) {
-      words.push(new WordMatcher(view, list, view.records.get(Part.Head + list), ordinals));
+      words.push(new WordMatcher(view, list, view.lists.get(list), ordinals));
       if (words[words.length - 1].candidate(1) > 0 && view.reading.spend(0)) yield;
     }
     this.words.push(...words);
@@ -331,7 +331,7 @@ export class Planner {
   }
 
   #list(list: ByteText): Matcher {
-    return new ListMatcher(this.#view, list, this.#view.records.get(Part.Head + list));
+    return new ListMatcher(this.#view, list);
   }
 
   #fieldOf(range: Range): Field | null {

@@ -4,9 +4,9 @@
  */
 
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
+import { ByteWriter } from '../../../codec/byte_writer.ts';
 import { equalBytes, utf8 } from '../../../codec/bytes.ts';
-import { slabCopy } from '../../../codec/slab.ts';
-import { VarintReader } from '../../../codec/varint.ts';
+import { TextReader } from '../../../codec/text_reader.ts';
 import { type LiveKeys, Refused } from '../../../kv/records/live_keys.ts';
 import { memberTimesOf, TIMED_TAG } from '../../../kv/records/member_times.ts';
 import { NEVER, type StoredValue } from '../../../kv/records/stored_value.ts';
@@ -15,32 +15,44 @@ import type { Work } from '../../../kv/work.ts';
 import { bytesOf, componentProblem } from '../../../vector/floats.ts';
 import type { SearchIndex } from '../define/definition.ts';
 import { type Field, type Schema, schemaOf } from '../define/schema.ts';
-import { type Counts, idText, Part, type Records, sizedText, varintText } from '../records.ts';
+import type { Added } from '../postings/changes.ts';
+import type { ListWriter } from '../postings/list_writer.ts';
+import { type Counts, idText, Part, type Records } from '../records.ts';
 import { openDocument } from './document.ts';
 import { type Entries, entriesOf } from './entries.ts';
-import { changePosting } from './posting_lists.ts';
 
 /** Sets or removes a document's vector in the graph of a field. Returns whether the graph has it now. */
 export type GraphWriter = (graph: number, id: number, vector: Uint8Array | null) => boolean;
 
+/** Where an index's writes go. */
+export interface IndexTarget {
+  readonly records: Records;
+  readonly counts: Counts;
+  readonly lists: ListWriter;
+  readonly writeGraph: GraphWriter;
+}
+
 const NO_ENTRIES: Entries = { length: 0, named: new Map(), vectors: new Map() };
-/** In microseconds. A posting in the middle of a list needs an iterator. */
-const ENTRY_COST = 8;
-const ENTRIES_PER_PAUSE = 32;
+const ENTRIES_PER_PAUSE = 64;
+const HEAD = Part.Head.charCodeAt(0);
 
 export class IndexWriter {
-  readonly counts: Counts;
   readonly #index: SearchIndex;
   readonly #records: Records;
+  readonly #counts: Counts;
+  readonly #lists: ListWriter;
   readonly #schema: Schema;
   readonly #keys: LiveKeys;
   readonly #writeGraph: GraphWriter;
   #hasChanged = false;
+  /** Of the writes since the last pause. */
+  #cost = 0;
 
-  constructor(index: SearchIndex, records: Records, keys: LiveKeys, writeGraph: GraphWriter) {
-    this.counts = records.loadCounts();
+  constructor(index: SearchIndex, keys: LiveKeys, { records, counts, lists, writeGraph }: IndexTarget) {
     this.#index = index;
     this.#records = records;
+    this.#counts = counts;
+    this.#lists = lists;
     this.#schema = schemaOf(index, records);
     this.#keys = keys;
     this.#writeGraph = writeGraph;
@@ -68,8 +80,9 @@ export class IndexWriter {
     return bytes;
   }
 
-  save(): void {
-    if (this.#hasChanged) this.#records.saveCounts(this.counts);
+  *save(): Work<void> {
+    yield* this.#lists.flush('entry');
+    if (this.#hasChanged) this.#records.saveCounts(this.#counts);
   }
 
   *#entriesOf(key: Uint8Array, found: StoredValue): Work<Entries | null> {
@@ -84,7 +97,7 @@ export class IndexWriter {
 
   /** Returns whether the key was skipped before. */
   #noteSkipped(key: ByteText, problem: string | null): boolean {
-    const { counts } = this;
+    const counts = this.#counts;
     const wasSkipped = counts.skipped > 0 && this.#records.get(Part.Skipped + key) !== null;
     if (problem !== null) this.#records.put(Part.Skipped + key, utf8(problem));
     else if (wasSkipped) this.#records.delete(Part.Skipped + key);
@@ -95,7 +108,7 @@ export class IndexWriter {
 
   /** A key that is skipped or filtered out is due too: it may become a document when a field expires. */
   #noteLeftOut(key: ByteText, dueMs: number): void {
-    const [records, { counts }] = [this.#records, this];
+    const [records, counts] = [this.#records, this.#counts];
     const stored = counts.timed > 0 ? records.get(Part.LeftOut + key) : null;
     const [old, time] = [stored && byteTextOf(stored), dueMs === NEVER ? null : idText(dueMs)];
     if (time === old) return;
@@ -111,35 +124,34 @@ export class IndexWriter {
 
   /** @param entries Null removes the document. */
   *#replace(key: ByteText, entries: Entries | null): Work<number> {
-    const { counts } = this;
+    const counts = this.#counts;
     const view = this.#records.get(Part.Document + key);
     if (view === null && entries === null) return 0;
-    const stored = view && slabCopy(view);
-    const reader = stored && new VarintReader(stored);
-    const [id, oldLength] = reader === null ? [++counts.lastId, 0] : [reader.read(), reader.read()];
+    const stored = view && new TextReader(byteTextOf(view));
+    const id = stored?.varint() ?? ++counts.lastId;
+    const oldLength = stored?.varint() ?? 0;
     const { length, named, vectors } = entries ?? NO_ENTRIES;
     const kept = new Set<ByteText>();
     let [steps, hasChanged] = [0, false];
-    const readText = (from: VarintReader, bytes: Uint8Array): ByteText => {
-      const size = from.read();
-      from.offset += size;
-      return byteTextOf(bytes, from.offset - size, from.offset);
-    };
-    while (reader !== null && stored !== null && reader.offset < stored.length) {
-      const [name, old] = [readText(reader, stored), readText(reader, stored)];
+    while (stored?.hasMore === true) {
+      const name = stored.sizedText();
+      const old = stored.sizedText();
       const value = named.get(name);
       if (value !== undefined) kept.add(name);
       if (value !== old) this.#write(name, id, value ?? '', value === undefined ? -1 : 0);
       hasChanged ||= value !== old;
-      if (++steps % ENTRIES_PER_PAUSE === 0) yield ENTRIES_PER_PAUSE * ENTRY_COST;
+      if (++steps % ENTRIES_PER_PAUSE === 0) yield* this.#pause('changes');
     }
-    let text = varintText(id) + varintText(length);
+    const record = new ByteWriter(32 + 16 * named.size);
+    record.varint(id);
+    record.varint(length);
     for (const [name, value] of named) {
-      text += sizedText(name) + sizedText(value);
-      if (!kept.has(name)) this.#write(name, id, value, 1);
-      if (++steps % ENTRIES_PER_PAUSE === 0) yield ENTRIES_PER_PAUSE * ENTRY_COST;
+      record.sizedText(name);
+      record.sizedText(value);
+      if (kept.size === 0 || !kept.has(name)) this.#write(name, id, value, 1);
+      if (++steps % ENTRIES_PER_PAUSE === 0) yield* this.#pause('changes');
     }
-    let bytes = text.length;
+    let bytes = record.length;
     for (const field of this.#schema.fields) {
       if (field.vector === undefined) continue;
       this.#writeVector(field, id, vectors.get(field.ordinal));
@@ -147,25 +159,33 @@ export class IndexWriter {
     }
     if (!hasChanged && kept.size === named.size) return bytes;
     if (entries === null) this.#records.delete(Part.Document + key);
-    else this.#records.put(Part.Document + key, bytesOfText(text));
+    else this.#records.put(Part.Document + key, record.view());
     counts.documents += Number(entries !== null) - Number(stored !== null);
     counts.length += length - oldLength;
     this.#hasChanged = true;
-    yield (steps % ENTRIES_PER_PAUSE) * ENTRY_COST;
+    yield* this.#pause('document');
     return bytes;
   }
 
-  #write(name: ByteText, id: number, value: ByteText, added: 1 | 0 | -1): void {
-    const { counts } = this;
-    if (name[0] === Part.Head) {
-      const count = changePosting(this.#records, name.slice(1), id, value, added);
-      counts.lists += Math.sign(count) - Math.sign(count - added);
+  *#pause(end: 'changes' | 'document'): Work<void> {
+    const cost = this.#cost + ENTRIES_PER_PAUSE / 8;
+    this.#cost = 0;
+    yield cost;
+    yield* this.#lists.flush(end);
+  }
+
+  #write(name: ByteText, id: number, value: ByteText, added: Added): void {
+    const counts = this.#counts;
+    if (name.charCodeAt(0) === HEAD) {
+      this.#lists.change(name, id, value, added);
+      this.#cost += this.#lists.changeCost;
       counts.postings += added;
       return;
     }
     if (name[0] === Part.Due) counts.timed += added;
     if (added < 0) this.#records.delete(name + idText(id));
     else this.#records.put(name + idText(id), bytesOfText(value));
+    this.#cost += recordCost(name.length, value.length);
   }
 
   /** A graph cannot take huge components, so such a vector is stored as those of a flat field are. */

@@ -2,8 +2,7 @@
 
 import { assert } from '../../../base/assert.ts';
 import { size } from '../../../base/sizes.ts';
-import { bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
-import { equalBytes } from '../../../codec/bytes.ts';
+import { bytesOfText } from '../../../codec/byte_text.ts';
 import { notify } from '../../../kv/events/key_events.ts';
 import type { ApplyContext } from '../../../kv/operations/operation.ts';
 import {
@@ -18,13 +17,17 @@ import {
   backlogOf,
   coveredKeysIn,
   covers,
-  followWrites,
   hasBacklog,
 } from '../../../kv/records/followed_index.ts';
-import { keyInStoreKey, storeKey } from '../../../kv/records/key_space.ts';
+import { storeKey } from '../../../kv/records/key_space.ts';
 import type { Cells, KeyRange } from '../../../kv/records/key_value_store.ts';
 import type { Follower, FollowerHost } from '../../../kv/records/kind.ts';
-import { type Catalogue, LiveKeys, wrongTypeResult } from '../../../kv/records/live_keys.ts';
+import {
+  type Catalogue,
+  type LiveKeys,
+  type MachineState,
+  wrongTypeResult,
+} from '../../../kv/records/live_keys.ts';
 import { OK } from '../../../kv/requests/answers.ts';
 import type { RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
@@ -43,13 +46,12 @@ import {
   searchIndexes,
 } from '../define/definition.ts';
 import { Schema, saveDefinition, schemaOf } from '../define/schema.ts';
-import { asVectorIndex, vectorIndexes } from '../define/vector_index.ts';
+import { vectorIndexes } from '../define/vector_index.ts';
 import { graphSpecOf } from '../define/vectors.ts';
 import { idText, Part, Records } from '../records.ts';
 import { addSynonyms } from '../synonyms/stored.ts';
 import { refuse } from '../words.ts';
-import { IndexWriter } from './index_writer.ts';
-import { updateVectors } from './vector_writer.ts';
+import { IndexUpdates } from './index_updates.ts';
 
 export const ACTIONS = [
   'create',
@@ -85,19 +87,26 @@ const BACKLOG_BYTES = 32 * 1024;
 const FIRST_BACKFILLS = size('search-backlog-first-rounds', 2, 1);
 const DUE_KEYS_MAX = 256;
 const DELETED_AT_ONCE = 256;
-const NO_ATTRIBUTES = new Uint8Array(0);
 
 export class SearchUpkeep implements Follower {
   readonly #store: FollowerHost;
   /** The collections of the indexes that this entry has dropped. */
   #dropped: number[] = [];
+  /** The state in which all changes were merged, if none has come since. A start or a raft snapshot brings another state. */
+  #merged: MachineState | null = null;
+  #unmergedBytes = 0;
 
   constructor(store: FollowerHost) {
     this.#store = store;
   }
 
   get hasBacklog(): boolean {
-    return this.#indexes.some(hasBacklog);
+    return this.#indexes.some(hasBacklog) || Boolean(this.#store.state.catalogue.staleKeys);
+  }
+
+  get unmergedBytes(): number | null {
+    const { state } = this.#store;
+    return state.catalogue.searchLayout === undefined || state === this.#merged ? null : this.#unmergedBytes;
   }
 
   get #indexes(): readonly SearchIndex[] {
@@ -133,15 +142,23 @@ export class SearchUpkeep implements Follower {
       held.add(id);
       for (const graph of graphs) if (graph !== 0) held.add(graph);
     }
-    if (indexes.length > 0) yield* followWrites(indexes, writtenKeys, this.#update);
+    if (indexes.length > 0) yield* this.#updates().follow(writtenKeys);
     for (const id of this.#dropped) yield* eraseUncounted(this.#store.unwatched, memberRange(id));
   }
 
   /** A compaction may drop an expired key before the sweep sees it, so each index also looks at its own expired documents. */
   *catchUp(): Work<void> {
-    for (const index of this.#indexes) yield* this.#updateDue(index, DUE_KEYS_MAX);
+    const updates = this.#updates();
+    yield* updates.followStale();
+    for (const index of this.#indexes)
+      if (updates.hasRoom) yield* this.#updateDue(updates, index, DUE_KEYS_MAX);
     const index = this.#indexes.find(hasBacklog);
-    if (index !== undefined) this.#replace(index, yield* this.#backfill(index, 1));
+    if (index !== undefined) this.#replace(index, yield* this.#backfill(index, 1, updates));
+  }
+
+  *merge(): Work<void> {
+    if (yield* this.#updates().mergeSome()) return;
+    [this.#merged, this.#unmergedBytes] = [this.#store.state, 0];
   }
 
   /** @throws Refused before it has written anything. */
@@ -212,8 +229,10 @@ export class SearchUpkeep implements Follower {
   }
 
   *#deleteDocuments(keys: LiveKeys, index: SearchIndex): Work<void> {
-    yield* this.#backfill(index, Number.POSITIVE_INFINITY);
-    yield* this.#updateDue(index, Number.POSITIVE_INFINITY);
+    const updates = this.#updates('unbounded');
+    while (this.#store.state.catalogue.staleKeys) yield* updates.followStale();
+    yield* this.#backfill(index, Number.POSITIVE_INFINITY, updates);
+    yield* this.#updateDue(updates, index, Number.POSITIVE_INFINITY);
     const records = this.#recordsOf(index);
     for (let range = records.range(Part.Document); ; ) {
       const found = keysIn(records.cells, range, DELETED_AT_ONCE);
@@ -233,31 +252,33 @@ export class SearchUpkeep implements Follower {
     this.#store.updateCatalogue({ searches: this.#indexes.map((other) => (other === old ? index : other)) });
   }
 
-  *#updateDue(index: SearchIndex, countMax: number): Work<void> {
+  *#updateDue(updates: IndexUpdates, index: SearchIndex, countMax: number): Work<void> {
     const due = dueKeys(this.#recordsOf(index), this.#store.state.nowMs, countMax);
     const keys = due.map((key) => storeKey(index.bucket, key));
-    if (keys.length > 0) yield* this.#update(index, keys, Number.POSITIVE_INFINITY);
+    if (keys.length > 0) yield* updates.update(index, keys, Number.POSITIVE_INFINITY);
   }
 
-  *#backfill(from: SearchIndex, rounds: number): Work<SearchIndex> {
+  *#backfill(from: SearchIndex, rounds: number, updates = this.#updates()): Work<SearchIndex> {
     const limits = { keys: BACKLOG_KEYS.value, bytes: BACKLOG_BYTES };
     let index = from;
-    for (let left = rounds; left > 0 && hasBacklog(index); left--)
-      index = yield* backfill(this.#store, index, limits, this.#update);
+    for (let left = rounds; left > 0 && hasBacklog(index) && updates.hasRoom; left--)
+      index = yield* backfill(this.#store, index, limits, updates.update);
     return index;
   }
+
+  #updates(bound: 'bounded' | 'unbounded' = 'bounded'): IndexUpdates {
+    return new IndexUpdates(this.#store, bound, this.#onBuffered);
+  }
+
+  readonly #onBuffered = (bytes: number): void => {
+    this.#merged = null;
+    this.#unmergedBytes += bytes;
+  };
 
   /** No follower needs to see these records, so they bypass the host. */
   #recordsOf({ id }: SearchIndex): Records {
     return new Records(this.#store.unwatched, id);
   }
-
-  readonly #update = (index: SearchIndex, keys: readonly Uint8Array[], bytesMax: number): Work<number> => {
-    const vectors = asVectorIndex(index);
-    return vectors === null
-      ? updateIndex(this.#store, index, keys, bytesMax)
-      : updateVectors(this.#store, vectors, keys, bytesMax);
-  };
 }
 
 export function searchUpkeepOf({ followers }: FollowerHost): SearchUpkeep {
@@ -279,38 +300,6 @@ export function emptyGraph(store: FollowerHost, graph: number): number {
   const empty = Collection.add(store, Collection.get(store, graph).spec);
   releaseVectors(store, graph);
   return empty;
-}
-
-function* updateIndex(
-  store: FollowerHost,
-  index: SearchIndex,
-  keys: readonly Uint8Array[],
-  bytesMax: number,
-): Work<number> {
-  const records = new Records(store.unwatched, index.id);
-  const writer = new IndexWriter(index, records, new LiveKeys(store, store.state), (graph, id, vector) => {
-    writeGraph(store, graph, id, vector);
-    return vector !== null;
-  });
-  // A transaction may have written one key many times.
-  const seen = new Set<string>();
-  let read = 0;
-  for (let bytes = 0; read < keys.length && bytes < bytesMax; read++) {
-    const isRepeated = keys.length > 1 && seen.size === seen.add(byteTextOf(keys[read])).size;
-    if (!isRepeated) bytes += yield* writer.update(keyInStoreKey(keys[read]));
-  }
-  writer.save();
-  return read;
-}
-
-function writeGraph(cells: Cells, graph: number, id: number, vector: Uint8Array | null): void {
-  const collection = Collection.get(cells, graph);
-  const name = bytesOfText(idText(id));
-  const old = collection.element(cells, name);
-  if (vector === null ? old === null : old !== null && equalBytes(old.vector, vector)) return;
-  if (vector === null) collection.remove(cells, name);
-  else collection.put(cells, { name, vector, attributes: NO_ATTRIBUTES });
-  collection.save(cells);
 }
 
 /**

@@ -1,98 +1,52 @@
 /**
- * A posting list has the ids of the documents with one word or tag, ascending. A **posting** is the gap to the id before it, as a
- * varint. In the lists of words and stems a payload follows, after its length: see `entries.ts`.
- *
- * Postings lie in blocks of about 1 KiB, so that a search reads a record for every 150 to 1,000 documents. A block's name ends with
- * its **bound**: no id in it is higher, and all are above the bound before. The newest postings stay in the list's head:
- *
- *     head: the number of all postings | the last block's bound | the head's last id, or 0 | postings
- *
- * So a new document costs one lookup and one write for each word, and a rare word is one record.
+ * Up to revision 20, the entry that wrote a document changed each of its posting lists at once, however many there were. A store does
+ * so, with the very writes of 1.2.0, until a tick migrates it. Its records need no conversion: they are lists without unmerged changes.
  */
 
-import { size } from '../../../base/sizes.ts';
-import { type ByteText, bytesOfText } from '../../../codec/byte_text.ts';
-import { joinInSlab, slabCopy } from '../../../codec/slab.ts';
-import { VarintReader } from '../../../codec/varint.ts';
-import { pack } from '../../../kv/records/collections.ts';
-import { idText, List, lastIdIn, Part, type Records, sizedText, varintText } from '../records.ts';
+import { type ByteText, bytesOfText } from '../../codec/byte_text.ts';
+import { joinInSlab, slabCopy } from '../../codec/slab.ts';
+import { VarintReader } from '../../codec/varint.ts';
+import {
+  BLOCK_BYTES,
+  blockPrefix,
+  decodeHead,
+  hasPayloads,
+  PostingReader,
+} from '../../kinds/search/postings/posting_lists.ts';
+import { idText, lastIdIn, Part, type Records, sizedText, varintText } from '../../kinds/search/records.ts';
+import { unmigrated } from '../../kinds/search/write/index_updates.ts';
+import { pack } from '../../kv/records/collections.ts';
+import { installFollower } from '../../kv/records/kind.ts';
 
-/** It decides what an entry writes, so all replicas must have the same value. */
-const BLOCK_BYTES = size('search-block-bytes', 1024, 2);
 const EMPTY = new Uint8Array(0);
+/** In microseconds. A posting in the middle of a list needs an iterator. */
+const POSTING_COST = 8;
 
-export interface Head {
-  readonly count: number;
-  readonly sealedId: number;
-  readonly lastId: number;
-  readonly postings: Uint8Array;
-}
+unmigrated.listWriter = (records, counts) => ({
+  changeCost: POSTING_COST,
+  change(head, id, payload, added) {
+    const count = changePosting(records, head.slice(1), id, payload, added);
+    counts.lists += Math.sign(count) - Math.sign(count - added);
+  },
+  *flush() {},
+});
 
-const NO_HEAD: Head = { count: 0, sealedId: 0, lastId: 0, postings: EMPTY };
-
-function hasPayloads(list: ByteText): boolean {
-  return list[0] === List.Word || list[0] === List.Stem;
-}
-
-export function blockPrefix(list: ByteText): ByteText {
-  return Part.Block + sizedText(list);
-}
-
-export function decodeHead(bytes: Uint8Array | null): Head {
-  if (bytes === null) return NO_HEAD;
-  const reader = new VarintReader(bytes);
-  const [count, sealedId, lastId] = [reader.read(), reader.read(), reader.read()];
-  return { count, sealedId, lastId, postings: bytes.subarray(reader.offset) };
-}
-
-/** Walks the postings of one block. */
-export class PostingReader {
-  id = 0;
-  /** The offsets of the current posting: its gap, what follows that, and its end. */
-  start = 0;
-  payloadStart = 0;
-  end = 0;
-  readonly bytes: Uint8Array;
-  readonly #hasPayloads: boolean;
-
-  constructor(bytes: Uint8Array, list: ByteText) {
-    this.bytes = bytes;
-    this.#hasPayloads = hasPayloads(list);
-  }
-
-  /** Moves to the first posting at or above `target`. Returns false, and stays at the last one, if there is none. */
-  advance(target: number): boolean {
-    const { bytes } = this;
-    let { id, start, payloadStart, end } = this;
-    while (id < target && end < bytes.length) {
-      start = end;
-      let gap = bytes[end++];
-      if (gap >= 0x80) [gap, end] = longVarintAt(bytes, start);
-      id += gap;
-      payloadStart = end;
-      if (!this.#hasPayloads) continue;
-      let length = bytes[end++];
-      if (length >= 0x80) [length, end] = longVarintAt(bytes, payloadStart);
-      end += length;
-    }
-    this.id = id;
-    this.start = start;
-    this.payloadStart = payloadStart;
-    this.end = end;
-    return id >= target;
-  }
-}
-
-function longVarintAt(bytes: Uint8Array, start: number): [value: number, end: number] {
-  const reader = new VarintReader(bytes, start);
-  return [reader.read(), reader.offset];
-}
+installFollower((store) => ({
+  get hasOldForms() {
+    const { searches = [], searchLayout } = store.state.catalogue;
+    return searchLayout === undefined && searches.some(({ vectorPath }) => vectorPath === undefined);
+  },
+  migrate() {
+    if (this.hasOldForms) store.updateCatalogue({ searchLayout: 2 });
+  },
+  *settle() {},
+}));
 
 /**
  * Adds, replaces or removes a posting. Returns the list's number of postings.
  * @param added 1 for a new posting, 0 for another payload, and -1 to remove it.
  */
-export function changePosting(
+function changePosting(
   records: Records,
   list: ByteText,
   id: number,

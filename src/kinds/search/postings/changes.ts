@@ -1,0 +1,111 @@
+/**
+ * A **change** adds, replaces or removes one posting. A **fragment** has changes of one list, oldest first. Ids are whole, so two
+ * fragments of a list are joined without reading them.
+ *
+ *     fragment: the list's name, after its length | changes, after their length
+ *     change:   id | 4 * the payload's length + 1 + (1 added, 0 replaced, -1 removed) | payload
+ */
+
+import { type ByteText, bytesOfText } from '../../../codec/byte_text.ts';
+import { ByteWriter } from '../../../codec/byte_writer.ts';
+import { VarintReader, varintSize } from '../../../codec/varint.ts';
+import { hasPayloads, PostingReader } from './posting_lists.ts';
+
+export type Added = 1 | 0 | -1;
+
+/** Writes a fragment with one change. @param head The name of the list's head. */
+export function writeChange(
+  to: ByteWriter,
+  head: ByteText,
+  id: number,
+  payload: ByteText,
+  added: Added,
+): void {
+  const mark = 4 * payload.length + 1 + added;
+  to.sizedText(head, 1);
+  to.varint(varintSize(id) + varintSize(mark) + payload.length);
+  to.varint(id);
+  to.varint(mark);
+  to.text(payload);
+}
+
+/** What some changes of one list come to: the last one for each id. */
+export class Changes {
+  /** By how much the list grows. */
+  readonly added: number = 0;
+  /** Ascending. */
+  readonly ids: readonly number[];
+  /** Where the mark of each id's change is. */
+  readonly #marks: readonly number[];
+  readonly #bytes: Uint8Array;
+
+  constructor(changes: ByteText) {
+    const bytes = bytesOfText(changes);
+    const [ids, marks]: number[][] = [[], []];
+    let isAscending = true;
+    for (const reader = new VarintReader(bytes); reader.offset < bytes.length; ) {
+      const id = reader.read();
+      isAscending &&= ids.length === 0 || id > ids[ids.length - 1];
+      ids.push(id);
+      marks.push(reader.offset);
+      const mark = reader.read();
+      this.added += (mark & 3) - 1;
+      reader.offset += mark >>> 2;
+    }
+    this.#bytes = bytes;
+    const order = isAscending ? null : lastOfEach(ids);
+    this.ids = order?.map((at) => ids[at]) ?? ids;
+    this.#marks = order?.map((at) => marks[at]) ?? marks;
+  }
+
+  /** The place of the first change whose id is above this one. */
+  after(id: number): number {
+    let [low, high] = [0, this.ids.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.ids[middle] <= id) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** The postings of a block or a head, after the changes at the places `[first, end)`. */
+  applyTo(postings: Uint8Array, list: ByteText, first: number, end: number): Uint8Array {
+    if (first >= end) return postings;
+    const merged = new ByteWriter(postings.length + 16 * (end - first));
+    const old = new PostingReader(postings, list);
+    const change = new VarintReader(this.#bytes);
+    let lastId = 0;
+    let hasOld = old.advance(1);
+    for (let at = first; at <= end; at++) {
+      const id = at < end ? this.ids[at] : Number.POSITIVE_INFINITY;
+      // Of the postings between two changes, only the first can get another gap.
+      if (hasOld && old.id < id) {
+        const start = old.payloadStart;
+        merged.varint(old.id - lastId);
+        hasOld = old.advance(id);
+        merged.range(postings, start, hasOld ? old.start : postings.length);
+        lastId = hasOld ? old.idBefore : old.id;
+      }
+      if (at === end) break;
+      if (hasOld && old.id === id) hasOld = old.advance(id + 1);
+      change.offset = this.#marks[at];
+      const mark = change.read();
+      if ((mark & 3) === 0) continue;
+      merged.varint(id - lastId);
+      lastId = id;
+      if (!hasPayloads(list)) continue;
+      merged.varint(mark >>> 2);
+      merged.range(this.#bytes, change.offset, change.offset + (mark >>> 2));
+    }
+    return merged.view();
+  }
+}
+
+export const NO_CHANGES = new Changes('');
+
+/** The place at which each id occurs last, by ascending id. */
+function lastOfEach(ids: readonly number[]): number[] {
+  const order = ids.map((_id, at) => at).sort((one, other) => ids[one] - ids[other]);
+  return order.filter((place, at) => at + 1 === order.length || ids[order[at + 1]] !== ids[place]);
+}
