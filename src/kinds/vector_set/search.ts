@@ -51,6 +51,9 @@ const ERROR_MARGIN = 1.5;
 /** `pq` and `binary` are always coarse, and serve sets too large to scan. Their effort grows by this factor at most. */
 const COARSE_WIDENING_MAX = 16;
 const HELD_BYTES_MAX = 128 * 1024 * 1024;
+/** The objects of a hit, and a member of a set. */
+const HIT_BYTES = 300;
+const SEEN_BYTES = 40;
 const NO_ATTRIBUTES = new Uint8Array(0);
 
 export class Search {
@@ -116,6 +119,12 @@ export class Search {
     return this.hits;
   }
 
+  /** Gives back its memory before the read ends. Its hits must not be kept. */
+  release(): void {
+    this.#reading.hold(-this.#heldBytes);
+    this.#reading.memory.holdBounded(-SEEN_BYTES * this.#seen.size);
+  }
+
   /** Considers a candidate for the result and returns its distance. Finish a returned generator before the next call. */
   offer(candidate: Candidate): number | Steps<number> {
     const { hits } = this;
@@ -155,12 +164,14 @@ export class Search {
     const { count } = this.#terms;
     if (place === hits.length) hits.push(hit);
     else hits.splice(place, 0, hit);
-    this.#heldBytes += bytesOf(hit) - (hits.length > count ? bytesOf(hits.pop()) : 0);
-    if (this.#heldBytes > HELD_BYTES_MAX)
+    const addedBytes = bytesOf(hit) - (hits.length > count ? bytesOf(hits.pop()) : 0);
+    this.#heldBytes += addedBytes;
+    if (this.#heldBytes - HIT_BYTES * hits.length > HELD_BYTES_MAX)
       throw new EnvelopeError(
         'INVALID',
         `the hits have more than ${HELD_BYTES_MAX} bytes (max search bytes)`,
       );
+    this.#reading.hold(addedBytes);
     this.#reading.spend(500 + hit.attributes.length + hits.length - place);
     return hit.distance;
   }
@@ -233,6 +244,7 @@ export class Search {
   #offerStored(sequence: number): number | Steps<number> {
     if (this.#seen.has(sequence)) return Number.NaN;
     this.#seen.add(sequence);
+    this.#reading.memory.holdBounded(SEEN_BYTES);
     const live = this.#collection.liveAt(this.#reading.view, sequence);
     if (live !== null) return this.offer(live);
     this.#gone++;
@@ -316,7 +328,7 @@ export class Search {
 }
 
 function bytesOf(hit: Hit | undefined): number {
-  return hit === undefined ? 0 : hit.name.length + hit.attributes.length;
+  return hit === undefined ? 0 : HIT_BYTES + hit.name.length + hit.attributes.length;
 }
 
 export function vectorIndexesOf({ indexes }: Reading): VectorIndexes | null {

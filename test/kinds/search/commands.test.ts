@@ -131,9 +131,8 @@ describe('a query', () => {
   ])('%# is refused with its cause', (query, options, message) =>
     expect(search(query, `DIALECT 2 ${options}`)).toMatch(message));
 
-  it('is refused past its time or its number of words', () => {
+  it('is refused past its time', () => {
     client.ask(['HSET', 'p:long', 'note', Array.from({ length: 9000 }, (_none, at) => `w${at}`).join(' ')]);
-    expect(search('w*')).toMatch(/max query words/);
     expect(search('*zz*', 'TIMEOUT 1')).toMatch(/Timeout limit was reached/);
   });
 });
@@ -367,7 +366,6 @@ describe('large input', () => {
     client.pipeline('FT.CREATE i SCHEMA t TAG', ...times(500, (at) => `HSET k${at} t x${at}`));
     const long = 'x'.repeat(60_000);
     expect(search('$p '.repeat(20), `DIALECT 2 PARAMS 2 p ${long}`)).toMatch(/max query bytes/);
-    expect(search(`@t:{${'x*|'.repeat(600)}y}`)).toMatch(/max held matches/);
     expect(aggregate('*', 'LIMIT 0 500', `APPLY "${long}" AS a`, 'GROUPBY 0')).toMatch(/max answer bytes/);
     expect(aggregate('*', `GROUPBY 257${' @t'.repeat(257)}`)).toMatch(/at most 256/);
     expect(aggregate('*', 'LIMIT 0 500 TIMEOUT 20', ...times(100, () => 'FILTER 1'))).toMatch(/Timeout/);

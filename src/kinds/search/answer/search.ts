@@ -15,8 +15,11 @@ import { readScore, SCORE_BYTES } from '../../sorted_set/score.ts';
 import { type Field, has } from '../define/schema.ts';
 import { Highlighter } from '../highlight/highlighter.ts';
 import { Best, firstOf } from '../match/best.ts';
+import { amidHidden, billShown, memoryOfSets } from '../match/hidden.ts';
+import { IdSet } from '../match/id_set.ts';
 import { ENTRIES_PER_ROW, type IndexView } from '../match/index_view.ts';
-import { type Batch, type Matches, positionOf } from '../match/matches.ts';
+import { END } from '../match/matchers.ts';
+import type { Matches } from '../match/matches.ts';
 import type { SearchOptions } from '../parse/options.ts';
 import { distanceNames } from '../parse/query.ts';
 import { ID_BYTES, lastIdIn, Part } from '../records.ts';
@@ -28,6 +31,9 @@ import { Loader } from './loader.ts';
 export const Hit = { Order: 0, Distance: 1, Id: 2, Key: 3, Score: 4, Payload: 5, Fields: 6 } as const;
 
 const HIT_WORK = 300;
+/** The memory of a rank, and of a string or a list besides its contents. */
+const RANK_BYTES = 130;
+const OBJECT_BYTES = 120;
 
 /** Answers the number of matches, and hits in their order. */
 export function* searchShard(view: IndexView, matches: Matches, options: SearchOptions): Steps<Value> {
@@ -68,14 +74,16 @@ export function* searchShard(view: IndexView, matches: Matches, options: SearchO
     const { payloadField } = schema.definition;
     const hasPayload = payloadField !== undefined && options.flags.has('WITHPAYLOADS');
     const hit = [
-      ...rank.with(Hit.Key, loader.rowOf(id).key),
+      ...rank.with(Hit.Key, loader.rowOf(id).key.slice()),
       hasPayload ? ((yield* loader.stored(id, payloadField)) ?? null) : null,
       options.flags.has('NOCONTENT') ? [] : yield* fieldsOf(id, matches, options, loader, distances),
     ];
     if (highlighter !== null) hit[Hit.Fields] = yield* highlighter.mark(id, listIn(hit[Hit.Fields]));
     hits.push(hit);
-    bytes += sizeOfValue(hit);
+    const hitBytes = sizeOfValue(hit);
+    bytes += hitBytes;
     if (bytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());
+    reading.hold(hitBytes + OBJECT_BYTES * (2 + listIn(hit[Hit.Fields]).length));
     if (reading.spend(HIT_WORK)) yield;
   }
   return [total, hits];
@@ -105,23 +113,31 @@ function* rankMatches(
     const all = yield* matches.rest();
     const isDistance = distanceNames(selection.query).includes(sortBy.name);
     const field = isDistance ? undefined : view.schema.field(sortBy.name);
-    // With KNN the distance orders equal values, and a walk of the field meets them by id.
-    const first =
-      field === undefined || alias !== undefined
-        ? undefined
-        : yield* firstByNumber(view, field, all, wanted, sortBy.isDescending ? 'highest' : 'lowest');
-    const { ids, scores } = first ?? all;
     let heldBytes = 0;
-    for (const [at, id] of ids.entries()) {
-      const order = isDistance
-        ? matches.distanceOf(sortBy.name, id)
-        : yield* loader.compared(id, sortBy.name);
-      const dropped = best.add(rankOf(order ?? null, id, scores[at]));
-      heldBytes += stringBytes(order) - stringBytes(dropped?.[Hit.Order]);
-      if (heldBytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());
-      if (reading.spend(HIT_WORK)) yield;
+    const offerEach = function* (ids: IdSet): Steps<void> {
+      for (let id = ids.candidate(1); id !== END; id = ids.candidate(id + 1)) {
+        const order = isDistance
+          ? matches.distanceOf(sortBy.name, id)
+          : yield* loader.compared(id, sortBy.name);
+        const rank = rankOf(order ?? null, id, all.scores.get(id) ?? 0);
+        const dropped = best.add(rank);
+        // A view would keep its whole slab.
+        if (dropped !== rank && order instanceof Uint8Array) rank[Hit.Order] = new Uint8Array(order);
+        heldBytes += stringBytes(order) - stringBytes(dropped?.[Hit.Order]);
+        if (heldBytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());
+        reading.hold(memoryOfRank(rank) - (dropped === undefined ? 0 : memoryOfRank(dropped)));
+        if (reading.spend(HIT_WORK)) yield;
+      }
+    };
+    // With KNN the distance orders equal values, and a walk of the field meets them by id.
+    if (field?.type !== 'NUMERIC' || alias !== undefined) yield* offerEach(all.ids);
+    else {
+      const first = sortBy.isDescending ? 'highest' : 'lowest';
+      const ids = yield* amidHidden(view, firstByNumber(view, field, all.ids, wanted, first));
+      yield* amidHidden(view, offerEach(ids ?? all.ids));
+      billShown(view, HIT_WORK * Math.min(wanted, all.ids.size));
     }
-    total = all.ids.length;
+    total = all.ids.size;
   } else {
     const { plainCount } = matches;
     while (plainCount === null || total < wanted) {
@@ -134,13 +150,17 @@ function* rankMatches(
         // The ids ascend, so an equal score loses.
         const { worst } = best;
         if (worst !== undefined && alias === undefined && scores[at] <= numberIn(worst[Hit.Score])) continue;
-        best.add(rankOf(scores[at], ids[at], scores[at]));
+        if (best.add(rankOf(scores[at], ids[at], scores[at])) === undefined) reading.hold(RANK_BYTES);
         reading.spend(HIT_WORK);
       }
     }
     total = plainCount ?? total;
   }
   return [total, yield* reading.run(best.sorted())];
+}
+
+function memoryOfRank([order]: readonly Value[]): number {
+  return RANK_BYTES + (order instanceof Uint8Array ? 2 * OBJECT_BYTES + order.length : 0);
 }
 
 function stringBytes(value: Value | undefined): number {
@@ -154,15 +174,15 @@ function stringBytes(value: Value | undefined): number {
 function* firstByNumber(
   view: IndexView,
   field: Field,
-  { ids, scores }: Batch,
+  ids: IdSet,
   wanted: number,
   first: 'lowest' | 'highest',
-): Steps<Batch | undefined> {
-  let left = ENTRIES_PER_ROW * ids.length;
-  const expected = (wanted * view.counts.documents) / ids.length + ENTRIES_PER_ROW * wanted;
-  if (field.type !== 'NUMERIC' || has(field, 'NOINDEX') || !(2 * expected < left)) return undefined;
+): Steps<IdSet | undefined> {
+  let left = ENTRIES_PER_ROW * ids.size;
+  const expected = (wanted * view.counts.documents) / ids.size + ENTRIES_PER_ROW * wanted;
+  if (has(field, 'NOINDEX') || !(2 * expected < left)) return undefined;
   view.needs(field);
-  const found: Batch = { ids: [], scores: [] };
+  const found = new IdSet(memoryOfSets(view));
   let [last, isComplete] = [Number.NaN, false];
   yield* view.each(
     { ...view.records.range(Part.Number + field.text), reverse: first === 'highest' },
@@ -170,12 +190,10 @@ function* firstByNumber(
       const key = at.key();
       const [id, value] = [lastIdIn(key), readScore(key.subarray(-ID_BYTES - SCORE_BYTES))];
       // Equal values come by ascending id, which a walk from the highest meets last.
-      isComplete = found.ids.length >= wanted && (value !== last || first === 'lowest');
+      isComplete = found.size >= wanted && (value !== last || first === 'lowest');
       if (isComplete || --left < 0) return 'end';
-      const position = positionOf(id, ids);
-      if (position < 0 || view.row(id).cellsOf(field.ordinal)[0] !== value) return 'more';
-      found.ids.push(id);
-      found.scores.push(scores[position]);
+      if (!ids.has(id) || view.row(id).cellsOf(field.ordinal)[0] !== value) return 'more';
+      found.add(id);
       last = value;
       return 'more';
     },
@@ -226,7 +244,12 @@ export function* pageOf(parts: readonly Value[], options: SearchOptions): Work<V
   const { selection, offset, count } = options;
   const { nearest } = selection.query;
   let total = parts.reduce((sum: number, part) => sum + numberIn(listIn(part)[0]), 0);
-  let hits = parts.flatMap((part) => listIn(listIn(part)[1]).map(listIn));
+  let hits: (readonly Value[])[] = [];
+  for (const part of parts) {
+    const [, ofShard] = listIn(part);
+    hits = hits.concat(listIn(ofShard).map(listIn));
+    yield hits.length / 64;
+  }
   if (nearest !== null) {
     const byDistance = (one: readonly Value[], other: readonly Value[]): number =>
       compareRanks(one.slice(Hit.Distance), other.slice(Hit.Distance), []);

@@ -2,10 +2,11 @@
  * A **matcher** walks the documents of one clause by ascending id. It works in two phases, as Lucene's iterators do: `candidate`
  * proposes an id cheaply, and `matches` decides. Neither loops over documents, so the caller can pause between any two.
  *
- * The ids that a matcher is given never decrease.
+ * A clause may have thousands of parts, so both also stop when the read's step is used up: `candidate` proposes an earlier id, and
+ * `matches` answers `pause`. The ids that a matcher is given never decrease.
  */
 
-import type { Nearness } from '../parse/query.ts';
+import type { Reading } from '../../../kv/records/reading.ts';
 import type { Scored, Scorer } from './scorer.ts';
 
 /** The candidate after the last. */
@@ -13,15 +14,28 @@ export const END = Number.POSITIVE_INFINITY;
 /** The `size` of a matcher that can only test the documents which others propose. */
 export const ONLY_TESTS = Number.POSITIVE_INFINITY;
 
+/** After `pause`, the next call must ask about the same id. It continues where this one stopped. */
+export type Decision = boolean | 'pause';
+/** Of one word in a document, ascending. */
+export type Positions = readonly number[];
+export type Located = Matcher | Positions;
+
 export interface Matcher extends Scored {
   /** At most so many documents match. */
   readonly size: number;
+  /** What has matched inside it, at the document that has just matched. */
+  readonly inner?: readonly Located[] | undefined;
+  /** The clauses whose words should be near each other there. */
+  readonly matched?: readonly Matcher[];
   /** An id from `from` on. No document between the two matches. */
   candidate(from: number): number;
-  matches(id: number): boolean;
+  matches(id: number): Decision;
 }
 
-const NO_POSITIONS: readonly number[] = [];
+const NO_POSITIONS: Positions = [];
+/** In nanoseconds: asking one part, and moving it down one level of a heap. */
+const PART_WORK = 20;
+const LEVEL_WORK = 10;
 
 /** The base of the matchers that select documents without scoring them. */
 export abstract class Filter implements Matcher {
@@ -36,21 +50,20 @@ export abstract class Filter implements Matcher {
     return 0;
   }
 
-  positions(): readonly number[] {
+  positions(): Positions {
     return NO_POSITIONS;
   }
 }
 
 /** Asks about each document. */
-export class Test extends Filter {
+export class Test implements Matcher {
   readonly size = ONLY_TESTS;
   readonly #all: () => Matcher;
-  readonly #test: (id: number) => boolean;
+  readonly #test: (id: number) => Decision;
   #proposer: Matcher | null = null;
 
   /** @param all Walks all documents. It is needed only if no other matcher proposes any. */
-  constructor(all: () => Matcher, test: (id: number) => boolean) {
-    super();
+  constructor(all: () => Matcher, test: (id: number) => Decision) {
     this.#all = all;
     this.#test = test;
   }
@@ -60,9 +73,17 @@ export class Test extends Filter {
     return this.#proposer.candidate(from);
   }
 
-  override matches(id: number): boolean {
+  matches(id: number): Decision {
     return this.#test(id);
   }
+
+  score(_scorer: Scorer): number {
+    return 0;
+  }
+}
+
+export function negated(decision: Decision): Decision {
+  return decision === 'pause' ? decision : !decision;
 }
 
 /** Matches every document, and adds to the score of some. */
@@ -75,62 +96,30 @@ export class Optional extends Test {
     this.#part = part;
   }
 
-  override matches(id: number): boolean {
-    this.#hasMatched = this.#part.matches(id);
-    return true;
+  get inner(): readonly Located[] {
+    return this.#hasMatched ? [this.#part] : [];
+  }
+
+  override matches(id: number): Decision {
+    const decision = this.#part.matches(id);
+    this.#hasMatched = decision === true;
+    return decision === 'pause' ? decision : true;
   }
 
   override score(scorer: Scorer): number {
     return this.#hasMatched ? this.#part.score(scorer) : 0;
   }
-
-  override positions(): readonly number[] {
-    return this.#hasMatched ? this.#part.positions() : NO_POSITIONS;
-  }
-}
-
-const PAGE_IDS = 65_536;
-
-/** Ids that were found in any order. They are sorted page by page as the walk reaches them, so no sort is long. */
-export class IdSet extends Filter {
-  size = 0;
-  readonly #pages = new Map<number, number[]>();
-  /** The pages that the walk has not reached, descending. */
-  #ahead: number[] | null = null;
-  #ids = new Float64Array(0);
-  #at = 0;
-
-  /** Call it only before the walk. */
-  add(id: number): void {
-    const number = Math.floor(id / PAGE_IDS);
-    const page = this.#pages.get(number);
-    if (page === undefined) this.#pages.set(number, [id]);
-    else page.push(id);
-    this.size++;
-  }
-
-  candidate(from: number): number {
-    this.#ahead ??= [...this.#pages.keys()].sort((one, other) => other - one);
-    for (;;) {
-      const ids = this.#ids;
-      while (this.#at < ids.length && ids[this.#at] < from) this.#at++;
-      if (this.#at < ids.length) return ids[this.#at];
-      const number = this.#ahead.pop();
-      if (number === undefined) return END;
-      if ((number + 1) * PAGE_IDS <= from) continue;
-      this.#ids = Float64Array.from(this.#pages.get(number) ?? []).sort();
-      this.#at = 0;
-    }
-  }
 }
 
 export class Weighted implements Matcher {
   readonly size: number;
+  readonly inner: readonly Located[];
   readonly #part: Matcher;
   readonly #weight: number;
 
   constructor(part: Matcher, weight: number) {
     this.size = part.size;
+    this.inner = [part];
     this.#part = part;
     this.#weight = weight;
   }
@@ -139,16 +128,12 @@ export class Weighted implements Matcher {
     return this.#part.candidate(from);
   }
 
-  matches(id: number): boolean {
+  matches(id: number): Decision {
     return this.#part.matches(id);
   }
 
   score(scorer: Scorer): number {
     return this.#weight * this.#part.score(scorer);
-  }
-
-  positions(): readonly number[] {
-    return this.#part.positions();
   }
 }
 
@@ -156,44 +141,56 @@ export class Intersection implements Matcher {
   readonly size: number;
   /** In the order of the query. */
   readonly matched: readonly Matcher[];
+  readonly inner: readonly Located[];
+  readonly #reading: Reading;
   /** The smallest first. */
   readonly #parts: readonly Matcher[];
   /** So many of them propose documents. */
   readonly #proposers: number;
-  readonly #nearness: Nearness | null;
+  /** The part at which `matches` has paused. */
+  #next = 0;
 
-  constructor(parts: readonly Matcher[], nearness: Nearness) {
+  constructor(reading: Reading, parts: readonly Matcher[]) {
     this.matched = parts;
+    this.inner = parts;
+    this.#reading = reading;
     this.#parts = parts.toSorted(
       (one, other) => Number(one.size > other.size) - Number(one.size < other.size),
     );
     this.size = this.#parts[0].size;
     this.#proposers = Math.max(1, parts.filter(({ size }) => size !== ONLY_TESTS).length);
-    this.#nearness = nearness.slop === undefined && nearness.isInOrder !== true ? null : nearness;
   }
 
   candidate(from: number): number {
     let id = from;
-    for (let at = 0; at < this.#proposers && id !== END; at++) id = this.#parts[at].candidate(id);
+    for (let at = 0; at < this.#proposers && id !== END; at++) {
+      id = this.#parts[at].candidate(id);
+      if (this.#reading.spend(PART_WORK)) break;
+    }
     return id;
   }
 
-  matches(id: number): boolean {
-    for (const part of this.#parts) if (!part.matches(id)) return false;
-    if (this.#nearness === null) return true;
-    const { slop = Number.POSITIVE_INFINITY, isInOrder } = this.#nearness;
-    const lists = this.matched.map((part) => part.positions()).filter(({ length }) => length > 0);
-    return lists.length < 2 || (isInOrder === true ? areNearInOrder(lists, slop) : areNear(lists, slop));
+  matches(id: number): Decision {
+    const parts = this.#parts;
+    for (let at = this.#next; at < parts.length; ) {
+      const decision = parts[at].matches(id);
+      if (decision === false) {
+        this.#next = 0;
+        return false;
+      }
+      if (decision === 'pause' || (++at < parts.length && this.#reading.spend(PART_WORK))) {
+        this.#next = at;
+        return 'pause';
+      }
+    }
+    this.#next = 0;
+    return true;
   }
 
   score(scorer: Scorer): number {
     let sum = 0;
     for (const part of this.matched) sum += part.score(scorer);
     return sum;
-  }
-
-  positions(): readonly number[] {
-    return mergedPositions(this.matched);
   }
 }
 
@@ -204,16 +201,29 @@ interface Branch {
   id: number;
 }
 
+export function unionOf(reading: Reading, parts: readonly Matcher[]): Matcher {
+  return parts.length === 1 ? parts[0] : new Union(reading, parts);
+}
+
 export class Union implements Matcher {
   readonly size: number;
-  readonly matched: Matcher[] = [];
+  matched: Matcher[] = [];
+  readonly #reading: Reading;
   /** A binary heap, by each part's next candidate. */
   readonly #heap: Branch[];
-  readonly #found: Branch[] = [];
+  readonly #branchWork: number;
+  /** The branches that `matches` has yet to ask, the next one last. */
+  readonly #unasked: Branch[] = [];
 
-  constructor(parts: readonly Matcher[]) {
+  constructor(reading: Reading, parts: readonly Matcher[]) {
     this.size = parts.reduce((sum, { size }) => sum + size, 0);
+    this.#reading = reading;
     this.#heap = parts.map((part, order) => ({ part, order, id: 0 }));
+    this.#branchWork = PART_WORK + LEVEL_WORK * (32 - Math.clz32(parts.length));
+  }
+
+  get inner(): readonly Located[] {
+    return this.matched;
   }
 
   candidate(from: number): number {
@@ -230,21 +240,30 @@ export class Union implements Matcher {
         at = child;
       }
       heap[at] = moved;
+      if (this.#reading.spend(this.#branchWork)) return Math.max(from, heap[0].id);
     }
     return heap[0].id;
   }
 
-  matches(id: number): boolean {
-    if (this.candidate(id) !== id) return false;
-    const { matched } = this;
-    const found = this.#found;
-    found.length = 0;
-    matched.length = 0;
-    this.#collect(0, id);
-    // The order of a sum decides its last bit, and the heap's order depends on the other documents of the shard.
-    if (found.length > 1) found.sort((one, other) => one.order - other.order);
-    for (const { part } of found) matched.push(part);
-    return matched.length > 0;
+  matches(id: number): Decision {
+    const unasked = this.#unasked;
+    if (unasked.length === 0) {
+      if (this.candidate(id) !== id) return false;
+      if (this.#heap[0].id < id) return 'pause';
+      this.matched = [];
+      this.#collect(0, id);
+      // The order of a sum decides its last bit, and the heap's order depends on the other documents of the shard.
+      if (unasked.length > 1) unasked.sort((one, other) => other.order - one.order);
+    }
+    for (;;) {
+      const { part } = unasked[unasked.length - 1];
+      const decision = part.matches(id);
+      if (decision === 'pause') return decision;
+      if (decision) this.matched.push(part);
+      unasked.pop();
+      if (unasked.length === 0) return this.matched.length > 0;
+      if (this.#reading.spend(this.#branchWork)) return 'pause';
+    }
   }
 
   score(scorer: Scorer): number {
@@ -253,48 +272,10 @@ export class Union implements Matcher {
     return total;
   }
 
-  positions(): readonly number[] {
-    return mergedPositions(this.matched);
-  }
-
   #collect(at: number, id: number): void {
     if (at >= this.#heap.length || this.#heap[at].id !== id) return;
-    if (this.#heap[at].part.matches(id)) this.#found.push(this.#heap[at]);
+    this.#unasked.push(this.#heap[at]);
     this.#collect(2 * at + 1, id);
     this.#collect(2 * at + 2, id);
-  }
-}
-
-function mergedPositions(parts: readonly Matcher[]): readonly number[] {
-  if (parts.length === 1) return parts[0].positions();
-  return parts.flatMap((part) => part.positions()).sort((one, other) => one - other);
-}
-
-/** Whether each list has a position after that of the list before, with at most `slop` others between them all. */
-function areNearInOrder([first, ...rest]: readonly (readonly number[])[], slop: number): boolean {
-  const next = rest.map(() => 0);
-  for (const start of first) {
-    let last = start;
-    for (const [at, list] of rest.entries()) {
-      while (list[next[at]] <= last) next[at]++;
-      if (next[at] === list.length) return false;
-      last = list[next[at]];
-    }
-    if (last - start - rest.length <= slop) return true;
-  }
-  return false;
-}
-
-/** The same in any order. */
-function areNear(lists: readonly (readonly number[])[], slop: number): boolean {
-  const next = lists.map(() => 0);
-  for (;;) {
-    let [lowest, highest] = [0, 0];
-    for (const [at, list] of lists.entries()) {
-      if (list[next[at]] < lists[lowest][next[lowest]]) lowest = at;
-      highest = Math.max(highest, list[next[at]]);
-    }
-    if (highest - lists[lowest][next[lowest]] - (lists.length - 1) <= slop) return true;
-    if (++next[lowest] === lists[lowest].length) return false;
   }
 }

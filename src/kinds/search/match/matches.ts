@@ -1,17 +1,20 @@
 /** The documents that a query selects, with their scores and distances. FT.SEARCH and FT.AGGREGATE both take them from here, in batches. */
 
 import { size } from '../../../base/sizes.ts';
-import { bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
+import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import type { Selection } from '../parse/options.ts';
 import { clausesIn, type Nearest } from '../parse/query.ts';
 import { bytesIn, listIn, numberIn, type Value } from '../values.ts';
-import { refuse } from '../words.ts';
-import type { IndexView } from './index_view.ts';
+import { amidHidden, billShown, memoryOfSets } from './hidden.ts';
+import { IdNumbers, IdSet } from './id_set.ts';
+import { type IndexView, LOOKUP_WORK } from './index_view.ts';
 import { ListMatcher, WordMatcher } from './list_matchers.ts';
-import { END, type Matcher } from './matchers.ts';
+import { Lists, type Scoring, SIZE_BYTES } from './lists.ts';
+import { END, type Matcher, unionOf } from './matchers.ts';
 import { type Neighbour, Neighbours } from './neighbours.ts';
 import { Planner } from './planner.ts';
+import { spreadOf } from './positions.ts';
 import { Scorer, type Statistics } from './scorer.ts';
 
 /** By ascending id. */
@@ -20,11 +23,18 @@ export interface Batch {
   readonly scores: number[];
 }
 
+/** Any number of matches. A score of 0 is left out. */
+export interface Gathered {
+  readonly ids: IdSet;
+  readonly scores: IdNumbers;
+}
+
 const BATCH_IDS = size('search-batch-ids', 1024, 1);
-const HELD_IDS_MAX = 4 * 1024 * 1024;
-/** In nanoseconds, for each document that is proposed, and for each of the query's clauses then. */
-const CANDIDATE_WORK = 30;
-const CLAUSE_WORK = 10;
+/** In nanoseconds, for each document that is proposed, and for each that is gathered. */
+const CANDIDATE_WORK = 40;
+const GATHERED_WORK = 30;
+/** What any query holds: its view, its generators and one batch. */
+const QUERY_BYTES = 24 * 1024;
 /** The vectors of so few matches are read, and not sought in the graph. */
 const READ_VECTORS_MAX = size('search-read-vectors', 1024, 1);
 /** A filter that passes at least this share of the documents is first tried on the graph's best. */
@@ -38,170 +48,213 @@ export function needsStatistics({ query, scorer }: Selection): boolean {
 export class Matches {
   readonly #view: IndexView;
   readonly #selection: Selection;
-  readonly #planner: Planner;
-  readonly #root: Matcher;
-  readonly #work: number;
-  #scorer: Scorer | null = null;
+  #root: Matcher;
+  #distances = new Map<string, IdNumbers>();
+  #scoring: Scoring | null = null;
   #statistics: Statistics | null = null;
   #from = 1;
-  /** The rest of the nearest documents. Null without KNN. */
-  #nearest: Batch | null = null;
+  /** The scores of the nearest documents, which `#root` then walks. Null without KNN. */
+  #nearestScores: IdNumbers | null = null;
 
-  private constructor(view: IndexView, selection: Selection, planner: Planner, root: Matcher) {
+  private constructor(view: IndexView, selection: Selection) {
     this.#view = view;
     this.#selection = selection;
-    this.#planner = planner;
-    this.#root = root;
-    this.#work = CANDIDATE_WORK + CLAUSE_WORK * clausesIn(selection.query.clause).length;
+    this.#root = unionOf(view.reading, []);
   }
 
   /** @throws Refused */
   static *plan(view: IndexView, selection: Selection): Steps<Matches> {
-    const planner = new Planner(view, selection);
-    return new Matches(view, selection, planner, yield* planner.plan());
+    view.needs({ ordinal: 0 });
+    view.reading.hold(QUERY_BYTES);
+    if (view.reading.spend(0)) yield;
+    return new Matches(view, selection);
   }
 
   /** The number of matches, if that is known without a walk and all score alike. */
   get plainCount(): number | null {
     const root = this.#root;
     const isPlain = root instanceof ListMatcher && !(root instanceof WordMatcher) && !this.#view.hides;
-    return isPlain && this.#scorer === null && this.#nearest === null ? root.size : null;
+    return isPlain && this.#scoring === null ? root.size : null;
   }
 
-  /** Those that it scores with. Null if no score depends on them. */
+  /** Those that it scores with. They may lack the words of patterns. Null if no score depends on them. */
   get usedStatistics(): Statistics | null {
     return this.#statistics;
   }
 
   distanceOf(name: string, id: number): number | null {
-    return this.#planner.distances.get(name)?.get(id) ?? null;
+    return this.#distances.get(name)?.get(id) ?? null;
   }
 
   /** Those of the documents that this view shows. */
   *statistics(): Steps<Statistics> {
     const view = this.#view;
-    const sizes = new Map(this.#planner.words.map(({ list, size }) => [list, size]));
-    for (const list of view.hides ? sizes.keys() : []) {
-      const all = new ListMatcher(view, list);
-      let shown = 0;
-      for (let id = all.candidate(1); id !== END; id = all.candidate(id + 1)) {
-        shown += Number(view.shows(id));
-        if (view.reading.spend(0)) yield;
-      }
-      sizes.set(list, shown);
-    }
-    const { documents, length } = yield* view.totals();
+    const sizes = yield* amidHidden(view, new Lists(view, this.#selection, null).sizes());
+    const { documents, length } = yield* amidHidden(view, view.totals());
     return { documents, length, sizes };
   }
 
-  /** Call it before `next`. @param given Those of all shards, if there are several. */
+  /** Call it before `next`. @param given Those of all shards, if there are several. @throws Refused */
   *start(given: Statistics | null): Steps<void> {
     yield* this.#useStatistics(given);
+    yield* amidHidden(this.#view, this.#rewind());
     const { nearest } = this.#selection.query;
-    if (nearest === null) return;
-    const [found, scoreOf] = yield* this.#findNearest(nearest);
-    const ids = Array.from(Float64Array.from(found, ({ id }) => id).sort());
-    this.#planner.distances.set(nearest.alias, new Map(found.map(({ id, distance }) => [id, distance])));
-    this.#nearest = { ids, scores: ids.map(scoreOf) };
+    if (nearest !== null) yield* amidHidden(this.#view, this.#keepNearest(nearest));
   }
 
   /** Leaves out the documents before this one. */
   skipTo(id: number): void {
     // A cursor that SCAN has issued may give NaN.
-    if (id > this.#from) this.#from = id;
+    if (id > this.#from) this.#from = Math.ceil(id);
   }
 
   /** Empty after the last. */
   *next(countMax = BATCH_IDS.value): Steps<Batch> {
-    const rest = this.#nearest;
-    if (rest !== null) return { ids: rest.ids.splice(0, countMax), scores: rest.scores.splice(0, countMax) };
-    const batch: Batch = { ids: [], scores: [] };
-    while (this.#fill(batch, countMax) === 'pause') yield;
+    const batch = yield* amidHidden(this.#view, this.#next(countMax));
+    billShown(this.#view, LOOKUP_WORK * batch.ids.length);
     return batch;
   }
 
-  /** All that are left. @throws Refused if they are too many. */
-  *rest(): Steps<Batch> {
-    const all: Batch = { ids: [], scores: [] };
-    while (this.#nearest === null && this.#fill(all, HELD_IDS_MAX + 1) === 'pause') yield;
-    if (all.ids.length > HELD_IDS_MAX)
-      refuse(`SORTBY and the filter of KNN take at most ${HELD_IDS_MAX} matches (max held matches)`);
-    return this.#nearest === null ? all : yield* this.next(HELD_IDS_MAX);
+  /** All that are left. */
+  *rest(): Steps<Gathered> {
+    const all = yield* amidHidden(this.#view, this.#rest());
+    billShown(this.#view, LOOKUP_WORK * all.ids.size);
+    return all;
   }
 
-  #fill({ ids, scores }: Batch, countMax: number): 'pause' | 'done' {
-    const { reading } = this.#view;
+  /** A matcher cannot go back, so this plans the query. */
+  *#rewind(): Steps<void> {
+    const planner = new Planner(this.#view, this.#selection, this.#scoring);
+    this.#root = yield* planner.plan();
+    this.#distances = planner.distances;
+    this.#from = 1;
+  }
+
+  *#next(countMax: number): Steps<Batch> {
+    const view = this.#view;
+    const { reading } = view;
+    const root = this.#root;
+    const hasSpread = this.#scoring?.scorer.usesSpread === true;
+    const ids: number[] = [];
+    const scores: number[] = [];
     while (ids.length < countMax && this.#from !== END) {
-      const id = this.#root.candidate(this.#from);
+      const id = root.candidate(this.#from);
       this.#from = id + 1;
-      if (id !== END && this.#matches(id)) {
+      if (id === END) break;
+      let decision = root.matches(id);
+      for (; decision === 'pause'; decision = root.matches(id)) yield;
+      if (decision && view.shows(id)) {
+        const score = this.#scoreOf(id);
         ids.push(id);
-        scores.push(this.#scoreOf(id));
+        scores.push(
+          hasSpread && score !== 0 ? score / (yield* spreadOf(reading, root.matched ?? [])) : score,
+        );
       }
-      if (reading.spend(this.#work)) return 'pause';
+      if (reading.spend(CANDIDATE_WORK)) yield;
     }
-    return 'done';
+    return { ids, scores };
   }
 
-  #matches(id: number): boolean {
-    return this.#root.matches(id) && this.#view.shows(id);
+  *#rest(): Steps<Gathered> {
+    const memory = memoryOfSets(this.#view);
+    const all = { ids: new IdSet(memory), scores: new IdNumbers(memory) };
+    for (;;) {
+      const { ids, scores } = yield* this.#next(BATCH_IDS.value);
+      if (ids.length === 0) return all;
+      for (let at = 0; at < ids.length; at++) {
+        all.ids.add(ids[at]);
+        if (scores[at] !== 0) all.scores.set(ids[at], scores[at]);
+      }
+      this.#view.reading.spend(GATHERED_WORK * ids.length);
+    }
   }
 
   #scoreOf(id: number): number {
-    return this.#scorer === null ? 0 : this.#scorer.ofDocument(id, this.#root);
+    if (this.#nearestScores !== null) return this.#nearestScores.get(id) ?? 0;
+    return this.#scoring === null ? 0 : this.#scoring.scorer.ofDocument(id, this.#root);
   }
 
   *#useStatistics(given: Statistics | null): Steps<void> {
+    const view = this.#view;
     const { scorer } = this.#selection;
-    const { words } = this.#planner;
-    if (scorer === null || (words.length === 0 && scorer !== 'DOCSCORE')) return;
-    const statistics = given ?? (yield* this.statistics());
+    if (scorer === null || (scorer !== 'DOCSCORE' && !needsStatistics(this.#selection))) return;
+    const ownSizes = given === null && !view.hides ? new Map<ByteText, number>() : null;
+    const { documents, length } = view.counts;
+    const statistics =
+      ownSizes === null ? (given ?? (yield* this.statistics())) : { documents, length, sizes: ownSizes };
+    view.reading.hold(SIZE_BYTES * (given?.sizes.size ?? 0));
     this.#statistics = statistics;
-    this.#scorer = new Scorer(scorer, this.#view, statistics);
-    for (const word of words)
-      word.rarity = this.#scorer.rarityOf(statistics.sizes.get(word.list) ?? word.size);
+    this.#scoring = { scorer: new Scorer(scorer, view, statistics), sizes: statistics.sizes, ownSizes };
   }
 
-  /** Returns the nearest matches, and a way to their scores. */
-  *#findNearest(nearest: Nearest): Steps<[Neighbour[], (id: number) => number]> {
+  *#keepNearest(nearest: Nearest): Steps<void> {
+    const { reading } = this.#view;
+    const memory = memoryOfSets(this.#view);
+    const [found, scores] = yield* this.#findNearest(nearest);
+    const [ids, distances] = [new IdSet(memory), new IdNumbers(memory)];
+    for (const { id, distance } of found) {
+      ids.add(id);
+      distances.set(id, distance);
+      if (reading.spend(4 * GATHERED_WORK)) yield;
+    }
+    this.#distances.set(nearest.alias, distances);
+    [this.#root, this.#from, this.#nearestScores] = [ids, 1, scores];
+  }
+
+  /** Returns the nearest matches, and their scores. */
+  *#findNearest(nearest: Nearest): Steps<[Neighbour[], IdNumbers]> {
     const view = this.#view;
     const { count } = nearest;
     const { documents } = view.counts;
     const neighbours = new Neighbours(view, nearest);
-    if (this.plainCount === documents) return [yield* neighbours.nearest(count, null), () => 0];
-    let matches: Matches = this;
+    if (this.plainCount === documents)
+      return [yield* neighbours.nearest(count, null), new IdNumbers(view.reading)];
     const share = Math.min(1, this.#root.size / documents);
-    if (share >= WIDE_SHARE && documents > READ_VECTORS_MAX.value) {
+    // Hidden documents decide whether the attempt fails, so for a restricted user a failure must cost nothing that counts.
+    const mayTry =
+      !view.isRestricted || (this.#selection.query.clause.is === 'all' && count <= READ_VECTORS_MAX.value);
+    if (mayTry && share >= WIDE_SHARE && documents > READ_VECTORS_MAX.value) {
       const wide = yield* neighbours.nearest(Math.ceil((2 * count) / share), null);
-      const scores = new Map<number, number>();
-      for (const id of Float64Array.from(wide, (one) => one.id).sort()) {
-        if (this.#matches(id)) scores.set(id, this.#scoreOf(id));
-        if (view.reading.spend(this.#work)) yield;
-      }
-      const found = wide.filter(({ id }) => scores.has(id)).slice(0, count);
-      if (found.length === count) return [found, (id) => scores.get(id) ?? 0];
-      // A matcher cannot go back.
-      matches = yield* Matches.plan(view, this.#selection);
-      yield* matches.#useStatistics(this.#statistics);
+      const [found, scores] = yield* this.#matchesAmong(wide);
+      if (found.length >= count) return [found.slice(0, count), scores];
+      yield* this.#rewind();
     }
-    const { ids, scores } = yield* matches.rest();
-    const isFew = neighbours.graph === null || ids.length <= Math.max(READ_VECTORS_MAX.value, documents / 32);
+    const { ids, scores } = yield* this.#rest();
+    const isFew = neighbours.graph === null || ids.size <= Math.max(READ_VECTORS_MAX.value, documents / 32);
     const found = yield* isFew
       ? neighbours.nearestOf(count, ids)
-      : neighbours.nearest(count, (id) => positionOf(id, ids) >= 0);
-    return [found, (id) => scores[positionOf(id, ids)]];
+      : neighbours.nearest(count, (id) => ids.has(id));
+    return [found, scores];
   }
-}
 
-/** -1 if the ascending ids lack it. */
-export function positionOf(id: number, ids: readonly number[]): number {
-  let [low, high] = [0, ids.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (ids[middle] < id) low = middle + 1;
-    else high = middle;
+  /** Keeps their order. */
+  *#matchesAmong(neighbours: readonly Neighbour[]): Steps<[Neighbour[], IdNumbers]> {
+    const view = this.#view;
+    const { reading } = view;
+    const memory = memoryOfSets(view);
+    const root = this.#root;
+    const [asked, scores] = [new IdSet(memory), new IdNumbers(memory)];
+    for (const { id } of neighbours) {
+      asked.add(id);
+      if (reading.spend(GATHERED_WORK)) yield;
+    }
+    for (let id = asked.candidate(1); id !== END; id = asked.candidate(id + 1)) {
+      let decision = root.matches(id);
+      for (; decision === 'pause'; decision = root.matches(id)) yield;
+      if (decision && view.shows(id)) {
+        const score = this.#scoreOf(id);
+        const hasSpread = this.#scoring?.scorer.usesSpread === true && score !== 0;
+        scores.set(id, hasSpread ? score / (yield* spreadOf(reading, root.matched ?? [])) : score);
+      }
+      if (reading.spend(CANDIDATE_WORK)) yield;
+    }
+    const found: Neighbour[] = [];
+    for (const one of neighbours) {
+      if (scores.get(one.id) !== undefined) found.push(one);
+      if (reading.spend(GATHERED_WORK)) yield;
+    }
+    return [found, scores];
   }
-  return ids[low] === id ? low : -1;
 }
 
 export function encodeStatistics({ documents, length, sizes }: Statistics): Value {

@@ -12,7 +12,9 @@ import type { VectorTerms } from '../parse/query.ts';
 import { idText, lastIdIn, Part } from '../records.ts';
 import { refuse } from '../words.ts';
 import { Best } from './best.ts';
+import type { IdSet } from './id_set.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
+import { END } from './matchers.ts';
 
 export interface Neighbour {
   readonly id: number;
@@ -22,6 +24,8 @@ export interface Neighbour {
 
 /** A range asks the graph for this many at first, and for four times as many while all are within it. */
 const FIRST_RANGE_COUNT = 16;
+const NEIGHBOUR_BYTES = 80;
+const NEIGHBOUR_WORK = 100;
 
 function byDistance(one: Neighbour, other: Neighbour): number {
   return one.distance - other.distance || one.id - other.id;
@@ -57,60 +61,78 @@ export class Neighbours {
   /** The nearest come first. @param accepts Null accepts all documents. */
   *nearest(count: number, accepts: ((id: number) => boolean) | null): Steps<Neighbour[]> {
     const best = new Best(count, byDistance);
-    for (const found of count === 0 ? [] : yield* this.#inGraph(count, accepts)) best.add(found);
+    if (count > 0) yield* this.#eachInGraph(count, accepts, null, (found) => this.#offer(best, found));
     yield* this.#eachFlat((found) => {
       if (found.distance <= (best.worst?.distance ?? found.distance) && (accepts?.(found.id) ?? true))
-        best.add(found);
+        this.#offer(best, found);
     });
     return yield* this.#view.reading.run(best.sorted());
   }
 
   /** Like `nearest`, but it reads the vectors of these documents, and no others. */
-  *nearestOf(count: number, ids: readonly number[]): Steps<Neighbour[]> {
+  *nearestOf(count: number, ids: IdSet): Steps<Neighbour[]> {
     const { records, reading } = this.#view;
     const best = new Best(count, byDistance);
-    for (const id of ids) {
+    for (let id = ids.candidate(1); id !== END; id = ids.candidate(id + 1)) {
       const inGraph = this.#expired?.has(id)
         ? null
         : this.graph?.element(reading.view, bytesOfText(idText(id)));
       const bytes = inGraph?.vector ?? records.get(Part.Vector + this.#field.text + idText(id));
-      if (bytes !== null) best.add({ id, distance: this.#distanceTo(bytes) });
+      if (bytes !== null) this.#offer(best, { id, distance: this.#distanceTo(bytes) });
       if (reading.spend(2 * LOOKUP_WORK)) yield;
     }
     return yield* reading.run(best.sorted());
   }
 
-  /** In any order. */
-  *within(radius: number): Steps<Neighbour[]> {
-    let found: Neighbour[] = [];
-    for (let count = FIRST_RANGE_COUNT; ; count *= 4) {
-      const asked = yield* this.#inGraph(count, null);
-      found = asked.filter(({ distance }) => distance <= radius);
-      if (found.length < count) break;
-    }
-    yield* this.#eachFlat((one) => {
-      if (one.distance <= radius) found.push(one);
+  /** Visits those that the view shows, in any order. */
+  *within(radius: number, visit: (found: Neighbour) => void): Steps<void> {
+    const view = this.#view;
+    const shows = view.hides ? (id: number): boolean => view.shows(id) : null;
+    for (let count = FIRST_RANGE_COUNT; !(yield* this.#eachInGraph(count, shows, radius, visit)); )
+      count *= 4;
+    yield* this.#eachFlat((found) => {
+      if (found.distance <= radius && view.shows(found.id)) visit(found);
     });
-    return found;
   }
 
-  *#inGraph(count: number, accepts: ((id: number) => boolean) | null): Steps<Neighbour[]> {
+  #offer(best: Best<Neighbour>, found: Neighbour): void {
+    if (best.add(found) === undefined) this.#view.reading.hold(NEIGHBOUR_BYTES);
+    this.#view.reading.spend(NEIGHBOUR_WORK);
+  }
+
+  /** Returns false, and visits none, if all of the nearest are within the radius, so that more may be. */
+  *#eachInGraph(
+    count: number,
+    accepts: ((id: number) => boolean) | null,
+    radius: number | null,
+    visit: (found: Neighbour) => void,
+  ): Steps<boolean> {
     const { graph } = this;
+    const { reading } = this.#view;
     const expired = this.#expired;
-    if (graph === null) return [];
+    if (graph === null) return true;
     const method = componentProblem(this.#query) === null ? 'index' : 'exact';
     const isWanted = (id: number): boolean => expired?.has(id) !== true && (accepts?.(id) ?? true);
-    const hits = yield* new Search(
-      this.#view.reading,
+    const search = new Search(
+      reading,
       graph,
       this.#query,
       { count, effort: this.#effort, method, filter: null, filterEffort: 0 },
       accepts === null && expired === undefined ? null : ({ name }) => isWanted(lastIdIn(name)),
-    ).run();
-    return hits.map(({ name, distance }) => ({
-      id: lastIdIn(name),
-      distance: reportedDistance(this.#vector, distance),
-    }));
+    );
+    const hits = yield* search.run();
+    const isWithin = (distance: number): boolean => radius === null || distance <= radius;
+    const mayLackSome =
+      radius !== null &&
+      hits.length === count &&
+      isWithin(reportedDistance(this.#vector, hits[count - 1].distance));
+    for (const hit of mayLackSome ? [] : hits) {
+      const distance = reportedDistance(this.#vector, hit.distance);
+      if (isWithin(distance)) visit({ id: lastIdIn(hit.name), distance });
+      if (reading.spend(NEIGHBOUR_WORK)) yield;
+    }
+    search.release();
+    return !mayLackSome;
   }
 
   #eachFlat(visit: (found: Neighbour) => void): Steps<void> {

@@ -4,7 +4,7 @@
  * of the documents that the others propose. So a conjunction costs what its most selective part costs.
  */
 
-import type { ByteText } from '../../../codec/byte_text.ts';
+import { size } from '../../../base/sizes.ts';
 import type { KeyRange } from '../../../kv/records/key_value_store.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import { coveringRanges, distanceWithin } from '../../geo/area.ts';
@@ -12,149 +12,160 @@ import { positionOf } from '../../geo/geohash.ts';
 import { readScore, SCORE_BYTES } from '../../sorted_set/score.ts';
 import type { FieldType } from '../define/definition.ts';
 import { type Field, has } from '../define/schema.ts';
-import { normalTag, normalWord, uncachedStemOf, WordReader } from '../define/text.ts';
+import { WordReader } from '../define/text.ts';
 import type { Selection } from '../parse/options.ts';
-import type { Clause, Nearness, Pattern } from '../parse/query.ts';
+import type { Clause, Nearness } from '../parse/query.ts';
 import { ID_BYTES, List, lastIdIn, numberText, Part } from '../records.ts';
-import { synonymsOf } from '../synonyms/expansion.ts';
-import { SynonymMatcher } from '../synonyms/synonym_matcher.ts';
 import { refuse } from '../words.ts';
-import { eachList } from './dictionary.ts';
-import { ENTRIES_PER_ROW, type IndexView } from './index_view.ts';
-import { ListMatcher, WordMatcher } from './list_matchers.ts';
+import { billShown, holdShown, memoryOfSets } from './hidden.ts';
+import { IdNumbers, IdSet, LISTED_ID_BYTES, LISTED_NUMBER_BYTES } from './id_set.ts';
+import { ENTRIES_PER_ROW, type IndexView, LOOKUP_WORK } from './index_view.ts';
+import { type Fields, Lists, type Scoring, TEST_BYTES, type Use } from './lists.ts';
 import {
-  END,
-  IdSet,
   Intersection,
   type Matcher,
+  negated,
   ONLY_TESTS,
   Optional,
   Test,
-  Union,
+  unionOf,
   Weighted,
 } from './matchers.ts';
 import { Neighbours } from './neighbours.ts';
+import { Near } from './positions.ts';
 
 type ClauseOf<Is> = Extract<Clause, { is: Is }>;
 type Range = ClauseOf<'numbers' | 'circle'>;
-/** The text fields that words are sought in. Null: all. */
-type Fields = readonly Field[] | null;
 
-export const WORDS_MAX = 8192;
 const FIRST_ENTRIES = 2048;
-/** More lists of tags are read into a set, which has no limit. */
-const UNITED_TAGS_MAX = 64;
-const POSTING_WORK = 30;
-/** In all sets of one query. An open list takes as much memory as so many ids. */
-const HELD_IDS_MAX = 16 * 1024 * 1024;
-const IDS_PER_LIST = 64;
-const NEEDS_EMPTY = 'Use `INDEXEMPTY` in field creation in order to index and query for empty strings';
+/** Once the sets of a query's ranges take this much, the further ranges test rows. */
+const RANGE_BYTES_MAX = size('search-range-bytes', 8 * 1024 * 1024, 1);
+const CLAUSE_WORK = 500;
+/** The parsed clause and its matcher. */
+const CLAUSE_BYTES = 300;
+const CELL_WORK = 100;
+const NEIGHBOUR_WORK = 150;
 
 export class Planner {
-  readonly words: WordMatcher[] = [];
-  /** By the column's name, and by id. */
-  readonly distances = new Map<string, Map<number, number>>();
+  /** By the column's name. */
+  readonly distances = new Map<string, IdNumbers>();
   readonly #view: IndexView;
   readonly #selection: Selection;
-  #heldIds = 0;
+  readonly #lists: Lists;
+  readonly #usesSpread: boolean;
+  #rangeBytes = 0;
 
-  constructor(view: IndexView, selection: Selection) {
+  constructor(view: IndexView, selection: Selection, scoring: Scoring | null) {
     this.#view = view;
     this.#selection = selection;
+    this.#lists = new Lists(view, selection, scoring);
+    this.#usesSpread = scoring?.scorer.usesSpread === true;
   }
 
   /** @throws Refused */
   *plan(): Steps<Matcher> {
     const { query, inFields, inKeys } = this.#selection;
     const view = this.#view;
-    view.needs({ ordinal: 0 });
-    const keys = new IdSet();
+    const keys = new IdSet(memoryOfSets(view));
     for (const key of inKeys ?? []) {
       const id = view.idOf(key);
       if (id !== 0) keys.add(id);
+      billShown(view, LOOKUP_WORK);
       if (view.reading.spend(0)) yield;
     }
-    const fields = inFields === null ? null : inFields.flatMap((name) => view.schema.field(name) ?? []);
-    const root =
-      (yield* this.#plan(query.clause, fields, inKeys === null ? ONLY_TESTS : keys.size)) ?? new IdSet();
-    return inKeys === null ? root : new Intersection([root, keys], {});
+    const fields = inFields && [...new Set(inFields.flatMap((name) => view.schema.field(name) ?? []))];
+    const use: Use = {
+      tested: inKeys === null ? ONLY_TESTS : keys.size,
+      positions: this.#usesSpread && query.clause.is !== 'word' ? 'kept' : 'unused',
+    };
+    const root = (yield* this.#plan(query.clause, fields, use)) ?? this.#none();
+    return inKeys === null ? root : new Intersection(view.reading, [root, keys]);
   }
 
-  readonly #all = (): Matcher => this.#list(List.All);
+  #none(): Matcher {
+    return unionOf(this.#view.reading, []);
+  }
 
-  /** Null for a clause of stop words, which is as if it were not there. @param tested At most so many documents will be asked about. */
-  *#plan(clause: Clause, fields: Fields, tested: number): Steps<Matcher | null> {
-    if (this.#view.reading.spend(500)) yield;
+  /** Null for a clause of stop words, which is as if it were not there. */
+  *#plan(clause: Clause, fields: Fields, use: Use): Steps<Matcher | null> {
+    const { reading } = this.#view;
+    reading.hold(CLAUSE_BYTES);
+    if (reading.spend(CLAUSE_WORK)) yield;
     switch (clause.is) {
       case 'all':
-        return this.#all();
+        return this.#lists.named(List.All);
       case 'and':
-        return yield* this.#intersect(clause.parts, clause, fields, tested);
+        return yield* this.#intersect(clause.parts, clause, fields, use);
       case 'or': {
         const parts: Matcher[] = [];
         for (const one of clause.parts) {
-          const part = yield* this.#plan(one, fields, tested);
+          const part = yield* this.#plan(one, fields, use);
           if (part !== null) parts.push(part);
         }
-        return parts.length === 0 ? null : unionOf(parts);
+        return parts.length === 0 ? null : unionOf(reading, parts);
       }
       case 'not':
       case 'optional':
       case 'weighted': {
-        const part = yield* this.#plan(clause.part, fields, tested);
+        const part = yield* this.#plan(clause.part, fields, use);
         if (part === null) return null;
         if (clause.is === 'weighted') return new Weighted(part, clause.weight);
+        reading.hold(TEST_BYTES);
         return clause.is === 'not'
-          ? new Test(this.#all, (id) => !part.matches(id))
-          : new Optional(this.#all, part);
+          ? new Test(this.#lists.all, (id) => negated(part.matches(id)))
+          : new Optional(this.#lists.all, part);
       }
       case 'in-fields': {
-        const named = clause.fields.flatMap((name) => this.#field(name, 'TEXT') ?? []);
-        return yield* this.#plan(
-          clause.part,
-          named.filter((field) => fields?.includes(field) ?? true),
-          tested,
-        );
+        const named = new Set(clause.fields.flatMap((name) => this.#field(name, 'TEXT') ?? []));
+        reading.spend(50 * (clause.fields.length + (fields?.length ?? 0)));
+        return yield* this.#plan(clause.part, fields?.filter((field) => named.has(field)) ?? [...named], use);
       }
       case 'word':
-        return yield* this.#word(clause.pattern, fields, this.#selection.isVerbatim ? 'verbatim' : 'stemmed');
+        return yield* this.#lists.word(
+          clause.pattern,
+          fields,
+          this.#selection.isVerbatim ? 'verbatim' : 'stemmed',
+          use,
+        );
       case 'phrase':
-        return yield* this.#phrase(clause, fields);
-      case 'tags':
-        return yield* this.#tags(clause);
+        return yield* this.#phrase(clause, fields, use);
+      case 'tags': {
+        const field = this.#field(clause.field, 'TAG');
+        return field === null ? this.#none() : yield* this.#lists.tags(field, clause.patterns, use);
+      }
       case 'numbers':
       case 'circle':
-        return (yield* this.#readRange(clause, ENTRIES_PER_ROW * tested)) ?? this.#testRange(clause);
+        reading.hold(TEST_BYTES);
+        return (yield* this.#readRange(clause, ENTRIES_PER_ROW * use.tested)) ?? this.#testRange(clause);
       case 'missing': {
         const field = this.#field(clause.field, null);
         if (field !== null && !has(field, 'INDEXMISSING'))
           refuse(`'ismissing' requires defining the field '${field.name}' with 'INDEXMISSING'`);
-        return field === null ? new IdSet() : this.#list(List.Missing + field.text);
+        return field === null ? this.#none() : this.#lists.named(List.Missing + field.text);
       }
       case 'vector-range':
         return yield* this.#vectorRange(clause);
     }
   }
 
-  *#intersect(
-    clauses: readonly Clause[],
-    own: Nearness,
-    fields: Fields,
-    tested: number,
-  ): Steps<Matcher | null> {
-    const parts: (Matcher | null)[] = clauses.map(() => null);
+  *#intersect(clauses: readonly Clause[], own: Nearness, fields: Fields, use: Use): Steps<Matcher | null> {
+    const { slop = this.#selection.slop, isInOrder = this.#selection.isInOrder } = own;
+    const positions = slop === undefined && isInOrder !== true ? use.positions : 'kept';
+    const parts: (Matcher | null | undefined)[] = clauses.map(() => undefined);
     const ranges = new Map<number, Range>();
-    let smallest = tested;
+    let smallest = use.tested;
     const add = (at: number, part: Matcher | null): void => {
       parts[at] = part;
       smallest = Math.min(smallest, part?.size ?? smallest);
     };
-    // Plain lists come first, since their sizes spare the others work.
-    const isPlain = ({ is }: Clause): boolean => is === 'tags' || is === 'word' || is === 'phrase';
-    for (const [at, clause] of clauses.entries()) {
-      if (isPlain(clause)) add(at, yield* this.#plan(clause, fields, smallest));
-      else if (clause.is === 'numbers' || clause.is === 'circle') ranges.set(at, clause);
-    }
+    // Plain lists come first and patterns next, since their sizes spare the others work.
+    for (const stage of ['plain', 'pattern'])
+      for (const [at, clause] of clauses.entries())
+        if (stageOf(clause) === stage)
+          add(at, yield* this.#plan(clause, fields, { tested: smallest, positions }));
+    for (const [at, clause] of clauses.entries())
+      if (clause.is === 'numbers' || clause.is === 'circle') ranges.set(at, clause);
+    this.#view.reading.hold((CLAUSE_BYTES + TEST_BYTES) * ranges.size);
     // Nothing tells which range is small, so all are tried with a growing limit.
     for (let limit = FIRST_ENTRIES; ranges.size > 0; limit = ranges.size === 1 ? ONLY_TESTS : 8 * limit) {
       for (const [at, range] of ranges) {
@@ -166,117 +177,44 @@ export class Planner {
       }
     }
     for (const [at, clause] of clauses.entries())
-      if (!isPlain(clause) && parts[at] === null) add(at, yield* this.#plan(clause, fields, smallest));
-    const { slop = this.#selection.slop, isInOrder = this.#selection.isInOrder } = own;
-    return intersectionOf(parts, { slop, isInOrder });
+      if (parts[at] === undefined)
+        add(at, yield* this.#plan(clause, fields, { tested: smallest, positions }));
+    return this.#intersectionOf(parts, { slop, isInOrder });
   }
 
-  *#phrase({ text, slop = 0, isInOrder = true }: ClauseOf<'phrase'>, fields: Fields): Steps<Matcher | null> {
-    if (text === '') return this.#emptyText(fields);
+  *#phrase(clause: ClauseOf<'phrase'>, fields: Fields, use: Use): Steps<Matcher | null> {
+    const { text, slop = 0, isInOrder = true } = clause;
+    if (text === '') return this.#lists.emptyText(fields);
     const parts: (Matcher | null)[] = [];
     const reader = new WordReader(text);
-    for (let word = reader.next(); word !== null; word = reader.next())
-      parts.push(yield* this.#word({ is: 'equal', text: word }, fields, 'verbatim'));
-    return intersectionOf(parts, { slop, isInOrder });
-  }
-
-  /** A word also finds the words with its stem, and its stem as a word. */
-  *#word(pattern: Pattern, fields: Fields, how: 'stemmed' | 'verbatim'): Steps<Matcher | null> {
-    const view = this.#view;
-    const { schema } = view;
-    const text = normalWord(pattern.text);
-    if (pattern.is === 'equal' && text === '') return this.#emptyText(fields);
-    if (pattern.is === 'equal' && schema.stopWords.has(text)) return null;
-    const all = schema.fields.filter(({ type }) => type === 'TEXT');
-    const searched = fields ?? all;
-    const parts: Matcher[] = [];
-    const add = (lists: ByteText, one: Pattern, within: readonly Field[]): Steps<void> =>
-      eachList(view, lists, one, (list, head) => {
-        const isAll = all.every((field) => within.includes(field));
-        const word = new WordMatcher(
-          view,
-          list,
-          head,
-          isAll ? null : new Set(within.map(({ ordinal }) => ordinal)),
-        );
-        parts.push(word);
-        if (this.words.push(word) > WORDS_MAX)
-          refuse(`the query expands to more than ${WORDS_MAX} words (max query words): use a longer prefix`);
-        return null;
-      });
-    for (const field of searched) view.needs(field);
-    yield* add(List.Word, { ...pattern, text }, searched);
-    const stemmed = searched.filter((field) => !has(field, 'NOSTEM'));
-    const expander = pattern.is === 'equal' && how === 'stemmed' ? this.#selection.expander : null;
-    if (expander === 'DEFAULT' || expander === 'SYNONYM')
-      parts.push(...(yield* this.#synonyms(text, searched)));
-    if ((expander === 'DEFAULT' || expander === 'SBSTEM') && stemmed.length > 0) {
-      const stem = uncachedStemOf(text, this.#selection.language ?? schema.definition.language);
-      yield* add(List.Stem, { is: 'equal', text: stem }, stemmed);
-      if (stem !== text) yield* add(List.Word, { is: 'equal', text: stem }, stemmed);
+    for (let word = reader.next(); word !== null; word = reader.next()) {
+      this.#view.reading.hold(CLAUSE_BYTES);
+      parts.push(yield* this.#lists.word({ is: 'equal', text: word }, fields, 'verbatim', use));
     }
-    // Each first block needs a seek, and a union would do them all without a pause.
-    for (const part of parts.length > UNITED_TAGS_MAX ? parts : [])
-      if (part.candidate(1) > 0 && view.reading.spend(0)) yield;
-    return unionOf(parts);
+    return this.#intersectionOf(parts, { slop, isInOrder });
   }
 
-  /** No matcher if the word has no synonyms. */
-  *#synonyms(word: ByteText, fields: readonly Field[]): Steps<Matcher[]> {
-    const view = this.#view;
-    const synonyms = yield* synonymsOf(view, word);
-    if (synonyms.length === 0) return [];
-    if (this.words.length + synonyms.length > WORDS_MAX)
-      refuse(`the query has more than ${WORDS_MAX} words with their synonyms (max query words)`);
-    const ordinals = new Set(fields.map(({ ordinal }) => ordinal));
-    const words: WordMatcher[] = [];
-    for (const list of synonyms.map((one) => List.Word + one)) {
-      words.push(new WordMatcher(view, list, view.lists.get(list), ordinals));
-      if (words[words.length - 1].candidate(1) > 0 && view.reading.spend(0)) yield;
-    }
-    this.words.push(...words);
-    return [new SynonymMatcher(words)];
+  #intersectionOf(given: readonly (Matcher | null | undefined)[], nearness: Nearness): Matcher | null {
+    const { reading } = this.#view;
+    const parts = given.filter((part) => part !== null && part !== undefined);
+    if (parts.length < 2) return parts[0] ?? null;
+    const all = new Intersection(reading, parts);
+    const isAnywhere = nearness.slop === undefined && nearness.isInOrder !== true;
+    return isAnywhere ? all : new Near(reading, all, parts, nearness);
   }
 
-  #emptyText(fields: Fields): Matcher {
-    const searched = (fields ?? this.#view.schema.fields).filter(({ type }) => type === 'TEXT');
-    const indexed = searched.filter((field) => has(field, 'INDEXEMPTY'));
-    if (indexed.length === 0 && fields !== null && searched.length > 0) refuse(NEEDS_EMPTY);
-    for (const field of indexed) this.#view.needs(field);
-    return unionOf(indexed.map(({ text }) => this.#list(List.Empty + text)));
-  }
-
-  *#tags(clause: ClauseOf<'tags'>): Steps<Matcher> {
-    const view = this.#view;
-    const field = this.#field(clause.field, 'TAG');
-    if (field === null) return new IdSet();
-    const letterCase = has(field, 'CASESENSITIVE') ? 'kept' : 'folded';
-    const lists: Matcher[] = [];
-    for (const pattern of clause.patterns) {
-      if (pattern.text === '' && pattern.is === 'equal' && !has(field, 'INDEXEMPTY')) refuse(NEEDS_EMPTY);
-      const normal = { ...pattern, text: normalTag(pattern.text, letterCase) };
-      yield* eachList(view, List.Tag + field.text, normal, (list, head) => {
-        this.#hold(IDS_PER_LIST);
-        lists.push(new ListMatcher(view, list, head));
-        return null;
-      });
-    }
-    if (lists.length <= UNITED_TAGS_MAX) return unionOf(lists);
-    const ids = new IdSet();
-    for (const list of lists) {
-      this.#hold(list.size);
-      for (let id = list.candidate(1); id !== END; id = list.candidate(id + 1)) {
-        ids.add(id);
-        if (view.reading.spend(POSTING_WORK)) yield;
-      }
-    }
-    return ids;
-  }
-
-  /** Null if the range has more entries than that. */
+  /** Null if the range has more entries than that. Its set has hidden documents too, so its size is never refused. */
   *#readRange(range: Range, entriesMax: number): Steps<Matcher | null> {
+    const { reading } = this.#view;
+    if (reading.spend(CLAUSE_WORK)) yield;
+    if (this.#rangeBytes >= RANGE_BYTES_MAX.value) return this.#testRange(range);
     const field = this.#fieldOf(range);
-    const ids = new IdSet();
+    const before = this.#rangeBytes;
+    const hold = (bytes: number): void => {
+      this.#rangeBytes += bytes;
+      reading.memory.holdBounded(bytes);
+    };
+    const ids = new IdSet({ hold });
     let left = entriesMax;
     for (const keys of field === null ? [] : this.#keyRanges(field, range)) {
       yield* this.#view.each(keys, (at) => {
@@ -285,16 +223,21 @@ export class Planner {
           ids.add(lastIdIn(key));
         return --left < 0 ? 'end' : 'more';
       });
-      if (left < 0) return null;
+      if (left >= 0) continue;
+      hold(before - this.#rangeBytes);
+      return null;
     }
-    this.#hold(ids.size);
     return ids;
   }
 
   #testRange(range: Range): Matcher {
     const ordinal = this.#fieldOf(range)?.ordinal ?? -1;
     const fits = (cell: number | Uint8Array): boolean => typeof cell === 'number' && isWithin(range, cell);
-    return new Test(this.#all, (id) => this.#view.row(id).cellsOf(ordinal).some(fits));
+    return new Test(this.#lists.all, (id) => {
+      const cells = this.#view.row(id).cellsOf(ordinal);
+      this.#view.reading.spend(CELL_WORK * cells.length);
+      return cells.some(fits);
+    });
   }
 
   #keyRanges({ text }: Field, range: Range): Required<KeyRange>[] {
@@ -312,26 +255,18 @@ export class Planner {
   }
 
   *#vectorRange(clause: ClauseOf<'vector-range'>): Steps<Matcher> {
-    const ids = new IdSet();
-    const distances = new Map<number, number>();
-    for (const { id, distance } of yield* new Neighbours(this.#view, clause).within(clause.radius)) {
+    const view = this.#view;
+    const memory = memoryOfSets(view);
+    const [ids, distances] = [new IdSet(memory), new IdNumbers(memory)];
+    yield* new Neighbours(view, clause).within(clause.radius, ({ id, distance }) => {
       ids.add(id);
       if (clause.alias !== undefined) distances.set(id, distance);
-      if (this.#view.reading.spend(5 * POSTING_WORK)) yield;
-    }
-    this.#hold(ids.size);
+      view.reading.spend(NEIGHBOUR_WORK);
+      billShown(view, LOOKUP_WORK);
+      holdShown(view, LISTED_ID_BYTES + (clause.alias === undefined ? 0 : LISTED_NUMBER_BYTES));
+    });
     if (clause.alias !== undefined) this.distances.set(clause.alias, distances);
     return ids;
-  }
-
-  #hold(ids: number): void {
-    this.#heldIds += ids;
-    if (this.#heldIds > HELD_IDS_MAX)
-      refuse('the ranges and tag patterns of the query select too much (max held matches): narrow them');
-  }
-
-  #list(list: ByteText): Matcher {
-    return new ListMatcher(this.#view, list);
   }
 
   #fieldOf(range: Range): Field | null {
@@ -354,13 +289,10 @@ export class Planner {
   }
 }
 
-function unionOf(parts: readonly Matcher[]): Matcher {
-  return parts.length === 1 ? parts[0] : new Union(parts);
-}
-
-function intersectionOf(given: readonly (Matcher | null)[], nearness: Nearness): Matcher | null {
-  const parts = given.filter((part) => part !== null);
-  return parts.length > 1 ? new Intersection(parts, nearness) : (parts[0] ?? null);
+function stageOf(clause: Clause): 'plain' | 'pattern' | 'other' {
+  const patterns = clause.is === 'word' ? [clause.pattern] : clause.is === 'tags' ? clause.patterns : null;
+  if (patterns === null) return clause.is === 'phrase' ? 'plain' : 'other';
+  return patterns.every(({ is }) => is === 'equal') ? 'plain' : 'pattern';
 }
 
 /** @param value A number, or the geohash of a place. */

@@ -21,10 +21,6 @@ export interface Statistics {
 /** A clause, at the document that has just matched. */
 export interface Scored {
   score(scorer: Scorer): number;
-  /** Where its matching words are, ascending. */
-  positions(): readonly number[];
-  /** The clauses whose words should be near each other. */
-  readonly matched?: readonly Scored[];
 }
 
 /** Redis keeps it in 32 bits. */
@@ -32,12 +28,15 @@ const K1 = Math.fround(1.2);
 const B = 0.75;
 
 export class Scorer {
+  /** The caller must divide a document's score by `spreadOf` its words. */
+  readonly usesSpread: boolean;
   readonly #name: ScorerName;
   readonly #view: IndexView;
   readonly #documents: number;
   readonly #meanLength: number;
 
   constructor(name: ScorerName, view: IndexView, { documents, length }: Statistics) {
+    this.usesSpread = name === 'BM25' || name === 'TFIDF' || name === 'TFIDF.DOCNORM';
     this.#name = name;
     this.#view = view;
     this.#documents = documents;
@@ -76,20 +75,6 @@ export class Scorer {
     if (name === 'BM25STD') return own * sum;
     const row = name === 'BM25' ? null : this.#view.row(id);
     const norm = row === null ? 1 : name === 'TFIDF' ? row.frequencyMax : row.length;
-    return (own * sum) / norm / spreadOf(root.matched ?? []);
+    return (own * sum) / norm;
   }
-}
-
-/** The older scorers divide by how far apart the query's words are. */
-function spreadOf(parts: readonly Scored[]): number {
-  const lists = parts.map((part) => part.positions()).filter(({ length }) => length > 0);
-  let squares = 0;
-  for (let at = 1; at < lists.length; at++) {
-    const [one, other] = [lists[at - 1], lists[at]];
-    let least = Number.POSITIVE_INFINITY;
-    for (let [a, b] = [0, 0]; a < one.length && b < other.length; one[a] < other[b] ? a++ : b++)
-      least = Math.min(least, Math.abs(one[a] - other[b]));
-    squares += least * least;
-  }
-  return Math.max(1, Math.floor(Math.sqrt(squares)));
 }

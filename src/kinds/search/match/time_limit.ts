@@ -1,13 +1,7 @@
-/**
- * Enforces TIMEOUT. The core has no clock, so a query's time is the work that its steps estimate for themselves.
- *
- * A restricted user must learn nothing about hidden documents from a timeout or an `execution_time`. But the work of finding its
- * matches depends on them. So that work is sliced but not **billed**, and flat rates for what the user may read take its place.
- */
+/** Enforces TIMEOUT. The core has no clock, so a query's time is the work that its steps estimate and bill for themselves. */
 
 import { Refused } from '../../../kv/records/live_keys.ts';
 import type { Reading, Steps } from '../../../kv/records/reading.ts';
-import type { IndexView } from './index_view.ts';
 
 /** @throws Refused */
 export function* withinTime<T>(
@@ -27,25 +21,5 @@ export function* withinTime<T>(
     }
   } finally {
     steps.return(undefined as T);
-  }
-}
-
-/** For steps whose work depends on documents that the user may not read. */
-export function amidHidden<T>(view: IndexView, steps: Steps<T>): Steps<T> {
-  return view.isRestricted ? unbilled(view.reading, steps) : steps;
-}
-
-/** Bills a restricted user for a part of such steps that hidden documents cannot change. */
-export function billShown(view: IndexView, work: number): void {
-  if (view.isRestricted) view.reading.billedWork += work;
-}
-
-function* unbilled<T>(reading: Reading, steps: Steps<T>): Steps<T> {
-  const { isBilled } = reading;
-  reading.isBilled = false;
-  try {
-    return yield* steps;
-  } finally {
-    reading.isBilled = isBilled;
   }
 }
