@@ -299,6 +299,7 @@ const SEARCH = `
   FT.HYBRID products SEARCH word$index VSIM @at $parameter PARAMS 2 point abcd
   FT.INFO products
   FT.EXPLAIN products word$index
+  FT.EXPLAINCLI products word$index
   FT.DEL products $own; SET $own $value
   FT._LIST
   FT.CREATE $own PREFIX 1 none: SCHEMA a TAG; FT.ALTER $own SCHEMA ADD b TAG; FT.DROPINDEX $own

@@ -18,7 +18,15 @@ import { OK, type Reply } from '../../protocol/reply.ts';
 import { shortCursorIn } from '../../protocol/scan_cursor.ts';
 import { infoOf } from './answer/inspect.ts';
 import { combineParts, parseRead, READ_COMMANDS, scanShard } from './answer/reads.ts';
-import { hybridReply, infoReply, linesReply, namesReply, pageReply, searchReply } from './answer/replies.ts';
+import {
+  explanationReply,
+  hybridReply,
+  infoReply,
+  linesReply,
+  namesReply,
+  pageReply,
+  searchReply,
+} from './answer/replies.ts';
 import { sourcesOfSearch } from './answer/sources.ts';
 import { DEFINITION_BYTES_MAX } from './define/definition.ts';
 import { parseDefinition, parseFields } from './define/definition_parser.ts';
@@ -150,6 +158,10 @@ export const SEARCH_COMMANDS = [
         }),
       },
       'FT.EXPLAIN': reads(['index query [option...]', 'How a query is understood'], [2, ANY], 'explain'),
+      'FT.EXPLAINCLI': {
+        ...reads(['index query [option...]', 'The same as FT.EXPLAIN, in lines'], [2, ANY], 'explain'),
+        parse: explainInLines,
+      },
       'FT.INFO': reads(['index', 'The definition and the state of a search index'], [1, 1], 'info'),
       'FT.TAGVALS': reads(['index field', 'The tags in a field of a search index'], [2, 2], 'tags'),
       'FT.SYNDUMP': reads(
@@ -219,6 +231,11 @@ function reads(help: Help, args: readonly [number, number], command: Read['comma
         return ask({ ...read, limit: pageRows ?? Number.MAX_SAFE_INTEGER }, form);
       }),
   };
+}
+
+function explainInLines(words: readonly Uint8Array[], { bucket }: CommandContext): ClientCommand {
+  const read: Read = { type: 'search', bucket, command: 'explain', words, limit: 1, from: NO_CURSOR };
+  return refusing(() => parseRead(read) && ask(read, formOf(explanationReply)));
 }
 
 function continueCursor(words: readonly Uint8Array[], { bucket }: CommandContext): ClientCommand {

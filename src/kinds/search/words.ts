@@ -8,6 +8,7 @@ import { parseNumber } from './values.ts';
 
 const KEYWORD_BYTES_MAX = 64;
 const TEXT_BYTES_MAX = 64 * 1024;
+const NONE_LEFT = 'Expected an argument, but none provided';
 
 export function refuse(why: string): never {
   throw new Refused(why);
@@ -16,6 +17,10 @@ export function refuse(why: string): never {
 /** For what Redis has and we do not. */
 export function leftOut(what: string): never {
   return refuse(`${what} is not supported`);
+}
+
+export function badArguments(what: string, why: string): never {
+  return refuse(`SEARCH_PARSE_ARGS Bad arguments for ${what}: ${why}`);
 }
 
 export class Words {
@@ -28,6 +33,10 @@ export class Words {
 
   get hasMore(): boolean {
     return this.#at < this.#words.length;
+  }
+
+  get left(): number {
+    return this.#words.length - this.#at;
   }
 
   /** The next word in capital letters, or the empty string. */
@@ -51,32 +60,32 @@ export class Words {
 
   /** Refuses the word that `keyword` has returned. */
   unknown(): never {
-    return refuse(`Unknown argument \`${printable(this.#words[this.#at - 1])}\``);
+    return refuse(`SEARCH_ARG_UNRECOGNIZED Unknown argument \`${printable(this.#words[this.#at - 1])}\``);
   }
 
   /** @param what Names the word in an error. */
   bytes(what: string): Uint8Array {
-    if (!this.hasMore) refuse(`Bad arguments for ${what}: expected an argument, but none was given`);
+    if (!this.hasMore) badArguments(what, NONE_LEFT);
     return this.#words[this.#at++];
   }
 
   text(what: string): string {
     const bytes = this.bytes(what);
-    if (bytes.length > TEXT_BYTES_MAX) refuse(`Bad arguments for ${what}: over ${TEXT_BYTES_MAX} bytes`);
-    return strictUtf8(bytes) ?? refuse(`Bad arguments for ${what}: '${printable(bytes)}' is not UTF-8`);
+    if (bytes.length > TEXT_BYTES_MAX) badArguments(what, `over ${TEXT_BYTES_MAX} bytes`);
+    return strictUtf8(bytes) ?? badArguments(what, `'${printable(bytes)}' is not UTF-8`);
   }
 
   number(what: string, min: number, max: number): number {
     const bytes = this.bytes(what);
     const value = parseNumber(bytes);
     if (!(value >= min && value <= max))
-      refuse(`Bad arguments for ${what}: expected a number from ${min} to ${max}, got '${printable(bytes)}'`);
+      badArguments(what, `expected a number from ${min} to ${max}, got '${printable(bytes)}'`);
     return value;
   }
 
   integer(what: string, min: number, max = Number.MAX_SAFE_INTEGER): number {
     const value = this.number(what, min, max);
-    if (!Number.isInteger(value)) refuse(`Bad arguments for ${what}: expected a whole number, got ${value}`);
+    if (!Number.isInteger(value)) badArguments(what, `expected a whole number, got ${value}`);
     return value;
   }
 
@@ -85,15 +94,14 @@ export class Words {
     const given = printable(this.bytes(what));
     return (
       choices.find((choice) => choice === word) ??
-      refuse(`Bad arguments for ${what}: expected one of ${choices.join(', ')}, got '${given}'`)
+      badArguments(what, `expected one of ${choices.join(', ')}, got '${given}'`)
     );
   }
 
   /** A count, and then so many words. */
   counted(what: string): Words {
     const count = this.integer(what, 0);
-    const left = this.#words.length - this.#at;
-    if (count > left) refuse(`Bad arguments for ${what}: expected ${count} arguments, got ${left}`);
+    if (count > this.left) badArguments(what, NONE_LEFT);
     this.#at += count;
     return new Words(this.#words.slice(this.#at - count, this.#at));
   }

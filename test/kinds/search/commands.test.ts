@@ -116,14 +116,14 @@ describe('a query', () => {
 
   it('is explained', () =>
     expect(client.ask(['FT.EXPLAIN', 'i', '-@tags:{hot} running', 'DIALECT', '2']).replace(/\s+/g, ' ')).toBe(
-      'INTERSECT { NOT { TAG:@tags { hot } } UNION { running +run(expanded) run(expanded) } } ',
+      'INTERSECT { NOT{ TAG:@tags { hot } } UNION { running +run(expanded) run(expanded) } } ',
     ));
 
   it.each([
     ['(tea', '', /Syntax error at offset 4/],
     ['@colour:{red}', '', /Unknown field `colour`/],
     ['@price:{3}', '', /Expected a TAG field/],
-    ['$word', '', /No such parameter `word`/],
+    ['$word', '', /Parameter not found `word`/],
     ['tea', 'EXPLAINSCORE', /EXPLAINSCORE is not supported/],
     ['@place:[WITHIN $shape]', '', /shapes is not supported/],
     ['('.repeat(300), '', /max query depth/],

@@ -22,7 +22,7 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
   'a talk sends it: it is about functions': /^(FCALL_RO|FUNCTION )/,
   'the model has neither cursors of aggregations nor fused ranks': /^FT\.(CURSOR |HYBRID$)/,
   'only the export tool reads its answer': /^EXPORT$/,
-  'it does not touch the records of an index': /^FT\.(DEL|EXPLAIN)$/,
+  'it does not touch the records of an index': /^FT\.(DEL|EXPLAIN|EXPLAINCLI)$/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
   'a scene or a trial sends it':
     /^(ACL|BACKUP|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG|WAIT|TIME|COMMAND )/,

@@ -1,86 +1,216 @@
-/** Prints a query as it was understood, for FT.EXPLAIN. The names of its parts are those that Redis prints. */
+/** Prints a query as it was understood, for FT.EXPLAIN, in the form that Redis has. */
 
 import type { ByteText } from '../../../codec/byte_text.ts';
-import type { Schema } from '../define/schema.ts';
-import { decodedText, normalWord, uncachedStemOf } from '../define/text.ts';
+import { type Field, has, type Schema } from '../define/schema.ts';
+import { decodedText, normalWord, uncachedStemOf, WordReader } from '../define/text.ts';
+import { checkQuery } from '../parse/check_query.ts';
 import type { Selection } from '../parse/options.ts';
-import type { Clause, Nearness, Pattern } from '../parse/query.ts';
+import type { Clause, Nearness, Pattern, VectorTerms } from '../parse/query.ts';
+import { parseNumber } from '../values.ts';
 
 const INDENT = '  ';
-/** Deeper lines have the same indent, so that the text grows no faster than the query. */
+/** Deeper lines have the same indent, and longer names of fields are cut, so that the text grows no faster than the query. */
 const INDENTS_MAX = 16;
+const FIELDS_CHARACTERS_MAX = 128;
+const PHRASE_WORDS_MAX = 8192;
 
-type Shown = string | readonly [name: string, parts: readonly Shown[], after?: string];
-
-export function explain(
-  { stopWords, definition }: Schema,
-  { query, isVerbatim, language }: Selection,
-): string {
-  const showWord = (word: ByteText): Shown => {
-    const shown = decodedText(word);
-    if (stopWords.has(word)) return `${shown}(stop word)`;
-    if (isVerbatim) return shown;
-    const stem = decodedText(uncachedStemOf(word, language ?? definition.language));
-    return ['UNION', [shown, `+${stem}(expanded)`, ...(stem === shown ? [] : [`${stem}(expanded)`])]];
-  };
-  const { clause, nearest } = query;
-  const shown = show(clause, showWord);
-  return textOf(
-    nearest === null ? shown : ['VECTOR', [shown], ` => {K=${nearest.count} nearest in @${nearest.field}}`],
-    0,
-  );
+/** A line, or with `parts` a block that `end` closes. */
+interface Shown extends Nearness {
+  readonly text: string;
+  readonly parts?: readonly Shown[];
+  readonly end?: string;
+  readonly weight?: number;
+  readonly isWord?: true;
 }
 
-function show(clause: Clause, showWord: (word: ByteText) => Shown): Shown {
-  const below = 'parts' in clause ? clause.parts : 'part' in clause ? [clause.part] : [];
-  const parts = below.map((part) => show(part, showWord));
-  switch (clause.is) {
-    case 'all':
-      return '<WILDCARD>';
-    case 'and':
-      return ['INTERSECT', parts, nearnessText(clause)];
-    case 'or':
-      return ['UNION', parts];
-    case 'not':
-    case 'optional':
-      return [clause.is.toUpperCase(), parts];
-    case 'weighted':
-      return ['WEIGHTED', parts, ` => { $weight: ${clause.weight}; }`];
-    case 'in-fields':
-      return [`@${clause.fields.join('|')}:`, parts];
-    case 'word':
-      return clause.pattern.is === 'equal'
-        ? showWord(normalWord(clause.pattern.text))
-        : patternText(clause.pattern);
-    case 'phrase':
-      return ['EXACT', [decodedText(clause.text)], nearnessText(clause)];
-    case 'tags':
-      return [`TAG:@${clause.field}`, clause.patterns.map(patternText)];
-    case 'numbers': {
-      const [low, high] = [clause.excludesMin, clause.excludesMax].map((excludes) => (excludes ? '<' : '<='));
-      return `NUMERIC {${clause.min.toFixed(6)} ${low} @${clause.field} ${high} ${clause.max.toFixed(6)}}`;
-    }
-    case 'circle':
-      return `GEO ${clause.field}:{${clause.middle.longitude},${clause.middle.latitude} --> ${clause.meters} m}`;
-    case 'missing':
-      return `ISMISSING{${clause.field}}`;
-    case 'vector-range':
-      return `VECTOR {within ${clause.radius} of the query vector in @${clause.field}}`;
+/** The text fields that words are sought in, and what their lines begin with. */
+interface Scope {
+  readonly fields: readonly Field[];
+  readonly prefix: string;
+  /** That of the fields which have stems. Null if none has. */
+  readonly stemsPrefix: string | null;
+}
+
+/** @throws Refused */
+export function explain(schema: Schema, selection: Selection): string {
+  checkQuery(schema, selection);
+  const { query, inKeys, inFields } = selection;
+  const { clause, nearest } = query;
+  const fields = schema.fields.filter(({ type }) => type === 'TEXT');
+  const all = { fields, prefix: '', stemsPrefix: '' };
+  let shown = new Explainer(schema, selection).show(
+    clause,
+    inFields === null ? all : narrowed(all, inFields),
+  );
+  if (inKeys !== null && shown !== null)
+    shown = { text: 'INTERSECT {', parts: [{ text: `IDS {${inKeys.length} keys}` }, shown] };
+  if (nearest !== null) {
+    const text = `K=${nearest.count} nearest vectors to ${vectorText(nearest)}}`;
+    shown =
+      shown === null || shown.text === '<WILDCARD>'
+        ? { text: `VECTOR {${text}` }
+        : { text: 'VECTOR {', parts: [shown], end: `} => {${text}` };
   }
+  return textOf(shown ?? { text: '<empty>' }, 0);
+}
+
+class Explainer {
+  readonly #schema: Schema;
+  readonly #selection: Selection;
+  #phraseWords = 0;
+
+  constructor(schema: Schema, selection: Selection) {
+    this.#schema = schema;
+    this.#selection = selection;
+  }
+
+  /** Null for a clause of stop words. */
+  show(clause: Clause, scope: Scope): Shown | null {
+    const { prefix } = scope;
+    switch (clause.is) {
+      case 'all':
+        return { text: '<WILDCARD>' };
+      case 'and':
+      case 'or': {
+        const parts = clause.parts.flatMap((part) => this.show(part, scope) ?? []);
+        if (parts.length < 2) return parts[0] ?? null;
+        return clause.is === 'or'
+          ? { text: `${prefix}UNION {`, parts }
+          : { text: `${prefix}INTERSECT {`, parts, ...nearnessOf(clause) };
+      }
+      case 'not':
+      case 'optional': {
+        const part = this.show(clause.part, scope);
+        return part && { text: `${prefix}${clause.is.toUpperCase()}{`, parts: [part] };
+      }
+      case 'weighted': {
+        const part = this.show(clause.part, scope);
+        return part && { ...part, weight: clause.weight };
+      }
+      case 'in-fields':
+        return this.show(clause.part, narrowed(scope, clause.fields));
+      case 'word': {
+        const pattern = { ...clause.pattern, text: normalWord(clause.pattern.text) };
+        if (pattern.is === 'equal') return this.#word(pattern.text, scope);
+        return { text: prefix + patternText(pattern), ...nearnessOf(clause) };
+      }
+      case 'phrase':
+        return this.#phrase(clause, scope);
+      case 'tags':
+        return { text: `TAG:@${clause.field} {`, parts: clause.patterns.map(tagOf) };
+      case 'numbers': {
+        const [low, high] = [clause.excludesMin, clause.excludesMax].map((is) => (is ? '<' : '<='));
+        return {
+          text: `NUMERIC {${fixed(clause.min)} ${low} @${clause.field} ${high} ${fixed(clause.max)}}`,
+        };
+      }
+      case 'circle': {
+        const { field, middle, radius, unit } = clause;
+        return {
+          text: `GEO ${field}:{${fixed(middle.longitude)},${fixed(middle.latitude)} --> ${fixed(radius)} ${unit}}`,
+        };
+      }
+      case 'missing':
+        return { text: `ISMISSING{${clause.field}}` };
+      case 'vector-range':
+        return {
+          text: `VECTOR {Vectors that are within ${short(clause.radius)} distance radius from ${vectorText(clause)}}`,
+        };
+    }
+  }
+
+  #word(word: ByteText, { prefix, stemsPrefix }: Scope): Shown | null {
+    const { stopWords, definition } = this.#schema;
+    const { isVerbatim, language } = this.#selection;
+    if (stopWords.has(word)) return null;
+    const plain = wordOf(word, prefix);
+    if (isVerbatim || stemsPrefix === null || word === '' || !Number.isNaN(parseNumber(word))) return plain;
+    const stem = uncachedStemOf(word, language ?? definition.language);
+    const expanded = [`+${stem}`, ...(stem === word ? [] : [stem])];
+    return {
+      text: `${prefix}UNION {`,
+      parts: [plain, ...expanded.map((one) => wordOf(`${one}(expanded)`, stemsPrefix))],
+    };
+  }
+
+  #phrase(clause: Extract<Clause, { is: 'phrase' }>, { prefix }: Scope): Shown | null {
+    if (clause.text === '') return wordOf('', prefix);
+    const parts: Shown[] = [];
+    const reader = new WordReader(clause.text);
+    for (let word = reader.next(); word !== null; word = reader.next()) {
+      if (++this.#phraseWords > PHRASE_WORDS_MAX) return { text: `${prefix}EXACT {...}` };
+      if (!this.#schema.stopWords.has(word)) parts.push(wordOf(word, prefix));
+    }
+    if (parts.length === 0 || (parts.length === 1 && this.#selection.dialect === 1)) return parts[0] ?? null;
+    return { text: `${prefix}EXACT {`, parts, ...nearnessOf(clause) };
+  }
+}
+
+function narrowed(scope: Scope, names: readonly string[]): Scope {
+  const named = new Set(names);
+  const fields = scope.fields.filter(({ name }) => named.has(name));
+  const stemmed = fields.filter((field) => !has(field, 'NOSTEM'));
+  const prefixOf = (some: readonly Field[]): string =>
+    `@${
+      some
+        .map(({ name }) => name)
+        .join('|')
+        .slice(0, FIELDS_CHARACTERS_MAX) || 'NULL'
+    }:`;
+  return { fields, prefix: prefixOf(fields), stemsPrefix: stemmed.length === 0 ? null : prefixOf(stemmed) };
+}
+
+function wordOf(word: ByteText, prefix: string): Shown {
+  return { text: prefix + (decodedText(word) || '""'), isWord: true };
+}
+
+function tagOf(pattern: Pattern): Shown {
+  if (pattern.is !== 'equal') return { text: patternText(pattern) };
+  const { text, words } = pattern;
+  return words === undefined
+    ? wordOf(text, '')
+    : { text: 'INTERSECT {', parts: words.map((one) => wordOf(one, '')) };
+}
+
+function patternText({ is, text }: Pattern): string {
+  const before = is === 'suffix' || is === 'infix' ? '*' : '';
+  const after = is === 'prefix' || is === 'infix' ? '*' : '';
+  return `${is.toUpperCase()}{${before}${decodedText(text)}${after}}`;
+}
+
+function vectorText({ parameter, field, attributes = [], alias }: VectorTerms): string {
+  return [
+    `\`$${parameter}\` in vector index associated with field @${field}`,
+    ...attributes.map(([name, value]) => `${name} = ${value}`),
+    ...(alias === undefined ? [] : [`yields distance as \`${alias}\``]),
+  ].join(', ');
 }
 
 function textOf(shown: Shown, depth: number): string {
   const indent = INDENT.repeat(Math.min(depth, INDENTS_MAX));
-  if (typeof shown === 'string') return `${indent}${shown}\n`;
-  const [name, parts, after = ''] = shown;
-  return `${indent}${name} {\n${parts.reduce((text: string, part) => text + textOf(part, depth + 1), '')}${indent}}${after}\n`;
+  const { text, parts, end = '}' } = shown;
+  const inner = parts?.reduce((lines, part) => lines + textOf(part, depth + 1), '');
+  return `${indent}${text}${inner === undefined ? '' : `\n${inner}${indent}${end}`}${attributesText(shown)}\n`;
 }
 
-function patternText({ is, text }: Pattern): string {
-  return is === 'equal' ? decodedText(text) : `${is.toUpperCase()}{${decodedText(text)}}`;
+function attributesText({ weight = 1, slop, isInOrder = false, isWord }: Shown): string {
+  const attributes = [
+    ...(weight === 1 ? [] : [`$weight: ${short(weight)};`]),
+    ...(slop === undefined ? [] : [`$slop: ${slop};`]),
+    ...(slop === undefined && !isInOrder ? [] : [`$inorder: ${isInOrder};`]),
+  ].join(' ');
+  if (attributes === '') return '';
+  return isWord ? ` => {${attributes}}` : ` => { ${attributes} }`;
 }
 
-function nearnessText({ slop, isInOrder }: Nearness): string {
-  if (slop === undefined && isInOrder === undefined) return '';
-  return ` => { $slop: ${slop ?? -1}; $inorder: ${isInOrder === true}; }`;
+function nearnessOf({ slop, isInOrder }: Nearness): Nearness {
+  return { slop, isInOrder };
+}
+
+function fixed(value: number): string {
+  return value.toFixed(6).replace('Infinity', 'inf');
+}
+
+function short(value: number): number {
+  return Number(value.toPrecision(6));
 }

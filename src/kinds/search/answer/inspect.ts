@@ -16,6 +16,7 @@ import { List, Part } from '../records.ts';
 import { bytesIn, compareValues, listIn, numberIn, sizeOfValue, textIn, type Value } from '../values.ts';
 import { refuse } from '../words.ts';
 import { HeldBytes } from './lines.ts';
+import { errorOf, fieldOfReason } from './skipped.ts';
 
 /** The shards' figures add up. */
 const FIGURES = [
@@ -30,6 +31,17 @@ const FIGURES = [
   'building',
 ] as const;
 const SKIPPED_KEYS_MAX = 20;
+/** FT.INFO is polled, so it counts the failures of each field among only so many skipped documents of a shard. */
+const COUNTED_KEYS_MAX = 10_000;
+
+/** The skipped documents that one field is to blame for, and the first of them. */
+export interface Failures {
+  /** Null if no field is. */
+  readonly field: string | null;
+  readonly count: number;
+  readonly key: Uint8Array;
+  readonly error: string;
+}
 const TAG_BYTES = 100;
 
 export interface IndexInfo extends Readonly<Record<(typeof FIGURES)[number], number>> {
@@ -38,16 +50,25 @@ export interface IndexInfo extends Readonly<Record<(typeof FIGURES)[number], num
   readonly definition: Definition;
   /** The first few. */
   readonly skippedKeys: readonly { readonly key: Uint8Array; readonly why: string }[];
+  /** In the order of their keys. */
+  readonly failures: readonly Failures[];
 }
 
 export function* describeShard(view: IndexView): Steps<Value> {
   const { index, schema, counts, reading, hidesKeys: hides } = view;
   const skippedKeys: Value[] = [];
+  const byField = new Map<string | null, { count: number; key: Uint8Array; why: string }>();
   let skipped = 0;
   yield* view.eachShown(Part.Skipped, (key, why) => {
     if (++skipped <= SKIPPED_KEYS_MAX) skippedKeys.push([key, new Uint8Array(why)]);
-    return hides || skipped < SKIPPED_KEYS_MAX ? 'more' : 'end';
+    const field = fieldOfReason(view, textIn(why))?.name ?? null;
+    const found = byField.get(field) ?? { count: 0, key, why: textIn(why) };
+    byField.set(field, { ...found, count: found.count + 1 });
+    return hides || skipped < COUNTED_KEYS_MAX ? 'more' : 'end';
   });
+  const failures: Value[] = [];
+  for (const [field, { count, key, why }] of byField)
+    failures.push([key, field === null ? null : utf8(field), count, utf8(yield* errorOf(view, key, why))]);
   const graphs = index.graphs.flatMap((id) => {
     const collection = id === 0 ? null : Collection.find(reading.view, id);
     return (collection && vectorIndexesOf(reading)?.statusOf(collection)) ?? [];
@@ -67,7 +88,7 @@ export function* describeShard(view: IndexView): Steps<Value> {
     building: Number(index.backlog !== null),
   };
   const head = { name: index.name, aliases: index.aliases, definition: schema.definition };
-  return [utf8(JSON.stringify(head)), FIGURES.map((name) => figures[name] ?? 0), skippedKeys];
+  return [utf8(JSON.stringify(head)), FIGURES.map((name) => figures[name] ?? 0), skippedKeys, failures];
 }
 
 export function joinDescriptions(parts: readonly Value[]): Value {
@@ -76,17 +97,26 @@ export function joinDescriptions(parts: readonly Value[]): Value {
     lists.reduce((sum, [, figures]) => sum + numberIn(listIn(figures)[at]), 0),
   );
   const skipped = lists.flatMap(([, , keys]) => listIn(keys)).sort(compareValues);
-  return [lists[0][0], sums, skipped.slice(0, SKIPPED_KEYS_MAX)];
+  const failures = lists.flatMap(([, , , ofShard = []]) => listIn(ofShard)).sort(compareValues);
+  return [lists[0][0], sums, skipped.slice(0, SKIPPED_KEYS_MAX), failures];
 }
 
 export function infoOf(described: Value): IndexInfo {
-  const [head, figures, skipped] = listIn(described);
+  const [head, figures, skipped, failures = []] = listIn(described);
   return {
     ...JSON.parse(textIn(head)),
     ...Object.fromEntries(FIGURES.map((name, at) => [name, numberIn(listIn(figures)[at])])),
     skippedKeys: listIn(skipped)
       .map(listIn)
       .map(([key, why]) => ({ key: bytesIn(key), why: textIn(why) })),
+    failures: listIn(failures)
+      .map(listIn)
+      .map(([key, field, count, error]) => ({
+        field: field === null ? null : textIn(field),
+        count: numberIn(count),
+        key: bytesIn(key),
+        error: textIn(error),
+      })),
   };
 }
 

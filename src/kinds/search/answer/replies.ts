@@ -3,12 +3,12 @@
 import { bytesOfText } from '../../../codec/byte_text.ts';
 import { concatBytes, utf8 } from '../../../codec/bytes.ts';
 import { bulkReply, type Reply, replyOf } from '../../../protocol/reply.ts';
-import { DEFAULT_EFFORT, DEFAULT_SPEC } from '../../../vector/spec.ts';
-import type { Definition, FieldDefinition } from '../define/definition.ts';
+import { DEFAULT_SPEC } from '../../../vector/spec.ts';
+import { type Definition, type FieldDefinition, FLAGS } from '../define/definition.ts';
 import { wordsOfDefinition } from '../define/definition_parser.ts';
 import type { SearchOptions } from '../parse/options.ts';
-import { bytesIn, isList, listIn, numberIn, type Value } from '../values.ts';
-import type { IndexInfo } from './inspect.ts';
+import { bytesIn, isList, listIn, numberIn, textIn, type Value } from '../values.ts';
+import type { Failures, IndexInfo } from './inspect.ts';
 import { Hit } from './search.ts';
 
 const MIB = 1024 * 1024;
@@ -118,6 +118,11 @@ export function pageReply(lines: readonly Value[], cursor: bigint): Reply {
   return byProtocol(pair(2), pair(3));
 }
 
+/** FT.EXPLAINCLI: a line an item. */
+export function explanationReply(text: Value): Reply {
+  return replyOf(textIn(text).split('\n'));
+}
+
 export function namesReply(names: Value): Reply {
   return { type: 'set', items: listIn(names).map(replyOfValue) };
 }
@@ -129,18 +134,23 @@ export function infoReply(info: IndexInfo): Reply {
 
 /** Redis' sizes are those of memory, in which we keep only the graphs. */
 function describeIndex(info: IndexInfo, protocol: 2 | 3): Reply {
-  const { definition, documents, postings, skipped, skippedKeys, building } = info;
-  const last = skippedKeys.at(0);
+  const { definition, documents, postings, skipped, skippedKeys, failures, building } = info;
+  const options = definition.options.flatMap((option) =>
+    option === 'NOOFFSETS' ? [option, 'NOHL'] : option,
+  );
   const unused = [
     'offset_vectors_sz_mb',
     'doc_table_size_mb',
     'sortable_values_size_mb',
     'key_table_size_mb',
+    'tag_overhead_sz_mb',
+    'text_overhead_sz_mb',
+    'geoshapes_sz_mb',
   ];
   const unknown = ['bytes_per_record_avg', 'offsets_per_term_avg', 'offset_bits_per_record_avg'];
   return map({
     index_name: replyOf(info.name),
-    index_options: array(definition.options.filter((option) => option !== 'SKIPINITIALSCAN').map(word)),
+    index_options: array([...new Set(options)].filter((option) => option !== 'SKIPINITIALSCAN').map(word)),
     index_definition: describeDefinition(definition),
     attributes: array(definition.fields.map((field) => describeField(field, definition, protocol))),
     num_docs: replyOf(documents),
@@ -160,18 +170,36 @@ function describeIndex(info: IndexInfo, protocol: 2 | 3): Reply {
     ...(definition.stopWords && {
       stopwords_list: replyOf(definition.stopWords.map((one) => bytesOfText(one))),
     }),
+    cleaning: replyOf(0),
     'Index Errors': map({
-      'indexing failures': replyOf(skipped),
-      'last indexing error': replyOf(last?.why ?? 'N/A'),
-      'last indexing error key': replyOf(last?.key ?? 'N/A'),
+      ...describeFailures(skipped, failures.at(0)),
       'background indexing status': word('OK'),
     }),
+    'field statistics': array(
+      definition.fields.map(({ path, name }) => {
+        const own = failures.filter(({ field }) => field === name);
+        const count = own.reduce((sum, one) => sum + one.count, 0);
+        return map({
+          identifier: replyOf(path),
+          attribute: replyOf(name),
+          'Index Errors': map(describeFailures(count, own.at(0))),
+        });
+      }),
+    ),
     aliases: replyOf(info.aliases),
     scanned_keys: replyOf(info.scanned),
     pending_vectors: replyOf(info.pendingVectors),
     skipped_keys: replyOf(skippedKeys.map(({ key, why }) => [key, why])),
     create_arguments: replyOf(wordsOfDefinition(definition)),
   });
+}
+
+function describeFailures(count: number, first: Failures | undefined): Record<string, Reply> {
+  return {
+    'indexing failures': replyOf(count),
+    'last indexing error': replyOf(first?.error ?? 'N/A'),
+    'last indexing error key': replyOf(first?.key ?? 'N/A'),
+  };
 }
 
 function describeDefinition(definition: Definition): Reply {
@@ -208,7 +236,7 @@ function describeField(field: FieldDefinition, { on }: Definition, protocol: 2 |
     ...(vector?.algorithm === 'HNSW' && {
       M: replyOf(settings.M ?? DEFAULT_SPEC.links),
       ef_construction: replyOf(settings.EF_CONSTRUCTION ?? DEFAULT_SPEC.buildEffort),
-      ef_runtime: replyOf(settings.EF_RUNTIME ?? DEFAULT_EFFORT),
+      ef_runtime: settings.EF_RUNTIME !== undefined && replyOf(settings.EF_RUNTIME),
     }),
     ...(vector?.algorithm === 'SVS-VAMANA' && {
       graph_max_degree: replyOf(settings.GRAPH_MAX_DEGREE ?? 2 * DEFAULT_SPEC.links),
@@ -216,7 +244,9 @@ function describeField(field: FieldDefinition, { on }: Definition, protocol: 2 |
       compression: replyOf(settings.COMPRESSION ?? 'NO_COMPRESSION'),
     }),
   });
-  const words = flags.map(word);
+  // Numbers and the tags of CASESENSITIVE are sorted as they are.
+  const isUnf = flags.includes('SORTABLE') && (type === 'NUMERIC' || flags.includes('CASESENSITIVE'));
+  const words = FLAGS.filter((flag) => flags.includes(flag) || (flag === 'UNF' && isUnf)).map(word);
   return protocol === 2
     ? array([...items, ...words])
     : { type: 'map', items: [...items, word('flags'), array(words)] };

@@ -2,29 +2,27 @@
 
 import { bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import { utf8 } from '../../../codec/bytes.ts';
-import { DIMENSIONS_MAX, EFFORT_MAX } from '../../../vector/spec.ts';
+import { parseNumber } from '../values.ts';
 import { leftOut, refuse, type Words } from '../words.ts';
 import {
-  ALGORITHMS,
-  COMPONENT_TYPES,
   type Definition,
-  DISTANCE_METRICS,
   FIELD_TYPES,
   type FieldDefinition,
   type FieldType,
   FLAGS,
   type Flag,
-  type VectorDefinition,
 } from './definition.ts';
 import { isLanguage, type Language } from './stemmers.ts';
 import { normalWord } from './text.ts';
+import { parseVector } from './vector_parser.ts';
 
 type Editable<T> = { -readonly [Name in keyof T]: T[Name] };
 
 const PREFIXES_MAX = 1024;
 const PREFIX_BYTES_MAX = 1024;
+const FIELDS_MAX = 1024;
 const WEIGHT_MAX = 1_000_000;
-/** In Redis these save memory, and take away what needs it. Here they change nothing. */
+/** With these, a user does without something so that Redis can save memory. Here it lies on disk, and is kept. */
 const HINTS = ['MAXTEXTFIELDS', 'NOOFFSETS', 'NOHL', 'NOFIELDS', 'NOFREQS'];
 const COMMON_FLAGS: readonly Flag[] = ['SORTABLE', 'UNF', 'NOINDEX', 'INDEXMISSING'];
 const FLAGS_BY_TYPE: Readonly<Record<FieldType, readonly Flag[]>> = {
@@ -33,19 +31,6 @@ const FLAGS_BY_TYPE: Readonly<Record<FieldType, readonly Flag[]>> = {
   NUMERIC: COMMON_FLAGS,
   GEO: COMMON_FLAGS,
   VECTOR: ['INDEXMISSING'],
-};
-const SETTINGS: Readonly<Record<VectorDefinition['algorithm'], readonly string[]>> = {
-  FLAT: ['INITIAL_CAP', 'BLOCK_SIZE'],
-  HNSW: ['INITIAL_CAP', 'BLOCK_SIZE', 'M', 'EF_CONSTRUCTION', 'EF_RUNTIME', 'EPSILON'],
-  'SVS-VAMANA': [
-    'GRAPH_MAX_DEGREE',
-    'CONSTRUCTION_WINDOW_SIZE',
-    'SEARCH_WINDOW_SIZE',
-    'EPSILON',
-    'COMPRESSION',
-    'TRAINING_THRESHOLD',
-    'REDUCE',
-  ],
 };
 
 export function parseDefinition(words: Words): Definition {
@@ -68,16 +53,22 @@ export function parseDefinition(words: Words): Definition {
     else if (keyword === 'FILTER') made.filter = words.text(keyword);
     else if (keyword === 'LANGUAGE') made.language = parseLanguage(words);
     else if (keyword === 'LANGUAGE_FIELD') made.languageField = words.text(keyword);
-    else if (keyword === 'SCORE') made.score = words.number(keyword, 0, 1);
+    else if (keyword === 'SCORE') made.score = parseScore(words);
     else if (keyword === 'SCORE_FIELD') made.scoreField = words.text(keyword);
     else if (keyword === 'PAYLOAD_FIELD') made.payloadField = words.text(keyword);
     else if (keyword === 'STOPWORDS')
       made.stopWords = words.counted(keyword).all((each) => normalWord(byteTextOf(each.bytes(keyword))));
-    else if (keyword === 'INDEXALL') words.oneOf(keyword, ['ENABLE', 'DISABLE']);
-    else if (keyword === 'SKIPINITIALSCAN' || HINTS.includes(keyword)) options.push(keyword);
+    else if (keyword === 'INDEXALL') {
+      // Every index has a list of all its documents.
+      if (!words.take('ENABLE') && !words.take('DISABLE'))
+        refuse('Invalid argument for `INDEXALL`, use ENABLE/DISABLE as an argument');
+    } else if (keyword === 'SKIPINITIALSCAN' || HINTS.includes(keyword)) options.push(keyword);
     else if (keyword === 'TEMPORARY') leftOut('a TEMPORARY index');
-    else words.unknown();
+    // Existing keys are always indexed in the background.
+    else if (keyword !== 'ASYNC') words.unknown();
   }
+  if (options.includes('NOFIELDS') && options.includes('MAXTEXTFIELDS'))
+    refuse('MAXTEXTFIELDS cannot be used with NOFIELDS');
   if (made.prefixes.length > PREFIXES_MAX || made.prefixes.some(({ length }) => length > PREFIX_BYTES_MAX))
     refuse(`an index has at most ${PREFIXES_MAX} prefixes of ${PREFIX_BYTES_MAX} bytes`);
   return { ...made, prefixes: made.prefixes.length > 0 ? made.prefixes : [''], fields: parseFields(words) };
@@ -85,12 +76,24 @@ export function parseDefinition(words: Words): Definition {
 
 export function parseLanguage(words: Words): Language {
   const name = words.text('LANGUAGE').toLowerCase();
-  return isLanguage(name) ? name : leftOut(`the language '${name.slice(0, 64)}'`);
+  return isLanguage(name)
+    ? name
+    : refuse(`SEARCH_ADD_ARGS Invalid language: '${name.slice(0, 64)}' is not supported`);
+}
+
+function parseScore(words: Words): number {
+  const score = parseNumber(words.bytes('SCORE'));
+  return score >= 0 && score <= 1
+    ? score
+    : refuse('SEARCH_ADD_ARGS Invalid score: expected a number from 0 to 1');
 }
 
 export function parseFields(words: Words): FieldDefinition[] {
   if (!words.hasMore) refuse('Fields arguments are missing');
-  return words.all(parseField);
+  const fields = words.all(parseField);
+  return fields.length > FIELDS_MAX
+    ? refuse(`Schema is limited to ${FIELDS_MAX} fields (max search fields)`)
+    : fields;
 }
 
 function parseField(words: Words): FieldDefinition {
@@ -116,27 +119,6 @@ function parseField(words: Words): FieldDefinition {
 /** With `AS`, a field may be named like an option, as in `title TEXT weight AS weight NUMERIC`. */
 function beginsField(words: Words): boolean {
   return words.peek(1) === 'AS' && FIELD_TYPES.some((type) => type === words.peek(3));
-}
-
-function parseVector(words: Words): VectorDefinition {
-  const algorithm = words.oneOf('the vector algorithm', ALGORITHMS);
-  const attributes = words.counted('VECTOR');
-  const settings: Record<string, string | number> = {};
-  const given: Partial<Editable<VectorDefinition>> = {};
-  while (attributes.hasMore) {
-    const name = attributes.keyword();
-    if (name === 'TYPE') given.type = attributes.oneOf(name, COMPONENT_TYPES);
-    else if (name === 'DIM') given.dimensions = attributes.integer(name, 1, DIMENSIONS_MAX);
-    else if (name === 'DISTANCE_METRIC') given.metric = attributes.oneOf(name, DISTANCE_METRICS);
-    else if (!SETTINGS[algorithm].includes(name)) attributes.unknown();
-    else if (name === 'COMPRESSION') settings[name] = attributes.text(name);
-    else if (name === 'EPSILON') settings[name] = attributes.number(name, 0, Number.MAX_SAFE_INTEGER);
-    else settings[name] = attributes.integer(name, 0, /^EF_|WINDOW/.test(name) ? EFFORT_MAX : undefined);
-  }
-  const { type, dimensions, metric } = given;
-  if (type === undefined || dimensions === undefined || metric === undefined)
-    refuse('Missing mandatory parameter: a vector field needs TYPE, DIM and DISTANCE_METRIC');
-  return { algorithm, type, dimensions, metric, settings };
 }
 
 /** The arguments of FT.CREATE after the index's name. An export indexes all keys, so `SKIPINITIALSCAN` is left out. */

@@ -31,6 +31,10 @@ const METRICS: Readonly<Record<VectorDefinition['metric'], Metric>> = {
 /** The graph compares bytes, not floats, so it needs more candidates than Redis' default of 10. */
 const EFFORT_MIN = 20;
 
+export function bytesPerVector({ type, dimensions }: VectorDefinition): number {
+  return COMPONENTS[type][0] * dimensions;
+}
+
 /** @throws Refused */
 export function vectorOfBlob(blob: Uint8Array, { type, dimensions }: VectorDefinition): Float32Array {
   const [bytes, read] = COMPONENTS[type];

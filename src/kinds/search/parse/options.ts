@@ -1,11 +1,12 @@
 /** Parses the arguments of FT.SEARCH, and those that FT.AGGREGATE has too. */
 
 import { type ByteText, byteTextOf } from '../../../codec/byte_text.ts';
+import { printable } from '../../../protocol/arguments.ts';
 import { parseLanguage } from '../define/definition_parser.ts';
 import type { Language } from '../define/stemmers.ts';
 import { Marking } from '../highlight/marking.ts';
 import { parseNumber } from '../values.ts';
-import { leftOut, refuse, type Words } from '../words.ts';
+import { badArguments, leftOut, refuse, type Words } from '../words.ts';
 import type { Clause, Nearness, Query } from './query.ts';
 import { allOf, circleOf, type Parameters, parseQuery } from './query_parser.ts';
 
@@ -100,7 +101,7 @@ export class SelectionParser {
     const words = this.#words;
     switch (keyword) {
       case 'DIALECT':
-        return { dialect: words.integer(keyword, 1, DIALECT_MAX) };
+        return { dialect: parseDialect(words) };
       case 'VERBATIM':
         return { isVerbatim: true };
       case 'EXPANDER':
@@ -120,22 +121,30 @@ export class SelectionParser {
       case 'SCORER':
         return { scorer: parseScorer(words) };
       case 'TIMEOUT':
-        return { timeoutMs: Math.min(words.integer(keyword, 0) || TIMEOUT_MS_MAX, TIMEOUT_MS_MAX) };
+        return { timeoutMs: Math.min(parseTimeout(words) || TIMEOUT_MS_MAX, TIMEOUT_MS_MAX) };
       case 'PARAMS':
-        for (const pairs = words.counted(keyword); pairs.hasMore; ) {
-          const name = byteTextOf(pairs.bytes(keyword));
-          if (this.#parameters.has(name)) refuse('Duplicate parameter');
-          this.#parameters.set(name, pairs.bytes(keyword));
-        }
+        this.#takeParameters(words.counted(keyword));
         return {};
       case 'FORMAT':
-        return words.oneOf(keyword, ['STRING', 'EXPAND']) === 'STRING' ? {} : leftOut('FORMAT EXPAND');
+        if (!words.hasMore) refuse('Need an argument for FORMAT');
+        return words.take('STRING') ? {} : leftOut(`FORMAT ${printable(words.bytes(keyword))}`);
       // The total is always exact.
       case 'WITHCOUNT':
       case 'WITHOUTCOUNT':
         return {};
       default:
         return LEFT_OUT.includes(keyword) ? leftOut(keyword) : words.unknown();
+    }
+  }
+
+  #takeParameters(pairs: Words): void {
+    if (this.#parameters.size > 0)
+      refuse('Multiple PARAMS are not allowed. Parameters can be defined only once');
+    if (pairs.left % 2 === 1) refuse('Parameters must be specified in PARAM VALUE pairs');
+    while (pairs.hasMore) {
+      const name = pairs.bytes('PARAMS');
+      if (this.#parameters.has(byteTextOf(name))) refuse(`Duplicate parameter \`${printable(name)}\``);
+      this.#parameters.set(byteTextOf(name), pairs.bytes('PARAMS'));
     }
   }
 }
@@ -152,15 +161,16 @@ export function parseSearch(words: Words): SearchOptions {
     if (FLAGS.includes(keyword)) flags.add(keyword);
     else if (keyword === 'LIMIT') [offset, count] = parseLimit(words);
     else if (keyword === 'RETURN') columns = [...(columns ?? []), ...parseColumns(words.counted(keyword))];
-    else if (keyword === 'SORTBY') sortBy = parseSortKey(words);
+    else if (keyword === 'SORTBY') {
+      if (sortBy !== null) refuse('Multiple SORTBY steps are not allowed');
+      sortBy = parseSortKey(words);
+      if (words.take('MAX')) refuse('SORTBY MAX is not supported by FT.SEARCH: use LIMIT');
+    } else if (keyword === 'ADDSCORES') refuse('SEARCH_PARSE_ARGS ADDSCORES is not supported on FT.SEARCH');
     else if (keyword === 'HIGHLIGHT' || keyword === 'SUMMARIZE')
       marking = Marking.with(marking, keyword, words);
     else if (keyword === 'FILTER') parser.filters.push(parseNumberFilter(words));
-    else if (keyword === 'GEOFILTER') {
-      const field = words.text(keyword);
-      const numbers = [0, 1, 2].map(() => parseNumber(words.bytes(keyword)));
-      parser.filters.push(circleOf(field, numbers, words.text(keyword)));
-    } else parser.take(keyword);
+    else if (keyword === 'GEOFILTER') parser.filters.push(parsePlaceFilter(words));
+    else parser.take(keyword);
   }
   if (columns?.length === 0) flags.add('NOCONTENT');
   const isScored =
@@ -182,8 +192,14 @@ export function parseScorer(words: Words): ScorerName {
 }
 
 export function parseLimit(words: Words): [offset: number, count: number] {
-  const [offset, count] = [words.integer('LIMIT', 0), words.integer('LIMIT', 0)];
-  if (Math.max(offset, count) > RESULTS_MAX) refuse(`LIMIT exceeds maximum of ${RESULTS_MAX}`);
+  if (words.left < 2) refuse('LIMIT requires two arguments');
+  const [offset, count] = [wholeNumberIn(words), wholeNumberIn(words)];
+  if (offset === null || count === null)
+    refuse('LIMIT needs two numeric arguments, each a whole number from 0');
+  if (count === 0 && offset > 0)
+    refuse('SEARCH_LIMIT_OVER The `offset` of the LIMIT must be 0 when `num` is 0');
+  if (Math.max(offset, count) > RESULTS_MAX)
+    refuse(`SEARCH_LIMIT_OVER ${count > RESULTS_MAX ? 'LIMIT' : 'OFFSET'} exceeds maximum of ${RESULTS_MAX}`);
   return [offset, count];
 }
 
@@ -195,7 +211,9 @@ export function parseSortKey(words: Words): { name: string; isDescending: boolea
 export function parseColumns(words: Words): Column[] {
   const columns = words.all((each) => {
     const source = withoutAt(each.text('a field'));
-    return { source, name: each.take('AS') ? each.text('AS') : source };
+    if (!each.take('AS')) return { source, name: source };
+    if (!each.hasMore) refuse('RETURN path AS name - must be accompanied with NAME');
+    return { source, name: each.take('AS') ? refuse('Alias for RETURN cannot be `AS`') : each.text('AS') };
   });
   return columns.length > COLUMNS_MAX ? refuse(`a command names at most ${COLUMNS_MAX} fields`) : columns;
 }
@@ -205,14 +223,41 @@ export function withoutAt(name: string): string {
 }
 
 function parseNumberFilter(words: Words): Clause {
+  if (words.left < 3) refuse('FILTER requires 3 arguments');
   const field = words.text('FILTER');
-  const [[min, excludesMin], [max, excludesMax]] = [0, 1].map((): [number, boolean] => {
+  const [[min, excludesMin], [max, excludesMax]] = ['lower', 'upper'].map((end): [number, boolean] => {
     const text = words.text('FILTER');
     const value = parseNumber(text.replace(/^\(/, ''));
-    return [
-      Number.isNaN(value) ? refuse(`Bad range for FILTER: '${text.slice(0, 64)}'`) : value,
-      text[0] === '(',
-    ];
+    return [Number.isNaN(value) ? refuse(`Bad ${end} range: ${text.slice(0, 64)}`) : value, text[0] === '('];
   });
   return { is: 'numbers', field, min, max, excludesMin, excludesMax };
+}
+
+function parsePlaceFilter(words: Words): Clause {
+  if (words.left < 5) refuse('GEOFILTER requires 5 arguments');
+  const field = words.text('GEOFILTER');
+  const numbers = ['<lon>', '<lat>', '<radius>'].map((what) => {
+    const value = parseNumber(words.bytes(what));
+    return Number.isNaN(value) ? badArguments(what, 'expected a number') : value;
+  });
+  return circleOf(field, numbers, words.text('GEOFILTER'));
+}
+
+function parseDialect(words: Words): number {
+  if (!words.hasMore) refuse('Need an argument for DIALECT');
+  const dialect = wholeNumberIn(words) ?? 0;
+  if (dialect < 1 || dialect > DIALECT_MAX)
+    refuse(`DIALECT requires a non negative integer >=1 and <= ${DIALECT_MAX}`);
+  return dialect;
+}
+
+function parseTimeout(words: Words): number {
+  if (!words.hasMore) refuse('Need argument for TIMEOUT');
+  return wholeNumberIn(words) ?? refuse('TIMEOUT requires a non negative integer');
+}
+
+/** Takes a word. Null unless it is a whole number from 0. */
+function wholeNumberIn(words: Words): number | null {
+  const value = parseNumber(words.bytes('a number'));
+  return Number.isInteger(value) && value >= 0 ? value : null;
 }

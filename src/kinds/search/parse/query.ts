@@ -5,7 +5,9 @@ import type { Position } from '../../geo/geohash.ts';
 
 /** Selects words or tags. `text` has no escapes, except in a wildcard pattern. */
 export type Pattern =
-  | { readonly is: 'equal' | 'prefix' | 'suffix' | 'infix' | 'wildcard'; readonly text: ByteText }
+  /** A tag may be written as several `words`. */
+  | { readonly is: 'equal'; readonly text: ByteText; readonly words?: readonly ByteText[] }
+  | { readonly is: 'prefix' | 'suffix' | 'infix' | 'wildcard'; readonly text: ByteText }
   | { readonly is: 'fuzzy'; readonly text: ByteText; readonly edits: number };
 
 /** How near to each other the words of a conjunction must be. */
@@ -22,29 +24,51 @@ export interface NumberRange {
   readonly excludesMax: boolean;
 }
 
-export interface VectorTerms {
+/** Where a field is named in the query. An option such as FILTER has no offset. */
+export interface Located {
+  readonly offset?: number;
+}
+
+export type Attribute = readonly [name: ByteText, value: ByteText];
+
+export interface VectorTerms extends Located {
   readonly field: string;
   readonly blob: Uint8Array;
   /** The column that gets each document's distance. */
   readonly alias?: string | undefined;
   readonly effort?: number | undefined;
+  /** The vectors of all matches are compared, and no graph is asked. */
+  readonly isExact?: boolean;
+  /** The name of the blob, and the attributes other than the alias, as they were written. */
+  readonly parameter?: string;
+  readonly attributes?: readonly Attribute[];
 }
 
-export type Clause =
-  | { readonly is: 'all' }
-  | ({ readonly is: 'and'; readonly parts: readonly Clause[] } & Nearness)
-  | { readonly is: 'or'; readonly parts: readonly Clause[] }
-  | { readonly is: 'not' | 'optional'; readonly part: Clause }
-  | { readonly is: 'weighted'; readonly part: Clause; readonly weight: number }
-  | { readonly is: 'in-fields'; readonly part: Clause; readonly fields: readonly string[] }
-  | { readonly is: 'word'; readonly pattern: Pattern }
-  /** Its words have no stems. */
-  | ({ readonly is: 'phrase'; readonly text: ByteText } & Nearness)
-  | { readonly is: 'tags'; readonly field: string; readonly patterns: readonly Pattern[] }
-  | ({ readonly is: 'numbers'; readonly field: string } & NumberRange)
-  | { readonly is: 'circle'; readonly field: string; readonly middle: Position; readonly meters: number }
-  | { readonly is: 'missing'; readonly field: string }
-  | ({ readonly is: 'vector-range'; readonly radius: number } & VectorTerms);
+export type Clause = Located &
+  (
+    | { readonly is: 'all' }
+    | ({ readonly is: 'and'; readonly parts: readonly Clause[] } & Nearness)
+    | { readonly is: 'or'; readonly parts: readonly Clause[] }
+    | { readonly is: 'not' | 'optional'; readonly part: Clause }
+    | { readonly is: 'weighted'; readonly part: Clause; readonly weight: number }
+    | { readonly is: 'in-fields'; readonly part: Clause; readonly fields: readonly string[] }
+    /** Without `isPhonetic`, it finds words of the same sound in the fields that have PHONETIC. */
+    | ({ readonly is: 'word'; readonly pattern: Pattern; readonly isPhonetic?: boolean } & Nearness)
+    /** Its words have no stems. */
+    | ({ readonly is: 'phrase'; readonly text: ByteText } & Nearness)
+    | { readonly is: 'tags'; readonly field: string; readonly patterns: readonly Pattern[] }
+    | ({ readonly is: 'numbers'; readonly field: string } & NumberRange)
+    | {
+        readonly is: 'circle';
+        readonly field: string;
+        readonly middle: Position;
+        readonly meters: number;
+        readonly radius: number;
+        readonly unit: string;
+      }
+    | { readonly is: 'missing'; readonly field: string }
+    | ({ readonly is: 'vector-range'; readonly radius: number } & VectorTerms)
+  );
 
 export interface Nearest extends VectorTerms {
   readonly count: number;

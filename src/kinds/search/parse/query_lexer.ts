@@ -21,7 +21,7 @@ const WORD = /(?:[\w\x80-\xff]+|\\[^\w\x80-\xff]|\\_)+/y;
 const NUMBER = /[+-]?(?:(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?![\w\x80-\xff]))/iy;
 const QUOTED = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/sy;
 const SIGN = /=>|[(){}[\]|:;~*%-]/y;
-const COMPARISON = /\s*([=!<>]=|[<>])/y;
+const COMPARISON = /\s*([=!<>]=|[<>])(?=\s*[+-]?\s*[\d.$i])/iy;
 
 /** The last token is `end`. @throws Refused */
 export function tokensOf(query: ByteText, dialect: number): Token[] {
@@ -85,6 +85,16 @@ export function tokensOf(query: ByteText, dialect: number): Token[] {
   return tokens;
 }
 
-export function syntaxError({ offset, text }: Pick<Token, 'offset' | 'text'>): never {
-  return refuse(`Syntax error at offset ${offset} near ${decodedText(text.slice(0, 64)) || 'the end'}`);
+export function syntaxError({ offset, text }: Pick<Token, 'offset' | 'text'>, why = ''): never {
+  return refuse(`SEARCH_SYNTAX Syntax error${why && `: ${why}`} at offset ${offset} near ${excerpt(text)}`);
+}
+
+/** For an error message. */
+export function excerpt(text: ByteText, bytesMax = 64): string {
+  return decodedText(text.slice(0, bytesMax));
+}
+
+/** A backslash escapes punctuation and spaces. Before anything else it is itself, as in `C:\temp`. */
+export function withoutEscapes(text: ByteText): ByteText {
+  return text.replace(/\\([\t-\r -/:-@[-`{-~])/g, '$1');
 }

@@ -10,31 +10,30 @@
  */
 
 import { type ByteText, byteTextOf } from '../../../codec/byte_text.ts';
-import { COUNT_MAX, EFFORT_MAX } from '../../../vector/spec.ts';
+import { COUNT_MAX } from '../../../vector/spec.ts';
 import { LATITUDE_MAX, LONGITUDE_MAX } from '../../geo/geohash.ts';
-import { decodedText, unescaped } from '../define/text.ts';
+import { decodedText } from '../define/text.ts';
 import { parseNumber } from '../values.ts';
 import { leftOut, refuse } from '../words.ts';
-import type { Clause, Nearest, NumberRange, Pattern, Query } from './query.ts';
-import { QUERY_BYTES_MAX, syntaxError, type Token, tokensOf } from './query_lexer.ts';
+import { checkVectorNames, DISTANCE_ATTRIBUTE, withAttributes, withVectorAttributes } from './attributes.ts';
+import type { Attribute, Clause, Nearest, NumberRange, Pattern, Query, VectorTerms } from './query.ts';
+import {
+  excerpt,
+  QUERY_BYTES_MAX,
+  syntaxError,
+  type Token,
+  tokensOf,
+  withoutEscapes,
+} from './query_lexer.ts';
 
 export type Parameters = ReadonlyMap<ByteText, Uint8Array>;
-/** By name, in small letters. */
-type Attributes = Map<string, ByteText>;
 
 export const NESTING_MAX = 256;
 const METERS: Readonly<Partial<Record<string, number>>> = { m: 1, km: 1000, mi: 1609.34, ft: 0.3048 };
 const ALL: Clause = { is: 'all' };
 const NOTHING: Clause = { is: 'or', parts: [] };
-/** These choose how Redis searches, and not what it finds. */
-const HINTS = [
-  'epsilon',
-  'hybrid_policy',
-  'batch_size',
-  'use_search_history',
-  'search_buffer_capacity',
-  'shard_k_ratio',
-];
+/** Words are indexed by so many bytes, so a longer pattern would miss some. */
+const PATTERN_BYTES_MAX = 1024;
 const EVERY_NUMBER: NumberRange = {
   min: Number.NEGATIVE_INFINITY,
   max: Number.POSITIVE_INFINITY,
@@ -54,11 +53,18 @@ export function circleOf(
   unit: string,
 ): Clause {
   const meters = Object.hasOwn(METERS, unit.toLowerCase()) ? METERS[unit.toLowerCase()] : undefined;
-  if (meters === undefined) refuse('Invalid GeoFilter unit: expected m, km, mi or ft');
+  if (meters === undefined) refuse('Invalid GeoFilter unit: Unknown distance unit, expected m, km, mi or ft');
   if (!(Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX))
     refuse('Invalid GeoFilter lat/lon');
   if (!(radius > 0 && Number.isFinite(radius))) refuse('Invalid GeoFilter radius');
-  return { is: 'circle', field, middle: { longitude, latitude }, meters: radius * meters };
+  return {
+    is: 'circle',
+    field,
+    middle: { longitude, latitude },
+    meters: radius * meters,
+    radius,
+    unit: unit.toLowerCase(),
+  };
 }
 
 /** Plain conjunctions among the parts are merged into this one, so that the planner sees all their parts together. */
@@ -88,8 +94,8 @@ class QueryParser {
     if (this.#next.is === 'end') return { clause: NOTHING, nearest: null };
     if (this.#tokens.length === 2 && this.#take('*')) return { clause: ALL, nearest: null };
     const clause = this.#expression();
-    const nearest = this.#dialect > 1 && this.#take('=>') ? this.#nearest() : null;
-    if (this.#at < this.#tokens.length - 1) syntaxError(this.#next);
+    const nearest = this.#dialect > 1 && this.#take('=>') ? this.#nearest(clause) : null;
+    if (this.#at < this.#tokens.length - 1) this.#unexpected();
     return { clause, nearest };
   }
 
@@ -105,7 +111,8 @@ class QueryParser {
   #union(parse: () => Clause): Clause {
     const parts = [parse()];
     while (this.#take('|')) parts.push(parse());
-    return parts.length === 1 ? parts[0] : { is: 'or', parts };
+    if (parts.length === 1) return parts[0];
+    return { is: 'or', parts: parts.flatMap((part) => (part.is === 'or' ? part.parts : part)) };
   }
 
   /** @param ends In dialect 1, what `-` and `~` apply to ends before these signs. */
@@ -144,13 +151,13 @@ class QueryParser {
       return inner;
     }
     if (this.#dialect > 1 && this.#take('*')) return ALL;
-    if (token.is === 'field') return this.#ofFields();
+    if (token.is === 'field') return { ...this.#ofFields(), offset: token.offset };
     if (this.#sees('%')) return this.#fuzzy();
     if (this.#dialect > 1 && /^ismissing$/i.test(token.text) && this.#sees('(', 1) && token.is === 'word') {
       this.#at += 2;
-      const field = this.#field();
+      const [{ offset }, field] = [this.#next, this.#field()];
       this.#expect(')');
-      return { is: 'missing', field };
+      return { is: 'missing', field, offset };
     }
     const pattern = this.#pattern();
     if (pattern.is === 'equal' && token.is === 'quoted') {
@@ -160,6 +167,10 @@ class QueryParser {
         text: parameter === undefined ? token.text : byteTextOf(this.#counted(parameter)),
       };
     }
+    if (pattern.is !== 'equal' && pattern.text.length > PATTERN_BYTES_MAX)
+      refuse(
+        `${pattern.is === 'wildcard' ? 'Wildcard' : pattern.is.toUpperCase()} query string is too long: at most ${PATTERN_BYTES_MAX} bytes`,
+      );
     const parts: Clause[] = [{ is: 'word', pattern }];
     while (this.#dialect === 1 && pattern.is === 'equal' && isPlainWord(this.#next))
       parts.push({ is: 'word', pattern: this.#pattern() });
@@ -175,12 +186,13 @@ class QueryParser {
   }
 
   #ofFields(): Clause {
-    if (this.#isInField && this.#dialect > 1) syntaxError(this.#next);
+    if (this.#isInField && this.#dialect > 1) this.#unexpected();
+    const { offset } = this.#next;
     const fields = [this.#field()];
     const [field] = fields;
     const sign = this.#next.text;
     if (['==', '!=', '<', '<=', '>', '>='].some((comparison) => this.#take(comparison)))
-      return comparisonOf(field, sign, this.#number());
+      return comparisonOf(field, sign, this.#number(), offset);
     while (this.#take('|'))
       fields.push(this.#next.is === 'field' ? this.#field() : decodedText(this.#text()));
     this.#expect(':');
@@ -202,9 +214,9 @@ class QueryParser {
     const patterns: Pattern[] = [];
     do {
       const first = this.#pattern();
-      let { text } = first;
-      while (first.is === 'equal' && isPlainWord(this.#next)) text += ` ${this.#text()}`;
-      patterns.push({ ...first, text });
+      const words = [first.text];
+      while (first.is === 'equal' && isPlainWord(this.#next)) words.push(this.#text());
+      patterns.push(words.length === 1 ? first : { is: 'equal', text: words.join(' '), words });
     } while (this.#take('|'));
     this.#expect('}');
     return patterns;
@@ -216,44 +228,73 @@ class QueryParser {
     if (keyword === 'VECTOR_RANGE' && this.#dialect > 1) {
       this.#at++;
       const radius = this.#number();
-      if (radius < 0) refuse(`Error parsing vector similarity query: negative radius (${radius})`);
-      return { is: 'vector-range', field, radius, blob: this.#parameter() };
+      if (radius < 0)
+        refuse(
+          `SEARCH_QUERY_BAD Error parsing vector similarity query: negative radius (${radius}) given in a range query`,
+        );
+      return { is: 'vector-range', field, radius, ...this.#blob() };
     }
+    this.#checkRange();
     const excludesMin = this.#take('(');
     const min = this.#number();
-    if (this.#sees(']') && !excludesMin && this.#dialect > 1) return comparisonOf(field, '==', min);
+    if (this.#sees(']') && !excludesMin && this.#dialect > 1)
+      return { is: 'numbers', field, ...EVERY_NUMBER, min, max: min };
     const excludesMax = this.#take('(');
     const max = this.#number();
     if (this.#sees(']')) return { is: 'numbers', field, min, max, excludesMin, excludesMax };
     return circleOf(field, [min, max, this.#number()], this.#text());
   }
 
-  /** `[KNN count @field $blob name value ... AS alias]`, and perhaps attributes. */
-  #nearest(): Nearest {
-    this.#expect('[');
-    if (this.#next.text.toUpperCase() !== 'KNN') syntaxError(this.#next);
-    this.#at++;
-    const count = wholeNumberIn(this.#text(), 'the K of KNN', COUNT_MAX);
-    const [field, blob] = [this.#field(), this.#parameter()];
-    const attributes: Attributes = new Map();
-    while (!this.#take(']')) {
-      const name = this.#text().toLowerCase();
-      attributes.set(name === 'as' ? 'yield_distance_as' : name, this.#text());
-    }
-    if (this.#take('=>')) for (const [name, value] of this.#attributes()) attributes.set(name, value);
-    const { alias = `__${field}_score`, effort } = vectorAttributes(attributes);
-    return { field, blob, count, alias, effort };
+  /** Finds a syntax error between the brackets before any of their parameters is missed. */
+  #checkRange(): void {
+    const operands: Token[] = [];
+    let end = this.#at;
+    for (; this.#tokens[end].is !== 'end' && !this.#sees(']', end - this.#at); end++)
+      if (this.#tokens[end].is !== 'sign') operands.push(this.#tokens[end]);
+    const wrong = operands
+      .slice(0, 3)
+      .find(({ is, text }) => is !== 'parameter' && Number.isNaN(parseNumber(text)));
+    if (wrong !== undefined) syntaxError(wrong);
   }
 
-  #attributes(): Attributes {
-    const attributes: Attributes = new Map();
+  /** `[KNN count @field $blob name value ... AS alias]`, and perhaps attributes. */
+  #nearest(filter: Clause): Nearest {
+    this.#expect('[');
+    if (this.#next.text.toUpperCase() !== 'KNN')
+      syntaxError(this.#next, 'Expecting Vector Similarity command');
+    this.#at++;
+    const given = this.#next;
+    if (given.is !== 'parameter' && !(given.is === 'word' && /^\d+$/.test(given.text))) this.#unexpected();
+    this.#at++;
+    const terms: VectorTerms = { offset: this.#next.offset, field: this.#field(), ...this.#blob() };
+    const text = given.is === 'parameter' ? byteTextOf(this.#counted(this.#valueOf(given))) : given.text;
+    const count = parseNumber(text);
+    if (!(Number.isInteger(count) && count >= 0)) invalidNumber(text, given);
+    if (count > COUNT_MAX) refuse(`KNN K parameter is too large, must not exceed ${COUNT_MAX}`);
+    const inner: Attribute[] = [];
+    while (!this.#take(']')) {
+      const name = this.#text();
+      inner.push([name.toUpperCase() === 'AS' ? DISTANCE_ATTRIBUTE : name, this.#text()]);
+    }
+    const outer = this.#take('=>') ? this.#attributes() : [];
+    checkVectorNames(outer);
+    const nearest = withVectorAttributes(
+      terms,
+      [...inner, ...outer],
+      filter.is === 'all' ? 'nearest' : 'filtered-nearest',
+    );
+    return { ...nearest, count, alias: nearest.alias ?? `__${terms.field}_score` };
+  }
+
+  #attributes(): Attribute[] {
+    const attributes: Attribute[] = [];
     this.#expect('{');
     while (!this.#take('}')) {
       const name = this.#next;
-      if (name.is !== 'parameter') syntaxError(name);
+      if (name.is !== 'parameter') this.#unexpected();
       this.#at++;
       this.#expect(':');
-      attributes.set(name.text.toLowerCase(), this.#text());
+      attributes.push([name.text, this.#text()]);
       if (!this.#sees('}')) this.#expect(';');
     }
     return attributes;
@@ -270,31 +311,40 @@ class QueryParser {
     return { is: affix, text: this.#text() };
   }
 
-  /** A word, a quoted text, or the value of a parameter. */
+  /** A word, a quoted text, or the value of a parameter. Escapes mean the same in all three. */
   #text(): ByteText {
     const { is, text } = this.#next;
-    if (is === 'parameter') return byteTextOf(this.#counted(this.#parameter()));
-    if (is !== 'word' && is !== 'quoted') syntaxError(this.#next);
+    if (is === 'parameter') return withoutEscapes(byteTextOf(this.#counted(this.#parameter())));
+    if (is !== 'word' && is !== 'quoted') this.#unexpected();
     this.#at++;
-    return unescaped(text);
+    return withoutEscapes(text);
   }
 
   #number(): number {
     const sign = this.#take('-') ? -1 : 1;
     const token = this.#next;
-    const value = parseNumber(this.#text());
-    if (Number.isNaN(value) && token.is === 'parameter')
-      refuse(`Invalid numeric value for parameter \`${decodedText(token.text.slice(0, 64))}\``);
+    const text = this.#text();
+    const value = parseNumber(text);
+    // Such as 1e999 and 1e-999.
+    const isLost = (value === 0 || !Number.isFinite(value)) && /^[^e]*[1-9]/i.test(text);
+    if (token.is === 'parameter' && (Number.isNaN(value) || isLost)) invalidNumber(text, token);
     return Number.isNaN(value) ? syntaxError(token) : sign * value;
+  }
+
+  #blob(): Pick<VectorTerms, 'parameter' | 'blob'> {
+    return { parameter: excerpt(this.#next.text), blob: this.#parameter() };
   }
 
   #parameter(): Uint8Array {
     const token = this.#next;
     if (token.is !== 'parameter' || this.#dialect === 1) syntaxError(token);
     this.#at++;
+    return this.#valueOf(token);
+  }
+
+  #valueOf({ text }: Token): Uint8Array {
     return (
-      this.#parameters.get(token.text) ??
-      refuse(`No such parameter \`${decodedText(token.text.slice(0, 64))}\``)
+      this.#parameters.get(text) ?? refuse(`SEARCH_PARAM_NOT_FOUND Parameter not found \`${excerpt(text)}\``)
     );
   }
 
@@ -310,7 +360,7 @@ class QueryParser {
     const token = this.#next;
     if (token.is !== 'field') syntaxError(token);
     this.#at++;
-    return decodedText(unescaped(token.text));
+    return decodedText(withoutEscapes(token.text));
   }
 
   #sees(sign: string, ahead = 0): boolean {
@@ -324,8 +374,14 @@ class QueryParser {
     return isNext;
   }
 
+  /** A sign or the end says little, so the message has the word before it. */
+  #unexpected(): never {
+    const word = this.#tokens.findLast(({ is }, at) => at <= this.#at && is !== 'sign' && is !== 'end');
+    return syntaxError({ offset: this.#next.offset, text: (word ?? this.#next).text });
+  }
+
   #expect(sign: string): void {
-    if (!this.#take(sign)) syntaxError(this.#next);
+    if (!this.#take(sign)) this.#unexpected();
   }
 }
 
@@ -333,57 +389,17 @@ function isPlainWord({ is, hasStarBefore, hasStarAfter }: Token): boolean {
   return (is === 'word' || is === 'parameter') && !hasStarBefore && !hasStarAfter;
 }
 
-function comparisonOf(field: string, sign: string, value: number): Clause {
-  const numbers = { is: 'numbers', field, ...EVERY_NUMBER } as const;
-  if (sign === '!=') return { is: 'not', part: comparisonOf(field, '==', value) };
+function comparisonOf(field: string, sign: string, value: number, offset: number): Clause {
+  const numbers = { is: 'numbers', field, offset, ...EVERY_NUMBER } as const;
+  if (sign === '!=') return { is: 'not', part: comparisonOf(field, '==', value, offset) };
   if (sign === '==') return { ...numbers, min: value, max: value };
   return sign[0] === '<'
     ? { ...numbers, max: value, excludesMax: sign === '<' }
     : { ...numbers, min: value, excludesMin: sign === '>' };
 }
 
-function withAttributes(given: Clause, attributes: Attributes): Clause {
-  const take = (name: string): ByteText | undefined => {
-    const value = attributes.get(name);
-    attributes.delete(name);
-    return value;
-  };
-  const [weight, slop, inOrder] = [take('weight'), take('slop'), take('inorder')];
-  if (take('phonetic') !== undefined) leftOut('$phonetic');
-  let clause = given;
-  if (clause.is === 'vector-range') clause = { ...clause, ...vectorAttributes(attributes) };
-  else for (const name of attributes.keys()) refuse(`Invalid attribute ${decodedText(name.slice(0, 64))}`);
-  if (inOrder !== undefined && !/^(true|false)$/i.test(inOrder)) refuse('Invalid value for `inorder`');
-  if (clause.is === 'and' || clause.is === 'phrase')
-    clause = {
-      ...clause,
-      slop:
-        slop === undefined || slop === '-1'
-          ? undefined
-          : wholeNumberIn(slop, '`slop`', Number.MAX_SAFE_INTEGER),
-      isInOrder: inOrder === undefined ? undefined : inOrder.toLowerCase() === 'true',
-    };
-  if (weight === undefined) return clause;
-  const factor = parseNumber(weight);
-  return factor >= 0
-    ? { is: 'weighted', part: clause, weight: factor }
-    : refuse('Invalid value for `weight`');
-}
-
-function vectorAttributes(attributes: Attributes): { alias?: string; effort?: number } {
-  const terms: { alias?: string; effort?: number } = {};
-  for (const [name, value] of attributes) {
-    if (name === 'yield_distance_as') terms.alias = decodedText(value);
-    else if (name === 'ef_runtime' || name === 'search_window_size')
-      terms.effort = wholeNumberIn(value, name.toUpperCase(), EFFORT_MAX);
-    else if (!HINTS.includes(name)) refuse(`Invalid attribute ${decodedText(name.slice(0, 64))}`);
-  }
-  return terms;
-}
-
-function wholeNumberIn(text: ByteText, what: string, max: number): number {
-  const value = parseNumber(text);
-  if (!(Number.isInteger(value) && value >= 0 && value <= max))
-    refuse(`Invalid value for ${what}: expected a whole number from 0 to ${max}`);
-  return value;
+function invalidNumber(text: ByteText, parameter: Token): never {
+  return refuse(
+    `SEARCH_NUMERIC_VALUE_INVALID Invalid numeric value (${excerpt(text)}) for parameter \`${excerpt(parameter.text)}\``,
+  );
 }
