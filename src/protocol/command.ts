@@ -3,6 +3,7 @@ import type { OfKey, ReadTerms, Request, Script } from '../kv/requests/request.t
 import type { Result } from '../kv/requests/result.ts';
 import type { Message } from '../kv/transactions/messages.ts';
 import type { FailureCode, Reply } from './reply.ts';
+import type { FurtherRows, OpenCursor } from './scan_cursor.ts';
 
 /**
  * A parsed command, the same for every dialect. Its byte strings are views of the received bytes, or copies if the command
@@ -25,6 +26,8 @@ export type ClientCommand =
       readonly cursor: bigint;
       readonly request: Extract<Request, { type: 'range' | 'search' }>;
       readonly form?: AnswerForm;
+      /** Replies from what the node holds, or returns null to have the request run. Its cursor is null if the user has no such one. */
+      readonly resume?: (cursor: OpenCursor | null) => Reply | null;
     }
   | { readonly verb: 'use'; readonly bucket: string }
   /** Sets the consistency level of this connection's reads. Null asks for the current level. */
@@ -99,7 +102,7 @@ export interface TaskCommand extends TaskTraits {
 export type AnswerForm = 'plain' | 'deleted' | 'page' | OwnForm;
 
 /** Makes the reply of a result that is no error. `remember` returns a cursor for the bytes. */
-export type OwnForm = (result: Result, remember: (bytes: Uint8Array) => bigint) => Reply;
+export type OwnForm = (result: Result, remember: (bytes: Uint8Array, rows?: FurtherRows) => bigint) => Reply;
 
 export type Ask = Extract<ClientCommand, { verb: 'ask' }>;
 

@@ -4,7 +4,6 @@
  *
  * Redis clients also assume that the number fits a double. So in RESP a node remembers a long key, and returns a short number for it.
  */
-import type { CommandContext } from './command.ts';
 
 const CURSOR_MARK = '01';
 /** Keys up to this length make cursors below 2^53. */
@@ -18,6 +17,26 @@ export const SCRIPT_CURSORS = 2n ** 45n;
 /** Decimal digits that a byte takes, rounded up. */
 const DIGITS_PER_BYTE = 2.5;
 const EMPTY: Uint8Array = new Uint8Array(0);
+
+/** The rows that follow a page of FT.AGGREGATE. A node holds them while they are read at least every `idleMs`. */
+export interface FurtherRows {
+  readonly blocks: readonly Uint8Array[];
+  readonly idleMs: number;
+}
+
+/** A cursor that a client continues. */
+export interface OpenCursor {
+  /** What the node has remembered. */
+  readonly bytes: Uint8Array;
+  /** The block of held rows at which it stands, or one so many after that. Undefined if this node does not hold it. */
+  block(ahead: number): Uint8Array | undefined;
+  /** Returns a new cursor, which stands so many blocks further. */
+  next(bytes: Uint8Array, ahead: number): bigint;
+  /** All nodes free the held rows. */
+  dropRows(): void;
+  /** They also forget the cursor. */
+  delete(): void;
+}
 
 export function unknownCursor(cursor: bigint): string {
   return `cursor ${cursor} is not known here: begin the scan again`;
@@ -60,7 +79,10 @@ function decimalIn(text: Uint8Array): bigint | null {
 }
 
 /** Returns the key, or the number under which a node remembers it. Null: the text is no cursor. */
-export function parseCursor(text: Uint8Array, context: CommandContext): Uint8Array | bigint | null {
+export function parseCursor(
+  text: Uint8Array,
+  context: { readonly keyBytes: number },
+): Uint8Array | bigint | null {
   const digitsMax = (context.keyBytes + 1) * DIGITS_PER_BYTE;
   if (text.length === 0 || text.length > digitsMax) return null;
   const number = decimalIn(text);

@@ -1,6 +1,6 @@
 /** The `FT.*` commands. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { wrongTypeResult } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -13,27 +13,18 @@ import {
   type Help,
 } from '../../protocol/command.ts';
 import { ANY, type Documented, define, family } from '../../protocol/definition.ts';
-import { say } from '../../protocol/node_commands.ts';
-import { OK, type Reply } from '../../protocol/reply.ts';
-import { shortCursorIn } from '../../protocol/scan_cursor.ts';
+import type { Reply } from '../../protocol/reply.ts';
+import { deleteCursor, LINES_FORM, PAGE_FORM, readCursor } from './answer/cursor.ts';
 import { infoOf } from './answer/inspect.ts';
+import { PACKED_PARTS } from './answer/parts.ts';
 import { combineParts, parseRead, READ_COMMANDS, scanShard } from './answer/reads.ts';
-import {
-  explanationReply,
-  hybridReply,
-  infoReply,
-  linesReply,
-  namesReply,
-  pageReply,
-  searchReply,
-} from './answer/replies.ts';
+import { explanationReply, hybridReply, infoReply, namesReply, searchReply } from './answer/replies.ts';
 import { sourcesOfSearch } from './answer/sources.ts';
 import { DEFINITION_BYTES_MAX } from './define/definition.ts';
 import { parseDefinition, parseFields } from './define/definition_parser.ts';
 import { Schema } from './define/schema.ts';
-import { PAGE_ROWS } from './parse/pipeline.ts';
 import { parseSynonyms, synonymsReply } from './synonyms/commands.ts';
-import { listIn, type Value, valueOfResult } from './values.ts';
+import { type Value, valueOfResult } from './values.ts';
 import { refuse, Words } from './words.ts';
 import { ACTIONS, defineIndex } from './write/upkeep.ts';
 
@@ -152,9 +143,8 @@ export const SEARCH_COMMANDS = [
         group: 'search',
         help: ['READ|DEL index cursor [COUNT n]', 'The next rows of an aggregation'],
         ...family('read', {
-          READ: { ...reads(['', ''], [2, 4], 'cursor'), parse: continueCursor },
-          // A cursor holds no rows, and is forgotten by itself.
-          DEL: { ...reads(['', ''], [2, 2], 'cursor'), parse: () => say('ft.cursor', OK) },
+          READ: { ...reads(['', ''], [2, 4], 'cursor'), parse: readCursor },
+          DEL: { ...reads(['', ''], [2, 2], 'cursor'), parse: deleteCursor },
         }),
       },
       'FT.EXPLAIN': reads(['index query [option...]', 'How a query is understood'], [2, ANY], 'explain'),
@@ -207,9 +197,10 @@ function writes(help: Help, args: readonly [number, number], parse: (words: Word
 function reads(help: Help, args: readonly [number, number], command: Read['command']): Documented {
   return {
     ...{ group: 'search', access: 'read', keys: 'none', categories: ['read', 'search'], help, args },
-    parse: (words, { bucket }) =>
+    parse: (words, context) =>
       refusing(() => {
-        const read: Read = { type: 'search', bucket, command, words, limit: 1, from: NO_CURSOR };
+        const from = mayUse(context, PeerRevision.SearchChanges) ? PACKED_PARTS : NO_CURSOR;
+        const read: Read = { type: 'search', bucket: context.bucket, command, words, limit: 1, from };
         const parsed = parseRead(read);
         if (parsed.is === 'search')
           return ask(
@@ -226,8 +217,7 @@ function reads(help: Help, args: readonly [number, number], command: Read['comma
         if (parsed.is === 'hybrid') return ask(read, formOf(hybridReply));
         if (parsed.is !== 'aggregate') return ask(read, formOf(namesReply));
         const { pageRows } = parsed.options;
-        const form =
-          pageRows === null ? formOf((answer) => linesReply(listIn(listIn(answer)[0]))) : PAGE_FORM;
+        const form = pageRows === null ? LINES_FORM : PAGE_FORM;
         return ask({ ...read, limit: pageRows ?? Number.MAX_SAFE_INTEGER }, form);
       }),
   };
@@ -237,25 +227,6 @@ function explainInLines(words: readonly Uint8Array[], { bucket }: CommandContext
   const read: Read = { type: 'search', bucket, command: 'explain', words, limit: 1, from: NO_CURSOR };
   return refusing(() => parseRead(read) && ask(read, formOf(explanationReply)));
 }
-
-function continueCursor(words: readonly Uint8Array[], { bucket }: CommandContext): ClientCommand {
-  const cursor = shortCursorIn(words[1]);
-  if (cursor === null) return invalid('Cursor not found');
-  const request: Read = {
-    type: 'search',
-    bucket,
-    command: 'cursor',
-    words,
-    limit: PAGE_ROWS,
-    from: NO_CURSOR,
-  };
-  return { verb: 'scan-on', cursor, request, form: PAGE_FORM };
-}
-
-const PAGE_FORM: AnswerForm = (result, remember) => {
-  const [lines, next] = listIn(valueOfResult(result));
-  return pageReply(listIn(lines), next instanceof Uint8Array ? remember(next) : 0n);
-};
 
 function formOf(reply: (answer: Value) => Reply): AnswerForm {
   return (result) => reply(valueOfResult(result));

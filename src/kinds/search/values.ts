@@ -1,8 +1,9 @@
 /** The values of fields and of computed columns, and of all that shards tell each other about a search. A string is bytes. */
 
-import { byteTextOf } from '../../codec/byte_text.ts';
+import { bytesOfText, byteTextOf } from '../../codec/byte_text.ts';
 import { compareBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import type { Result } from '../../kv/requests/result.ts';
+import { folded } from './define/text.ts';
 
 export type Value = null | number | Uint8Array | readonly Value[];
 
@@ -12,6 +13,8 @@ const NUMBER_BYTES_MAX = 512;
 const PRINTED_DIGITS = 12;
 /** What a value takes in memory and in an answer, besides its bytes. */
 const OVERHEAD_BYTES = 16;
+const TYPED_ARRAY_BYTES = 100;
+const BYTES_PER_MICROSECOND = 128;
 
 export function isList(value: Value | undefined): value is readonly Value[] {
   return Array.isArray(value);
@@ -100,4 +103,67 @@ export function resultOfValue(value: Value): Result {
 export function valueOfResult(result: Result): Value {
   if (result.type === 'list') return result.items.map(valueOfResult);
   return result.type === 'double' || result.type === 'value' ? result.value : null;
+}
+
+/** About what the value takes on the heap. */
+export function heapBytesOf(value: Value): number {
+  if (isList(value)) return value.reduce((sum: number, item) => sum + heapBytesOf(item), OVERHEAD_BYTES);
+  return value instanceof Uint8Array ? TYPED_ARRAY_BYTES + value.length : OVERHEAD_BYTES;
+}
+
+/** The microseconds that it takes to copy or to compare the value. */
+export function costOfValue(value: Value): number {
+  return sizeOfValue(value) / BYTES_PER_MICROSECOND;
+}
+
+/** A string that an aggregation shows as it is, but sorts and compares as something else. */
+export interface Marked extends Uint8Array {
+  /** It is the text of a sortable field, so strings that differ only in their letter case are equal. */
+  ignoresCase?: true;
+  /** It is the JSON of what a path selects, and counts as this value. Groups differ by the whole text. */
+  first?: Value;
+}
+
+/** Marks the given array, which must not be shared. */
+export function ignoringCase(bytes: Marked): Value {
+  bytes.ignoresCase = true;
+  return bytes;
+}
+
+/** Marks the given array, which must not be shared. */
+export function standingFor(first: Value, json: Marked): Value {
+  json.first = first;
+  return json;
+}
+
+export function ignoresCase(value: Value): value is Uint8Array {
+  return value instanceof Uint8Array && (value as Marked).ignoresCase === true;
+}
+
+/** What expressions and reducers compute with. */
+export function firstIn(value: Value): Value {
+  const first = value instanceof Uint8Array ? (value as Marked).first : undefined;
+  return first === undefined ? value : first;
+}
+
+/** What is sorted and compared. It has no marks. */
+export function comparedOf(value: Value): Value {
+  if (isList(value)) return value.map(comparedOf);
+  const first = firstIn(value);
+  return ignoresCase(first) ? bytesOfText(folded(byteTextOf(first))) : first;
+}
+
+/** Two values as they are compared with each other. If one ignores its letter case, both do. */
+export function alike(one: Value, other: Value): [Value, Value] {
+  const isFolded = ignoresCase(one) || ignoresCase(other);
+  const compared = (value: Value): Value =>
+    isFolded && value instanceof Uint8Array ? bytesOfText(folded(byteTextOf(value))) : comparedOf(value);
+  return [compared(one), compared(other)];
+}
+
+/** Values with equal identities are one group, and count as one distinct value. */
+export function identityOf(value: Value): Value {
+  if (isList(value)) return value.map(identityOf);
+  const compared = comparedOf(value);
+  return firstIn(value) === value ? compared : [compared, bytesIn(value).subarray()];
 }

@@ -297,8 +297,8 @@ describe('an aggregation', () => {
 
   it('continues at a cursor', () => {
     const [first, cursor] = client.ask('FT.AGGREGATE i * SORTBY 2 @price DESC WITHCURSOR COUNT 2');
-    expect(first).toEqual([2, ['price', '12'], ['price', '4.5']]);
-    expect(client.ask(`FT.CURSOR READ i ${cursor}`)).toEqual([[1, ['price', '3']], 0]);
+    expect(first).toEqual([3, ['price', '12'], ['price', '4.5']]);
+    expect(client.ask(`FT.CURSOR READ i ${cursor}`)).toEqual([[0, ['price', '3']], 0]);
   });
 });
 
@@ -366,7 +366,7 @@ describe('large input', () => {
     client.pipeline('FT.CREATE i SCHEMA t TAG', ...times(500, (at) => `HSET k${at} t x${at}`));
     const long = 'x'.repeat(60_000);
     expect(search('$p '.repeat(20), `DIALECT 2 PARAMS 2 p ${long}`)).toMatch(/max query bytes/);
-    expect(aggregate('*', 'LIMIT 0 500', `APPLY "${long}" AS a`, 'GROUPBY 0')).toMatch(/max answer bytes/);
+    expect(aggregate('*', 'LIMIT 0 500', `APPLY "${long}" AS a`)).toMatch(/max answer bytes/);
     expect(aggregate('*', `GROUPBY 257${' @t'.repeat(257)}`)).toMatch(/at most 256/);
     expect(aggregate('*', 'LIMIT 0 500 TIMEOUT 20', ...times(100, () => 'FILTER 1'))).toMatch(/Timeout/);
     expect(aggregate('*', 'TIMEOUT 50', `APPLY ${'1.3^1.7+'.repeat(10)}1 AS p`)).toMatch(/Timeout/);

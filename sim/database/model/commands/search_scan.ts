@@ -222,7 +222,9 @@ export function aggregate(found: Scan, args: Arguments): Expected {
     .map((group) => {
       const numbers = documents.flatMap((one) => (one.group === group ? (one.numbers.at(0) ?? 0) : []));
       const sum = numbers.reduce((one, other) => one + other);
-      return ['T', group, 'C', `${numbers.length}`, 'S', about(sum, Math.max(...numbers.map(Math.abs)))];
+      const hasNumber = documents.some((one) => one.group === group && one.numbers.length > 0);
+      const shown = hasNumber ? about(sum, Math.max(...numbers.map(Math.abs))) : 'nan';
+      return ['T', group, 'C', `${numbers.length}`, 'S', shown];
     });
   return [lines.length, ...lines];
 }

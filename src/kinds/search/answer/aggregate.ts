@@ -1,115 +1,160 @@
 /**
- * Executes FT.AGGREGATE. Each shard runs the stages up to the first that needs all lines, and does its share of that one: it sends its
- * partial groups, or its best lines. `finishAggregate` merges those, and runs the other stages.
- *
- * A cursor holds no lines. It is the command, and the rank of the last line sent, so it works at every node. Each page runs the command
- * again, and leaves out the lines up to that rank. Without SORTBY, GROUPBY and LIMIT, it begins right there.
+ * Executes FT.AGGREGATE in one shard. It runs the stages up to the **cut**, the first that needs all lines, and does its share of that
+ * one: it sends its partial groups, or its best lines. `finish.ts` merges those, and runs the other stages.
  */
 
+import type { Holder } from '../../../kv/records/read_memory.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
-import type { Work } from '../../../kv/work.ts';
-import { isTrue } from '../expressions/expression.ts';
-import { Best, firstOf } from '../match/best.ts';
 import type { IndexView } from '../match/index_view.ts';
 import type { Matches } from '../match/matches.ts';
-import { type Pipeline, SCORE_COLUMN, type Stage } from '../parse/pipeline.ts';
+import { bytesOfOrdered, pack, unpack } from '../packing.ts';
+import { PAGE_ROWS, type Pipeline, parsePipeline, SCORE_COLUMN, type Stage } from '../parse/pipeline.ts';
 import { distanceNames } from '../parse/query.ts';
-import { compareRanks, listIn, numberIn, sizeOfValue, type Value } from '../values.ts';
-import { refuse } from '../words.ts';
+import { compareRanks, costOfValue, numberIn, type Value } from '../values.ts';
+import { refuse, Words } from '../words.ts';
 import { Groups } from './groups.ts';
-import { decodeLine, encodeLine, HeldBytes, type Line, pairsOf, sizeOfLine } from './lines.ts';
+import {
+  compute,
+  decodeLine,
+  encodeLine,
+  FirstLines,
+  HeldBytes,
+  type Line,
+  rankBy,
+  setColumn,
+} from './lines.ts';
 import { KEY_COLUMN, Loader } from './loader.ts';
+import { formAskedBy, type PartForm, PartWriter } from './parts.ts';
+import { decodeCursor, lastIdOf, type Progress, parsePageRows } from './progress.ts';
 
 export interface Aggregation extends Pipeline {
-  /** The rank of the last line of the page before. */
-  readonly after: readonly Value[] | null;
+  readonly words: readonly Uint8Array[];
+  readonly form: PartForm;
+  /** Null on the first page. */
+  readonly progress: Progress | null;
 }
 
-type Arrange = Stage & { is: 'arrange' };
+export type Arrange = Stage & { is: 'arrange' };
 
 /** In nanoseconds. */
 const LINE_WORK = 1000;
-const TOKEN_WORK = 30;
+const STAGE_WORK = 30;
 
-/** The place of the first stage that needs all lines. */
-function cutOf(stages: readonly Stage[]): number {
-  const at = stages.findIndex(({ is }) => is === 'group' || is === 'arrange');
+/** @param from That of the request. @throws Refused */
+export function parseAggregation(words: readonly Uint8Array[], from: Uint8Array): Aggregation {
+  return { ...parsePipeline(new Words(words)), words, form: formAskedBy(from), progress: null };
+}
+
+/** @param given The words of FT.CURSOR READ. @throws Refused */
+export function parseContinued(given: readonly Uint8Array[], cursor: Uint8Array): Aggregation {
+  const progress = decodeCursor(cursor);
+  const { words, horizons } = progress;
+  const pipeline = parsePipeline(new Words(words));
+  const pageRows = parsePageRows(new Words(given.slice(2)), pipeline.pageRows ?? PAGE_ROWS);
+  return { ...pipeline, pageRows, words, form: horizons.length > 0 ? 'packed' : 'plain', progress };
+}
+
+export function needsAllLines({ is }: Stage): boolean {
+  return is === 'group' || is === 'arrange';
+}
+
+/** The length of the list if no stage needs all lines. */
+export function cutOf(stages: readonly Stage[]): number {
+  const at = stages.findIndex(needsAllLines);
   return at < 0 ? stages.length : at;
 }
 
-function isLoad({ is }: Stage): boolean {
-  return is === 'load' || is === 'load-all';
-}
-
-function byRank(isDescending: readonly boolean[]): (one: Line, other: Line) => number {
-  return (one, other) => compareRanks(one.rank, other.rank, isDescending);
-}
-
-/** Answers the shard's partial groups, or its lines. */
+/** Answers the shard's part: see `parts.ts`. */
 export function* aggregateShard(view: IndexView, matches: Matches, aggregation: Aggregation): Steps<Value> {
-  const { stages, pageRows, after } = aggregation;
+  const { stages, form } = aggregation;
   const { reading } = view;
-  const cut = cutOf(stages);
-  const stage = stages.at(cut);
-  const source = new LineSource(view, matches, aggregation, stages.slice(0, cut));
-  const held = new HeldBytes();
+  const stage = stages.at(cutOf(stages));
+  const held = new HeldBytes(reading);
+  const source = new LineSource(view, matches, aggregation, held);
+  const part = new PartWriter(form, held);
   if (stage?.is === 'group') {
     const groups = new Groups(stage, [], held);
     for (let line = yield* source.next(); line !== null; line = yield* source.next())
-      reading.spend(LINE_WORK * groups.add(line));
-    return yield* reading.run(groups.parts());
-  }
+      yield* reading.run(groups.add(line));
+    yield* reading.run(groups.writeTo(part));
+  } else yield* writeLines(view, source, aggregation, part, held);
+  return part.finish(source.counted, [slotOf(view), view.counts.lastId]);
+}
+
+function* writeLines(
+  { reading }: IndexView,
+  source: LineSource,
+  { stages, pageRows, progress, counts, form }: Aggregation,
+  part: PartWriter,
+  held: Holder,
+): Steps<void> {
+  const cut = cutOf(stages);
+  const stage = stages.at(cut);
   const { keys, offset, count } =
     stage?.is === 'arrange'
       ? stage
       : { keys: [], offset: 0, count: (pageRows ?? Number.POSITIVE_INFINITY) + 1 };
-  const best = new Best(offset + count, byRank(keys.map(({ isDescending }) => isDescending)));
-  const start = stage === undefined ? after : null;
-  if (start !== null) matches.skipTo(numberIn(start[0]));
-  for (let left = keys.length > 0 ? Number.POSITIVE_INFINITY : offset + count; left > 0; ) {
+  const isDescending = keys.map((key) => key.isDescending);
+  // A later stage that needs all lines makes other ranks than these.
+  const skipsSent = stage === undefined || (form === 'packed' && !stages.slice(cut + 1).some(needsAllLines));
+  const after = skipsSent ? progress?.after : undefined;
+  if (after !== undefined && keys.length === 0) source.skipTo(numberIn(after[0]));
+  const first = new FirstLines(offset + count, isDescending, held);
+  for (let left = keys.length > 0 && count > 0 ? Number.POSITIVE_INFINITY : offset + count; left > 0; ) {
     const line = yield* source.next();
     if (line === null) break;
-    if (start !== null && compareRanks(line.rank, start, []) <= 0) continue;
+    if (keys.length > 0) yield* reading.run(rankBy(keys, line, source.held));
+    if (after !== undefined && compareRanks(line.rank, after, isDescending) <= 0) continue;
     left--;
-    line.rank = sortedRank(line, keys);
-    const dropped = best.add(line);
-    if (dropped !== line) held.add(sizeOfLine(line) - (dropped === undefined ? 0 : sizeOfLine(dropped)));
+    if (reading.spend(1000 * first.add(line))) yield;
   }
+  if (counts === 'all' || count === 0) yield* source.countRest();
   // Only this shard can load from these documents, so it does that for the later stages too.
-  const loads = stages.slice(cut).filter(isLoad);
-  const lines: Value[] = [];
-  for (const line of yield* reading.run(best.sorted())) {
-    const before = sizeOfLine(line);
-    yield* source.pass(numberIn(line.rank[keys.length]), line, loads);
-    held.add(sizeOfLine(line) - before);
-    lines.push(encodeLine(line));
+  const loads = stages.slice(cut).filter(({ is }) => is === 'load' || is === 'load-all');
+  const sorted = (yield* reading.run(first.sorted())).reverse();
+  for (let next = sorted.pop(); next !== undefined; next = sorted.pop()) {
+    held.hold(-bytesOfOrdered(next));
+    let { text } = next;
+    if (loads.length > 0) {
+      const line = decodeLine(unpack(text));
+      yield* source.pass(numberIn(line.rank[keys.length]), line, loads);
+      const encoded = encodeLine(line);
+      text = pack(encoded);
+      reading.spend(2000 * costOfValue(encoded));
+    }
+    if (reading.spend(1000 * part.add(text))) yield;
   }
-  return lines;
 }
 
-/** Makes a line of each match, and passes it through the first stages. */
+function slotOf({ reading }: IndexView): number {
+  return reading.keys.state.shard?.first ?? 0;
+}
+
+/** Makes a line of each match, and passes it through the stages before the cut. */
 class LineSource {
+  /** The lines that have passed. */
+  counted = 0;
+  /** Counts the current line. */
+  readonly held: HeldBytes;
   readonly #view: IndexView;
   readonly #matches: Matches;
   readonly #loader: Loader;
   readonly #stages: readonly Stage[];
   readonly #distances: readonly string[];
-  readonly #hasScores: boolean;
+  readonly #aggregation: Aggregation;
+  readonly #lastId: number;
   #batch = { ids: [] as number[], scores: [] as number[] };
   #at = 0;
 
   /** @throws Refused */
-  constructor(
-    view: IndexView,
-    matches: Matches,
-    { selection, stages, hasScores }: Pipeline,
-    first: readonly Stage[],
-  ) {
+  constructor(view: IndexView, matches: Matches, aggregation: Aggregation, holder: Holder) {
+    const { selection, stages, progress } = aggregation;
     const loads = stages.filter((stage) => stage.is === 'load');
     const loadsAll = stages.some(({ is }) => is === 'load-all');
     for (const { how, source } of loadsAll ? [] : loads)
       if (how === 'compared' && source !== KEY_COLUMN && view.schema.field(source) === undefined)
         refuse(`Property \`${source.slice(0, 64)}\` not loaded nor in schema`);
+    this.held = new HeldBytes(holder);
     this.#view = view;
     this.#matches = matches;
     this.#loader = new Loader(
@@ -117,117 +162,72 @@ class LineSource {
       selection.dialect,
       loads.map(({ source }) => source),
     );
-    this.#stages = first;
+    this.#stages = stages.slice(0, cutOf(stages));
     this.#distances = distanceNames(selection.query);
-    this.#hasScores = hasScores;
+    this.#aggregation = aggregation;
+    this.#lastId = progress === null ? Number.POSITIVE_INFINITY : lastIdOf(progress, slotOf(view));
+  }
+
+  skipTo(id: number): void {
+    this.#matches.skipTo(id);
   }
 
   /** Null after the last. */
   *next(): Steps<Line | null> {
     for (;;) {
       if (this.#at === this.#batch.ids.length) [this.#batch, this.#at] = [yield* this.#matches.next(), 0];
-      if (this.#batch.ids.length === 0) return null;
+      if (this.#batch.ids.length === 0 || this.#batch.ids[this.#at] > this.#lastId) return null;
       const [id, score] = [this.#batch.ids[this.#at], this.#batch.scores[this.#at++]];
       const line: Line = { columns: new Map(), rank: [id, this.#loader.rowOf(id).key] };
       for (const name of this.#distances) {
         const distance = this.#matches.distanceOf(name, id);
         if (distance !== null) line.columns.set(name, distance);
       }
-      if (this.#hasScores) line.columns.set(SCORE_COLUMN, score);
-      if (yield* this.pass(id, line, this.#stages)) return line;
+      if (this.#aggregation.hasScores) line.columns.set(SCORE_COLUMN, score);
+      if (!(yield* this.pass(id, line, this.#stages))) continue;
+      this.counted++;
+      return line;
+    }
+  }
+
+  /** It makes no lines unless a filter needs them. */
+  *countRest(): Steps<void> {
+    if (this.#stages.some(({ is }) => is === 'filter')) while ((yield* this.next()) !== null);
+    else {
+      this.counted += this.#batch.ids.length - this.#at;
+      for (let batch = yield* this.#matches.next(); batch.ids.length > 0; batch = yield* this.#matches.next())
+        this.counted += batch.ids.length;
     }
   }
 
   /** Returns false if a filter drops the line. */
   *pass(id: number, line: Line, stages: readonly Stage[]): Steps<boolean> {
-    const { columns } = line;
-    const held = new HeldBytes();
-    if (this.#view.reading.spend(LINE_WORK)) yield;
+    const { reading } = this.#view;
+    this.held.release();
+    if (reading.spend(LINE_WORK)) yield;
     for (const stage of stages) {
-      let isKept = true;
-      if (stage.is === 'load-all')
-        for (const [name, value] of yield* this.#loader.whole(id)) columns.set(name, value);
-      else if (stage.is === 'load') {
-        if (this.#distances.includes(stage.source) || (stage.source === SCORE_COLUMN && this.#hasScores))
-          continue;
-        const value = yield* this.#loader[stage.how](id, stage.source);
+      let cost = 0;
+      if (stage.is === 'load-all') {
+        for (const [name, value] of yield* this.#loader.whole(id))
+          if (reading.spend(STAGE_WORK + 1000 * setColumn(line, name, value, this.held))) yield;
+      } else if (stage.is === 'load') {
+        const value = yield* this.#load(id, stage);
         if (
           value !== undefined &&
-          (stage.how === 'typed' || typeof value === 'number' || !columns.has(stage.name))
+          (stage.how === 'typed' || typeof value === 'number' || !line.columns.has(stage.name))
         )
-          setColumn(line, stage.name, value, held);
-      } else isKept = compute(stage, line, held);
-      if (this.#view.reading.spend(workOf(stage))) yield;
-      if (!isKept) return false;
+          cost = setColumn(line, stage.name, value, this.held);
+      } else if (!(yield* reading.run(compute(stage, line, this.held)))) return false;
+      if (reading.spend(STAGE_WORK + 1000 * cost)) yield;
     }
     return true;
   }
-}
 
-/** Runs APPLY or FILTER, and ignores other stages. Returns false if the line is dropped. */
-function compute(stage: Stage, line: Line, held: HeldBytes): boolean {
-  if (stage.is === 'apply') setColumn(line, stage.name, stage.expression.evaluate(line.columns), held);
-  return stage.is !== 'filter' || isTrue(stage.expression.evaluate(line.columns));
-}
-
-/** @throws Refused */
-function setColumn({ columns }: Line, name: string, value: Value, held: HeldBytes): void {
-  const old = columns.get(name);
-  held.add(sizeOfValue(value) + (old === undefined ? name.length : -sizeOfValue(old)));
-  columns.set(name, value);
-}
-
-function workOf(stage: Stage): number {
-  return 'expression' in stage ? LINE_WORK + TOKEN_WORK * stage.expression.size : TOKEN_WORK;
-}
-
-function sortedRank({ columns, rank }: Line, keys: Arrange['keys']): readonly Value[] {
-  return keys.length === 0 ? rank : [...keys.map(({ name }) => columns.get(name) ?? null), ...rank];
-}
-
-/** Joins what `aggregateShard` has answered in each shard. Returns the lines' pairs, and the last line's rank if more follow. */
-export function* finishAggregate(
-  parts: readonly Value[],
-  { selection, stages, pageRows, after }: Aggregation,
-): Work<[lines: Value[], last: readonly Value[] | null]> {
-  const cut = cutOf(stages);
-  let lines: Line[] = [];
-  let isDescending: boolean[] = [];
-  const added = new HeldBytes();
-  let leftNs = 1e6 * selection.timeoutMs;
-  if (stages.at(cut)?.is !== 'group')
-    for (const part of parts) lines = lines.concat(yield* each(listIn(part), decodeLine));
-  for (const [at, stage] of stages.entries()) {
-    if (at < cut || isLoad(stage)) continue;
-    if (stage.is === 'group') {
-      const groups = new Groups(stage, isDescending, new HeldBytes());
-      if (at === cut) for (const part of parts) yield* groups.merge(listIn(part));
-      else for (const line of lines) yield groups.add(line);
-      [lines, isDescending] = [yield* groups.lines(), []];
-    } else if (stage.is === 'arrange') {
-      if (at > cut) lines = yield* each(lines, (line) => ({ ...line, rank: sortedRank(line, stage.keys) }));
-      isDescending = [...stage.keys.map((key) => key.isDescending), ...isDescending];
-      lines = (yield* firstOf(lines, stage.offset + stage.count, byRank(isDescending))).slice(stage.offset);
-    } else {
-      const kept: Line[] = [];
-      for (const line of lines) {
-        if (compute(stage, line, added)) kept.push(line);
-        leftNs -= workOf(stage);
-        if (leftNs < 0)
-          refuse(`Timeout limit was reached: the query takes more than ${selection.timeoutMs} ms`);
-        yield workOf(stage) / 1000;
-      }
-      lines = kept;
-    }
+  *#load(id: number, { source, how }: Stage & { is: 'load' }): Steps<Value | undefined> {
+    const { hasScores, form } = this.#aggregation;
+    if (this.#distances.includes(source) || (source === SCORE_COLUMN && hasScores)) return undefined;
+    // A plain part cannot carry a value's marks.
+    if (form === 'plain') return yield* this.#loader[how](id, source);
+    return yield* how === 'typed' ? this.#loader.loaded(id, source) : this.#loader.named(id, source);
   }
-  const later =
-    after === null ? lines : lines.filter(({ rank }) => compareRanks(rank, after, isDescending) > 0);
-  const page = yield* firstOf(later, pageRows ?? later.length, byRank(isDescending));
-  return [yield* each(page, pairsOf), page.length < later.length ? page[page.length - 1].rank : null];
-}
-
-function* each<From, To>(items: readonly From[], convert: (item: From) => To): Work<To[]> {
-  const converted: To[] = [];
-  for (const item of items) if (converted.push(convert(item)) % 256 === 0) yield 256;
-  return converted;
 }

@@ -1,103 +1,191 @@
-/** The groups of one GROUPBY, in one shard or in all. */
+/** The groups of one GROUPBY, in one shard or in all. A group is a number, under which each reducer keeps its state. */
 
+import type { ByteText } from '../../../codec/byte_text.ts';
+import type { Holder } from '../../../kv/records/read_memory.ts';
 import type { Work } from '../../../kv/work.ts';
+import { orderOf, pack, Unpacker } from '../packing.ts';
 import type { Stage } from '../parse/pipeline.ts';
-import type { Reduction } from '../parse/reducers.ts';
-import { listIn, nameOfValue, sizeOfValue, type Value } from '../values.ts';
-import type { HeldBytes, Line } from './lines.ts';
+import type { Reducer, Reductions } from '../parse/reducers.ts';
+import { costOfValue, identityOf, listIn, type Value } from '../values.ts';
+import { checkSent, HeldBytes, LINE_COST, type Line, setColumn } from './lines.ts';
+import type { PartWriter } from './parts.ts';
 
-interface Group {
-  readonly values: readonly Value[];
-  readonly reductions: readonly Reduction[];
+/** One of the values by which a line is grouped, or all of them joined. */
+interface Choice {
+  /** Equal within a group. */
+  readonly name: ByteText;
+  /** Packed. Of the spellings in a group, the first in byte order is shown, whichever came first. */
+  readonly label: ByteText;
 }
 
-const REDUCTION_BYTES = 96;
-const ITEMS_PER_PAUSE = 256;
+/** What a line gives to one reducer of each of its groups. */
+interface Share {
+  readonly items: readonly Value[];
+  readonly how: 'add' | 'merge';
+}
+
+const GROUP_BYTES = 112;
+const CHOICE_BYTES = 80;
+/** Loops report their cost in portions of this many microseconds. */
+const REPORTED_COST = 64;
 
 export class Groups {
   readonly #stage: Stage & { is: 'group' };
   /** The order of the lines that come in. */
   readonly #isDescending: readonly boolean[];
   readonly #held: HeldBytes;
-  readonly #groups = new Map<string, Group>();
+  /** What the current line takes while it is added. */
+  readonly #passing: HeldBytes;
+  readonly #numbers = new Map<ByteText, number>();
+  readonly #labels: ByteText[] = [];
+  readonly #reductions: readonly Reductions[];
+  #cost = 0;
 
-  constructor(stage: Stage & { is: 'group' }, isDescending: readonly boolean[], held: HeldBytes) {
+  constructor(stage: Stage & { is: 'group' }, isDescending: readonly boolean[], holder: Holder) {
     this.#stage = stage;
     this.#isDescending = isDescending;
-    this.#held = held;
+    this.#held = new HeldBytes(holder);
+    this.#passing = new HeldBytes(holder);
+    this.#reductions = stage.reducers.map(([, reducer]) => reducer.start(isDescending, this.#held));
   }
 
-  /** A line with a list in a grouped column joins the group of each item. Returns how many groups it has joined. */
-  add({ columns, rank }: Line): number {
+  get size(): number {
+    return this.#labels.length;
+  }
+
+  /** A line with a list in a grouped column joins the group of each item. */
+  *add(line: Line): Work<void> {
     const { names, reducers } = this.#stage;
-    let combinations: Value[][] = [[]];
+    const choices: Choice[][] = [];
     for (const name of names) {
-      const value = columns.get(name) ?? null;
-      const items = listIn(value).length > 0 ? listIn(value) : [value];
-      this.#held.check(REDUCTION_BYTES * combinations.length * items.length);
-      combinations = combinations.flatMap((before) => items.map((item) => [...before, item]));
-    }
-    for (const values of combinations) {
-      const { reductions } = this.#groupOf(values);
-      for (const [at, [, reducer]] of reducers.entries())
-        for (const item of reducer.itemsOf(columns, rank, this.#isDescending))
-          this.#take(reductions[at], item);
-    }
-    return combinations.length;
-  }
-
-  /** What another shard needs to merge them. */
-  *parts(): Work<Value[]> {
-    const parts: Value[] = [];
-    for (const { values, reductions } of this.#groups.values()) {
-      const items = reductions.map((reduction) => reduction.items());
-      parts.push([values, items]);
-      yield items.reduce((sum, { length }) => sum + length / 16, 1);
-    }
-    return parts;
-  }
-
-  *merge(parts: readonly Value[]): Work<void> {
-    for (const part of parts) {
-      const [values, items] = listIn(part).map(listIn);
-      for (const [at, reduction] of this.#groupOf(values).reductions.entries()) {
-        for (const [count, item] of listIn(items[at]).entries()) {
-          this.#take(reduction, item);
-          if (count % ITEMS_PER_PAUSE === ITEMS_PER_PAUSE - 1) yield ITEMS_PER_PAUSE;
-        }
+      const value = line.columns.get(name) ?? null;
+      const own: Choice[] = [];
+      for (const item of Array.isArray(value) ? (value.length > 0 ? value : [null]) : [value]) {
+        own.push(this.#choiceOf([item]));
+        if (this.#isDue(costOfValue(item))) yield this.#report();
       }
-      yield 2;
+      choices.push(own);
     }
+    const joinsSeveral = choices.some(({ length }) => length > 1);
+    const shares: Share[] = [];
+    for (const [, reducer] of reducers) {
+      const items = reducer.itemsOf(line.columns, line.rank);
+      shares.push(
+        joinsSeveral && items.length > 1 ? yield* this.#reduced(reducer, items) : { items, how: 'add' },
+      );
+    }
+    const places = choices.map(() => 0);
+    do {
+      let [name, label] = ['', ''];
+      for (let at = 0; at < places.length; at++) {
+        name += choices[at][places[at]].name;
+        label += choices[at][places[at]].label;
+      }
+      const group = this.#groupOf({ name, label });
+      for (let at = 0; at < shares.length; at++) {
+        const { items, how } = shares[at];
+        for (const item of items)
+          if (this.#isDue(this.#reductions[at][how](group, item))) yield this.#report();
+      }
+      if (this.#isDue(LINE_COST + (places.length + shares.length) / 16 + name.length / 128))
+        yield this.#report();
+    } while (advance(places, choices));
+    this.#passing.release();
   }
 
-  /** A line for each group, in any order. Its rank is its values. */
-  *lines(): Work<Line[]> {
+  /** Writes what another shard needs to merge them, and frees them. */
+  *writeTo(part: PartWriter): Work<void> {
+    for (let group = 0; group < this.size; group++) {
+      const items: Value[] = [];
+      for (const reductions of this.#reductions) items.push(yield* reductions.items(group, this.#passing));
+      const entry = [this.#valuesOf(group), items];
+      yield LINE_COST + costOfValue(entry) + part.add(pack(entry));
+      this.#passing.release();
+    }
+    this.release();
+  }
+
+  *merge(entry: Value): Work<void> {
+    const [values, items] = listIn(entry).map(listIn);
+    const group = this.#groupOf(this.#choiceOf(values));
+    for (const [at, reductions] of this.#reductions.entries())
+      for (const item of listIn(items[at]))
+        if (this.#isDue(reductions.merge(group, item))) yield this.#report();
+    this.#passing.release();
+    yield 2 * LINE_COST + costOfValue(entry);
+  }
+
+  /** Its rank is its values. @param held Counts the line. */
+  *lineOf(group: number, held: Holder): Work<Line> {
     const { names, reducers } = this.#stage;
-    const lines: Line[] = [];
-    for (const { values, reductions } of this.#groups.values()) {
-      const columns = new Map(names.map((name, at) => [name, values[at]]));
-      for (const [at, [name]] of reducers.entries()) columns.set(name, reductions[at].result());
-      lines.push({ columns, rank: values });
-      yield 2;
+    const values = this.#valuesOf(group);
+    const line = {
+      columns: new Map(names.map((name, at) => [name, values[at]])),
+      rank: values.map(identityOf),
+    };
+    for (const [at, [name]] of reducers.entries()) {
+      const result = yield* this.#reductions[at].result(group, this.#passing);
+      this.#passing.release();
+      yield setColumn(line, name, result, held);
     }
-    return lines;
+    yield LINE_COST + costOfValue(values);
+    return line;
   }
 
-  #groupOf(values: readonly Value[]): Group {
-    const name = nameOfValue(values);
-    let group = this.#groups.get(name);
-    if (group === undefined) {
-      group = {
-        values,
-        reductions: this.#stage.reducers.map(([, reducer]) => reducer.start(this.#isDescending)),
-      };
-      this.#groups.set(name, group);
-      this.#held.add(sizeOfValue(values) + REDUCTION_BYTES * group.reductions.length);
-    }
-    return group;
+  /** Call it when the groups are no longer used. */
+  release(): void {
+    this.#held.release();
   }
 
-  #take(reduction: Reduction, item: Value): void {
-    if (reduction.take(item)) this.#held.add(sizeOfValue(item));
+  /** Reduces the items once, and not again for each group. */
+  *#reduced(reducer: Reducer, items: readonly Value[]): Work<Share> {
+    const reductions = reducer.start(this.#isDescending, this.#passing);
+    reductions.open();
+    for (const item of items) if (this.#isDue(reductions.add(0, item))) yield this.#report();
+    return { items: yield* reductions.items(0, this.#passing), how: 'merge' };
   }
+
+  #choiceOf(values: readonly Value[]): Choice {
+    const choice = { name: orderOf(values.map(identityOf), []), label: values.map(pack).join('') };
+    this.#passing.hold(CHOICE_BYTES + choice.name.length + choice.label.length);
+    return choice;
+  }
+
+  #groupOf({ name, label }: Choice): number {
+    checkSent(label.length);
+    const known = this.#numbers.get(name);
+    if (known !== undefined) {
+      if (label < this.#labels[known]) this.#labels[known] = label;
+      return known;
+    }
+    this.#held.hold(GROUP_BYTES + name.length + label.length);
+    this.#numbers.set(name, this.size);
+    for (const reductions of this.#reductions) reductions.open();
+    return this.#labels.push(label) - 1;
+  }
+
+  #valuesOf(group: number): Value[] {
+    const unpacker = new Unpacker(this.#labels[group]);
+    return this.#stage.names.map(() => unpacker.next());
+  }
+
+  #isDue(cost: number): boolean {
+    this.#cost += cost;
+    return this.#cost >= REPORTED_COST;
+  }
+
+  #report(): number {
+    const cost = this.#cost;
+    this.#cost = 0;
+    return cost;
+  }
+}
+
+/** Moves to the next combination of one choice for each column. False after the last. */
+function advance(places: number[], choices: readonly (readonly Choice[])[]): boolean {
+  for (let at = places.length - 1; at >= 0; at--) {
+    if (++places[at] < choices[at].length) return true;
+    places[at] = 0;
+  }
+  return false;
 }

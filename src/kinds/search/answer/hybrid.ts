@@ -5,21 +5,24 @@
 
 import { byteTextOf } from '../../../codec/byte_text.ts';
 import { utf8 } from '../../../codec/bytes.ts';
+import type { Holder } from '../../../kv/records/read_memory.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import type { Work } from '../../../kv/work.ts';
 import { COUNT_MAX, EFFORT_MAX } from '../../../vector/spec.ts';
-import { firstOf } from '../match/best.ts';
 import type { IndexView } from '../match/index_view.ts';
 import { Matches } from '../match/matches.ts';
+import { unpack } from '../packing.ts';
 import { parseScorer, type Selection, withoutAt } from '../parse/options.ts';
 import { parsePipeline, SCORE_COLUMN, type Stage } from '../parse/pipeline.ts';
 import type { Query } from '../parse/query.ts';
 import { allOf, parseQuery } from '../parse/query_parser.ts';
-import { bytesIn, compareRanks, listIn, numberIn, type Value } from '../values.ts';
+import { bytesIn, costOfValue, heapBytesOf, listIn, numberIn, type Value } from '../values.ts';
 import { leftOut, refuse, Words } from '../words.ts';
-import { type Aggregation, aggregateShard, finishAggregate } from './aggregate.ts';
-import { decodeLine, encodeLine, type Line } from './lines.ts';
+import { type Aggregation, aggregateShard } from './aggregate.ts';
+import { Finish } from './finish.ts';
+import { decodeLine, FirstLines, HeldBytes, type Line } from './lines.ts';
 import { KEY_COLUMN } from './loader.ts';
+import { entriesIn, type PartForm } from './parts.ts';
 
 interface Side extends Aggregation {
   /** The most lines that it contributes. */
@@ -47,8 +50,9 @@ const DEFAULTS = { K: 10, WINDOW: 20, CONSTANT: 60, ALPHA: 0.3, BETA: 0.7, rows:
 const DISTANCE_COLUMN = '__distance';
 const ALIAS = 'YIELD_SCORE_AS';
 const LINE_COST = 2;
+const WHOLE = { pageRows: null, idleMs: 0, counts: 'met', progress: null, words: [] } as const;
 
-export function parseHybrid(words: Words): Hybrid {
+export function parseHybrid(words: Words, form: PartForm): Hybrid {
   const index = words.bytes('the index');
   words.oneOf('FT.HYBRID', ['SEARCH']);
   const text = words.bytes('SEARCH');
@@ -74,7 +78,7 @@ export function parseHybrid(words: Words): Hybrid {
   const sideOf = (selection: Selection, name: string, count: number, own: string | null): Side => {
     const hasScores = name === SCORE_COLUMN;
     const best: Stage = { is: 'arrange', keys: [{ name, isDescending: hasScores }], offset: 0, count };
-    return { selection, stages: [best, ...loads], hasScores, pageRows: null, after: null, count, alias: own };
+    return { ...WHOLE, selection, stages: [best, ...loads], hasScores, form, count, alias: own };
   };
   const selection = { ...parsed, scorer };
   const query = vector.queryOf(parsed.parameters);
@@ -171,23 +175,37 @@ export function* hybridShard(view: IndexView, ofText: Matches, { sides, field }:
  * Returns the number of fused lines, the pairs of those that the stages keep, and the estimated work of all shards.
  * @param parts What `hybridShard` has answered in each shard, and then its work.
  */
-export function* fuseSides(
-  parts: readonly Value[],
-  hybrid: Hybrid,
-): Work<[total: number, lines: Value[], workMs: number]> {
-  const { selection, sides, fusion, scoreNames } = hybrid;
+export function* fuseSides(parts: readonly Value[], hybrid: Hybrid, holder: Holder | null): Work<Value> {
+  const { selection, sides } = hybrid;
+  const held = new HeldBytes(holder);
+  const byScore: Stage = {
+    is: 'arrange',
+    keys: [{ name: SCORE_COLUMN, isDescending: true }],
+    offset: 0,
+    count: Infinity,
+  };
+  const stages = [byScore, ...hybrid.stages];
+  const finish = new Finish({ ...WHOLE, selection, stages, hasScores: true, form: sides[0].form }, held);
+  const fused = yield* finish.timed(fuse(parts, hybrid, held));
+  const [kept] = yield* finish.ofLines(fused);
+  return [fused.length, kept, parts.reduce((sum: number, part) => sum + numberIn(listIn(part)[3]), 0)];
+}
+
+/** Returns a line for each document that is among the best of a side. Its rank begins with its fused score. */
+function* fuse(parts: readonly Value[], { sides, fusion, scoreNames }: Hybrid, held: Holder): Work<Line[]> {
   const isEuclidean = listIn(parts[0])[2] === 1;
   const fused = new Map<string, Line>();
-  for (const [side, { hasScores, count, alias }] of sides.entries()) {
-    const byRank = (one: Value, other: Value): number =>
-      compareRanks(listIn(listIn(one)[0]), listIn(listIn(other)[0]), [hasScores]);
-    const best = yield* firstOf(
-      parts.flatMap((part) => listIn(listIn(part)[side])),
-      count,
-      byRank,
-    );
-    for (const [place, encoded] of best.entries()) {
+  for (const [side, { hasScores, count, alias, form }] of sides.entries()) {
+    const best = new FirstLines(count, [hasScores], held);
+    for (const entry of entriesIn(
+      parts.map((part) => listIn(part)[side]),
+      form,
+    ))
+      yield LINE_COST + costOfValue(entry) + best.add(decodeLine(entry));
+    for (const [place, { text }] of (yield* best.sorted()).entries()) {
+      const encoded = unpack(text);
       const found = decodeLine(encoded);
+      held.hold(heapBytesOf(encoded));
       const [first, id, key] = found.rank;
       const own = hasScores
         ? numberIn(first)
@@ -202,24 +220,8 @@ export function* fuseSides(
       if (alias !== null) line.columns.set(alias, own);
       for (const column of scoreNames) line.columns.set(column, line.rank[0]);
       fused.set(name, line);
-      yield LINE_COST;
+      yield LINE_COST + costOfValue(encoded) + scoreNames.length / 16;
     }
   }
-  const lines: Value[] = [];
-  for (const line of fused.values()) if (lines.push(encodeLine(line)) % 256 === 0) yield 256 * LINE_COST;
-  const byScore: Stage = {
-    is: 'arrange',
-    keys: [{ name: SCORE_COLUMN, isDescending: true }],
-    offset: 0,
-    count: lines.length,
-  };
-  const stages = [byScore, ...hybrid.stages];
-  const [kept] = yield* finishAggregate([lines], {
-    selection,
-    stages,
-    hasScores: true,
-    pageRows: null,
-    after: null,
-  });
-  return [lines.length, kept, parts.reduce((sum: number, part) => sum + numberIn(listIn(part)[3]), 0)];
+  return [...fused.values()];
 }

@@ -15,7 +15,7 @@ import { END } from '../match/matchers.ts';
 import { List, Part } from '../records.ts';
 import { bytesIn, compareValues, listIn, numberIn, sizeOfValue, textIn, type Value } from '../values.ts';
 import { refuse } from '../words.ts';
-import { HeldBytes } from './lines.ts';
+import { checkSent } from './lines.ts';
 import { errorOf, fieldOfReason } from './skipped.ts';
 
 /** The shards' figures add up. */
@@ -126,12 +126,13 @@ export function* tagsOfShard(view: IndexView, name: string): Steps<Value> {
   if (field.type !== 'TAG') refuse('Not a tag field');
   view.needs(field);
   const start = List.Tag + field.text;
-  const held = new HeldBytes();
+  let bytes = 0;
   const tags: Value[] = [];
   yield* eachList(view, start, { is: 'prefix', text: '' }, function* (list, head) {
     if (view.hides && !(yield* showsAny(view, new ListMatcher(view, list, head)))) return;
     tags.push(bytesOfText(list, start.length));
-    held.add(sizeOfValue(null) + list.length);
+    bytes += sizeOfValue(null) + list.length;
+    checkSent(bytes);
     view.reading.hold(TAG_BYTES + list.length);
   });
   return tags;

@@ -9,6 +9,7 @@ import { decode, encode } from '@msgpack/msgpack';
 import { utf8 } from '../../../codec/bytes.ts';
 import type { Combined } from '../../../kv/operations/operation.ts';
 import { wrongTypeResult } from '../../../kv/records/live_keys.ts';
+import type { Holder } from '../../../kv/records/read_memory.ts';
 import type { Reading, Steps } from '../../../kv/records/reading.ts';
 import type { RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
@@ -19,14 +20,15 @@ import { IndexView } from '../match/index_view.ts';
 import { decodeStatistics, encodeStatistics, Matches, needsStatistics } from '../match/matches.ts';
 import { withinTime } from '../match/time_limit.ts';
 import { parseSearch, type SearchOptions, type Selection, TIMEOUT_MS_MAX } from '../parse/options.ts';
-import { parseCursorOptions, parsePipeline } from '../parse/pipeline.ts';
 import { dumpSynonyms } from '../synonyms/commands.ts';
-import { bytesIn, isList, listIn, resultOfValue, type Value, valueOfResult } from '../values.ts';
+import { listIn, resultOfValue, type Value, valueOfResult } from '../values.ts';
 import { refuse, Words } from '../words.ts';
-import { type Aggregation, aggregateShard, finishAggregate } from './aggregate.ts';
+import { type Aggregation, aggregateShard, parseAggregation, parseContinued } from './aggregate.ts';
 import { explain } from './explain.ts';
+import { finishAggregate } from './finish.ts';
 import { fuseSides, type Hybrid, hybridShard, parseHybrid } from './hybrid.ts';
 import { describeShard, joinDescriptions, joinNames, tagsOfShard } from './inspect.ts';
+import { formAskedBy } from './parts.ts';
 import { pageOf, searchShard } from './search.ts';
 
 export const READ_COMMANDS = [
@@ -49,7 +51,7 @@ declare module '../../../kv/requests/request.ts' {
       readonly words: readonly Uint8Array[];
       /** About how many items the answer may have. */
       readonly limit: number;
-      /** For `cursor`: the words of the aggregation, and the rank after which the page begins. */
+      /** For `cursor`: see `progress.ts`. For `aggregate` and `hybrid`: see `PACKED_PARTS`. */
       readonly from: Uint8Array;
       /** Those of all shards. */
       readonly statistics?: Uint8Array | undefined;
@@ -63,7 +65,7 @@ export type Parsed =
   | { readonly is: 'search'; readonly options: SearchOptions }
   | { readonly is: 'hybrid'; readonly options: Hybrid }
   | { readonly is: 'explain'; readonly options: SearchOptions }
-  | { readonly is: 'aggregate'; readonly options: Aggregation; readonly words: readonly Uint8Array[] }
+  | { readonly is: 'aggregate'; readonly options: Aggregation }
   | { readonly is: 'info' | 'tags' | 'synonyms'; readonly index: string; readonly field: string }
   | { readonly is: 'list' };
 
@@ -82,29 +84,12 @@ export function parseRead(read: Pick<Read, 'command' | 'words' | 'from'>): Parse
 function parseWords({ command, words: given, from }: Pick<Read, 'command' | 'words' | 'from'>): Parsed {
   const words = new Words(given);
   if (command === 'list') return { is: command };
-  if (command === 'hybrid') return { is: command, options: parseHybrid(words) };
+  if (command === 'hybrid') return { is: command, options: parseHybrid(words, formAskedBy(from)) };
   if (command === 'search' || command === 'explain') return { is: command, options: parseSearch(words) };
-  if (command === 'aggregate')
-    return { is: command, options: { ...parsePipeline(words), after: null }, words: given };
+  if (command === 'aggregate') return { is: command, options: parseAggregation(given, from) };
+  if (command === 'cursor') return { is: 'aggregate', options: parseContinued(given, from) };
   const index = words.text('the index');
-  if (command !== 'cursor')
-    return { is: command, index, field: command === 'tags' ? words.text('the field') : '' };
-  const [first, after] = decodeCursor(from);
-  const pipeline = parsePipeline(new Words(first));
-  words.bytes('the cursor');
-  const pageRows = parseCursorOptions(words, pipeline.pageRows ?? undefined);
-  return { is: 'aggregate', options: { ...pipeline, pageRows, after }, words: first };
-}
-
-/** A client may also name the cursor of a SCAN, whose bytes are a key. */
-function decodeCursor(bytes: Uint8Array): [words: Uint8Array[], after: readonly Value[]] {
-  try {
-    const [words, after] = decode(bytes) as Value[];
-    if (isList(words) && isList(after)) return [words.map(bytesIn), after];
-  } catch {
-    // Refused below.
-  }
-  return refuse('Cursor not found');
+  return { is: command, index, field: command === 'tags' ? words.text('the field') : '' };
 }
 
 /** @throws Refused */
@@ -133,7 +118,7 @@ export function* scanShard(
   }
   // Without shards, a search has cut its page already.
   return resultOfValue(
-    shard !== null || parsed.is === 'search' ? part : yield* reading.run(joinParts(parsed, [part])),
+    shard !== null || parsed.is === 'search' ? part : yield* reading.run(joinParts(parsed, [part], reading)),
   );
 }
 
@@ -176,18 +161,17 @@ export function* combineParts(read: Read, results: readonly Result[]): Work<Comb
     const isQuery = 'options' in parsed && parsed.is !== 'explain';
     if (isQuery && lacksStatistics(parsed.options.selection, read.statistics))
       return { again: { ...read, statistics: encode(encodeStatistics(decodeStatistics(parts))) } };
-    return resultOfValue(yield* joinParts(parsed, parts));
+    return resultOfValue(yield* joinParts(parsed, parts, null));
   } catch (error) {
     return wrongTypeResult(error);
   }
 }
 
-function* joinParts(parsed: Parsed, parts: readonly Value[]): Work<Value> {
+function* joinParts(parsed: Parsed, parts: readonly Value[], holder: Holder | null): Work<Value> {
   if (parsed.is === 'search') return yield* pageOf(parts, parsed.options);
   if (parsed.is === 'explain' || parsed.is === 'synonyms') return parts[0];
-  if (parsed.is === 'hybrid') return yield* fuseSides(parts, parsed.options);
+  if (parsed.is === 'hybrid') return yield* fuseSides(parts, parsed.options, holder);
   if (parsed.is === 'info') return joinDescriptions(parts);
   if (parsed.is !== 'aggregate') return yield* joinNames(parts);
-  const [lines, last] = yield* finishAggregate(parts, parsed.options);
-  return [lines, last && encode([parsed.words, last])];
+  return yield* finishAggregate(parts, parsed.options, holder);
 }

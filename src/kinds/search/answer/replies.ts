@@ -85,12 +85,12 @@ function sortKeyReply(value: Value): Reply {
   return bulkReply(value === null ? null : concatBytes([utf8('$'), bytesIn(value)]));
 }
 
-export function linesReply(lines: readonly Value[]): Reply {
+export function linesReply(lines: readonly Value[], totals: Readonly<Record<2 | 3, number>>): Reply {
   return byProtocol(
-    () => array([replyOf(lines.length), ...lines.map(pairsReply)]),
+    () => array([replyOf(totals[2]), ...lines.map(pairsReply)]),
     () =>
       resultsInResp3(
-        lines.length,
+        totals[3],
         lines.map((line) => map({ extra_attributes: pairsReply(line), values: array([]) })),
       ),
   );
@@ -107,9 +107,8 @@ export function hybridReply(answer: Value): Reply {
 }
 
 /** @param cursor 0 after the last page. */
-export function pageReply(lines: readonly Value[], cursor: bigint): Reply {
+export function pageReply(reply: Reply, cursor: bigint): Reply {
   const pair = (protocol: 2 | 3) => (): Reply => {
-    const reply = linesReply(lines);
     return array([
       reply.type === 'by-protocol' ? reply[protocol] : reply,
       { type: 'integer', value: cursor },

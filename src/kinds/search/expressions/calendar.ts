@@ -41,6 +41,65 @@ export function civilTimeOf(seconds: number): CivilTime {
   };
 }
 
+/** For each conversion of `parseTime`, what it matches. */
+const SPELLINGS: Readonly<Partial<Record<string, RegExp>>> = {
+  ...Object.fromEntries([...'ymdeHMS'].map((letter) => [letter, / {0,8}\d\d?/y])),
+  ...Object.fromEntries([...'bBh'].map((letter) => [letter, namesPattern(MONTHS)])),
+  ...Object.fromEntries([...'aA'].map((letter) => [letter, namesPattern(WEEKDAYS)])),
+  Y: /\d{1,4}/y,
+  s: /\d{1,14}/y,
+  z: /Z|[+-]\d\d(:?\d\d)?/y,
+  Z: /GMT|UTC/y,
+  '%': /%/y,
+};
+const SHORTHANDS: Readonly<Record<string, string>> = {
+  F: '%Y-%m-%d',
+  T: '%H:%M:%S',
+  R: '%H:%M',
+  D: '%m/%d/%y',
+};
+
+function namesPattern(names: readonly string[]): RegExp {
+  return new RegExp([...names, ...names.map((name) => name.slice(0, 3))].join('|'), 'iy');
+}
+
+/** As `strptime` does. Null if the text does not fit the format. @throws Refused for a conversion that it lacks. */
+export function parseTime(text: string, format: string): number | null {
+  const found: Partial<Record<string, string>> = {};
+  let at = 0;
+  const longhand = format.replace(/%(.)/gs, (whole, letter) => SHORTHANDS[letter] ?? whole);
+  for (const [whole, letter] of longhand.matchAll(/%(.)|./gs)) {
+    if (letter !== undefined) {
+      const spelling = SPELLINGS[letter] ?? leftOut(`${whole} in parsetime`);
+      spelling.lastIndex = at;
+      found[letter] = spelling.exec(text)?.[0];
+      if (found[letter] === undefined) return null;
+      at = spelling.lastIndex;
+    } else if (whole === ' ') while (text[at] === ' ') at++;
+    else if (text[at++] !== whole) return null;
+  }
+  if (found.s !== undefined) return Number(found.s);
+  const monthName = (found.b ?? found.B ?? found.h)?.toLowerCase();
+  const month = monthName
+    ? MONTHS.findIndex((name) => name.toLowerCase().startsWith(monthName)) + 1
+    : Number(found.m ?? 1);
+  const year = Number(found.Y ?? (found.y === undefined ? 1900 : 1969 + ((Number(found.y) + 31) % 100)));
+  const [day, hour, minute, second] = [found.d ?? found.e ?? 1, found.H ?? 0, found.M ?? 0, found.S ?? 0].map(
+    Number,
+  );
+  if (month < 1 || month > 12 || day < 1 || day > 31 || hour > 23 || minute > 59 || second > 61) return null;
+  const [, sign = '+', hours = 0, minutes = 0] = /([+-])(\d\d):?(\d\d)?/.exec(found.z ?? '') ?? [];
+  const ahead = Number(`${sign}1`) * (3600 * Number(hours) + 60 * Number(minutes));
+  return DAY_SECONDS * daysOf(year, month, day) + 3600 * hour + 60 * minute + second - ahead;
+}
+
+/** Since 1970. The month counts from 1. */
+function daysOf(year: number, month: number, day: number): number {
+  const years = year - Number(month <= 2);
+  const leapDays = Math.floor(years / 4) - Math.floor(years / 100) + Math.floor(years / 400);
+  return 365 * years + leapDays + Math.floor((153 * ((month + 9) % 12) + 2) / 5) + day - 1 - EPOCH_DAYS;
+}
+
 /** As `strftime` does. @throws Refused for a conversion that it lacks. */
 export function formatTime(seconds: number, format: string): string {
   const { year, month, day, weekday, dayOfYear, hour, minute, second } = civilTimeOf(seconds);

@@ -1,38 +1,69 @@
 /**
  * The expressions of APPLY and FILTER, such as `@price * 2 > 10 && exists(@name)`. A missing field is null. Arithmetic on null gives
  * null, and null is neither less nor greater than anything.
+ *
+ * An expression is compiled to the instructions of a stack machine, so that its evaluation can pause between them.
  */
 
 import { compareBytes, utf8 } from '../../../codec/bytes.ts';
+import { finish, type Work } from '../../../kv/work.ts';
 import { power } from '../../json/power.ts';
-import { bytesIn, compareValues, isList, numberIn, sizeOfValue, type Value } from '../values.ts';
+import {
+  alike,
+  bytesIn,
+  compareValues,
+  firstIn,
+  isList,
+  numberIn,
+  sizeOfValue,
+  type Value,
+} from '../values.ts';
 import { leftOut, refuse } from '../words.ts';
 import { FUNCTIONS, UNPINNED } from './functions.ts';
+import { checkedCall } from './typed_calls.ts';
 
 type Columns = ReadonlyMap<string | undefined, Value>;
-type Evaluate = (columns: Columns) => Value;
+
+/**
+ * `asked` is for APPLY and FILTER. The others decide which documents an index has, so their results and limits must never change.
+ * In `strict`, a comparison with null is false, and `!` of null is null. In `stored`, `!` binds tightest, and `^` groups from the left.
+ */
+export type Use = 'stored' | 'strict' | 'asked';
 
 export interface Expression {
   /** The fields that it reads. */
   readonly names: readonly string[];
-  /** The cost of its last evaluation, in tokens. */
-  readonly size: number;
   /** @throws Refused */
-  readonly evaluate: Evaluate;
+  run(columns: Columns): Work<Value>;
+  /** Like `run`, without a pause. */
+  evaluate(columns: Columns): Value;
 }
+
+interface Machine {
+  readonly columns: Columns;
+  readonly stack: Value[];
+  /** The next instruction. */
+  at: number;
+  /** The size of the columns that it has read, and of its functions' results. */
+  handledBytes: number;
+  /** In microseconds, since the last pause. */
+  cost: number;
+}
+
+type Instruction = (machine: Machine) => void;
 
 const TOKENS_MAX = 8192;
 const NESTING_MAX = 128;
-/** An evaluation cannot pause. This decides what an index with a FILTER stores, so it must never change. */
 const HANDLED_BYTES_MAX = 32 * 1024 * 1024;
-const BYTES_PER_TOKEN = 8;
-/** `power` computes with long integers, and takes about 50 microseconds. */
-const POWER_TOKENS = 1500;
+/** In microseconds. `power` computes with long integers. */
+const COSTS = { instruction: 0.05, byte: 0.004, power: 45, reported: 256 };
 const POWERS_MAX = 128;
 const TOKEN =
   /\s*(@(?:[\w\u0080-\uffff]|\\.)+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|\w+|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[=!<>]=|&&|\|\||\S)/isy;
 /** From the loosest. */
 const LEVELS = [['||'], ['&&'], ['==', '!=', '<', '<=', '>', '>='], ['+', '-'], ['*', '/', '%'], ['^']];
+
+const COMPARISON_LEVEL = 2;
 
 const ARITHMETIC: Readonly<Partial<Record<string, (one: number, other: number) => number>>> = {
   '+': (one, other) => one + other,
@@ -43,128 +74,204 @@ const ARITHMETIC: Readonly<Partial<Record<string, (one: number, other: number) =
   '^': power,
 };
 
-export function isTrue(value: Value): boolean {
+export function isTrue(given: Value): boolean {
+  const value = firstIn(given);
   return typeof value === 'number' ? value !== 0 : value !== null && value.length > 0;
 }
 
-/** @param use `stored`: it decides which documents an index has. @throws Refused */
-export function parseExpression(text: string, use: 'stored' | 'asked'): Expression {
+/** @throws Refused */
+export function parseExpression(text: string, use: Use): Expression {
   const parser = new ExpressionParser(text, use);
-  const evaluate = parser.whole();
-  const powers = parser.tokens.filter((token) => /^(\^|exp)$/i.test(token)).length;
-  if (powers > POWERS_MAX) refuse(`an expression has at most ${POWERS_MAX} powers`);
-  const tokens = parser.tokens.length + powers * POWER_TOKENS;
+  const program = parser.whole();
+  if (parser.tokens.filter((token) => /^(\^|exp)$/i.test(token)).length > POWERS_MAX)
+    refuse(`an expression has at most ${POWERS_MAX} powers`);
   return {
     names: [...parser.names],
-    get size() {
-      return tokens + parser.handledBytes / BYTES_PER_TOKEN;
-    },
-    evaluate(columns) {
-      parser.handledBytes = 0;
-      return evaluate(columns);
-    },
+    run: (columns) => run(program, columns),
+    evaluate: (columns) => finish(run(program, columns)),
   };
+}
+
+function* run(program: readonly Instruction[], columns: Columns): Work<Value> {
+  const machine: Machine = { columns, stack: [], at: 0, handledBytes: 0, cost: 0 };
+  while (machine.at < program.length) {
+    program[machine.at++](machine);
+    machine.cost += COSTS.instruction;
+    if (machine.cost < COSTS.reported && machine.at < program.length) continue;
+    yield machine.cost;
+    machine.cost = 0;
+  }
+  return pop(machine);
+}
+
+function pop({ stack }: Machine): Value {
+  return stack.pop() ?? null;
+}
+
+function pushHandled(machine: Machine, value: Value): void {
+  const bytes = sizeOfValue(value);
+  machine.handledBytes += bytes;
+  machine.cost += COSTS.byte * bytes;
+  if (machine.handledBytes > HANDLED_BYTES_MAX)
+    refuse(`an expression handles at most ${HANDLED_BYTES_MAX} bytes for one row`);
+  machine.stack.push(value);
 }
 
 class ExpressionParser {
   readonly names = new Set<string>();
   readonly tokens: string[] = [];
-  /** The size of the columns that the current evaluation has read, and of its functions' results. */
-  handledBytes = 0;
-  readonly #use: 'stored' | 'asked';
+  readonly #offsets: number[] = [];
+  readonly #program: Instruction[] = [];
+  readonly #use: Use;
   #at = 0;
   #nesting = 0;
 
-  constructor(text: string, use: 'stored' | 'asked') {
+  constructor(text: string, use: Use) {
     this.#use = use;
     TOKEN.lastIndex = 0;
     for (let match = TOKEN.exec(text); match !== null; match = TOKEN.exec(text)) {
       if (this.tokens.push(match[1]) > TOKENS_MAX) refuse(`an expression has at most ${TOKENS_MAX} tokens`);
-      if (/^["']$/.test(match[1])) refuse('Syntax error in expression: a string has no end');
+      const offset = TOKEN.lastIndex - match[1].length;
+      this.#offsets.push(offset);
+      if (/^["']$/.test(match[1])) refuse(`Syntax error at offset ${offset}: a string has no end`);
     }
+    this.#offsets.push(text.length);
   }
 
-  whole(): Evaluate {
-    const evaluate = this.#level(0);
+  whole(): readonly Instruction[] {
+    this.#level(0);
     if (this.#at < this.tokens.length) this.#unexpected();
-    return evaluate;
+    return this.#program;
   }
 
-  #level(level: number): Evaluate {
-    if (level === LEVELS.length) return this.#unary();
-    const first = this.#level(level + 1);
-    const rest: [operator: string, operand: Evaluate][] = [];
-    while (LEVELS[level].includes(this.tokens[this.#at]))
-      rest.push([this.tokens[this.#at++], this.#level(level + 1)]);
-    if (rest.length === 0) return first;
-    return (columns) => {
-      let value = first(columns);
-      for (const [operator, operand] of rest) {
-        if (operator === '||') value = Number(isTrue(value) || isTrue(operand(columns)));
-        else if (operator === '&&') value = Number(isTrue(value) && isTrue(operand(columns)));
-        else value = operate(operator, value, operand(columns));
+  #level(level: number): void {
+    if (level === LEVELS.length) {
+      this.#unary();
+      return;
+    }
+    this.#level(level + 1);
+    let powers = 0;
+    while (LEVELS[level].includes(this.tokens[this.#at])) {
+      const operator = this.tokens[this.#at++];
+      if (operator === '||' || operator === '&&') this.#logical(operator, level);
+      else {
+        this.#level(level + 1);
+        if (operator === '^' && this.#use !== 'stored') powers++;
+        else this.#operator(operator);
       }
-      return value;
+    }
+    for (; powers > 0; powers--) this.#operator('^');
+  }
+
+  /** The right side is skipped if the left one decides. */
+  #logical(operator: '||' | '&&', level: number): void {
+    const deciding = operator === '||';
+    const land = this.#jump((machine) => {
+      const decides = isTrue(pop(machine)) === deciding;
+      if (decides) machine.stack.push(Number(deciding));
+      return decides;
+    });
+    this.#level(level + 1);
+    this.#program.push((machine) => machine.stack.push(Number(isTrue(pop(machine)))));
+    land();
+  }
+
+  /** Adds a jump. The returned function makes the next instruction its target. */
+  #jump(isTaken: (machine: Machine) => boolean): () => void {
+    let target = 0;
+    this.#program.push((machine) => {
+      if (isTaken(machine)) machine.at = target;
+    });
+    return () => {
+      target = this.#program.length;
     };
   }
 
-  #unary(): Evaluate {
-    if (++this.#nesting > NESTING_MAX) refuse(`an expression is nested at most ${NESTING_MAX} deep`);
-    const evaluate = this.#operand();
-    this.#nesting--;
-    return evaluate;
+  #operator(operator: string): void {
+    const refusesNull = this.#use === 'strict' && ARITHMETIC[operator] === undefined;
+    this.#program.push((machine) => {
+      const other = firstIn(pop(machine));
+      const one = firstIn(pop(machine));
+      if (operator === '^') machine.cost += COSTS.power;
+      machine.stack.push(refusesNull && (one === null || other === null) ? 0 : operate(operator, one, other));
+    });
   }
 
-  #operand(): Evaluate {
+  #unary(): void {
+    if (++this.#nesting > NESTING_MAX) refuse(`an expression is nested at most ${NESTING_MAX} deep`);
+    this.#operand();
+    this.#nesting--;
+  }
+
+  #operand(): void {
     const token = this.tokens.at(this.#at) ?? this.#unexpected();
     if (!/^([-+!("'\w]|[@.].)/s.test(token)) this.#unexpected();
     this.#at++;
-    if (token === '!' || token === '-' || token === '+') {
-      const operand = this.#unary();
-      return (columns) =>
-        token === '!' ? Number(!isTrue(operand(columns))) : operate(token, 0, operand(columns));
-    }
-    if (token === '(') {
-      const inner = this.#level(0);
+    if (token === '!') this.#negation();
+    else if (token === '-' || token === '+') {
+      this.#literal(0);
+      this.#unary();
+      this.#operator(token);
+    } else if (token === '(') {
+      this.#level(0);
       this.#expect(')');
-      return inner;
-    }
-    if (token[0] === '@') {
+    } else if (token[0] === '@') {
       const name = token.slice(1).replace(/\\(.)/gs, '$1');
       this.names.add(name);
-      return (columns) => this.#handled(columns.get(name) ?? null);
-    }
-    if (this.tokens[this.#at] === '(') return this.#call(token.toLowerCase());
-    const value = literalOf(token);
-    return () => value;
+      this.#program.push((machine) => pushHandled(machine, machine.columns.get(name) ?? null));
+    } else if (this.tokens[this.#at] === '(') this.#call(token.toLowerCase());
+    else this.#literal(literalOf(token) ?? (token.toUpperCase() === 'NULL' ? null : this.#unknown(token)));
   }
 
-  #call(name: string): Evaluate {
-    const args: Evaluate[] = [];
+  #negation(): void {
+    const keepsNull = this.#use === 'strict';
+    if (this.#use === 'stored') this.#unary();
+    else this.#level(COMPARISON_LEVEL);
+    this.#program.push((machine) => {
+      const value = pop(machine);
+      machine.stack.push(keepsNull && value === null ? null : Number(!isTrue(value)));
+    });
+  }
+
+  #literal(value: Value): void {
+    const cost = COSTS.byte * sizeOfValue(value);
+    this.#program.push((machine) => {
+      machine.cost += cost;
+      machine.stack.push(value);
+    });
+  }
+
+  #call(name: string): void {
+    let count = 0;
+    let land = (): void => {};
     this.#expect('(');
-    while (this.tokens[this.#at] !== ')') {
-      if (args.length > 0) this.#expect(',');
-      args.push(this.#level(0));
+    for (; this.tokens[this.#at] !== ')'; count++) {
+      if (count > 0) this.#expect(',');
+      // `case` evaluates only one of its branches.
+      if (name === 'case' && count > 0) {
+        const landBefore = land;
+        land = this.#jump(count === 1 ? (machine) => !isTrue(pop(machine)) : () => true);
+        landBefore();
+      }
+      this.#level(0);
     }
     this.#at++;
-    if (name === 'case' && args.length === 3)
-      return (columns) => args[isTrue(args[0](columns)) ? 1 : 2](columns);
+    land();
     const builtin = Object.hasOwn(FUNCTIONS, name) ? FUNCTIONS[name] : undefined;
-    if (builtin === undefined)
-      return leftOut(`the function '${name.slice(0, 64)}' with ${args.length} arguments`);
-    if (this.#use === 'stored' && UNPINNED.includes(name))
+    const [least, most] =
+      builtin?.args ?? (name === 'case' ? [3, 3] : refuse(`Unknown function name '${name.slice(0, 64)}'`));
+    if (this.#use !== 'asked' && UNPINNED.includes(name))
       leftOut(`the function '${name}' in the FILTER of an index`);
-    const [least, most] = builtin.args;
-    if (args.length < least || args.length > most)
-      refuse(`Function '${name}' expects ${least} to ${most} arguments, but got ${args.length}`);
-    return (columns) => this.#handled(builtin.call(args.map((arg) => arg(columns))));
-  }
-
-  #handled(value: Value): Value {
-    this.handledBytes += sizeOfValue(value);
-    if (this.handledBytes > HANDLED_BYTES_MAX)
-      refuse(`an expression handles at most ${HANDLED_BYTES_MAX} bytes for one row`);
-    return value;
+    if (count < least || count > most) {
+      const expected = least === most ? least : `between ${least} and ${most}`;
+      refuse(`Function '${name}' expects ${expected} arguments, but got ${count}`);
+    }
+    if (builtin === undefined) return;
+    const call = this.#use === 'asked' ? checkedCall(name, builtin) : builtin.call;
+    this.#program.push((machine) => {
+      if (name === 'exp') machine.cost += COSTS.power;
+      pushHandled(machine, call(machine.stack.splice(machine.stack.length - count)));
+    });
   }
 
   #expect(token: string): void {
@@ -173,18 +280,23 @@ class ExpressionParser {
   }
 
   #unexpected(): never {
-    const token = this.tokens.at(this.#at);
+    const token = this.tokens.at(this.#at) ?? this.tokens.at(-1) ?? '';
+    return refuse(`Syntax error at offset ${this.#offsets[this.#at]} near '${token.slice(0, 64)}'`);
+  }
+
+  #unknown(token: string): never {
+    const shown = token.slice(0, 64);
     return refuse(
-      `Syntax error in expression ${token === undefined ? 'at its end' : `near '${token.slice(0, 64)}'`}`,
+      `Syntax error at offset ${this.#offsets[this.#at - 1]} near '${shown}': Unknown symbol '${shown}'`,
     );
   }
 }
 
+/** Null unless it is a string or a number. */
 function literalOf(token: string): Value {
   if (/^["']/.test(token)) return utf8(token.slice(1, -1).replace(/\\([^\w])/gs, '$1'));
-  if (token.toUpperCase() === 'NULL') return null;
   const value = numberIn(utf8(token));
-  return Number.isNaN(value) ? refuse(`Unknown symbol '${token.slice(0, 64)}'`) : value;
+  return Number.isNaN(value) ? null : value;
 }
 
 function operate(operator: string, one: Value, other: Value): Value {
@@ -196,7 +308,7 @@ function operate(operator: string, one: Value, other: Value): Value {
       refuse(`Invalid numeric value for '${operator}'`);
     return compute(left, right);
   }
-  const order = orderOf(one, other);
+  const order = orderOf(...alike(one, other));
   if (operator === '==' || operator === '!=') return Number((order === 0) === (operator === '=='));
   if (one === null || other === null) return 0;
   return Number(order === 0 ? operator.length === 2 : operator[0] === '<' ? order < 0 : order > 0);

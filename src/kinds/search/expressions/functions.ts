@@ -7,7 +7,7 @@ import { power } from '../../json/power.ts';
 import { bytesIn, numberIn, parseNumber, textIn, type Value } from '../values.ts';
 import { refuse } from '../words.ts';
 import { logarithm } from './arithmetic.ts';
-import { type CivilTime, civilTimeOf, DAY_SECONDS, formatTime } from './calendar.ts';
+import { type CivilTime, civilTimeOf, DAY_SECONDS, formatTime, parseTime } from './calendar.ts';
 
 export interface Builtin {
   /** The least and the most arguments. */
@@ -15,8 +15,8 @@ export interface Builtin {
   readonly call: (args: readonly Value[]) => Value;
 }
 
-/** Their results depend on the version of Node, so they may not decide what an index stores. */
-export const UNPINNED = ['lower', 'upper'];
+/** Their results may differ between versions of Node or of this program, so they may not decide what an index stores. */
+export const UNPINNED = ['lower', 'upper', 'parsetime'];
 
 const STRING_BYTES_MAX = 1024 * 1024;
 const TIME_SECONDS_MAX = 1e14;
@@ -54,6 +54,7 @@ export const FUNCTIONS: Readonly<Partial<Record<string, Builtin>>> = {
       return Math.abs(seconds) < TIME_SECONDS_MAX ? utf8(formatTime(seconds, textIn(pattern))) : null;
     },
   },
+  parsetime: ofString(2, 2, (text, [pattern]) => parseTime(text, stringIn(pattern))),
   minute: ofNumber((seconds) => 60 * Math.floor(seconds / 60)),
   hour: ofNumber((seconds) => 3600 * Math.floor(seconds / 3600)),
   day: ofNumber((seconds) => DAY_SECONDS * Math.floor(seconds / DAY_SECONDS)),

@@ -39,19 +39,27 @@ export interface Pipeline {
   readonly hasScores: boolean;
   /** The rows of a cursor's page. Null without a cursor. */
   readonly pageRows: number | null;
+  /** How long a node holds the rows of a cursor that is not read. */
+  readonly idleMs: number;
+  /** `all`: WITHCOUNT. `page`: WITHOUTCOUNT. `met`: the rows that the answer needs anyway. */
+  readonly counts: 'all' | 'page' | 'met';
 }
 
 export const SCORE_COLUMN = '__score';
 export const PAGE_ROWS = 1000;
 /** As in Redis, SORTBY without MAX or LIMIT keeps this many rows. */
 const SORTED_ROWS = 10;
+const IDLE_MS_MAX = 300_000;
+const SORT_KEYS_MAX = 256;
 const STAGES_MAX = 4096;
 const GROUPED_COLUMNS_MAX = 256;
 
 export function parsePipeline(words: Words): Pipeline {
   const parser = new SelectionParser(words);
   const stages: Stage[] = [];
-  let [hasScores, pageRows] = [false, null as number | null];
+  let hasScores = false;
+  let cursor: Paging | null = null;
+  let counts: Pipeline['counts'] | null = null;
   // As in Redis, all SORTBY and LIMIT between two GROUPBY are one stage, at the place of the first.
   let arrange = null as (Stage & { is: 'arrange' }) | null;
   const arranged = (): Stage & { is: 'arrange' } => {
@@ -75,16 +83,22 @@ export function parsePipeline(words: Words): Pipeline {
       stages.push(parseGroup(words));
       arrange = null;
     } else if (keyword === 'SORTBY') {
-      if (arranged().keys.length > 0)
+      if (arrange !== null && arrange.keys.length > 0)
         refuse('Multiple SORTBY steps are not allowed. Sort multiple fields in a single step');
-      arranged().keys = words.counted(keyword).all(parseSortKey);
+      const keys = words.counted(keyword).all(parseSortKey);
+      if (keys.length > SORT_KEYS_MAX) refuse(`Cannot sort by more than ${SORT_KEYS_MAX} fields`);
+      if (keys.length > 0) arranged().keys = keys;
       if (words.take('MAX')) arranged().count = words.integer('MAX', 0) || SORTED_ROWS;
     } else if (keyword === 'LIMIT') [arranged().offset, arranged().count] = parseLimit(words);
     else if (keyword === 'ADDSCORES') hasScores = true;
-    else if (keyword === 'WITHCURSOR') pageRows = parseCursorOptions(words);
+    else if (keyword === 'WITHCURSOR') cursor = parseCursorOptions(words);
+    else if (keyword === 'WITHCOUNT' || keyword === 'WITHOUTCOUNT')
+      counts = keyword === 'WITHCOUNT' ? 'all' : 'page';
     else parser.take(keyword);
     if (stages.length > STAGES_MAX) refuse(`an aggregation has at most ${STAGES_MAX} steps`);
   }
+  if (cursor !== null && counts === 'all')
+    refuse('FT.AGGREGATE does not support using WITHCOUNT and WITHCURSOR together');
   const selection = parser.finish(hasScores ? 'wanted' : 'unwanted');
   const { nearest } = selection.query;
   // Each shard has its own nearest documents, and only the nearest of all may go on.
@@ -96,15 +110,26 @@ export function parsePipeline(words: Words): Pipeline {
       count: nearest.count,
     });
   const known = [...distanceNames(selection.query), ...(hasScores ? [SCORE_COLUMN] : [])];
-  return { selection, stages: withLoads(stages, new Set(known)), hasScores, pageRows };
+  return {
+    selection,
+    stages: withLoads(stages, new Set(known)),
+    hasScores,
+    ...(cursor ?? { pageRows: null, idleMs: IDLE_MS_MAX }),
+    counts: counts ?? (selection.dialect >= 4 ? 'page' : 'met'),
+  };
 }
 
-/** Returns the rows of a page. */
-export function parseCursorOptions(words: Words, given = PAGE_ROWS): number {
-  for (let rows = given; ; ) {
-    if (words.take('COUNT')) rows = words.integer('COUNT', 1);
-    else if (words.take('MAXIDLE')) words.integer('MAXIDLE', 0);
-    else return rows;
+interface Paging {
+  readonly pageRows: number;
+  readonly idleMs: number;
+}
+
+function parseCursorOptions(words: Words): Paging {
+  for (let [pageRows, idleMs] = [PAGE_ROWS, IDLE_MS_MAX]; ; ) {
+    if (words.take('COUNT')) pageRows = words.integer('COUNT', 1);
+    else if (words.take('MAXIDLE'))
+      idleMs = Math.min(words.integer('MAXIDLE', 0) || IDLE_MS_MAX, IDLE_MS_MAX);
+    else return { pageRows, idleMs };
   }
 }
 
@@ -122,6 +147,10 @@ function parseGroup(words: Words): Stage {
   }
   if (Math.max(names.length, reducers.length) > GROUPED_COLUMNS_MAX)
     refuse(`GROUPBY takes at most ${GROUPED_COLUMNS_MAX} fields, and as many reducers`);
+  const seen = new Set<string>();
+  for (const name of [...names, ...reducers.map(([alias]) => alias)])
+    if (seen.size === seen.add(name).size)
+      refuse(`Property \`${name.slice(0, 64)}\` specified more than once`);
   return { is: 'group', names, reducers };
 }
 

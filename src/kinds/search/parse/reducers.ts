@@ -1,38 +1,60 @@
 /**
- * The functions of REDUCE. Each turns a row into an **item**, and takes items in any order. What it holds is again a list of items, so a
- * shard's part of a group is merged by taking those.
+ * The functions of REDUCE. Each turns a row into **items**, and takes items in any order. What it holds for a group is again a list of
+ * items, so a shard's part of a group is merged by taking those.
  */
 
+import type { ByteText } from '../../../codec/byte_text.ts';
 import { utf8 } from '../../../codec/bytes.ts';
 import { crc32 } from '../../../codec/crc32.ts';
+import type { Holder } from '../../../kv/records/read_memory.ts';
+import type { Work } from '../../../kv/work.ts';
 import { scramble } from '../../../vector/floats.ts';
-import { compareRanks, compareValues, isList, listIn, nameOfValue, numberIn, type Value } from '../values.ts';
-import { leftOut, type Words } from '../words.ts';
+import { Best, firstOf } from '../match/best.ts';
+import { byOrder, bytesOfOrdered, type Ordered, orderOf, pack, unpack } from '../packing.ts';
+import {
+  comparedOf,
+  compareValues,
+  costOfValue,
+  firstIn,
+  heapBytesOf,
+  identityOf,
+  isList,
+  listIn,
+  nameOfValue,
+  numberIn,
+  type Value,
+} from '../values.ts';
+import { refuse, type Words } from '../words.ts';
 import { parseSortKey, withoutAt } from './options.ts';
 
 export interface Reducer {
   /** The columns that it reads. */
   readonly names: readonly string[];
-  /** The items of a row. @param rank Orders the row among all others. */
-  itemsOf(
-    columns: ReadonlyMap<string, Value>,
-    rank: readonly Value[],
-    isDescending: readonly boolean[],
-  ): readonly Value[];
-  start(isDescending: readonly boolean[]): Reduction;
+  /** The items of a row. It does not walk a column's list. @param rank Orders the row among all others. */
+  itemsOf(columns: ReadonlyMap<string, Value>, rank: readonly Value[]): readonly Value[];
+  /** @param isDescending The order of the ranks. @param held Counts the state. */
+  start(isDescending: readonly boolean[], held: Holder): Reductions;
 }
 
-/** A reducer's state for one group. */
-export interface Reduction {
-  /** Returns whether it now holds one item more. */
-  take(item: Value): boolean;
-  items(): readonly Value[];
-  result(): Value;
+/** A reducer's state for all groups, which are numbered from 0. Costs are in microseconds. */
+export interface Reductions {
+  /** Adds a group. */
+  open(): void;
+  /** Takes an item of a row, and returns the cost. */
+  add(group: number, item: Value): number;
+  /** Takes one of `items`, and returns the cost. */
+  merge(group: number, item: Value): number;
+  /** Call it or `result` once for a group. @param held Counts what they return. */
+  items(group: number, held: Holder): Work<readonly Value[]>;
+  result(group: number, held: Holder): Work<Value>;
 }
 
 const SAMPLE_MAX = 1000;
+const ONE_ROW = [0];
+const NUMBER_COST = 0.15;
 
 export function parseReducer(name: string, args: Words): Reducer {
+  if (name === 'COUNT' && args.hasMore) refuse('Count accepts 0 values only');
   const column = name === 'COUNT' ? '' : withoutAt(args.text(name));
   const reducer = reducerOf(name, column, args);
   if (args.hasMore) {
@@ -43,48 +65,39 @@ export function parseReducer(name: string, args: Words): Reducer {
 }
 
 function reducerOf(name: string, column: string, args: Words): Reducer {
-  const of = (itemsOf: (value: Value) => readonly Value[], start: Reducer['start']): Reducer => ({
+  const of = (itemsOf: (value: Value) => readonly Value[], start: (held: Holder) => Reductions): Reducer => ({
     names: [column],
     itemsOf: (columns) => itemsOf(columns.get(column) ?? null),
-    start,
+    start: (_isDescending, held) => start(held),
   });
-  const valuesIn = (value: Value): readonly Value[] =>
-    value === null ? [] : isList(value) ? value : [value];
-  const numbersIn = (value: Value): number[] =>
-    valuesIn(value)
-      .map(numberIn)
-      .filter((one) => !Number.isNaN(one));
-  const ofMoments = (result: (moments: Moments) => number): Reducer =>
-    of(
-      (value) => numbersIn(value).map((one) => [1, one, 0, one, one]),
-      () => new Moments(result),
-    );
+  const wholeOf = (value: Value): readonly Value[] => (value === null ? [] : [value]);
+  const eachOf = (value: Value): readonly Value[] => (isList(value) ? value : wholeOf(value));
+  const ofMoments = (result: (moment: Moment) => number): Reducer =>
+    of(eachOf, (held) => new Moments(held, result));
   switch (name) {
     case 'COUNT':
-      return { names: [], itemsOf: () => ONE_ROW, start: () => new Moments(({ count }) => count) };
+      return { ...ofMoments(([count]) => count), names: [], itemsOf: () => ONE_ROW };
     case 'SUM':
-      return ofMoments(({ sum }) => sum);
+      return ofMoments(([count, sum]) => (count > 0 ? sum : Number.NaN));
     case 'MIN':
-      return ofMoments(({ min }) => min);
+      return ofMoments(([, , , min]) => min);
     case 'MAX':
-      return ofMoments(({ max }) => max);
+      return ofMoments(([, , , , max]) => max);
     case 'AVG':
-      return ofMoments(({ sum, count }) => sum / count);
+      return ofMoments(([count, sum]) => sum / count);
     case 'STDDEV':
-      return ofMoments(({ squares, count }) => (count > 1 ? Math.sqrt(squares / (count - 1)) : 0));
+      return ofMoments(([count, , squares]) => (count > 1 ? Math.sqrt(squares / (count - 1)) : 0));
     case 'COUNT_DISTINCT':
     case 'COUNT_DISTINCTISH':
-      return of(
-        (value) => (value === null ? [] : [value]),
-        () => new Distinct((values) => values.length),
-      );
+      return of(wholeOf, (held) => new Distinct(held, 'count'));
     case 'TOLIST':
-      return of(valuesIn, () => new Distinct((values) => values.sort(compareValues)));
+      return of(eachOf, (held) => new Distinct(held, 'list'));
     case 'QUANTILE': {
-      const quantile = args.number(name, 0, 1);
+      const quantile = args.number(name, -Number.MAX_VALUE, Number.MAX_VALUE);
+      if (quantile < 0 || quantile > 1) refuse('Percentage must be between 0.0 and 1.0');
       // Redis takes a resolution for its estimate, and ours is exact.
-      if (args.hasMore) args.integer(name, 1);
-      return of(numbersIn, () => new Quantile(quantile));
+      if (args.hasMore && args.integer(name, 0) === 0) refuse('Invalid resolution');
+      return of(eachOf, (held) => new Quantile(held, quantile));
     }
     case 'FIRST_VALUE': {
       const by = args.take('BY') ? parseSortKey(args) : null;
@@ -93,132 +106,243 @@ function reducerOf(name: string, column: string, args: Words): Reducer {
         itemsOf: (columns, rank) => [
           [by && (columns.get(by.name) ?? null), ...rank, columns.get(column) ?? null],
         ],
-        start: (isDescending) =>
-          new Firsts(1, [by?.isDescending ?? false, ...isDescending], ([first = null]) => first),
+        start: (isDescending, held) =>
+          new Firsts(held, 1, [by?.isDescending ?? false, ...isDescending], ([first = null]) => first),
       };
     }
     case 'RANDOM_SAMPLE': {
-      const count = args.integer(name, 0, SAMPLE_MAX);
-      // The draw depends on the rows alone, so it is the same at every replica.
-      const lotOf = (rank: readonly Value[]): number => scramble(crc32(utf8(nameOfValue(rank))));
+      const count = args.integer(name, 0);
+      if (count > SAMPLE_MAX) refuse(`Sample size too large: at most ${SAMPLE_MAX}`);
+      // The draw depends on the rows alone, so it is the same at every replica. All samplers of a row share its lot.
       return {
         names: [column],
         itemsOf: (columns, rank) => (columns.has(column) ? [[lotOf(rank), columns.get(column) ?? null]] : []),
-        start: () => new Firsts(count, [], (values) => values),
+        start: (_isDescending, held) => new Firsts(held, count, [], (values) => values),
       };
     }
     default:
-      return leftOut(`the reducer ${name.slice(0, 64)}`);
+      return refuse(`No such reducer: ${name.slice(0, 64)}`);
   }
 }
 
-const ONE_ROW = [[1, 0, 0, 0, 0]];
+const lots = new WeakMap<readonly Value[], number>();
 
-/** An item is the count, the sum, the sum of the squared deviations, the least and the greatest. They merge by Chan's formula. */
-class Moments implements Reduction {
-  count = 0;
-  sum = 0;
-  squares = 0;
-  min = Number.POSITIVE_INFINITY;
-  max = Number.NEGATIVE_INFINITY;
-  readonly #result: (moments: Moments) => number;
-
-  constructor(result: (moments: Moments) => number) {
-    this.#result = result;
-  }
-
-  take(item: Value): boolean {
-    const [count, sum, squares, min, max] = item as readonly number[];
-    const gap = this.count === 0 ? 0 : sum / count - this.sum / this.count;
-    this.squares += squares + (gap * gap * this.count * count) / (this.count + count);
-    this.count += count;
-    this.sum += sum;
-    this.min = Math.min(this.min, min);
-    this.max = Math.max(this.max, max);
-    return false;
-  }
-
-  items(): readonly Value[] {
-    return this.count === 0 ? [] : [[this.count, this.sum, this.squares, this.min, this.max]];
-  }
-
-  result(): Value {
-    return this.#result(this);
-  }
+function lotOf(rank: readonly Value[]): number {
+  const lot = lots.get(rank) ?? scramble(crc32(utf8(nameOfValue(rank))));
+  lots.set(rank, lot);
+  return lot;
 }
 
-class Distinct implements Reduction {
-  readonly #values = new Map<string, Value>();
-  readonly #result: (values: Value[]) => Value;
+/** The count, the sum, the sum of the squared deviations, the least and the greatest. */
+type Moment = readonly number[];
 
-  constructor(result: (values: Value[]) => Value) {
-    this.#result = result;
-  }
+const NO_MOMENT: Moment = [0, 0, 0, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY];
 
-  take(item: Value): boolean {
-    return this.#values.size < this.#values.set(nameOfValue(item), item).size;
-  }
-
-  items(): Value[] {
-    return [...this.#values.values()];
-  }
-
-  result(): Value {
-    return this.#result(this.items());
-  }
-}
-
-class Quantile implements Reduction {
+/** What it holds for a group is one item, a `Moment`. They merge by Chan's formula. */
+class Moments implements Reductions {
+  /** The moments of all groups in a row. */
   readonly #numbers: number[] = [];
+  readonly #held: Holder;
+  readonly #result: (moment: Moment) => number;
+
+  constructor(held: Holder, result: (moment: Moment) => number) {
+    this.#held = held;
+    this.#result = result;
+  }
+
+  open(): void {
+    this.#held.hold(10 * NO_MOMENT.length);
+    this.#numbers.push(...NO_MOMENT);
+  }
+
+  add(group: number, item: Value): number {
+    const one = numberIn(firstIn(item));
+    return Number.isNaN(one) ? NUMBER_COST : this.merge(group, [1, one, 0, one, one]);
+  }
+
+  merge(group: number, item: Value): number {
+    const [count, sum, squares, min, max] = item as Moment;
+    const numbers = this.#numbers;
+    const at = group * NO_MOMENT.length;
+    const before = numbers[at];
+    const gap = before === 0 ? 0 : sum / count - numbers[at + 1] / before;
+    numbers[at] += count;
+    numbers[at + 1] += sum;
+    numbers[at + 2] += squares + (gap * gap * before * count) / (before + count);
+    numbers[at + 3] = Math.min(numbers[at + 3], min);
+    numbers[at + 4] = Math.max(numbers[at + 4], max);
+    return NUMBER_COST;
+  }
+
+  *items(group: number): Work<readonly Value[]> {
+    yield NUMBER_COST;
+    const moment = this.#momentOf(group);
+    return moment[0] === 0 ? [] : [moment];
+  }
+
+  *result(group: number): Work<Value> {
+    yield NUMBER_COST;
+    return this.#result(this.#momentOf(group));
+  }
+
+  #momentOf(group: number): Moment {
+    return this.#numbers.slice(group * NO_MOMENT.length, (group + 1) * NO_MOMENT.length);
+  }
+}
+
+const MAP_BYTES = 200;
+
+class Distinct implements Reductions {
+  /** For each group, the packed values by the order of their identities. */
+  readonly #values: Map<ByteText, ByteText>[] = [];
+  readonly #held: Holder;
+  readonly #result: 'count' | 'list';
+
+  constructor(held: Holder, result: 'count' | 'list') {
+    this.#held = held;
+    this.#result = result;
+  }
+
+  open(): void {
+    this.#held.hold(MAP_BYTES);
+    this.#values.push(new Map());
+  }
+
+  add(group: number, item: Value): number {
+    const added = { order: orderOf([identityOf(item)], []), text: pack(item) };
+    const known = this.#values[group].get(added.order);
+    if (known === undefined) this.#held.hold(bytesOfOrdered(added));
+    // Which spelling is shown must not depend on the order of the rows.
+    if (known === undefined || added.text < known) this.#values[group].set(added.order, added.text);
+    return 0.5 + costOfValue(item);
+  }
+
+  merge(group: number, item: Value): number {
+    return this.add(group, item);
+  }
+
+  items(group: number, held: Holder): Work<readonly Value[]> {
+    return unpackAll(this.#values[group].values(), held);
+  }
+
+  *result(group: number, held: Holder): Work<Value> {
+    const values = this.#values[group];
+    if (this.#result === 'count') return values.size;
+    const orders = yield* firstOf([...values.keys()], values.size, (one, other) => (one < other ? -1 : 1));
+    return yield* unpackAll(
+      textsOf(orders, (order) => values.get(order) ?? ''),
+      held,
+    );
+  }
+}
+
+class Quantile implements Reductions {
+  readonly #numbers: number[][] = [];
+  readonly #held: Holder;
   readonly #quantile: number;
 
-  constructor(quantile: number) {
+  constructor(held: Holder, quantile: number) {
+    this.#held = held;
     this.#quantile = quantile;
   }
 
-  take(item: Value): boolean {
-    this.#numbers.push(numberIn(item));
-    return true;
+  open(): void {
+    this.#held.hold(MAP_BYTES);
+    this.#numbers.push([]);
   }
 
-  items(): readonly Value[] {
-    return this.#numbers;
+  add(group: number, item: Value): number {
+    const one = numberIn(firstIn(item));
+    if (Number.isNaN(one)) return NUMBER_COST;
+    // The array has room to grow, and `result` makes a heap beside it.
+    this.#held.hold(32);
+    this.#numbers[group].push(one);
+    return NUMBER_COST;
   }
 
-  result(): Value {
-    const sorted = Float64Array.from(this.#numbers).sort();
-    return sorted[Math.max(0, Math.ceil(this.#quantile * sorted.length) - 1)] ?? Number.NaN;
+  merge(group: number, item: Value): number {
+    return this.add(group, item);
+  }
+
+  *items(group: number): Work<readonly Value[]> {
+    yield NUMBER_COST;
+    return this.#numbers[group];
+  }
+
+  *result(group: number): Work<Value> {
+    const numbers = this.#numbers[group];
+    const place = Math.max(1, Math.ceil(this.#quantile * numbers.length));
+    const lowest = new Best<number>(place, compareValues);
+    for (const [at, one] of numbers.entries()) {
+      lowest.add(one);
+      if (at % 256 === 0) yield Math.min(256, numbers.length) * 2 * NUMBER_COST;
+    }
+    return lowest.worst ?? Number.NaN;
   }
 }
 
 /** Keeps the first few items. An item is a rank, followed by a value. */
-class Firsts implements Reduction {
-  readonly #items: (readonly Value[])[] = [];
+class Firsts implements Reductions {
+  readonly #best: Best<Ordered>[] = [];
+  readonly #held: Holder;
   readonly #countMax: number;
   readonly #isDescending: readonly boolean[];
   readonly #result: (values: Value[]) => Value;
 
-  constructor(countMax: number, isDescending: readonly boolean[], result: (values: Value[]) => Value) {
+  constructor(
+    held: Holder,
+    countMax: number,
+    isDescending: readonly boolean[],
+    result: (values: Value[]) => Value,
+  ) {
+    this.#held = held;
     this.#countMax = countMax;
     this.#isDescending = isDescending;
     this.#result = result;
   }
 
-  take(given: Value): boolean {
-    const [item, items] = [listIn(given), this.#items];
-    items.splice(
-      items.findLastIndex((other) => compareRanks(other, item, this.#isDescending) <= 0) + 1,
-      0,
-      item,
+  open(): void {
+    this.#held.hold(MAP_BYTES);
+    this.#best.push(new Best(this.#countMax, byOrder));
+  }
+
+  add(group: number, item: Value): number {
+    const best = this.#best[group];
+    const rank = listIn(item).slice(0, -1).map(comparedOf);
+    const order = orderOf(rank, this.#isDescending);
+    if (best.worst !== undefined && best.worst.order <= order) return 0.5 + costOfValue(rank);
+    const added = { order, text: pack(item) };
+    this.#held.hold(bytesOfOrdered(added) - bytesOfOrdered(best.add(added)));
+    return 1 + costOfValue(item);
+  }
+
+  merge(group: number, item: Value): number {
+    return this.add(group, item);
+  }
+
+  *items(group: number, held: Holder): Work<readonly Value[]> {
+    return yield* unpackAll(
+      textsOf(yield* this.#best[group].sorted(), ({ text }) => text),
+      held,
     );
-    return items.length <= this.#countMax || items.pop() === undefined;
   }
 
-  items(): readonly Value[] {
-    return this.#items;
+  *result(group: number, held: Holder): Work<Value> {
+    return this.#result((yield* this.items(group, held)).map((item) => listIn(item).at(-1) ?? null));
   }
+}
 
-  result(): Value {
-    return this.#result(this.#items.map((item) => item[item.length - 1]));
+function* textsOf<T>(items: readonly T[], textOf: (item: T) => ByteText): Iterable<ByteText> {
+  for (const item of items) yield textOf(item);
+}
+
+function* unpackAll(texts: Iterable<ByteText>, held: Holder): Work<Value[]> {
+  const values: Value[] = [];
+  for (const text of texts) {
+    const value = unpack(text);
+    held.hold(heapBytesOf(value));
+    values.push(value);
+    yield 0.3 + costOfValue(value);
   }
+  return values;
 }

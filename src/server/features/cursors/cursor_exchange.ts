@@ -109,8 +109,11 @@ export class CursorExchange {
 
   #learn(rows: unknown): void {
     const table = this.#table;
-    for (const [number, key, user, share] of decodeList(rows).map(decodeList))
-      table.learn(decodeCursorNumber(number), decodeBytes(key), decodeText(user), decodeNumber(share));
+    for (const [number, key, user, share, ...place] of decodeList(rows).map(decodeList)) {
+      const held =
+        place.length < 2 ? undefined : { rows: decodeNumber(place[0]), block: decodeNumber(place[1]) };
+      table.learn(decodeCursorNumber(number), decodeBytes(key), decodeText(user), decodeNumber(share), held);
+    }
     for (const { numbers, end } of [...this.#lookups])
       if (numbers.every((number) => table.get(number) !== undefined)) end();
   }
@@ -138,7 +141,13 @@ function encodeLatest(cursors: readonly Cursor[]): unknown[] {
   });
   return cursors
     .slice(lastLeftOut + 1)
-    .map(({ number, key, user, share }) => [Number(number), key, user, share]);
+    .map(({ number, key, user, share, held }) => [
+      Number(number),
+      key,
+      user,
+      share,
+      ...(held ? [held.rows, held.block] : []),
+    ]);
 }
 
 function decodeNumbers(raw: unknown): bigint[] {

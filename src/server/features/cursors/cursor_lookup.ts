@@ -9,6 +9,7 @@ import type { Fetch } from '../feature.ts';
 import type { Functions } from '../scripts/functions.ts';
 import type { CursorExchange } from './cursor_exchange.ts';
 import type { CursorTable } from './cursor_table.ts';
+import type { RowExchange } from './row_exchange.ts';
 
 /** The most cursors that are looked up for one script. */
 const SCRIPT_CURSORS_MAX = 100;
@@ -17,14 +18,21 @@ const NONE: readonly bigint[] = [];
 export interface LookupParts {
   readonly cursors: CursorTable;
   readonly exchange: CursorExchange;
+  readonly rowExchange: RowExchange;
   readonly scripts: ScriptCache;
   readonly functions: Functions;
 }
 
-/** Null if this node knows all cursors of the command. */
+/** Null if this node knows all cursors of the command, and has the held rows that it needs. */
 export function lookupFor(parts: LookupParts, command: ClientCommand): Fetch | null {
   const unknown = unknownIn(parts, command);
-  return unknown.length === 0 ? null : (done) => parts.exchange.fetch(unknown, done);
+  if (unknown.length === 0) return rowsFor(parts, command);
+  return (done) => parts.exchange.fetch(unknown, () => (rowsFor(parts, command) ?? ((next) => next()))(done));
+}
+
+function rowsFor({ cursors, rowExchange }: LookupParts, command: ClientCommand): Fetch | null {
+  const place = command.verb === 'scan-on' ? cursors.lackedBlockOf(command.cursor) : null;
+  return place && ((done) => rowExchange.fetch(place, done));
 }
 
 function unknownIn({ cursors, scripts, functions }: LookupParts, command: ClientCommand): readonly bigint[] {

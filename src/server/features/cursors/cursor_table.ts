@@ -8,9 +8,15 @@
  */
 
 import type { Random } from '../../../io/random.ts';
-import { REMEMBERED_CURSORS, SCRIPT_CURSORS } from '../../../protocol/scan_cursor.ts';
+import {
+  type FurtherRows,
+  type OpenCursor,
+  REMEMBERED_CURSORS,
+  SCRIPT_CURSORS,
+} from '../../../protocol/scan_cursor.ts';
 import type { CursorMemory } from '../../../script/script_cursors.ts';
 import { CURSOR_BYTES_MAX } from '../../options/memory_plan.ts';
+import type { BlockPlace, HeldRows } from './held_rows.ts';
 
 const CURSORS_MAX = 10_000;
 /** Used cursors keep a place for every this many unused ones, so that abandoned scans leave room for retries. */
@@ -28,13 +34,19 @@ export interface Cursor {
   readonly user: string;
   /** Names the slots that the scan covers: see `master_share.ts`. */
   readonly share: number;
+  /** Where its next rows are, if a node holds them. */
+  readonly held?: BlockPlace | undefined;
 }
 
 export class CursorTable implements CursorMemory {
   /** These report what this node's clients and scripts do, not what it learns. */
   onIssued: (cursor: Cursor) => void = () => {};
   onUsed: (number: bigint) => void = () => {};
+  onHeld: (place: BlockPlace) => void = () => {};
+  /** Either number is 0 if only the other thing is gone. */
+  onGone: (rows: number, cursor: bigint) => void = () => {};
   readonly #random: Random;
+  readonly #rows: HeldRows | null;
   /** Both oldest first. */
   readonly #unused = new Map<bigint, Cursor>();
   readonly #used = new Map<bigint, Cursor>();
@@ -42,7 +54,8 @@ export class CursorTable implements CursorMemory {
   #next: bigint | null = null;
   #nextForScript: bigint | null = null;
 
-  constructor(random: Random) {
+  constructor(random: Random, rows: HeldRows | null = null) {
+    this.#rows = rows;
     this.#random = random;
   }
 
@@ -61,8 +74,52 @@ export class CursorTable implements CursorMemory {
 
   /** Returns the new cursor. */
   remember(key: Uint8Array, user: string, share = ALL_SLOTS): bigint {
-    this.#next ??= REMEMBERED_CURSORS + BigInt(this.#random.below(2 ** 30)) * 2n ** 21n;
-    return this.#issue({ number: this.#next++, key, user, share });
+    return this.#issue({ number: this.#nextNumber(), key, user, share });
+  }
+
+  /** Like `remember`, and holds the rows for the new cursor. */
+  rememberWithRows(key: Uint8Array, user: string, further: FurtherRows): bigint {
+    const number = this.#nextNumber();
+    const held = further.blocks.length === 0 ? undefined : { rows: Number(number), block: 0 };
+    if (held !== undefined) {
+      this.#rows?.hold({ ...held, ...further, revision: this.#rows.revision });
+      this.onHeld(held);
+    }
+    return this.#issue({ number, key, user, share: ALL_SLOTS, held });
+  }
+
+  /** Like `find`, with the cursor's held rows. */
+  open(number: bigint, user: string): OpenCursor | null {
+    const bytes = this.find(number, user);
+    if (bytes === null) return null;
+    const held = this.get(number)?.held;
+    const placeAt = (ahead: number): BlockPlace | undefined => held && { ...held, block: held.block + ahead };
+    const drop = (cursor: bigint): void => {
+      this.#rows?.drop(held?.rows ?? 0);
+      this.forget(cursor);
+      this.onGone(held?.rows ?? 0, cursor);
+    };
+    return {
+      bytes,
+      block: (ahead) => held && this.#rows?.piece({ ...held, block: held.block + ahead }, 1)?.blocks[0],
+      next: (key, ahead) =>
+        this.#issue({ number: this.#nextNumber(), key, user, share: ALL_SLOTS, held: placeAt(ahead) }),
+      dropRows: () => drop(0n),
+      delete: () => drop(number),
+    };
+  }
+
+  /** The block that the cursor needs next, if this node lacks it. */
+  lackedBlockOf(number: bigint): BlockPlace | null {
+    const held = this.get(number)?.held;
+    return held !== undefined && this.#rows?.piece(held, 1) === null ? held : null;
+  }
+
+  forget(number: bigint): void {
+    const found = this.get(number);
+    if (found !== undefined) this.#bytes -= bytesOfCursor(found);
+    this.#unused.delete(number);
+    this.#used.delete(number);
   }
 
   rememberForScript(key: Uint8Array, user: string): bigint {
@@ -70,9 +127,11 @@ export class CursorTable implements CursorMemory {
     return this.#issue({ number: this.#nextForScript++, key, user, share: ALL_SLOTS });
   }
 
-  learn(number: bigint, key: Uint8Array, user: string, share = ALL_SLOTS): void {
+  learn(number: bigint, key: Uint8Array, user: string, share = ALL_SLOTS, held?: BlockPlace): void {
+    // The rows are not idle while a client reads them at another node.
+    if (held !== undefined) this.#rows?.piece(held, 0);
     // Copy the key, since it may be a view that would keep a whole network frame alive.
-    if (this.get(number) === undefined) this.#add({ number, key: new Uint8Array(key), user, share });
+    if (this.get(number) === undefined) this.#add({ number, key: new Uint8Array(key), user, share, held });
   }
 
   get(number: bigint): Cursor | undefined {
@@ -95,6 +154,11 @@ export class CursorTable implements CursorMemory {
     const found = this.#unused.get(number);
     if (found !== undefined) this.#used.set(number, found);
     return this.#unused.delete(number);
+  }
+
+  #nextNumber(): bigint {
+    this.#next ??= REMEMBERED_CURSORS + BigInt(this.#random.below(2 ** 30)) * 2n ** 21n;
+    return this.#next++;
   }
 
   #issue(cursor: Cursor): bigint {

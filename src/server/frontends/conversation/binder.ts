@@ -5,7 +5,7 @@ import type { Result } from '../../../kv/requests/result.ts';
 import { type ScriptListener, takeTouchedKeys } from '../../../kv/transactions/touched_keys.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
 import { codedReply, errorReply, type Reply } from '../../../protocol/reply.ts';
-import { unknownCursor } from '../../../protocol/scan_cursor.ts';
+import { type FurtherRows, unknownCursor } from '../../../protocol/scan_cursor.ts';
 import type { ScriptCache } from '../../../script/script_cache.ts';
 import { takeCursors, withCursors } from '../../../script/script_cursors.ts';
 import { textOf } from '../../../script/values.ts';
@@ -55,8 +55,17 @@ export class Binder {
   }
 
   /** Returns the cursor with which the client's scan continues at this key. */
-  remember({ userName }: ClientState, key: Uint8Array): bigint {
-    return this.#parts.cursors.remember(key, userName);
+  remember({ userName }: ClientState, key: Uint8Array, rows?: FurtherRows): bigint {
+    const { cursors } = this.#parts;
+    return rows === undefined
+      ? cursors.remember(key, userName)
+      : cursors.rememberWithRows(key, userName, rows);
+  }
+
+  /** The reply to a command that continues a cursor, if it needs no request. */
+  resume({ userName }: ClientState, command: Asking): Reply | null {
+    if (command.verb !== 'scan-on') return null;
+    return command.resume?.(this.#parts.cursors.open(command.cursor, userName)) ?? null;
   }
 
   bind(client: ClientState, command: Asking): Request | Reply {

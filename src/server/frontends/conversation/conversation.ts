@@ -27,6 +27,7 @@ import {
   type Reply,
   replyOf,
 } from '../../../protocol/reply.ts';
+import type { FurtherRows } from '../../../protocol/scan_cursor.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { Requester } from '../../cluster/routing/router_job.ts';
 import type { Shards } from '../../cluster/shards.ts';
@@ -169,7 +170,8 @@ export class Conversation {
     if (this.isQueueing) return this.#enqueue(command, used);
     if (!('request' in command))
       return command.verb === 'task' || command.verb === 'publish' ? null : this.#answerLocal(command);
-    const bound = this.#parts.binder.bind(this.#client, command);
+    const { binder } = this.#parts;
+    const bound = binder.resume(client, command) ?? binder.bind(client, command);
     if (!isRequest(bound)) return bound;
     client.share?.select(command, used[0].name, client.userName);
     const moved =
@@ -268,7 +270,8 @@ export class Conversation {
     };
   }
 
-  readonly #remember = (key: Uint8Array): bigint => this.#parts.binder.remember(this.#client, key);
+  readonly #remember = (key: Uint8Array, rows?: FurtherRows): bigint =>
+    this.#parts.binder.remember(this.#client, key, rows);
 
   #rights(): Rights {
     assert(this.#client.rights !== null, 'a connection without a user was refused');
