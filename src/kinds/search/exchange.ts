@@ -26,7 +26,7 @@ import { toBuffer } from '../rdb/key_writes.ts';
 import { textOf } from '../vector_set/export.ts';
 import { type Definition, INDEX_EXISTS } from './define/definition.ts';
 import { parseDefinition, wordsOfDefinition } from './define/definition_parser.ts';
-import { type SynonymPair, updatesOf } from './synonyms/stored.ts';
+import { type SynonymPair, updatesOf } from './define/synonyms.ts';
 import { Words } from './words.ts';
 
 interface Index {

@@ -17,7 +17,7 @@
  * | `w` key            | the time in the record `x` of a key that is skipped or filtered out                     |
  * | `x` time id        | the key of a document that expires then, or of which a field does                       |
  * | `x` time 0 key     | the same for a key that is skipped or filtered out, and so has no id                    |
- * | `y` ...            | synonyms: see `synonyms/stored.ts`                                                      |
+ * | `y` ...            | synonyms: see `define/synonyms.ts`                                                      |
  *
  * A field is its ordinal in two bytes. An id and a time have six, big-endian.
  */

@@ -11,14 +11,14 @@ import type { RequestOf } from '../../kv/requests/request.ts';
 import { type Definition, type SearchIndex, searchIndexes } from './define/definition.ts';
 import { wordsOfDefinition } from './define/definition_parser.ts';
 import { loadDefinition } from './define/schema.ts';
-import { Records } from './records.ts';
 import {
   pairsOf,
   restoreSynonyms,
   type SynonymUpdate,
   survivingSynonyms,
   updatesOf,
-} from './synonyms/stored.ts';
+} from './define/synonyms.ts';
+import { Records } from './records.ts';
 import { newIndex } from './write/upkeep.ts';
 
 /** What a user has said about an index. */

@@ -19,6 +19,7 @@ const ENCODINGS: Readonly<Record<string, readonly string[]>> = {
   zset: ['listpack', 'skiplist'],
   stream: ['stream'],
   vectorset: ['raw'],
+  trietype0: ['raw'],
 };
 
 /** All are positive, as SET requires. The absolute ones may have passed, or equal the key's expiry. */

@@ -20,7 +20,6 @@ import { IndexView } from '../match/index_view.ts';
 import { decodeStatistics, encodeStatistics, Matches, needsStatistics } from '../match/matches.ts';
 import { withinTime } from '../match/time_limit.ts';
 import { parseSearch, type SearchOptions, type Selection, TIMEOUT_MS_MAX } from '../parse/options.ts';
-import { dumpSynonyms } from '../synonyms/commands.ts';
 import { listIn, resultOfValue, type Value, valueOfResult } from '../values.ts';
 import { refuse, Words } from '../words.ts';
 import { type Aggregation, aggregateShard, parseAggregation, parseContinued } from './aggregate.ts';
@@ -30,6 +29,7 @@ import { fuseSides, type Hybrid, hybridShard, parseHybrid } from './hybrid.ts';
 import { describeShard, joinDescriptions, joinNames, tagsOfShard } from './inspect.ts';
 import { formAskedBy } from './parts.ts';
 import { pageOf, searchShard } from './search.ts';
+import { dumpSynonyms } from './synonyms.ts';
 
 export const READ_COMMANDS = [
   'search',

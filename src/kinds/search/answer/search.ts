@@ -13,7 +13,6 @@ import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import type { Work } from '../../../kv/work.ts';
 import { readScore, SCORE_BYTES } from '../../sorted_set/score.ts';
 import { type Field, has } from '../define/schema.ts';
-import { Highlighter } from '../highlight/highlighter.ts';
 import { Best, firstOf } from '../match/best.ts';
 import { amidHidden, billShown, memoryOfSets } from '../match/hidden.ts';
 import { IdSet } from '../match/id_set.ts';
@@ -25,6 +24,7 @@ import { distanceNames } from '../parse/query.ts';
 import { ID_BYTES, lastIdIn, Part } from '../records.ts';
 import { compareRanks, listIn, numberIn, sizeOfValue, type Value } from '../values.ts';
 import { refuse } from '../words.ts';
+import { Highlighter } from './highlighter.ts';
 import { Loader } from './loader.ts';
 
 /** The places in a hit, which is a list. Its rank comes first. */

@@ -10,7 +10,7 @@ import { answerTooLong } from '../../../kv/requests/answers.ts';
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import { WordReader } from '../define/text.ts';
 import { Best, firstOf } from '../match/best.ts';
-import type { Style, Summary, Tags } from './marking.ts';
+import type { Style, Summary, Tags } from '../parse/marking.ts';
 
 /** What the query makes of the words of one field in one hit. */
 export interface Finder {

@@ -11,10 +11,10 @@ import { normalWord, stemOf, uncachedStemOf, WordReader } from '../define/text.t
 import { testOf } from '../match/dictionary.ts';
 import type { IndexView } from '../match/index_view.ts';
 import { Matches } from '../match/matches.ts';
+import { synonymsOf } from '../match/synonyms.ts';
 import type { Selection } from '../parse/options.ts';
 import type { Clause, Pattern } from '../parse/query.ts';
 import { List } from '../records.ts';
-import { synonymsOf } from '../synonyms/expansion.ts';
 
 /** A part of the query that some hits may not match. */
 interface Branch {

@@ -13,7 +13,6 @@ import { normalTag, normalWord, uncachedStemOf, WordReader } from '../define/tex
 import type { Selection } from '../parse/options.ts';
 import { clausesIn, type Pattern } from '../parse/query.ts';
 import { List } from '../records.ts';
-import { synonymsOf } from '../synonyms/expansion.ts';
 import { refuse } from '../words.ts';
 import { firstOf } from './best.ts';
 import { eachList, testOf } from './dictionary.ts';
@@ -23,6 +22,7 @@ import { type IndexView, LOOKUP_WORK } from './index_view.ts';
 import { ListMatcher, WordMatcher } from './list_matchers.ts';
 import { END, type Matcher, unionOf, Weighted } from './matchers.ts';
 import type { Scorer } from './scorer.ts';
+import { synonymsOf } from './synonyms.ts';
 
 /** The text fields that words are sought in. Null: all. */
 export type Fields = readonly Field[] | null;

@@ -4,9 +4,9 @@ import { type ByteText, byteTextOf } from '../../../codec/byte_text.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { parseLanguage } from '../define/definition_parser.ts';
 import type { Language } from '../define/stemmers.ts';
-import { Marking } from '../highlight/marking.ts';
 import { parseNumber } from '../values.ts';
 import { badArguments, leftOut, refuse, type Words } from '../words.ts';
+import { Marking } from './marking.ts';
 import type { Clause, Nearness, Query } from './query.ts';
 import { allOf, circleOf, type Parameters, parseQuery } from './query_parser.ts';
 

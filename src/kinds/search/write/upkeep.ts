@@ -46,10 +46,10 @@ import {
   searchIndexes,
 } from '../define/definition.ts';
 import { Schema, saveDefinition, schemaOf } from '../define/schema.ts';
+import { addSynonyms } from '../define/synonyms.ts';
 import { vectorIndexes } from '../define/vector_index.ts';
 import { graphSpecOf } from '../define/vectors.ts';
 import { idText, Part, Records } from '../records.ts';
-import { addSynonyms } from '../synonyms/stored.ts';
 import { refuse } from '../words.ts';
 import { IndexUpdates } from './index_updates.ts';
 

@@ -2,9 +2,9 @@
 
 import type { ByteText } from '../../../codec/byte_text.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
-import type { IndexView } from '../match/index_view.ts';
+import { SynonymPart } from '../define/synonyms.ts';
 import { sizedText } from '../records.ts';
-import { SynonymPart } from './stored.ts';
+import type { IndexView } from './index_view.ts';
 
 /** The memory of a word in a set, besides its bytes. */
 const WORD_BYTES = 100;

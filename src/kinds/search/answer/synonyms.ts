@@ -3,11 +3,11 @@
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import { bulkReply, type Reply } from '../../../protocol/reply.ts';
+import { SynonymPart, type SynonymUpdate, splitName } from '../define/synonyms.ts';
 import { normalWord } from '../define/text.ts';
 import type { IndexView } from '../match/index_view.ts';
 import { bytesIn, listIn, type Value } from '../values.ts';
 import { refuse, type Words } from '../words.ts';
-import { SynonymPart, type SynonymUpdate, splitName } from './stored.ts';
 
 const WORDS_MAX = 8192;
 const NAME_BYTES_MAX = 1024;

@@ -7,18 +7,18 @@ import type { Steps } from '../../../kv/records/reading.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import { exponentOf } from '../../json/floats.ts';
-import { Loader } from '../answer/loader.ts';
 import { type Field, has } from '../define/schema.ts';
 import { isLanguage, type Language } from '../define/stemmers.ts';
+import { type Finder, MarkedText } from '../highlight/marked_text.ts';
+import { QueryTerms } from '../highlight/query_terms.ts';
 import { type IndexView, LOOKUP_WORK } from '../match/index_view.ts';
 import type { Statistics } from '../match/scorer.ts';
+import type { Marking, Style } from '../parse/marking.ts';
 import type { SearchOptions } from '../parse/options.ts';
 import { distanceNames } from '../parse/query.ts';
 import { bytesIn, textIn, type Value } from '../values.ts';
 import { refuse } from '../words.ts';
-import { type Finder, MarkedText } from './marked_text.ts';
-import type { Marking, Style } from './marking.ts';
-import { QueryTerms } from './query_terms.ts';
+import { Loader } from './loader.ts';
 
 interface Styled {
   readonly field: Field;
