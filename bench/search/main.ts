@@ -1,14 +1,9 @@
 /** `npm run bench -- search`: the server's processor time for searches and indexed writes, each beside something to compare it with. */
 
-import { spawn } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { availableParallelism, cpus, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { Command } from '@commander-js/extra-typings';
-import { DEFAULT_STOP_WORDS } from '../../src/kinds/search/define/text.ts';
 import type { Words } from '../costs/connection.ts';
 import { atLeast, listOf, oneOf } from '../options.ts';
 import { memoryBytes } from '../servers.ts';
@@ -27,17 +22,17 @@ import {
 import { announce } from '../vectors/progress.ts';
 import { isAvailable } from '../vectors/rivals.ts';
 import { recallOf } from '../vectors/truth.ts';
-import { inTurns, type Node, withNode } from './node.ts';
+import { documents } from './documents.ts';
+import { inTurns, type Node, type Row, withNode } from './node.ts';
 
 interface Options extends DataOptions {
   readonly size: number;
+  readonly against?: string | undefined;
 }
-
-type Row = readonly [what: string, us: number, against: string, otherUs: number];
 
 const PARTS: Readonly<Record<string, (options: Options) => Promise<Row[]>>> = {
   neighbours,
-  words,
+  documents: (options) => documents(sentences(options.size, options).base, options.python, options.against),
   growth,
   writes,
 };
@@ -81,46 +76,6 @@ async function neighbours(options: Options): Promise<Row[]> {
 async function rowsFound(node: Node, commands: readonly Words[]): Promise<number[][]> {
   const replies = await Promise.all(commands.map((command) => node.call(command)));
   return replies.map((reply) => [...reply.matchAll(/(?:hash|value):(\d+)/g)].map(([, row]) => Number(row)));
-}
-
-/** Each query is two words from the middle of a sentence, so that it has a match. */
-async function words(options: Options): Promise<Row[]> {
-  const { base } = sentences(options.size, options);
-  const pairs = base.slice(0, 2000).flatMap((text) => {
-    const all = (text.match(/\b[a-z]{2,}\b/g) ?? []).filter((word) => !DEFAULT_STOP_WORDS.includes(word));
-    return all.length < 3 ? [] : [all.slice(all.length >> 1).slice(0, 2)];
-  });
-  const directory = mkdtempSync(join(tmpdir(), 'envelopedb-fts5-'));
-  const script = fileURLToPath(new URL('fts5.py', import.meta.url));
-  const sqlite = spawn(options.python, [script, join(directory, 'db')], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-  });
-  const lines = createInterface({ input: sqlite.stdout })[Symbol.asyncIterator]();
-  sqlite.stdin.write(`${JSON.stringify(base)}\n`);
-  try {
-    return await withNode(async (node) => {
-      await node.call(DOCUMENTS);
-      await node.fill(0, base.length, (row) => ['HSET', `document:${row}`, 'text', base[row]]);
-      const rows: Row[] = [];
-      for (const [what, ours, theirs] of [
-        ['both of two words', ' ', ' AND '],
-        ['either of two words', ' | ', ' OR '],
-      ]) {
-        const [us, otherUs] = await inTurns(
-          () => node.time(pairs.map((pair) => ['FT.SEARCH', 'documents', pair.join(ours)])),
-          async () => {
-            sqlite.stdin.write(`${JSON.stringify(pairs.map((pair) => pair.join(theirs)))}\n`);
-            return Number((await lines.next()).value);
-          },
-        );
-        rows.push([`the ten best with ${what}`, us, 'FTS5', otherUs]);
-      }
-      return rows;
-    });
-  } finally {
-    sqlite.kill();
-    rmSync(directory, { recursive: true, force: true });
-  }
 }
 
 /** The numbers are spread over the documents, so that a range's matches are not neighbours on disk. */
@@ -191,7 +146,7 @@ async function writes(options: Options): Promise<Row[]> {
 const PARTS_HELP = `
 Parts:
   neighbours      KNN at a recall@10 of 0.95, against VSEARCH
-  words           the ten best sentences for two words, against SQLite's FTS5
+  documents       writes and searches of documents of 40 words, against SQLite's FTS5
   growth          a tag and a range, among ten times as many documents; the node's memory
   writes          HSET of an indexed hash, against one that no index covers`;
 
@@ -199,6 +154,7 @@ export const benchSearch = new Command('search')
   .description('FT.SEARCH against VSEARCH and FTS5, its growth, and indexed writes')
   .option('--parts <LIST>', 'see below', listOf(oneOf(Object.keys(PARTS))), Object.keys(PARTS))
   .option('--size <N>', 'sentences; the default is also the limit', atLeast(2000), 100_000)
+  .option('--against <DIRECTORY>', 'another checkout, which is built, for the part documents')
   .option('--python <PROGRAM>', 'runs the model and SQLite', 'python3')
   .option(
     '--cache <DIRECTORY>',
@@ -206,8 +162,8 @@ export const benchSearch = new Command('search')
     join(tmpdir(), 'envelopedb-vectors'),
   )
   .addHelpText('after', PARTS_HELP)
-  .action(async ({ parts, size, python, cache }) => {
-    const options = { size, python, cache: resolve(cache) };
+  .action(async ({ parts, size, python, cache, against }) => {
+    const options = { size, python, against, cache: resolve(cache) };
     process.stdout.write(`Node ${process.version}, ${availableParallelism()} x ${cpus()[0]?.model}\n`);
     const rows: Row[] = [];
     for (const part of parts) {

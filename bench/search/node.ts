@@ -1,5 +1,6 @@
 /** One node with default options, and the processor time that its commands take. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { median } from '../../sim/percentile.ts';
 import { type Connection, type Words, withConnections } from '../costs/connection.ts';
 import { awaitIdle, costOf } from '../costs/meter.ts';
@@ -9,7 +10,13 @@ import { progress } from '../vectors/progress.ts';
 
 const CONNECTIONS = 20;
 const PIPELINE = 256;
+const MINUS = 0x2d;
+const MERGES_BEGIN_MS = 1000;
 const TURNS = 7;
+/** As many as FTS5 commits at once. */
+const PIPELINED_WRITES = 100;
+
+export type Row = readonly [what: string, us: number, against: string, otherUs: number];
 
 export class Node {
   readonly server: Server;
@@ -44,6 +51,21 @@ export class Node {
   /** Includes the work that the commands leave behind. */
   async timeUntilIdle(commands: readonly Words[]): Promise<number> {
     return (await costOf(this.server, () => this.#send(commands).finally(() => awaitIdle(this.server)))).us;
+  }
+
+  /** Like `timeUntilIdle`, on one connection. It waits for the merges that begin once writes have paused. */
+  async timeInPipelines(commands: readonly Words[]): Promise<number> {
+    const send = async (): Promise<number> => {
+      for (let first = 0; first < commands.length; first += PIPELINED_WRITES) {
+        const pipeline = commands.slice(first, first + PIPELINED_WRITES);
+        const error = (await this.#connections[0].pipeline(pipeline)).find((reply) => reply[0] === MINUS);
+        if (error !== undefined) throw new Error(`${error}`);
+      }
+      await sleep(MERGES_BEGIN_MS);
+      await awaitIdle(this.server);
+      return commands.length;
+    };
+    return (await costOf(this.server, send)).us;
   }
 
   async #send(commands: readonly Words[]): Promise<number> {
