@@ -135,7 +135,7 @@ export class IndexDraft {
       yield* reading.run(this.#writer.update(key));
     }
     const heldBytes = DRAFT_GROWTH * this.records.writtenBytes + this.gone.heldBytes;
-    reading.hold(heldBytes - this.#heldBytes);
+    reading.memory.holdBounded(heldBytes - this.#heldBytes);
     this.#heldBytes = heldBytes;
     if (reading.spend(KEY_WORK)) yield;
     return true;

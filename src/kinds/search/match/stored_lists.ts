@@ -49,7 +49,7 @@ export class StoredLists {
     const { count, sealedId, postings } = decodeHead(stored);
     if (unmerged === '') return { count, sealedId, postings, changes: NO_CHANGES };
     this.#reading.spend(CHANGED_BYTE_WORK * unmerged.length);
-    this.#reading.hold(DECODED_BYTES * Math.max(0, unmerged.length - USUAL_CHANGES_BYTES));
+    this.#reading.memory.holdBounded(DECODED_BYTES * Math.max(0, unmerged.length - USUAL_CHANGES_BYTES));
     const changes = new Changes(unmerged);
     return {
       count: count + changes.added,
@@ -89,12 +89,12 @@ export class StoredLists {
     const accepts = (list: ByteText, changes: ByteText): boolean => {
       if (!fits(list)) return false;
       heldBytes += FRAGMENT_BYTES + list.length + changes.length;
-      reading.hold(FRAGMENT_BYTES + list.length + changes.length);
+      reading.memory.holdBounded(FRAGMENT_BYTES + list.length + changes.length);
       return true;
     };
     const selecting = this.#runs?.select(namesFrom(start), accepts);
     const result = yield* use(selecting === undefined ? new Map() : yield* reading.run(selecting));
-    reading.hold(-heldBytes);
+    reading.memory.holdBounded(-heldBytes);
     return result;
   }
 }
