@@ -17,7 +17,8 @@ import type { Engine } from '../client/driver/engine/engine.ts';
 import type { Fields } from '../client/driver/engine/requests.ts';
 import { joinInSlab } from '../codec/slab.ts';
 import type { Clock } from '../io/clock.ts';
-import { isWrite } from '../kv/operations/operation.ts';
+import { indexWaitMsOf, isWrite } from '../kv/operations/operation.ts';
+import { decodedError, hasReason } from '../kv/requests/result.ts';
 import { RUNS_MIN } from '../server/cluster/batch_merger.ts';
 import { isBlocking } from '../server/connection/command_class.ts';
 import { isRepeatable } from '../server/frontends/calls/errors.ts';
@@ -117,6 +118,7 @@ export class Part {
       onlyReads: !units.some(({ mayWrite, mayPublish }) => mayWrite || mayPublish),
       amend: (answer: Relayed) => this.#amended(value, units, answer),
       isUnrepeatable: first.last.command.verb === 'task' && !isRepeatable(first.last.command),
+      isProgress: ({ message }: { readonly message: string }) => this.#waitsForIndex(first, message),
       pieces: this,
     };
     const call = owner.engine.call({ case: 'relay', value }, terms, (outcome) =>
@@ -181,6 +183,14 @@ export class Part {
     this.#waitsUntilMs ??= nowMs + command.waitMs;
     const leftMs = Math.max(1, this.#waitsUntilMs - nowMs);
     return isBlocking(command) ? Math.min(leftMs, WAIT_MS_MAX.value) : leftMs;
+  }
+
+  #waitsForIndex({ last: { command } }: Unit, message: string): boolean {
+    if (command.verb !== 'ask' || !hasReason(decodedError('unavailable', message), 'index-behind'))
+      return false;
+    const nowMs = this.#owner.clock.monotonicMs();
+    this.#waitsUntilMs ??= nowMs + indexWaitMsOf(command.request);
+    return nowMs < this.#waitsUntilMs;
   }
 
   #amended(value: Fields<'relay'>, units: readonly Unit[], { status, anchor }: Relayed) {

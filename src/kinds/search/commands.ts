@@ -17,7 +17,7 @@ import type { Reply } from '../../protocol/reply.ts';
 import { deleteCursor, LINES_FORM, PAGE_FORM, readCursor } from './answer/cursor.ts';
 import { infoOf } from './answer/inspect.ts';
 import { PACKED_PARTS } from './answer/parts.ts';
-import { combineParts, parseRead, READ_COMMANDS, scanShard } from './answer/reads.ts';
+import { combineParts, indexWaitMs, parseRead, READ_COMMANDS, scanShard } from './answer/reads.ts';
 import { explanationReply, hybridReply, infoReply, namesReply, searchReply } from './answer/replies.ts';
 import { sourcesOfSearch } from './answer/sources.ts';
 import { parseSynonyms, synonymsReply } from './answer/synonyms.ts';
@@ -177,6 +177,7 @@ export const SEARCH_COMMANDS = [
     peerRevision: ({ command }) => (command === 'synonyms' ? PeerRevision.SearchChanges : 0),
     scan: scanShard,
     sources: sourcesOfSearch,
+    indexWaitMs,
     combine: combineParts,
   }),
 ];

@@ -145,6 +145,8 @@ export interface Traits<R> {
   readonly narrow?: (request: R, merged: Result) => R;
   /** Turns the merged result of all shards into the client's. */
   readonly finish?: (request: R, merged: Result) => Result;
+  /** How long the read is sent again while it is refused as `index-behind`. */
+  readonly indexWaitMs?: (request: R) => number;
   /** Its name in error messages, if that is not its type. */
   readonly label?: string;
 }
@@ -173,6 +175,7 @@ const DEFAULTS = {
   merge: null as ((read: LongRead, one: Result, other: Result) => Result) | null,
   combine: null as ((read: LongRead, results: readonly Result[]) => Work<Combined>) | null,
   sources: null as ((reading: Reading, read: CollectionScan) => ScanSources) | null,
+  indexWaitMs: (_read: Request): number => 0,
   narrow: (read: LongRead, _merged: Result): LongRead => read,
   finish: (_read: LongRead, merged: Result): Result => merged,
   run: throwWrongExecution as (keys: LiveKeys, point: Point) => ResultOrWork,
@@ -383,4 +386,8 @@ function* runRest(work: Work<Result>, yielded: number | 'wait'): Work<Result> {
 export function* runWrite(applying: ApplyContext, write: Write): Work<Result> {
   const started = isPointWrite(write) ? runPoint(applying.keys, write) : formOf(write).apply(applying, write);
   return isWork(started) ? yield* started : started;
+}
+
+export function indexWaitMsOf(request: Request): number {
+  return operationOf(request).indexWaitMs(request);
 }

@@ -84,6 +84,7 @@ export class ClientState<Parser extends ParserState = ParserState> extends Conne
   /** Like `Pipeline.route`. One batch at a time. */
   route(batch: RequestBatch, done: Done, requester: Requester = this.wait, writtenBytes = 0): void {
     if (this.share !== null) this.#pipeline.scope = 'shard';
+    this.#pipeline.waitsForIndexes = !this.isRelaying;
     const task = this.share?.taskFor(batch, requester) ?? null;
     if (task === null) this.#pipeline.route(batch, done, requester, writtenBytes);
     else this.#pipeline.performOnEach(batch[0], task, done, requester);

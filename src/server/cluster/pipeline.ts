@@ -14,7 +14,7 @@
 import { addTo } from '../../base/add_to.ts';
 import { size } from '../../base/sizes.ts';
 import { footprintOf } from '../../kv/operations/footprint.ts';
-import { isWrite } from '../../kv/operations/operation.ts';
+import { indexWaitMsOf, isWrite } from '../../kv/operations/operation.ts';
 import { answerBytes, type RequestBatch, valueBytes } from '../../kv/operations/request_batch.ts';
 import { type Evaluated, isEvaluated, type Request } from '../../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../../kv/requests/result.ts';
@@ -48,6 +48,7 @@ import { onReadAnswered, readFor } from './transactions/shard_reads.ts';
 
 /** The pause before a request is sent again whose shard this node does not know yet. */
 const RETRY_MS = 5;
+const INDEX_RETRY_MS = 20;
 /** While the kept results have more bytes than this, only the shard of the first request goes on. */
 const KEPT_BYTES_MAX = size('pipeline-kept-bytes', 8 * 1024 * 1024, 40);
 const NO_BATCH: RequestBatch = [];
@@ -65,6 +66,8 @@ export class Pipeline {
   readonly #order: WriteOrder;
   /** Among which requests the order holds. */
   scope: 'connection' | 'shard' = 'connection';
+  /** False for a proxy, which must hear of the wait, and sends the read again itself. */
+  waitsForIndexes = true;
   #batch = NO_BATCH;
   #done: Done = () => {};
   /** Where the batch has gone, if it went whole. */
@@ -431,6 +434,7 @@ export class Pipeline {
     else if (result.reason === 'leaves-shard') this.#leaving = (this.#leaving ?? new Set()).add(request);
     else if (result.reason === 'session-unproven' && request.type === 'session-write')
       this.#shards.sessions.doubt(request.session);
+    else if (result.reason === 'index-behind' && this.waitsForIndexes && !isWrite(request)) return;
     else if (!isMisrouted(result) && !(hasReason(result, 'locked') && isStaleRead(request)))
       this.#results[at] = result;
   }
@@ -447,11 +451,15 @@ export class Pipeline {
       this.#refusedAtMs ??= nowMs;
       const { noLeaderMs, answerMs } = options.timeouts ?? DEFAULT_TIMEOUTS;
       const isSplitting = first !== undefined && isMisrouted(first);
-      const isLate = nowMs >= this.#refusedAtMs + (isSplitting ? answerMs : noLeaderMs);
+      const isIndexing = hasReason(first, 'index-behind');
+      const isLate = isIndexing
+        ? nowMs >= this.#refusedAtMs + indexWaitMsOf(this.#batch[0]) || this.#requester.hasGivenUp
+        : nowMs >= this.#refusedAtMs + (isSplitting ? answerMs : noLeaderMs);
       if (!isLate && !calls.isStopped) {
         // A leader has answered, so the wait for the new shard's leader begins only now.
-        if (isSplitting) this.#requester.onProgress?.(nowMs);
-        calls.pause(RETRY_MS, () => this.#advance());
+        if (isSplitting || isIndexing) this.#requester.onProgress?.(nowMs);
+        if (isIndexing) calls.pause(INDEX_RETRY_MS, () => this.resume());
+        else calls.pause(RETRY_MS, () => this.#advance());
         return;
       }
       this.#results[0] = first;

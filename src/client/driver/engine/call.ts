@@ -52,6 +52,8 @@ export interface CallTerms<K extends Kind = never> {
   readonly onlyReads?: boolean;
   /** A node would refuse a repeat, so a short silence is no reason for one. */
   readonly isUnrepeatable?: boolean;
+  /** Whether a failure that is retried shows that the cluster works on the call. The timeout then begins anew. */
+  isProgress?(failure: Failure): boolean;
   /** Returns a body that is sent in place of giving this answer, or null. It keeps the call's lane and number. */
   amend?(answer: Answer<K>): Body<K> | null;
   /** Sees each response first, and returns true for one after which the attempt goes on. */
@@ -318,6 +320,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
 
   #retry(failure: Failure): void {
     this.#lastFailure = failure;
+    if (this.#terms.isProgress?.(failure) === true) this.restartTimeout(this.#timeoutMs);
     if (this.onlyNodeId === 0) this.#attemptAfterPause();
     else this.fail(failure);
   }

@@ -92,6 +92,15 @@ function parseWords({ command, words: given, from }: Pick<Read, 'command' | 'wor
   return { is: command, index, field: command === 'tags' ? words.text('the field') : '' };
 }
 
+/** Ten million documents take about so long to index. */
+const INDEX_WAIT_MS = 15 * 60_000;
+
+export function indexWaitMs(read: Read): number {
+  const parsed = parseRead(read);
+  const timeoutMs = 'options' in parsed ? parsed.options.selection.timeoutMs : TIMEOUT_MS_MAX;
+  return timeoutMs < TIMEOUT_MS_MAX ? timeoutMs : INDEX_WAIT_MS;
+}
+
 /** @throws Refused */
 export function* scanShard(
   reading: Reading,
