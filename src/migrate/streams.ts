@@ -185,6 +185,8 @@ function* describe(
 ): Work<Result> {
   const started = operationOf(request).run(keys, request);
   const answer = isWork(started) ? yield* started : started;
+  // Reading the groups again must not count towards the limit of a transaction.
+  const { touchedBytes } = keys;
   const groups = Group.all(Stream.require(keys, request));
   const rewrite = (result: Result): Result => {
     if (result.type === 'list') return listResult(result.items.map(rewrite));
@@ -197,5 +199,7 @@ function* describe(
     }
     return listResult(kept, 'map');
   };
-  return rewrite(answer);
+  const old = rewrite(answer);
+  keys.touchedBytes = touchedBytes;
+  return old;
 }

@@ -151,7 +151,8 @@ function* readIdempotency(input: RdbInput, writes: KeyWrites): KeyReading {
   const { key } = writes;
   const [seconds, idsMax, producers] = [yield* input.length(), yield* input.length(), yield* input.length()];
   const isDefault = seconds === DEFAULT_RETENTION.seconds && idsMax === DEFAULT_RETENTION.idsMax;
-  if (!isDefault)
+  // With the default settings it changes nothing. It shows that the stream has producers, which may have no ids.
+  if (!isDefault || producers > 0)
     yield* writes.command('XCFGSET', key, 'IDMP-DURATION', String(seconds), 'IDMP-MAXSIZE', String(idsMax));
   for (let left = producers; left > 0; left--) {
     const producer = yield* input.string();
