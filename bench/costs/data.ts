@@ -104,6 +104,7 @@ export function* dataOf(size: number): Iterable<Words> {
   yield* documentsOf(size);
   yield* productsOf(size);
   for (let at = 0; at < size; at++) yield ['VADD', 'vectors', ...drawVector(), memberOf(at)];
+  for (let at = 0; at < size; at++) yield ['FT.SUGADD', 'suggestions', memberOf(at), `${1 + (at % 100)}`];
   yield* scripts();
   yield ['ACL', 'SETUSER', 'app', 'on', '>secret', '~*', '&*', '+@all'];
 }

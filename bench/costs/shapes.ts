@@ -302,6 +302,15 @@ const SEARCH = `
   FT.EXPLAINCLI products word$index
   FT.DEL products $own; SET $own $value
   FT._LIST
+  FT.SEARCH with highlights: FT.SEARCH products word$index HIGHLIGHT SUMMARIZE
+  FT.SYNUPDATE products shades colour color
+  FT.SYNDUMP products
+  FT.SUGADD suggestions $member 1 INCR
+  FT.SUGDEL suggestions $own; FT.SUGADD suggestions $own 1
+  FT.SUGGET suggestions m
+  FT.SUGGET with a mistake: FT.SUGGET suggestions $member FUZZY
+  FT.SUGLEN suggestions
+  FT.SUGRANGE suggestions $member 10
   FT.CREATE $own PREFIX 1 none: SCHEMA a TAG; FT.ALTER $own SCHEMA ADD b TAG; FT.DROPINDEX $own
   FT.ALIASADD $own products; FT.ALIASUPDATE $own products; FT.ALIASDEL $own`;
 

@@ -42,6 +42,12 @@ const COLLECTIONS: Readonly<Record<string, Collection | undefined>> = {
   },
   stream: { members: ['entry', 'entries'], sizeVerb: 'XLEN', titles: ['Id', 'Fields'], read: readEntries },
   vectorset: { members: ELEMENTS, sizeVerb: 'VCARD', titles: ['Element'], read: readElements },
+  trietype0: {
+    members: ['suggestion', 'suggestions'],
+    sizeVerb: 'FT.SUGLEN',
+    titles: ['Suggestion', 'Weight', 'Payload'],
+    read: readSuggestions,
+  },
 };
 
 /**
@@ -79,6 +85,14 @@ function ranked(verb: string, ...options: string[]): Collection['read'] {
       next: start + count < size ? `${start + count}` : null,
     };
   };
+}
+
+async function readSuggestions({ ask, key, from }: Place, count: number): ReturnType<Collection['read']> {
+  const rows = inRows(
+    itemsOf(await ask('FT.SUGRANGE', key, fromLatin1(from), `${count + 1}`)).map(bytesOf),
+    3,
+  );
+  return { rows: rows.slice(0, count), next: rows.length > count ? toLatin1(rows[count - 1][0]) : null };
 }
 
 async function readEntries({ ask, key, from }: Place, count: number): ReturnType<Collection['read']> {

@@ -11,7 +11,11 @@ import { Reading } from '../kv/records/reading.ts';
 import type { Head, StoredValue } from '../kv/records/stored_value.ts';
 
 const KEY_BYTES_SHOWN = 100;
-const NOUNS: Readonly<Record<string, string>> = { zset: 'sorted set', string: 'long bitmap' };
+const NOUNS: Readonly<Record<string, string>> = {
+  zset: 'sorted set',
+  string: 'long bitmap',
+  trietype0: 'dictionary of suggestions',
+};
 
 export function isServerType({ tag }: Head): boolean {
   return isCollectionTag(tag);

@@ -48,6 +48,7 @@ import { SORTED_SET } from './sorted_set/index.ts';
 import { STREAM } from './stream/index.ts';
 import { CHUNKED_STRING, STRING } from './string/index.ts';
 import { STRING_VIEWS } from './string_views/index.ts';
+import { SUGGESTIONS } from './suggestions/index.ts';
 import { VECTOR_SET } from './vector_set/index.ts';
 
 const BUILT_IN = [
@@ -94,6 +95,7 @@ const ALL: readonly Kind[] = [
     ],
   },
   SEARCH,
+  SUGGESTIONS,
 ];
 
 /** The commands that make requests, without those of a connection or a feature. `server/features/command_table.ts` has them all. */

@@ -21,6 +21,7 @@ import { TreeRecords } from './collection/tree_records.ts';
 import { FieldExpiries } from './hash/field_expiries.ts';
 import { isSoundStream } from './stream/soundness.ts';
 import { Stream } from './stream/stream.ts';
+import { Dictionary } from './suggestions/dictionary.ts';
 
 export interface CheckedCollections {
   /** The ids of the sound collections that have records. */
@@ -75,6 +76,7 @@ function isSound(keys: LiveKeys, storeKey: Uint8Array, found: StoredValue): bool
     if (bytes !== records.bytes) return false;
     if (layout !== LAYOUTS.list && !trees.every(isOrdered)) return false;
     if (layout === LAYOUTS.stream) return isSoundStream(Stream.open(keys, userKeyOf(storeKey)));
+    if (layout === LAYOUTS.trietype0) return Dictionary.open(keys, userKeyOf(storeKey)).isSound();
     if (layout === LAYOUTS.timedHash) return new FieldExpiries(trees).isSound();
     return layout !== LAYOUTS.zset || scoresAgree(trees);
   } catch (error) {

@@ -48,10 +48,6 @@ const ADVICE: readonly (readonly [commands: readonly string[], advice: string])[
   ],
   [['CLUSTER LINKS'], 'INFO names the unreachable members'],
   [
-    ['FT.SUGADD', 'FT.SUGGET', 'FT.SUGDEL', 'FT.SUGLEN'],
-    'suggestions are left out; search for a prefix, such as hel*',
-  ],
-  [
     ['FT.SPELLCHECK', 'FT.DICTADD', 'FT.DICTDEL', 'FT.DICTDUMP'],
     'spelling is left out; search for similar words, such as %helo%',
   ],

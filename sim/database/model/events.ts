@@ -27,7 +27,7 @@ const REPLACING =
   /^(SETX?|[PM]?SETEX|GET(EX|DEL)|DEL(EX)?|UNLINK|P?EXPIRE(AT)?|BITOP|SORT|GEORADIUS.*|.*STORE(-ASKING)?)$/;
 /** These send no `del` when they remove a key. */
 const SILENTLY_REMOVING = /^(RENAME|MOVE|JSON\.)/;
-const SILENT = /^(V|FLUSH|DROP|XCFGSET|XIDMPRECORD)/;
+const SILENT = /^(V|FT\.SUG|FLUSH|DROP|XCFGSET|XIDMPRECORD)/;
 
 /** Names are separated by spaces. The first rule for a verb counts, and a verb without one sends its own name. */
 const RULES: readonly Rule[] = [

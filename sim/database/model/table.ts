@@ -19,6 +19,7 @@ import { SORT } from './commands/sort.ts';
 import { SORTED_SETS } from './commands/sorted_sets.ts';
 import { STREAMS } from './commands/streams.ts';
 import { STRINGS } from './commands/strings.ts';
+import { SUGGESTIONS } from './commands/suggestions.ts';
 import { VECTORS } from './commands/vectors.ts';
 import type { Stored } from './database.ts';
 import { type Arguments, KEY_SLOTS, Syntax, type Words } from './syntax.ts';
@@ -44,6 +45,7 @@ export const FAMILIES: readonly Family[] = [
   FIELD_EXPIRY,
   GEO,
   SEARCH,
+  SUGGESTIONS,
 ];
 
 export interface Row extends Command {

@@ -38,6 +38,7 @@ export const LAYOUTS = {
   stream: { tag: 6, trees: 2, mayBeEmpty: true },
   timedHash: { tag: TIMED_TAG, trees: 3, mayBeEmpty: false },
   bitmap: { tag: CHUNKED_TAG, trees: 1, mayBeEmpty: true },
+  trietype0: { tag: 10, trees: 3, mayBeEmpty: false },
 } as const satisfies Record<string, Layout>;
 
 export class StoredCollection {
@@ -169,5 +170,5 @@ export function storedBytes(found: StoredValue): number {
 }
 
 export function isCollectionTag(tag: number): boolean {
-  return tag >= LAYOUTS.hash.tag && tag <= LAYOUTS.bitmap.tag;
+  return (tag >= LAYOUTS.hash.tag && tag <= LAYOUTS.bitmap.tag) || tag === LAYOUTS.trietype0.tag;
 }

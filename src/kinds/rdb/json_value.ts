@@ -6,13 +6,13 @@ import { JSON_TYPE } from '../json/document_type.ts';
 import * as encode from './encode.ts';
 import { jsonOfCbor } from './json_cbor.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
+import { moduleId, Tag } from './module_items.ts';
 import { type RdbInput, TOO_LONG } from './rdb_input.ts';
 
 export const JSON_VERSIONS = [2, 3, 4];
 const CBOR_VERSION = 4;
 /** Later releases of RedisJSON read it too. */
 const WRITTEN_VERSION = 3n;
-const [STRING_ITEM, END] = [5, 0];
 const VALUES_PER_PAUSE = size('payload-step-values', 4096, 2);
 
 /** @throws RdbError */
@@ -44,6 +44,6 @@ function* decode(cbor: Buffer, input: RdbInput, writes: KeyWrites): KeyReading<B
 
 /** What follows the type and the key. */
 export function encodeDocument<Text extends Uint8Array>(text: Text): (Buffer | Text)[] {
-  const id = Buffer.from(`${JSON_TYPE.replace('-', '+')}AA=`, 'base64').readBigUInt64BE() | WRITTEN_VERSION;
-  return [encode.length(id), Buffer.of(STRING_ITEM), encode.length(text.length), text, Buffer.of(END)];
+  const id = moduleId(JSON_TYPE, WRITTEN_VERSION);
+  return [encode.length(id), Buffer.of(Tag.string), encode.length(text.length), text, Buffer.of(Tag.end)];
 }

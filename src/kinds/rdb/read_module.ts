@@ -1,16 +1,18 @@
 /**
- * Reads the values of Redis' modules. Each is an id and a list of tagged items, so the value of an unknown module can be skipped.
- * The id holds a name of 9 characters of 6 bits, and 10 bits of version. JSON values and vector sets are carried over.
+ * Reads the values of Redis' modules. Their items are tagged (`module_items.ts`), so the value of an unknown module can be skipped.
+ * JSON values, vector sets and dictionaries of suggestions are carried over.
  */
 
 import { knows, PEER_REVISION, PeerRevision } from '../../base/peer_revision.ts';
 import { fewerLinks, LINKS_MAX } from '../../vector/spec.ts';
 import { JSON_TYPE } from '../json/document_type.ts';
+import { SUGGESTIONS_TYPE } from '../suggestions/entry.ts';
 import { JSON_VERSIONS, readDocument } from './json_value.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
+import { string, Tag, unsigned } from './module_items.ts';
 import { RdbError, type RdbInput, type Reading, TOO_LONG } from './rdb_input.ts';
+import { readSuggestions, SUGGESTIONS_VERSIONS } from './suggestions_value.ts';
 
-const Tag = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4, string: 5 } as const;
 export const OTHER_PROJECTION =
   'it was made with REDUCE: its vectors are copied, but new vectors and queries are projected differently';
 
@@ -31,8 +33,17 @@ export function* readModuleValue(
   if (name === JSON_TYPE && JSON_VERSIONS.includes(version))
     yield* readDocument(yield* string(input), version, input, writes);
   else if (name === 'vectorset' && version === 0) yield* readVectorSet(input, writes, revision);
+  else if (isReadAsSuggestions(name, version, revision)) yield* readSuggestions(input, version, writes);
   else yield* writes.omit(`its type ${name} (version ${version}) is not supported`);
   yield* skipModuleItems(input);
+}
+
+export function isReadAsSuggestions(name: string, version: number, revision: number): boolean {
+  return (
+    name === SUGGESTIONS_TYPE &&
+    SUGGESTIONS_VERSIONS.includes(version) &&
+    knows(revision, PeerRevision.SearchChanges)
+  );
 }
 
 /** The characters are those of base64url. */
@@ -111,14 +122,4 @@ function expandVector(
     else vector.writeFloatLE(stored[at >> 3] & (1 << (at & 7)) ? 1 : -1, 4 * at);
   }
   return vector;
-}
-
-function* unsigned(input: RdbInput): Reading<bigint> {
-  if ((yield* input.length()) !== Tag.unsigned) throw new RdbError("a module's value lacks a number");
-  return yield* input.exactLength();
-}
-
-function* string(input: RdbInput): Reading<Buffer> {
-  if ((yield* input.length()) !== Tag.string) throw new RdbError("a module's value lacks a string");
-  return yield* input.string();
 }

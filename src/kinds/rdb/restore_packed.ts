@@ -29,7 +29,7 @@ import { type KeyPart, KeyWrites, toBuffer } from './key_writes.ts';
 import { CHECKSUM_BYTES, Checksum, LENGTH_64, ValueType } from './layout.ts';
 import { ENDS_EARLY, openPayload } from './payload.ts';
 import { MORE, OVER_BUDGET, RdbError, RdbInput } from './rdb_input.ts';
-import { moduleName } from './read_module.ts';
+import { isReadAsSuggestions, moduleName } from './read_module.ts';
 import { readValue } from './read_value.ts';
 import { BAD_FORMAT, describeDamage, notWhole, replaceKey, writeOf } from './restored_key.ts';
 
@@ -101,7 +101,8 @@ export function checkType(payload: Uint8Array, context: CommandContext): Invalid
   if (payload[1] !== LENGTH_64) return invalid(BAD_FORMAT);
   const id = toBuffer(payload).readBigUInt64BE(2);
   const [name, version] = [moduleName(id), Number(id & 1023n)];
-  return MODULES.includes(`${name} ${version}`)
+  return MODULES.includes(`${name} ${version}`) ||
+    isReadAsSuggestions(name, version, context.commonRevision?.() ?? 0)
     ? null
     : invalid(notWhole(`its type ${name} (version ${version}) is not supported`));
 }

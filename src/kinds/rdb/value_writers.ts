@@ -8,6 +8,7 @@ import { EXPIRY_FIELD, type ExportRecord } from '../../protocol/kind_exchange.ts
 import { DEFAULT_RETENTION } from '../stream/producers.ts';
 import * as encode from './encode.ts';
 import { ValueType } from './layout.ts';
+import { encodeSuggestion, SUGGESTIONS_END, SUGGESTIONS_START } from './suggestions_value.ts';
 
 type Fields = ExportRecord['fields'];
 
@@ -51,6 +52,8 @@ export const VALUE_WRITERS: Readonly<Record<string, (writing: Writing) => ValueW
     ]),
   hash: (writing) => new HashWriter(writing),
   stream: (writing) => new StreamWriter(writing),
+  suggestions: (writing) =>
+    plainWriter(writing, ValueType.module, encodeSuggestion, [SUGGESTIONS_START, SUGGESTIONS_END]),
   bitmap: (writing) => new LongStringWriter(writing),
 };
 
@@ -94,11 +97,16 @@ class Members {
   }
 }
 
-function plainWriter(writing: Writing, type: number, piecesOf: (fields: Fields) => Buffer[]): ValueWriter {
+function plainWriter(
+  writing: Writing,
+  type: number,
+  piecesOf: (fields: Fields) => Buffer[],
+  [before, after]: readonly (readonly Buffer[])[] = [],
+): ValueWriter {
   const members = new Members(writing);
   return {
     add: (_part, fields) => members.add(piecesOf(fields)),
-    finish: () => (members.count === 0 ? null : { type, chunks: members.chunks() }),
+    finish: () => (members.count === 0 ? null : { type, chunks: members.chunks(before, after) }),
     discard: () => members.discard(),
   };
 }

@@ -35,6 +35,7 @@ const FREEING: ReadonlySet<string> = new Set<PointWrite['type']>([
   'zset-remove-range',
   'zset-pop',
   'zset-pop-first',
+  'suggestion-delete',
   'stream-trim',
   'stream-trim-by-policy',
   'stream-delete',

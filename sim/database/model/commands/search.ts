@@ -18,11 +18,13 @@ import {
   type Scan,
   type SearchIndex,
   scan,
+  searchMarked,
   searchNearest,
   searchPlainly,
   searchWithScores,
   tagsOf,
 } from './search_scan.ts';
+import { dumpOf, withSynonyms } from './search_words.ts';
 import { setTo } from './strings.ts';
 
 declare module '../database.ts' {
@@ -72,6 +74,8 @@ export const SEARCH: Family = {
     hashIndex: ({ random }) => random.pick(NAMES.HASH),
     jsonIndex: ({ random }) => random.pick(NAMES.JSON),
     alias: ({ random }) => random.pick(ALIASES),
+    group: ({ random }) => random.pick(['g1', 'g2']),
+    synonym: ({ random }) => random.pick([...WORDS, 'insect']),
     prefix: ({ random }) => random.pick(PREFIXES),
     ...constants({ tagField: PATHS.HASH.T, numberField: PATHS.HASH.N, wordField: PATHS.HASH.W }),
     ...constants({ vectorField: PATHS.HASH.V, tagPath: PATHS.JSON.T, numberPath: PATHS.JSON.N }),
@@ -100,6 +104,13 @@ export const SEARCH: Family = {
     write('FT.DROPINDEX index [DD]', dropIndex, ...TRAITS),
     write('(FT.ALIASADD|FT.ALIASUPDATE) alias index', moveAlias, ...TRAITS),
     write('FT.ALIASDEL alias', moveAlias, ...TRAITS),
+    write('FT.SYNUPDATE index group synonym [synonym]', addSynonyms, ...TRAITS, 'newest'),
+    reading('FT.SYNDUMP index', ({ index }) => dumpOf(index.synonyms), 'newest'),
+    reading(
+      'FT.SEARCH index:hashIndex query:word RETURN 1 W (HIGHLIGHT|SUMMARIZE FRAGS 1000 LEN 0) DIALECT 2',
+      searchMarked,
+      'newest',
+    ),
     read('FT._LIST', (_args, db) => indexesIn(db).map(({ name }) => name), ...TRAITS),
     reading('FT.INFO index', infoOf),
     reading('FT.TAGVALS index T', tagsOf),
@@ -177,6 +188,14 @@ function dropIndex(args: Arguments, db: Database): Expected {
   }
   catalogueOf(draft).delete(keyOf(index));
   return 'OK';
+}
+
+function addSynonyms(args: Arguments, db: Database): Expected {
+  const index = indexOf(args, db);
+  return save(
+    { ...index, synonyms: withSynonyms(index.synonyms, args.one('group'), args.all('synonym')) },
+    db,
+  );
 }
 
 function moveAlias(args: Arguments, db: Database): Expected {

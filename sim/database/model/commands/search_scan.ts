@@ -19,6 +19,7 @@ import {
   textOf,
 } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
+import { highlighted, type Synonyms, summarized, synonymsOf } from './search_words.ts';
 
 export type Field = 'T' | 'N' | 'W' | 'V';
 
@@ -29,6 +30,7 @@ export interface SearchIndex {
   readonly prefixes: readonly string[];
   readonly fields: readonly Field[];
   readonly aliases: readonly string[];
+  readonly synonyms?: Synonyms;
 }
 
 interface Document {
@@ -147,7 +149,11 @@ function matching({ index, documents }: Scan, query: string): Document[] {
   const clauses = [...query.matchAll(CLAUSE)];
   return documents.filter((document) =>
     clauses[query.includes(' | ') ? 'some' : 'every'](
-      ([, minus, field, term]) => holds(document, field, term) !== (minus === '-'),
+      ([, minus, field, term]) =>
+        (field === 'W' ? [term, ...synonymsOf(index.synonyms, term)] : [term]).some((one) =>
+          holds(document, field, one),
+        ) !==
+        (minus === '-'),
     ),
   );
 }
@@ -173,6 +179,21 @@ export function searchPlainly(found: Scan, args: Arguments): Expected {
   return pageOf(hits, hits.length, args.number('count', PAGE));
 }
 
+/** The query is one word, and the index is on hashes. */
+export function searchMarked(found: Scan, args: Arguments): Expected {
+  const word = args.one('query').slice('@W:'.length);
+  const words = [word, ...synonymsOf(found.index.synonyms, word)];
+  const hits = matching(found, args.one('query')).map(({ stored }) => {
+    const text = (stored.type === 'hash' && stored.content.get(PATHS.HASH.W)) || '';
+    return {
+      key: stored.key,
+      rank: 0,
+      shown: [['W', (args.has('HIGHLIGHT') ? highlighted : summarized)(text, words)]],
+    };
+  });
+  return pageOf(hits, hits.length, PAGE);
+}
+
 export function searchNearest(found: Scan, args: Arguments): Expected {
   const [query, from] = [args.one('query'), vectorOf(args.one('vector'))];
   const hits = matching(found, query).flatMap(({ stored: { key }, vector }) => {
@@ -187,11 +208,22 @@ export function searchNearest(found: Scan, args: Arguments): Expected {
 export function searchWithScores(found: Scan, args: Arguments): Expected {
   const [query, { documents }] = [args.one('query'), found];
   const own = matching(found, query);
-  const rarity = Math.log(1 + (documents.length - own.length + 0.5) / (own.length + 0.5));
+  const word = query.slice('@W:'.length);
+  const synonyms = synonymsOf(found.index.synonyms, word);
+  const sizeOf = (one: string): number => documents.filter(({ words }) => words.includes(one)).length;
+  // Each synonym counts as if it were as common as the most common.
+  const terms = [
+    { term: word, size: sizeOf(word) },
+    ...synonyms.map((term) => ({ term, size: Math.max(...synonyms.map(sizeOf)) })),
+  ];
   const meanLength = documents.reduce((sum, { words }) => sum + words.length, 0) / documents.length;
   const hits = own.map(({ stored: { key }, words }) => {
-    const times = words.filter((word) => query === `@W:${word}`).length;
-    const score = (rarity * times * (K1 + 1)) / (times + K1 * (1 - B + (B * words.length) / meanLength));
+    let score = 0;
+    for (const { term, size } of terms) {
+      const rarity = Math.log(1 + (documents.length - size + 0.5) / (size + 0.5));
+      const times = words.filter((one) => one === term).length;
+      score += (rarity * times * (K1 + 1)) / (times + K1 * (1 - B + (B * words.length) / meanLength));
+    }
     return { key, rank: -score, shown: [about(score)] };
   });
   return pageOf(hits, hits.length, PAGE);

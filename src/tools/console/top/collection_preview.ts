@@ -22,7 +22,7 @@ export async function previewCollection(
     type === 'vectorset' ? null : await readCollectionPage({ ask, key, from: '' }, type, READ_BYTES);
   if (page === null) return null;
   const { size, noun } = page;
-  const name = type === 'zset' ? 'sorted set' : type;
+  const name = { zset: 'sorted set', trietype0: 'dictionary' }[type] ?? type;
   const rankCells = type === 'list' || type === 'zset' ? 1 : 0;
   const rows = page.rows.slice(0, MEMBERS_MAX);
   const cells = rows.map((row) => row.slice(rankCells).flatMap(itemsIn).slice(0, ROW_ITEMS_SHOWN));

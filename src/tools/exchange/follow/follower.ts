@@ -22,7 +22,7 @@ import { lossOf, SourceLost } from './history.ts';
 import type { MoveState, Position } from './move_state.ts';
 import { readCommand, readSnapshot, type StreamCommand } from './read_commands.ts';
 import { LinkBroken, ReplicaLink, type StreamPlace } from './replica_link.ts';
-import { INDEXES_NOT_COPIED, isOfSearchIndex, translate, upper } from './translate.ts';
+import { isOfSearchIndex, translate, upper } from './translate.ts';
 import type { Verifier } from './verifier.ts';
 import { writtenDatabases, writtenKeys } from './written_keys.ts';
 
@@ -327,7 +327,7 @@ export class Follower {
   ): (readonly Buffer[])[] {
     const { buckets, from } = this.#options;
     if (!isWhole) return this.#skip(words, 'it is too long');
-    if (isOfSearchIndex(verb)) return this.#skip(words, INDEXES_NOT_COPIED);
+    if (isOfSearchIndex(verb)) return this.#skip(words, 'it defines a search index');
     if (!buckets.has(selected)) return this.#skip(words, 'it comes from a database that is not moved');
     if (verb === 'MOVE' && !buckets.has(named[1])) return [[DEL, words[1]]];
     // A single database may have another bucket than its number would choose.

@@ -79,7 +79,7 @@ export function translate(verb: string, words: Command, nowMs: number, omit: War
 
 /** Such a command must not run here: it would change an index that has only the same name. */
 export function isOfSearchIndex(verb: string): boolean {
-  return verb.startsWith('FT.');
+  return /^_?FT\.(?!SUG)/.test(verb);
 }
 
 export function upper(word: Buffer): string {

@@ -12,7 +12,9 @@
 
 import { integerOf } from '../../../protocol/kind_exchange.ts';
 import { BucketLink } from '../bucket_link.ts';
+import type { Warn } from '../export_run.ts';
 import { type Difference, differences, keysOfBoth, lastingDifferences } from '../from_redis/compare_keys.ts';
+import { copyIndexes } from '../from_redis/copy_indexes.ts';
 import { copyKeys } from '../from_redis/copy_keys.ts';
 import {
   type CopiedDatabase,
@@ -62,6 +64,7 @@ export class Verifier {
   #forLastRound = new KeySets();
   /** How long it took to find that out, which the last round repeats. */
   #lastRoundMs = 0;
+  #hasDefinedIndexes = false;
   readonly #large: LargeKeys;
 
   constructor(options: VerifierOptions, following: Following) {
@@ -97,6 +100,11 @@ export class Verifier {
    * @param kind A `rehearsal` also reads the keys that are due again already, so that it takes as long as the last round would.
    */
   async check(kind: 'round' | 'rehearsal'): Promise<void> {
+    // The nodes build the indexes while Redis still serves. The last round reports what they lack.
+    const onServer = this.#hasDefinedIndexes
+      ? undefined
+      : (source: RedisSource, target: BucketLink) => this.#copyIndexes(source, target, () => {});
+    this.#hasDefinedIndexes = true;
     await this.#round(async (visit, pages) => {
       const { number } = visit.database;
       const keep = (key: Buffer): void => this.#forLastRound.add(number, key);
@@ -123,7 +131,7 @@ export class Verifier {
         await this.#compareAndRepair(visit, keys, repairing);
         if (this.#forLastRound.size > kept) this.#lastRoundMs += performance.now() - startMs;
       }
-    });
+    }, onServer);
   }
 
   /**
@@ -160,8 +168,14 @@ export class Verifier {
         for (const omission of omissionsOfServer(source.info, numbers))
           options.warn(`not copied: ${omission}`);
         await copyLibraries(source, target, options.warn);
+        await this.#copyIndexes(source, target, options.warn);
       },
     );
+  }
+
+  #copyIndexes(source: RedisSource, first: BucketLink, warn: Warn): Promise<void> {
+    const [number] = this.#options.buckets.keys();
+    return copyIndexes(source, number === 0 ? first : null, warn);
   }
 
   /** @param onServer Called once, for what belongs to no database. */

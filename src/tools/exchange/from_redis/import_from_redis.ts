@@ -7,6 +7,7 @@ import type { Warn } from '../export_run.ts';
 import { loadLibrary, readLibraries } from '../libraries.ts';
 import { toBuffer } from '../record.ts';
 import { compareKeys, type Difference } from './compare_keys.ts';
+import { copyIndexes } from './copy_indexes.ts';
 import { copyKeys } from './copy_keys.ts';
 import { farExpiry, omissionsOfServer, setupOf } from './omissions.ts';
 import { RedisSource } from './redis_source.ts';
@@ -63,9 +64,10 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
       });
     }
     source.onFarExpiry = () => {};
-    await withTarget({ bucket: options.bucket ?? bucketOfDatabase(0) }, (target) =>
-      copyLibraries(source, target, warn),
-    );
+    await withTarget({ bucket: options.bucket ?? bucketOfDatabase(0) }, async (target) => {
+      await copyLibraries(source, target, warn);
+      await copyIndexes(source, (options.from.database ?? 0) === 0 ? target : null, warn);
+    });
     const { toleranceMs } = source;
     for (const database of databases) {
       await withTarget(database, async (target) => {

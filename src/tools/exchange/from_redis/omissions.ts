@@ -20,12 +20,9 @@ const USERS_NAMED = 100;
 export function omissionsOfServer(info: string | null, copied: readonly number[]): string[] {
   if (info === null)
     return ['other databases, functions and search indexes, if there are any: Redis refuses INFO'];
-  const omissions = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)]
+  return [...info.matchAll(/^db(\d+):keys=(\d+)/gm)]
     .filter(([, number]) => !copied.includes(Number(number)))
     .map(([, number, keys]) => `database ${number}, with ${counted(Number(keys), 'key')}`);
-  const indexes = Number(/^search_number_of_indexes:(\d+)/m.exec(info)?.[1] ?? 0);
-  if (indexes > 0) omissions.push(`${counted(indexes, 'search index', 'search indexes')} (FT._LIST)`);
-  return omissions;
 }
 
 /** Says which users, settings and cached scripts stay behind. They are no data, so they do not change the exit code. */

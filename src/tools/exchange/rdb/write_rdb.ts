@@ -80,6 +80,7 @@ class KeyWriter {
   #documents = 0;
   #jsonKeys = 0;
   #expiringHashes = 0;
+  #dictionaries = 0;
 
   constructor(content: RdbContent) {
     this.#content = content;
@@ -111,6 +112,7 @@ class KeyWriter {
     const value = writer.finish();
     if (value !== null) {
       if (value.type === ValueType.expiringHash) this.#expiringHashes++;
+      if (value.type === ValueType.module) this.#dictionaries++;
       if (value.type === ValueType.stream5)
         this.#content.note(
           `the stream '${printable(key)}' has released entries or settings (XNACK, XCFGSET), so the file needs Redis 8.8`,
@@ -133,6 +135,8 @@ class KeyWriter {
       note(
         'the file has JSON documents, so it needs a Redis with RedisJSON; --documents none makes them strings',
       );
+    if (this.#dictionaries > 0)
+      note('the file has dictionaries of suggestions, so it needs a Redis with RediSearch');
     if (this.#expiringHashes > 0)
       note('some hashes have fields with an expiry, so the file needs Redis 7.4 or later');
   }

@@ -1,0 +1,172 @@
+/** Dictionaries of suggestions. */
+import fc from 'fast-check';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Draft, type Records, TIMELESS } from '../../sim/database/model/database.ts';
+import { execute } from '../../sim/database/model/execute.ts';
+import { describe as describeReply, matches, type Reply } from '../../sim/database/model/reply.ts';
+import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
+import { setTinySizes } from '../../src/base/sizes.ts';
+import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { Dictionary } from '../../src/kinds/suggestions/dictionary.ts';
+import { Reading } from '../../src/kv/records/reading.ts';
+import type { Result } from '../../src/kv/requests/result.ts';
+import { makeCommand } from '../../src/protocol/command_table.ts';
+import { runs } from '../long.ts';
+import { CONTEXT } from '../protocol/readable.ts';
+import { keyIn, ShardRig } from '../shards/rig.ts';
+import { loneMachine } from './lone_machine.ts';
+import { DUMP_OF_REDIS } from './suggestions_dump.ts';
+
+afterEach(() => setTinySizes([]));
+
+function plain(result: Result): Reply {
+  if (result.type === 'list') return result.items.map(plain);
+  if (result.type === 'value') return result.value && fromUtf8(result.value);
+  return result.type === 'count'
+    ? result.count
+    : result.type === 'double'
+      ? `${result.value}`
+      : expect.fail(JSON.stringify(result));
+}
+
+it('answers as a scan of all suggestions would, while its blocks split and merge', () => {
+  setTinySizes(['suggestion-block-items']);
+  const text = fc.string({ unit: fc.constantFrom(...'abcA'), minLength: 1, maxLength: 5 });
+  const entries = fc.array(fc.tuple(text, fc.integer({ min: -3, max: 9 })), {
+    minLength: 150,
+    maxLength: 250,
+  });
+  fc.assert(
+    fc.property(fc.noShrink(fc.noBias(entries)), (added) => {
+      const { run, store, machine } = loneMachine();
+      let records: Records = new Map();
+      const check = (line: string): void => {
+        const draft = new Draft(records, TIMELESS);
+        const [expected, reply] = [
+          execute({ database: 1, action: line.split(' ') }, draft, 'one'),
+          plain(run(line)),
+        ];
+        records = draft.records();
+        if (!matches(expected, reply))
+          expect.fail(`${line}: ${describeReply(reply)}, not ${describeReply(expected)}`);
+      };
+      const lines = [
+        ...added.map(
+          ([one, weight], at) => `FT.SUGADD d ${one} ${weight}${['', ' INCR', ' PAYLOAD p'][at % 3]}`,
+        ),
+        ...added.map(([one]) => `FT.SUGDEL d ${one}`),
+      ];
+      const heights = lines.map((line, at) => {
+        check(line);
+        const prefix = added[(7 * at) % added.length][0].slice(0, at % 5);
+        check(`FT.SUGGET d ${prefix}${at % 2 ? ' FUZZY' : ''} MAX ${1 + (at % 7)} WITHSCORES WITHPAYLOADS`);
+        const dictionary = Dictionary.open(new Reading(store, machine.state, null).keys, {
+          bucket: 'b',
+          key: utf8('d'),
+        });
+        expect(at % 10 > 0 || dictionary.isSound()).toBe(true);
+        return dictionary.height;
+      });
+      expect([Math.max(...heights) >= 3, plain(run('EXISTS d'))]).toEqual([true, 0]);
+    }),
+    { numRuns: runs(2) },
+  );
+});
+
+it.each([
+  ['equal', () => 1],
+  ['rising', (at: number) => at],
+])('reads a small part of a dictionary with %s weights for a prefix that all have', (_name, weightOf) => {
+  const { run } = loneMachine();
+  for (let at = 0; at < 3000; at++) run(`FT.SUGADD d a${at} ${weightOf(at)}`);
+  const read = vi.spyOn(Dictionary.prototype, 'itemsIn');
+  onTestFinished(() => read.mockRestore());
+  expect(plain(run('FT.SUGGET d a'))).toHaveLength(5);
+  expect(read.mock.results.flatMap(({ value }) => value).length).toBeLessThan(300);
+});
+
+describe('on shards', () => {
+  const rig = new ShardRig(3);
+  const client = rig.client();
+  rig.operate('SHARD SPLIT INTO 2');
+  const [here, there] = [keyIn(0, 2), keyIn(1, 2)];
+  const listed = (key: string) => client.ask(['FT.SUGRANGE', key, '', '10']);
+  const LISTED = ['Gießen', '2', '35390', 'gift', '0', null, 'Ginsheim', 'inf', null];
+  beforeEach(() => {
+    client.pipeline(
+      'FLUSHALL',
+      `FT.SUGADD ${here} Gießen 2 PAYLOAD 35390`,
+      `FT.SUGADD ${here} gift 0`,
+      `FT.SUGADD ${here} Ginsheim inf`,
+    );
+  });
+
+  it('ignores letter case, and takes a character of several bytes as one mistake', () => {
+    client.ask(`FT.SUGADD ${here} Köln 1`);
+    const replies = ['GIESS', 'koln', 'koln FUZZY', 'kööln FUZZY', 'köööln FUZZY'].map((words) =>
+      client.ask(`FT.SUGGET ${here} ${words}`),
+    );
+    expect(replies).toEqual([['Gießen'], [], ['Köln'], ['Köln'], []]);
+  });
+
+  it('is a key like others: it has a type and an expiry, and moves between shards', () => {
+    const replies = client.pipeline(
+      `EXPIRE ${here} 100`,
+      `COPY ${here} ${there}`,
+      `RENAME ${there} ${here}`,
+      `TYPE ${here}`,
+      `TTL ${here}`,
+      `SADD ${here} a`,
+    );
+    expect(replies).toEqual([
+      1,
+      1,
+      'OK',
+      'trietype0',
+      expect.closeTo(99, -1),
+      expect.stringMatching(/^-WRONGTYPE/),
+    ]);
+    expect(listed(here)).toEqual(LISTED);
+  });
+
+  it("is restored from Redis' dump, and dumps what Redis does", () => {
+    expect(client.ask(['RESTORE', there, '0', DUMP_OF_REDIS])).toBe('OK');
+    expect(listed(there)).toEqual(['hello', '2', 'p']);
+    const raw = rig.connect(1);
+    // The version and the checksum follow.
+    expect(raw.ask(`DUMP ${there}\r\n`)).toContain(DUMP_OF_REDIS.subarray(10, -10).toString('latin1'));
+  });
+
+  it.each([
+    [`FT.SUGADD ${here} ${'x'.repeat(256)} 1`, /at most 255 characters/],
+    [`FT.SUGADD ${here} a\0b 1`, /without a zero byte/],
+    [`FT.SUGADD ${here} a nan`, /invalid score/],
+    [`FT.SUGADD ${here} Ginsheim -inf INCR`, /not a number/],
+    [`FT.SUGGET ${here} ${'x'.repeat(100)}`, /Invalid query/],
+    [`FT.SUGGET ${here} g MAX 0`, /MAX/],
+  ])('refuses bad input (%#), and changes nothing', (command, error) => {
+    expect(client.ask(command)).toMatch(error);
+    expect(listed(here)).toEqual(LISTED);
+  });
+
+  it("obeys a user's keys", () => {
+    const replies = rig
+      .client()
+      .pipeline(
+        `ACL SETUSER ann on nopass %R~${here} +@search`,
+        'AUTH ann any',
+        `FT.SUGLEN ${here}`,
+        `FT.SUGDEL ${here} gift`,
+        `FT.SUGGET ${there} g`,
+      );
+    expect(replies.slice(2)).toEqual([3, ...Array(2).fill(expect.stringMatching(/^-NOPERM/))]);
+  });
+});
+
+it('is not restored while a node of the last release could not apply it', () => {
+  const context = { ...CONTEXT, valueBytes: 1024, commonRevision: () => OLDEST_PEER_REVISION };
+  expect(makeCommand(utf8('RESTORE'), [utf8('d'), utf8('0'), DUMP_OF_REDIS], context)).toMatchObject({
+    verb: 'invalid',
+    message: expect.stringContaining('trietype0'),
+  });
+});
