@@ -55,7 +55,7 @@ const ADVICE: readonly (readonly [commands: readonly string[], advice: string])[
   [['FT.ADD', 'FT.GET', 'FT.MGET'], 'documents are ordinary keys; use HSET and HGETALL'],
   [['FT.DROP'], 'use FT.DROPINDEX'],
   [['FT.CONFIG'], 'search has no settings; give DIALECT and TIMEOUT with each query'],
-  [['FT.PROFILE', 'FT.EXPLAINCLI'], 'use FT.EXPLAIN, and see SLOWLOG'],
+  [['FT.PROFILE'], 'use FT.EXPLAIN, and see SLOWLOG'],
 ];
 
 /** By command, in capital letters: `SWAPDB`, `CONFIG REWRITE`. */

@@ -21,7 +21,7 @@ import { combineParts, indexWaitMs, parseRead, READ_COMMANDS, scanShard } from '
 import { explanationReply, hybridReply, infoReply, namesReply, searchReply } from './answer/replies.ts';
 import { sourcesOfSearch } from './answer/sources.ts';
 import { parseSynonyms, synonymsReply } from './answer/synonyms.ts';
-import { DEFINITION_BYTES_MAX } from './define/definition.ts';
+import { DEFINITION_BYTES_MAX, needsSearchChanges } from './define/definition.ts';
 import { parseDefinition, parseFields } from './define/definition_parser.ts';
 import { Schema } from './define/schema.ts';
 import { type Value, valueOfResult } from './values.ts';
@@ -110,7 +110,8 @@ export const SEARCH_COMMANDS = [
     ...TRAITS,
     label: 'ft.create',
     fields: { bucket: field.text, index: field.text, action: field.oneOf(...ACTIONS), text: field.text },
-    peerRevision: ({ action }) => (action === 'add-synonyms' ? PeerRevision.SearchChanges : 0),
+    peerRevision: ({ action, text }) =>
+      action === 'add-synonyms' || needsSearchChanges(text) ? PeerRevision.SearchChanges : 0,
     apply: defineIndex,
   }),
   define('search', {

@@ -7,6 +7,7 @@
  * | `c`                | the counts                                                                              |
  * | `e` key            | why the document was skipped                                                            |
  * | `f` field id       | a vector that is in no graph                                                            |
+ * | `g` field id       | a shape: see `define/shape.ts`                                                          |
  * | `h` list           | the head of a posting list: see `postings/posting_lists.ts`                             |
  * | `k` key            | the document's id, its length, and all its entries, so that a write can take them back  |
  * | `n` id             | the document's row: see `row.ts`                                                        |
@@ -35,6 +36,7 @@ export const Part = {
   Counts: 'c',
   Skipped: 'e',
   Vector: 'f',
+  Shape: 'g',
   Head: 'h',
   Document: 'k',
   Row: 'n',
@@ -46,8 +48,16 @@ export const Part = {
   Due: 'x',
 } as const;
 
-/** A list's name begins with one of these. A word, a stem, a field, or a field and a tag follow. */
-export const List = { All: 'a', Empty: 'e', Missing: 'm', Stem: 's', Tag: 't', Word: 'w' } as const;
+/** A list's name begins with one of these. A word, a stem, a sound, a field, or a field and a tag follow. */
+export const List = {
+  All: 'a',
+  Empty: 'e',
+  Missing: 'm',
+  Sound: 'p',
+  Stem: 's',
+  Tag: 't',
+  Word: 'w',
+} as const;
 
 export const ID_BYTES = 6;
 const HALF = 2 ** 24;

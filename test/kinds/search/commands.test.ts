@@ -121,11 +121,10 @@ describe('a query', () => {
 
   it.each([
     ['(tea', '', /Syntax error at offset 4/],
-    ['@colour:{red}', '', /Unknown field `colour`/],
+    ['@colour:{red}', '', /Unknown field at offset 0 near colour/],
     ['@price:{3}', '', /Expected a TAG field/],
     ['$word', '', /Parameter not found `word`/],
-    ['tea', 'EXPLAINSCORE', /EXPLAINSCORE is not supported/],
-    ['@place:[WITHIN $shape]', '', /shapes is not supported/],
+    ['tea', 'PAYLOAD x', /PAYLOAD is not supported/],
     ['('.repeat(300), '', /max query depth/],
     ['a '.repeat(70_000), '', /max query tokens/],
   ])('%# is refused with its cause', (query, options, message) =>

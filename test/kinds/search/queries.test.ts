@@ -1,5 +1,7 @@
 /** The query language and the options of FT.SEARCH and FT.CREATE: what is accepted has its effect, and the rest is refused in Redis' words. */
 import { beforeAll, describe, expect, it } from 'vitest';
+import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
+import { ShardRig } from '../../shards/rig.ts';
 import { blobOf, objectOf, searcher } from './searcher.ts';
 
 const { client, keys, info } = searcher();
@@ -91,4 +93,27 @@ it('FT.INFO tells which field each skipped document has failed in', () => {
     [1, "SEARCH_NUMERIC_VALUE_INVALID Invalid numeric value: 'many'", 'unfit'],
     [1, expect.stringMatching(/blob size 1 \(expected size 4\)/), 'short'],
   ]);
+});
+
+it.each([
+  ['@s != "x"', 'y'],
+  ['!(@s == "x")', 'y none'],
+  ['!exists(@s) || @s == "x"', 'x none'],
+  ['@s > 1', ''],
+])('the FILTER %s compares only what a document has', (filter, found) => {
+  client.pipeline('HSET f:x s x', 'HSET f:y s y', 'HSET f:none t z');
+  client.ask(['FT.CREATE', 'f', 'PREFIX', '1', 'f:', 'FILTER', filter, 'SCHEMA', 's', 'TAG']);
+  const [[, ...names]] = client.pipeline('FT.SEARCH f * NOCONTENT SORTBY s', 'FT.DROPINDEX f DD');
+  expect(names.join(' ').replaceAll('f:', '')).toBe(found);
+});
+
+it('only a definition that the last release would index otherwise waits for the end of an upgrade', () => {
+  const old = new ShardRig(1, { peerRevision: OLDEST_PEER_REVISION }).client();
+  const replies = old.pipeline(
+    'FT.CREATE i SCHEMA "phonetic":" TEXT',
+    'FT.CREATE j FILTER 1 SCHEMA t TEXT',
+    'FT.CREATE j SCHEMA s GEOSHAPE',
+    'FT.ALTER i SCHEMA ADD t TEXT PHONETIC dm:en',
+  );
+  expect(replies).toEqual(['OK', ...Array(3).fill(expect.stringMatching(/upgrade/))]);
 });

@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { byteTextOf } from '../../../src/codec/byte_text.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { isLanguage, STEMMERS } from '../../../src/kinds/search/define/stemmers.ts';
-import { folded, uncachedStemOf } from '../../../src/kinds/search/define/text.ts';
+import { folded, soundOf, uncachedStemOf } from '../../../src/kinds/search/define/text.ts';
 
 const WORDS =
   `running generously skies agreed nationalities Kinder aufeinanderfolgenden chevaux continuellement hablamos rápidamente
@@ -39,3 +39,8 @@ it('stems are as they were pinned', () => {
     digestOf(languages.flatMap((language) => words.map((word) => uncachedStemOf(word, language)))),
   ).toMatchInlineSnapshot(`"3bd825e405c3e0f220a8356e17c277d0ceb9bfc3"`);
 });
+
+it('sounds are as they were pinned', () =>
+  expect(digestOf(WORDS.map((word) => soundOf(folded(byteTextOf(utf8(word))))))).toMatchInlineSnapshot(
+    `"6680cddeab1dc77eed07ea82184086f1183b3127"`,
+  ));

@@ -2,10 +2,10 @@
 
 import type { ByteText } from '../../../codec/byte_text.ts';
 import { type Field, has, type Schema } from '../define/schema.ts';
-import { decodedText, normalWord, uncachedStemOf, WordReader } from '../define/text.ts';
+import { decodedText, normalWord, soundOf, uncachedStemOf, WordReader } from '../define/text.ts';
 import { checkQuery } from '../parse/check_query.ts';
 import type { Selection } from '../parse/options.ts';
-import type { Clause, Nearness, Pattern, VectorTerms } from '../parse/query.ts';
+import { type Clause, type Nearness, type Pattern, RELATIONS, type VectorTerms } from '../parse/query.ts';
 import { parseNumber } from '../values.ts';
 
 const INDENT = '  ';
@@ -29,6 +29,7 @@ interface Scope {
   readonly prefix: string;
   /** That of the fields which have stems. Null if none has. */
   readonly stemsPrefix: string | null;
+  readonly hasSounds: boolean;
 }
 
 /** @throws Refused */
@@ -37,7 +38,7 @@ export function explain(schema: Schema, selection: Selection): string {
   const { query, inKeys, inFields } = selection;
   const { clause, nearest } = query;
   const fields = schema.fields.filter(({ type }) => type === 'TEXT');
-  const all = { fields, prefix: '', stemsPrefix: '' };
+  const all = { fields, prefix: '', stemsPrefix: '', hasSounds: fields.some(isSounded) };
   let shown = new Explainer(schema, selection).show(
     clause,
     inFields === null ? all : narrowed(all, inFields),
@@ -91,7 +92,7 @@ class Explainer {
         return this.show(clause.part, narrowed(scope, clause.fields));
       case 'word': {
         const pattern = { ...clause.pattern, text: normalWord(clause.pattern.text) };
-        if (pattern.is === 'equal') return this.#word(pattern.text, scope);
+        if (pattern.is === 'equal') return this.#word(pattern.text, clause, scope);
         return { text: prefix + patternText(pattern), ...nearnessOf(clause) };
       }
       case 'phrase':
@@ -110,6 +111,8 @@ class Explainer {
           text: `GEO ${field}:{${fixed(middle.longitude)},${fixed(middle.latitude)} --> ${fixed(radius)} ${unit}}`,
         };
       }
+      case 'shape':
+        return { text: `GEOSHAPE{${1 + RELATIONS.indexOf(clause.relation)} ${decodedText(clause.text)}}` };
       case 'missing':
         return { text: `ISMISSING{${clause.field}}` };
       case 'vector-range':
@@ -119,18 +122,29 @@ class Explainer {
     }
   }
 
-  #word(word: ByteText, { prefix, stemsPrefix }: Scope): Shown | null {
-    const { stopWords, definition } = this.#schema;
+  #word(
+    word: ByteText,
+    { isPhonetic = true }: { isPhonetic?: boolean },
+    { prefix, stemsPrefix, hasSounds }: Scope,
+  ): Shown | null {
+    const { definition } = this.#schema;
     const { isVerbatim, language } = this.#selection;
-    if (stopWords.has(word)) return null;
+    if (this.#isStopWord(word)) return null;
     const plain = wordOf(word, prefix);
-    if (isVerbatim || stemsPrefix === null || word === '' || !Number.isNaN(parseNumber(word))) return plain;
-    const stem = uncachedStemOf(word, language ?? definition.language);
-    const expanded = [`+${stem}`, ...(stem === word ? [] : [stem])];
-    return {
-      text: `${prefix}UNION {`,
-      parts: [plain, ...expanded.map((one) => wordOf(`${one}(expanded)`, stemsPrefix))],
-    };
+    if (isVerbatim || word === '' || !Number.isNaN(parseNumber(word))) return plain;
+    const parts = [plain];
+    if (isPhonetic && hasSounds && soundOf(word) !== '')
+      parts.push(wordOf(`<${soundOf(word)}(expanded)`, prefix));
+    if (stemsPrefix !== null) {
+      const stem = uncachedStemOf(word, language ?? definition.language);
+      parts.push(wordOf(`+${stem}(expanded)`, stemsPrefix));
+      if (stem !== word) parts.push(wordOf(`${stem}(expanded)`, stemsPrefix));
+    }
+    return parts.length === 1 ? plain : { text: `${prefix}UNION {`, parts };
+  }
+
+  #isStopWord(word: ByteText): boolean {
+    return !this.#selection.keepsStopWords && this.#schema.stopWords.has(word);
   }
 
   #phrase(clause: Extract<Clause, { is: 'phrase' }>, { prefix }: Scope): Shown | null {
@@ -139,7 +153,7 @@ class Explainer {
     const reader = new WordReader(clause.text);
     for (let word = reader.next(); word !== null; word = reader.next()) {
       if (++this.#phraseWords > PHRASE_WORDS_MAX) return { text: `${prefix}EXACT {...}` };
-      if (!this.#schema.stopWords.has(word)) parts.push(wordOf(word, prefix));
+      if (!this.#isStopWord(word)) parts.push(wordOf(word, prefix));
     }
     if (parts.length === 0 || (parts.length === 1 && this.#selection.dialect === 1)) return parts[0] ?? null;
     return { text: `${prefix}EXACT {`, parts, ...nearnessOf(clause) };
@@ -157,7 +171,16 @@ function narrowed(scope: Scope, names: readonly string[]): Scope {
         .join('|')
         .slice(0, FIELDS_CHARACTERS_MAX) || 'NULL'
     }:`;
-  return { fields, prefix: prefixOf(fields), stemsPrefix: stemmed.length === 0 ? null : prefixOf(stemmed) };
+  return {
+    fields,
+    prefix: prefixOf(fields),
+    stemsPrefix: stemmed.length === 0 ? null : prefixOf(stemmed),
+    hasSounds: fields.some(isSounded),
+  };
+}
+
+function isSounded({ phonetic }: Field): boolean {
+  return phonetic !== undefined;
 }
 
 function wordOf(word: ByteText, prefix: string): Shown {

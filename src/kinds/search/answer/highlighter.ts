@@ -85,7 +85,7 @@ export class Highlighter {
       const stems = has(field, 'NOSTEM') ? null : language;
       const finder: Finder = {
         stopWords: schema.stopWords,
-        termOf: has(field, 'NOINDEX') ? () => null : (word) => this.#terms.listOf(id, word, stems),
+        termOf: has(field, 'NOINDEX') ? () => null : (word) => this.#terms.listOf(id, word, stems, field),
         weightOf: (list) => this.#rarityOf(list),
       };
       reading.hold(value.length);

@@ -122,8 +122,8 @@ export function infoOf(described: Value): IndexInfo {
 
 /** The tags that the shown documents have in a field, in order. */
 export function* tagsOfShard(view: IndexView, name: string): Steps<Value> {
-  const field = view.schema.field(name) ?? refuse('No such field');
-  if (field.type !== 'TAG') refuse('Not a tag field');
+  const field = view.schema.field(name) ?? refuse('SEARCH_ATTR_BAD No such field');
+  if (field.type !== 'TAG') refuse('SEARCH_ATTR_BAD Not a tag field');
   view.needs(field);
   const start = List.Tag + field.text;
   let bytes = 0;

@@ -14,12 +14,13 @@ import type { Reading, Steps } from '../../../kv/records/reading.ts';
 import type { RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Work } from '../../../kv/work.ts';
-import { findIndex, ftIndexes, UNKNOWN_INDEX } from '../define/definition.ts';
+import { findIndex, ftIndexes, noSuchIndex, UNKNOWN_INDEX } from '../define/definition.ts';
 import { amidHidden } from '../match/hidden.ts';
 import { IndexView } from '../match/index_view.ts';
-import { decodeStatistics, encodeStatistics, Matches, needsStatistics } from '../match/matches.ts';
+import { decodeStatistics, encodeStatistics, lacksStatistics, Matches } from '../match/matches.ts';
+import type { Statistics } from '../match/scorer.ts';
 import { withinTime } from '../match/time_limit.ts';
-import { parseSearch, type SearchOptions, type Selection, TIMEOUT_MS_MAX } from '../parse/options.ts';
+import { parseSearch, type SearchOptions, TIMEOUT_MS_MAX } from '../parse/options.ts';
 import { listIn, resultOfValue, type Value, valueOfResult } from '../values.ts';
 import { refuse, Words } from '../words.ts';
 import { type Aggregation, aggregateShard, parseAggregation, parseContinued } from './aggregate.ts';
@@ -115,7 +116,7 @@ export function* scanShard(
     const name = 'options' in parsed ? parsed.options.selection.index : parsed.index;
     const index =
       findIndex(catalogue, read.bucket, name) ??
-      refuse('options' in parsed ? `No such index ${name.slice(0, 256)}` : UNKNOWN_INDEX);
+      refuse('options' in parsed ? noSuchIndex(name) : UNKNOWN_INDEX);
     const view = new IndexView(reading, index, read.visible);
     const timeoutMs = 'options' in parsed ? parsed.options.selection.timeoutMs : TIMEOUT_MS_MAX;
     try {
@@ -146,17 +147,18 @@ function* partOf(
     );
   const { selection } = parsed.options;
   const matches = yield* Matches.plan(view, selection);
-  if (view.reading.keys.state.shard !== null && lacksStatistics(selection, statistics))
-    return encodeStatistics(yield* matches.statistics());
-  yield* matches.start(statistics === undefined ? null : decodeStatistics([decode(statistics) as Value]));
+  const given = statisticsIn(statistics);
+  if (view.reading.keys.state.shard !== null && lacksStatistics(selection, given))
+    return encodeStatistics(yield* matches.statistics(given));
+  yield* matches.start(given);
   if (parsed.is === 'hybrid') return yield* hybridShard(view, matches, parsed.options);
   return yield* parsed.is === 'search'
     ? searchShard(view, matches, parsed.options)
     : aggregateShard(view, matches, parsed.options);
 }
 
-function lacksStatistics(selection: Selection, statistics: Uint8Array | undefined): boolean {
-  return statistics === undefined && needsStatistics(selection);
+function statisticsIn(bytes: Uint8Array | undefined): Statistics | null {
+  return bytes === undefined ? null : decodeStatistics([decode(bytes) as Value]);
 }
 
 export function* combineParts(read: Read, results: readonly Result[]): Work<Combined> {
@@ -168,7 +170,7 @@ export function* combineParts(read: Read, results: readonly Result[]): Work<Comb
   try {
     const parsed = parseRead(read);
     const isQuery = 'options' in parsed && parsed.is !== 'explain';
-    if (isQuery && lacksStatistics(parsed.options.selection, read.statistics))
+    if (isQuery && lacksStatistics(parsed.options.selection, statisticsIn(read.statistics)))
       return { again: { ...read, statistics: encode(encodeStatistics(decodeStatistics(parts))) } };
     return resultOfValue(yield* joinParts(parsed, parts, null));
   } catch (error) {

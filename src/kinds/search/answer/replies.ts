@@ -61,7 +61,7 @@ export function searchReply(page: Value, { flags, sortBy }: SearchOptions): Repl
   const [total, hits] = [numberIn(listIn(page)[0]), listIn(listIn(page)[1]).map(listIn)];
   const partsOf = (hit: readonly Value[]) => ({
     id: replyOfValue(hit[Hit.Key]),
-    score: flags.has('WITHSCORES') && double(numberIn(hit[Hit.Score])),
+    score: flags.has('WITHSCORES') && scoreReply(hit),
     payload: flags.has('WITHPAYLOADS') && replyOfValue(hit[Hit.Payload]),
     sortkey: flags.has('WITHSORTKEYS') && sortKeyReply(sortBy === null ? null : hit[Hit.Order]),
     extra_attributes: !flags.has('NOCONTENT') && pairsReply(hit[Hit.Fields]),
@@ -78,6 +78,11 @@ export function searchReply(page: Value, { flags, sortBy }: SearchOptions): Repl
         hits.map((hit) => map({ ...partsOf(hit), values: array([]) })),
       ),
   );
+}
+
+function scoreReply(hit: readonly Value[]): Reply {
+  const score = double(numberIn(hit[Hit.Score]));
+  return hit.length > Hit.Explanation ? array([score, replyOfValue(hit[Hit.Explanation])]) : score;
 }
 
 function sortKeyReply(value: Value): Reply {
@@ -225,6 +230,8 @@ function describeField(field: FieldDefinition, { on }: Definition, protocol: 2 |
     attribute: replyOf(name),
     type: word(type),
     WEIGHT: type === 'TEXT' && double(weight),
+    PHONETIC: field.phonetic !== undefined && word(field.phonetic),
+    coord_system: field.coordinates !== undefined && word(field.coordinates),
     SEPARATOR: type === 'TAG' && replyOf(bytesOfText(separator)),
     ...(vector && {
       algorithm: word(vector.algorithm),

@@ -28,7 +28,16 @@ import { Highlighter } from './highlighter.ts';
 import { Loader } from './loader.ts';
 
 /** The places in a hit, which is a list. Its rank comes first. */
-export const Hit = { Order: 0, Distance: 1, Id: 2, Key: 3, Score: 4, Payload: 5, Fields: 6 } as const;
+export const Hit = {
+  Order: 0,
+  Distance: 1,
+  Id: 2,
+  Key: 3,
+  Score: 4,
+  Payload: 5,
+  Fields: 6,
+  Explanation: 7,
+} as const;
 
 const HIT_WORK = 300;
 /** The memory of a rank, and of a string or a list besides its contents. */
@@ -69,6 +78,9 @@ export function* searchShard(view: IndexView, matches: Matches, options: SearchO
       shown.map((rank) => numberIn(rank[Hit.Id])),
       matches.usedStatistics,
     ));
+  const explanations = options.flags.has('EXPLAINSCORE')
+    ? yield* matches.explanations(shown.map((rank) => numberIn(rank[Hit.Id])))
+    : null;
   for (const rank of shown) {
     const id = numberIn(rank[Hit.Id]);
     const { payloadField } = schema.definition;
@@ -79,6 +91,7 @@ export function* searchShard(view: IndexView, matches: Matches, options: SearchO
       options.flags.has('NOCONTENT') ? [] : yield* fieldsOf(id, matches, options, loader, distances),
     ];
     if (highlighter !== null) hit[Hit.Fields] = yield* highlighter.mark(id, listIn(hit[Hit.Fields]));
+    if (explanations !== null) hit[Hit.Explanation] = explanations.get(id) ?? null;
     hits.push(hit);
     const hitBytes = sizeOfValue(hit);
     bytes += hitBytes;

@@ -40,7 +40,7 @@ export function* errorOf(view: IndexView, key: Uint8Array, why: string): Steps<s
   if (reason === 'Invalid numeric value')
     return `SEARCH_NUMERIC_VALUE_INVALID ${reason}: '${printable(value)}'`;
   if (reason.startsWith('Invalid geo string')) return errorOfPlace(value);
-  if ((field.type as string) === 'GEOSHAPE')
+  if (field.type === 'GEOSHAPE')
     return isArray
       ? 'SEARCH_JSON_TYPE_INVALID Invalid JSON type: Array type cannot represent GEOMETRY field'
       : `Error indexing geoshape: ${reason}`;

@@ -10,7 +10,10 @@ import type { Quantization } from '../../../vector/spec.ts';
 import { refuse } from '../words.ts';
 import type { Language } from './stemmers.ts';
 
-export const FIELD_TYPES = ['TEXT', 'TAG', 'NUMERIC', 'GEO', 'VECTOR'] as const;
+export const FIELD_TYPES = ['TEXT', 'TAG', 'NUMERIC', 'GEO', 'GEOSHAPE', 'VECTOR'] as const;
+export const COORDINATE_SYSTEMS = ['SPHERICAL', 'FLAT'] as const;
+/** All are Double Metaphone, as in Redis. */
+export const PHONETIC_MATCHERS = ['dm:en', 'dm:fr', 'dm:pt', 'dm:es'] as const;
 export const ALGORITHMS = ['FLAT', 'HNSW', 'SVS-VAMANA'] as const;
 export const COMPONENT_TYPES = ['FLOAT32', 'FLOAT64', 'FLOAT16', 'BFLOAT16', 'INT8', 'UINT8'] as const;
 export const DISTANCE_METRICS = ['COSINE', 'L2', 'IP'] as const;
@@ -27,6 +30,7 @@ export const FLAGS = [
 ] as const;
 
 export type FieldType = (typeof FIELD_TYPES)[number];
+export type CoordinateSystem = (typeof COORDINATE_SYSTEMS)[number];
 export type Flag = (typeof FLAGS)[number];
 
 export interface VectorDefinition {
@@ -48,12 +52,14 @@ export interface FieldDefinition {
   readonly flags: readonly Flag[];
   readonly weight?: number;
   readonly separator?: ByteText;
+  readonly phonetic?: (typeof PHONETIC_MATCHERS)[number];
+  readonly coordinates?: CoordinateSystem;
   readonly vector?: VectorDefinition;
 }
 
 export interface Definition {
-  /** The version of the rules for words, letter case and stems: see `text.ts`. */
-  readonly rules: 1;
+  /** The version of the rules for words, letter case and stems: see `text.ts`. 2 differs only in its `strict` filter, and is for those with a filter. */
+  readonly rules: 1 | 2;
   readonly on: 'HASH' | 'JSON';
   readonly prefixes: readonly ByteText[];
   readonly filter?: string;
@@ -102,6 +108,16 @@ export const DEFINITION_BYTES_MAX = 1024 * 1024;
 /** Libraries compare these texts. */
 export const UNKNOWN_INDEX = 'Unknown index name';
 export const INDEX_EXISTS = 'Index already exists';
+
+/** It has the text of Redis 8.8, and that of earlier versions. */
+export function noSuchIndex(name: string): string {
+  return `SEARCH_INDEX_NOT_FOUND Index not found: ${name.slice(0, 256)} (No such index ${name.slice(0, 256)})`;
+}
+
+/** Whether the JSON of a definition, or of its fields, needs `PeerRevision.SearchChanges`. Within a JSON string, quotes are escaped. */
+export function needsSearchChanges(text: string): boolean {
+  return /"rules":2|"phonetic":"|"coordinates":"/.test(text);
+}
 
 const NONE: readonly SearchIndex[] = [];
 

@@ -5,12 +5,14 @@ import { utf8 } from '../../../codec/bytes.ts';
 import { parseNumber } from '../values.ts';
 import { leftOut, refuse, type Words } from '../words.ts';
 import {
+  COORDINATE_SYSTEMS,
   type Definition,
   FIELD_TYPES,
   type FieldDefinition,
   type FieldType,
   FLAGS,
   type Flag,
+  PHONETIC_MATCHERS,
 } from './definition.ts';
 import { isLanguage, type Language } from './stemmers.ts';
 import { normalWord } from './text.ts';
@@ -30,6 +32,7 @@ const FLAGS_BY_TYPE: Readonly<Record<FieldType, readonly Flag[]>> = {
   TAG: [...COMMON_FLAGS, 'CASESENSITIVE', 'WITHSUFFIXTRIE', 'INDEXEMPTY'],
   NUMERIC: COMMON_FLAGS,
   GEO: COMMON_FLAGS,
+  GEOSHAPE: COMMON_FLAGS,
   VECTOR: ['INDEXMISSING'],
 };
 
@@ -50,7 +53,7 @@ export function parseDefinition(words: Words): Definition {
     if (keyword === 'ON') made.on = words.oneOf('ON', ['HASH', 'JSON']);
     else if (keyword === 'PREFIX')
       made.prefixes = words.counted(keyword).all((each) => byteTextOf(each.bytes(keyword)));
-    else if (keyword === 'FILTER') made.filter = words.text(keyword);
+    else if (keyword === 'FILTER') [made.filter, made.rules] = [words.text(keyword), 2];
     else if (keyword === 'LANGUAGE') made.language = parseLanguage(words);
     else if (keyword === 'LANGUAGE_FIELD') made.languageField = words.text(keyword);
     else if (keyword === 'SCORE') made.score = parseScore(words);
@@ -99,21 +102,30 @@ export function parseFields(words: Words): FieldDefinition[] {
 function parseField(words: Words): FieldDefinition {
   const path = words.text('SCHEMA');
   const name = words.take('AS') ? words.text('AS') : path;
-  if (words.peek() === 'GEOSHAPE') leftOut('GEOSHAPE');
   const type = words.oneOf(`the type of field \`${name.slice(0, 64)}\``, FIELD_TYPES);
   const field: Editable<FieldDefinition> = { path, name, type, flags: [] };
   const flags = new Set<string>();
   if (type === 'VECTOR') field.vector = parseVector(words);
+  if (type === 'GEOSHAPE')
+    field.coordinates = COORDINATE_SYSTEMS.find((one) => words.take(one)) ?? 'SPHERICAL';
   while (!beginsField(words)) {
     if (FLAGS_BY_TYPE[type].some((flag) => flag === words.peek())) flags.add(words.keyword());
     else if (type === 'TEXT' && words.take('WEIGHT')) field.weight = words.number('WEIGHT', 0, WEIGHT_MAX);
-    else if (type === 'TEXT' && words.take('PHONETIC')) leftOut('PHONETIC');
+    else if (type === 'TEXT' && words.take('PHONETIC')) field.phonetic = parseMatcher(words);
     else if (type === 'TAG' && words.take('SEPARATOR')) {
       field.separator = byteTextOf(words.bytes('SEPARATOR'));
       if (field.separator.length !== 1) refuse('Tag separator must be a single character');
     } else break;
   }
   return { ...field, flags: FLAGS.filter((flag) => flags.has(flag)) };
+}
+
+function parseMatcher(words: Words): (typeof PHONETIC_MATCHERS)[number] {
+  const name = words.text('PHONETIC');
+  return (
+    PHONETIC_MATCHERS.find((one) => one === name) ??
+    refuse(`Matcher Format: expected one of ${PHONETIC_MATCHERS.join(', ')}`)
+  );
 }
 
 /** With `AS`, a field may be named like an option, as in `title TEXT weight AS weight NUMERIC`. */
@@ -141,7 +153,8 @@ export function wordsOfDefinition(definition: Definition): Uint8Array[] {
 
 type Word = string | number | Uint8Array;
 
-function wordsOfField({ path, name, type, flags, weight, separator, vector }: FieldDefinition): Word[] {
+function wordsOfField(field: FieldDefinition): Word[] {
+  const { path, name, type, flags, weight, separator, phonetic, coordinates, vector } = field;
   const attributes = Object.entries({
     TYPE: vector?.type,
     DIM: vector?.dimensions,
@@ -151,7 +164,9 @@ function wordsOfField({ path, name, type, flags, weight, separator, vector }: Fi
   return [
     ...[path, 'AS', name, type],
     ...(vector === undefined ? [] : [vector.algorithm, attributes.length, ...attributes]),
+    ...(coordinates === undefined ? [] : [coordinates]),
     ...option('WEIGHT', weight),
+    ...option('PHONETIC', phonetic),
     ...option('SEPARATOR', separator && bytesOfText(separator)),
     // Redis wants these two last.
     ...flags.filter((flag) => flag !== 'SORTABLE' && flag !== 'UNF'),

@@ -66,7 +66,8 @@ export class Schema {
       this.#byName.set(field.name, field);
     }
     this.stopWords = new Set(stopWords);
-    this.filter = filter === undefined ? null : parseExpression(filter, 'stored');
+    this.filter =
+      filter === undefined ? null : parseExpression(filter, definition.rules === 1 ? 'stored' : 'strict');
     const { languageField, scoreField, payloadField } = definition;
     for (const name of [languageField, scoreField, payloadField, ...(this.filter?.names ?? [])])
       if (name !== undefined) this.otherPaths.set(name, this.field(name)?.parsedPath ?? parsePath(on, name));

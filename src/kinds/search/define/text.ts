@@ -1,10 +1,11 @@
 /**
  * The rules for words, letter case and stems. All replicas must index a text alike, so nothing here asks Node about Unicode: case is
- * folded by a library's table. A test pins that table and the stemmers. Other rules need a new `Definition.rules`, beside these.
+ * folded by a library's table. A test pins that table, the stemmers and the sounds. Other rules need a new `Definition.rules`, beside these.
  *
  * As in Redis, ASCII punctuation other than `_` ends a word, unless a backslash precedes it. Unlike there, so does a line end.
  */
 
+import { doubleMetaphone } from 'double-metaphone';
 import { caseFold } from 'unicode-case-folding';
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import { fromUtf8, strictUtf8, utf8 } from '../../../codec/bytes.ts';
@@ -20,6 +21,8 @@ const WORD_BYTES_MAX = 1024;
 const TAG_BYTES_MAX = 4096;
 const STEMMED_BYTES_MIN = 4;
 const STEMMED_BYTES_MAX = 64;
+const SOUNDED_BYTES_MIN = 3;
+const SOUND_LETTERS = 4;
 const CACHED_STEMS_MAX = 32_768;
 /** V8 stores a longer part of a text as a reference, which would keep the whole text in the cache. */
 const CACHED_BYTES_MAX = 12;
@@ -106,6 +109,12 @@ export function stemOf(word: ByteText, language: Language): ByteText {
 export function uncachedStemOf(word: ByteText, language: Language): ByteText {
   if (word.length > STEMMED_BYTES_MAX) return word;
   return byteTextOf(utf8(STEMMERS[language](decodedText(word)))) || word;
+}
+
+/** The start of the primary Double Metaphone code of a word's ASCII letters. Empty if it has none, or the word is short. */
+export function soundOf(word: ByteText): ByteText {
+  if (word.length < SOUNDED_BYTES_MIN) return '';
+  return doubleMetaphone(word.slice(0, STEMMED_BYTES_MAX).replace(/[^a-z]/g, ''))[0].slice(0, SOUND_LETTERS);
 }
 
 export function decodedText(text: ByteText): string {

@@ -188,12 +188,14 @@ class ExpressionParser {
   }
 
   #operator(operator: string): void {
-    const refusesNull = this.#use === 'strict' && ARITHMETIC[operator] === undefined;
+    const isStrict = this.#use === 'strict' && ARITHMETIC[operator] === undefined;
     this.#program.push((machine) => {
       const other = firstIn(pop(machine));
       const one = firstIn(pop(machine));
       if (operator === '^') machine.cost += COSTS.power;
-      machine.stack.push(refusesNull && (one === null || other === null) ? 0 : operate(operator, one, other));
+      machine.stack.push(
+        isStrict && !areComparable(operator, one, other) ? 0 : operate(operator, one, other),
+      );
     });
   }
 
@@ -312,6 +314,14 @@ function operate(operator: string, one: Value, other: Value): Value {
   if (operator === '==' || operator === '!=') return Number((order === 0) === (operator === '=='));
   if (one === null || other === null) return 0;
   return Number(order === 0 ? operator.length === 2 : operator[0] === '<' ? order < 0 : order > 0);
+}
+
+/** Null compares with nothing, and a number is neither less nor greater than a string that spells none. */
+function areComparable(operator: string, one: Value, other: Value): boolean {
+  if (one === null || other === null) return false;
+  if (operator === '==' || operator === '!=' || (typeof one !== 'number' && typeof other !== 'number'))
+    return true;
+  return !Number.isNaN(numberIn(one)) && !Number.isNaN(numberIn(other));
 }
 
 /** A number and a string compare as numbers if the string spells one, and otherwise as strings. */

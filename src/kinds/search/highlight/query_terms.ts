@@ -6,14 +6,15 @@
 
 import type { ByteText } from '../../../codec/byte_text.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
+import type { Field } from '../define/schema.ts';
 import type { Language } from '../define/stemmers.ts';
-import { normalWord, stemOf, uncachedStemOf, WordReader } from '../define/text.ts';
+import { normalWord, soundOf, stemOf, uncachedStemOf, WordReader } from '../define/text.ts';
 import { testOf } from '../match/dictionary.ts';
 import type { IndexView } from '../match/index_view.ts';
 import { Matches } from '../match/matches.ts';
 import { synonymsOf } from '../match/synonyms.ts';
 import type { Selection } from '../parse/options.ts';
-import type { Clause, Pattern } from '../parse/query.ts';
+import type { Clause } from '../parse/query.ts';
 import { List } from '../records.ts';
 
 /** A part of the query that some hits may not match. */
@@ -67,10 +68,12 @@ export class QueryTerms {
    * The name of the posting list through which the query has found this word of a hit, or null.
    * @param language Null in a field without stems.
    */
-  listOf(id: number, word: ByteText, language: Language | null): ByteText | null {
+  listOf(id: number, word: ByteText, language: Language | null, { phonetic }: Field): ByteText | null {
     if (this.#counts(List.Word + word, id)) return List.Word + word;
     const stem = language !== null && this.#hasStems ? stemOf(word, language) : word;
     if (stem !== word && this.#counts(List.Stem + stem, id)) return List.Stem + stem;
+    if (phonetic !== undefined && this.#counts(List.Sound + soundOf(word), id))
+      return List.Sound + soundOf(word);
     this.#view.reading.spend(TEST_WORK * this.#patterns.length);
     for (const { fits, hits } of this.#patterns)
       if ((hits?.has(id) ?? true) && fits(word)) return List.Word + word;
@@ -87,7 +90,7 @@ export class QueryTerms {
 
   *#add(clause: Clause, place: Place): Steps<void> {
     if (this.#view.reading.spend(CLAUSE_WORK)) yield;
-    if (clause.is === 'word') yield* this.#addWord(clause.pattern, yield* this.#hitsOf(place.branch));
+    if (clause.is === 'word') yield* this.#addWord(clause, yield* this.#hitsOf(place.branch));
     else if (clause.is === 'phrase') {
       const [reader, hits] = [new WordReader(clause.text), yield* this.#hitsOf(place.branch)];
       for (let word = reader.next(); word !== null; word = reader.next()) {
@@ -102,7 +105,7 @@ export class QueryTerms {
         yield* this.#add(part, clause.is === 'or' || clause.is === 'optional' ? within(place, part) : place);
   }
 
-  *#addWord(pattern: Pattern, hits: Hits): Steps<void> {
+  *#addWord({ pattern, isPhonetic = true }: Extract<Clause, { is: 'word' }>, hits: Hits): Steps<void> {
     const view = this.#view;
     const { isVerbatim, expander, language } = this.#selection;
     const text = normalWord(pattern.text);
@@ -114,6 +117,12 @@ export class QueryTerms {
     if (view.schema.stopWords.has(text)) return;
     this.#addList(List.Word + text, hits);
     if (isVerbatim) return;
+    if (
+      isPhonetic &&
+      expander === 'DEFAULT' &&
+      view.schema.fields.some(({ phonetic }) => phonetic !== undefined)
+    )
+      this.#addList(List.Sound + soundOf(text), hits);
     if (expander !== 'SYNONYM') {
       const stem = uncachedStemOf(text, language ?? view.schema.definition.language);
       this.#addList(List.Stem + stem, hits);

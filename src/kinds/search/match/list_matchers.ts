@@ -110,6 +110,12 @@ export class WordMatcher extends ListMatcher {
     return scorer.ofWord(this.rarity, payload.read(), length);
   }
 
+  /** Those of the document that has just matched. */
+  lengthAndFrequency(): [number, number] {
+    const payload = this.#payload();
+    return [payload.read(), payload.read()];
+  }
+
   override positions(): readonly number[] {
     const payload = this.#payload();
     const positions: number[] = [];

@@ -9,7 +9,7 @@ import { size } from '../../../base/sizes.ts';
 import type { ByteText } from '../../../codec/byte_text.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import { type Field, has } from '../define/schema.ts';
-import { normalTag, normalWord, uncachedStemOf, WordReader } from '../define/text.ts';
+import { normalTag, normalWord, soundOf, uncachedStemOf, WordReader } from '../define/text.ts';
 import type { Selection } from '../parse/options.ts';
 import { clausesIn, type Pattern } from '../parse/query.ts';
 import { List } from '../records.ts';
@@ -70,7 +70,10 @@ export class Lists {
   readonly #view: IndexView;
   readonly #selection: Selection;
   readonly #scoring: Scoring | null;
-  readonly #scopes = new Map<Fields, { readonly all: Scope; readonly stemmed: Scope }>();
+  readonly #scopes = new Map<
+    Fields,
+    { readonly all: Scope; readonly stemmed: Scope; readonly hasSounds: boolean }
+  >();
   #openLists = 0;
 
   constructor(view: IndexView, selection: Selection, scoring: Scoring | null) {
@@ -89,23 +92,35 @@ export class Lists {
   readonly all = (): Matcher => this.#open(List.All);
 
   /** Null for a stop word. @throws Refused */
-  *word(given: Pattern, fields: Fields, how: 'stemmed' | 'verbatim', use: Use): Steps<Matcher | null> {
+  *word(
+    given: Pattern,
+    fields: Fields,
+    how: 'stemmed' | 'verbatim',
+    use: Use,
+    { isPhonetic }: { isPhonetic?: boolean } = {},
+  ): Steps<Matcher | null> {
     const view = this.#view;
     const pattern = { ...given, text: normalWord(given.text) };
     if (view.reading.spend(WORD_WORK)) yield;
     billShown(view, WORD_WORK);
     if (pattern.is === 'equal' && pattern.text === '') return this.emptyText(fields);
-    if (pattern.is === 'equal' && view.schema.stopWords.has(pattern.text)) return null;
-    const { all } = this.#scopeOf(fields);
+    if (pattern.is === 'equal' && !this.#selection.keepsStopWords && view.schema.stopWords.has(pattern.text))
+      return null;
+    const { all, hasSounds } = this.#scopeOf(fields);
+    if (isPhonetic !== undefined && !hasSounds) refuse('field does not support phonetics');
     if (view.index.backlog !== null) for (const field of all.fields) view.needs(field);
     if (pattern.is !== 'equal') return yield* this.#wordPattern(pattern, all, use);
     const expander = how === 'stemmed' ? this.#selection.expander : null;
     const words: WordMatcher[] = [];
-    const sought = yield* this.#eachOfWord(pattern.text, fields, expander, (word) => {
+    const add = (word: WordMatcher): null => {
       words.push(this.#ratedPlain(word));
       return null;
-    });
-    this.#holdPlain(words, sought);
+    };
+    const sought = yield* this.#eachOfWord(pattern.text, fields, expander, add);
+    const isSounded = hasSounds && expander === 'DEFAULT' && isPhonetic !== false;
+    if (isSounded)
+      yield* this.#eachWord(List.Sound, { is: 'equal', text: soundOf(pattern.text) }, all.ordinals, add);
+    this.#holdPlain(words, sought + Number(isSounded));
     const synonyms = hasSynonyms(expander) ? yield* this.#synonyms(pattern.text, all) : null;
     return unionOf(view.reading, synonyms === null ? words : [...words, synonyms]);
   }
@@ -174,6 +189,8 @@ export class Lists {
         continue;
       }
       yield* this.#eachOfWord(pattern.text, null, expander, count);
+      if (this.#scopeOf(null).hasSounds)
+        yield* this.#eachWord(List.Sound, { is: 'equal', text: soundOf(pattern.text) }, null, count);
       for (const text of hasSynonyms(expander) ? yield* synonymsOf(view, pattern.text) : [])
         yield* this.#eachWord(List.Word, { is: 'equal', text }, null, count);
     }
@@ -311,7 +328,7 @@ export class Lists {
     );
   }
 
-  #scopeOf(fields: Fields): { readonly all: Scope; readonly stemmed: Scope } {
+  #scopeOf(fields: Fields): { readonly all: Scope; readonly stemmed: Scope; readonly hasSounds: boolean } {
     let scopes = this.#scopes.get(fields);
     if (scopes !== undefined) return scopes;
     const { schema, reading } = this.#view;
@@ -324,7 +341,11 @@ export class Lists {
       };
     };
     const all = fields ?? texts;
-    scopes = { all: scope(all), stemmed: scope(all.filter((field) => !has(field, 'NOSTEM'))) };
+    scopes = {
+      all: scope(all),
+      stemmed: scope(all.filter((field) => !has(field, 'NOSTEM'))),
+      hasSounds: all.some(({ phonetic }) => phonetic !== undefined),
+    };
     this.#scopes.set(fields, scopes);
     reading.spend(10 * schema.fields.length + 100 * all.length);
     reading.hold(500 + 100 * all.length);

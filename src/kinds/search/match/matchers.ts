@@ -100,6 +100,10 @@ export class Optional extends Test {
     return this.#hasMatched ? [this.#part] : [];
   }
 
+  get matched(): readonly Matcher[] {
+    return this.#hasMatched ? [this.#part] : [];
+  }
+
   override matches(id: number): Decision {
     const decision = this.#part.matches(id);
     this.#hasMatched = decision === true;
@@ -114,26 +118,30 @@ export class Optional extends Test {
 export class Weighted implements Matcher {
   readonly size: number;
   readonly inner: readonly Located[];
-  readonly #part: Matcher;
-  readonly #weight: number;
+  readonly part: Matcher;
+  readonly weight: number;
 
   constructor(part: Matcher, weight: number) {
     this.size = part.size;
     this.inner = [part];
-    this.#part = part;
-    this.#weight = weight;
+    this.part = part;
+    this.weight = weight;
+  }
+
+  get matched(): readonly Matcher[] {
+    return this.part.matched ?? [];
   }
 
   candidate(from: number): number {
-    return this.#part.candidate(from);
+    return this.part.candidate(from);
   }
 
   matches(id: number): Decision {
-    return this.#part.matches(id);
+    return this.part.matches(id);
   }
 
   score(scorer: Scorer): number {
-    return this.#weight * this.#part.score(scorer);
+    return this.weight * this.part.score(scorer);
   }
 }
 

@@ -3,9 +3,10 @@
 import { size } from '../../../base/sizes.ts';
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
+import { checkQuery } from '../parse/check_query.ts';
 import type { Selection } from '../parse/options.ts';
 import { clausesIn, type Nearest } from '../parse/query.ts';
-import { bytesIn, listIn, numberIn, type Value } from '../values.ts';
+import { bytesIn, listIn, numberIn, sizeOfValue, type Value } from '../values.ts';
 import { amidHidden, billShown, memoryOfSets } from './hidden.ts';
 import { IdNumbers, IdSet } from './id_set.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
@@ -15,6 +16,7 @@ import { END, type Matcher, unionOf } from './matchers.ts';
 import { type Neighbour, Neighbours } from './neighbours.ts';
 import { Planner } from './planner.ts';
 import { spreadOf } from './positions.ts';
+import { explainScore } from './score_explanation.ts';
 import { Scorer, type Statistics } from './scorer.ts';
 
 /** By ascending id. */
@@ -40,9 +42,17 @@ const READ_VECTORS_MAX = size('search-read-vectors', 1024, 1);
 /** A filter that passes at least this share of the documents is first tried on the graph's best. */
 const WIDE_SHARE = 1 / 8;
 
+const NO_STATISTICS: Statistics = { documents: 0, length: 0, sizes: new Map() };
+
 /** Whether scores depend on the statistics of the whole index. */
-export function needsStatistics({ query, scorer }: Selection): boolean {
+function needsStatistics({ query, scorer }: Selection): boolean {
   return scorer !== null && clausesIn(query.clause).some(({ is }) => is === 'word' || is === 'phrase');
+}
+
+/** Whether shards that have only these statistics must exchange more. */
+export function lacksStatistics(selection: Selection, given: Statistics | null): boolean {
+  const isEnough = given !== null && (selection.scorer !== 'BM25STD.NORM' || given.scoreMax !== undefined);
+  return !isEnough && needsStatistics(selection);
 }
 
 export class Matches {
@@ -64,6 +74,7 @@ export class Matches {
 
   /** @throws Refused */
   static *plan(view: IndexView, selection: Selection): Steps<Matches> {
+    checkQuery(view.schema, selection);
     view.needs({ ordinal: 0 });
     view.reading.hold(QUERY_BYTES);
     if (view.reading.spend(0)) yield;
@@ -86,17 +97,22 @@ export class Matches {
     return this.#distances.get(name)?.get(id) ?? null;
   }
 
-  /** Those of the documents that this view shows. */
-  *statistics(): Steps<Statistics> {
+  /** Those of the documents that this view shows. @param given Those of all shards. The highest score depends on them. */
+  *statistics(given: Statistics | null = null): Steps<Statistics> {
     const view = this.#view;
     const sizes = yield* amidHidden(view, new Lists(view, this.#selection, null).sizes());
     const { documents, length } = yield* amidHidden(view, view.totals());
-    return { documents, length, sizes };
+    if (given === null) return { documents, length, sizes };
+    yield* this.#useStatistics(given);
+    return { documents, length, sizes, scoreMax: yield* amidHidden(view, this.#highestScore()) };
   }
 
   /** Call it before `next`. @param given Those of all shards, if there are several. @throws Refused */
   *start(given: Statistics | null): Steps<void> {
     yield* this.#useStatistics(given);
+    const scorer = this.#scoring?.scorer;
+    if (scorer?.name === 'BM25STD.NORM')
+      scorer.scoreMax = given?.scoreMax ?? (yield* amidHidden(this.#view, this.#highestScore()));
     yield* amidHidden(this.#view, this.#rewind());
     const { nearest } = this.#selection.query;
     if (nearest !== null) yield* amidHidden(this.#view, this.#keepNearest(nearest));
@@ -120,6 +136,39 @@ export class Matches {
     const all = yield* amidHidden(this.#view, this.#rest());
     billShown(this.#view, LOOKUP_WORK * all.ids.size);
     return all;
+  }
+
+  /** For EXPLAINSCORE, by id. @param ids Those of some matches. */
+  *explanations(ids: readonly number[]): Steps<Map<number, Value>> {
+    const [view, selection] = [this.#view, this.#selection];
+    const { reading } = view;
+    const scorer =
+      this.#scoring?.scorer ?? new Scorer(selection.scorer ?? 'BM25STD', view, NO_STATISTICS, selection);
+    const root = yield* amidHidden(view, new Planner(view, selection, this.#scoring).plan());
+    const [asked, explanations] = [new IdSet(reading), new Map<number, Value>()];
+    for (const id of ids) {
+      asked.add(id);
+      if (reading.spend(GATHERED_WORK)) yield;
+    }
+    for (let id = asked.candidate(1); id !== END; id = asked.candidate(id + 1)) {
+      while (root.matches(id) === 'pause') yield;
+      const spread = scorer.usesSpread ? yield* spreadOf(reading, root.matched ?? []) : 1;
+      const explanation = explainScore(view, scorer, id, root, spread);
+      explanations.set(id, explanation);
+      reading.hold(2 * sizeOfValue(explanation));
+      if (reading.spend(20 * sizeOfValue(explanation))) yield;
+    }
+    return explanations;
+  }
+
+  /** Among all matches of the clause, since which are nearest depends on the shard. */
+  *#highestScore(): Steps<number> {
+    yield* this.#rewind();
+    for (let highest = 0; ; ) {
+      const { scores } = yield* this.#next(BATCH_IDS.value);
+      if (scores.length === 0) return highest;
+      highest = Math.max(highest, ...scores);
+    }
   }
 
   /** A matcher cannot go back, so this plans the query. */
@@ -184,7 +233,11 @@ export class Matches {
       ownSizes === null ? (given ?? (yield* this.statistics())) : { documents, length, sizes: ownSizes };
     view.reading.hold(SIZE_BYTES * (given?.sizes.size ?? 0));
     this.#statistics = statistics;
-    this.#scoring = { scorer: new Scorer(scorer, view, statistics), sizes: statistics.sizes, ownSizes };
+    this.#scoring = {
+      scorer: new Scorer(scorer, view, statistics, this.#selection),
+      sizes: statistics.sizes,
+      ownSizes,
+    };
   }
 
   *#keepNearest(nearest: Nearest): Steps<void> {
@@ -207,6 +260,10 @@ export class Matches {
     const { count } = nearest;
     const { documents } = view.counts;
     const neighbours = new Neighbours(view, nearest);
+    if (nearest.isExact === true) {
+      const { ids, scores } = yield* this.#rest();
+      return [yield* neighbours.nearestOf(count, ids), scores];
+    }
     if (this.plainCount === documents)
       return [yield* neighbours.nearest(count, null), new IdNumbers(view.reading)];
     const share = Math.min(1, this.#root.size / documents);
@@ -257,14 +314,16 @@ export class Matches {
   }
 }
 
-export function encodeStatistics({ documents, length, sizes }: Statistics): Value {
-  return [documents, length, [...sizes].map(([list, size]) => [bytesOfText(list), size])];
+export function encodeStatistics({ documents, length, sizes, scoreMax }: Statistics): Value {
+  return [documents, length, [...sizes].map(([list, size]) => [bytesOfText(list), size]), scoreMax ?? null];
 }
 
 /** The sum of encoded statistics. */
 export function decodeStatistics(parts: readonly Value[]): Statistics {
   const sum = { documents: 0, length: 0, sizes: new Map<string, number>() };
-  for (const [documents, length, sizes] of parts.map(listIn)) {
+  let scoreMax: number | undefined;
+  for (const [documents, length, sizes, highest] of parts.map(listIn)) {
+    if (typeof highest === 'number') scoreMax = Math.max(scoreMax ?? 0, highest);
     sum.documents += numberIn(documents);
     sum.length += numberIn(length);
     for (const [name, size] of listIn(sizes).map(listIn)) {
@@ -272,5 +331,5 @@ export function decodeStatistics(parts: readonly Value[]): Statistics {
       sum.sizes.set(list, (sum.sizes.get(list) ?? 0) + numberIn(size));
     }
   }
-  return sum;
+  return { ...sum, scoreMax };
 }

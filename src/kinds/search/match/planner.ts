@@ -16,7 +16,6 @@ import { WordReader } from '../define/text.ts';
 import type { Selection } from '../parse/options.ts';
 import type { Clause, Nearness } from '../parse/query.ts';
 import { ID_BYTES, List, lastIdIn, numberText, Part } from '../records.ts';
-import { refuse } from '../words.ts';
 import { billShown, holdShown, memoryOfSets } from './hidden.ts';
 import { IdNumbers, IdSet, LISTED_ID_BYTES, LISTED_NUMBER_BYTES } from './id_set.ts';
 import { ENTRIES_PER_ROW, type IndexView, LOOKUP_WORK } from './index_view.ts';
@@ -33,6 +32,7 @@ import {
 } from './matchers.ts';
 import { Neighbours } from './neighbours.ts';
 import { Near } from './positions.ts';
+import { eachRelated } from './related_shapes.ts';
 
 type ClauseOf<Is> = Extract<Clause, { is: Is }>;
 type Range = ClauseOf<'numbers' | 'circle'>;
@@ -126,6 +126,7 @@ export class Planner {
           fields,
           this.#selection.isVerbatim ? 'verbatim' : 'stemmed',
           use,
+          clause,
         );
       case 'phrase':
         return yield* this.#phrase(clause, fields, use);
@@ -139,10 +140,10 @@ export class Planner {
         return (yield* this.#readRange(clause, ENTRIES_PER_ROW * use.tested)) ?? this.#testRange(clause);
       case 'missing': {
         const field = this.#field(clause.field, null);
-        if (field !== null && !has(field, 'INDEXMISSING'))
-          refuse(`'ismissing' requires defining the field '${field.name}' with 'INDEXMISSING'`);
         return field === null ? this.#none() : this.#lists.named(List.Missing + field.text);
       }
+      case 'shape':
+        return yield* this.#shapes(clause);
       case 'vector-range':
         return yield* this.#vectorRange(clause);
     }
@@ -254,6 +255,18 @@ export class Planner {
     ];
   }
 
+  *#shapes(clause: ClauseOf<'shape'>): Steps<Matcher> {
+    const view = this.#view;
+    const field = this.#field(clause.field, 'GEOSHAPE');
+    const ids = new IdSet(memoryOfSets(view));
+    if (field !== null)
+      yield* eachRelated(view, field, clause, (id) => {
+        ids.add(id);
+        holdShown(view, LISTED_ID_BYTES);
+      });
+    return ids;
+  }
+
   *#vectorRange(clause: ClauseOf<'vector-range'>): Steps<Matcher> {
     const view = this.#view;
     const memory = memoryOfSets(view);
@@ -273,16 +286,10 @@ export class Planner {
     return this.#field(range.field, range.is === 'numbers' ? 'NUMERIC' : 'GEO');
   }
 
-  /** Null if the field matches nothing. Only dialect 1 takes a field that is unknown, or of another type. */
+  /** Null if the field matches nothing. In dialect 1 it may be unknown, or of another type. */
   #field(name: string, type: FieldType | null): Field | null {
     const field = this.#view.schema.field(name);
     const fits = field !== undefined && (type === null || field.type === type);
-    if (!fits && this.#selection.dialect > 1)
-      refuse(
-        field === undefined
-          ? `Unknown field \`${name.slice(0, 64)}\``
-          : `Expected a ${type} field, but \`${name}\` is ${field.type}`,
-      );
     if (!fits || (type !== null && has(field, 'NOINDEX'))) return null;
     this.#view.needs(field);
     return field;

@@ -7,7 +7,7 @@
 import type { ByteText } from '../../../codec/byte_text.ts';
 import { exponentOf } from '../../json/floats.ts';
 import { logarithm } from '../expressions/arithmetic.ts';
-import type { ScorerName } from '../parse/options.ts';
+import type { ScorerName, Selection } from '../parse/options.ts';
 import type { IndexView } from './index_view.ts';
 
 export interface Statistics {
@@ -16,6 +16,8 @@ export interface Statistics {
   readonly length: number;
   /** By the name of a word's list, the documents that have it. */
   readonly sizes: ReadonlyMap<ByteText, number>;
+  /** The highest score of a match, which `BM25STD.NORM` divides by. Shards find it in a second round. */
+  readonly scoreMax?: number | undefined;
 }
 
 /** A clause, at the document that has just matched. */
@@ -30,51 +32,76 @@ const B = 0.75;
 export class Scorer {
   /** The caller must divide a document's score by `spreadOf` its words. */
   readonly usesSpread: boolean;
-  readonly #name: ScorerName;
+  readonly name: ScorerName;
+  readonly meanLength: number;
+  readonly tanhFactor: number;
+  /** See `Statistics`. */
+  scoreMax = 1;
+  readonly #isStandard: boolean;
   readonly #view: IndexView;
   readonly #documents: number;
-  readonly #meanLength: number;
 
-  constructor(name: ScorerName, view: IndexView, { documents, length }: Statistics) {
+  constructor(
+    name: ScorerName,
+    view: IndexView,
+    { documents, length }: Statistics,
+    { tanhFactor }: Pick<Selection, 'tanhFactor'>,
+  ) {
+    this.#isStandard = name.startsWith('BM25STD');
+    this.tanhFactor = tanhFactor;
     this.usesSpread = name === 'BM25' || name === 'TFIDF' || name === 'TFIDF.DOCNORM';
-    this.#name = name;
+    this.name = name;
     this.#view = view;
     this.#documents = documents;
-    this.#meanLength = length / documents || 1;
+    this.meanLength = length / documents || 1;
   }
 
   /** The inverse document frequency of a word that so many documents have. */
   rarityOf(size: number): number {
     const documents = Math.max(this.#documents, size);
-    if (this.#name === 'BM25STD') return logarithm(1 + (documents - size + 0.5) / (size + 0.5));
+    if (this.#isStandard) return logarithm(1 + (documents - size + 0.5) / (size + 0.5));
     return exponentOf(1 + (documents + 1) / Math.max(1, size));
   }
 
   /** @param length That of the document. */
   ofWord(rarity: number, frequency: number, length: number): number {
-    if (this.#name === 'BM25STD')
-      return (rarity * frequency * (K1 + 1)) / (frequency + K1 * (1 - B + (B * length) / this.#meanLength));
-    if (this.#name === 'BM25')
-      return (rarity * frequency) / (frequency + K1 * (0.5 + 0.5 * this.#meanLength));
-    return this.#name === 'DISMAX' ? frequency : rarity * frequency;
+    if (this.#isStandard)
+      return (rarity * frequency * (K1 + 1)) / (frequency + K1 * (1 - B + (B * length) / this.meanLength));
+    if (this.name === 'BM25') return (rarity * frequency) / (frequency + K1 * (0.5 + 0.5 * this.meanLength));
+    return this.name === 'DISMAX' ? frequency : rarity * frequency;
   }
 
   /** Joins the scores of two alternatives that both match. */
   unite(one: number, other: number): number {
-    return this.#name === 'DISMAX' ? Math.max(one, other) : one + other;
+    return this.name === 'DISMAX' ? Math.max(one, other) : one + other;
+  }
+
+  /** That of SCORE or SCORE_FIELD. */
+  ownScoreOf(id: number): number {
+    const { score, scoreField } = this.#view.schema.definition;
+    return scoreField === undefined ? score : this.#view.row(id).score;
   }
 
   /** The score of the document that has just matched. */
   ofDocument(id: number, root: Scored): number {
-    const name = this.#name;
-    const { score, scoreField } = this.#view.schema.definition;
-    const own = scoreField === undefined ? score : this.#view.row(id).score;
+    const name = this.name;
+    const own = this.ownScoreOf(id);
     if (name === 'DOCSCORE') return own;
     const sum = root.score(this);
     if (name === 'DISMAX' || sum === 0) return sum;
     if (name === 'BM25STD') return own * sum;
+    if (name === 'BM25STD.NORM') return (own * sum) / (this.scoreMax || 1);
+    if (name === 'BM25STD.TANH') return hyperbolicTangent((own * sum) / this.tanhFactor);
     const row = name === 'BM25' ? null : this.#view.row(id);
     const norm = row === null ? 1 : name === 'TFIDF' ? row.frequencyMax : row.length;
     return (own * sum) / norm;
   }
+}
+
+/** By Lambert's continued fraction, since that of `Math` may differ between versions of Node. */
+function hyperbolicTangent(value: number): number {
+  if (Math.abs(value) >= 20) return Math.sign(value);
+  let rest = 0;
+  for (let odd = 81; odd >= 3; odd -= 2) rest = (value * value) / (odd + rest);
+  return Math.max(-1, Math.min(1, value / (1 + rest)));
 }

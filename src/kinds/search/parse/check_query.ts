@@ -12,6 +12,7 @@ const TYPES: Readonly<Partial<Record<Clause['is'], FieldType>>> = {
   tags: 'TAG',
   numbers: 'NUMERIC',
   circle: 'GEO',
+  shape: 'GEOSHAPE',
 };
 /** The attributes that only some algorithms take. */
 const ALGORITHMS: Readonly<Partial<Record<string, readonly string[]>>> = {
@@ -60,10 +61,14 @@ function checkVector(schema: Schema, terms: VectorTerms, aliases: Set<string>): 
 function fieldOf(schema: Schema, name: string, type: FieldType | undefined, place: Located): Field {
   const field = schema.field(name);
   if (field !== undefined && (type === undefined || field.type === type)) return field;
-  if (place.offset !== undefined || field === undefined)
-    refuseAt(field === undefined ? 'Unknown field' : `Expected a ${type} field`, name, place);
-  if (type === 'VECTOR') refuseAt('Expected a VECTOR field', name, place);
-  return refuse(`Field is not a ${type?.toLowerCase()} field, field: ${name.slice(0, 64)}`);
+  // FILTER and GEOFILTER have texts of their own.
+  if (place.offset === undefined && (type === 'NUMERIC' || type === 'GEO'))
+    refuse(
+      field === undefined
+        ? `Unknown Field '${name.slice(0, 64)}'`
+        : `Field is not a ${type.toLowerCase()} field, field: ${name.slice(0, 64)}`,
+    );
+  return refuseAt(field === undefined ? 'Unknown field' : `Expected a ${type} field`, name, place);
 }
 
 function refuseAt(why: string, name: string, { offset }: Located): never {

@@ -7,10 +7,19 @@ import type { Language } from '../define/stemmers.ts';
 import { parseNumber } from '../values.ts';
 import { badArguments, leftOut, refuse, type Words } from '../words.ts';
 import { Marking } from './marking.ts';
-import type { Clause, Nearness, Query } from './query.ts';
+import { type Clause, clausesIn, type Nearness, type Query } from './query.ts';
 import { allOf, circleOf, type Parameters, parseQuery } from './query_parser.ts';
 
-const SCORERS = ['BM25STD', 'BM25', 'TFIDF', 'TFIDF.DOCNORM', 'DISMAX', 'DOCSCORE'] as const;
+const SCORERS = [
+  'BM25STD',
+  'BM25STD.NORM',
+  'BM25STD.TANH',
+  'BM25',
+  'TFIDF',
+  'TFIDF.DOCNORM',
+  'DISMAX',
+  'DOCSCORE',
+] as const;
 const EXPANDERS = ['DEFAULT', 'SBSTEM', 'SYNONYM'] as const;
 export type ScorerName = (typeof SCORERS)[number];
 
@@ -23,11 +32,15 @@ export interface Selection extends Nearness {
   readonly isVerbatim: boolean;
   /** Whether a word also finds its stem, its synonyms, or both. */
   readonly expander: (typeof EXPANDERS)[number];
+  /** A stop word is sought like any other, and so not found. */
+  readonly keepsStopWords: boolean;
   readonly language: Language | null;
   readonly inFields: readonly string[] | null;
   readonly inKeys: readonly Uint8Array[] | null;
   /** Null if nothing depends on scores. */
   readonly scorer: ScorerName | null;
+  /** `BM25STD.TANH` divides a score by it. */
+  readonly tanhFactor: number;
   readonly timeoutMs: number;
 }
 
@@ -54,8 +67,10 @@ export const RESULTS_MAX = 1_000_000;
 export const TIMEOUT_MS_MAX = 30_000;
 const COLUMNS_MAX = 4096;
 const DIALECT_MAX = 4;
-const FLAGS = ['NOCONTENT', 'WITHSCORES', 'WITHPAYLOADS', 'WITHSORTKEYS'];
-const LEFT_OUT = ['EXPLAINSCORE', 'PAYLOAD', 'NOSTOPWORDS'];
+const FLAGS = ['NOCONTENT', 'WITHSCORES', 'EXPLAINSCORE', 'WITHPAYLOADS', 'WITHSORTKEYS'];
+const TANH_FACTOR_MAX = 10_000;
+/** A hit is explained without a pause. */
+const EXPLAINED_CLAUSES_MAX = 256;
 
 export class SelectionParser {
   readonly filters: Clause[] = [];
@@ -77,6 +92,8 @@ export class SelectionParser {
       inFields: null,
       inKeys: null,
       scorer: 'BM25STD',
+      keepsStopWords: false,
+      tanhFactor: 4,
       timeoutMs: TIMEOUT_MS_MAX,
     };
     this.#text = byteTextOf(words.bytes('the query'));
@@ -120,6 +137,10 @@ export class SelectionParser {
         return { inKeys: words.counted(keyword).all((each) => each.bytes(keyword)) };
       case 'SCORER':
         return { scorer: parseScorer(words) };
+      case 'BM25STD_TANH_FACTOR':
+        return { tanhFactor: parseTanhFactor(words) };
+      case 'NOSTOPWORDS':
+        return { keepsStopWords: true };
       case 'TIMEOUT':
         return { timeoutMs: Math.min(parseTimeout(words) || TIMEOUT_MS_MAX, TIMEOUT_MS_MAX) };
       case 'PARAMS':
@@ -133,7 +154,7 @@ export class SelectionParser {
       case 'WITHOUTCOUNT':
         return {};
       default:
-        return LEFT_OUT.includes(keyword) ? leftOut(keyword) : words.unknown();
+        return keyword === 'PAYLOAD' ? leftOut(keyword) : words.unknown();
     }
   }
 
@@ -175,8 +196,13 @@ export function parseSearch(words: Words): SearchOptions {
   if (columns?.length === 0) flags.add('NOCONTENT');
   const isScored =
     count > 0 && (sortBy === null || flags.has('WITHSCORES') || marking?.isSummarizing === true);
+  const selection = parser.finish(isScored ? 'wanted' : 'unwanted');
+  if (flags.has('EXPLAINSCORE') && !flags.has('WITHSCORES'))
+    refuse('EXPLAINSCORE must be accompanied with WITHSCORES');
+  if (flags.has('EXPLAINSCORE') && clausesIn(selection.query.clause).length > EXPLAINED_CLAUSES_MAX)
+    refuse(`EXPLAINSCORE takes a query of at most ${EXPLAINED_CLAUSES_MAX} clauses`);
   return {
-    selection: parser.finish(isScored ? 'wanted' : 'unwanted'),
+    selection,
     offset,
     count,
     sortBy,
@@ -249,6 +275,14 @@ function parseDialect(words: Words): number {
   if (dialect < 1 || dialect > DIALECT_MAX)
     refuse(`DIALECT requires a non negative integer >=1 and <= ${DIALECT_MAX}`);
   return dialect;
+}
+
+function parseTanhFactor(words: Words): number {
+  if (!words.hasMore) refuse('Need an argument for BM25STD_TANH_FACTOR');
+  const factor = wholeNumberIn(words) ?? 0;
+  if (factor < 1 || factor > TANH_FACTOR_MAX)
+    refuse(`BM25STD_TANH_FACTOR must be between 1 and ${TANH_FACTOR_MAX} inclusive`);
+  return factor;
 }
 
 function parseTimeout(words: Words): number {

@@ -29,6 +29,9 @@ export interface Located {
   readonly offset?: number;
 }
 
+export const RELATIONS = ['CONTAINS', 'WITHIN', 'DISJOINT', 'INTERSECTS'] as const;
+export type Relation = (typeof RELATIONS)[number];
+
 export type Attribute = readonly [name: ByteText, value: ByteText];
 
 export interface VectorTerms extends Located {
@@ -66,6 +69,8 @@ export type Clause = Located &
         readonly radius: number;
         readonly unit: string;
       }
+    /** The relation is that of a document's shape to the one in `text`. */
+    | { readonly is: 'shape'; readonly field: string; readonly relation: Relation; readonly text: ByteText }
     | { readonly is: 'missing'; readonly field: string }
     | ({ readonly is: 'vector-range'; readonly radius: number } & VectorTerms)
   );

@@ -14,9 +14,18 @@ import { COUNT_MAX } from '../../../vector/spec.ts';
 import { LATITUDE_MAX, LONGITUDE_MAX } from '../../geo/geohash.ts';
 import { decodedText } from '../define/text.ts';
 import { parseNumber } from '../values.ts';
-import { leftOut, refuse } from '../words.ts';
+import { refuse } from '../words.ts';
 import { checkVectorNames, DISTANCE_ATTRIBUTE, withAttributes, withVectorAttributes } from './attributes.ts';
-import type { Attribute, Clause, Nearest, NumberRange, Pattern, Query, VectorTerms } from './query.ts';
+import {
+  type Attribute,
+  type Clause,
+  type Nearest,
+  type NumberRange,
+  type Pattern,
+  type Query,
+  RELATIONS,
+  type VectorTerms,
+} from './query.ts';
 import {
   excerpt,
   QUERY_BYTES_MAX,
@@ -224,7 +233,11 @@ class QueryParser {
 
   #bracketed(field: string): Clause {
     const keyword = this.#next.is === 'word' ? this.#next.text.toUpperCase() : '';
-    if (['WITHIN', 'CONTAINS', 'INTERSECTS', 'DISJOINT'].includes(keyword)) leftOut('a query of shapes');
+    const relation = RELATIONS.find((one) => one === keyword);
+    if (relation !== undefined) {
+      this.#at++;
+      return { is: 'shape', field, relation, text: byteTextOf(this.#counted(this.#parameter())) };
+    }
     if (keyword === 'VECTOR_RANGE' && this.#dialect > 1) {
       this.#at++;
       const radius = this.#number();

@@ -29,7 +29,7 @@ export interface Head {
 const NO_HEAD: Head = { count: 0, sealedId: 0, lastId: 0, postings: EMPTY };
 
 export function hasPayloads(list: ByteText): boolean {
-  return list[0] === List.Word || list[0] === List.Stem;
+  return list[0] === List.Word || list[0] === List.Stem || list[0] === List.Sound;
 }
 
 export function blockPrefix(list: ByteText): ByteText {

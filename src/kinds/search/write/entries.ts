@@ -4,7 +4,7 @@
  *
  * The payload of a word's posting is varints: the document's length, the word's frequency, and for each occurrence its field and the gap
  * to the position before. Positions run on through all fields, and stop words have none. A word that differs from its stem also
- * counts as an occurrence of the stem, in a list of its own.
+ * counts as an occurrence of the stem, in a list of its own. With PHONETIC, a word's sound has such a list too.
  */
 
 import { type ByteText, byteTextOf } from '../../../codec/byte_text.ts';
@@ -13,9 +13,11 @@ import { Refused } from '../../../kv/records/live_keys.ts';
 import type { Work } from '../../../kv/work.ts';
 import { LATITUDE_MAX, LONGITUDE_MAX, scoreOf } from '../../geo/geohash.ts';
 import { Effort, openJson } from '../../json/json_tree.ts';
+import type { CoordinateSystem } from '../define/definition.ts';
 import { type Field, has, type Schema } from '../define/schema.ts';
+import { encodeShape, parseShape } from '../define/shape.ts';
 import { isLanguage, type Language } from '../define/stemmers.ts';
-import { normalTag, stemOf, trimmed, WordReader } from '../define/text.ts';
+import { normalTag, soundOf, stemOf, trimmed, WordReader } from '../define/text.ts';
 import { vectorOfBlob, vectorOfNumbers } from '../define/vectors.ts';
 import { isTrue } from '../expressions/expression.ts';
 import { List, numberText, Part, varintText } from '../records.ts';
@@ -108,6 +110,7 @@ class EntryBuilder {
         this.#vectors.set(field.ordinal, vectorOfNumbers(yield* itemsIn(vector), field.vector));
       return;
     }
+    if (field.coordinates !== undefined) return yield* this.#addShape(field, field.coordinates, found);
     let isFirst = true;
     for (const one of found) {
       const items: unknown[] = typeof one === 'string' ? yield* itemsIn(one) : [one];
@@ -134,6 +137,14 @@ class EntryBuilder {
     return { length, named: this.#named, vectors: this.#vectors };
   }
 
+  *#addShape(field: Field, system: CoordinateSystem, found: readonly Found[]): Work<void> {
+    const [one, other] = found.filter((each) => each !== 'null');
+    if (other !== undefined || (typeof one === 'string' && one[0] !== '"')) refuse('expected one string');
+    if (one === undefined || has(field, 'NOINDEX')) return;
+    const shape = yield* parseShape(stringOf(field, shown(one)), system);
+    this.#set(Part.Shape + field.text, encodeShape(shape));
+  }
+
   #addNumber(field: Field, value: number): void {
     this.#cells += numberCell(field.ordinal, value);
     if (!has(field, 'NOINDEX')) this.#set(Part.Number + field.text + numberText(value));
@@ -158,6 +169,8 @@ class EntryBuilder {
       this.#addOccurrence(Part.Head + List.Word + word, ordinal, ofWord);
       const stem = isStemmed ? stemOf(word, this.#language) : word;
       if (stem !== word) this.#addOccurrence(Part.Head + List.Stem + stem, ordinal, ofStem);
+      const sound = field.phonetic === undefined ? '' : soundOf(word);
+      if (sound !== '') this.#addOccurrence(Part.Head + List.Sound + sound, ordinal, ofStem);
     }
   }
 

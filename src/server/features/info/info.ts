@@ -5,7 +5,7 @@ import { joinInSlab } from '../../../codec/slab.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { databaseOfBucket } from '../../../protocol/databases.ts';
-import { REDIS_VERSION } from '../../../protocol/redis_version.ts';
+import { MODULES, REDIS_VERSION } from '../../../protocol/redis_version.ts';
 import { errorReply } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { modeOf } from '../../clients/client_state.ts';
@@ -54,6 +54,7 @@ export const info: Handler<InfoParts> = (args, client, parts) => {
   let text = '';
   for (const [at, [name, fields]] of all.entries()) {
     text += `${at === 0 ? '' : '\r\n'}# ${name}\r\n${formatFields(fields)}`;
+    if (name === 'Modules') for (const one of MODULES) text += `module:name=${one.name},ver=${one.ver}\r\n`;
     if (name !== 'Commandstats') continue;
     pieces.push(utf8(text), ...parts.commandLines.lines());
     text = '';
@@ -143,6 +144,7 @@ function layoutsOf(client: ClientState, parts: InfoParts): Record<string, () => 
     }),
     Replication: () => ({}),
     CPU: () => ({ ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) }),
+    Modules: () => ({}),
     Commandstats: () => ({}),
     Cluster: () => ({}),
   };
