@@ -16,6 +16,7 @@ import { SHARD_SESSION_OPERATIONS } from '../kv/shard/shard_sessions.ts';
 import { SPLIT_OPERATIONS } from '../kv/shard/split.ts';
 import { READINESS } from '../kv/transactions/readiness.ts';
 import { WATCH } from '../kv/transactions/watch.ts';
+import { WRITE_SEQUENCE } from '../kv/transactions/write_sequence.ts';
 import { CommandTable } from '../protocol/command_table.ts';
 import type { Kind } from '../protocol/definition.ts';
 import { FEED_COMMAND } from '../protocol/feed_command.ts';
@@ -41,6 +42,7 @@ import { dumpCommand } from './rdb/dump.ts';
 import { RESTORE } from './rdb/restore.ts';
 import { restorePacked } from './rdb/restore_packed.ts';
 import { RESTORE_PENDING } from './rdb/restored_pending.ts';
+import { DELETE_LOT } from './search/drop_documents.ts';
 import { SEARCH, VECTOR_INDEX } from './search/index.ts';
 import { SET } from './set/index.ts';
 import { SORT } from './sort/index.ts';
@@ -111,6 +113,8 @@ for (const core of [
   CHECKED_READ,
   SCAN_CHECK,
   ...SEARCH_PIN_OPERATIONS,
+  WRITE_SEQUENCE,
+  DELETE_LOT,
   LANE_WRITE,
   READINESS,
   WATCH,

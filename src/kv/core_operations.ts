@@ -14,6 +14,7 @@ import {
   isStep,
   operation,
   peerRevisionNeeded,
+  peerRevisionOfStep,
   runWrite,
 } from './operations/operation.ts';
 import { editsField, nested } from './operations/request_codec.ts';
@@ -170,7 +171,10 @@ export const CORE_OPERATIONS: readonly Operation[] = [
     is: 'evaluated',
     fields: { guards: guardsField, steps: field.list(nested(isStep, 'a program')), once },
     peerRevision: (program) =>
-      Math.max(peerRevisionOfGuards(program.guards), highestPeerRevision(program.steps)),
+      program.steps.reduce(
+        (most, step) => Math.max(most, peerRevisionOfStep(step)),
+        peerRevisionOfGuards(program.guards),
+      ),
     answersValues: true,
   }),
   operation('script-kill', { is: 'administration', fields: {} }),
@@ -187,7 +191,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       step: field.optional(nested(isStep, 'a locked shard')),
       once,
     },
-    peerRevision: ({ step }) => (step === undefined ? 0 : peerRevisionNeeded(step)),
+    peerRevision: ({ step }) => (step === undefined ? 0 : peerRevisionOfStep(step)),
   }),
   operation('member-list', { is: 'administration', fields: {} }),
   operation('member-add', {

@@ -89,7 +89,8 @@ function willBeCreated(guards: readonly MissingGuard[], pending: readonly Write[
     if (isSessionWrite(write)) return creates(write.write);
     if (write.type === 'transaction') return write.success.some(creates) || write.failure.some(creates);
     // These do not show their keys.
-    if (write.type === 'packed-writes' || write.type === 'batch') return true;
+    if (write.type === 'packed-writes' || write.type === 'write-sequence' || write.type === 'batch')
+      return true;
     if (!isPoint(write) || !isWrite(write) || NEVER_CREATING.has(write.type)) return false;
     const { onlyReadsFirstKey, onlyWritesFirstKey } = operationOf(write);
     const start = onlyReadsFirstKey || write.type === 'list-move' ? 1 : 0;

@@ -6,6 +6,7 @@
 import { describeDenial, Rights } from '../access/rights.ts';
 import { applyRules } from '../access/user.ts';
 import { fractions } from '../base/fractions.ts';
+import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import type { ScriptStore } from '../kv/evaluation/evaluation.ts';
 import { isStep, isWrite, operationOf } from '../kv/operations/operation.ts';
 import type { Script } from '../kv/requests/request.ts';
@@ -38,6 +39,7 @@ export interface ScriptEnvironment {
 }
 
 const NOT_ALLOWED = errorReply('This Redis command is not allowed from script');
+const NOT_YET = errorReply('FT.* commands are not allowed from script until the upgrade is finished');
 const READ_ONLY = errorReply('Write commands are not allowed from read-only scripts.');
 const PUBLISH_STEPS = 10;
 /** A whole turn of the event loop. */
@@ -105,12 +107,14 @@ export class ScriptCalls {
     if (command.verb !== 'ask' && command.verb !== 'scan-on') return NOT_ALLOWED;
     let { request } = command;
     if (command.verb === 'scan-on') {
+      if (command.resume !== undefined) return NOT_ALLOWED;
       const from = this.cursors.find(command.cursor);
       if (from === null) return errorReply(unknownCursor(command.cursor));
       request = { ...command.request, from };
     }
-    const { scriptRefusal } = operationOf(request);
+    const { scriptRefusal, usesIndexes } = operationOf(request);
     if (scriptRefusal !== null) return errorReply(scriptRefusal);
+    if (usesIndexes && !mayUse(this.#context, PeerRevision.SearchChanges)) return NOT_YET;
     if (!isStep(request) || request.type === 'script') return NOT_ALLOWED;
     // V8 caches these loads for any number of shapes, but not the operator `in`.
     const { terms, seed } = request as { terms?: unknown; seed?: unknown };
@@ -129,7 +133,7 @@ export class ScriptCalls {
   #reply(result: Result, form: AnswerForm): Reply {
     return form === 'page'
       ? pageForScript(result, this.cursors.remember)
-      : answer('resp', form, result, null);
+      : answer('resp', form, result, this.cursors.remember);
   }
 
   /** A read-only script may run twice, since clients repeat it freely. So it may not publish, as in Redis. */

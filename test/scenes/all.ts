@@ -20,6 +20,7 @@ import { SCENES as keyPages } from './keys/key_pages.ts';
 import { SCENES as keySpace } from './keys/key_space.ts';
 import { SCENES as salvagedCollections } from './keys/salvaged_collections.ts';
 import { SCENES as searchInstants } from './keys/search_instants.ts';
+import { SCENES as searchTransactions } from './keys/search_transactions.ts';
 import { SCENES as sweeps } from './keys/sweeps.ts';
 import { SCENES as typeEdges } from './keys/type_edges.ts';
 import { SCENES as addresses } from './operations/addresses.ts';
@@ -71,6 +72,7 @@ export const SCENE_FILES: SceneFiles = {
   'keys/key_space': keySpace,
   'keys/salvaged_collections': salvagedCollections,
   'keys/search_instants': searchInstants,
+  'keys/search_transactions': searchTransactions,
   'keys/sweeps': sweeps,
   'keys/type_edges': typeEdges,
   'operations/addresses': addresses,

@@ -30,6 +30,8 @@ export type Trait =
   | 'unsplit'
   /** It came with the newest peer revision. Runs with an upgrade do not send it. */
   | 'newest'
+  /** MULTI and scripts take it only since the newest peer revision. */
+  | 'newly-nested'
   /** It destroys much, so it is drawn seldom. */
   | 'rare';
 

@@ -79,6 +79,7 @@ export class Generator {
   readonly #bulkRows: readonly Row[];
   readonly #indexRows: readonly Row[];
   readonly #searchRows: readonly Row[];
+  readonly #notYetNested: readonly Trait[];
   readonly #secondDatabasePermille: number;
   readonly #levelPermille: number;
   readonly #inspectionPermille: number;
@@ -106,6 +107,7 @@ export class Generator {
     );
     this.#indexRows = mix.rows.filter(({ syntax }) => syntax.startsWith('FT.CREATE'));
     this.#searchRows = [...new Set(mix.rows)].filter(({ syntax }) => syntax.startsWith('FT.SEARCH'));
+    this.#notYetNested = without.includes('newest') ? ['newly-nested'] : [];
     this.#secondDatabasePermille = random.pick([0, 30, 300]);
     this.#levelPermille = random.pick([0, 100, 500]);
     this.#inspectionPermille = random.pick([100, 400, 900]);
@@ -343,14 +345,19 @@ export class Generator {
     if (form === 'watch') return { watch: this.#some(1, 2, () => draws.word('anyKey')) };
     const hasScripts = random.chance(150);
     draws.hasOneSlot ||= hasScripts && random.chance(500);
-    const step = () => (hasScripts && random.chance(400) ? this.#script() : draws.command(NOT_NESTED));
+    const step = () =>
+      hasScripts && random.chance(400)
+        ? this.#script()
+        : draws.command([...NOT_NESTED, ...this.#notYetNested]);
     return { multi: this.#some(1, this.#stepsMax, step) };
   }
 
   #script(): Script {
     const draws = this.#draws;
     const { random, db: first } = draws;
-    const script = this.#some(1, this.#stepsMax, () => draws.command(NOT_IN_SCRIPT));
+    const script = this.#some(1, this.#stepsMax, () =>
+      draws.command([...NOT_IN_SCRIPT, ...this.#notYetNested]),
+    );
     // The same command again in the other database meets code that merges or caches by key alone.
     const other = DATABASES.find((number) => number !== draws.db.number);
     const last = script[script.length - 1];

@@ -38,7 +38,7 @@ function* bucketsOf(write: Write): Generator<string | null> {
 function writesIn(write: Write): Iterable<Write> {
   if (write.type === 'transaction') return write.success as readonly Write[];
   if (write.type === 'packed-writes') return unpackWrites(write);
-  if (write.type === 'txn-write') return write.writes;
+  if (write.type === 'txn-write' || write.type === 'write-sequence') return write.writes;
   if (write.type === 'txn-commit') return (write.writes ?? []).flatMap(decodeIntentWrites);
   return 'write' in write && write.write !== undefined ? [write.write] : [];
 }

@@ -19,11 +19,12 @@ import { infoOf } from './answer/inspect.ts';
 import { PACKED_PARTS } from './answer/parts.ts';
 import { combineParts, indexWaitMs, parseRead, READ_COMMANDS, scanShard } from './answer/reads.ts';
 import { explanationReply, hybridReply, infoReply, namesReply, searchReply } from './answer/replies.ts';
-import { sourcesOfSearch } from './answer/sources.ts';
+import { readsGraphs, sourcesOfSearch } from './answer/sources.ts';
 import { parseSynonyms, synonymsReply } from './answer/synonyms.ts';
 import { DEFINITION_BYTES_MAX, needsSearchChanges } from './define/definition.ts';
 import { parseDefinition, parseFields } from './define/definition_parser.ts';
 import { Schema } from './define/schema.ts';
+import { stepsOfDefine } from './drop_documents.ts';
 import { type Value, valueOfResult } from './values.ts';
 import { refuse, Words } from './words.ts';
 import { ACTIONS, defineIndex } from './write/upkeep.ts';
@@ -33,7 +34,7 @@ type Change = Pick<RequestOf<'search-define'>, 'index' | 'action' | 'text'>;
 
 const NAME_BYTES_MAX = 1024;
 const NO_CURSOR = new Uint8Array(0);
-const TRAITS = { scriptRefusal: 'FT.* commands are not allowed from script' };
+const TRAITS = { usesIndexes: true };
 
 export const SEARCH_COMMANDS = [
   define('search-define', {
@@ -113,6 +114,7 @@ export const SEARCH_COMMANDS = [
     peerRevision: ({ action, text }) =>
       action === 'add-synonyms' || needsSearchChanges(text) ? PeerRevision.SearchChanges : 0,
     apply: defineIndex,
+    asSteps: stepsOfDefine,
   }),
   define('search', {
     commands: {
@@ -179,6 +181,7 @@ export const SEARCH_COMMANDS = [
     scan: scanShard,
     sources: sourcesOfSearch,
     indexWaitMs,
+    cannotPause: readsGraphs,
     combine: combineParts,
   }),
 ];

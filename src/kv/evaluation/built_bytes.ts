@@ -33,7 +33,8 @@ const UNCHECKED_PADDING_BYTES = 1024;
 
 /** Whether `builtBytes` can be above 0 for these effects of an evaluation, in any state. */
 export function mayBuild(effects: Write): boolean {
-  if (effects.type !== 'transaction') return effects.type === 'packed-writes';
+  if (effects.type !== 'transaction')
+    return effects.type === 'packed-writes' || effects.type === 'write-sequence';
   return effects.success.some(
     ({ type }) => BUILDING.has(type) || type === 'set-range' || type.startsWith('bit-'),
   );
@@ -53,6 +54,7 @@ export function builtBytes(write: Write | Point, machine: StateMachine): number 
     case 'lane-write':
       return builtBytes(write.write, machine);
     case 'txn-write':
+    case 'write-sequence':
       return write.writes.reduce((sum, one) => sum + builtBytes(one, machine), 0);
     case 'set-range':
       return paddingBytes(write, write.offset, machine);

@@ -1,6 +1,7 @@
 /**
  * Runs the commands of a round in a shard, on keys that its coordinator has locked. The lock keeps them from changing, so
  * any replica that has applied the lock can do this, on a fork and without the log. The coordinator logs the effects afterwards.
+ * Ticks still change the records of indexes, so from its first command of an index on, the fork lies over a pinned state.
  *
  * | action    | effect                                                                    |
  * | `call`    | executes a command of the current script                                  |
@@ -13,15 +14,20 @@
 import { assert } from '../../base/assert.ts';
 import type { SlotRange } from '../../codec/slots.ts';
 import { SLOTS } from '../../codec/slots.ts';
-import { isWrite } from '../operations/operation.ts';
+import { LOCKED_PAUSE_MS } from '../expiry/sweep.ts';
+import { isWrite, usesIndexes } from '../operations/operation.ts';
 import { lastIdKey, pack } from '../records/collections.ts';
+import { expiryKey, parseExpiryKey } from '../records/key_space.ts';
+import type { PinnedView, StoreView } from '../records/key_value_store.ts';
 import type { Intent } from '../records/shard_state.ts';
 import { fromWallMs } from '../records/wall_time.ts';
 import { OK } from '../requests/answers.ts';
 import type { RequestOf, Script, ScriptLane, Step } from '../requests/request.ts';
 import { failure, type Result } from '../requests/result.ts';
-import { isWork } from '../slices.ts';
+import { PinnedStore } from '../shard/pinned_store.ts';
+import { isWork, recordCost } from '../slices.ts';
 import type { StateMachine } from '../state_machine.ts';
+import { Draft } from '../transactions/draft.ts';
 import type { EffectsEntry } from '../transactions/script_effects.ts';
 import type { ScriptLimits } from '../transactions/script_limits.ts';
 import { cancel, type Work } from '../work.ts';
@@ -50,9 +56,12 @@ export class LockedShard {
   sequence = 0;
   readonly #replica: LockedReplica;
   readonly #isValid: () => boolean;
-  readonly #options: WorkspaceOptions;
-  /** The state after the scripts that were kept. */
-  readonly #machine: StateMachine;
+  #options: WorkspaceOptions;
+  /** The state after the scripts that were kept, and their writes. */
+  #machine: StateMachine;
+  readonly #draft: Draft;
+  #pinned: PinnedView | null = null;
+  #isClosed = false;
   #workspace: Workspace | null = null;
   /** The current script's writes. */
   #writes: Exclude<Step, Script>[] = [];
@@ -92,13 +101,20 @@ export class LockedShard {
     this.#isValid = isValid;
     this.#options = { index, timeMs, limits, isPart: true };
     const draft = stateMachine.draft();
+    this.#draft = draft;
     draft.put(lastIdKey, FORK_IDS);
     // The writes will take effect as of the lock's time, whatever ticks have followed it.
     this.#machine = stateMachine.fork({ nowMs: timeMs, wallOffsetMs, shard }, draft);
   }
 
   get isHeld(): boolean {
-    return this.#isValid() && this.#replica.isReadable();
+    return !this.#isClosed && this.#isValid() && this.#replica.isReadable();
+  }
+
+  /** Call it when the lock is no longer held. */
+  close(): void {
+    this.#isClosed = true;
+    this.#pinned?.release();
   }
 
   /** @throws LockLost, TooLarge, CorruptionError, DiskError */
@@ -148,6 +164,7 @@ export class LockedShard {
   }
 
   *#call(step: Exclude<Step, Script>): Work<Result> {
+    if (this.#pinned === null && usesIndexes(step)) yield* this.#pin();
     this.#workspace ??= new Workspace(this.#machine, this.#options);
     const started = this.#workspace.call(step);
     const result = isWork(started) ? yield* started : started;
@@ -163,12 +180,47 @@ export class LockedShard {
     if (workspace === null) return null;
     // Applying an entry would also update indexes, whose records the lock does not cover.
     yield* workspace.commitToFork();
+    this.#options = { ...this.#options, indexing: workspace.indexing };
     return workspace.toEntry();
+  }
+
+  /** Moves the fork and the current script's writes onto the replica's present state. */
+  *#pin(): Work<void> {
+    const { stateMachine } = this.#replica;
+    const { view, keys } = stateMachine.reading();
+    const store = new PinnedStore(view, stateMachine.appliedIndex);
+    this.#pinned = store.pin();
+    const { nowMs, wallOffsetMs, shard } = this.#machine.state;
+    const draft = Draft.fork(store);
+    this.#machine = stateMachine.fork({ nowMs, wallOffsetMs, shard }, draft);
+    yield* this.#draft.commit(draft);
+    // Ticks have taken out of the indexes what has expired since the lock's time, and have put off its sweep.
+    const latestMs = keys.state.nowMs;
+    const expired = latestMs > nowMs ? yield* keysDueIn(store, nowMs + 1, latestMs + LOCKED_PAUSE_MS) : [];
+    const written = expired.concat(this.#options.indexing?.written ?? []);
+    this.#options = { ...this.#options, indexing: { catalogue: keys.state.catalogue, written } };
+    for (const write of this.#end()) yield* this.#call(write);
   }
 
   /** Drops the current script's workspace, and returns its writes. */
   #end(): Exclude<Step, Script>[] {
     this.#workspace = null;
     return this.#writes.splice(0);
+  }
+}
+
+/** The store keys that the expiry index has from one time through another. */
+function* keysDueIn(store: StoreView, fromMs: number, throughMs: number): Work<Uint8Array[]> {
+  const keys: Uint8Array[] = [];
+  const none = new Uint8Array(0);
+  const entries = store.iterator({ gte: expiryKey(fromMs, none), lt: expiryKey(throughMs + 1, none) });
+  try {
+    while (entries.next()) {
+      keys.push(parseExpiryKey(entries.key()).key.slice());
+      yield recordCost(0, 0);
+    }
+    return keys;
+  } finally {
+    entries.close();
   }
 }

@@ -1,6 +1,8 @@
 /**
  * Executes the commands of one evaluation (`evaluation.ts`) on a draft over one group's store, within the limits of a script.
  * It collects their writes for the log (`script_effects.ts`). Dropping it undoes them.
+ *
+ * An entry updates indexes when it ends. So before a command that uses one, the workspace does that in its draft.
  */
 
 import { maybe } from '../../base/rare.ts';
@@ -8,23 +10,33 @@ import { size } from '../../base/sizes.ts';
 import { SLOTS, slotOf } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
 import type { ForkWrites } from '../adopt.ts';
+import { Journal, NO_JOURNAL } from '../journal.ts';
 import { type Footprint, footprintOf, LOCKED, shardRefusal } from '../operations/footprint.ts';
 import {
   formOf,
   isLongRead,
   isPoint,
+  keysOf,
   type Operation,
   operationOf,
   runPoint,
+  runWrite,
+  usesIndexes,
 } from '../operations/operation.ts';
 import { answerBytes } from '../operations/request_batch.ts';
-import { LiveKeys } from '../records/live_keys.ts';
+import { storeKey } from '../records/key_space.ts';
+import { KEY_FOLLOWERS } from '../records/kind.ts';
+import { type Catalogue, LiveKeys, wrongTypeResult } from '../records/live_keys.ts';
 import type { ShardState } from '../records/shard_state.ts';
+import { Upkeep } from '../records/upkeep.ts';
 import { toWallMs } from '../records/wall_time.ts';
+import { OK } from '../requests/answers.ts';
 import {
   bytesOfFields,
+  COMMAND_OVERHEAD_BYTES,
   type Guard,
   type LongRead,
+  type OnceWrite,
   type Point,
   type PointWrite,
   type RequestOf,
@@ -32,13 +44,19 @@ import {
   type Step,
   TRANSACTION_VALUE_BYTES_MAX,
 } from '../requests/request.ts';
-import { failure, type Result } from '../requests/result.ts';
+import { failure, hasReason, type Result } from '../requests/result.ts';
 import { finished, isWork, type ResultOrWork, recordCost } from '../slices.ts';
 import type { StateMachine } from '../state_machine.ts';
 import type { Draft } from '../transactions/draft.ts';
-import { type EffectsEntry, NO_EFFECTS, ScriptEffects } from '../transactions/script_effects.ts';
+import {
+  checkEntryBytes,
+  type EffectsEntry,
+  NO_EFFECTS,
+  ScriptEffects,
+} from '../transactions/script_effects.ts';
 import { overLimit, type ScriptLimits, TooLarge } from '../transactions/script_limits.ts';
 import { runTransaction, TOO_MUCH } from '../transactions/transaction.ts';
+import type { SequencePart } from '../transactions/write_sequence.ts';
 import type { Work } from '../work.ts';
 
 export interface WorkspaceOptions {
@@ -48,6 +66,14 @@ export interface WorkspaceOptions {
   readonly limits: ScriptLimits;
   /** A coordinator divides each command among the shards, so a scan asks for this shard's part alone. */
   readonly isPart?: true;
+  /** That of the workspace that was last committed to the base. */
+  readonly indexing?: Indexing;
+}
+
+/** The indexes of a draft, and the store keys whose writes they have not seen. */
+export interface Indexing {
+  readonly catalogue: Catalogue;
+  readonly written: readonly Uint8Array[];
 }
 
 /** The records that an evaluation has written. Applying its entry would write the same. */
@@ -67,9 +93,15 @@ const LOT_RECORDS = 32;
 const STEP_RECORDS = 4;
 /** A command costs `KEY_STEPS`, and one step for each `BYTES_PER_STEP` read or written. */
 const KEY_STEPS = 10;
+const DEFINE_STEPS = 200;
 const BYTES_PER_STEP = 512;
 /** Pattern matching makes a scan dearer: each record is charged once more for every this many bytes of the pattern. */
 const PATTERN_BYTES = 64;
+
+/** The size of the draft is checked after indexing so many keys. */
+const INDEXED_AT_ONCE = 64;
+/** Each does the work of a tick, while all other writes wait. */
+const CATCH_UPS_MAX = 256;
 
 /** No command of a workspace adds to it. */
 const NO_DROPS = new Map<string, Index>();
@@ -93,7 +125,14 @@ export class Workspace {
   readonly #draft: Draft;
   readonly #keys: LiveKeys;
   readonly #isPart: boolean;
-  readonly #effects: ScriptEffects;
+  /** The writes since the last definition of an index, and all before them with their size. */
+  #effects: ScriptEffects;
+  #sequence: SequencePart[] | null = null;
+  #sequenceBytes = 0;
+  /** See `Indexing`. It stays empty while there is no index. */
+  #written: Uint8Array[];
+  /** The draft has records of indexes, which applying the entry writes in its own way. */
+  #hasIndexed = false;
   /** The cost of the commands that have ended without yielding it. */
   #steps = 0;
   #touchedBytes = 0;
@@ -107,7 +146,7 @@ export class Workspace {
   #slot = -1;
 
   /** @param base Is not changed. */
-  constructor(base: StateMachine, { index, timeMs, limits, isPart }: WorkspaceOptions) {
+  constructor(base: StateMachine, { index, timeMs, limits, isPart, indexing }: WorkspaceOptions) {
     const { nowMs, wallOffsetMs, drops, nextDueMs, catalogue, shard } = base.state;
     this.limits = limits;
     this.#effects = new ScriptEffects();
@@ -119,11 +158,16 @@ export class Workspace {
       wallOffsetMs,
       drops: drops.size === 0 ? NO_DROPS : new Map(drops),
       nextDueMs,
-      catalogue,
+      catalogue: indexing?.catalogue ?? catalogue,
       shard,
     });
     this.#keys.revision = index;
     this.#isPart = isPart === true;
+    this.#written = indexing?.written.slice() ?? [];
+  }
+
+  get indexing(): Indexing {
+    return { catalogue: this.#keys.state.catalogue, written: this.#written };
   }
 
   get nowMs(): number {
@@ -140,7 +184,9 @@ export class Workspace {
 
   /** Null if nothing was written. */
   toEntry(): EffectsEntry | null {
-    return this.#effects.toEntry();
+    const last = this.#effects.toEntry();
+    if (this.#sequence === null) return last;
+    return { type: 'write-sequence', writes: last === null ? this.#sequence : [...this.#sequence, last] };
   }
 
   /** The records that it has written. Undefined if a command failed, or if applying the entry might meet a limit. */
@@ -149,7 +195,7 @@ export class Workspace {
     const { state } = this.#keys;
     const bytes = this.#touchedBytes + this.#effects.bytes + draft.heldBytes;
     const isAdoptable = bytes <= ADOPTED_BYTES_MAX.value && !this.#hasFailedWrite && !draft.hasLargeValue;
-    return isAdoptable ? { draft, state, bytes } : undefined;
+    return isAdoptable && !this.#hasIndexed ? { draft, state, bytes } : undefined;
   }
 
   get hasFailedWrite(): boolean {
@@ -189,6 +235,7 @@ export class Workspace {
     const { shard } = this.#keys.state;
     if (shard !== null) this.#checkShard(step, shard);
     else if (!this.crossesSlots) this.#noteSlots(footprintOf(step));
+    if (!isPoint(step) && usesIndexes(step)) return this.#useIndexes(step);
     if (!isPoint(step)) return isLongRead(step) ? this.#scan(step) : this.#empty(step.bucket);
     return this.#effects.isLarge && step.type === 'delete' ? this.#deleteExisting(step) : this.#run(step);
   }
@@ -242,6 +289,61 @@ export class Workspace {
       answerBytes: answerBytes(result),
     });
     this.#mustPack = this.#effects.mustPack;
+    if (this.#sequence !== null) checkEntryBytes(this.#sequenceBytes + this.#effects.entryBytes);
+    if (this.#keys.state.catalogue.searches === undefined) return;
+    for (const { bucket, key } of keysOf(point)) this.#written.push(storeKey(bucket, key));
+  }
+
+  *#useIndexes(step: Exclude<Step, Script | Point>): Work<Result> {
+    const store = new Upkeep(this.#draft, this.#keys.state);
+    this.#hasIndexed = true;
+    const written = this.#written.splice(0);
+    for (let from = 0; from < written.length; from += INDEXED_AT_ONCE) {
+      const keys = written.slice(from, from + INDEXED_AT_ONCE);
+      for (const follower of store.followers.slice(0, KEY_FOLLOWERS.length))
+        yield* follower.settle(keys, new Set());
+      this.#checkDraftSize();
+    }
+    if (isLongRead(step)) return yield* this.#search(store, step);
+    const { asSteps } = operationOf(step);
+    let steps: readonly Exclude<Step, Script>[] = [step];
+    try {
+      if (asSteps !== null) steps = yield* asSteps(store, step);
+    } catch (error) {
+      return wrongTypeResult(error);
+    }
+    let result = OK;
+    for (const one of steps) {
+      const started = isPoint(one) ? this.#run(one) : this.#define(store, one as OnceWrite);
+      result = isWork(started) ? yield* started : started;
+    }
+    return result;
+  }
+
+  /** No tick can run meanwhile, so it does in its draft what the search would otherwise wait for. */
+  *#search(store: Upkeep, read: Exclude<LongRead, { type: 'feed' }>): Work<Result> {
+    for (let ticks = 0; ; ticks++) {
+      const result = yield* this.#scan(read);
+      if (!hasReason(result, 'index-behind') || ticks === CATCH_UPS_MAX) return result;
+      for (const follower of store.followers) if (follower.catchUp) yield* follower.catchUp();
+      this.#checkDraftSize();
+    }
+  }
+
+  *#define(store: Upkeep, write: OnceWrite): Work<Result> {
+    const journal = new Journal(0, NO_JOURNAL);
+    const applying = { keys: this.#keys, store, journal, isResultWanted: true, restartJournal: () => {} };
+    const result = yield* runWrite(applying, write);
+    yield DEFINE_STEPS;
+    if (result.type === 'error') return result;
+    this.#checkDraftSize();
+    const earlier = this.#effects.toEntry();
+    this.#sequence ??= [];
+    this.#sequence.push(...(earlier === null ? [write] : [earlier, write]));
+    this.#sequenceBytes += this.#effects.entryBytes + COMMAND_OVERHEAD_BYTES + bytesOfFields(write);
+    this.#effects = new ScriptEffects();
+    checkEntryBytes(this.#sequenceBytes);
+    return result;
   }
 
   /** Clean-up scripts delete many keys just in case, and each would cost a tombstone. */
@@ -272,6 +374,8 @@ export class Workspace {
   }
 
   #checkShard(step: Exclude<Step, Script>, shard: ShardState): void {
+    // Even the only shard answers just its part of a search.
+    if (usesIndexes(step) && !this.#isPart) throw new OutsideShard(LEAVES_SHARD);
     if (shard.end - shard.first < SLOTS && !this.#isPart && footprintOf(step) === 'all')
       throw new OutsideShard(LEAVES_SHARD);
     const refusal = shardRefusal(shard, step);
@@ -288,7 +392,8 @@ export class Workspace {
 
   *#scan(read: Exclude<LongRead, { type: 'feed' }>): Work<Result> {
     const { scanRecordsMax } = this.limits;
-    const mayPause = !operationOf(read).cannotPause;
+    const { cannotPause } = operationOf(read);
+    const mayPause = !(typeof cannotPause === 'boolean' ? cannotPause : cannotPause(read));
     const recordsMax = Math.min(scanRecordsMax, mayPause ? scanRecordsMax : SCANNED_WITHOUT_PAUSE_MAX);
     const walk = this.#base.walkOver({ store: this.#draft, state: this.#keys.state }, read);
     try {

@@ -24,6 +24,7 @@ const NONE: Footprint = [];
 const KEYLESS: ReadonlySet<Request['type']> = new Set([
   'tick',
   'packed-writes',
+  'write-sequence',
   'script-kill',
   'recall',
   'key-sizes',

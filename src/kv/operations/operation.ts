@@ -5,6 +5,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { maybe } from '../../base/rare.ts';
 import { sendsEvents } from '../events/event_flags.ts';
 import { runWithEvents } from '../events/key_events.ts';
@@ -128,7 +129,11 @@ export interface Traits<R> {
   /** The read parses the value, which costs much more than copying it. */
   readonly parsesValue?: boolean;
   /** In a script the scan must not pause, because it uses working memory that all such scans share. */
-  readonly cannotPause?: boolean;
+  readonly cannotPause?: boolean | ((request: R) => boolean);
+  /** It reads or defines an index, and may be a step. The indexes must first learn of the earlier steps' writes. */
+  readonly usesIndexes?: boolean;
+  /** For such a write: the steps that take its place, in that state. @throws Refused */
+  readonly asSteps?: (store: Upkeep, write: R) => Work<Exclude<Step, Script>[]>;
   /** The error that a script gets for the request, if that is not the usual one. */
   readonly scriptRefusal?: string;
   /** Executes the read when it may answer in pieces. Its request has the field `IN_PIECES`: see `long_answer.ts`. */
@@ -168,7 +173,9 @@ const DEFAULTS = {
   readsUnnamedKeys: (_point: Point): boolean => false,
   wholeValueBytes: (_keys: LiveKeys, _point: Point): number => 0,
   parsesValue: false,
-  cannotPause: false,
+  cannotPause: false as Required<Traits<Request>>['cannotPause'],
+  usesIndexes: false,
+  asSteps: null as ((store: Upkeep, write: Write) => Work<Exclude<Step, Script>[]>) | null,
   scriptRefusal: null as string | null,
   list: null as ((keys: LiveKeys, read: Request) => Work<Result>) | null,
   divide: null as ((point: Point, group: Grouping) => Division) | null,
@@ -306,10 +313,19 @@ export function isOnceWrite(request: Request): request is OnceWrite {
 
 export function isStep(request: Request): request is Step {
   if (isPoint(request)) return true;
-  // A scan without a key reads an index, which is updated only after the transaction and would miss its writes.
+  if (usesIndexes(request)) return true;
   if (isCollectionScan(request)) return 'key' in request;
   if (isLongRead(request)) return request.type !== 'feed';
   return request.type === 'script' || request.type === 'drop-bucket';
+}
+
+export function usesIndexes(request: Request): boolean {
+  return operationOf(request).usesIndexes;
+}
+
+/** The last release takes no command of an index as a step. */
+export function peerRevisionOfStep(step: Step): number {
+  return Math.max(peerRevisionNeeded(step), usesIndexes(step) ? PeerRevision.SearchChanges : 0);
 }
 
 /** Whether the answer may be as long as a value, or longer. */

@@ -239,8 +239,8 @@ export interface Script extends OfKeys {
 export type Step =
   | Point
   | Exclude<KeyScan, { type: 'feed' }>
-  | Extract<CollectionScan, OfKey>
-  | Extract<LargeWrite, { type: 'drop-bucket' }>
+  | Extract<CollectionScan, OfKey | { type: 'search' }>
+  | Extract<LargeWrite, { type: 'drop-bucket' | 'search-define' }>
   | Script;
 
 /** Requests that only the leader executes, replicating their writes. A `program` is a MULTI block with scripts or scans. */

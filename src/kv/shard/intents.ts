@@ -54,7 +54,7 @@ import { writeInLane } from './lane_writes.ts';
 import { type Once, writeOnceInShard } from './shard_sessions.ts';
 import { updateShard } from './split.ts';
 
-export type IntentWrite = OnceWrite | RequestOf<'packed-writes' | 'lane-write'>;
+export type IntentWrite = OnceWrite | RequestOf<'packed-writes' | 'write-sequence' | 'lane-write'>;
 
 declare module '../requests/request.ts' {
   interface OtherWrites {
@@ -376,7 +376,8 @@ function* executeWrites(
   asPrepared.revision = intent.revision;
   let result = OK;
   let isAsPrepared = intent.names !== null;
-  for (const write of carried === undefined ? loadWrites(keys, txn) : decodeIntentWrites(carried)) {
+  const writes = carried === undefined ? loadWrites(keys, txn) : decodeIntentWrites(carried);
+  for (const write of writes.flatMap((one) => (one.type === 'write-sequence' ? one.writes : one))) {
     const isOfKeys = isPoint(write) || isOfScript(write);
     isAsPrepared ||= isOfKeys;
     if (!isOfKeys) applying.journal.onRedefined(keys.revision);
@@ -401,7 +402,7 @@ function isOfScript({ type }: Request): boolean {
 }
 
 function isIntentWrite(request: Request): request is IntentWrite {
-  return isOnceWrite(request) || isOfScript(request);
+  return isOnceWrite(request) || isOfScript(request) || request.type === 'write-sequence';
 }
 
 function forget(keys: LiveKeys, txn: string): void {

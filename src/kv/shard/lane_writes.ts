@@ -19,9 +19,8 @@ import { errorResult, failure, type Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
 import { addLane, answerInLane, lendLaneRecord } from '../transactions/lanes.ts';
 import { hasMessages } from '../transactions/messages.ts';
-import type { PackedWrites } from '../transactions/packed_writes.ts';
 import { isEmptyAnswer } from '../transactions/readiness.ts';
-import { NO_EFFECTS } from '../transactions/script_effects.ts';
+import { type EffectsEntry, NO_EFFECTS } from '../transactions/script_effects.ts';
 import { loadSession, notOpen, storeSession } from '../transactions/sessions.ts';
 import type { Work } from '../work.ts';
 import type { Once } from './shard_sessions.ts';
@@ -31,7 +30,7 @@ export type InLane = Once & { readonly lane: number };
 declare module '../requests/request.ts' {
   interface OtherWrites {
     /** With an `answer`, the write holds a script's effects. The lane keeps that answer, and the result is the write's own. */
-    'lane-write': InLane & { readonly write: OnceWrite | PackedWrites; readonly answer?: Result };
+    'lane-write': InLane & { readonly write: OnceWrite | EffectsEntry; readonly answer?: Result };
   }
 }
 
@@ -50,7 +49,10 @@ export const LANE_WRITE = operation('lane-write', {
   fields: {
     session: field.number,
     number: field.number,
-    write: nested((write) => isOnceWrite(write) || write.type === 'packed-writes', 'a lane'),
+    write: nested(
+      (write) => isOnceWrite(write) || write.type === 'packed-writes' || write.type === 'write-sequence',
+      'a lane',
+    ),
     lane: field.number,
     openIndex: field.number,
     isTrial: field.optional(field.flag),

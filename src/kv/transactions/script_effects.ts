@@ -20,8 +20,9 @@ import { recordCost } from '../slices.ts';
 import type { Work } from '../work.ts';
 import { type PackedWrites, WritePacker } from './packed_writes.ts';
 import { TooLarge } from './script_limits.ts';
+import type { WriteSequence } from './write_sequence.ts';
 
-export type EffectsEntry = Transaction | PackedWrites;
+export type EffectsEntry = Transaction | PackedWrites | WriteSequence;
 
 export const NO_EFFECTS: Transaction = { type: 'transaction', guards: [], success: [], failure: [] };
 
@@ -56,6 +57,11 @@ export class ScriptEffects {
   /** The size of the entry as a transaction, and of its results. */
   get bytes(): number {
     return this.#writeBytes + this.#answerBytes;
+  }
+
+  /** About its size in the log. */
+  get entryBytes(): number {
+    return this.#packer?.bytes ?? this.#writeBytes;
   }
 
   /** The writes outgrow a transaction, so `pack` must follow. */
@@ -106,7 +112,7 @@ export class ScriptEffects {
   }
 
   /** Null if nothing was written. */
-  toEntry(): EffectsEntry | null {
+  toEntry(): Transaction | PackedWrites | null {
     if (this.#packer !== null) return this.#packer.finish();
     if (this.#writes.length === 0) return null;
     return { type: 'transaction', guards: [], success: this.#writes, failure: [] };
@@ -114,9 +120,14 @@ export class ScriptEffects {
 
   #addPacked(packer: WritePacker, write: PointWrite): void {
     packer.add(write);
-    if (packer.bytes <= PACKED_BYTES_MAX) return;
-    throw new TooLarge(
-      `the writes take more than ${PACKED_BYTES_MAX} bytes in the log (max script write bytes): use several scripts`,
-    );
+    checkEntryBytes(packer.bytes);
   }
+}
+
+/** @throws TooLarge */
+export function checkEntryBytes(bytes: number): void {
+  if (bytes <= PACKED_BYTES_MAX) return;
+  throw new TooLarge(
+    `the writes take more than ${PACKED_BYTES_MAX} bytes in the log (max script write bytes): use several scripts`,
+  );
 }

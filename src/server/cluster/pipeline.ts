@@ -12,6 +12,7 @@
  */
 
 import { addTo } from '../../base/add_to.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { footprintOf } from '../../kv/operations/footprint.ts';
 import { indexWaitMsOf, isWrite } from '../../kv/operations/operation.ts';
@@ -22,6 +23,7 @@ import { reportsRevision } from '../connection/command_class.ts';
 import { needsCredit } from '../connection/write_admission.ts';
 import { DEFAULT_TIMEOUTS } from '../options/node_options.ts';
 import { BatchMerger, MERGED_ANSWER_BYTES, type Merged, RUNS_MIN } from './batch_merger.ts';
+import { deleteLots, isLongDrop, type Lots, resultAfter } from './long_drops.ts';
 import { targetOf } from './request_target.ts';
 import type { Router } from './routing/router.ts';
 import {
@@ -69,7 +71,10 @@ export class Pipeline {
   /** False for a proxy, which must hear of the wait, and sends the read again itself. */
   waitsForIndexes = true;
   #batch = NO_BATCH;
+  /** What follows `#batch`. A drop of documents is a batch of its own. */
+  #later = NO_BATCH;
   #done: Done = () => {};
+  #callerDone: Done = () => {};
   /** Where the batch has gone, if it went whole. */
   #target: Target;
   #requester: Requester = { waitingSinceMs: 0, hasGivenUp: false };
@@ -105,14 +110,40 @@ export class Pipeline {
     if (this.#results.length > 0) this.#results = [];
     this.#leaving = null;
     this.#leaderlessSinceMs = null;
-    this.#batch = batch;
-    this.#done = done;
+    this.#callerDone = done;
     this.#requester = requester;
-    this.resume();
+    this.#begin(batch);
+  }
+
+  #begin(batch: RequestBatch): void {
+    const { peers } = this.#shards;
+    const dropAt = batch.findIndex(isLongDrop);
+    const end = dropAt < 0 || !mayUse(peers, PeerRevision.SearchChanges) ? 0 : Math.max(1, dropAt);
+    this.#batch = end === 0 ? batch : batch.slice(0, end);
+    this.#later = end === 0 ? NO_BATCH : batch.slice(end);
+    this.#done = this.#callerDone;
+    if (end === 0 || dropAt > 0) this.resume();
+    else this.#dropInLots(batch[0]);
+  }
+
+  #dropInLots(drop: Request): void {
+    const [done, requester] = [this.#done, this.#requester];
+    this.#perform(drop, deleteLots(this.#shards, drop, requester), requester, (outcome) => {
+      const lots: Lots = 'type' in outcome ? { hasDeleted: false, failure: outcome } : outcome;
+      this.#done = ([result]) => done([resultAfter(lots, result)]);
+      if (lots.failure === null) return this.resume();
+      if (isUnknown(lots.failure)) this.onUnknown(drop);
+      this.#results = [lots.failure];
+      this.#answer();
+    });
   }
 
   /** Continues after a prefix, and calls the batch's `done` again. */
   resume(): void {
+    if (this.#batch.length === 0 && this.#later.length > 0) {
+      this.#begin(this.#later);
+      return;
+    }
     const target = this.#shards.map.isSplit ? this.#onlyTarget() : this.#shards.first;
     if (target === null) this.#advance();
     else {

@@ -8,7 +8,7 @@ import { readsFromNow } from '../run/sendable.ts';
 export function rewrapped(request: Request, random: SimRandom): Request {
   const { database, action, rules } = request;
   const commands = commandsIn(action);
-  const obstacles: readonly Trait[] = ['alone', 'random', 'only-in-script', 'not-in-script'];
+  const obstacles: readonly Trait[] = ['alone', 'newly-nested', 'random', 'only-in-script', 'not-in-script'];
   if (commands.length === 0 || obstacles.some((trait) => hasTrait(action, trait)) || readsFromNow(request))
     return request;
   const script: Script = {

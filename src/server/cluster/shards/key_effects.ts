@@ -62,6 +62,7 @@ export function visitEffects(write: Write, visit: EffectVisitor): void {
       }
       return;
     case 'packed-writes':
+    case 'write-sequence':
       // It does not show its keys, and holding it would run a long script again.
       visit(null, ADDS);
       return;

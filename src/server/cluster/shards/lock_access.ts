@@ -24,16 +24,6 @@ export type LockAccess = (action: Action) => Work<Outcome>;
 
 const LOST: Result = { type: 'nothing' };
 
-/** Null if the replica has not applied the lock. */
-export function localAccess(
-  hosted: HostedGroup | null,
-  txn: string,
-  options: NodeOptions,
-): LockAccess | null {
-  const locked = hosted && open(hosted, txn, options);
-  return locked && ((action) => runOn(hosted, locked, action));
-}
-
 /** See `LockedShard.withoutLock`. */
 export function accessWithoutLock(
   hosted: HostedGroup,
@@ -66,7 +56,10 @@ export class LockServer {
   readonly #hosted: HostedGroup;
   readonly #options: NodeOptions;
   readonly #onFailure: (error: Error) => void;
+  /** The forks of other nodes' rounds, by transaction. */
   readonly #locked = new Map<string, LockedShard>();
+  /** Those and the forks of this node's rounds. */
+  readonly #open = new Map<LockedShard, string>();
 
   constructor(hosted: HostedGroup, options: NodeOptions, onFailure: (error: Error) => void) {
     this.#hosted = hosted;
@@ -76,13 +69,31 @@ export class LockServer {
 
   /** Frees each fork once its lock is gone. */
   review(): void {
-    if (this.#locked.size === 0) return;
-    for (const [txn, { isHeld }] of this.#locked) if (!isHeld) this.#locked.delete(txn);
+    if (this.#open.size === 0) return;
+    for (const [locked, txn] of this.#open) {
+      if (locked.isHeld) continue;
+      locked.close();
+      this.#open.delete(locked);
+      if (this.#locked.get(txn) === locked) this.#locked.delete(txn);
+    }
+  }
+
+  /** For a round of this node. Null if the replica has not applied the lock. */
+  localAccess(txn: string): LockAccess | null {
+    const locked = this.#fork(txn);
+    return locked && ((action) => runOn(this.#hosted, locked, action));
+  }
+
+  #fork(txn: string): LockedShard | null {
+    const { scriptLimits = DEFAULT_SCRIPT_LIMITS } = this.#options;
+    const locked = LockedShard.open(replicaOf(this.#hosted), txn, scriptLimits);
+    if (locked !== null) this.#open.set(locked, txn);
+    return locked;
   }
 
   run(request: RequestOf<'txn-run'>, done: (result: Result) => void): void {
     const { txn, sequence } = request;
-    const opened = sequence === 0 ? open(this.#hosted, txn, this.#options) : null;
+    const opened = sequence === 0 ? this.#fork(txn) : null;
     if (opened !== null) this.#locked.set(txn, opened);
     const locked = this.#locked.get(txn);
     // Another leader may have had the earlier actions.
@@ -118,10 +129,6 @@ function outcomeOf({ action }: Action, answer: Result): Outcome {
   if (action !== 'keep') return { result };
   const bytes = bytesOf(result);
   return { effects: bytes && (decodeWrite(bytes).write as EffectsEntry) };
-}
-
-function open(hosted: HostedGroup, txn: string, { scriptLimits }: NodeOptions): LockedShard | null {
-  return LockedShard.open(replicaOf(hosted), txn, scriptLimits ?? DEFAULT_SCRIPT_LIMITS);
 }
 
 function replicaOf({ stateMachine, replica }: HostedGroup): LockedReplica {

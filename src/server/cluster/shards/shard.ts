@@ -14,7 +14,7 @@ import { makeRouter, type SharedParts } from '../groups/host_group.ts';
 import type { HostedGroup } from '../groups/hosted_group.ts';
 import type { Router } from '../routing/router.ts';
 import type { RoutedReplica } from '../routing/router_job.ts';
-import { LockServer } from './lock_access.ts';
+import { type LockAccess, LockServer } from './lock_access.ts';
 import { LockQueue } from './lock_queue.ts';
 import { SearchPins } from './search_pins.ts';
 import type { ShardReport } from './shard_report.ts';
@@ -73,6 +73,7 @@ export class Shard implements RoutedReplica {
     // A split or a busy key is worth waiting for. The other half of the time is for the answer.
     const waitMs = () => (this.#neighbours.isDegraded() ? noLeaderMs : Math.max(noLeaderMs, answerMs / 2));
     this.#queue = hosted && new LockQueue(hosted, clock, waitMs);
+    this.#lockServer?.review();
     this.#lockServer = hosted && new LockServer(hosted, this.#shared.options, this.#shared.onFailure);
     this.closePins();
     this.#pins = hosted && new SearchPins(hosted, this.#shared.openAnswers);
@@ -184,6 +185,11 @@ export class Shard implements RoutedReplica {
       results: [{ type: 'transaction', branch: locked.branch, results }, ...rest],
       refusal: outcome.refusal,
     };
+  }
+
+  /** Null if no replica here has applied the lock. */
+  localAccess(txn: string): LockAccess | null {
+    return this.#lockServer?.localAccess(txn) ?? null;
   }
 
   reviewWaiting(): void {

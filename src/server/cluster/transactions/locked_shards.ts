@@ -9,7 +9,9 @@ import { type Action, NEW_SESSION } from '../../../kv/evaluation/locked_shard.ts
 import type { Footprint } from '../../../kv/operations/footprint.ts';
 import { footprintOf } from '../../../kv/operations/footprint.ts';
 import { isLongRead, isPoint, isWrite, keysOf, operationOf } from '../../../kv/operations/operation.ts';
+import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { lockName } from '../../../kv/records/shard_state.ts';
+import { answerTooLong } from '../../../kv/requests/answers.ts';
 import { itemsOf } from '../../../kv/requests/division.ts';
 import type { OfKey, Request } from '../../../kv/requests/request.ts';
 import {
@@ -30,6 +32,7 @@ import { noteFilled } from '../shards/key_effects.ts';
 import type { LockAccess } from '../shards/lock_access.ts';
 import type { Shard } from '../shards/shard.ts';
 import { isError } from '../shards/shard_calls.ts';
+import { COMBINED_BYTES_MAX } from './shard_reads.ts';
 import { divide } from './transaction_plan.ts';
 
 export interface Locked {
@@ -192,21 +195,32 @@ export class LockedShards implements CommandTarget {
     }
   }
 
-  /** Scans or empties a bucket. */
+  /** Scans or empties a bucket, or uses an index. */
   *#callAll(step: Command): Work<Result> {
     if (
       this.#all.reduce((slots, { shard, end, keys }) => slots + (keys === null ? end - shard.first : 0), 0) <
       SLOTS
     )
       throw new NotLocked('all');
-    const { merge, finish, label } = operationOf(step);
-    if (isLongRead(step) && merge === null)
+    const { merge, combine, finish, label } = operationOf(step);
+    if (isLongRead(step) && merge === null && combine === null)
       return errorResult('invalid', `'${label}' cannot read several shards`);
     const results: Result[] = [];
+    let bytes = 0;
     for (const locked of this.#all) {
       const result = yield* this.#call(locked, step);
-      if (isError(result)) return result;
+      if (isError(result)) {
+        if (isWrite(step))
+          for (const earlier of this.#all.slice(0, results.length)) yield* earlier.access({ action: 'undo' });
+        return result;
+      }
       results.push(result);
+      bytes += answerBytes(result);
+      if (combine !== null && bytes > COMBINED_BYTES_MAX) return answerTooLong();
+    }
+    if (isLongRead(step) && combine !== null) {
+      const combined = yield* combine(step, results);
+      return 'again' in combined ? yield* this.#callAll(combined.again as Command) : combined;
     }
     if (!isLongRead(step) || merge === null) return results[0];
     // Merging in pairs copies each item only log(shards) times.

@@ -35,7 +35,7 @@ import type { Requester } from '../routing/router_job.ts';
 import { isUnknown, NO_LEADER, STOPPING, waitingSince } from '../routing/router_job.ts';
 import { fenceOf } from '../routing/write_order.ts';
 import { takesFilled } from '../shards/key_effects.ts';
-import { localAccess, remoteAccess } from '../shards/lock_access.ts';
+import { remoteAccess } from '../shards/lock_access.ts';
 import type { Shard } from '../shards/shard.ts';
 import type { Task } from '../shards/shard_calls.ts';
 import { Alarm, isError } from '../shards/shard_calls.ts';
@@ -162,8 +162,7 @@ export class Round {
         shard,
         end,
         keys,
-        access:
-          localAccess(shard.hosted, txn, options) ?? remoteAccess(shard.router, txn, this.#answered.ring),
+        access: shard.localAccess(txn) ?? remoteAccess(shard.router, txn, this.#answered.ring),
       })),
       times.length > 0 ? Math.max(...times) : Math.floor(options.clock.wallMs()),
       () => peers.earliestMember(),

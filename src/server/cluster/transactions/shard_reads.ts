@@ -39,7 +39,7 @@ import { divide } from './transaction_plan.ts';
 const PARALLEL_MAX = size('shards-read-at-once', 16, 1);
 const FEED_PAGE_BYTES = ANSWER_BYTES_MAX / 4;
 /** What all shards together may answer to a scan that combines their results. */
-const COMBINED_BYTES_MAX = 3 * ANSWER_BYTES_MAX;
+export const COMBINED_BYTES_MAX = 3 * ANSWER_BYTES_MAX;
 /** The simulator may delay a scan by this long, so that splits overtake it. */
 const SLOW_SCAN_MS = 300;
 const NOT_A_POSITION = errorResult(

@@ -5,7 +5,8 @@
 
 import { describeDenial, type Rights } from '../../../access/rights.ts';
 import { assert, unreachable } from '../../../base/assert.ts';
-import { isRequestType, isStep, isWrite } from '../../../kv/operations/operation.ts';
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
+import { isRequestType, isStep, isWrite, usesIndexes } from '../../../kv/operations/operation.ts';
 import { type Guard, isEvaluated, type Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { renumbered } from '../../../kv/transactions/transaction.ts';
@@ -311,15 +312,26 @@ export class Conversation {
     if (command.verb === 'task' && command.name === 'script|load')
       return queue.add({ verb: 'node', name: command.name, args: command.args }, used);
     if (['say', 'use', 'unwatch', 'node', 'publish'].includes(command.verb)) return queue.add(command, used);
+    // A node answers such a cursor by itself.
+    const isHeld = command.verb === 'scan-on' && command.resume !== undefined;
     const request =
-      'request' in command && command.verb !== 'watch' && !('terms' in command.request)
+      'request' in command && command.verb !== 'watch' && !isHeld && !('terms' in command.request)
         ? this.#parts.binder.bind(this.#client, command)
         : null;
+    if (
+      isRequest(request) &&
+      usesIndexes(request) &&
+      !mayUse(this.#parts.limits, PeerRevision.SearchChanges)
+    ) {
+      queue.refuse();
+      return errorReply('FT.* commands are not allowed in a transaction until the upgrade is finished');
+    }
     if (isRequest(request) && isStep(request)) {
       const call = command.verb === 'fcall' ? command.request : null;
       if (call !== null) queue.libraries ??= this.#parts.binder.libraries;
+      const form = usesIndexes(request) ? formOf(command) : nameOf(command) === 'scan' ? 'page' : 'plain';
       return queue.add(
-        { verb: 'ask', request, form: nameOf(command) === 'scan' ? 'page' : 'plain', waitMs: 0 },
+        { verb: 'ask', request, form, waitMs: 0 },
         used,
         call === null ? undefined : { source: call.source.slice(), mode: call.mode },
       );

@@ -1,0 +1,149 @@
+/**
+ * Keeps the log entries of FT.DROPINDEX ... DD bounded. The drop itself deletes all documents of its index. So the client's node first
+ * has each shard delete them in lots, until at most one lot is left (`server/cluster/long_drops.ts`).
+ */
+
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { bytesOfText } from '../../codec/byte_text.ts';
+import { concatBytes } from '../../codec/bytes.ts';
+import { hasKey } from '../../codec/slots.ts';
+import { notify } from '../../kv/events/key_events.ts';
+import { type ApplyContext, type Operation, operation } from '../../kv/operations/operation.ts';
+import { keyAfter, keysIn } from '../../kv/records/collections.ts';
+import { laneKey, storeKey } from '../../kv/records/key_space.ts';
+import type { FollowerHost } from '../../kv/records/kind.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { Point, RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { recordCost } from '../../kv/slices.ts';
+import { answerInLane } from '../../kv/transactions/lanes.ts';
+import { loadSession } from '../../kv/transactions/sessions.ts';
+import type { Work } from '../../kv/work.ts';
+import { findIndex, knownIndex, type SearchIndex } from './define/definition.ts';
+import { Part, Records } from './records.ts';
+import { refuse } from './words.ts';
+import { dueKeys, searchUpkeepOf } from './write/upkeep.ts';
+
+declare module '../../kv/requests/request.ts' {
+  interface OtherWrites {
+    /**
+     * Deletes a lot of the index's documents, unless it has no more than that. It answers a list of how many, and of where the next
+     * request continues. That is null if none is needed. It answers `nothing` if the drop has its answer already.
+     */
+    'search-delete-lot': {
+      readonly bucket: string;
+      readonly index: string;
+      readonly from: Uint8Array;
+      /** The session, number and perhaps lane of the drop. Its repeat must not touch a new index of that name. */
+      readonly once: readonly number[];
+    };
+  }
+}
+
+type Define = RequestOf<'search-define'>;
+
+/** These decide what an entry writes, so they must never change. */
+export const LOT_DOCUMENTS = 1024;
+const LOT_CATCH_UPS = 4;
+/** A transaction has one entry, so it deletes no more than so many lots in a shard. */
+const TRANSACTION_LOTS_MAX = 64;
+const START = new Uint8Array(0);
+
+export const DELETE_LOT: Operation = operation('search-delete-lot', {
+  is: 'other-write',
+  fields: { bucket: field.text, index: field.text, from: field.bytes, once: field.list(field.number) },
+  peerRevision: PeerRevision.SearchChanges,
+  apply: deleteLot,
+});
+
+function* deleteLot(
+  { store, keys }: ApplyContext,
+  { bucket, index: name, from, once }: RequestOf<'search-delete-lot'>,
+): Work<Result> {
+  if (isAnswered(keys, once)) return { type: 'nothing' };
+  const index = findIndex(store.state.catalogue, bucket, name);
+  if (index === undefined) return lotResult(0, null);
+  if (isBehind(store, index)) {
+    for (let left = LOT_CATCH_UPS; left > 0; left--) yield* searchUpkeepOf(store).catchUp();
+    const now = knownIndex(store.state.catalogue, bucket, name);
+    if (isBehind(store, now)) return lotResult(0, from);
+  }
+  const records = new Records(store.unwatched, index.id);
+  if (records.loadCounts().documents <= LOT_DOCUMENTS) return lotResult(0, null);
+  const lot = lotFrom(records, from);
+  let deleted = 0;
+  for (const key of lot) {
+    if (keys.find(bucket, key) !== null) {
+      keys.delete(bucket, key);
+      deleted++;
+      notify(keys, ['g', 'del'], storeKey(bucket, key));
+    }
+    yield 3 * recordCost(key.length, 0);
+  }
+  if (deleted === 0 && from.length === 0) return lotResult(0, null);
+  return lotResult(deleted, lot.length === 0 ? START : keyAfter(lot[lot.length - 1]));
+}
+
+/**
+ * The writes that take the place of a definition in a transaction. There the drop deletes its documents by name, since the index
+ * learns of the transaction's other writes only when the entry ends.
+ * @throws Refused
+ */
+export function* stepsOfDefine(store: FollowerHost, write: Define): Work<(Point | Define)[]> {
+  if (write.action !== 'drop-with-documents') return [write];
+  const { bucket } = write;
+  const indexNow = (): SearchIndex => knownIndex(store.state.catalogue, bucket, write.index);
+  const records = new Records(store.unwatched, indexNow().id);
+  const check = (lots: number): void => {
+    if (lots < TRANSACTION_LOTS_MAX) return;
+    refuse('the index has too many documents for FT.DROPINDEX DD in a transaction or script: send it alone');
+  };
+  for (let catchUps = 0; isBehind(store, indexNow()); catchUps++) {
+    check(catchUps / LOT_CATCH_UPS);
+    yield* searchUpkeepOf(store).catchUp();
+  }
+  const deletes: Point[] = [];
+  for (
+    let lot = lotFrom(records, START);
+    lot.length > 0;
+    lot = lotFrom(records, keyAfter(lot[lot.length - 1]))
+  ) {
+    check(deletes.length);
+    deletes.push({ type: 'delete', bucket, keys: lot.filter((key) => hasKey(store.state.shard, key)) });
+    yield lot.length * recordCost(0, 0);
+  }
+  return [...deletes, { ...write, action: 'drop' }];
+}
+
+/** Whether the index lacks some documents, or has some that are none any more. */
+function isBehind(store: FollowerHost, index: SearchIndex): boolean {
+  return (
+    Boolean(store.state.catalogue.staleKeys) ||
+    index.backlog !== null ||
+    dueKeys(new Records(store.unwatched, index.id), store.state.nowMs, 1).length > 0
+  );
+}
+
+function lotFrom(records: Records, from: Uint8Array): Uint8Array[] {
+  const { gte, lt } = records.range(Part.Document);
+  const found = keysIn(records.cells, { gte: concatBytes([gte, from]), lt }, LOT_DOCUMENTS);
+  return found.map((record) => new Uint8Array(bytesOfText(records.nameAfter(Part.Document, record))));
+}
+
+function isAnswered(keys: LiveKeys, [session, number, lane]: readonly (number | undefined)[]): boolean {
+  if (session === undefined || number === undefined) return false;
+  if (lane === undefined) return (loadSession(keys, session)?.last ?? 0) >= number;
+  const record = keys.cells.get(laneKey(session, lane));
+  return record !== null && answerInLane(record, number) !== null;
+}
+
+function lotResult(count: number, next: Uint8Array | null): Result {
+  return {
+    type: 'list',
+    items: [
+      { type: 'count', count },
+      { type: 'value', value: next },
+    ],
+  };
+}

@@ -1,0 +1,77 @@
+/** Before FT.DROPINDEX ... DD, has each shard delete most of the documents, in entries of a bounded size (`kinds/search/drop_documents.ts`). */
+
+// The package's types need this declaration of the request.
+import '../../kinds/search/drop_documents.ts';
+import { bytesOf, countOf, itemsOf } from '../../kv/requests/division.ts';
+import type { Request, RequestOf } from '../../kv/requests/request.ts';
+import { errorResult, hasReason, type Result } from '../../kv/requests/result.ts';
+import { CALLER_GONE } from '../../replica/refusal.ts';
+import { isClusterFailure, isUnknown, type Requester } from './routing/router_job.ts';
+import { isError, type Target, type Task } from './shards/shard_calls.ts';
+import type { Shards } from './shards.ts';
+
+/** What became of the lots. With a failure, the drop must not follow. */
+export interface Lots {
+  readonly hasDeleted: boolean;
+  readonly failure: Result | null;
+}
+
+const START = new Uint8Array(0);
+const UNFINISHED = errorResult(
+  'unknown',
+  'FT.DROPINDEX has deleted some documents, but was interrupted: send it again',
+);
+
+export function isLongDrop(request: Request): boolean {
+  return dropIn(request) !== null;
+}
+
+/** A failure after a deletion must not say that nothing has happened. */
+export function resultAfter({ hasDeleted }: Lots, result: Result): Result {
+  return hasDeleted && isClusterFailure(result) && !isUnknown(result) ? UNFINISHED : result;
+}
+
+export function* deleteLots(shards: Shards, request: Request, requester: Requester): Task<Lots> {
+  const { map, first, sessions, options } = shards;
+  const { bucket, index } = dropIn(request) ?? { bucket: '', index: '' };
+  const once =
+    'number' in request
+      ? [request.session, request.number, ...('lane' in request ? [request.lane ?? 0] : [])]
+      : [];
+  let hasDeleted = false;
+  // The drop itself will be refused in a session that is not open.
+  if (request.type === 'session-write' && 'type' in (yield* sessions.prove(request)))
+    return { hasDeleted, failure: null };
+  /** Where each target continues. Null if it has few enough documents. */
+  const places = new Map<Target, Uint8Array | null>();
+  for (;;) {
+    // The last shard goes first, since it has the answer if this is a repeat.
+    const targets: Target[] = map.isSplit ? map.all.toReversed() : [first];
+    const open = (places.size === 0 ? targets.slice(0, 1) : targets).filter(
+      (one) => places.get(one) !== null,
+    );
+    if (open.length === 0) return { hasDeleted, failure: null };
+    if (requester.hasGivenUp) return { hasDeleted, failure: CALLER_GONE };
+    const answers = yield open.map((target) => ({
+      target,
+      batch: [{ type: 'search-delete-lot', bucket, index, from: places.get(target) ?? START, once } as const],
+      requester,
+    }));
+    const results = answers.map(([result]) => result);
+    for (const [at, result] of results.entries()) {
+      const [count, next] = itemsOf(result);
+      hasDeleted ||= countOf(count) > 0;
+      if (result.type === 'list') places.set(open[at], bytesOf(next));
+    }
+    if (results.some(({ type }) => type === 'nothing')) return { hasDeleted, failure: null };
+    const failure = results.find(isUnknown) ?? results.find(isError);
+    if (failure === undefined) requester.onProgress?.(options.clock.monotonicMs());
+    else if (!map.isSplit && hasReason(failure, 'wrong-shard')) map.learn(0);
+    else return { hasDeleted, failure };
+  }
+}
+
+function dropIn(request: Request): RequestOf<'search-define'> | null {
+  const write = request.type === 'lane-write' || request.type === 'session-write' ? request.write : request;
+  return write.type === 'search-define' && write.action === 'drop-with-documents' ? write : null;
+}
