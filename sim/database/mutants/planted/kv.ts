@@ -414,7 +414,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'vector-search-keeps-pin',
     what: 'a finished search keeps its tables pinned',
     file: 'src/kv/records/reading.ts',
-    find: 'if (next?.done !== false) reading.view.release();',
+    find: 'if (next?.done !== false) reading.release();',
     replace: '',
   },
   {

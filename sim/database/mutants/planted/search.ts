@@ -3,6 +3,9 @@ import type { Mutant } from '../mutant.ts';
 
 const UPKEEP = 'src/kinds/search/write/upkeep.ts';
 const WRITER = 'src/kinds/search/write/index_writer.ts';
+const UPDATES = 'src/kinds/search/write/index_updates.ts';
+const DRAFT = 'src/kinds/search/match/index_draft.ts';
+const RUNS = 'src/kinds/search/postings/runs.ts';
 const VIEW = 'src/kinds/search/match/index_view.ts';
 const FOLLOWED = 'src/kv/records/followed_index.ts';
 
@@ -52,7 +55,7 @@ export const SEARCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'search-graph-keeps-old-vector',
     what: 'a graph keeps the first vector of a document',
-    file: UPKEEP,
+    file: UPDATES,
     find: 'old !== null && equalBytes(old.vector, vector)',
     replace: 'old !== null',
   },
@@ -80,9 +83,23 @@ export const SEARCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'search-finds-expired-keys',
     what: 'a search finds an expired document until the sweep deletes it',
-    file: VIEW,
-    find: 'if (due.length === 0) return;',
-    replace: 'if (due.length >= 0) return;',
+    file: DRAFT,
+    find: ' && (yield* this.#updateDue())',
+    replace: '',
+  },
+  {
+    name: 'search-ignores-stale-keys',
+    what: 'a search finds the old documents of the keys that an entry has left to the ticks',
+    file: DRAFT,
+    find: '(yield* this.#updateStale()) && ',
+    replace: '',
+  },
+  {
+    name: 'search-skips-runs',
+    what: 'a search misses the changes of a word that have left the buffer, until they are merged',
+    file: RUNS,
+    find: 'if (page < directory.pages) changes +=',
+    replace: 'if (page < 0) changes +=',
   },
   {
     name: 'search-finds-keys-of-other-shard',
