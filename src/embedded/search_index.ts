@@ -10,7 +10,6 @@ import { fromUtf8 } from '../codec/bytes.ts';
 import type { Encoding } from '../codec/encoding.ts';
 import { monotonicMs, setTimeout } from '../io/node/timers.ts';
 import { infoOf } from '../kinds/search/answer/inspect.ts';
-import { KEY_COLUMN } from '../kinds/search/answer/loader.ts';
 import { parseRead } from '../kinds/search/answer/reads.ts';
 import { Hit } from '../kinds/search/answer/search.ts';
 import {
@@ -23,6 +22,7 @@ import {
 } from '../kinds/search/define/definition.ts';
 import { parseFields } from '../kinds/search/define/definition_parser.ts';
 import { Schema, schemaOf } from '../kinds/search/define/schema.ts';
+import { KEY_COLUMN } from '../kinds/search/parse/pipeline.ts';
 import { distanceNames } from '../kinds/search/parse/query.ts';
 import { Records } from '../kinds/search/records.ts';
 import {

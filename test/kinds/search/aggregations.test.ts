@@ -110,6 +110,26 @@ it('a sortable field is grouped and compared without its letter case, and shown 
   expect(aggregate('*', 'FILTER @c == "GIESSEN"')).toEqual([{ c: 'Gießen' }]);
 });
 
+it.each([
+  ['APPLY substr("ab", "0", 1)', /Invalid type \(2\) for argument 1 in function 'substr'/],
+  ['APPLY @none', /Property not loaded nor in pipeline: `none`/],
+  ['GROUPBY 1 n', /Did you mean `@n`/],
+  ['GROUPBY 2 @n @n', /`n` specified more than once/],
+  ['RETURN 1 n', /RETURN is not supported on FT.AGGREGATE/],
+  ['WITHCOUNT WITHCURSOR', /does not support using WITHCOUNT and WITHCURSOR/],
+])('refuses %s', (step, error) => {
+  client.pipeline('FT.CREATE i SCHEMA n NUMERIC', 'HSET k n 1');
+  expect(aggregate('*', step)).toMatch(error);
+});
+
+it('refuses more tokens than it can parse without a pause', () =>
+  expect(aggregate('*', ...numbers(5).map(() => `FILTER ${'1+'.repeat(4000)}1`))).toMatch(/32768 tokens/));
+
+it('a returned number is spelled as in Redis, unless that would lose a digit', () => {
+  client.pipeline('FT.CREATE i SCHEMA n NUMERIC m NUMERIC', 'HSET k n 1.50 m 1700000000.1234');
+  expect(client.ask('FT.SEARCH i * RETURN 2 n m')[2]).toEqual(['n', '1.5', 'm', '1700000000.1234']);
+});
+
 describe('a JSON value', () => {
   beforeEach(() => {
     client.pipeline(

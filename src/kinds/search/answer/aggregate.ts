@@ -8,10 +8,18 @@ import type { Steps } from '../../../kv/records/reading.ts';
 import type { IndexView } from '../match/index_view.ts';
 import type { Matches } from '../match/matches.ts';
 import { bytesOfOrdered, pack, unpack } from '../packing.ts';
-import { PAGE_ROWS, type Pipeline, parsePipeline, SCORE_COLUMN, type Stage } from '../parse/pipeline.ts';
+import {
+  KEY_COLUMN,
+  PAGE_ROWS,
+  type Pipeline,
+  parsePipeline,
+  refuseUnknownColumn,
+  SCORE_COLUMN,
+  type Stage,
+} from '../parse/pipeline.ts';
 import { distanceNames } from '../parse/query.ts';
 import { compareRanks, costOfValue, numberIn, type Value } from '../values.ts';
-import { refuse, Words } from '../words.ts';
+import { Words } from '../words.ts';
 import { Groups } from './groups.ts';
 import {
   compute,
@@ -23,7 +31,7 @@ import {
   rankBy,
   setColumn,
 } from './lines.ts';
-import { KEY_COLUMN, Loader } from './loader.ts';
+import { Loader } from './loader.ts';
 import { formAskedBy, type PartForm, PartWriter } from './parts.ts';
 import { decodeCursor, lastIdOf, type Progress, parsePageRows } from './progress.ts';
 
@@ -78,7 +86,10 @@ export function* aggregateShard(view: IndexView, matches: Matches, aggregation: 
       yield* reading.run(groups.add(line));
     yield* reading.run(groups.writeTo(part));
   } else yield* writeLines(view, source, aggregation, part, held);
-  return part.finish(source.counted, [slotOf(view), view.counts.lastId]);
+  return part.finish(source.counted, Math.round(reading.billedWork / 1000), [
+    slotOf(view),
+    view.counts.lastId,
+  ]);
 }
 
 function* writeLines(
@@ -151,9 +162,9 @@ class LineSource {
     const { selection, stages, progress } = aggregation;
     const loads = stages.filter((stage) => stage.is === 'load');
     const loadsAll = stages.some(({ is }) => is === 'load-all');
-    for (const { how, source } of loadsAll ? [] : loads)
+    for (const { how, source, by } of loadsAll ? [] : loads)
       if (how === 'compared' && source !== KEY_COLUMN && view.schema.field(source) === undefined)
-        refuse(`Property \`${source.slice(0, 64)}\` not loaded nor in schema`);
+        refuseUnknownColumn(source, by);
     this.held = new HeldBytes(holder);
     this.#view = view;
     this.#matches = matches;

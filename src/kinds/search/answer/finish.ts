@@ -27,7 +27,7 @@ import {
   pairsOf,
   rankBy,
 } from './lines.ts';
-import { Blocks, countedIn, entriesIn, type Horizon, horizonsIn } from './parts.ts';
+import { Blocks, costIn, countedIn, entriesIn, type Horizon, horizonsIn } from './parts.ts';
 import { encodeCursor } from './progress.ts';
 
 /** Gives the next line, or null after the last. */
@@ -43,7 +43,7 @@ export function finishAggregate(
   aggregation: Aggregation,
   holder: Holder | null,
 ): Work<Value> {
-  return new Finish(aggregation, new HeldBytes(holder)).ofParts(parts);
+  return new Finish(aggregation, new HeldBytes(holder), costIn(parts, aggregation.form)).ofParts(parts);
 }
 
 export class Finish {
@@ -60,11 +60,12 @@ export class Finish {
   /** See `Progress`. */
   #passed: number;
 
-  constructor(aggregation: Aggregation, held: Holder) {
+  /** @param spent The microseconds that the shards have used of the TIMEOUT. */
+  constructor(aggregation: Aggregation, held: Holder, spent: number) {
     this.#aggregation = aggregation;
     this.#held = held;
     this.#passing = new HeldBytes(held);
-    this.#costLeft = 1000 * aggregation.selection.timeoutMs;
+    this.#costLeft = 1000 * aggregation.selection.timeoutMs - spent;
     this.#passed = aggregation.progress?.passed ?? 0;
   }
 
@@ -75,6 +76,7 @@ export class Finish {
   /** @param lines They have the ranks of the first stage, which sorts. */
   ofLines(lines: readonly Line[]): Work<Value[]> {
     const rest = lines.values();
+    this.#total = lines.length;
     return this.timed(
       this.#fromCut(function* () {
         yield LINE_COST;

@@ -6,16 +6,17 @@ import type { Steps } from '../../../kv/records/reading.ts';
 import { type Field, has, type Path, parsePath } from '../define/schema.ts';
 import { folded } from '../define/text.ts';
 import { type IndexView, LOOKUP_WORK } from '../match/index_view.ts';
-import { ignoringCase, parseNumber, standingFor, type Value } from '../values.ts';
+import { KEY_COLUMN } from '../parse/pipeline.ts';
+import { formatNumber, ignoringCase, parseNumber, standingFor, type Value } from '../values.ts';
 import { type Document, type Found, openDocument, shown } from '../write/document.ts';
 import { CELL_BYTES_MAX, type Row } from '../write/row.ts';
-
-export const KEY_COLUMN = '__key';
 
 /** In nanoseconds. */
 const FIELD_WORK = 300;
 /** An open JSON value is its bytes, their text, and the parts that paths lead through. */
 const OPEN_JSON_GROWTH = 3;
+
+const EXACT_DIGITS = 15;
 
 export class Loader {
   readonly #view: IndexView;
@@ -59,6 +60,7 @@ export class Loader {
     if (source === '$' && on === 'JSON') return (yield* this.whole(id)).get('$');
     const found = yield* this.#read(id, source);
     if (found.length === 0) return undefined;
+    if (on === 'HASH' && this.#view.schema.field(source)?.type === 'NUMERIC') return respelled(found[0]);
     return this.#showsArrays ? utf8(`[${found.join()}]`) : shown(found[0]);
   }
 
@@ -67,12 +69,14 @@ export class Loader {
     const { schema } = this.#view;
     const field = schema.field(source);
     const isPlain = schema.definition.on === 'HASH' || source === KEY_COLUMN || source === '$';
-    if (isPlain || (field !== undefined && !this.#showsArrays)) return yield* this.typed(id, source);
+    const isList = field?.type === 'NUMERIC' && this.rowOf(id).cellsOf(field.ordinal).length > 1;
+    if (isPlain || (field !== undefined && !this.#showsArrays && !isList))
+      return yield* this.typed(id, source);
     const found = yield* this.#read(id, source);
     if (found.length === 0) return undefined;
     const head = `${found[0]}`;
     if (!this.#showsArrays)
-      return /^[-\d]/.test(head) ? standingFor(parseNumber(head), utf8(head)) : shown(head);
+      return isList || /^[-\d]/.test(head) ? standingFor(firstOfJson(head), utf8(head)) : shown(head);
     const first = field?.type === 'NUMERIC' ? ((yield* this.typed(id, source)) ?? null) : firstOfJson(head);
     const isOne = found.length === 1 && head[0] !== '[';
     // Redis takes these from the index, which has a single value as it is.
@@ -83,7 +87,10 @@ export class Loader {
   /** For a field that a stage names without LOAD. It is shown as it is stored, and counts as `compared`. */
   *named(id: number, source: string): Steps<Value | undefined> {
     const field = this.#view.schema.field(source);
-    if (field === undefined || !this.#hasCell(field)) return yield* this.loaded(id, source);
+    if (field === undefined || !this.#hasCell(field))
+      return yield* field === undefined || this.#showsArrays
+        ? this.loaded(id, source)
+        : this.typed(id, source);
     const cell = yield* this.#cell(id, field);
     const first = cell instanceof Uint8Array && !this.#keepsCase(field) ? ignoringCase(cell) : cell;
     const found = this.#showsArrays && first !== undefined ? yield* this.#read(id, source) : [];
@@ -198,6 +205,13 @@ export class Loader {
     this.#documentBytes = bytes;
     return this.#document;
   }
+}
+
+/** As in Redis, `1.50` becomes `1.5`. A number that would lose a digit stays as it is. */
+function respelled(found: Found): Value {
+  const number = found.length > EXACT_DIGITS ? Number.NaN : parseNumber(found);
+  const text = formatNumber(number);
+  return parseNumber(text) === number ? utf8(text) : shown(found);
 }
 
 /** The value itself, or the first item of an array. An array or object in that place stays JSON. */

@@ -1,8 +1,8 @@
 /**
  * A shard's part of an aggregation. Its **entries** are lines or partial groups.
  *
- *     [rows counted, first slot, last id, block...]     a block is packed entries
- *     [entry...]                                        until all nodes have `PeerRevision.SearchChanges`
+ *     [rows counted, cost, first slot, last id, block...]     a block is packed entries
+ *     [entry...]                                              until all nodes have `PeerRevision.SearchChanges`
  */
 
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
@@ -23,7 +23,7 @@ export function formAskedBy(from: Uint8Array): PartForm {
 /** A shard's first slot, and the highest id that it has given to a document. */
 export type Horizon = readonly [slot: number, lastId: number];
 
-const HEAD_ITEMS = 3;
+const HEAD_ITEMS = 4;
 /** A block ends with the entry that passes this size. */
 const BLOCK_BYTES = 256 * 1024;
 
@@ -84,8 +84,9 @@ export class PartWriter {
     return 1 + entry.length / 32;
   }
 
-  finish(counted: number, horizon: Horizon): Value {
-    return this.#form === 'packed' ? [counted, ...horizon, ...this.#blocks.finish()] : this.#entries;
+  /** @param cost In microseconds. */
+  finish(counted: number, cost: number, horizon: Horizon): Value {
+    return this.#form === 'packed' ? [counted, cost, ...horizon, ...this.#blocks.finish()] : this.#entries;
   }
 }
 
@@ -106,8 +107,15 @@ export function countedIn(parts: readonly Value[], form: PartForm): number {
     .reduce((sum, part) => sum + (form === 'packed' ? numberIn(part[0]) : part.length), 0);
 }
 
+/** That of the slowest shard, in microseconds. */
+export function costIn(parts: readonly Value[], form: PartForm): number {
+  return form === 'plain'
+    ? 0
+    : parts.reduce((most: number, part) => Math.max(most, numberIn(listIn(part)[1])), 0);
+}
+
 export function horizonsIn(parts: readonly Value[], form: PartForm): Horizon[] {
   return form === 'plain'
     ? []
-    : parts.map(listIn).map(([, slot, lastId]) => [numberIn(slot), numberIn(lastId)]);
+    : parts.map(listIn).map(([, , slot, lastId]) => [numberIn(slot), numberIn(lastId)]);
 }

@@ -54,9 +54,10 @@ export function decodeCursor(bytes: Uint8Array): CursorState {
 
 /** The words after FT.CURSOR READ's cursor. Returns the rows of the page. @throws Refused */
 export function parsePageRows(words: Words, given: number): number {
-  const rows = words.take('COUNT') ? words.integer('COUNT', 0) : 0;
+  const count = words.take('COUNT') ? words.text('COUNT') : '0';
+  if (!/^\d{1,15}$/.test(count)) refuse(`Bad value for COUNT: \`${count.slice(0, 64)}\``);
   if (words.keyword() !== '') words.unknown();
-  return rows || given;
+  return Number(count) || given;
 }
 
 /** The highest id that the cursor reads in the shard that begins at this slot. A split leaves the ids as they are. */

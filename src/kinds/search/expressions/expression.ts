@@ -33,6 +33,7 @@ export type Use = 'stored' | 'strict' | 'asked';
 export interface Expression {
   /** The fields that it reads. */
   readonly names: readonly string[];
+  readonly tokens: number;
   /** @throws Refused */
   run(columns: Columns): Work<Value>;
   /** Like `run`, without a pause. */
@@ -87,6 +88,7 @@ export function parseExpression(text: string, use: Use): Expression {
     refuse(`an expression has at most ${POWERS_MAX} powers`);
   return {
     names: [...parser.names],
+    tokens: parser.tokens.length,
     run: (columns) => run(program, columns),
     evaluate: (columns) => finish(run(program, columns)),
   };
