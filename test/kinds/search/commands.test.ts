@@ -253,7 +253,7 @@ describe('an index of JSON', () => {
       { __key: 'near', __score: '0.5' },
     ]);
     expect(fused('RANGE 2 RADIUS 2 YIELD_SCORE_AS own COMBINE LINEAR 2 BETA 4 LOAD 2 @n @__score')).toEqual([
-      { n: '1', own: '0.5', __score: '2' },
+      { n: '[1,9]', own: '0.5', __score: '2' },
       { __score: '0' },
     ]);
   });

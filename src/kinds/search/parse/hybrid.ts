@@ -201,6 +201,8 @@ class VectorParser {
   }
 
   #takeSettings(words: Words, kind: 'KNN' | 'RANGE'): void {
+    if (!/^\d+$/.test(words.peek()))
+      refuse('SEARCH_PARSE_ARGS Invalid argument count: expected an unsigned integer');
     const count = words.integer(kind, 0);
     const seen = new Set<string>();
     for (let at = 0; at < count; at += 2) {
@@ -235,7 +237,13 @@ class VectorParser {
   }
 
   #takeFilter(words: Words): void {
-    const own = /^\d+$/.test(words.peek()) ? words.counted('FILTER') : null;
+    if (!words.hasMore) refuse('SEARCH_PARSE_ARGS Missing argument count for FILTER');
+    const count = /^\d+$/.test(words.peek()) ? Number(words.peek()) : null;
+    if (count !== null && count >= words.left)
+      refuse(
+        `SEARCH_SYNTAX Not enough arguments in FILTER, specified ${count} but provided only ${words.left - 1}`,
+      );
+    const own = count === null ? null : words.counted('FILTER');
     this.#filter = byteTextOf((own ?? words).bytes('FILTER'));
     while (own?.hasMore) {
       const name = own.oneOf('FILTER', ['POLICY', 'BATCH_SIZE']);
