@@ -18,6 +18,7 @@ import { CorrectedTime } from '../kv/expiry/corrected_time.ts';
 import { NO_JOURNAL } from '../kv/journal.ts';
 import { holds } from '../kv/operations/conditions.ts';
 import { lendEncodedWrite } from '../kv/operations/write_codec.ts';
+import { OWN_ROOM, ReadMemory } from '../kv/records/read_memory.ts';
 import type { Reading } from '../kv/records/reading.ts';
 import { decodePlaced, NEVER, type StoredValue } from '../kv/records/stored_value.ts';
 import { toWallMs } from '../kv/records/wall_time.ts';
@@ -137,6 +138,10 @@ export class Engine {
     const isReady = (): boolean => store.appliedIndex >= this.#wal.entries.lastIndex;
     this.vectors = new VectorIndexes({ ...options, ...options.vectors, store, isReady, onDamage: () => {} });
     this.machine.useIndexes(this.vectors);
+    this.machine.readMemory = new ReadMemory({
+      ...OWN_ROOM,
+      later: (task) => options.clock.later(task),
+    });
     this.#reserve = new StoreReserve(options, space, store, () => this.#resume());
     this.#pace = new WritePace(options.clock, store, log, this.#reserve, () => this.#resume());
     this.#time = new CorrectedTime({ ...options, applied: () => this.machine.state });

@@ -12,7 +12,7 @@ const STEP_RECORDS = 1024;
 export class VectorReads {
   readonly #engine: Engine;
   readonly #share = new TurnShare({ monotonicMs, later: (task) => setImmediate(task) });
-  /** Callbacks that resume the searches waiting for a worker. */
+  /** Callbacks that resume the searches waiting for a worker or for memory. */
   readonly #parked = new Set<() => void>();
   #searches = 0;
 
@@ -42,7 +42,7 @@ export class VectorReads {
     return new Promise((resolve) => this.#share.run(resolve));
   }
 
-  /** Fails the searches that wait for a worker, after the store was closed. */
+  /** Fails the searches that wait, after the store was closed. */
   end(): void {
     for (const resume of this.#parked) resume();
   }
@@ -61,13 +61,18 @@ export class VectorReads {
       try {
         signal?.throwIfAborted();
         this.#engine.assertOpen();
+        const memory = this.#engine.machine.readMemory;
+        if (read === null ? memory?.hasRoom === false : read.waits(resume)) {
+          if (read === null) memory?.awaitRoom(resume);
+          this.#parked.add(resume);
+          return;
+        }
         if (read === null) {
           const reading = this.#engine.reading();
           read = new SteppedReading(reading, start(reading));
         }
         const outcome = read.step(STEP_RECORDS);
         if (outcome !== null) resolve(outcome);
-        else if (read.waits(resume)) this.#parked.add(resume);
         else this.#share.run(step);
       } catch (error) {
         read?.cancel();

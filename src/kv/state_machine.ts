@@ -28,6 +28,7 @@ import { emptyCatalogue } from './records/collections.ts';
 import { configurationKey, laneKey, lentStoreKey } from './records/key_space.ts';
 import type { KeyValueStore } from './records/key_value_store.ts';
 import { hasRemains, LiveKeys, type MachineState } from './records/live_keys.ts';
+import type { ReadMemory } from './records/read_memory.ts';
 import type { DerivedIndexes, SteppedRead } from './records/reading.ts';
 import { Reading, SteppedReading } from './records/reading.ts';
 import { RecordCounts } from './records/record_counts.ts';
@@ -78,6 +79,8 @@ export class StateMachine {
   #suspended: LiveKeys | null = null;
   /** A digest of the applied writes; null if no replica compares it. */
   readonly digest: StateDigest | null;
+  /** Admits what its long reads hold, together with those of other groups. Without it each read is only bounded alone. */
+  readMemory: ReadMemory | undefined;
   /** Called when a read finds damage. The read answers with an error. */
   onDamage: (error: CorruptionError) => void = () => {};
   /** Called during an entry that may have changed the system bucket. The callback must not write. */
@@ -139,6 +142,7 @@ export class StateMachine {
     if (changes !== undefined) Object.assign(state, changes);
     const fork = new StateMachine(draft, NO_JOURNAL, 'throw', null, state);
     fork.#indexes = this.#indexes;
+    fork.readMemory = this.readMemory;
     return fork;
   }
 
@@ -159,7 +163,7 @@ export class StateMachine {
 
   /** Pins the current state for a long read. @param groupMs The time up to which it measures idle times. */
   reading(groupMs = 0): Reading {
-    const reading = new Reading(this.#base, this.#state, this.#indexes);
+    const reading = new Reading(this.#base, this.#state, this.#indexes, this.readMemory);
     reading.keys.asOfMs = groupMs;
     return reading;
   }
@@ -194,7 +198,7 @@ export class StateMachine {
   /** Like `walk`, for one of its drafts and the state that belongs to it. */
   walkOver(scanning: ScanContext, request: Exclude<LongRead, { type: 'feed' }>): SteppedRead {
     if (!isCollectionScan(request)) return operationOf(request).start(scanning, request);
-    const reading = new Reading(scanning.store, scanning.state, this.#indexes);
+    const reading = new Reading(scanning.store, scanning.state, this.#indexes, this.readMemory);
     return new SteppedReading(reading, scanCollection(reading, request));
   }
 

@@ -30,7 +30,7 @@ import { NOT_LEADER } from './refusal.ts';
 
 export interface ReadBatchesOptions {
   readonly stateMachine: Pick<StateMachine, 'readInSlices' | 'readLong' | 'touchedBytes'> &
-    Partial<Pick<StateMachine, 'reading'>>;
+    Partial<Pick<StateMachine, 'reading' | 'readMemory'>>;
   /** Without it, every answer is built whole. */
   readonly openAnswers?: OpenAnswers | undefined;
   readonly clock: Pick<Clock, 'after' | 'later' | 'monotonicMs'>;
@@ -123,6 +123,11 @@ export class ReadBatches {
         this.#share.run(() => this.#waiting.delete(batch) && this.#continue(batch, results.length));
         return;
       }
+      if (isLongRead(read) && isCollectionScan(read) && stateMachine.readMemory?.hasRoom === false) {
+        this.#waiting.add(batch);
+        stateMachine.readMemory.awaitRoom(() => this.#waiting.delete(batch) && this.#continue(batch));
+        return;
+      }
       if (this.#longReads >= LONG_READS.value && mayBuildLargeReply(read)) {
         if (this.#queued.size >= QUEUED_MAX) {
           results.push(TOO_MANY);
@@ -208,7 +213,12 @@ export class ReadBatches {
       batch.done({ results: batch.results, refusal: refused });
     };
     const request = batch.reads[batch.results.length];
-    const resume = isCollectionScan(request) || !isLongRead(request) ? () => this.#share.run(step) : step;
+    // Other reads may have taken the memory since its last step.
+    const stepIfFree = (): void => {
+      if (this.#waiting.has(batch) && read.waits?.(resume) !== true) step();
+    };
+    const resume =
+      isCollectionScan(request) || !isLongRead(request) ? () => this.#share.run(stepIfFree) : step;
     step();
   }
 

@@ -6,7 +6,7 @@ import type { Result } from '../requests/result.ts';
 import type { Work } from '../work.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView, StoreView } from './key_value_store.ts';
 import { LiveKeys, type MachineState } from './live_keys.ts';
-import { type HeldMemory, type Holder, ReadMemory } from './read_memory.ts';
+import { type HeldMemory, type Holder, OWN_ROOM, ReadMemory } from './read_memory.ts';
 
 /** A read as a generator. It yields to end the current step. */
 export type Steps<T> = Generator<void, T, void>;
@@ -42,7 +42,7 @@ export class Reading implements Holder {
     store: StoreView & Pick<KeyValueStore, 'pin' | 'keep'>,
     state: MachineState,
     indexes: DerivedIndexes | null,
-    memory = new ReadMemory(),
+    memory = new ReadMemory(OWN_ROOM),
   ) {
     const view = store.pin?.() ?? {
       get: (key) => store.get(key),
@@ -153,6 +153,7 @@ export class SteppedReading<T> {
 
   waits(resume: () => void): boolean {
     const reading = this.#reading;
+    reading.memory.keep(reading.view.memtables ?? []);
     if (reading.onAnswer === null) return reading.memory.pauses(resume);
     reading.onAnswer = resume;
     return true;
@@ -176,7 +177,7 @@ export interface SteppedRead {
   step(records: number): Result | null;
   /** How many of its allowed records the last step did not read, because large records made it stop early. */
   readonly unspent?: number;
-  /** Call it after an unfinished step. True: the read waits for a worker or for memory, and calls `resume` when it can continue. */
+  /** Call it right before each step but the first. True: the read waits for a worker or for memory, and calls `resume` when it can continue. */
   waits?(resume: () => void): boolean;
   /** Idempotent. A finished read need not be cancelled. */
   cancel(): void;

@@ -107,7 +107,7 @@ export class Shards implements ShardContext {
       isFit: () =>
         !this.isDraining && diskMonitor.status.state === 'ok' && !this.gossip.catchingUp.has(options.id),
     });
-    this.reads = new ShardReads(this.map);
+    this.reads = new ShardReads(this.map, calls, shared.queryMemory.joins);
     this.scans = new InstantScans({
       options,
       map,

@@ -1,5 +1,5 @@
 /**
- * Bounds the total memory of a node's client connections: incoming and executing commands, transactions, and unread replies.
+ * Bounds the total memory of a node's client connections: incoming and executing commands, searches, transactions, and unread replies.
  *
  * From half of the budget, memory is **tight**, and connections with much input need a permit (`read_admission.ts`). From three
  * quarters it is **full**: long replies to reads are refused, and idle connections that hold much memory are closed. The reply to
@@ -42,6 +42,8 @@ export class ClientMemory {
   evicted = 0;
   /** The process is short of memory, whatever the connections hold: see `cli/memory_guard.ts`. */
   isPressed = false;
+  /** What the clients' searches hold. They wait for it by themselves: see `kv/records/read_memory.ts`. */
+  queries: { readonly bytes: number } = { bytes: 0 };
   readonly readers: ReadAdmission<MemoryHolder & Reader>;
   /** The memory of all connections. It may be too high: a connection does not report that a short reply has left. */
   #bytes = 0;
@@ -68,7 +70,7 @@ export class ClientMemory {
   }
 
   get bytes(): number {
-    return this.#bytes + this.readers.pausedBytes;
+    return this.#bytes + this.readers.pausedBytes + this.queries.bytes;
   }
 
   /** It shrinks as vector indexes grow. */
@@ -85,11 +87,12 @@ export class ClientMemory {
   }
 
   get allowsOneReader(): boolean {
-    return this.isPressed || this.isFull;
+    return this.isPressed || this.bytes >= FULL_SHARE * this.bytesMax;
   }
 
+  /** Searches make others wait, but are no reason to refuse them. */
   get isFull(): boolean {
-    return this.bytes >= FULL_SHARE * this.bytesMax;
+    return this.bytes - this.queries.bytes >= FULL_SHARE * this.bytesMax;
   }
 
   get hasNoRoomToWait(): boolean {
@@ -98,7 +101,7 @@ export class ClientMemory {
 
   /** Commands that are executing free their memory by themselves, so they are no reason to refuse or close anybody. */
   get #lastingBytes(): number {
-    return this.bytes - this.readers.executingBytes;
+    return this.bytes - this.readers.executingBytes - this.queries.bytes;
   }
 
   recount(): number {
@@ -140,7 +143,8 @@ export class ClientMemory {
       this.#pauses.set(holder, { sentBytes, timer });
       return 'pause';
     }
-    if (!this.isFull || this.recount() < FULL_SHARE * this.bytesMax) return 'read';
+    if (this.isFull) this.recount();
+    if (!this.isFull) return 'read';
     this.#seams.logger.log('warn', 'pipeline-too-long', {
       client: client.id,
       remote: client.connection.remote,

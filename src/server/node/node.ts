@@ -49,6 +49,7 @@ import { setUser } from '../features/users/user_commands.ts';
 import type { Users } from '../features/users/users.ts';
 import { HEAP_GROWTH, memoryPlan } from '../options/memory_plan.ts';
 import { FIRST_GROUP, type NodeOptions } from '../options/node_options.ts';
+import { QueryMemory } from '../options/query_memory.ts';
 import { PROOF_ADVICE } from '../options/security.ts';
 import { VectorMemory } from '../options/vector_memory.ts';
 import { Keyring } from '../peers/keyring.ts';
@@ -181,6 +182,7 @@ export class Node {
       diskMonitor,
       encoder: new MessageEncoder(),
       vectorMemory,
+      queryMemory: new QueryMemory(options, vectorMemory),
       commands: this.#commands,
       backfillPace: new BackfillPace(),
       cursors: () => features.stateOf(CURSORS).cursors,
@@ -218,6 +220,7 @@ export class Node {
       events.linkUp(peer);
     };
     const clients = new Clients({ shards, budget: vectorMemory, port: () => this.port, events });
+    clients.memory.queries = shared.queryMemory;
     this.#clients = clients;
     this.#frontends = this.#startFeatures();
     const { users, refusals } = features.stateOf(USERS);

@@ -30,6 +30,7 @@ import { luaInterpreter } from '../../../script/interpreter.ts';
 import type { CursorMemory } from '../../../script/script_cursors.ts';
 import type { WriteAdmission } from '../../connection/write_admission.ts';
 import { DEFAULT_TIMEOUTS, FIRST_GROUP, type NodeOptions } from '../../options/node_options.ts';
+import type { QueryMemory } from '../../options/query_memory.ts';
 import type { VectorMemory } from '../../options/vector_memory.ts';
 import type { Peers } from '../../peers/peers.ts';
 import type { DiskMonitor } from '../disk/disk_monitor.ts';
@@ -53,6 +54,7 @@ export interface SharedParts {
   readonly diskMonitor: DiskMonitor;
   readonly backfillPace: BackfillPace;
   readonly vectorMemory: VectorMemory;
+  readonly queryMemory: QueryMemory;
   readonly commands: Commands;
   readonly openAnswers: OpenAnswers;
   readonly resultBudget: ResultBudget;
@@ -99,6 +101,7 @@ export function hostGroup(
     members.length === 1 && shard === null ? 'throw' : 'wait',
     new StateDigest(options.digestWindowEntries),
   );
+  stateMachine.readMemory = shared.queryMemory.reads;
   const replica = new Replica({
     id,
     founders: foundersOf(group, options),

@@ -22,6 +22,8 @@ export interface Call {
   readonly requester?: Requester | null;
   /** See `Router.route`. */
   readonly reader?: 'nearest' | 'leader';
+  /** Sees each result as it arrives, and may replace it. */
+  readonly admit?: ((result: Result) => Result) | undefined;
 }
 
 /** A call's results are those of its whole batch, or end with the first error. */
@@ -100,15 +102,18 @@ export class ShardCalls {
   #sendAll(calls: readonly Call[], done: (results: Result[][]) => void): void {
     const all = calls.map((): Result[] => []);
     let left = calls.length;
-    const send = ({ target, batch, requester = null, reader = 'nearest' }: Call, results: Result[]): void =>
+    const send = (
+      { target, batch, requester = null, reader = 'nearest', admit }: Call,
+      results: Result[],
+    ): void =>
       target.router.route(
         batch.slice(results.length),
         (more) => {
-          for (const result of more) results.push(withShardName(target, result));
+          for (const result of more) results.push(withShardName(target, admit?.(result) ?? result));
           const failed = results.findIndex(isError);
           if (failed >= 0) results.length = failed + 1;
           if (failed < 0 && results.length < batch.length)
-            send({ target, batch, requester, reader }, results);
+            send({ target, batch, requester, reader, admit }, results);
           else if (--left === 0) done(all);
         },
         reader,

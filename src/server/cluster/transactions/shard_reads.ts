@@ -12,8 +12,15 @@ import { witness } from '../../../base/witness.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { SLOTS } from '../../../codec/slots.ts';
 import { footprintOf, WRONG_SHARD } from '../../../kv/operations/footprint.ts';
-import { isPoint, keysOf, type Operation, operationOf } from '../../../kv/operations/operation.ts';
+import {
+  isCollectionScan,
+  isPoint,
+  keysOf,
+  type Operation,
+  operationOf,
+} from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
+import type { ReadMemory } from '../../../kv/records/read_memory.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
 import { bytesOf, countOf, type Division, itemsOf } from '../../../kv/requests/division.ts';
 import { formatPosition, indexIn, type Mark, type Position } from '../../../kv/requests/position.ts';
@@ -31,8 +38,9 @@ import { errorResult, type Result, refusalResult } from '../../../kv/requests/re
 import { Slices } from '../../../kv/slices.ts';
 import { isClusterFailure, isStaleRead, type Requester } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';
-import { type Call, isError, type Task } from '../shards/shard_calls.ts';
+import { type Call, isError, type ShardCalls, type Task } from '../shards/shard_calls.ts';
 import type { ShardMap } from '../shards/shard_map.ts';
+import { JoinMemory } from './join_memory.ts';
 import { divide } from './transaction_plan.ts';
 
 /** This many shards are read at once, which bounds the memory of their answers. */
@@ -59,6 +67,7 @@ interface Part {
   readonly asked: Read;
   readonly read: Read;
   readonly onScanned?: OnScanned | undefined;
+  readonly memory?: JoinMemory | undefined;
   readonly pin?: ShardPin | undefined;
 }
 
@@ -106,10 +115,14 @@ export function onReadAnswered(shard: Shard, asked: Request, sent: Request, resu
 
 export class ShardReads {
   readonly #map: ShardMap;
+  readonly #calls: ShardCalls;
+  readonly #joins: ReadMemory;
   /** Feeds start at each shard in turn, so that a busy one does not fill every page. */
   #turn = 0;
 
-  constructor(map: ShardMap) {
+  constructor(map: ShardMap, calls: ShardCalls, joins: ReadMemory) {
+    this.#calls = calls;
+    this.#joins = joins;
     this.#map = map;
   }
 
@@ -166,7 +179,20 @@ export class ShardReads {
     }
   }
 
-  *#scan(read: LongRead & Read, parts: readonly Part[], marks: Mark[], requester: Requester): Task<Result> {
+  #scan(read: LongRead & Read, parts: readonly Part[], marks: Mark[], requester: Requester): Task<Result> {
+    if (!isCollectionScan(read)) return this.#join(read, parts, marks, requester);
+    return JoinMemory.run(this.#joins, this.#calls, requester, (memory) => {
+      marks.length = 0;
+      return this.#join(
+        read,
+        parts.map((part) => ({ ...part, memory })),
+        marks,
+        requester,
+      );
+    });
+  }
+
+  *#join(read: LongRead & Read, parts: readonly Part[], marks: Mark[], requester: Requester): Task<Result> {
     const { merge, narrow, finish, label, combine } = operationOf(read);
     if (combine !== null) return yield* this.#scanAndCombine(read, combine, parts, marks, requester);
     if (merge === null) return errorResult('invalid', `'${label}' cannot read several shards`);
@@ -179,7 +205,8 @@ export class ShardReads {
     };
     if (maybe('slow-scan')) yield { pauseMs: SLOW_SCAN_MS };
     const take = ({ result, mark }: Answered): Result | null => {
-      stack.push(result);
+      // A merged answer is about as long as one of its parts.
+      if (stack.push(result) > 1) parts[0].memory?.forget(result);
       for (let count = marks.push(mark); count % 2 === 0; count /= 2) mergeLast();
       return stack.find(isError) ?? null;
     };
@@ -205,7 +232,12 @@ export class ShardReads {
       let bytes = 0;
       marks.length = 0;
       // A split between two rounds lowers a shard's `end`, and adds a shard that this list lacks. The old end exposes that.
-      const parts = firstParts.map(({ shard, end, pin }) => ({ ...partOf(shard, read), end, pin }));
+      const parts = firstParts.map(({ shard, end, pin, memory }) => ({
+        ...partOf(shard, read),
+        end,
+        pin,
+        memory,
+      }));
       const failure = yield* this.#ask(parts, requester, ({ result, mark }) => {
         results.push(result);
         marks.push(mark);
@@ -218,6 +250,7 @@ export class ShardReads {
       for (; combined === 'unfinished'; combined = slices.next()) yield { pauseMs: 1 };
       if (!('again' in combined))
         return answerBytes(combined) > ANSWER_BYTES_MAX ? answerTooLong() : combined;
+      for (const result of results) parts[0].memory?.forget(result);
       witness?.onDerived(combined.again, read);
       read = combined.again as LongRead & Read;
     }
@@ -279,16 +312,18 @@ export class ShardReads {
   ): Task<Result | null> {
     for (let from = 0; from < parts.length; from += PARALLEL_MAX.value) {
       const batch = parts.slice(from, from + PARALLEL_MAX.value);
-      const answers = yield batch.map(({ shard, read, onScanned, pin }): Call => {
+      const answers = yield batch.map(({ shard, read, onScanned, pin, memory }): Call => {
+        const admit = memory?.admit;
         if (pin !== undefined) {
           const pinned = { type: 'search-pinned', id: pin.id, read: read as CollectionScan } as const;
-          return { target: shard, batch: [pinned], reader: pin.reader };
+          return { target: shard, batch: [pinned], reader: pin.reader, admit };
         }
         const mark = { type: 'shard-mark', ...(read.terms && { terms: read.terms }) } as const;
         return {
           target: shard,
           batch: onScanned === undefined ? [narrow(read), mark] : [mark, narrow(read), mark],
           requester: from === 0 ? requester : null,
+          admit,
         };
       });
       for (const [at, [before, answer]] of answers.entries())
