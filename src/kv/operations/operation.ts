@@ -13,6 +13,7 @@ import type { Journal } from '../journal.ts';
 import type { KeyRange, KeyValueStore } from '../records/key_value_store.ts';
 import type { LiveKeys, MachineState } from '../records/live_keys.ts';
 import { wrongTypeResult } from '../records/live_keys.ts';
+import type { Holder } from '../records/read_memory.ts';
 import type { Reading, SteppedRead, Steps } from '../records/reading.ts';
 import type { RecordCounts } from '../records/record_counts.ts';
 import type { Upkeep } from '../records/upkeep.ts';
@@ -143,7 +144,7 @@ export interface Traits<R> {
   /** Required of a scan without a key: combines the results of two sets of shards. */
   readonly merge?: (request: R, one: Result, other: Result) => Result;
   /** Takes the place of `merge`, `narrow` and `finish` where the work is long, or needs the results of all shards. */
-  readonly combine?: (request: R, results: readonly Result[]) => Work<Combined>;
+  readonly combine?: (request: R, results: readonly Result[], holder: Holder) => Work<Combined>;
   /** Required of a scan of an index that shows one instant of all shards. */
   readonly sources?: (reading: Reading, request: R) => ScanSources;
   /** Restricts the scan, for the remaining shards, to the keys that can still change the merged result. */
@@ -180,7 +181,7 @@ const DEFAULTS = {
   list: null as ((keys: LiveKeys, read: Request) => Work<Result>) | null,
   divide: null as ((point: Point, group: Grouping) => Division) | null,
   merge: null as ((read: LongRead, one: Result, other: Result) => Result) | null,
-  combine: null as ((read: LongRead, results: readonly Result[]) => Work<Combined>) | null,
+  combine: null as ((read: LongRead, results: readonly Result[], holder: Holder) => Work<Combined>) | null,
   sources: null as ((reading: Reading, read: CollectionScan) => ScanSources) | null,
   indexWaitMs: (_read: Request): number => 0,
   narrow: (read: LongRead, _merged: Result): LongRead => read,

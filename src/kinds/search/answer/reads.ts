@@ -161,7 +161,7 @@ function statisticsIn(bytes: Uint8Array | undefined): Statistics | null {
   return bytes === undefined ? null : decodeStatistics([decode(bytes) as Value]);
 }
 
-export function* combineParts(read: Read, results: readonly Result[]): Work<Combined> {
+export function* combineParts(read: Read, results: readonly Result[], holder: Holder): Work<Combined> {
   const parts: Value[] = [];
   for (const result of results) {
     parts.push(valueOfResult(result));
@@ -172,13 +172,13 @@ export function* combineParts(read: Read, results: readonly Result[]): Work<Comb
     const isQuery = 'options' in parsed && parsed.is !== 'explain';
     if (isQuery && lacksStatistics(parsed.options.selection, statisticsIn(read.statistics)))
       return { again: { ...read, statistics: encode(encodeStatistics(decodeStatistics(parts))) } };
-    return resultOfValue(yield* joinParts(parsed, parts, null));
+    return resultOfValue(yield* joinParts(parsed, parts, holder));
   } catch (error) {
     return wrongTypeResult(error);
   }
 }
 
-function* joinParts(parsed: Parsed, parts: readonly Value[], holder: Holder | null): Work<Value> {
+function* joinParts(parsed: Parsed, parts: readonly Value[], holder: Holder): Work<Value> {
   if (parsed.is === 'search') return yield* pageOf(parts, parsed.options);
   if (parsed.is === 'explain' || parsed.is === 'synonyms') return parts[0];
   if (parsed.is === 'hybrid') return yield* fuseSides(parts, parsed.options, holder);

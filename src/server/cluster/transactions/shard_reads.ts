@@ -180,10 +180,12 @@ export class ShardReads {
   }
 
   #scan(read: LongRead & Read, parts: readonly Part[], marks: Mark[], requester: Requester): Task<Result> {
-    if (!isCollectionScan(read)) return this.#join(read, parts, marks, requester);
+    if (!isCollectionScan(read)) return this.#scanAndMerge(read, parts, marks, requester);
+    const { combine } = operationOf(read);
     return JoinMemory.run(this.#joins, this.#calls, requester, (memory) => {
       marks.length = 0;
-      return this.#join(
+      if (combine !== null) return this.#scanAndCombine(read, combine, parts, marks, requester, memory);
+      return this.#scanAndMerge(
         read,
         parts.map((part) => ({ ...part, memory })),
         marks,
@@ -192,9 +194,13 @@ export class ShardReads {
     });
   }
 
-  *#join(read: LongRead & Read, parts: readonly Part[], marks: Mark[], requester: Requester): Task<Result> {
-    const { merge, narrow, finish, label, combine } = operationOf(read);
-    if (combine !== null) return yield* this.#scanAndCombine(read, combine, parts, marks, requester);
+  *#scanAndMerge(
+    read: LongRead & Read,
+    parts: readonly Part[],
+    marks: Mark[],
+    requester: Requester,
+  ): Task<Result> {
+    const { merge, narrow, finish, label } = operationOf(read);
     if (merge === null) return errorResult('invalid', `'${label}' cannot read several shards`);
     // Merges results of equally many shards, so that each item is copied only log(shards) times.
     const stack: Result[] = [];
@@ -226,13 +232,14 @@ export class ShardReads {
     firstParts: readonly Part[],
     marks: Mark[],
     requester: Requester,
+    memory: JoinMemory,
   ): Task<Result> {
     for (let read = asked; ; ) {
       const results: Result[] = [];
       let bytes = 0;
       marks.length = 0;
       // A split between two rounds lowers a shard's `end`, and adds a shard that this list lacks. The old end exposes that.
-      const parts = firstParts.map(({ shard, end, pin, memory }) => ({
+      const parts = firstParts.map(({ shard, end, pin }) => ({
         ...partOf(shard, read),
         end,
         pin,
@@ -245,12 +252,12 @@ export class ShardReads {
         return bytes > COMBINED_BYTES_MAX ? answerTooLong() : null;
       });
       if (failure !== null) return failure;
-      const slices = new Slices(combine(read, results));
+      const slices = new Slices(combine(read, results, memory));
       let combined = slices.next();
       for (; combined === 'unfinished'; combined = slices.next()) yield { pauseMs: 1 };
       if (!('again' in combined))
         return answerBytes(combined) > ANSWER_BYTES_MAX ? answerTooLong() : combined;
-      for (const result of results) parts[0].memory?.forget(result);
+      for (const result of results) memory.forget(result);
       witness?.onDerived(combined.again, read);
       read = combined.again as LongRead & Read;
     }
