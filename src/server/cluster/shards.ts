@@ -103,6 +103,7 @@ export class Shards implements ShardContext {
       sessions,
       transactions,
       interpret: interpreterOf(shared),
+      joins: shared.queryMemory.joins,
       hasSpace: () => diskMonitor.status.space.isAmple,
       isFit: () =>
         !this.isDraining && diskMonitor.status.state === 'ok' && !this.gossip.catchingUp.has(options.id),

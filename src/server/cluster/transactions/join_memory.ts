@@ -72,7 +72,7 @@ export class JoinMemory implements Holder {
   }
 }
 
-function heapBytesOf(result: Result): number {
+export function heapBytesOf(result: Result): number {
   if (result.type === 'value') return ITEM_BYTES.string + (result.value?.length ?? 0);
   if (result.type !== 'list' && result.type !== 'map') return ITEM_BYTES.other;
   let bytes = ITEM_BYTES.list;

@@ -129,7 +129,7 @@ export class LockPlanner {
       keys: null,
       access: accessWithoutLock(shard.hosted ?? first, nowMs, options),
     }));
-    const store = new LockedShards(shards, nowMs, () => peers.earliestMember());
+    const store = new LockedShards(shards, nowMs, () => peers.earliestMember(), this.#parts.joins);
     const call: CommandTarget['call'] = (step) => {
       const keys = footprintOf(step);
       addKeys(member, keys);

@@ -10,6 +10,8 @@ import type { Footprint } from '../../../kv/operations/footprint.ts';
 import { footprintOf } from '../../../kv/operations/footprint.ts';
 import { isLongRead, isPoint, isWrite, keysOf, operationOf } from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
+import { wrongTypeResult } from '../../../kv/records/live_keys.ts';
+import type { Holder, ReadMemory } from '../../../kv/records/read_memory.ts';
 import { lockName } from '../../../kv/records/shard_state.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
 import { itemsOf } from '../../../kv/requests/division.ts';
@@ -32,6 +34,7 @@ import { noteFilled } from '../shards/key_effects.ts';
 import type { LockAccess } from '../shards/lock_access.ts';
 import type { Shard } from '../shards/shard.ts';
 import { isError } from '../shards/shard_calls.ts';
+import { heapBytesOf } from './join_memory.ts';
 import { COMBINED_BYTES_MAX } from './shard_reads.ts';
 import { divide } from './transaction_plan.ts';
 
@@ -66,6 +69,7 @@ export class LockedShards implements CommandTarget {
   /** The keys that may have got elements for blocked clients, by `lockName`. */
   readonly filled = new Set<string>();
   readonly #all: readonly Locked[];
+  readonly #joins: ReadMemory;
   readonly #earliestMember: () => OutdatedMember | null;
   /** Those in which the current script has written. */
   readonly #written = new Set<Locked>();
@@ -76,7 +80,13 @@ export class LockedShards implements CommandTarget {
   readonly #inNewSession = new Set<ScriptLane>();
 
   /** @param all In slot order. */
-  constructor(all: readonly Locked[], nowMs: number, earliestMember: () => OutdatedMember | null) {
+  constructor(
+    all: readonly Locked[],
+    nowMs: number,
+    earliestMember: () => OutdatedMember | null,
+    joins: ReadMemory,
+  ) {
+    this.#joins = joins;
     this.#earliestMember = earliestMember;
     this.#all = all;
     this.nowMs = nowMs;
@@ -195,8 +205,17 @@ export class LockedShards implements CommandTarget {
     }
   }
 
-  /** Scans or empties a bucket, or uses an index. */
+  /** Scans or empties a bucket, or uses an index. Its memory makes other joins wait, but under the locks it waits for none. */
   *#callAll(step: Command): Work<Result> {
+    const held = this.#joins.open();
+    try {
+      return yield* this.#joinAll(step, held);
+    } finally {
+      held.close();
+    }
+  }
+
+  *#joinAll(step: Command, held: Holder): Work<Result> {
     if (
       this.#all.reduce((slots, { shard, end, keys }) => slots + (keys === null ? end - shard.first : 0), 0) <
       SLOTS
@@ -215,11 +234,17 @@ export class LockedShards implements CommandTarget {
         return result;
       }
       results.push(result);
+      if (combine === null) continue;
       bytes += answerBytes(result);
-      if (combine !== null && bytes > COMBINED_BYTES_MAX) return answerTooLong();
+      if (bytes > COMBINED_BYTES_MAX) return answerTooLong();
+      try {
+        held.hold(heapBytesOf(result));
+      } catch (error) {
+        return wrongTypeResult(error);
+      }
     }
     if (isLongRead(step) && combine !== null) {
-      const combined = yield* combine(step, results);
+      const combined = yield* combine(step, results, held);
       return 'again' in combined ? yield* this.#callAll(combined.again as Command) : combined;
     }
     if (!isLongRead(step) || merge === null) return results[0];

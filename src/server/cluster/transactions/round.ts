@@ -166,6 +166,7 @@ export class Round {
       })),
       times.length > 0 ? Math.max(...times) : Math.floor(options.clock.wallMs()),
       () => peers.earliestMember(),
+      this.#parts.joins,
     );
   }
 
