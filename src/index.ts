@@ -71,6 +71,12 @@ export type {
   SearchWorkOptions,
   SortKey,
 } from './embedded/search_types.ts';
+export type {
+  AddSuggestionOptions,
+  CompleteOptions,
+  Suggestion,
+  Suggestions,
+} from './embedded/suggestions.ts';
 export type { Synchronous, Transaction } from './embedded/transaction.ts';
 export type {
   HashInTransaction,

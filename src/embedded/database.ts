@@ -37,6 +37,7 @@ import { Bucket, type BucketReader, type WriteOptions } from './bucket.ts';
 import { bucketNames } from './bucket_names.ts';
 import { type Backup, type BackupOptions, type Checkpoint, Copies } from './checkpoint.ts';
 import { checkBucketName, checkOptions } from './checks.ts';
+import type { CollectionKey } from './collection_key.ts';
 import type { DatabaseStatistics } from './database_statistics.ts';
 import { Engine } from './engine.ts';
 import type { EngineOptions } from './engine_options.ts';
@@ -45,6 +46,7 @@ import type { Moment } from './moment.ts';
 import { checkOpenOptions, type OpenOptions } from './open_options.ts';
 import { type SearchHost, SearchIndex } from './search_index.ts';
 import { SearchTicks } from './search_ticks.ts';
+import { Suggestions } from './suggestions.ts';
 import { type Synchronous, type Transaction, transact } from './transaction.ts';
 import { VectorReads } from './vector_reads.ts';
 import { Vectors, type VectorsOptions } from './vectors.ts';
@@ -225,6 +227,12 @@ export class Database {
   /** The names of the bucket's search indexes, sorted. */
   searchIndexNames<K, V>(bucket: Bucket<K, V>): string[] {
     return SearchIndex.namesIn(this.#search, bucket);
+  }
+
+  /** A handle to the dictionary of suggestions under a key, which need not exist. */
+  suggestions<K, V>(bucket: Bucket<K, V>, key: K): Suggestions<V> {
+    Bucket.checkWritable(bucket, this.#engine);
+    return new Suggestions(Bucket.collectionKeyOf(bucket, key) as CollectionKey<unknown, V>);
   }
 
   /** Creates a batch of writes that are applied atomically. */

@@ -87,6 +87,8 @@ export class Engine {
   readonly #wal: WriteAheadLog;
   readonly #store: Store;
   #markAsked = 0;
+  /** Since it was opened, it has applied a write of suggestions or synonyms. The catalogue shows neither. */
+  #hasNewRecords = false;
   /** True from the call of `close` on. The log stays open until the queued writes have executed. */
   #isClosing = false;
   /** Writes that wait for memtable room, disk space or the next turn, in order. */
@@ -391,18 +393,27 @@ export class Engine {
   }
 
   /**
-   * A reader must know search indexes and corrections of the time, or it would leave an index behind, or misread deadlines. One that
+   * A reader must know search indexes, suggestions and corrections of the time, or it would leave an index behind, or misread deadlines. One that
    * does not refuses a log that has those entries, and the mark reaches the manifest before the flush that makes them needless.
    */
   #markIfNew(): void {
     const { catalogue, wallOffsetMs } = this.machine.state;
     const isCorrected = catalogue.jumps !== undefined || wallOffsetMs !== 0;
-    if (!isCorrected && catalogue.searches === undefined) return;
-    const searchMark = catalogue.searchLayout === undefined ? SEARCH_MARK : PeerRevision.SearchChanges;
+    if (!isCorrected && !this.#hasNewRecords && catalogue.searches === undefined) return;
+    const searchMark =
+      catalogue.searchLayout === undefined && !this.#hasNewRecords ? SEARCH_MARK : PeerRevision.SearchChanges;
     const mark = isCorrected ? PeerRevision.CorrectedTime : searchMark;
     if (Math.max(this.#markAsked, this.#store.mark) >= mark) return;
     this.#markAsked = mark;
     this.#store.saveMark(mark, () => {});
+  }
+
+  #onApplied(write: Write): void {
+    if (
+      write.type === 'suggestion-add' ||
+      (write.type === 'search-define' && write.action === 'add-synonyms')
+    )
+      this.#hasNewRecords = true;
   }
 
   #refuses(done: Done): boolean {
@@ -515,6 +526,7 @@ export class Engine {
       return;
     }
     assert(result !== null, 'the state machine returns a requested result', { index });
+    this.#onApplied(write);
     this.#wal.append(index, EntryKind.Command, payload);
     this.waiters.onApplied(write);
     if (this.#wal.failure !== null) {
@@ -566,6 +578,7 @@ export class Engine {
       entries: this.#wal.entries,
       store: this.#store,
       machine: this.machine,
+      onApplied: (write: Write) => this.#onApplied(write),
     };
     replay(parts, (error) => {
       if (error !== null) {

@@ -1,6 +1,8 @@
 import { toError } from '../base/errors.ts';
 import type { Clock } from '../io/clock.ts';
+import { decodeWrite } from '../kv/operations/write_codec.ts';
 import { storedExpiry } from '../kv/records/stored_expiry.ts';
+import type { Write } from '../kv/requests/request.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import { EntryKind } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
@@ -58,11 +60,12 @@ interface ReplayParts {
   readonly entries: GroupLog;
   readonly store: Store;
   readonly machine: StateMachine;
+  readonly onApplied: (write: Write) => void;
 }
 
 /** Applies the entries after the tables, pausing while the memtables are full. Sets the store's callbacks until `done`. */
 export function replay(
-  { clock, entries, store, machine }: ReplayParts,
+  { clock, entries, store, machine, onApplied }: ReplayParts,
   done: (error: Error | null) => void,
 ): void {
   let index = store.flushedIndex + 1;
@@ -77,8 +80,11 @@ export function replay(
       for (; !isOver && index <= entries.lastIndex; index++) {
         if (!store.writable) return;
         const { kind, payload } = entries.entry(index);
-        if (kind === EntryKind.Command) machine.apply(index, payload, 'not-wanted');
-        else machine.applyNothing(index);
+        if (kind === EntryKind.Command) {
+          const timed = decodeWrite(payload);
+          machine.applyWrite(index, timed, 'not-wanted');
+          onApplied(timed.write);
+        } else machine.applyNothing(index);
       }
     } catch (error) {
       end(toError(error));

@@ -66,6 +66,7 @@ import {
   fieldWords,
   schemaWords,
   searchWords,
+  synonymWords,
   text,
   type Word,
 } from './search_words.ts';
@@ -151,6 +152,22 @@ export class SearchIndex<K = string, D = unknown> {
       this.#schema(reading);
       return { type: 'search-define', bucket: this.#bucket, index: this.name, action: 'alter', text: added };
     });
+  }
+
+  /** Adds words to a group. A word of a query then also finds the others, in all documents. */
+  async addSynonyms(group: string, words: readonly string[], options: WriteOptions = {}): Promise<void> {
+    checkOptions('addSynonyms', options);
+    const change = this.#changeOf('FT.SYNUPDATE', synonymWords(group, words));
+    await this.#write(options, (reading) => {
+      this.#schema(reading);
+      return change;
+    });
+  }
+
+  /** By each word that has synonyms, in lower case, its groups. */
+  async synonyms(): Promise<Map<string, string[]>> {
+    const [dump] = await this.#read(this.#readOf('FT.SYNDUMP', []), {});
+    return new Map(pairsIn(dump).map(([word, groups]) => [fromUtf8(word), listIn(groups).map(textIn)]));
   }
 
   /** Drops the index, and keeps its documents. Returns whether it existed. */

@@ -107,6 +107,19 @@ export interface SearchOptions extends QueryOptions {
   readonly offset?: number;
   /** Default 10. With 0, the search only counts. */
   readonly limit?: number;
+  /** Puts `<b>` and `</b>` around the words that have matched. Only an index of hashes takes it. */
+  readonly highlight?: {
+    readonly fields?: readonly string[];
+    readonly open?: string;
+    readonly close?: string;
+  };
+  /** Cuts text fields down to 3 fragments with about 20 words around their matches. Only an index of hashes takes it. */
+  readonly summarize?: {
+    readonly fields?: readonly string[];
+    readonly fragments?: number;
+    readonly words?: number;
+    readonly separator?: string;
+  };
 }
 
 export interface SearchHit<K> {

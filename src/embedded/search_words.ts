@@ -104,7 +104,38 @@ export function searchWords(
     ...['WITHSCORES', 'LIMIT', number('offset', offset), number('limit', limit)],
     ...(sort === undefined ? [] : ['SORTBY', ...sortWords(sort)]),
     ...(fields === undefined ? [] : ['RETURN', ...columnWords('fields', fields)]),
+    ...markingWords(options),
   ];
+}
+
+function markingWords({ highlight, summarize }: SearchOptions): Word[] {
+  const words: Word[] = [];
+  const begin = (name: 'highlight' | 'summarize', own: { readonly fields?: readonly string[] }): void => {
+    checkOptions(name, own);
+    words.push(
+      name.toUpperCase(),
+      ...(own.fields === undefined ? [] : ['FIELDS', ...counted(texts('fields', own.fields))]),
+    );
+  };
+  if (highlight !== undefined) {
+    begin('highlight', highlight);
+    const { open = '<b>', close = '</b>' } = highlight;
+    words.push('TAGS', text('open', open), text('close', close));
+  }
+  if (summarize !== undefined) {
+    begin('summarize', summarize);
+    words.push(
+      ...option('FRAGS', number, 'fragments', summarize.fragments),
+      ...option('LEN', number, 'words', summarize.words),
+      ...option('SEPARATOR', text, 'separator', summarize.separator),
+    );
+  }
+  return words;
+}
+
+/** Those of FT.SYNUPDATE after the index. Without the option, a first synonym could be taken for it. */
+export function synonymWords(group: string, synonyms: readonly string[]): Word[] {
+  return [text('the group', group), 'SKIPINITIALSCAN', ...texts('synonyms', synonyms)];
 }
 
 /** Those of FT.AGGREGATE after the index. */
@@ -218,11 +249,11 @@ function texts(what: string, values: readonly string[]): string[] {
   return list(what, values).map((value) => text(`each of ${what}`, value));
 }
 
-function number(what: string, value: unknown): number {
+export function number(what: string, value: unknown): number {
   return typeof value === 'number' ? value : invalid(`${what} must be a number, got ${describeValue(value)}`);
 }
 
-function isSet(what: string, value: unknown): boolean {
+export function isSet(what: string, value: unknown): boolean {
   if (value === undefined || typeof value === 'boolean') return value === true;
   return invalid(`${what} must be true or false, got ${describeValue(value)}`);
 }

@@ -159,12 +159,12 @@ describe('an index', () => {
 
   it('answers with the errors that libraries look for', () =>
     expect(
-      client.pipeline('FT.INFO j', 'FT.DROPINDEX j', 'FT.CREATE i SCHEMA a TAG', 'FT.SUGGET a b'),
+      client.pipeline('FT.INFO j', 'FT.DROPINDEX j', 'FT.CREATE i SCHEMA a TAG', 'FT.SPELLCHECK a b'),
     ).toEqual([
       '-Unknown index name',
       '-Unknown index name',
       '-Index already exists',
-      expect.stringMatching(/unknown command 'FT.SUGGET'.*suggestions are left out/),
+      expect.stringMatching(/unknown command 'FT.SPELLCHECK'.*spelling is left out/),
     ]));
 
   it('has aliases, and is dropped with or without its documents', () => {

@@ -70,7 +70,7 @@ const WEIGHTS: readonly Weights[] = [
     stormMs: 2000,
     nodes: [1, 3, 3],
     splitPermille: 500,
-    subjects: ['search', 'keys', 'scans'],
+    subjects: ['search', 'suggestions', 'keys', 'scans'],
   },
 ];
 const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, diskLostEveryMs: 0 };
