@@ -103,11 +103,15 @@ it.each<[Plain, string]>([
   [
     infoOf(
       HASH.with(1, '+JSON'),
-      [words('+$.a[*] +a +TAG +SEPARATOR +'), words('+$.at +at +GEO')],
+      [
+        words('+$.a[*] +a +TAG +SEPARATOR +'),
+        words('+$.at +at +GEO'),
+        words('+$.s +s +GEOSHAPE +coord_system +FLAT'),
+      ],
       '+stopwords_list',
       [],
     ),
-    'ON JSON STOPWORDS 0 NOFREQS SCHEMA $.a[*] AS a TAG $.at AS at GEO',
+    'ON JSON STOPWORDS 0 NOFREQS SCHEMA $.a[*] AS a TAG $.at AS at GEO $.s AS s GEOSHAPE FLAT',
   ],
 ])('defines an index as its FT.CREATE did (%#)', async (info, created) => {
   expect(client.ask(`FT.CREATE same ${created}`)).toBe('OK');
@@ -135,8 +139,8 @@ it.each<[Record<string, Plain>, RegExp, number]>([
     0,
   ],
   [
-    { 'FT.INFO i': infoOf(HASH, [words('+t +t +TEXT'), words('+s +s +GEOSHAPE +coord_system +FLAT')]) },
-    /field 's': GEOSHAPE/,
+    { 'FT.INFO i': infoOf(HASH, [words('+t +t +TEXT'), words('+s +s +<DYNAMIC>')]) },
+    /field 's': <DYNAMIC>/,
     1,
   ],
   [

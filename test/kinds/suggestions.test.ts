@@ -7,7 +7,9 @@ import { describe as describeReply, matches, type Reply } from '../../sim/databa
 import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { repairCollections } from '../../src/kinds/repair_collections.ts';
 import { Dictionary } from '../../src/kinds/suggestions/dictionary.ts';
+import { keysIn, memberRange } from '../../src/kv/records/collections.ts';
 import { Reading } from '../../src/kv/records/reading.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { makeCommand } from '../../src/protocol/command_table.ts';
@@ -109,6 +111,11 @@ describe('on shards', () => {
     expect(replies).toEqual([['Gießen'], [], ['Köln'], ['Köln'], []]);
   });
 
+  it('puts the whole prefix first, also if folding changes it', () => {
+    client.pipeline(`FT.SUGADD ${there} straße 1`, `FT.SUGADD ${there} straßen 9`);
+    expect(client.ask(`FT.SUGGET ${there} Straße`)).toEqual(['straße', 'straßen']);
+  });
+
   it('is a key like others: it has a type and an expiry, and moves between shards', () => {
     const replies = client.pipeline(
       `EXPIRE ${here} 100`,
@@ -169,4 +176,16 @@ it('is not restored while a node of the last release could not apply it', () => 
     verb: 'invalid',
     message: expect.stringContaining('trietype0'),
   });
+});
+
+it('is deleted by a repair if an older node has come back, and kept otherwise', () => {
+  const { run, store } = loneMachine();
+  for (let at = 0; at < 200; at++) run(`FT.SUGADD d a${at} 1`);
+  const members = { gte: memberRange(0).gte, lt: memberRange(99).lt };
+  const older = keysIn(store, members).map((key) => [key, new Uint8Array(store.get(key) ?? [])]);
+  run('FT.SUGADD d a7 5');
+  store.beginEntry(store.appliedIndex + 1);
+  expect(repairCollections(store).deleted).toEqual([]);
+  for (const [key, value] of older) store.put(key, value);
+  expect(repairCollections(store).deleted).toHaveLength(1);
 });

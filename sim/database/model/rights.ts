@@ -11,7 +11,7 @@ const BLIND =
 const MOVING = /^(RENAME(NX)?|B?LMOVE|B?RPOPLPUSH|SMOVE)$/;
 const REVEALING_OPTIONS = ['NX', 'XX', 'IFEQ', 'IFNE', 'IFDEQ', 'IFDNE', 'IFREV', 'GET'];
 /** The writes with these verbs need the right to write all keys. */
-const SWEEPING = /^(FLUSHDB|FLUSHALL|DROP|VINDEX|FT\.(CREATE|ALTER|DROPINDEX|ALIAS.*))$/;
+const SWEEPING = /^(FLUSHDB|FLUSHALL|DROP|VINDEX|FT\.(CREATE|ALTER|DROPINDEX|ALIAS.*|SYNUPDATE))$/;
 
 type Test = (name: string) => boolean;
 

@@ -7,15 +7,16 @@
  * mistake. Equal scores come in the order of their keys.
  */
 
-import type { ByteText } from '../../codec/byte_text.ts';
+import { type ByteText, bytesOfText, byteTextOf } from '../../codec/byte_text.ts';
+import { utf8 } from '../../codec/bytes.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import { answerTooLong } from '../../kv/requests/answers.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
-import { folded } from '../search/define/text.ts';
+import { decodedText, folded } from '../search/define/text.ts';
 import { Best } from '../search/match/best.ts';
 import { BLOCK_ITEMS, type Dictionary, type Span } from './dictionary.ts';
-import { AFTER_ALL, charactersIn, eachPeak } from './entry.ts';
+import { AFTER_ALL, charactersIn, eachPeak, keyOf } from './entry.ts';
 
 export interface Completion {
   readonly key: ByteText;
@@ -34,7 +35,7 @@ interface Range extends Span {
   readonly factor: number;
 }
 
-/** It takes the place of the weight of a suggestion that is the folded prefix itself. */
+/** It takes the place of the weight of a suggestion that is the whole prefix in lower case. */
 const WHOLE_WEIGHT = 2 ** 31;
 /** e to the power of -2. `Math.exp` may differ between the versions of Node. */
 const MISTAKE_FACTOR = 0.1353352832366127;
@@ -45,10 +46,10 @@ const COMPLETION_BYTES = 128;
 export function* completions(dictionary: Dictionary, { prefix, count, isFuzzy }: Wanted): Work<Completion[]> {
   const start = folded(prefix);
   const search = new Search(dictionary, prefix.length, count);
-  const whole = `${start}\0`;
-  if (dictionary.weightOf(whole) !== null)
-    search.add({ key: whole, score: search.scoreOf(charactersIn(start).length, WHOLE_WEIGHT, 1) });
-  yield* search.walk({ start: `${whole}\0`, end: start + AFTER_ALL, factor: 1 });
+  // The two differ for a final sigma and a sharp s.
+  for (const text of new Set([start, byteTextOf(utf8(decodedText(prefix).toLowerCase()))]))
+    search.addWhole(text);
+  yield* search.walk({ start, end: start + AFTER_ALL, factor: 1 });
   for (const span of isFuzzy ? mistakenSpans(dictionary, start) : []) {
     if (span !== null) yield* search.walk({ ...span, factor: MISTAKE_FACTOR });
     else yield dictionary.takeCost();
@@ -60,6 +61,8 @@ class Search {
   readonly best: Best<Completion>;
   readonly #dictionary: Dictionary;
   readonly #prefixBytes: number;
+  /** The keys that `addWhole` has taken. */
+  readonly #whole = new Set<ByteText>();
   #heldBytes = 0;
 
   constructor(dictionary: Dictionary, prefixBytes: number, count: number) {
@@ -69,11 +72,19 @@ class Search {
   }
 
   /** Redis compares a suggestion's characters with the prefix's bytes, and rounds each step to 32 bits. */
-  scoreOf(length: number, weight: number, factor: number): number {
+  #scoreOf(length: number, weight: number, factor: number): number {
     return Math.fround(Math.fround(weight * factor) / Math.sqrt(1 + Math.abs(length - this.#prefixBytes)));
   }
 
-  add(completion: Completion): void {
+  /** Puts the suggestion with this text first, if there is one. */
+  addWhole(text: ByteText): void {
+    const key = keyOf(bytesOfText(text));
+    if (this.#dictionary.weightOf(key) === null) return;
+    this.#whole.add(key);
+    this.#add({ key, score: this.#scoreOf(charactersIn(text).length, WHOLE_WEIGHT, 1) });
+  }
+
+  #add(completion: Completion): void {
     const dropped = this.best.add(completion);
     this.#heldBytes += completion.key.length - (dropped?.key.length ?? -COMPLETION_BYTES);
     if (this.#heldBytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());
@@ -95,7 +106,7 @@ class Search {
       if (start >= range.end || (level === 0 ? start < range.start : end <= range.start)) continue;
       let score = Number.NEGATIVE_INFINITY;
       eachPeak(peaks, (length, weight) => {
-        score = Math.max(score, this.scoreOf(length, weight, range.factor));
+        score = Math.max(score, this.#scoreOf(length, weight, range.factor));
       });
       reached.push({ key: start, score, start, end });
     }
@@ -103,8 +114,8 @@ class Search {
     for (const item of reached.sort(compare)) {
       const { worst } = this.best;
       if (worst !== undefined && compare(item, worst) >= 0) return;
-      if (level === 0) this.add({ key: item.key, score: item.score });
-      else yield* this.#enter(level - 1, item, range);
+      if (level > 0) yield* this.#enter(level - 1, item, range);
+      else if (!this.#whole.has(item.key)) this.#add({ key: item.key, score: item.score });
     }
   }
 }

@@ -62,6 +62,13 @@ describe('HIGHLIGHT', () => {
     expect(fields('haus', 'HIGHLIGHT').body).toBe('<b>Häuser</b>');
   });
 
+  it('marks an empty text that the query asks for', () => {
+    client.pipeline('FT.ALTER i SCHEMA ADD note TEXT INDEXEMPTY', ['HSET', 'k', 'note', '', 'title', '']);
+    expect(fields('@note:""', 'HIGHLIGHT')).toMatchObject({ note: '<b></b>', title: '' });
+    expect(fields('@note:""', 'SUMMARIZE').note).toBe('... ');
+    expect(fields('car', 'HIGHLIGHT').note).toBe('');
+  });
+
   it('takes FIELDS, with other tags for each, and the names that RETURN gives', () => {
     expect(fields('run', 'HIGHLIGHT FIELDS 1 title')).toMatchObject({ body: TEXT });
     const options = 'RETURN 4 title body AS text HIGHLIGHT TAGS ( ) HIGHLIGHT FIELDS 1 title TAGS [ ]';

@@ -228,7 +228,12 @@ function find(name: string, db: Database): SearchIndex | undefined {
 
 function indexOf(args: Arguments, db: Database): SearchIndex {
   const index = find(args.one('index'), db);
-  if (index === undefined) throw new Refusal(args.has('query') ? 'No such index' : 'Unknown index name');
+  if (index === undefined)
+    throw new Refusal(
+      ['query', 'FT.SYNUPDATE', 'FT.SYNDUMP'].some((name) => args.has(name))
+        ? 'No such index'
+        : 'Unknown index name',
+    );
   return index;
 }
 

@@ -83,9 +83,10 @@ export class Highlighter {
       if (styled === undefined || !(value instanceof Uint8Array)) continue;
       const { field, style } = styled;
       const stems = has(field, 'NOSTEM') ? null : language;
+      const isIndexed = !has(field, 'NOINDEX') && (value.length > 0 || has(field, 'INDEXEMPTY'));
       const finder: Finder = {
         stopWords: schema.stopWords,
-        termOf: has(field, 'NOINDEX') ? () => null : (word) => this.#terms.listOf(id, word, stems, field),
+        termOf: (word) => (isIndexed ? this.#terms.listOf(id, word, stems, field) : null),
         weightOf: (list) => this.#rarityOf(list),
       };
       reading.hold(value.length);

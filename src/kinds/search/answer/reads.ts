@@ -116,7 +116,7 @@ export function* scanShard(
     const name = 'options' in parsed ? parsed.options.selection.index : parsed.index;
     const index =
       findIndex(catalogue, read.bucket, name) ??
-      refuse('options' in parsed ? noSuchIndex(name) : UNKNOWN_INDEX);
+      refuse('options' in parsed || parsed.is === 'synonyms' ? noSuchIndex(name) : UNKNOWN_INDEX);
     const view = new IndexView(reading, index, read.visible);
     const timeoutMs = 'options' in parsed ? parsed.options.selection.timeoutMs : TIMEOUT_MS_MAX;
     try {

@@ -15,7 +15,7 @@ import type { Style, Summary, Tags } from '../parse/marking.ts';
 /** What the query makes of the words of one field in one hit. */
 export interface Finder {
   readonly stopWords: ReadonlySet<ByteText>;
-  /** The name of the term that has found the word, or null. */
+  /** The name of the term that has found the word, or null. An empty text counts as the empty word. */
   termOf(word: ByteText): ByteText | null;
   /** What a term adds to the score of a fragment that has it. */
   weightOf(term: ByteText): number;
@@ -84,7 +84,8 @@ export class MarkedText {
     };
     const terms = new Set<ByteText>();
     const reader = new WordReader(this.#text);
-    let fragment: Fragment | null = null;
+    const isEmptyMatch = this.#text === '' && finder.termOf('') !== null;
+    let fragment: Fragment | null = isEmptyMatch ? { start: 0, end: 0, between: 0, score: 0 } : null;
     let gap = 0;
     for (let word = reader.next(); word !== null; word = reader.next()) {
       if (reading.spend(WORD_WORK + BYTE_WORK * (reader.end - reader.start))) yield;
@@ -164,6 +165,7 @@ export class MarkedText {
   *#writeMarked(from: number, to: number, tags: Tags | undefined): Steps<void> {
     if (tags === undefined) return yield* this.#copy(from, to);
     const finder = this.#finder;
+    if (this.#text === '' && finder.termOf('') !== null) this.#write(tags.join(''));
     const reader = new WordReader(this.#text.slice(from, to));
     let written = from;
     for (let word = reader.next(); word !== null; word = reader.next()) {

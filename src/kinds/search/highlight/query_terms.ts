@@ -93,6 +93,7 @@ export class QueryTerms {
     if (clause.is === 'word') yield* this.#addWord(clause, yield* this.#hitsOf(place.branch));
     else if (clause.is === 'phrase') {
       const [reader, hits] = [new WordReader(clause.text), yield* this.#hitsOf(place.branch)];
+      if (clause.text === '') this.#addList(List.Word, hits);
       for (let word = reader.next(); word !== null; word = reader.next()) {
         this.#addList(List.Word + word, hits);
         if (this.#view.reading.spend(CLAUSE_WORK)) yield;

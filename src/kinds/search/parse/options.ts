@@ -153,6 +153,9 @@ export class SelectionParser {
       case 'WITHCOUNT':
       case 'WITHOUTCOUNT':
         return {};
+      case 'HIGHLIGHT':
+      case 'SUMMARIZE':
+        return refuse(`${keyword} is not supported on FT.AGGREGATE`);
       default:
         return keyword === 'PAYLOAD' ? leftOut(keyword) : words.unknown();
     }

@@ -42,6 +42,7 @@ import {
   ftIndexes,
   INDEX_EXISTS,
   knownIndex,
+  noSuchIndex,
   type SearchIndex,
   searchIndexes,
 } from '../define/definition.ts';
@@ -178,8 +179,11 @@ export class SearchUpkeep implements Follower {
       if (target) this.#replace(target, { ...target, aliases: [...target.aliases, text] });
       return;
     }
+    if (action === 'add-synonyms') {
+      const index = findIndex(catalogue, bucket, name) ?? refuse(noSuchIndex(name));
+      return yield* addSynonyms(this.#recordsOf(index), JSON.parse(text));
+    }
     const index = knownIndex(catalogue, bucket, name);
-    if (action === 'add-synonyms') return yield* addSynonyms(this.#recordsOf(index), JSON.parse(text));
     if (action === 'alter' || action === 'alter-without-scan')
       return yield* this.#alter(index, JSON.parse(text), action);
     if (action === 'drop-with-documents') yield* this.#deleteDocuments(keys, index);

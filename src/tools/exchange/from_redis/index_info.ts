@@ -81,6 +81,7 @@ function wordsOfField(items: readonly ReadReply[]): Words | string {
   return [
     ...[path, 'AS', name, type],
     ...(vector.length === 0 ? [] : [wordOf(required(field, 'algorithm')), `${vector.length}`, ...vector]),
+    ...(field.has('coord_system') ? [wordOf(required(field, 'coord_system'))] : []),
     ...optionsIn(field, { WEIGHT: 'WEIGHT' }),
     // A tag of a JSON value has none by default.
     ...(separator === undefined || wordOf(separator).length === 0
