@@ -4,8 +4,8 @@
  */
 
 const REVIEW_MS = 250;
-/** Merging so many bytes at every review takes about a tenth of a core. */
-const SLOW_BYTES = 128 * 1024;
+/** Merging so many bytes at every review takes about a thirtieth of a core. */
+const SLOW_BYTES = 32 * 1024;
 
 export class MergePace {
   #reviewedAtMs = Number.NEGATIVE_INFINITY;

@@ -3,7 +3,7 @@
  * so, with the very writes of 1.2.0, until a tick migrates it. Its records need no conversion: they are lists without unmerged changes.
  */
 
-import { type ByteText, bytesOfText } from '../../codec/byte_text.ts';
+import { type ByteText, bytesOfText, byteTextOf } from '../../codec/byte_text.ts';
 import { joinInSlab, slabCopy } from '../../codec/slab.ts';
 import { VarintReader } from '../../codec/varint.ts';
 import {
@@ -24,8 +24,9 @@ const POSTING_COST = 8;
 
 unmigrated.listWriter = (records, counts) => ({
   changeCost: POSTING_COST,
-  change(head, id, payload, added) {
-    const count = changePosting(records, head.slice(1), id, payload, added);
+  change({ bytes, nameStart, nameEnd, start, end }, id, added) {
+    const list = byteTextOf(bytes, nameStart + 1, nameEnd);
+    const count = changePosting(records, list, id, byteTextOf(bytes, start, end), added);
     counts.lists += Math.sign(count) - Math.sign(count - added);
   },
   *flush() {},

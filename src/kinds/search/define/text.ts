@@ -29,7 +29,7 @@ const CACHED_BYTES_MAX = 12;
 const BACKSLASH = 0x5c;
 const BEYOND_ASCII = /[\x80-\xff]/;
 const IS_IN_WORD = Uint8Array.from({ length: 256 }, (_none, byte) =>
-  Number(byte >= 0x80 || /\w/.test(String.fromCharCode(byte))),
+  Number(byte >= 0x80 || byte === BACKSLASH || /\w/.test(String.fromCharCode(byte))),
 );
 
 const cachedStems = new Map<Language, Map<ByteText, ByteText>>();
@@ -47,11 +47,10 @@ export class WordReader {
 
   next(): ByteText | null {
     const text = this.#text;
-    const isInWord = (code: number): boolean => IS_IN_WORD[code] === 1 || code === BACKSLASH;
     for (let at = this.end; at < text.length; at++) {
       const start = at;
       let isEscaped = false;
-      for (; at < text.length && isInWord(text.charCodeAt(at)); at++) {
+      for (; at < text.length && IS_IN_WORD[text.charCodeAt(at)] === 1; at++) {
         if (text.charCodeAt(at) !== BACKSLASH) continue;
         isEscaped = true;
         at++;
@@ -92,7 +91,8 @@ export function folded(text: ByteText): ByteText {
 /** The word itself if it is too short or too long for a stem. */
 export function stemOf(word: ByteText, language: Language): ByteText {
   if (word.length < STEMMED_BYTES_MIN) return word;
-  if (word.length > CACHED_BYTES_MAX) return uncachedStemOf(word, language);
+  // The English stemmer takes 80 ns, and a lookup among so many words 400.
+  if (word.length > CACHED_BYTES_MAX || language === 'english') return uncachedStemOf(word, language);
   let cache = cachedStems.get(language);
   if (cache === undefined || cache.size >= CACHED_STEMS_MAX) {
     cache = new Map();
@@ -108,7 +108,8 @@ export function stemOf(word: ByteText, language: Language): ByteText {
 
 export function uncachedStemOf(word: ByteText, language: Language): ByteText {
   if (word.length > STEMMED_BYTES_MAX) return word;
-  return byteTextOf(utf8(STEMMERS[language](decodedText(word)))) || word;
+  const stem = STEMMERS[language](decodedText(word));
+  return (/^\w*$/.test(stem) ? stem : byteTextOf(utf8(stem))) || word;
 }
 
 /** The start of the primary Double Metaphone code of a word's ASCII letters. Empty if it has none, or the word is short. */

@@ -6,7 +6,7 @@ import { slabCopy } from '../../../codec/slab.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import { decodedText, unescaped } from '../define/text.ts';
 import type { Pattern } from '../parse/query.ts';
-import { ALL_NAMES, type Gathered, sortedNames } from '../postings/runs.ts';
+import { LAST_NAME } from '../postings/runs.ts';
 import { Part } from '../records.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
 import type { PostingList } from './stored_lists.ts';
@@ -33,40 +33,49 @@ export function* eachList(view: IndexView, lists: ByteText, pattern: Pattern, vi
   }
   const fitsTerm = testOf(pattern, (work) => reading.spend(work));
   const fits = (list: ByteText): boolean => fitsTerm(list.slice(lists.length));
-  const start = lists + startOf(pattern);
-  yield* view.lists.withChanges(start, fits, (changes) => eachFitting(view, start, fits, changes, visit));
+  yield* eachFitting(view, lists + startOf(pattern), fits, visit);
 }
 
-/** A new list has only changes, and no head yet. */
+/** Walks the heads and the unmerged changes side by side: a new list has no head yet. */
 function* eachFitting(
   view: IndexView,
   start: ByteText,
   fits: (list: ByteText) => boolean,
-  changes: Gathered,
   visit: Visit,
 ): Steps<void> {
   const { records, reading } = view;
-  const visitFilled = (list: ByteText, head: Uint8Array | null): Steps<void> | null => {
-    const stored = view.lists.of(list, head, changes.size === 0 ? '' : changes.get(list));
-    return stored.count > 0 ? visit(list, stored) : null;
-  };
-  const changed = yield* reading.run(sortedNames(changes));
   const heads = view.iterator(records.range(Part.Head + start));
-  for (let [next, at] = ['more', 0]; next !== 'end'; ) {
+  const changes = view.lists.changedFrom(start);
+  const nextChanged = (): ByteText => {
+    const name = changes?.next() === true ? changes.name : LAST_NAME;
+    return name.startsWith(start) ? name : LAST_NAME;
+  };
+  let changed = nextChanged();
+  // The next list that has a head, or null until the iterator has found it; and a copy of that head if the list fits.
+  let stored: ByteText | null = null;
+  let head: Uint8Array | null = null;
+  for (;;) {
     const before = heads.records;
-    next = heads.nextWithin(SKIPPED_AT_ONCE);
-    const list = next === 'key' ? records.nameAfter(Part.Head, heads.key()) : null;
-    const passed = list ?? (next === 'end' ? ALL_NAMES.to : '');
-    // The pauses below would invalidate the view.
-    const head = list !== null && fits(list) ? slabCopy(heads.value()) : null;
-    for (; at < changed.length && changed[at] <= passed; at++) {
-      const steps = changed[at] === list ? null : visitFilled(changed[at], null);
-      if (steps !== null) yield* steps;
-      if (reading.spend(RECORD_WORK)) yield;
+    if (stored === null) {
+      const next = heads.nextWithin(SKIPPED_AT_ONCE);
+      if (next !== 'more') stored = next === 'key' ? records.nameAfter(Part.Head, heads.key()) : LAST_NAME;
+      head = next === 'key' && fits(stored ?? '') ? slabCopy(heads.value()) : null;
     }
-    const steps = list !== null && head !== null ? visitFilled(list, head) : null;
-    if (steps !== null) yield* steps;
-    if (reading.spend(RECORD_WORK * (heads.records - before))) yield;
+    if (reading.spend(RECORD_WORK * Math.max(1, heads.records - before))) yield;
+    if (stored === null) continue;
+    const list: ByteText = stored < changed ? stored : changed;
+    if (list === LAST_NAME) break;
+    if (list === stored ? head !== null : fits(list)) {
+      const found = view.lists.of(
+        list,
+        list === stored ? head : null,
+        list === changed ? changes?.changes() : undefined,
+      );
+      const steps = found.count > 0 ? visit(list, found) : null;
+      if (steps !== null) yield* steps;
+    }
+    if (list === changed) changed = nextChanged();
+    if (list === stored) stored = null;
   }
   view.closeIterator(heads);
 }

@@ -1,47 +1,45 @@
 /**
- * A **change** adds, replaces or removes one posting. A **fragment** has changes of one list, oldest first. Ids are whole, so two
- * fragments of a list are joined without reading them.
+ * A **change** adds, replaces or removes one posting:
  *
- *     fragment: the list's name, after its length | changes, after their length
- *     change:   id | 4 * the payload's length + 1 + (1 added, 0 replaced, -1 removed) | payload
+ *     id | 4 * the payload's length + 1 + (1 added, 0 replaced, -1 removed) | payload
  */
 
-import { type ByteText, bytesOfText } from '../../../codec/byte_text.ts';
+import type { ByteText } from '../../../codec/byte_text.ts';
 import { ByteWriter } from '../../../codec/byte_writer.ts';
 import { VarintReader, varintSize } from '../../../codec/varint.ts';
+import type { FragmentCursor } from './fragments.ts';
 import { hasPayloads, PostingReader } from './posting_lists.ts';
 
 export type Added = 1 | 0 | -1;
 
-/** Writes a fragment with one change. @param head The name of the list's head. */
-export function writeChange(
-  to: ByteWriter,
-  head: ByteText,
-  id: number,
-  payload: ByteText,
-  added: Added,
-): void {
-  const mark = 4 * payload.length + 1 + added;
-  to.sizedText(head, 1);
-  to.varint(varintSize(id) + varintSize(mark) + payload.length);
+/** Writes a fragment with one change. @param entry Has the name of the list's head, and the payload. */
+export function writeChange(to: ByteWriter, entry: FragmentCursor, id: number, added: Added): void {
+  const { bytes, nameStart, nameEnd, start } = entry;
+  const length = added < 0 ? 0 : entry.end - start;
+  const mark = 4 * length + 1 + added;
+  to.varint(nameEnd - nameStart - 1);
+  to.range(bytes, nameStart + 1, nameEnd);
+  to.varint(varintSize(id) + varintSize(mark) + length);
   to.varint(id);
   to.varint(mark);
-  to.text(payload);
+  to.range(bytes, start, start + length);
 }
 
 /** What some changes of one list come to: the last one for each id. */
 export class Changes {
   /** By how much the list grows. */
   readonly added: number = 0;
+  /** The last id of the postings that `applyTo` has made, or 0. */
+  lastId = 0;
   /** Ascending. */
   readonly ids: readonly number[];
   /** Where the mark of each id's change is. */
   readonly #marks: readonly number[];
   readonly #bytes: Uint8Array;
 
-  constructor(changes: ByteText) {
-    const bytes = bytesOfText(changes);
-    const [ids, marks]: number[][] = [[], []];
+  constructor(bytes: Uint8Array) {
+    const ids: number[] = [];
+    const marks: number[] = [];
     let isAscending = true;
     for (const reader = new VarintReader(bytes); reader.offset < bytes.length; ) {
       const id = reader.read();
@@ -69,14 +67,20 @@ export class Changes {
     return low;
   }
 
-  /** The postings of a block or a head, after the changes at the places `[first, end)`. */
-  applyTo(postings: Uint8Array, list: ByteText, first: number, end: number): Uint8Array {
+  /**
+   * The postings of a block or a head, after the changes at the places `[first, end)`.
+   * @param oldLastId That of the postings, if it is known. It spares reading them to append.
+   */
+  applyTo(postings: Uint8Array, list: ByteText, first: number, end: number, oldLastId = 0): Uint8Array {
+    this.lastId = oldLastId;
     if (first >= end) return postings;
     const merged = new ByteWriter(postings.length + 16 * (end - first));
     const old = new PostingReader(postings, list);
     const change = new VarintReader(this.#bytes);
-    let lastId = 0;
-    let hasOld = old.advance(1);
+    const isAppended = oldLastId > 0 && this.ids[first] > oldLastId;
+    if (isAppended) merged.range(postings, 0, postings.length);
+    let lastId = isAppended ? oldLastId : 0;
+    let hasOld = !isAppended && old.advance(1);
     for (let at = first; at <= end; at++) {
       const id = at < end ? this.ids[at] : Number.POSITIVE_INFINITY;
       // Of the postings between two changes, only the first can get another gap.
@@ -98,11 +102,12 @@ export class Changes {
       merged.varint(mark >>> 2);
       merged.range(this.#bytes, change.offset, change.offset + (mark >>> 2));
     }
+    this.lastId = lastId;
     return merged.view();
   }
 }
 
-export const NO_CHANGES = new Changes('');
+export const NO_CHANGES = new Changes(new Uint8Array(0));
 
 /** The place at which each id occurs last, by ascending id. */
 function lastOfEach(ids: readonly number[]): number[] {

@@ -8,21 +8,14 @@
  */
 
 import { size } from '../../../base/sizes.ts';
-import { type ByteText, byteTextOf } from '../../../codec/byte_text.ts';
 import { ByteWriter } from '../../../codec/byte_writer.ts';
+import { UNREPORTED_COST } from '../../../kv/slices.ts';
 import type { Work } from '../../../kv/work.ts';
 import { type Counts, hasUnmerged, type Records } from '../records.ts';
 import { type Added, Changes, writeChange } from './changes.ts';
+import { FragmentCursor, MergedFragments, sortFragments } from './fragments.ts';
 import { mergeList } from './merge_list.ts';
-import {
-  ALL_NAMES,
-  bufferName,
-  type Gathered,
-  gatherFragments,
-  type Run,
-  Runs,
-  sortedNames,
-} from './runs.ts';
+import { bufferName, FRAGMENT_BYTE_COST, LAST_NAME, type Run, Runs } from './runs.ts';
 
 /** These decide what an entry writes, so all replicas must have the same values. */
 const BUFFER_BYTES = size('search-buffer-bytes', 32 * 1024, 64);
@@ -31,14 +24,16 @@ const BUFFER_RECORDS = 64;
 const DOCUMENT_BUFFERS = 8;
 const RUNS_JOINED = size('search-runs-joined', 8, 2);
 const MERGED_WEIGHT = size('search-merged-weight', 384, 6);
-/** They hold about twice as much as a buffer. */
-const STEP_PAGES = size('search-step-pages', 20, 4);
+/** A step of the merge takes the changes of so many buffers. */
+const STEP_BUFFERS = 2;
+/** In microseconds: reading and writing a head. */
+const LIST_COST = 5;
 
 export interface ListWriter {
   /** Of one change, in microseconds. */
   readonly changeCost: number;
-  /** @param head The name of the list's head. */
-  change(head: ByteText, id: number, payload: ByteText, added: Added): void;
+  /** @param entry Has the name of the list's head, and the payload. */
+  change(entry: FragmentCursor, id: number, added: Added): void;
   /** Call it every few dozen changes, after each document, and last with `entry`. It may change the counts. */
   flush(end: 'changes' | 'document' | 'entry'): Work<void>;
 }
@@ -63,8 +58,8 @@ export class BufferedLists implements ListWriter {
     return this.#loaded;
   }
 
-  change(head: ByteText, id: number, payload: ByteText, added: Added): void {
-    writeChange(this.#changes, head, id, added < 0 ? '' : payload, added);
+  change(entry: FragmentCursor, id: number, added: Added): void {
+    writeChange(this.#changes, entry, id, added);
   }
 
   *flush(end: 'changes' | 'document' | 'entry'): Work<void> {
@@ -95,12 +90,15 @@ export class BufferedLists implements ListWriter {
   /** Turns the buffer, and the changes that are not in it yet, into a run. */
   *#seal(): Work<Run> {
     const [runs, counts] = [this.#runs, this.#counts];
-    const fragments = runs.readBuffer() + byteTextOf(this.#changes.view());
+    const fragments = new ByteWriter(counts.bufferedBytes + this.#changes.length);
+    runs.readBuffer(fragments);
+    fragments.range(this.#changes.view(), 0, this.#changes.length);
     while (counts.buffered > 0) this.#records.delete(bufferName(--counts.buffered));
     [counts.bufferedBytes, this.#changes.length] = [0, 0];
-    const gathered: Gathered = new Map();
-    yield gatherFragments(gathered, fragments, ALL_NAMES);
-    const run = yield* runs.write(gathered, Math.max(1, Math.round(fragments.length / BUFFER_BYTES.value)));
+    const sorted = FragmentCursor.of(sortFragments(fragments.view()));
+    yield FRAGMENT_BYTE_COST * fragments.length;
+    const lists = new MergedFragments(sorted.next() ? [sorted] : []);
+    const run = yield* runs.write(lists, Math.max(1, Math.round(fragments.length / BUFFER_BYTES.value)));
     runs.all.push(run);
     return run;
   }
@@ -125,32 +123,35 @@ export class BufferedLists implements ListWriter {
     while (end < runs.all.length && weightOf(runs.all.slice(first, end)) < weight) end++;
     const joined = runs.all.slice(first, end);
     if (weightOf(joined) < weight) return;
-    const gathered: Gathered = new Map();
-    yield* runs.gather(gathered, joined, ALL_NAMES);
-    for (const run of joined) runs.erase(run, ALL_NAMES);
-    runs.all.splice(first, joined.length, yield* runs.write(gathered, weightOf(joined)));
+    const whole = yield* runs.write(runs.listsOf(joined), weightOf(joined));
+    for (const run of joined) runs.erase(run, '', LAST_NAME);
+    runs.all.splice(first, joined.length, whole);
   }
 
   /** Merges the next lists of the merging runs. */
   *#mergeStep(): Work<void> {
     const runs = this.#runs;
     const merging = runs.all.slice(0, runs.merging);
-    const from = runs.mergedUpTo;
-    const ends = merging.flatMap((run) => {
-      const directory = runs.directoryOf(run);
-      const first = directory.pageOf(from);
-      const length = Math.min(STEP_PAGES.value + 1, directory.pages - first);
-      return Array.from({ length }, (_none, at) => directory.lastNameOf(first + at));
-    });
-    const to = ends.length > STEP_PAGES.value ? `${ends.sort()[STEP_PAGES.value - 1]}\0` : ALL_NAMES.to;
-    const gathered: Gathered = new Map();
-    yield* runs.gather(gathered, merging, { from, to });
-    for (const list of yield* sortedNames(gathered))
-      yield* mergeList(this.#records, this.#counts, list, new Changes(gathered.get(list) ?? ''));
-    for (const run of merging) runs.erase(run, { from, to });
-    runs.mergedUpTo = to;
-    if (to === ALL_NAMES.to)
-      [runs.all, runs.merging, runs.mergedUpTo] = [runs.all.slice(runs.merging), 0, ''];
+    const lists = runs.listsOf(merging);
+    let hasMore = lists.next();
+    for (
+      let [left, cost] = [STEP_BUFFERS * BUFFER_BYTES.value, 0];
+      hasMore && left > 0;
+      hasMore = lists.next()
+    ) {
+      const [list, changes] = [lists.name, lists.changes()];
+      const blocks = mergeList(this.#records, this.#counts, list, new Changes(changes));
+      if (blocks !== null) yield* blocks;
+      left -= list.length + changes.length;
+      cost += LIST_COST + FRAGMENT_BYTE_COST * changes.length;
+      if (cost < UNREPORTED_COST.value) continue;
+      yield cost;
+      cost = 0;
+    }
+    const to = hasMore ? lists.name : LAST_NAME;
+    for (const run of merging) runs.erase(run, runs.mergedUpTo, to);
+    if (hasMore) runs.mergedUpTo = to;
+    else [runs.all, runs.merging, runs.mergedUpTo] = [runs.all.slice(runs.merging), 0, ''];
   }
 }
 

@@ -14,18 +14,24 @@ const BLOCK_COST = 12;
 /** A seek costs as much as passing about this many blocks. */
 const PASSED_BLOCKS_MAX = 4;
 
-export function* mergeList(records: Records, counts: Counts, list: ByteText, changes: Changes): Work<void> {
+/** Changes the list's head. Returns the work that is left for its blocks, if any. */
+export function mergeList(
+  records: Records,
+  counts: Counts,
+  list: ByteText,
+  changes: Changes,
+): Work<void> | null {
   const name = Part.Head + list;
   const head = decodeHead(records.get(name));
   const count = head.count + changes.added;
   const inHead = changes.after(head.sealedId);
-  const postings = changes.applyTo(head.postings, list, inHead, changes.ids.length);
-  const rest = sealBlocks(records, list, postings, BLOCK_BYTES.value);
-  if (count > 0) records.put(name, pack([count, rest.sealedId || head.sealedId, 0], rest.postings));
+  const merged = changes.applyTo(head.postings, list, inHead, changes.ids.length, head.lastId);
+  const { sealedId, postings } = sealBlocks(records, list, merged, BLOCK_BYTES.value);
+  const lastId = postings.length === 0 ? 0 : changes.lastId;
+  if (count > 0) records.put(name, pack([count, sealedId || head.sealedId, lastId], postings));
   else if (head.count > 0) records.delete(name);
   counts.lists += Math.sign(count) - Math.sign(head.count);
-  if (inHead > 0) yield* mergeBlocks(records, list, head.sealedId, changes);
-  yield 2 * recordCost(name.length, 4 * postings.length);
+  return inHead > 0 ? mergeBlocks(records, list, head.sealedId, changes) : null;
 }
 
 function* mergeBlocks(records: Records, list: ByteText, sealedId: number, changes: Changes): Work<void> {
@@ -46,18 +52,13 @@ function* mergeBlocks(records: Records, list: ByteText, sealedId: number, change
       const merged = changes.applyTo(hasBlock ? blocks.value() : EMPTY, list, first, end);
       const { postings } = sealBlocks(records, list, merged, 2 * BLOCK_BYTES.value);
       if (postings.length > 0) records.put(prefix + idText(bound), postings);
-      else if (hasBlock && !endsAt(merged, list, bound)) records.delete(prefix + idText(bound));
+      else if (hasBlock && changes.lastId !== bound) records.delete(prefix + idText(bound));
       first = end;
       yield BLOCK_COST + recordCost(0, 4 * merged.length);
     }
   } finally {
     blocks.close();
   }
-}
-
-/** Whether the last posting has this id. */
-function endsAt(postings: Uint8Array, list: ByteText, id: number): boolean {
-  return new PostingReader(postings, list).advance(id);
 }
 
 /** Cuts blocks off the front of the postings while they have `bytesMax`. Returns the rest, and the last new bound or 0. */
@@ -67,6 +68,7 @@ function sealBlocks(
   postings: Uint8Array,
   bytesMax: number,
 ): Pick<Head, 'sealedId' | 'postings'> {
+  if (postings.length < bytesMax) return { sealedId: 0, postings };
   const reader = new PostingReader(postings, list);
   let sealedId = 0;
   while (postings.length - reader.end >= bytesMax) {
@@ -74,7 +76,6 @@ function sealBlocks(
     sealedId = reader.id;
     records.put(blockPrefix(list) + idText(sealedId), block);
   }
-  if (sealedId === 0) return { sealedId, postings };
   return {
     sealedId,
     postings: reader.end === postings.length ? EMPTY : postingsFrom(reader, postings.length),

@@ -5,7 +5,7 @@
  * Postings lie in blocks of about 1 KiB, so that a search reads a record for every 150 to 1,000 documents. A block's name ends with
  * its **bound**: no id in it is higher, and all are above the bound before. The newest postings stay in the list's head:
  *
- *     head: the number of all postings | the last block's bound | a number that is not used | postings
+ *     head: the number of all postings | the last block's bound | the head's last id, or 0 | postings
  *
  * So a rare word is one record. Writes reach these records late, and many at once: see `list_writer.ts`.
  */
@@ -71,7 +71,8 @@ export class PostingReader {
     while (id < target && end < bytes.length) {
       start = end;
       let gap = bytes[end++];
-      if (gap >= 0x80) [gap, end] = longVarintAt(bytes, start);
+      if (gap >= 0x80 && bytes[end] < 0x80) gap = (gap & 0x7f) | (bytes[end++] << 7);
+      else if (gap >= 0x80) [gap, end] = longVarintAt(bytes, start);
       id += gap;
       payloadStart = end;
       if (!this.#hasPayloads) continue;

@@ -7,39 +7,25 @@
 import { size } from '../../../base/sizes.ts';
 import { type ByteText, byteTextOf } from '../../../codec/byte_text.ts';
 import { ByteWriter } from '../../../codec/byte_writer.ts';
-import { TextReader } from '../../../codec/text_reader.ts';
+import { slabCopy } from '../../../codec/slab.ts';
 import { VarintReader } from '../../../codec/varint.ts';
 import { recordCost } from '../../../kv/slices.ts';
 import type { Work } from '../../../kv/work.ts';
 import { type Counts, idText, Part, type Records, varintText } from '../records.ts';
+import { FragmentCursor, MergedFragments, sortFragments } from './fragments.ts';
 
 /** It decides what an entry writes, so all replicas must have the same value. */
 const PAGE_BYTES = size('search-page-bytes', 3072, 24);
-/** In microseconds: gathering or writing one fragment. */
-const FRAGMENT_COST = 0.25;
+/** In microseconds: sorting or merging a byte of fragments. */
+export const FRAGMENT_BYTE_COST = 0.01;
+/** This character is above every byte. */
+export const LAST_NAME = '\u0100';
 
 export interface Run {
   readonly number: number;
   /** How many full buffers it holds. */
   readonly weight: number;
 }
-
-/** The lists whose names are at least `from`, and below `to`. */
-export interface Names {
-  readonly from: ByteText;
-  readonly to: ByteText;
-}
-
-/** The names that begin so. */
-export function namesFrom(start: ByteText): Names {
-  // This character is above every byte.
-  return { from: start, to: `${start}\u0100` };
-}
-
-export const ALL_NAMES = namesFrom('');
-
-/** By list, its changes. */
-export type Gathered = Map<ByteText, ByteText>;
 
 export class Runs {
   /** Oldest first. */
@@ -51,7 +37,7 @@ export class Runs {
   readonly #records: Records;
   readonly #counts: Counts;
   readonly #directories = new Map<Run, Directory>();
-  #buffer: ByteText | null = null;
+  #buffer: Uint8Array | null = null;
 
   constructor(records: Records, counts: Counts) {
     this.#records = records;
@@ -79,91 +65,97 @@ export class Runs {
   }
 
   /** All unmerged changes of one list. */
-  changesOf(list: ByteText): ByteText {
-    let changes = '';
+  changesOf(list: ByteText): Uint8Array {
+    const changes = new ByteWriter(32);
     for (const run of this.all.slice(list < this.mergedUpTo ? this.merging : 0)) {
-      const directory = this.directoryOf(run);
+      const directory = this.#directoryOf(run);
       const page = directory.pageOf(list);
-      if (page < directory.pages) changes += changesIn(this.#page(run, page), list);
+      if (page < directory.pages)
+        findChanges(changes, this.#records.need(pageName(run, page)), list, 'sorted');
     }
-    this.#buffer ??= this.readBuffer();
-    return changes + changesIn(this.#buffer, list);
+    findChanges(changes, this.#wholeBuffer(), list, 'unsorted');
+    return changes.view();
   }
 
-  /** All unmerged changes of the lists that `accepts` selects among the names. */
-  *select(names: Names, accepts: Accepts): Work<Gathered> {
-    const gathered: Gathered = new Map();
-    const unmerged = { ...names, from: names.from > this.mergedUpTo ? names.from : this.mergedUpTo };
-    yield* this.gather(gathered, this.all.slice(0, this.merging), unmerged, accepts);
-    yield* this.gather(gathered, this.all.slice(this.merging), names, accepts);
-    this.#buffer ??= this.readBuffer();
-    yield gatherFragments(gathered, this.#buffer, names, accepts);
-    return gathered;
+  /** All unmerged changes, from the first list whose name begins so. Other lists may follow, with only some of theirs. */
+  listsFrom(start: ByteText): MergedFragments {
+    const buffer = FragmentCursor.of(sortFragments(this.#wholeBuffer(), start));
+    return new MergedFragments([...this.#cursors(this.all, start), ...(buffer.next() ? [buffer] : [])]);
   }
 
-  /** Appends the changes that those runs have for the names. */
-  *gather(to: Gathered, runs: readonly Run[], names: Names, accepts?: Accepts): Work<void> {
-    for (const run of names.from < names.to ? runs : []) {
-      const directory = this.directoryOf(run);
-      const last = Math.min(directory.pageOf(names.to), directory.pages - 1);
-      for (let page = directory.pageOf(names.from); page <= last; page++)
-        yield gatherFragments(to, this.#page(run, page), names, accepts);
+  /** The unmerged changes of some neighbouring runs. */
+  listsOf(runs: readonly Run[]): MergedFragments {
+    return new MergedFragments(this.#cursors(runs, ''));
+  }
+
+  readBuffer(to: ByteWriter): void {
+    for (let at = 0; at < this.#counts.buffered; at++) {
+      const record = this.#records.need(bufferName(at));
+      to.range(record, 0, record.length);
     }
-  }
-
-  readBuffer(): ByteText {
-    let text = '';
-    for (let at = 0; at < this.#counts.buffered; at++) text += this.#read(bufferName(at));
-    return text;
   }
 
   /** Writes a run. The caller adds it to `all`. */
-  *write(gathered: Gathered, weight: number): Work<Run> {
+  *write(lists: MergedFragments, weight: number): Work<Run> {
     const run = { number: ++this.#counts.lastRun, weight };
     const [page, names] = [new ByteWriter(2 * PAGE_BYTES.value), new ByteWriter(256)];
     const ends: number[] = [];
-    const lists = yield* sortedNames(gathered);
-    for (let [at, first] = [0, 0]; at < lists.length; at++) {
-      page.sizedText(lists[at]);
-      page.sizedText(gathered.get(lists[at]) ?? '');
-      if (page.length < PAGE_BYTES.value && at + 1 < lists.length) continue;
-      this.#records.put(pageName(run, ends.length), page.view());
-      names.text(lists[at]);
-      ends.push(names.length);
-      yield recordCost(0, page.length) + FRAGMENT_COST * (at - first);
-      [page.length, first] = [0, at];
+    for (let hasMore = lists.next(); hasMore; page.length = 0) {
+      let lastStart = 0;
+      for (; hasMore && page.length < PAGE_BYTES.value; hasMore = lists.next()) {
+        lastStart = page.length;
+        lists.writeTo(page);
+      }
+      const last = FragmentCursor.of(page.view().subarray(lastStart));
+      last.skip();
+      names.range(last.bytes, last.nameStart, last.nameEnd);
+      this.#records.put(pageName(run, ends.push(names.length) - 1), page.view());
+      yield recordCost(0, page.length) + FRAGMENT_BYTE_COST * page.length;
     }
     this.#records.put(directoryName(run), Directory.encode(ends, names.view()));
     return run;
   }
 
-  /** Deletes the pages that end among the names, and with the last one the directory. The caller removes the run from `all`. */
-  erase(run: Run, { from, to }: Names): void {
-    const directory = this.directoryOf(run);
+  /** Deletes the pages whose last names are in `[from, to)`, and with `LAST_NAME` the directory. The caller updates `all`. */
+  erase(run: Run, from: ByteText, to: ByteText): void {
+    const directory = this.#directoryOf(run);
     for (let page = directory.pageOf(from), end = directory.pageOf(to); page < end; page++)
       this.#records.delete(pageName(run, page));
-    if (to === ALL_NAMES.to) this.#records.delete(directoryName(run));
+    if (to === LAST_NAME) this.#records.delete(directoryName(run));
   }
 
-  directoryOf(run: Run): Directory {
+  #cursors(runs: readonly Run[], start: ByteText): FragmentCursor[] {
+    return runs.flatMap((run) => {
+      const isMerged = start < this.mergedUpTo && this.all.indexOf(run) < this.merging;
+      const from = isMerged ? this.mergedUpTo : start;
+      const directory = this.#directoryOf(run);
+      let page = directory.pageOf(from);
+      const cursor = new FragmentCursor(() =>
+        page < directory.pages ? slabCopy(this.#records.need(pageName(run, page++))) : null,
+      );
+      return cursor.seek(from) ? [cursor] : [];
+    });
+  }
+
+  #directoryOf(run: Run): Directory {
     let directory = this.#directories.get(run);
     if (directory === undefined) {
-      directory = new Directory(this.#read(directoryName(run)));
+      directory = new Directory(byteTextOf(this.#records.need(directoryName(run))));
       this.#directories.set(run, directory);
     }
     return directory;
   }
 
-  #page(run: Run, page: number): ByteText {
-    return this.#read(pageName(run, page));
-  }
-
-  #read(name: ByteText): ByteText {
-    return byteTextOf(this.#records.need(name));
+  /** Only for readers, under whom it does not change. */
+  #wholeBuffer(): Uint8Array {
+    if (this.#buffer === null) {
+      const buffer = new ByteWriter(this.#counts.bufferedBytes);
+      this.readBuffer(buffer);
+      this.#buffer = buffer.view();
+    }
+    return this.#buffer;
   }
 }
-
-type Accepts = (list: ByteText, changes: ByteText) => boolean;
 
 /** The number of pages | where each page's last name ends | those names. A number has three bytes, so a search needs no decoding. */
 class Directory {
@@ -182,7 +174,7 @@ class Directory {
     return record.view();
   }
 
-  lastNameOf(page: number): ByteText {
+  #lastNameOf(page: number): ByteText {
     const start = 3 + 3 * this.pages;
     return this.#text.slice(start + (page === 0 ? 0 : this.#number(page)), start + this.#number(page + 1));
   }
@@ -192,7 +184,7 @@ class Directory {
     let [low, high] = [0, this.pages];
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.lastNameOf(middle) < list) low = middle + 1;
+      if (this.#lastNameOf(middle) < list) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -204,35 +196,17 @@ class Directory {
   }
 }
 
-/** The names come as a sorted sequence from each run, which V8's sort only merges. */
-export function* sortedNames(gathered: Gathered): Work<ByteText[]> {
-  if (gathered.size > 0) yield FRAGMENT_COST * gathered.size;
-  return [...gathered.keys()].sort();
-}
-
-/** Returns its cost. */
-export function gatherFragments(to: Gathered, fragments: ByteText, names: Names, accepts?: Accepts): number {
-  let count = 0;
-  for (const reader = new TextReader(fragments); reader.hasMore; count++) {
-    const list = reader.sizedText();
-    const start = reader.skipSized();
-    if (names !== ALL_NAMES && (list < names.from || list >= names.to)) continue;
-    const changes = fragments.slice(start, reader.offset);
-    if (accepts?.(list, changes) ?? true) to.set(list, (to.get(list) ?? '') + changes);
+function findChanges(
+  to: ByteWriter,
+  fragments: Uint8Array,
+  list: ByteText,
+  order: 'sorted' | 'unsorted',
+): void {
+  for (const cursor = FragmentCursor.of(fragments); cursor.skip(); ) {
+    if (cursor.nameEnd - cursor.nameStart !== list.length || cursor.compareName(list) !== 0) continue;
+    to.range(fragments, cursor.start, cursor.end);
+    if (order === 'sorted') return;
   }
-  return recordCost(0, fragments.length) + FRAGMENT_COST * count;
-}
-
-function changesIn(fragments: ByteText, list: ByteText): ByteText {
-  let changes = '';
-  if (!fragments.includes(varintText(list.length) + list)) return changes;
-  for (const reader = new TextReader(fragments); reader.hasMore; ) {
-    const start = reader.skipSized();
-    if (reader.offset - start === list.length && fragments.startsWith(list, start))
-      changes += reader.sizedText();
-    else reader.skipSized();
-  }
-  return changes;
 }
 
 export function bufferName(at: number): ByteText {

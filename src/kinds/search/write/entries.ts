@@ -8,7 +8,9 @@
  */
 
 import { type ByteText, byteTextOf } from '../../../codec/byte_text.ts';
+import { ByteWriter } from '../../../codec/byte_writer.ts';
 import { utf8 } from '../../../codec/bytes.ts';
+import { varintSize } from '../../../codec/varint.ts';
 import { Refused } from '../../../kv/records/live_keys.ts';
 import type { Work } from '../../../kv/work.ts';
 import { LATITUDE_MAX, LONGITUDE_MAX, scoreOf } from '../../geo/geohash.ts';
@@ -29,8 +31,11 @@ import { encodeRow, numberCell, stringCell } from './row.ts';
 export interface Entries {
   /** In weighted words. */
   readonly length: number;
-  /** By a list's head, the posting's payload. By the beginning of another record's name, its value: the id ends such a name. */
-  readonly named: Map<ByteText, ByteText>;
+  /**
+   * Names and values, each after its length. A list's head has the posting's payload. Any other name is the beginning of a record's,
+   * which ends with the id.
+   */
+  readonly named: ByteWriter;
   /** By field. */
   readonly vectors: ReadonlyMap<number, Float32Array>;
 }
@@ -47,6 +52,7 @@ const ITEMS_PER_PAUSE = 256;
 const PARSED_CHARACTERS_MAX = 256 * 1024;
 
 interface Occurrences {
+  readonly head: ByteText;
   frequency: number;
   lastPosition: number;
   text: ByteText;
@@ -127,14 +133,27 @@ class EntryBuilder {
 
   *finish(key: ByteText, score: number): Work<Entries> {
     const length = this.#length;
-    let frequencyMax = 0;
-    for (const [head, { frequency, text }] of this.#words) {
-      frequencyMax = Math.max(frequencyMax, frequency);
-      this.#set(head, varintText(length) + varintText(frequency) + text);
-      if (this.#named.size % ITEMS_PER_PAUSE === 0) yield ITEMS_PER_PAUSE;
+    // The row is an entry too.
+    checkCount(this.#named.size + this.#words.size + 1);
+    const named = new ByteWriter(64 + key.length + 16 * (this.#named.size + this.#words.size));
+    let [frequencyMax, count] = [0, 0];
+    for (const [name, value] of this.#named) {
+      named.sizedText(name);
+      named.sizedText(value);
+      if (++count % ITEMS_PER_PAUSE === 0) yield ITEMS_PER_PAUSE;
     }
-    this.#set(Part.Row, encodeRow(key, { length, frequencyMax, score }, this.#cells));
-    return { length, named: this.#named, vectors: this.#vectors };
+    for (const { head, frequency, text } of this.#words.values()) {
+      frequencyMax = Math.max(frequencyMax, frequency);
+      named.sizedText(head);
+      named.varint(varintSize(length) + varintSize(frequency) + text.length);
+      named.varint(length);
+      named.varint(frequency);
+      named.text(text);
+      if (++count % ITEMS_PER_PAUSE === 0) yield ITEMS_PER_PAUSE;
+    }
+    named.sizedText(Part.Row);
+    named.sizedText(encodeRow(key, { length, frequencyMax, score }, this.#cells));
+    return { length, named, vectors: this.#vectors };
   }
 
   *#addShape(field: Field, system: CoordinateSystem, found: readonly Found[]): Work<void> {
@@ -191,9 +210,9 @@ class EntryBuilder {
   #addOccurrence(head: ByteText, field: number, weight: number): void {
     let word = this.#words.get(head);
     if (word === undefined) {
-      word = { frequency: 0, lastPosition: 0, text: '' };
+      word = { head, frequency: 0, lastPosition: 0, text: '' };
       this.#words.set(head, word);
-      this.#checkSize();
+      checkCount(this.#words.size);
     }
     word.frequency += weight;
     word.text += varintText(field) + varintText(this.#position - word.lastPosition);
@@ -202,12 +221,7 @@ class EntryBuilder {
 
   #set(name: ByteText, value = ''): void {
     this.#named.set(name, value);
-    this.#checkSize();
-  }
-
-  #checkSize(): void {
-    if (Math.max(this.#named.size, this.#words.size) > ENTRIES_MAX)
-      refuse(`the document has more than ${ENTRIES_MAX} different words, tags and numbers`);
+    checkCount(this.#named.size);
   }
 
   /** Counts a value, a word or a tag. Each takes memory until the document is written. */
@@ -215,6 +229,11 @@ class EntryBuilder {
     if (++this.#items > ITEMS_MAX) refuse(`the document has more than ${ITEMS_MAX} values, words and tags`);
     return this.#items % ITEMS_PER_PAUSE === 0;
   }
+}
+
+function checkCount(entries: number): void {
+  if (entries > ENTRIES_MAX)
+    refuse(`the document has more than ${ENTRIES_MAX} different words, tags and numbers`);
 }
 
 /** Empty if a value is one tag. */

@@ -4,9 +4,10 @@
  */
 
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
-import { ByteWriter } from '../../../codec/byte_writer.ts';
 import { equalBytes, utf8 } from '../../../codec/bytes.ts';
-import { TextReader } from '../../../codec/text_reader.ts';
+import { slabCopy } from '../../../codec/slab.ts';
+import { VarintReader } from '../../../codec/varint.ts';
+import { pack } from '../../../kv/records/collections.ts';
 import { type LiveKeys, Refused } from '../../../kv/records/live_keys.ts';
 import { memberTimesOf, TIMED_TAG } from '../../../kv/records/member_times.ts';
 import { NEVER, type StoredValue } from '../../../kv/records/stored_value.ts';
@@ -16,6 +17,7 @@ import { bytesOf, componentProblem } from '../../../vector/floats.ts';
 import type { SearchIndex } from '../define/definition.ts';
 import { type Field, type Schema, schemaOf } from '../define/schema.ts';
 import type { Added } from '../postings/changes.ts';
+import { FragmentCursor } from '../postings/fragments.ts';
 import type { ListWriter } from '../postings/list_writer.ts';
 import { type Counts, idText, Part, type Records } from '../records.ts';
 import { openDocument } from './document.ts';
@@ -32,8 +34,9 @@ export interface IndexTarget {
   readonly writeGraph: GraphWriter;
 }
 
-const NO_ENTRIES: Entries = { length: 0, named: new Map(), vectors: new Map() };
-const ENTRIES_PER_PAUSE = 64;
+const NO_ENTRIES: Omit<Entries, 'named'> = { length: 0, vectors: new Map() };
+const EMPTY = new Uint8Array(0);
+const ENTRIES_PER_PAUSE = 128;
 const HEAD = Part.Head.charCodeAt(0);
 
 export class IndexWriter {
@@ -91,7 +94,10 @@ export class IndexWriter {
     const place = { bucket: this.#index.bucket, key };
     const document = yield* openDocument(this.#keys, place, found, schema.definition.on, schema.paths);
     const entries = document && (yield* entriesOf(schema, key, document));
-    if (dueMs !== NEVER) entries?.named.set(Part.Due + idText(dueMs), byteTextOf(key));
+    if (dueMs !== NEVER) {
+      entries?.named.sizedText(Part.Due + idText(dueMs));
+      entries?.named.sizedText(byteTextOf(key));
+    }
     return entries;
   }
 
@@ -127,44 +133,53 @@ export class IndexWriter {
     const counts = this.#counts;
     const view = this.#records.get(Part.Document + key);
     if (view === null && entries === null) return 0;
-    const stored = view && new TextReader(byteTextOf(view));
-    const id = stored?.varint() ?? ++counts.lastId;
-    const oldLength = stored?.varint() ?? 0;
-    const { length, named, vectors } = entries ?? NO_ENTRIES;
-    const kept = new Set<ByteText>();
-    let [steps, hasChanged] = [0, false];
-    while (stored?.hasMore === true) {
-      const name = stored.sizedText();
-      const old = stored.sizedText();
-      const value = named.get(name);
-      if (value !== undefined) kept.add(name);
-      if (value !== old) this.#write(name, id, value ?? '', value === undefined ? -1 : 0);
-      hasChanged ||= value !== old;
-      if (++steps % ENTRIES_PER_PAUSE === 0) yield* this.#pause('changes');
-    }
-    const record = new ByteWriter(32 + 16 * named.size);
-    record.varint(id);
-    record.varint(length);
-    for (const [name, value] of named) {
-      record.sizedText(name);
-      record.sizedText(value);
-      if (kept.size === 0 || !kept.has(name)) this.#write(name, id, value, 1);
-      if (++steps % ENTRIES_PER_PAUSE === 0) yield* this.#pause('changes');
-    }
+    const header = view && new VarintReader(view);
+    const id = header?.read() ?? ++counts.lastId;
+    const oldLength = header?.read() ?? 0;
+    const old = view === null ? EMPTY : slabCopy(view.subarray(header?.offset));
+    const { length, vectors } = entries ?? NO_ENTRIES;
+    const named = entries?.named.view() ?? EMPTY;
+    const hasChanged = !equalBytes(old, named);
+    if (hasChanged) yield* this.#writeDifference(id, old, named);
+    const record = pack([id, length], named);
     let bytes = record.length;
     for (const field of this.#schema.fields) {
       if (field.vector === undefined) continue;
       this.#writeVector(field, id, vectors.get(field.ordinal));
       bytes += field.vector.dimensions;
     }
-    if (!hasChanged && kept.size === named.size) return bytes;
+    if (!hasChanged) return bytes;
     if (entries === null) this.#records.delete(Part.Document + key);
-    else this.#records.put(Part.Document + key, record.view());
-    counts.documents += Number(entries !== null) - Number(stored !== null);
+    else this.#records.put(Part.Document + key, record);
+    counts.documents += Number(entries !== null) - Number(view !== null);
     counts.length += length - oldLength;
     this.#hasChanged = true;
     yield* this.#pause('document');
     return bytes;
+  }
+
+  /** Entries have the layout of fragments. */
+  *#writeDifference(id: number, old: Uint8Array, named: Uint8Array): Work<void> {
+    const isReplaced = old.length > 0 && named.length > 0;
+    const [oldText, text] = isReplaced ? [byteTextOf(old), byteTextOf(named)] : ['', ''];
+    /** The old values whose names have not come again. */
+    const left = new Map<ByteText, ByteText>();
+    let steps = 0;
+    for (const at = FragmentCursor.of(old); isReplaced && at.skip(); ) {
+      left.set(oldText.slice(at.nameStart, at.nameEnd), oldText.slice(at.start, at.end));
+      if (++steps % ENTRIES_PER_PAUSE === 0) yield ENTRIES_PER_PAUSE / 4;
+    }
+    for (const at = FragmentCursor.of(named); at.skip(); ) {
+      const name = isReplaced ? text.slice(at.nameStart, at.nameEnd) : '';
+      const value = isReplaced ? left.get(name) : undefined;
+      if (value === undefined) this.#write(at, id, 1);
+      else if (left.delete(name) && value !== text.slice(at.start, at.end)) this.#write(at, id, 0);
+      if (++steps % ENTRIES_PER_PAUSE === 0) yield* this.#pause('changes');
+    }
+    for (const at = FragmentCursor.of(old); at.skip(); ) {
+      if (!isReplaced || left.has(oldText.slice(at.nameStart, at.nameEnd))) this.#write(at, id, -1);
+      if (++steps % ENTRIES_PER_PAUSE === 0) yield* this.#pause('changes');
+    }
   }
 
   *#pause(end: 'changes' | 'document'): Work<void> {
@@ -174,18 +189,20 @@ export class IndexWriter {
     yield* this.#lists.flush(end);
   }
 
-  #write(name: ByteText, id: number, value: ByteText, added: Added): void {
+  #write(entry: FragmentCursor, id: number, added: Added): void {
     const counts = this.#counts;
-    if (name.charCodeAt(0) === HEAD) {
-      this.#lists.change(name, id, value, added);
+    const { bytes, nameStart, nameEnd, start, end } = entry;
+    if (bytes[nameStart] === HEAD) {
+      this.#lists.change(entry, id, added);
       this.#cost += this.#lists.changeCost;
       counts.postings += added;
       return;
     }
+    const name = byteTextOf(bytes, nameStart, nameEnd);
     if (name[0] === Part.Due) counts.timed += added;
     if (added < 0) this.#records.delete(name + idText(id));
-    else this.#records.put(name + idText(id), bytesOfText(value));
-    this.#cost += recordCost(name.length, value.length);
+    else this.#records.put(name + idText(id), bytes.subarray(start, end));
+    this.#cost += recordCost(name.length, end - start);
   }
 
   /** A graph cannot take huge components, so such a vector is stored as those of a flat field are. */
