@@ -9,7 +9,7 @@
  */
 
 import { bytesOfText, byteTextOf } from '../../codec/byte_text.ts';
-import { equalBytes, fromUtf8 } from '../../codec/bytes.ts';
+import { equalBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { isWord, printable } from '../../protocol/arguments.ts';
 import {
   bulkBytesOf,
@@ -22,7 +22,6 @@ import {
   type ReadReply,
 } from '../../protocol/kind_exchange.ts';
 import { bytesOfReply } from '../collection/exchange.ts';
-import { toBuffer } from '../rdb/key_writes.ts';
 import { textOf } from '../vector_set/export.ts';
 import { type Definition, INDEX_EXISTS } from './define/definition.ts';
 import { parseDefinition, wordsOfDefinition } from './define/definition_parser.ts';
@@ -55,7 +54,7 @@ export const SEARCH_EXCHANGE: DefinitionExchange = {
   namesBucket: () => false,
   isHarmless,
   notInRdb: ([verb, name]) =>
-    `${LEFT_OUT[String(verb)]} '${printable(toBuffer(name))}' is left out: --format redis exports it`,
+    `${LEFT_OUT[String(verb)]} '${printable(typeof name === 'string' ? utf8(name) : name)}' is left out: --format redis exports it`,
 };
 
 function* exportAll(_bucket: string, prefix: Uint8Array): Exporting {

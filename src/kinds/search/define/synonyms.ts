@@ -22,8 +22,8 @@ export const SynonymPart = { Totals: 'y', ByGroup: 'yg', ByWord: 'yw' } as const
 export type SynonymUpdate = readonly [group: ByteText, ...words: ByteText[]];
 export type SynonymPair = readonly [word: ByteText, group: ByteText];
 
-/** These decide what an entry writes, so they must never change. With them, FT.SYNDUMP always fits into an answer. */
-const PAIRS_MAX = 262_144;
+/** These decide what an entry writes, so they must never change. With them, FT.SYNDUMP is an answer of bearable size. */
+const PAIRS_MAX = 131_072;
 const BYTES_MAX = 8 * 1024 * 1024;
 /** So many words fit into one update, however long they are. */
 const UPDATE_WORDS = 32;

@@ -16,7 +16,6 @@ import type {
   Words,
 } from '../../../protocol/kind_exchange.ts';
 import { bulkBytesOf, itemsOf } from '../../../protocol/kind_exchange.ts';
-import { toBuffer } from '../../rdb/key_writes.ts';
 import {
   optionsOf,
   SETTING_FIELDS,
@@ -48,7 +47,7 @@ export const VECTOR_INDEX_EXCHANGE: DefinitionExchange = {
   namesBucket,
   isHarmless,
   notInRdb: ([, , name]) =>
-    `the vector index '${printable(toBuffer(name))}' is left out: Redis has no such thing`,
+    `the vector index '${printable(typeof name === 'string' ? utf8(name) : name)}' is left out: Redis has no such thing`,
 };
 
 function* exportAll(bucket: string, prefix: Uint8Array): Exporting {
