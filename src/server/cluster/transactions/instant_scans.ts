@@ -94,7 +94,8 @@ export class InstantScans {
       if (!(pins instanceof Map)) return pins;
       const result = yield* reads.executePinned(read, waiting, pins);
       this.#close(pins);
-      if (!isUnavailable(result) && !isDamage(result)) return result;
+      // The pipeline waits for an index that is being built.
+      if (hasReason(result, 'index-behind') || !(isUnavailable(result) || isDamage(result))) return result;
       deadlineMs = Math.min(deadlineMs, clock.monotonicMs() + timeouts.noLeaderMs);
       if (clock.monotonicMs() >= deadlineMs || requester.hasGivenUp || calls.isStopped) return result;
       yield { pauseMs: RETRY_MS };
