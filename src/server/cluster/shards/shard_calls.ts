@@ -43,6 +43,8 @@ export class Alarm {
 
 /** In the simulator, one of the calls of a step is sometimes this late. */
 const LATE_CALL_MS = 700;
+/** The parts of a search often lie this far apart, so that writes come between them. */
+const LATE_SEARCH_MS = 30;
 
 export class ShardCalls {
   readonly #clock: Clock;
@@ -120,10 +122,17 @@ export class ShardCalls {
         requester,
       );
     if (left === 0) done(all);
-    for (const [at, one] of calls.entries())
-      if (calls.length > 1 && maybe('late-call')) this.pause(LATE_CALL_MS, () => send(one, all[at]));
+    for (const [at, one] of calls.entries()) {
+      const lateMs = calls.length > 1 ? simulatedDelayOf(one) : 0;
+      if (lateMs > 0) this.pause(lateMs, () => send(one, all[at]));
       else send(one, all[at]);
+    }
   }
+}
+
+function simulatedDelayOf({ batch: [{ type }] }: Call): number {
+  if (maybe('late-call')) return LATE_CALL_MS;
+  return (type === 'search-pin' || type === 'search-pinned') && maybe('slow-scan') ? LATE_SEARCH_MS : 0;
 }
 
 /** Sends one request, and returns its result. */
