@@ -21,6 +21,7 @@ import type { AuditOptions } from '../options.ts';
 import { type Call, Connection } from '../oracle/call.ts';
 import type { Audited } from './audited.ts';
 import { outcomeOf } from './outcome.ts';
+import { drawRace, type Racer } from './search_race.ts';
 import { PROXY_HOST, type SimProxy } from './sim_proxy.ts';
 import type { UnknownOutcomes } from './unknown_outcomes.ts';
 import { knownMachines, spell } from './wire.ts';
@@ -107,8 +108,10 @@ export class AuditedClient {
 
   /** The write that a chaser has last read. Null for other clients. */
   #chased: Call | undefined | null;
+  readonly #racer: Racer | null;
 
-  constructor(audit: Audit, id: number, role: 'client' | 'chaser' | 'reader') {
+  constructor(audit: Audit, id: number, role: 'client' | 'chaser' | 'reader' | Racer) {
+    this.#racer = role === 'mover' || role === 'searcher' ? role : null;
     const name = role === 'reader' ? role : `client${id}`;
     this.#chased = role === 'chaser' ? undefined : null;
     this.#audit = audit;
@@ -192,6 +195,7 @@ export class AuditedClient {
   }
 
   #drawPipeline(node: number): Request[] {
+    if (this.#racer !== null) return drawRace(this.#racer, this.#audit, this.#draws);
     const { generator } = this.#audit;
     // A proxy sends a pipeline to several shards at once, but must hold a message back.
     if (node === PROXY && this.#draws.chance(ANNOUNCING_PERMILLE))

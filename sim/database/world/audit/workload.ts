@@ -30,6 +30,7 @@ const FOLLOWER_REQUESTS = 10;
 const FOLLOWER_MS_MIN = 100;
 const SLOW_HEARTBEAT_MS = 50;
 const IDLE_SPELL_PERMILLE = 300;
+const RACE_PERMILLE = 600;
 const LISTENERS_PERMILLE = 250;
 const BUSY_EVENTS_MAX = 25_000;
 const ATTEMPTS_MAX = 20;
@@ -81,9 +82,14 @@ export class AuditedWorkload implements Actor {
       options: { requestMs, userPermille },
     };
     setWitness(oracle.commitOrder);
+    const hasRace =
+      isSplit &&
+      audited.subjects?.includes('search') === true &&
+      world.random.fork('race').chance(RACE_PERMILLE);
+    const roles = ['client', 'chaser', ...(hasRace ? (['mover', 'searcher'] as const) : [])] as const;
     this.#clients = Array.from(
       { length: clients },
-      (_none, at) => new AuditedClient(this.audit, options.clients + at + 1, at === 1 ? 'chaser' : 'client'),
+      (_none, at) => new AuditedClient(this.audit, options.clients + at + 1, roles[at] ?? 'client'),
     );
     this.#reader = new AuditedClient(this.audit, 0, 'reader');
     this.messages = new Messages(this.audit);
