@@ -133,6 +133,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'scenes of clients/scripts': `
     lost-script-adopted effects-after-conflict effects-of-failed-script long-script-holds-the-loop
     script-cursor-goes-back unknown-outcome-invites-retry writes-starve-long-script`,
+  'scenes of keys/search_instants': `
+    search-leaves-its-pin search-mixes-definitions search-pins-any-state`,
   'scenes of keys/json_texts': `
     parsed-document-keeps-spelling`,
   'scenes of operations/cuts': `

@@ -3,6 +3,7 @@
 import { SCRATCH, type Talk } from '../../../sim/database/explore/talks/talk.ts';
 import type { Expected, Reply } from '../../../sim/database/model/reply.ts';
 import type { Words } from '../../../sim/database/model/syntax.ts';
+import type { Request } from '../../../src/kv/requests/request.ts';
 import { THREE_SHARDS } from '../rigs/cluster.ts';
 import { type Scene, scene } from '../rigs/scene.ts';
 
@@ -37,16 +38,52 @@ export const SCENES = [
     searchBeside(t, rename, 'VSEARCH v VECTOR VALUES 2 1 2 NOCONTENT', 1, (hits) => (hits as Reply[]).length);
   }),
   onShards('a search never mixes the two indexes of an alias', (t) => {
-    run(t, 'FT.CREATE i0 PREFIX 1 x SCHEMA n NUMERIC', 'FT.CREATE i1 PREFIX 1 y SCHEMA n NUMERIC');
-    // Only a mix of the two indexes has another count than 3.
-    run(
-      t,
-      'FT.ALIASADD now i0',
-      ...['x{a}', 'x{b}', 'x{b}2', 'y{a}', 'y{a}2', 'y{c}'].map((key) => `HSET ${key} n 1`),
-    );
+    makeTwoIndexes(t);
     searchBeside(t, (turn) => [`FT.ALIASUPDATE now i${(turn + 1) % 2}`], 'FT.SEARCH now * LIMIT 0 0', [3]);
   }),
+  onShards(
+    'a search sees an alias move in all shards, if it has moved before the search reaches the last',
+    (t) => {
+      makeTwoIndexes(t);
+      t.compare(searchAround(t, 'search-pin', 'FT.SEARCH now * LIMIT 0 0', 'FT.ALIASUPDATE now i1'), [3]);
+    },
+  ),
+  onShards('a search that has its instant holds up no write, and sees none', (t) => {
+    run(t, 'FT.CREATE i SCHEMA w TEXT', 'HSET a w ant');
+    t.compare(searchAround(t, 'search-pinned', 'FT.SEARCH i ant NOCONTENT', 'RENAME a b'), [1, 'a']);
+  }),
 ];
+
+function makeTwoIndexes(t: Talk): void {
+  run(t, 'FT.CREATE i0 PREFIX 1 x SCHEMA n NUMERIC', 'FT.CREATE i1 PREFIX 1 y SCHEMA n NUMERIC');
+  // Only a mix of the two indexes has another count than 3.
+  run(
+    t,
+    'FT.ALIASADD now i0',
+    ...['x{a}', 'x{b}', 'x{b}2', 'y{a}', 'y{a}2', 'y{c}'].map((key) => `HSET ${key} n 1`),
+  );
+}
+
+/** Executes the write while the search's first request of that type is on its way to the last shard. */
+function searchAround(t: Talk, type: Request['type'], search: string, write: string): Reply {
+  const { router } = t.state.world.machines[0].node?.internals.shards.map.all[2] ?? t.fail('has no node');
+  const route = router.route.bind(router);
+  const [held, replies]: [(() => void)[], Reply[]] = [[], []];
+  const writer = t.as('w@2');
+  run(writer, `SELECT ${SCRATCH}`);
+  t.state.world.advance(100);
+  router.route = (batch, ...rest) =>
+    batch[0].type === type ? void held.push(() => route(batch, ...rest)) : route(batch, ...rest);
+  t.line.add({ commands: [wordsOf(search)], onReplies: (some) => replies.push(...some) });
+  t.line.flush();
+  t.state.runUntil(1000, () => held.length > 0);
+  writer.expect('OK', wordsOf(write));
+  t.state.world.advance(100);
+  router.route = route;
+  held[0]();
+  t.state.runUntil(1000, () => replies.length > 0);
+  return replies[0];
+}
 
 function rename(turn: number): string[] {
   return [`RENAME ${KEYS[turn % 3]} ${KEYS[(turn + 1) % 3]}`];
