@@ -207,7 +207,10 @@ it('keeps a search index or alias whose name an import meets, and warns unless i
 it.each([
   ['{"search_index":"j"}', '"arguments"'],
   ['{"search_index":"j","alias":"a","arguments":[]}', 'would be lost'],
-  ['{"search_index":"j","arguments":["SCHEMA","f","GEOSHAPE"]}', 'GEOSHAPE is not supported'],
+  [
+    '{"search_index":"j","arguments":["TEMPORARY","9","SCHEMA","f","TAG"]}',
+    'TEMPORARY index is not supported',
+  ],
   ['{"search_index":"j","alias":"a"}', 'Unknown index name'],
   ['FT.DROPINDEX i DD', 'not FT.DROPINDEX'],
   ['{"vector_index":"j","path":"e"}', 'needs "dimensions"'],

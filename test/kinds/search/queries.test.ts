@@ -12,7 +12,7 @@ const ask = (verb: string, query: string, ...rest: (string | Uint8Array)[]) =>
 beforeAll(() => {
   client.pipeline(
     `FT.CREATE i SCHEMA t TEXT u TEXT NOSTEM e TAG n NUMERIC v VECTOR HNSW 6 ${VECTOR} f VECTOR FLAT 6 ${VECTOR}`,
-    ['HSET', 'near', 't', 'red shoes', 'e', 'a@b.com', 'n', '1'],
+    ['HSET', 'near', 't', 'red shoes', 'e', 'a@b.com', 'n', '1.0'],
     ['HSET', 'far', 't', 'red leather shoes', 'e', 'C:\\temp', 'n', '2'],
     ['HSET', 'turned', 't', 'shoes red', 'u', 'John\\ Doe', 'n', '3'],
     ['HSET', 'unfit', 'n', 'many'],
@@ -41,6 +41,9 @@ it.each([
 ])('a backslash escapes only punctuation and spaces in %s with %s', (query, value, found) =>
   expect(ask('FT.SEARCH', query, 'NOCONTENT', 'PARAMS', '2', 'p', value)).toEqual([1, found]));
 
+it('SORTBY leaves a whole document as it is stored', () =>
+  expect(objectOf(ask('FT.SEARCH', '*', 'SORTBY', 'n')[2]).n).toBe('1.0'));
+
 it('FT.EXPLAINCLI shows fields, stems and attributes as Redis does', () =>
   expect(ask('FT.EXPLAINCLI', '@t|u:(the shoes re*)=>{$weight:2;$slop:1} | @n>=1')).toEqual([
     'UNION {',
@@ -60,6 +63,8 @@ it('FT.EXPLAINCLI shows fields, stems and attributes as Redis does', () =>
 describe('refuses', () => {
   it.each([
     ['red @x:{a}', '', /Unknown field at offset 4 near x$/],
+    [`${'('.repeat(200)}${'a|'.repeat(400)}b${')=>{$slop:1}'.repeat(200)}`, '', /nested attributes/],
+    ['red '.repeat(3000), '', /at most 2048 clauses/],
     ['@n>>1', '', /Syntax error/],
     ['red=>{$slop:near}', '', /Invalid value \(near\) for `slop`/],
     [`*${'a'.repeat(1025)}`, '', /SUFFIX query string is too long/],

@@ -28,6 +28,17 @@ it('a PHONETIC field finds words that sound alike, after the word itself', () =>
 it('NOSTOPWORDS seeks a stop word too', () =>
   expect(['', 'NOSTOPWORDS'].map((option) => keys('the joy', option))).toEqual(['k3', '']));
 
+it('with NOFREQS, a repeated word scores no higher', () => {
+  client.ask('FT.CREATE once NOFREQS SCHEMA name TEXT');
+  expect(client.ask('FT.SEARCH once john NOCONTENT WITHSCORES SCORER DISMAX')).toEqual([
+    2,
+    'k1',
+    '1',
+    'k2',
+    '1',
+  ]);
+});
+
 it('EXPLAINSCORE shows each word with its weight', () =>
   expect(
     search(

@@ -5,13 +5,23 @@ import { type Field, has, type Schema } from '../define/schema.ts';
 import { decodedText, normalWord, soundOf, uncachedStemOf, WordReader } from '../define/text.ts';
 import { checkQuery } from '../parse/check_query.ts';
 import type { Selection } from '../parse/options.ts';
-import { type Clause, type Nearness, type Pattern, RELATIONS, type VectorTerms } from '../parse/query.ts';
+import {
+  type Clause,
+  clausesIn,
+  type Nearness,
+  type Pattern,
+  RELATIONS,
+  type VectorTerms,
+} from '../parse/query.ts';
 import { parseNumber } from '../values.ts';
+import { refuse } from '../words.ts';
 
 const INDENT = '  ';
 /** Deeper lines have the same indent, and longer names of fields are cut, so that the text grows no faster than the query. */
 const INDENTS_MAX = 16;
 const FIELDS_CHARACTERS_MAX = 128;
+/** A query is explained without a pause. */
+const CLAUSES_MAX = 2048;
 const PHRASE_WORDS_MAX = 8192;
 
 /** A line, or with `parts` a block that `end` closes. */
@@ -37,6 +47,8 @@ export function explain(schema: Schema, selection: Selection): string {
   checkQuery(schema, selection);
   const { query, inKeys, inFields } = selection;
   const { clause, nearest } = query;
+  if (clausesIn(clause).length > CLAUSES_MAX)
+    refuse(`FT.EXPLAIN takes a query of at most ${CLAUSES_MAX} clauses`);
   const fields = schema.fields.filter(({ type }) => type === 'TEXT');
   const all = { fields, prefix: '', stemsPrefix: '', hasSounds: fields.some(isSounded) };
   let shown = new Explainer(schema, selection).show(
@@ -98,7 +110,7 @@ class Explainer {
       case 'phrase':
         return this.#phrase(clause, scope);
       case 'tags':
-        return { text: `TAG:@${clause.field} {`, parts: clause.patterns.map(tagOf) };
+        return { text: `TAG:@${clause.field} {`, parts: clause.patterns.map(tagOf), ...nearnessOf(clause) };
       case 'numbers': {
         const [low, high] = [clause.excludesMin, clause.excludesMax].map((is) => (is ? '<' : '<='));
         return {

@@ -75,7 +75,9 @@ export function* describeShard(view: IndexView): Steps<Value> {
   });
   const own = {
     ...counts,
-    lists: counts.lists + (yield* view.lists.countAdded()),
+    // Without the list of all documents.
+    lists: Math.max(0, counts.lists + (yield* view.lists.countAdded()) - 1),
+    postings: counts.postings - counts.documents,
     scanned: index.scanned,
     vectorBytes: graphs.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0),
     pendingVectors: graphs.reduce((sum, { pending }) => sum + pending, 0),

@@ -230,7 +230,6 @@ function describeField(field: FieldDefinition, { on }: Definition, protocol: 2 |
     attribute: replyOf(name),
     type: word(type),
     WEIGHT: type === 'TEXT' && double(weight),
-    PHONETIC: field.phonetic !== undefined && word(field.phonetic),
     coord_system: field.coordinates !== undefined && word(field.coordinates),
     SEPARATOR: type === 'TAG' && replyOf(bytesOfText(separator)),
     ...(vector && {

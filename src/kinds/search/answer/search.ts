@@ -5,7 +5,7 @@
  * its id and key. So equal hits come in the order in which they were first indexed, and pages do not overlap.
  */
 
-import { equalBytes, utf8 } from '../../../codec/bytes.ts';
+import { equalBytes, fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { Refused } from '../../../kv/records/live_keys.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
@@ -242,8 +242,12 @@ function* fieldsOf(
     fields.push(names[names.length - 1], value);
   }
   const pairs = columns === null ? yield* loader.pairs(id) : [];
-  for (let at = 0; at < pairs.length; at += 2)
-    if (!names.some((name) => equalBytes(name, pairs[at]))) fields.push(pairs[at], pairs[at + 1]);
+  for (let at = 0; at < pairs.length; at += 2) {
+    const place = names.findIndex((name) => equalBytes(name, pairs[at]));
+    if (place < 0) fields.push(pairs[at], pairs[at + 1]);
+    // A whole document has its numbers as they are spelled, also that of SORTBY.
+    else if (!distances.includes(fromUtf8(pairs[at]))) fields[2 * place + 1] = pairs[at + 1];
+  }
   return fields;
 }
 

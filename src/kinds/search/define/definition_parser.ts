@@ -24,7 +24,7 @@ const PREFIXES_MAX = 1024;
 const PREFIX_BYTES_MAX = 1024;
 const FIELDS_MAX = 1024;
 const WEIGHT_MAX = 1_000_000;
-/** With these, a user does without something so that Redis can save memory. Here it lies on disk, and is kept. */
+/** They change no record. NOFREQS changes scores, NOOFFSETS and NOHL forbid highlights, and the rest only let Redis save memory. */
 const HINTS = ['MAXTEXTFIELDS', 'NOOFFSETS', 'NOHL', 'NOFIELDS', 'NOFREQS'];
 const COMMON_FLAGS: readonly Flag[] = ['SORTABLE', 'UNF', 'NOINDEX', 'INDEXMISSING'];
 const FLAGS_BY_TYPE: Readonly<Record<FieldType, readonly Flag[]>> = {

@@ -16,7 +16,9 @@ export type Box = readonly [left: number, bottom: number, right: number, top: nu
 
 /** The check of a polygon compares each edge with all others. */
 const POINTS_MAX = 4096;
-const TEXT_BYTES_MAX = 64 * POINTS_MAX;
+const RINGS_MAX = 128;
+/** Of all shapes of a document together. */
+export const SHAPE_BYTES_MAX = 64 * POINTS_MAX;
 const COORDINATE_MAX = 1e100;
 /** In degrees. So any two shapes that touch lie in one hemisphere. */
 const SPAN_MAX = 60;
@@ -30,7 +32,7 @@ export function* parseShape(text: ByteText, system: CoordinateSystem): Work<Shap
 }
 
 function ringsIn(text: ByteText): Ring[] {
-  if (text.length > TEXT_BYTES_MAX) refuse(`a shape has at most ${TEXT_BYTES_MAX} bytes`);
+  if (text.length > SHAPE_BYTES_MAX) refuse(`a shape has at most ${SHAPE_BYTES_MAX} bytes`);
   const tokens = text.match(/[(),]|[^\t-\r (),]+/g) ?? [];
   let [at, count] = [1, 0];
   const take = (sign: string): boolean => tokens[at] === sign && ++at > 0;
@@ -60,6 +62,7 @@ function ringsIn(text: ByteText): Ring[] {
   const rings = [isPoint ? [point()] : ring()];
   while (!isPoint && (take(',') || tokens[at] === '(')) rings.push(ring());
   expect(')');
+  if (rings.length > RINGS_MAX) refuse(`a polygon has at most ${RINGS_MAX} rings`);
   return at < tokens.length ? expected('the end') : rings;
 }
 

@@ -69,8 +69,10 @@ function explainPart(scorer: Scorer, part: Matcher, weight: number): Explanation
 }
 
 /** @param start The word's score and its weight. */
-function explainWord({ name, meanLength }: Scorer, word: WordMatcher, start: string): string {
-  const [length, frequency] = word.lengthAndFrequency();
+function explainWord(scorer: Scorer, word: WordMatcher, start: string): string {
+  const { name, meanLength } = scorer;
+  const [length, stored] = word.lengthAndFrequency();
+  const frequency = scorer.counted(stored);
   const [rarity, mean, times] = [fixed(word.rarity), fixed(meanLength), fixed(frequency)];
   if (name === 'DISMAX') return `DISMAX ${start} * Frequency ${frequency}`;
   if (name.startsWith('TFIDF')) return `(TFIDF ${start} * TF ${frequency} * IDF ${rarity})`;

@@ -38,6 +38,7 @@ export class Scorer {
   /** See `Statistics`. */
   scoreMax = 1;
   readonly #isStandard: boolean;
+  readonly #countsOnce: boolean;
   readonly #view: IndexView;
   readonly #documents: number;
 
@@ -48,6 +49,7 @@ export class Scorer {
     { tanhFactor }: Pick<Selection, 'tanhFactor'>,
   ) {
     this.#isStandard = name.startsWith('BM25STD');
+    this.#countsOnce = view.schema.definition.options.includes('NOFREQS');
     this.tanhFactor = tanhFactor;
     this.usesSpread = name === 'BM25' || name === 'TFIDF' || name === 'TFIDF.DOCNORM';
     this.name = name;
@@ -63,8 +65,14 @@ export class Scorer {
     return exponentOf(1 + (documents + 1) / Math.max(1, size));
   }
 
+  /** With NOFREQS, a word counts once in a document. */
+  counted(frequency: number): number {
+    return this.#countsOnce ? 1 : frequency;
+  }
+
   /** @param length That of the document. */
-  ofWord(rarity: number, frequency: number, length: number): number {
+  ofWord(rarity: number, stored: number, length: number): number {
+    const frequency = this.counted(stored);
     if (this.#isStandard)
       return (rarity * frequency * (K1 + 1)) / (frequency + K1 * (1 - B + (B * length) / this.meanLength));
     if (this.name === 'BM25') return (rarity * frequency) / (frequency + K1 * (0.5 + 0.5 * this.meanLength));

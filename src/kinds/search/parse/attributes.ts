@@ -118,9 +118,9 @@ function weighted(clause: Clause, weight: number): Clause {
   return clause.is === 'weighted' ? { ...clause, weight } : { is: 'weighted', part: clause, weight };
 }
 
-/** It reaches the outermost conjunctions and phrases, through fields, alternatives and signs. A single word fulfils any nearness. */
+/** It reaches the outermost conjunctions and phrases, through fields, alternatives and signs. A single word or tag fulfils any nearness. */
 function withNearness(clause: Clause, nearness: Nearness): Clause {
-  if (clause.is === 'and' || clause.is === 'phrase' || clause.is === 'word')
+  if (clause.is === 'and' || clause.is === 'phrase' || clause.is === 'word' || clause.is === 'tags')
     return { ...clause, ...nearness };
   return withParts(clause, (part) => withNearness(part, nearness));
 }

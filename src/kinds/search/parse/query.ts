@@ -59,7 +59,7 @@ export type Clause = Located &
     | ({ readonly is: 'word'; readonly pattern: Pattern; readonly isPhonetic?: boolean } & Nearness)
     /** Its words have no stems. */
     | ({ readonly is: 'phrase'; readonly text: ByteText } & Nearness)
-    | { readonly is: 'tags'; readonly field: string; readonly patterns: readonly Pattern[] }
+    | ({ readonly is: 'tags'; readonly field: string; readonly patterns: readonly Pattern[] } & Nearness)
     | ({ readonly is: 'numbers'; readonly field: string } & NumberRange)
     | {
         readonly is: 'circle';

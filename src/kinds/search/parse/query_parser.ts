@@ -38,6 +38,8 @@ import {
 export type Parameters = ReadonlyMap<ByteText, Uint8Array>;
 
 export const NESTING_MAX = 256;
+/** An attribute such as `$slop` walks its clause, and so does each one around it. */
+const REACHED_TOKENS_MAX = 131_072;
 const METERS: Readonly<Partial<Record<string, number>>> = { m: 1, km: 1000, mi: 1609.34, ft: 0.3048 };
 const ALL: Clause = { is: 'all' };
 const NOTHING: Clause = { is: 'or', parts: [] };
@@ -91,6 +93,7 @@ class QueryParser {
   #at = 0;
   #nesting = 0;
   #parameterBytes = 0;
+  #reachedTokens = 0;
   #isInField = false;
 
   constructor(tokens: readonly Token[], dialect: number, parameters: Parameters) {
@@ -138,6 +141,7 @@ class QueryParser {
   #unary(): Clause {
     if (++this.#nesting > NESTING_MAX)
       refuse(`a query is nested at most ${NESTING_MAX} deep (max query depth)`);
+    const start = this.#at;
     let clause: Clause;
     if (this.#take('-'))
       clause = { is: 'not', part: this.#dialect === 1 ? this.#conjunction('-~"') : this.#unary() };
@@ -146,7 +150,13 @@ class QueryParser {
     else clause = this.#primary();
     if (this.#sees('=>') && this.#sees('{', 1)) {
       this.#at++;
-      clause = withAttributes(clause, this.#attributes());
+      const [tokens, attributes] = [this.#at - start, this.#attributes()];
+      if (attributes.some(([name]) => name.toLowerCase() !== 'weight')) this.#reachedTokens += tokens;
+      if (this.#reachedTokens > REACHED_TOKENS_MAX)
+        refuse(
+          `the nested attributes of a query reach at most ${REACHED_TOKENS_MAX} tokens (max query tokens)`,
+        );
+      clause = withAttributes(clause, attributes);
     }
     this.#nesting--;
     return clause;
@@ -224,7 +234,7 @@ class QueryParser {
     do {
       const first = this.#pattern();
       const words = [first.text];
-      while (first.is === 'equal' && isPlainWord(this.#next)) words.push(this.#text());
+      while (first.is === 'equal' && isPlainWord(this.#next, 'quoted')) words.push(this.#text());
       patterns.push(words.length === 1 ? first : { is: 'equal', text: words.join(' '), words });
     } while (this.#take('|'));
     this.#expect('}');
@@ -398,8 +408,8 @@ class QueryParser {
   }
 }
 
-function isPlainWord({ is, hasStarBefore, hasStarAfter }: Token): boolean {
-  return (is === 'word' || is === 'parameter') && !hasStarBefore && !hasStarAfter;
+function isPlainWord({ is, hasStarBefore, hasStarAfter }: Token, also?: 'quoted'): boolean {
+  return (is === 'word' || is === 'parameter' || is === also) && !hasStarBefore && !hasStarAfter;
 }
 
 function comparisonOf(field: string, sign: string, value: number, offset: number): Clause {

@@ -17,7 +17,7 @@ import { LATITUDE_MAX, LONGITUDE_MAX, scoreOf } from '../../geo/geohash.ts';
 import { Effort, openJson } from '../../json/json_tree.ts';
 import type { CoordinateSystem } from '../define/definition.ts';
 import { type Field, has, type Schema } from '../define/schema.ts';
-import { encodeShape, parseShape } from '../define/shape.ts';
+import { encodeShape, parseShape, SHAPE_BYTES_MAX } from '../define/shape.ts';
 import { isLanguage, type Language } from '../define/stemmers.ts';
 import { normalTag, soundOf, stemOf, trimmed, WordReader } from '../define/text.ts';
 import { vectorOfBlob, vectorOfNumbers } from '../define/vectors.ts';
@@ -100,6 +100,7 @@ class EntryBuilder {
   #length = 0;
   #position = 0;
   #items = 0;
+  #shapeBytes = 0;
 
   constructor(schema: Schema, language: Language) {
     this.#schema = schema;
@@ -160,6 +161,9 @@ class EntryBuilder {
     const [one, other] = found.filter((each) => each !== 'null');
     if (other !== undefined || (typeof one === 'string' && one[0] !== '"')) refuse('expected one string');
     if (one === undefined || has(field, 'NOINDEX')) return;
+    this.#shapeBytes += one.length;
+    if (this.#shapeBytes > SHAPE_BYTES_MAX)
+      refuse(`the document has more than ${SHAPE_BYTES_MAX} bytes of shapes`);
     const shape = yield* parseShape(stringOf(field, shown(one)), system);
     this.#set(Part.Shape + field.text, encodeShape(shape));
   }
