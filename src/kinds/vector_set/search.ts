@@ -10,6 +10,7 @@
 
 import { EnvelopeError } from '../../base/errors.ts';
 import { compareBytes } from '../../codec/bytes.ts';
+import type { Holder } from '../../kv/records/read_memory.ts';
 import type { Reading } from '../../kv/records/reading.ts';
 import { RowFilter } from '../../vector/filter.ts';
 import { clamped, distanceFrom, lendFloats } from '../../vector/floats.ts';
@@ -38,6 +39,8 @@ type Terms = SearchTerms & {
   readonly answer?: string;
   /** True for an index over JSON, in which empty attributes mean that only the value has them. */
   readonly isOverValues?: boolean;
+  /** Counts the hits, in place of the read. */
+  readonly memory?: Holder;
 };
 
 /** Nanoseconds to find a record by its key. */
@@ -52,7 +55,7 @@ const ERROR_MARGIN = 1.5;
 const COARSE_WIDENING_MAX = 16;
 const HELD_BYTES_MAX = 128 * 1024 * 1024;
 /** The objects of a hit, and a member of a set. */
-const HIT_BYTES = 300;
+export const HIT_BYTES = 300;
 const SEEN_BYTES = 40;
 const NO_ATTRIBUTES = new Uint8Array(0);
 
@@ -62,6 +65,7 @@ export class Search {
   readonly #query: Float32Array;
   readonly #distanceTo: (vector: Float32Array) => number;
   readonly #terms: Terms;
+  readonly #memory: Holder;
   readonly #accepts: Accepts;
   /** Nearest first, and by name among equals. */
   readonly hits: Hit[] = [];
@@ -87,6 +91,7 @@ export class Search {
     this.#query = query;
     this.#distanceTo = distanceFrom(collection.spec.metric, query);
     this.#terms = terms;
+    this.#memory = terms.memory ?? reading;
     this.#keepsAttributes = terms.answer === 'attributes' || terms.answer === 'both';
     this.#accepts = accepts;
   }
@@ -121,7 +126,7 @@ export class Search {
 
   /** Gives back its memory before the read ends. Its hits must not be kept. */
   release(): void {
-    this.#reading.hold(-this.#heldBytes);
+    this.#memory.hold(-this.#heldBytes);
     this.#reading.memory.holdBounded(-SEEN_BYTES * this.#seen.size);
   }
 
@@ -171,7 +176,7 @@ export class Search {
         'INVALID',
         `the hits have more than ${HELD_BYTES_MAX} bytes (max search bytes)`,
       );
-    this.#reading.hold(addedBytes);
+    this.#memory.hold(addedBytes);
     this.#reading.spend(500 + hit.attributes.length + hits.length - place);
     return hit.distance;
   }

@@ -50,12 +50,13 @@ it.each([
   [['FT.SEARCH', 'i', '*', 'SORTBY', 'n', 'DESC', 'LIMIT', '0', '1']],
   [['FT.SEARCH', 'i', 'wa* common', 'SLOP', '0', 'HIGHLIGHT']],
   [['FT.SEARCH', 'i', '@g:{u1}=>[KNN 3 @v $v]', ...VECTOR]],
+  [['FT.SEARCH', 'i', '*=>[KNN 3 @v $v]', ...VECTOR]],
   [['FT.SEARCH', 'i', '@v:[VECTOR_RANGE 9 $v]', ...VECTOR]],
   [['FT.AGGREGATE', 'i', 'red', 'GROUPBY', '1', '@g', 'REDUCE', 'COUNT', '0']],
   [['FT.TAGVALS', 'i', 'g']],
-])('%j has the same answer and the same billed time', (words) => {
+])('%j has the same answer, and is as near to its limits', (words) => {
   const [one, other] = [alone, amidOthers].map((rig) => {
-    const { answer, billedWork } = stepped(
+    const { answer, billedWork, refusableBytesMax } = stepped(
       rig,
       words[0] === 'FT.TAGVALS' ? words : [...words, 'DIALECT', '2'],
       { visible: 'own:*' },
@@ -65,6 +66,7 @@ it.each([
     const [total, hits] = answer as [number, unknown[][]];
     return {
       billedWork,
+      refusableBytesMax,
       answer: words[0] === 'FT.SEARCH' ? [total, hits.map((hit) => hit.with(2, 0))] : answer,
     };
   });

@@ -16,6 +16,8 @@ export interface Stepped {
   /** The store's answer with strings for its bytes, or the message of an error. */
   readonly answer: unknown;
   readonly bytesMax: number;
+  /** The part that counts towards a refusal. */
+  readonly refusableBytesMax: number;
   /** Of the longest step: its estimated work, and the processor time that it took. */
   readonly stepWorkMs: number;
   readonly stepMs: number;
@@ -34,6 +36,13 @@ export function stepped(
   assert(made.verb === 'ask' && isCollectionScan(made.request), 'the command is a search', { made });
   const reading = rig.shardsOf(1).first.stateMachine.reading();
   const request = visible === undefined ? made.request : { ...made.request, visible: [utf8(visible)] };
+  const refusable = { bytes: 0, bytesMax: 0 };
+  const hold = reading.memory.hold.bind(reading.memory);
+  reading.memory.hold = (bytes) => {
+    refusable.bytes += bytes;
+    refusable.bytesMax = Math.max(refusable.bytesMax, refusable.bytes);
+    hold(bytes);
+  };
   const read = new SteppedReading(reading, scanCollection(reading, request));
   let [bytesMax, stepWorkMs, stepMs] = [0, 0, 0];
   for (;;) {
@@ -44,7 +53,14 @@ export function stepped(
     bytesMax = Math.max(bytesMax, reading.memory.bytes);
     if (result === null) continue;
     const answer = result.type === 'error' ? result.message : plain(valueOfResult(result));
-    return { answer, bytesMax, stepWorkMs, stepMs, billedWork: reading.billedWork };
+    return {
+      answer,
+      bytesMax,
+      refusableBytesMax: refusable.bytesMax,
+      stepWorkMs,
+      stepMs,
+      billedWork: reading.billedWork,
+    };
   }
 }
 

@@ -3,11 +3,12 @@
 import { size } from '../../../base/sizes.ts';
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
+import { HIT_BYTES } from '../../vector_set/search.ts';
 import { checkQuery } from '../parse/check_query.ts';
 import type { Selection } from '../parse/options.ts';
 import { clausesIn, type Nearest } from '../parse/query.ts';
 import { bytesIn, listIn, numberIn, sizeOfValue, type Value } from '../values.ts';
-import { amidHidden, billShown, memoryOfSets } from './hidden.ts';
+import { amidHidden, billShown, holdShown, memoryOfSets } from './hidden.ts';
 import { IdNumbers, IdSet } from './id_set.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
 import { ListMatcher, WordMatcher } from './list_matchers.ts';
@@ -266,11 +267,12 @@ export class Matches {
     }
     if (this.plainCount === documents)
       return [yield* neighbours.nearest(count, null), new IdNumbers(view.reading)];
+    const { query, inKeys } = this.#selection;
+    if (view.isRestricted && query.clause.is === 'all' && inKeys === null && this.#scoring === null)
+      return [yield* neighbours.nearest(count, (id) => view.shows(id)), new IdNumbers(view.reading)];
     const share = Math.min(1, this.#root.size / documents);
-    // Hidden documents decide whether the attempt fails, so for a restricted user a failure must cost nothing that counts.
-    const mayTry =
-      !view.isRestricted || (this.#selection.query.clause.is === 'all' && count <= READ_VECTORS_MAX.value);
-    if (mayTry && share >= WIDE_SHARE && documents > READ_VECTORS_MAX.value) {
+    // A second plan would count against a restricted user, and hidden documents would decide whether it is needed.
+    if (!view.isRestricted && share >= WIDE_SHARE && documents > READ_VECTORS_MAX.value) {
       const wide = yield* neighbours.nearest(Math.ceil((2 * count) / share), null);
       const [found, scores] = yield* this.#matchesAmong(wide);
       if (found.length >= count) return [found.slice(0, count), scores];
@@ -278,9 +280,10 @@ export class Matches {
     }
     const { ids, scores } = yield* this.#rest();
     const isFew = neighbours.graph === null || ids.size <= Math.max(READ_VECTORS_MAX.value, documents / 32);
+    holdShown(view, HIT_BYTES * Math.min(count, ids.size));
     const found = yield* isFew
       ? neighbours.nearestOf(count, ids)
-      : neighbours.nearest(count, (id) => ids.has(id));
+      : neighbours.nearest(count, (id) => ids.has(id), memoryOfSets(view));
     return [found, scores];
   }
 

@@ -1,6 +1,7 @@
 /** Finds the documents whose vectors in one field are nearest to a query's. The field's graph proposes some, and flat vectors are all compared. */
 
 import { bytesOfText } from '../../../codec/byte_text.ts';
+import type { Holder } from '../../../kv/records/read_memory.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import { componentProblem, distanceFrom, lendFloats } from '../../../vector/floats.ts';
 import { Collection } from '../../vector_set/collection.ts';
@@ -58,10 +59,15 @@ export class Neighbours {
     this.#expired = view.expiredVectors.get(graph);
   }
 
-  /** The nearest come first. @param accepts Null accepts all documents. */
-  *nearest(count: number, accepts: ((id: number) => boolean) | null): Steps<Neighbour[]> {
+  /** The nearest come first. @param accepts Null accepts all documents. @param memory Counts the graph's hits. */
+  *nearest(
+    count: number,
+    accepts: ((id: number) => boolean) | null,
+    memory: Holder = this.#view.reading,
+  ): Steps<Neighbour[]> {
     const best = new Best(count, byDistance);
-    if (count > 0) yield* this.#eachInGraph(count, accepts, null, (found) => this.#offer(best, found));
+    if (count > 0)
+      yield* this.#eachInGraph(count, accepts, null, memory, (found) => this.#offer(best, found));
     yield* this.#eachFlat((found) => {
       if (found.distance <= (best.worst?.distance ?? found.distance) && (accepts?.(found.id) ?? true))
         this.#offer(best, found);
@@ -88,7 +94,10 @@ export class Neighbours {
   *within(radius: number, visit: (found: Neighbour) => void): Steps<void> {
     const view = this.#view;
     const shows = view.hides ? (id: number): boolean => view.shows(id) : null;
-    for (let count = FIRST_RANGE_COUNT; !(yield* this.#eachInGraph(count, shows, radius, visit)); )
+    for (
+      let count = FIRST_RANGE_COUNT;
+      !(yield* this.#eachInGraph(count, shows, radius, view.reading, visit));
+    )
       count *= 4;
     yield* this.#eachFlat((found) => {
       if (found.distance <= radius && view.shows(found.id)) visit(found);
@@ -105,6 +114,7 @@ export class Neighbours {
     count: number,
     accepts: ((id: number) => boolean) | null,
     radius: number | null,
+    memory: Holder,
     visit: (found: Neighbour) => void,
   ): Steps<boolean> {
     const { graph } = this;
@@ -117,7 +127,7 @@ export class Neighbours {
       reading,
       graph,
       this.#query,
-      { count, effort: this.#effort, method, filter: null, filterEffort: 0 },
+      { count, effort: this.#effort, method, filter: null, filterEffort: 0, memory },
       accepts === null && expired === undefined ? null : ({ name }) => isWanted(lastIdIn(name)),
     );
     const hits = yield* search.run();

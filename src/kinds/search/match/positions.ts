@@ -25,6 +25,8 @@ export class Near implements Matcher {
   readonly #all: Matcher;
   readonly #slop: number;
   readonly #isInOrder: boolean;
+  /** Null unless each part is one word, as in a phrase. */
+  readonly #plainWords: readonly Words[] | null;
   /** The comparison that has paused. */
   #steps: Steps<boolean> | null = null;
 
@@ -35,6 +37,9 @@ export class Near implements Matcher {
     this.inner = parts;
     this.#reading = reading;
     this.#all = all;
+    this.#plainWords = parts.every((part) => part instanceof WordMatcher)
+      ? parts.map((part) => [part])
+      : null;
     this.#slop = slop ?? Number.POSITIVE_INFINITY;
     this.#isInOrder = isInOrder === true;
   }
@@ -47,7 +52,7 @@ export class Near implements Matcher {
     if (this.#steps === null) {
       const hasAll = this.#all.matches(id);
       if (hasAll !== true) return hasAll;
-      const clauses = wordsOfEach(this.#reading, this.matched);
+      const clauses = this.#plainWords ?? wordsOfEach(this.#reading, this.matched);
       if (clauses.length < 2) return true;
       this.#steps = (this.#isInOrder ? areNearInOrder : areNear)(this.#reading, clauses, this.#slop);
     }
@@ -167,8 +172,9 @@ function* merged(reading: Reading, words: Words, held: number): Steps<Positions>
   return all;
 }
 
+/** The document may be hidden, and its size bounds the positions. */
 function* pause(reading: Reading, heldPositions: number): Steps<void> {
-  reading.hold(POSITION_BYTES * heldPositions);
+  reading.memory.holdBounded(POSITION_BYTES * heldPositions);
   yield;
-  reading.hold(-POSITION_BYTES * heldPositions);
+  reading.memory.holdBounded(-POSITION_BYTES * heldPositions);
 }
