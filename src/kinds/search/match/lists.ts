@@ -20,7 +20,7 @@ import { Expansion } from './expansion.ts';
 import { billShown } from './hidden.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
 import { ListMatcher, WordMatcher } from './list_matchers.ts';
-import { END, type Matcher, unionOf, Weighted } from './matchers.ts';
+import { END, type Matcher, PatternUnion, unionOf } from './matchers.ts';
 import type { Scorer } from './scorer.ts';
 import { synonymsOf } from './synonyms.ts';
 
@@ -255,8 +255,7 @@ export class Lists {
       this.#rate(word, isRated ? 'rated' : 'unrated');
       return many.add(word);
     });
-    // The words of one pattern need not be near each other, and a weight hides them from `spreadOf`.
-    return scorer?.usesSpread === true ? new Weighted(many.finish(), 1) : many.finish();
+    return many.finish();
   }
 
   /** The list of the pattern's last rated word in all shards. Null if all its words are rated. */
@@ -315,7 +314,7 @@ export class Lists {
       },
       finish: (): Matcher => {
         this.#openLists += open.length;
-        return expansion ?? unionOf(reading, open);
+        return expansion ?? (open.length === 1 ? open[0] : new PatternUnion(reading, open));
       },
     };
   }

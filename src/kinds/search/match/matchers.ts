@@ -128,10 +128,6 @@ export class Weighted implements Matcher {
     this.weight = weight;
   }
 
-  get matched(): readonly Matcher[] {
-    return this.part.matched ?? [];
-  }
-
   candidate(from: number): number {
     return this.part.candidate(from);
   }
@@ -215,13 +211,13 @@ export function unionOf(reading: Reading, parts: readonly Matcher[]): Matcher {
 
 export class Union implements Matcher {
   readonly size: number;
-  matched: Matcher[] = [];
   readonly #reading: Reading;
   /** A binary heap, by each part's next candidate. */
   readonly #heap: Branch[];
   readonly #branchWork: number;
   /** The branches that `matches` has yet to ask, the next one last. */
   readonly #unasked: Branch[] = [];
+  #matched: Matcher[] = [];
 
   constructor(reading: Reading, parts: readonly Matcher[]) {
     this.size = parts.reduce((sum, { size }) => sum + size, 0);
@@ -230,8 +226,12 @@ export class Union implements Matcher {
     this.#branchWork = PART_WORK + LEVEL_WORK * (32 - Math.clz32(parts.length));
   }
 
+  get matched(): readonly Matcher[] {
+    return this.#matched;
+  }
+
   get inner(): readonly Located[] {
-    return this.matched;
+    return this.#matched;
   }
 
   candidate(from: number): number {
@@ -258,7 +258,7 @@ export class Union implements Matcher {
     if (unasked.length === 0) {
       if (this.candidate(id) !== id) return false;
       if (this.#heap[0].id < id) return 'pause';
-      this.matched = [];
+      this.#matched = [];
       this.#collect(0, id);
       // The order of a sum decides its last bit, and the heap's order depends on the other documents of the shard.
       if (unasked.length > 1) unasked.sort((one, other) => other.order - one.order);
@@ -267,16 +267,16 @@ export class Union implements Matcher {
       const { part } = unasked[unasked.length - 1];
       const decision = part.matches(id);
       if (decision === 'pause') return decision;
-      if (decision) this.matched.push(part);
+      if (decision) this.#matched.push(part);
       unasked.pop();
-      if (unasked.length === 0) return this.matched.length > 0;
+      if (unasked.length === 0) return this.#matched.length > 0;
       if (this.#reading.spend(this.#branchWork)) return 'pause';
     }
   }
 
   score(scorer: Scorer): number {
     let total = 0;
-    for (const part of this.matched) total = scorer.unite(total, part.score(scorer));
+    for (const part of this.#matched) total = scorer.unite(total, part.score(scorer));
     return total;
   }
 
@@ -285,5 +285,12 @@ export class Union implements Matcher {
     this.#unasked.push(this.#heap[at]);
     this.#collect(2 * at + 1, id);
     this.#collect(2 * at + 2, id);
+  }
+}
+
+/** The lists of one pattern. They are no clauses, so it shows them as little as an `Expansion` can. */
+export class PatternUnion extends Union {
+  override get matched(): readonly Matcher[] {
+    return [];
   }
 }
