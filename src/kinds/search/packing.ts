@@ -8,17 +8,17 @@
  * `orderOf` gives a text that sorts as a rank does. It is never stored, sent or read back.
  */
 
-import { type ByteText, bytesOfText } from '../../codec/byte_text.ts';
+import { type ByteText, bytesOfText, byteTextOf, lendTextBytes } from '../../codec/byte_text.ts';
 import { firstIn, ignoresCase, ignoringCase, isList, standingFor, type Value } from './values.ts';
 import { refuse } from './words.ts';
 
 const Tag = { Null: 0, Whole: 1, Double: 2, Bytes: 3, Caseless: 4, Json: 5, List: 6 } as const;
 /** In the order of `compareValues`. Null is also above the others when they are inverted. */
 const Order = { End: 0, Number: 0x10, NaN: 0x20, Bytes: 0x30, List: 0x40, Null: 0xf0 } as const;
-const KEPT_BYTES = 16 * 1024;
+const KEPT_BYTES = 8 * 1024;
 
 const double = new DataView(new ArrayBuffer(8));
-const kept = Buffer.alloc(KEPT_BYTES);
+const kept = lendTextBytes(KEPT_BYTES);
 let output = kept;
 let length = 0;
 
@@ -127,7 +127,8 @@ function write(value: Value): void {
   } else if (value === value >>> 0) writeHead(Tag.Whole, value);
   else {
     output[length++] = Tag.Double;
-    length = output.writeDoubleBE(value, length);
+    double.setFloat64(0, value);
+    for (let at = 0; at < 8; at++) output[length++] = double.getUint8(at);
   }
 }
 
@@ -169,13 +170,13 @@ function writeOrdered(value: Value): void {
 
 function reserve(bytes: number): void {
   if (length + bytes <= output.length) return;
-  const larger = Buffer.allocUnsafe(Math.max(2 * output.length, length + bytes + KEPT_BYTES));
-  output.copy(larger, 0, 0, length);
+  const larger = new Uint8Array(Math.max(2 * output.length, length + bytes + KEPT_BYTES));
+  larger.set(output.subarray(0, length));
   output = larger;
 }
 
 function written(): ByteText {
-  const text = output.toString('latin1', 0, length);
+  const text = byteTextOf(output, 0, length);
   output = kept;
   length = 0;
   return text;

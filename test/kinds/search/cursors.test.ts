@@ -73,6 +73,16 @@ describe('a cursor', () => {
     expect(keys.sort()).toEqual(keysUpTo(70).sort());
   });
 
+  it('that does not sort sends each document once although all are changed meanwhile', () => {
+    let round = 0;
+    const changingAll = () => {
+      client.pipeline(...keysUpTo(70).map((key) => `HSET ${key} g other${round}`));
+      return clients[round++ % 3];
+    };
+    const keys = readAll(client, 'FT.AGGREGATE i * LOAD 1 @__key WITHCURSOR COUNT 25', changingAll);
+    expect(keys.sort()).toEqual(keysUpTo(70).sort());
+  });
+
   it('fetches the later blocks of a long answer from the node that has them', () => {
     fill(client, 50, 'x'.repeat(30_000));
     expect(readAll(client, `${OLDEST_50} LOAD 1 p`, writing(renewing))).toEqual(keysUpTo(50));
@@ -89,6 +99,12 @@ describe('a cursor', () => {
     end(cursor);
     rig.run(300);
     expect(clients.map(heldBy)).toEqual([0, 0, 0]);
+  });
+
+  it('gives a revision with each page to a reader that asks for one', () => {
+    const [, cursor] = client.ask(OLDEST_50);
+    const [, [[, ...rows]]] = client.ask(`READ STALE REV FT.CURSOR READ i ${cursor}`);
+    expect(rows.map((row: string[]) => row[1])).toEqual(keysUpTo(20, 10));
   });
 
   it('is unknown once it is deleted', () => {

@@ -23,6 +23,7 @@ import { Words } from '../words.ts';
 import { Groups } from './groups.ts';
 import {
   compute,
+  costOfLine,
   decodeLine,
   encodeLine,
   FirstLines,
@@ -117,7 +118,9 @@ function* writeLines(
     if (keys.length > 0) yield* reading.run(rankBy(keys, line, source.held));
     if (after !== undefined && compareRanks(line.rank, after, isDescending) <= 0) continue;
     left--;
-    if (reading.spend(1000 * first.add(line))) yield;
+    // Without such a stage, the lines come in their order, and all are sent.
+    const cost = stage === undefined ? costOfLine(line) + part.add(pack(encodeLine(line))) : first.add(line);
+    if (reading.spend(1000 * cost)) yield;
   }
   if (counts === 'all' || count === 0) yield* source.countRest();
   // Only this shard can load from these documents, so it does that for the later stages too.

@@ -41,7 +41,7 @@ const ALL_LINES: Arrange = { is: 'arrange', keys: [], offset: 0, count: Number.P
 export function finishAggregate(
   parts: readonly Value[],
   aggregation: Aggregation,
-  holder: Holder | null,
+  holder: Holder,
 ): Work<Value> {
   return new Finish(aggregation, new HeldBytes(holder), costIn(parts, aggregation.form)).ofParts(parts);
 }
@@ -55,6 +55,8 @@ export class Finish {
   #costLeft: number;
   /** The order of the ranks that the lines have by now. */
   #isDescending: readonly boolean[] = [];
+  /** Whether the lines come by their ranks. */
+  #isInOrder = false;
   /** The matches or the groups, less those that filters have dropped. */
   #total = 0;
   /** See `Progress`. */
@@ -108,6 +110,7 @@ export class Finish {
     const horizons = progress?.horizons ?? horizonsIn(parts, form);
     const cut = cutOf(stages);
     const stage = stages.at(cut);
+    this.#isInOrder = stage === undefined && parts.length === 1;
     if (stage?.is === 'group') {
       const groups = new Groups(stage, [], this.#held);
       for (const entry of entries) yield* groups.merge(entry);
@@ -148,8 +151,8 @@ export class Finish {
       if (needsAllLines(stage)) pending = [];
     }
     flow = this.#through(flow, pending);
-    const isArranged = stages.findLast(needsAllLines)?.is === 'arrange';
-    if (!isArranged || (form === 'plain' && progress !== null)) flow = yield* this.#arrange(flow, ALL_LINES);
+    if (!this.#isInOrder || (form === 'plain' && progress !== null))
+      flow = yield* this.#arrange(flow, ALL_LINES);
     return yield* this.#answer(flow, horizons);
   }
 
@@ -181,7 +184,7 @@ export class Finish {
   #flowOfGroups(groups: Groups): Flow {
     const passing = this.#passing;
     let next = 0;
-    [this.#total, this.#isDescending] = [groups.size, []];
+    [this.#total, this.#isDescending, this.#isInOrder] = [groups.size, [], false];
     return function* () {
       if (next < groups.size) return yield* groups.lineOf(next++, passing);
       groups.release();
@@ -203,7 +206,7 @@ export class Finish {
     const first = new FirstLines(offset + count, isDescending, this.#held);
     for (let line = yield* flow(); line !== null; line = yield* flow())
       if (after === undefined || compareRanks(line.rank, after, isDescending) > 0) yield first.add(line);
-    this.#isDescending = isDescending;
+    [this.#isDescending, this.#isInOrder] = [isDescending, true];
     const sorted = (yield* first.sorted()).slice(offset).reverse();
     const held = this.#held;
     const onPassed = (): void => {

@@ -146,7 +146,10 @@ export class Groups {
   }
 
   #choiceOf(values: readonly Value[]): Choice {
-    const choice = { name: orderOf(values.map(identityOf), []), label: values.map(pack).join('') };
+    const choice = {
+      name: orderOf(values.map(identityOf), []),
+      label: values.length === 1 ? pack(values[0]) : values.map(pack).join(''),
+    };
     this.#passing.hold(CHOICE_BYTES + choice.name.length + choice.label.length);
     return choice;
   }

@@ -54,7 +54,7 @@ export function* hybridShard(
  * Returns the total, the pairs of the lines that the stages keep, and the estimated work of all shards.
  * @param parts What `hybridShard` has answered in each shard, and then its work.
  */
-export function* fuseSides(parts: readonly Value[], hybrid: Hybrid, holder: Holder | null): Work<Value> {
+export function* fuseSides(parts: readonly Value[], hybrid: Hybrid, holder: Holder): Work<Value> {
   const { selection, form } = hybrid;
   const held = new HeldBytes(holder);
   const spentMs = parts.map((part) => numberIn(listIn(part)[3]));

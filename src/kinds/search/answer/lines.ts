@@ -28,22 +28,22 @@ export const LINE_COST = 1;
 /** Counts a part of what an aggregation holds, so that the part can be given back at once. */
 export class HeldBytes implements Holder {
   #bytes = 0;
-  readonly #whole: Holder | null;
+  readonly #whole: Holder;
 
-  constructor(whole: Holder | null) {
+  constructor(whole: Holder) {
     this.#whole = whole;
   }
 
   /** @throws Refused */
   hold(bytes: number): void {
     this.#bytes += bytes;
-    this.#whole?.hold(bytes);
+    this.#whole.hold(bytes);
     if (this.#bytes > HELD_BYTES_MAX)
       refuse(`the aggregation holds more than ${HELD_BYTES_MAX} bytes (max aggregation bytes): ask for less`);
   }
 
   release(): void {
-    this.hold(-this.#bytes);
+    if (this.#bytes !== 0) this.hold(-this.#bytes);
   }
 }
 
@@ -114,6 +114,13 @@ export class FirstLines {
   sorted(): Work<Ordered[]> {
     return this.#best.sorted();
   }
+}
+
+/** That of packing it. */
+export function costOfLine({ columns }: Line): number {
+  let cost = LINE_COST;
+  for (const value of columns.values()) cost += costOfValue(value);
+  return cost;
 }
 
 /** Its names and values, alternating. */

@@ -60,8 +60,17 @@ export class Loader {
     if (source === '$' && on === 'JSON') return (yield* this.whole(id)).get('$');
     const found = yield* this.#read(id, source);
     if (found.length === 0) return undefined;
-    if (on === 'HASH' && this.#view.schema.field(source)?.type === 'NUMERIC') return respelled(found[0]);
     return this.#showsArrays ? utf8(`[${found.join()}]`) : shown(found[0]);
+  }
+
+  /** For RETURN. As in Redis, a hash's `1.50` becomes `1.5`, but a number that would lose a digit stays as it is. */
+  *returned(id: number, source: string): Steps<Value | undefined> {
+    const { schema } = this.#view;
+    const value = yield* this.stored(id, source);
+    const isNumeric = schema.definition.on === 'HASH' && schema.field(source)?.type === 'NUMERIC';
+    if (!isNumeric || !(value instanceof Uint8Array) || value.length > EXACT_DIGITS) return value;
+    const text = formatNumber(parseNumber(value));
+    return parseNumber(text) === parseNumber(value) ? utf8(text) : value;
   }
 
   /** For LOAD. It is shown as it is stored, and counts as its first value. */
@@ -205,13 +214,6 @@ export class Loader {
     this.#documentBytes = bytes;
     return this.#document;
   }
-}
-
-/** As in Redis, `1.50` becomes `1.5`. A number that would lose a digit stays as it is. */
-function respelled(found: Found): Value {
-  const number = found.length > EXACT_DIGITS ? Number.NaN : parseNumber(found);
-  const text = formatNumber(number);
-  return parseNumber(text) === number ? utf8(text) : shown(found);
 }
 
 /** The value itself, or the first item of an array. An array or object in that place stays JSON. */

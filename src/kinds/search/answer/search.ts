@@ -234,7 +234,7 @@ function* fieldsOf(
     if (seen.size === seen.add(name).size) continue;
     const value = distances.includes(source)
       ? (matches.distanceOf(source, id) ?? undefined)
-      : yield* loader.stored(id, source);
+      : yield* columns === null ? loader.stored(id, source) : loader.returned(id, source);
     if (value === undefined) continue;
     bytes += stringBytes(value);
     if (bytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());

@@ -12,6 +12,7 @@ import { textOf } from '../../../script/values.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { Requester } from '../../cluster/routing/router_job.ts';
 import type { Shards } from '../../cluster/shards.ts';
+import { reportsRevision } from '../../connection/command_class.ts';
 import type { CursorTable } from '../../features/cursors/cursor_table.ts';
 import type { Functions } from '../../features/scripts/functions.ts';
 import { withSeeds } from './seeds.ts';
@@ -63,9 +64,12 @@ export class Binder {
   }
 
   /** The reply to a command that continues a cursor, if it needs no request. */
-  resume({ userName }: ClientState, command: Asking): Reply | null {
-    if (command.verb !== 'scan-on') return null;
-    return command.resume?.(this.#parts.cursors.open(command.cursor, userName)) ?? null;
+  resume({ userName, terms }: ClientState, command: Asking): Reply | null {
+    if (command.verb !== 'scan-on' || command.resume === undefined) return null;
+    const open = this.#parts.cursors.open(command.cursor, userName);
+    // Held rows have no revision to report.
+    const usesRows = !reportsRevision(command.request.terms ?? terms);
+    return command.resume(open === null || usesRows ? open : { ...open, block: () => undefined });
   }
 
   bind(client: ClientState, command: Asking): Request | Reply {
