@@ -3,7 +3,7 @@
 import { bytesOfText, byteTextOf } from '../../codec/byte_text.ts';
 import { compareBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { folded } from './define/text.ts';
+import { folded } from './folding.ts';
 
 export type Value = null | number | Uint8Array | readonly Value[];
 

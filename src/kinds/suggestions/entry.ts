@@ -8,7 +8,7 @@
 
 import { type ByteText, byteTextOf } from '../../codec/byte_text.ts';
 import { strictUtf8 } from '../../codec/bytes.ts';
-import { folded } from '../search/define/text.ts';
+import { folded } from '../search/folding.ts';
 
 /** The answer of TYPE, and the name of the type in Redis' files. */
 export const SUGGESTIONS_TYPE = 'trietype0';

@@ -7,7 +7,8 @@ import { expect, it } from 'vitest';
 import { byteTextOf } from '../../../src/codec/byte_text.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { isLanguage, STEMMERS } from '../../../src/kinds/search/define/stemmers.ts';
-import { uncachedStemOf, folded, soundOf } from '../../../src/kinds/search/define/text.ts';
+import { soundOf, uncachedStemOf } from '../../../src/kinds/search/define/text.ts';
+import { folded } from '../../../src/kinds/search/folding.ts';
 
 const WORDS =
   `running generously skies agreed nationalities Kinder aufeinanderfolgenden chevaux continuellement hablamos rápidamente

@@ -5,10 +5,11 @@ import type { Holder } from '../../../kv/records/read_memory.ts';
 import type { Work } from '../../../kv/work.ts';
 import { orderOf, pack, Unpacker } from '../packing.ts';
 import type { Stage } from '../parse/pipeline.ts';
-import type { Reducer, Reductions } from '../parse/reducers.ts';
+import type { Reducer } from '../parse/reducers.ts';
 import { costOfValue, identityOf, listIn, type Value } from '../values.ts';
 import { checkSent, HeldBytes, LINE_COST, type Line, setColumn } from './lines.ts';
 import type { PartWriter } from './parts.ts';
+import { type Reductions, startReductions } from './reductions.ts';
 
 /** One of the values by which a line is grouped, or all of them joined. */
 interface Choice {
@@ -46,7 +47,9 @@ export class Groups {
     this.#isDescending = isDescending;
     this.#held = new HeldBytes(holder);
     this.#passing = new HeldBytes(holder);
-    this.#reductions = stage.reducers.map(([, reducer]) => reducer.start(isDescending, this.#held));
+    this.#reductions = stage.reducers.map(([, reducer]) =>
+      startReductions(reducer, isDescending, this.#held),
+    );
   }
 
   get size(): number {
@@ -139,7 +142,7 @@ export class Groups {
 
   /** Reduces the items once, and not again for each group. */
   *#reduced(reducer: Reducer, items: readonly Value[]): Work<Share> {
-    const reductions = reducer.start(this.#isDescending, this.#passing);
+    const reductions = startReductions(reducer, this.#isDescending, this.#passing);
     reductions.open();
     for (const item of items) if (this.#isDue(reductions.add(0, item))) yield this.#report();
     return { items: yield* reductions.items(0, this.#passing), how: 'merge' };

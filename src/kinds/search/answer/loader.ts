@@ -4,7 +4,7 @@ import { bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import { type Field, has, type Path, parsePath } from '../define/schema.ts';
-import { folded } from '../define/text.ts';
+import { folded } from '../folding.ts';
 import { type IndexView, LOOKUP_WORK } from '../match/index_view.ts';
 import { KEY_COLUMN } from '../parse/pipeline.ts';
 import { formatNumber, ignoringCase, parseNumber, standingFor, type Value } from '../values.ts';

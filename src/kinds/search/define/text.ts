@@ -6,9 +6,9 @@
  */
 
 import { doubleMetaphone } from 'double-metaphone';
-import { caseFold } from 'unicode-case-folding';
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
-import { fromUtf8, strictUtf8, utf8 } from '../../../codec/bytes.ts';
+import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import { BEYOND_ASCII, folded } from '../folding.ts';
 import { type Language, STEMMERS } from './stemmers.ts';
 
 export const DEFAULT_STOP_WORDS: readonly ByteText[] =
@@ -27,7 +27,6 @@ const CACHED_STEMS_MAX = 32_768;
 /** V8 stores a longer part of a text as a reference, which would keep the whole text in the cache. */
 const CACHED_BYTES_MAX = 12;
 const BACKSLASH = 0x5c;
-const BEYOND_ASCII = /[\x80-\xff]/;
 const IS_IN_WORD = Uint8Array.from({ length: 256 }, (_none, byte) =>
   Number(byte >= 0x80 || byte === BACKSLASH || /\w/.test(String.fromCharCode(byte))),
 );
@@ -78,14 +77,6 @@ export function normalWord(word: ByteText): ByteText {
 export function normalTag(tag: ByteText, letterCase: 'kept' | 'folded'): ByteText {
   const cut = tag.slice(0, TAG_BYTES_MAX);
   return letterCase === 'kept' ? cut : folded(cut);
-}
-
-/** In bytes that are no UTF-8, only ASCII is folded. */
-export function folded(text: ByteText): ByteText {
-  if (!BEYOND_ASCII.test(text)) return text.toLowerCase();
-  const decoded = strictUtf8(bytesOfText(text));
-  if (decoded !== null) return byteTextOf(utf8(caseFold(decoded)));
-  return text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }
 
 /** The word itself if it is too short or too long for a stem. */
