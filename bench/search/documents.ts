@@ -46,11 +46,8 @@ async function measure(sides: Sides, sentences: readonly string[]): Promise<Row[
       .slice(0, 0.4 * texts.length)
       .map(([, row]) => row);
   for (const node of sides.nodes) await node.call('FT.CREATE documents PREFIX 1 document: SCHEMA text TEXT');
-  const rows = await write(
-    sides,
-    'add',
-    texts.map((text, row) => [text, row]),
-  );
+  const filling = texts.map((text, row) => [text, row]);
+  const rows = await write(sides, 'add', filling, 'fill an empty index, for each document');
   for (const [what, queries] of queriesOver(texts, pick)) {
     const times = await inTurns(
       () => sides.fts5('search', queries),
@@ -60,6 +57,8 @@ async function measure(sides: Sides, sentences: readonly string[]): Promise<Row[
     );
     rows.push(...rowsOf(`the ten best for ${what}`, times));
   }
+  const added = texts.map((_text, row) => [newText(), texts.length + row]);
+  rows.push(...(await write(sides, 'add', added.slice(0, 0.4 * texts.length))));
   rows.push(
     ...(await write(
       sides,
@@ -82,6 +81,7 @@ async function write(
   { nodes, fts5 }: Sides,
   verb: 'add' | 'replace' | 'delete',
   items: readonly (readonly (string | number)[])[],
+  what = `${verb} a document of ${WORDS} words`,
 ): Promise<Row[]> {
   const commands = items.map(
     (item): Words =>
@@ -91,7 +91,7 @@ async function write(
   );
   const times = [await fts5(verb, items)];
   for (const node of nodes) times.push(await node.timeInPipelines(commands));
-  return rowsOf(`${verb} a document of ${WORDS} words`, times);
+  return rowsOf(what, times);
 }
 
 /** Both sides read these queries alike. */

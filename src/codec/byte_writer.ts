@@ -15,7 +15,8 @@ export class ByteWriter {
 
   varint(value: number): void {
     this.#reserve(VARINT_BYTES_MAX);
-    this.length = writeVarint(this.#bytes, this.length, value);
+    if (value === (value & 0x7f)) this.#bytes[this.length++] = value;
+    else this.length = writeVarint(this.#bytes, this.length, value);
   }
 
   text(text: ByteText, start = 0): void {

@@ -95,19 +95,6 @@ export function coveredKeysIn(
   return keys;
 }
 
-/** Call it at the end of an entry. */
-export function* followWrites<Index extends FollowedIndex>(
-  indexes: readonly Index[],
-  writtenKeys: readonly Uint8Array[],
-  update: Update<Index>,
-): Work<void> {
-  for (const index of indexes) {
-    const covered = writtenKeys.filter((key) => covers(index, key));
-    yield writtenKeys.length / 16;
-    if (covered.length > 0) yield* update(index, covered, Number.POSITIVE_INFINITY);
-  }
-}
-
 /** Indexes the first keys of the backlog, and returns the index with the rest. */
 export function* backfill<Index extends FollowedIndex>(
   store: StoreView,

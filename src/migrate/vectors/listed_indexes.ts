@@ -13,14 +13,7 @@ import { updateVectors } from '../../kinds/search/write/vector_writer.ts';
 import type { VectorIndex } from '../../kinds/vector_set/catalogue.ts';
 import { Collection } from '../../kinds/vector_set/collection.ts';
 import { releaseVectors } from '../../kinds/vector_set/upkeep.ts';
-import {
-  backfill,
-  backlogOf,
-  covers,
-  followWrites,
-  hasBacklog,
-  type Update,
-} from '../../kv/records/followed_index.ts';
+import { backfill, backlogOf, covers, hasBacklog, type Update } from '../../kv/records/followed_index.ts';
 import type { Follower, FollowerHost } from '../../kv/records/kind.ts';
 import { wrongTypeResult } from '../../kv/records/live_keys.ts';
 import { OK } from '../../kv/requests/answers.ts';
@@ -96,7 +89,11 @@ export class ListedIndexes implements Follower {
 
   *settle(writtenKeys: readonly Uint8Array[], held: Set<number>): Work<void> {
     for (const { id } of this.#indexes) held.add(id);
-    yield* followWrites(this.#indexes, writtenKeys, this.#update);
+    for (const index of this.#indexes) {
+      const covered = writtenKeys.filter((key) => covers(index, key));
+      yield writtenKeys.length / 16;
+      if (covered.length > 0) yield* this.#update(index, covered, Number.POSITIVE_INFINITY);
+    }
   }
 
   get hasBacklog(): boolean {

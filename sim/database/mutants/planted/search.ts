@@ -13,9 +13,9 @@ export const SEARCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'search-follows-one-key',
     what: 'an entry that writes several documents, such as a RENAME or a script, indexes only the first',
-    file: FOLLOWED,
-    find: 'update(index, covered, ',
-    replace: 'update(index, covered.slice(0, 1), ',
+    file: UPDATES,
+    find: 'writtenKeys.filter((key) => covers(index, key))',
+    replace: 'writtenKeys.filter((key) => covers(index, key)).slice(0, 1)',
   },
   {
     name: 'search-backlog-lacks-last-key',
@@ -98,8 +98,8 @@ export const SEARCH_MUTANTS: readonly Mutant[] = [
     name: 'search-skips-runs',
     what: 'a search misses the changes of a word that have left the buffer, until they are merged',
     file: RUNS,
-    find: 'if (page < directory.pages) changes +=',
-    replace: 'if (page < 0) changes +=',
+    find: 'if (page < directory.pages)',
+    replace: 'if (page < 0)',
   },
   {
     name: 'search-finds-keys-of-other-shard',

@@ -13,13 +13,13 @@ import { UNREPORTED_COST } from '../../../kv/slices.ts';
 import type { Work } from '../../../kv/work.ts';
 import { type Counts, hasUnmerged, type Records } from '../records.ts';
 import { type Added, Changes, writeChange } from './changes.ts';
-import { FragmentCursor, MergedFragments, sortFragments } from './fragments.ts';
+import { type FragmentCursor, sortFragments } from './fragments.ts';
 import { mergeList } from './merge_list.ts';
-import { bufferName, FRAGMENT_BYTE_COST, LAST_NAME, type Run, Runs } from './runs.ts';
+import { bufferName, FRAGMENT_BYTE_COST, LAST_NAME, pagesOf, type Run, Runs } from './runs.ts';
 
 /** These decide what an entry writes, so all replicas must have the same values. */
-const BUFFER_BYTES = size('search-buffer-bytes', 32 * 1024, 64);
-const BUFFER_RECORDS = 64;
+const BUFFER_BYTES = size('search-buffer-bytes', 64 * 1024, 64);
+const BUFFER_RECORDS = 128;
 /** A document with more changes than so many buffers hold is written in several runs. */
 const DOCUMENT_BUFFERS = 8;
 const RUNS_JOINED = size('search-runs-joined', 8, 2);
@@ -95,10 +95,9 @@ export class BufferedLists implements ListWriter {
     fragments.range(this.#changes.view(), 0, this.#changes.length);
     while (counts.buffered > 0) this.#records.delete(bufferName(--counts.buffered));
     [counts.bufferedBytes, this.#changes.length] = [0, 0];
-    const sorted = FragmentCursor.of(sortFragments(fragments.view()));
+    const sorted = sortFragments(fragments.view());
     yield FRAGMENT_BYTE_COST * fragments.length;
-    const lists = new MergedFragments(sorted.next() ? [sorted] : []);
-    const run = yield* runs.write(lists, Math.max(1, Math.round(fragments.length / BUFFER_BYTES.value)));
+    const run = yield* runs.write([sorted], Math.max(1, Math.round(fragments.length / BUFFER_BYTES.value)));
     runs.all.push(run);
     return run;
   }
@@ -123,7 +122,7 @@ export class BufferedLists implements ListWriter {
     while (end < runs.all.length && weightOf(runs.all.slice(first, end)) < weight) end++;
     const joined = runs.all.slice(first, end);
     if (weightOf(joined) < weight) return;
-    const whole = yield* runs.write(runs.listsOf(joined), weightOf(joined));
+    const whole = yield* runs.write(pagesOf(runs.listsOf(joined)), weightOf(joined));
     for (const run of joined) runs.erase(run, '', LAST_NAME);
     runs.all.splice(first, joined.length, whole);
   }

@@ -95,23 +95,22 @@ export class Runs {
     }
   }
 
-  /** Writes a run. The caller adds it to `all`. */
-  *write(lists: MergedFragments, weight: number): Work<Run> {
+  /**
+   * Writes a run. The caller adds it to `all`.
+   * @param parts Sorted fragments. A part may change once the next is asked for.
+   */
+  *write(parts: Iterable<Uint8Array>, weight: number): Work<Run> {
     const run = { number: ++this.#counts.lastRun, weight };
-    const [page, names] = [new ByteWriter(2 * PAGE_BYTES.value), new ByteWriter(256)];
+    const names = new ByteWriter(256);
     const ends: number[] = [];
-    for (let hasMore = lists.next(); hasMore; page.length = 0) {
-      let lastStart = 0;
-      for (; hasMore && page.length < PAGE_BYTES.value; hasMore = lists.next()) {
-        lastStart = page.length;
-        lists.writeTo(page);
+    for (const part of parts)
+      for (const last = FragmentCursor.of(part); last.end < part.length; ) {
+        const start = last.end;
+        while (last.end - start < PAGE_BYTES.value && last.skip());
+        names.range(part, last.nameStart, last.nameEnd);
+        this.#records.put(pageName(run, ends.push(names.length) - 1), part.subarray(start, last.end));
+        yield recordCost(0, 0) + FRAGMENT_BYTE_COST * (last.end - start);
       }
-      const last = FragmentCursor.of(page.view().subarray(lastStart));
-      last.skip();
-      names.range(last.bytes, last.nameStart, last.nameEnd);
-      this.#records.put(pageName(run, ends.push(names.length) - 1), page.view());
-      yield recordCost(0, page.length) + FRAGMENT_BYTE_COST * page.length;
-    }
     this.#records.put(directoryName(run), Directory.encode(ends, names.view()));
     return run;
   }
@@ -194,6 +193,18 @@ class Directory {
     const text = this.#text;
     return (text.charCodeAt(3 * at) << 16) | (text.charCodeAt(3 * at + 1) << 8) | text.charCodeAt(3 * at + 2);
   }
+}
+
+/** The lists, a page at a time. */
+export function* pagesOf(lists: MergedFragments): Generator<Uint8Array> {
+  const page = new ByteWriter(2 * PAGE_BYTES.value);
+  while (lists.next()) {
+    lists.writeTo(page);
+    if (page.length < PAGE_BYTES.value) continue;
+    yield page.view();
+    page.length = 0;
+  }
+  yield page.view();
 }
 
 function findChanges(

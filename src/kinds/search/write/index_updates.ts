@@ -5,7 +5,7 @@ import { sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import { equalBytes } from '../../../codec/bytes.ts';
-import { covers, followWrites, type Update } from '../../../kv/records/followed_index.ts';
+import { covers, type Update } from '../../../kv/records/followed_index.ts';
 import { keyInStoreKey } from '../../../kv/records/key_space.ts';
 import type { Cells } from '../../../kv/records/key_value_store.ts';
 import type { FollowerHost } from '../../../kv/records/kind.ts';
@@ -65,16 +65,20 @@ export class IndexUpdates {
   *follow(writtenKeys: readonly Uint8Array[]): Work<void> {
     const store = this.#store;
     const indexes = searchIndexes(store.state.catalogue);
-    const left = new Set<Uint8Array>();
-    const updates = this;
-    yield* followWrites(indexes, writtenKeys, function* (index, keys, bytesMax) {
+    let left: Set<Uint8Array> | null = null;
+    for (const index of indexes) {
+      const keys = writtenKeys.filter((key) => covers(index, key));
+      yield writtenKeys.length / 16;
       // A vector index writes no more than the key holds, and VSEARCH knows no stale keys.
-      const mayLeave = !updates.hasRoom && index.vectorPath === undefined;
-      const read = mayLeave ? 0 : yield* updates.update(index, keys, bytesMax);
-      for (let at = read; at < keys.length; at++) if (left.add(keys[at]).size % 4096 === 0) yield 500;
-      return read;
-    });
-    if (left.size === 0) return;
+      const isUpdated = keys.length > 0 && (this.hasRoom || index.vectorPath !== undefined);
+      const read = isUpdated ? yield* this.update(index, keys, Number.POSITIVE_INFINITY) : 0;
+      for (let at = read; at < keys.length; at++) {
+        left ??= new Set();
+        left.add(keys[at]);
+        if (at % 4096 === 4095) yield 500;
+      }
+    }
+    if (left === null) return;
     sometimes('an entry leaves stale keys to the ticks');
     const batch = { lastIndex: Math.max(...indexes.map(({ id }) => id)), keys: [...left] };
     const staleKeys = yield* queueKeys(store.unwatched, store.state.catalogue.staleKeys ?? null, batch);
