@@ -101,6 +101,19 @@ describe('a cursor', () => {
     expect(clients.map(heldBy)).toEqual([0, 0, 0]);
   });
 
+  it('gives up its rows when memory is short, and still goes on', () => {
+    const memory = rig.machine(1).node?.internals.clients.memory;
+    if (memory === undefined) throw new Error('node 1 is down');
+    const pressing = () => {
+      memory.isPressed = true;
+      rig.run(300);
+      memory.isPressed = false;
+      expect(heldBy(client)).toBe(0);
+      return client;
+    };
+    expect(readAll(client, OLDEST_50, pressing)).toEqual(keysUpTo(50));
+  });
+
   it('gives a revision with each page to a reader that asks for one', () => {
     const [, cursor] = client.ask(OLDEST_50);
     const [, [[, ...rows]]] = client.ask(`READ STALE REV FT.CURSOR READ i ${cursor}`);
