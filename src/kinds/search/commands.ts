@@ -45,13 +45,14 @@ export const SEARCH_COMMANDS = [
           'Creates a search index',
         ],
         [3, ANY],
-        (words) => {
+        (words, context) => {
           const index = nameIn(words);
-          return {
-            index,
-            action: 'create',
-            text: JSON.stringify(new Schema(parseDefinition(words)).definition),
-          };
+          const given = parseDefinition(words);
+          // A filter must still work during an upgrade, and so gets the rules that all nodes have.
+          const definition = mayUse(context, PeerRevision.SearchChanges)
+            ? given
+            : { ...given, rules: 1 as const };
+          return { index, action: 'create', text: JSON.stringify(new Schema(definition).definition) };
         },
       ),
       'FT.ALTER': writes(
@@ -186,15 +187,19 @@ export const SEARCH_COMMANDS = [
   }),
 ];
 
-function writes(help: Help, args: readonly [number, number], parse: (words: Words) => Change): Documented {
+function writes(
+  help: Help,
+  args: readonly [number, number],
+  parse: (words: Words, context: CommandContext) => Change,
+): Documented {
   return {
     ...{ group: 'search', access: 'write', keys: 'none', categories: ['write', 'search'], help, args },
-    parse: (words, { bucket }) =>
+    parse: (words, context) =>
       refusing(() => {
-        const change = parse(new Words(words));
+        const change = parse(new Words(words), context);
         if (change.text.length > DEFINITION_BYTES_MAX)
           refuse(`a definition has at most ${DEFINITION_BYTES_MAX} bytes`);
-        return ask({ type: 'search-define', bucket, ...change });
+        return ask({ type: 'search-define', bucket: context.bucket, ...change });
       }),
   };
 }
