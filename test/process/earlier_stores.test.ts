@@ -31,6 +31,7 @@ import { HELD as ORIGINS } from '../fixtures/with_origins.ts';
 import { HELD as OWN_ANSWERS } from '../fixtures/with_own_answers.ts';
 import { HELD as REDIS_8_COMMANDS } from '../fixtures/with_redis_8_commands.ts';
 import { HELD as RESIDENT_VALUES } from '../fixtures/with_resident_values.ts';
+import { HELD as RUNS } from '../fixtures/with_runs.ts';
 import { HELD as SEARCH } from '../fixtures/with_search.ts';
 import { HELD as SECOND_VERSIONS } from '../fixtures/with_second_versions.ts';
 import { HELD as SHARDED_COLLECTIONS } from '../fixtures/with_sharded_collections.ts';
@@ -137,6 +138,7 @@ it.each([
   ['with-own-answers', '7b33cfd0', OWN_ANSWERS],
   ['with-jumps', 'd292347e', JUMPS],
   ['with-finished-upgrade', 'ccf32344', FINISHED_UPGRADE],
+  ['with-runs', 'c81ba9bc', RUNS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
