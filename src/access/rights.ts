@@ -129,6 +129,11 @@ export class Rights {
     };
   }
 
+  /** Whether `restrict` would give the read the patterns that it has. */
+  isCurrentIn(read: Request): boolean {
+    return ('visible' in read ? read.visible : undefined) === this.#visible;
+  }
+
   #mayRun(command: FoundCommand, argument: string | undefined): boolean {
     if (argument !== undefined) return allows(this.user.commands, command, argument);
     let may = this.#decided.get(command);

@@ -9,6 +9,7 @@ import { monotonicMs, nextTurn } from '../io/node/timers.ts';
 import { searchIndexes } from '../kinds/search/define/definition.ts';
 import { Records } from '../kinds/search/records.ts';
 import { dueKeys } from '../kinds/search/write/upkeep.ts';
+import { hasBacklog } from '../kv/records/followed_index.ts';
 import { MergePace } from '../kv/records/merge_pace.ts';
 import { written } from './bucket.ts';
 import type { Engine } from './engine.ts';
@@ -72,7 +73,8 @@ export class SearchTicks {
     await nextTurn();
     const { outOfSpace, machine } = this.#engine;
     // A tick may use the disk's reserve, which is meant for deletions.
-    if (outOfSpace !== null && (machine.isIndexing || merges))
+    const isBuilding = searchIndexes(machine.state.catalogue).some(hasBacklog);
+    if (outOfSpace !== null && (isBuilding || merges))
       throw new EnvelopeError('NO_SPACE', `a search index cannot be built: ${outOfSpace.message}`);
     await written(
       this.#engine,

@@ -20,7 +20,7 @@ import { type BatchDone, isDamage, isUnavailable, valueBytes } from '../kv/opera
 import { isInPieces, LongAnswer } from '../kv/reads/long_answer.ts';
 import { GuardedRead } from '../kv/reads/stepped_reads.ts';
 import type { SteppedRead } from '../kv/records/reading.ts';
-import type { PointRead, Read } from '../kv/requests/request.ts';
+import type { LongRead, PointRead, Read } from '../kv/requests/request.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
 import { recordCost, SLICE_COST } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
@@ -63,6 +63,8 @@ const PARSE_WEIGHT = 16;
 
 /** How many long reads may be in progress at once, since each may build a large reply. Further ones wait in a queue. */
 const LONG_READS = size('concurrent-long-reads', 8, 1);
+/** About a millisecond. */
+const TRIAL_RECORDS = 2500;
 const QUEUED_MAX = 1024;
 const TOO_MANY = errorResult('overloaded', `overloaded: ${QUEUED_MAX} long scans wait already`);
 const TOO_MANY_OPEN = errorResult(
@@ -124,6 +126,9 @@ export class ReadBatches {
         return;
       }
       if (isLongRead(read) && isCollectionScan(read) && stateMachine.readMemory?.hasRoom === false) {
+        const short = this.#tryAtOnce(read, batch.groupMs);
+        if (short !== null && !this.#take(batch, short)) return;
+        if (short !== null) continue;
         this.#waiting.add(batch);
         stateMachine.readMemory.awaitRoom(() => this.#waiting.delete(batch) && this.#continue(batch));
         return;
@@ -152,6 +157,16 @@ export class ReadBatches {
       if (!this.#take(batch, result)) return;
     }
     batch.done({ results, refusal: null });
+  }
+
+  /** A search that ends in a short step holds nothing, so it need not wait for room. Returns null for any other. */
+  #tryAtOnce(read: LongRead, groupMs: number): Result | null {
+    const started = this.#options.stateMachine.readLong(read, groupMs);
+    if (started === 'due') return null;
+    if (!('step' in started)) return started;
+    const result = started.step(TRIAL_RECORDS);
+    if (result === null) started.cancel();
+    return result;
   }
 
   /** Replaces a read that has not begun by one whose result names its source, unless it proves short. */

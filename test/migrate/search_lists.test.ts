@@ -30,6 +30,16 @@ it('takes a filter during an upgrade, with the released rules', () => {
   expect(JSON.parse(text).rules).toBe(1);
 });
 
+it('writes nothing for tags that only come in another order, as the release did', () => {
+  const { store, machine, requestOf } = loneMachine(20);
+  const stored = ['FT.CREATE i SCHEMA g TAG', 'HSET k g a,b,c', 'HSET k g a,c,b'].map((line, at) => {
+    const write = requestOf(line.replace(/(?<=g )a/, 'a'.repeat(300))) as Write;
+    machine.applyWrite(at + 1, { timeMs: 1, write }, 'wanted');
+    return new Records(store, 1).get('kk')?.slice();
+  });
+  expect(stored[2]).toEqual(stored[1] ?? expect.fail());
+});
+
 // The sum is that of release 1.2.0, whose replicas compare digests with ours during an upgrade.
 it('writes the released records for an index until a tick migrates it', () => {
   const { store, machine, requestOf } = loneMachine(20);

@@ -30,7 +30,7 @@ import { refuse, Words } from './words.ts';
 import { ACTIONS, defineIndex } from './write/upkeep.ts';
 
 type Read = RequestOf<'search'>;
-type Change = Pick<RequestOf<'search-define'>, 'index' | 'action' | 'text'>;
+type Change = Pick<RequestOf<'search-define'>, 'index' | 'action' | 'text' | 'migrates'>;
 
 const NAME_BYTES_MAX = 1024;
 const NO_CURSOR = new Uint8Array(0);
@@ -47,12 +47,12 @@ export const SEARCH_COMMANDS = [
         [3, ANY],
         (words, context) => {
           const index = nameIn(words);
-          const given = parseDefinition(words);
+          const { definition } = new Schema(parseDefinition(words));
+          if (mayUse(context, PeerRevision.SearchChanges))
+            return { index, action: 'create', text: JSON.stringify(definition), migrates: true };
           // A filter must still work during an upgrade, and so gets the rules that all nodes have.
-          const definition = mayUse(context, PeerRevision.SearchChanges)
-            ? given
-            : { ...given, rules: 1 as const };
-          return { index, action: 'create', text: JSON.stringify(new Schema(definition).definition) };
+          const { definition: released } = new Schema({ ...definition, rules: 1 });
+          return { index, action: 'create', text: JSON.stringify(released) };
         },
       ),
       'FT.ALTER': writes(
@@ -111,9 +111,17 @@ export const SEARCH_COMMANDS = [
     is: 'large-write',
     ...TRAITS,
     label: 'ft.create',
-    fields: { bucket: field.text, index: field.text, action: field.oneOf(...ACTIONS), text: field.text },
-    peerRevision: ({ action, text }) =>
-      action === 'add-synonyms' || needsSearchChanges(text) ? PeerRevision.SearchChanges : 0,
+    fields: {
+      bucket: field.text,
+      index: field.text,
+      action: field.oneOf(...ACTIONS),
+      text: field.text,
+      migrates: field.optional(field.flag),
+    },
+    peerRevision: ({ action, text, migrates }) =>
+      migrates !== undefined || action === 'add-synonyms' || needsSearchChanges(text)
+        ? PeerRevision.SearchChanges
+        : 0,
     apply: defineIndex,
     asSteps: stepsOfDefine,
   }),

@@ -5,14 +5,14 @@
 
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { bytesOfText } from '../../codec/byte_text.ts';
-import { concatBytes } from '../../codec/bytes.ts';
+import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import { hasKey } from '../../codec/slots.ts';
 import { notify } from '../../kv/events/key_events.ts';
 import { type ApplyContext, type Operation, operation } from '../../kv/operations/operation.ts';
 import { keyAfter, keysIn } from '../../kv/records/collections.ts';
 import { laneKey, storeKey } from '../../kv/records/key_space.ts';
 import type { FollowerHost } from '../../kv/records/kind.ts';
-import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { Point, RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
@@ -23,13 +23,13 @@ import type { Work } from '../../kv/work.ts';
 import { findIndex, knownIndex, type SearchIndex } from './define/definition.ts';
 import { Part, Records } from './records.ts';
 import { refuse } from './words.ts';
-import { dueKeys, searchUpkeepOf } from './write/upkeep.ts';
+import { DUE_KEYS_MAX, dueKeys, searchUpkeepOf } from './write/upkeep.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface OtherWrites {
     /**
-     * Deletes a lot of the index's documents, unless it has no more than that. It answers a list of how many, and of where the next
-     * request continues. That is null if none is needed. It answers `nothing` if the drop has its answer already.
+     * Deletes a lot of the index's documents, unless it has no more than that. It answers a list of how many, of where the next
+     * request continues, or null if none is needed, and of the index's name. It answers `nothing` if the drop has its answer already.
      */
     'search-delete-lot': {
       readonly bucket: string;
@@ -63,8 +63,9 @@ function* deleteLot(
 ): Work<Result> {
   if (isAnswered(keys, once)) return { type: 'nothing' };
   const index = findIndex(store.state.catalogue, bucket, name);
-  if (index === undefined) return lotResult(0, null);
-  if (isBehind(store, index)) {
+  if (index === undefined) return resultOf(name, 0, null);
+  const lotResult = (count: number, next: Uint8Array | null): Result => resultOf(index.name, count, next);
+  if (isBehind(store, index) || dueIn(store, index).length > 0) {
     for (let left = LOT_CATCH_UPS; left > 0; left--) yield* searchUpkeepOf(store).catchUp();
     const now = knownIndex(store.state.catalogue, bucket, name);
     if (isBehind(store, now)) return lotResult(0, from);
@@ -99,6 +100,8 @@ export function* stepsOfDefine(store: FollowerHost, write: Define): Work<(Point 
     if (lots < TRANSACTION_LOTS_MAX) return;
     refuse('the index has too many documents for FT.DROPINDEX DD in a transaction or script: send it alone');
   };
+  // An expired field may have made a document of a key, or none.
+  if (dueIn(store, indexNow()).length > 0) yield* searchUpkeepOf(store).catchUp();
   for (let catchUps = 0; isBehind(store, indexNow()); catchUps++) {
     check(catchUps / LOT_CATCH_UPS);
     yield* searchUpkeepOf(store).catchUp();
@@ -116,13 +119,18 @@ export function* stepsOfDefine(store: FollowerHost, write: Define): Work<(Point 
   return [...deletes, { ...write, action: 'drop' }];
 }
 
-/** Whether the index lacks some documents, or has some that are none any more. */
+/**
+ * Whether the index lacks some documents, or has many that are none any more. A hash with an expired field stays due until the
+ * sweep, which no catching up changes.
+ */
 function isBehind(store: FollowerHost, index: SearchIndex): boolean {
-  return (
-    Boolean(store.state.catalogue.staleKeys) ||
-    index.backlog !== null ||
-    dueKeys(new Records(store.unwatched, index.id), store.state.nowMs, 1).length > 0
-  );
+  if (store.state.catalogue.staleKeys || index.backlog !== null) return true;
+  const keys = new LiveKeys(store, store.state);
+  return dueIn(store, index).some((key) => keys.find(index.bucket, key) === null);
+}
+
+function dueIn(store: FollowerHost, { id }: SearchIndex): Uint8Array[] {
+  return dueKeys(new Records(store.unwatched, id), store.state.nowMs, DUE_KEYS_MAX);
 }
 
 function lotFrom(records: Records, from: Uint8Array): Uint8Array[] {
@@ -138,12 +146,13 @@ function isAnswered(keys: LiveKeys, [session, number, lane]: readonly (number | 
   return record !== null && answerInLane(record, number) !== null;
 }
 
-function lotResult(count: number, next: Uint8Array | null): Result {
+function resultOf(name: string, count: number, next: Uint8Array | null): Result {
   return {
     type: 'list',
     items: [
       { type: 'count', count },
       { type: 'value', value: next },
+      { type: 'value', value: utf8(name) },
     ],
   };
 }

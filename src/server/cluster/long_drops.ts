@@ -2,6 +2,8 @@
 
 // The package's types need this declaration of the request.
 import '../../kinds/search/drop_documents.ts';
+import { witness } from '../../base/witness.ts';
+import { fromUtf8 } from '../../codec/bytes.ts';
 import { bytesOf, countOf, itemsOf } from '../../kv/requests/division.ts';
 import type { Request, RequestOf } from '../../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../../kv/requests/result.ts';
@@ -14,6 +16,8 @@ import type { Shards } from './shards.ts';
 export interface Lots {
   readonly hasDeleted: boolean;
   readonly failure: Result | null;
+  /** The name of their index, if it is known. An alias may move meanwhile. */
+  readonly index?: string;
 }
 
 const START = new Uint8Array(0);
@@ -33,7 +37,8 @@ export function resultAfter({ hasDeleted }: Lots, result: Result): Result {
 
 export function* deleteLots(shards: Shards, request: Request, requester: Requester): Task<Lots> {
   const { map, first, sessions, options } = shards;
-  const { bucket, index } = dropIn(request) ?? { bucket: '', index: '' };
+  const bucket = dropIn(request)?.bucket ?? '';
+  let index = dropIn(request)?.index ?? '';
   const once =
     'number' in request
       ? [request.session, request.number, ...('lane' in request ? [request.lane ?? 0] : [])]
@@ -50,7 +55,7 @@ export function* deleteLots(shards: Shards, request: Request, requester: Request
     const open = (places.size === 0 ? targets.slice(0, 1) : targets).filter(
       (one) => places.get(one) !== null,
     );
-    if (open.length === 0) return { hasDeleted, failure: null };
+    if (open.length === 0) return { hasDeleted, failure: null, index };
     if (requester.hasGivenUp) return { hasDeleted, failure: CALLER_GONE };
     const answers = yield open.map((target) => ({
       target,
@@ -59,7 +64,8 @@ export function* deleteLots(shards: Shards, request: Request, requester: Request
     }));
     const results = answers.map(([result]) => result);
     for (const [at, result] of results.entries()) {
-      const [count, next] = itemsOf(result);
+      const [count, next, name] = itemsOf(result);
+      if (result.type === 'list') index = fromUtf8(bytesOf(name) ?? START);
       hasDeleted ||= countOf(count) > 0;
       if (result.type === 'list') places.set(open[at], bytesOf(next));
     }
@@ -69,6 +75,17 @@ export function* deleteLots(shards: Shards, request: Request, requester: Request
     else if (!map.isSplit && hasReason(failure, 'wrong-shard')) map.learn(0);
     else return { hasDeleted, failure };
   }
+}
+
+/** The drop that follows the lots. Once they have deleted documents, it names their index, and not an alias. */
+export function dropAfter({ hasDeleted, index }: Lots, request: Request): Request {
+  const drop = dropIn(request);
+  if (drop === null || !hasDeleted || index === undefined || index === drop.index) return request;
+  const write = { ...drop, index };
+  const named =
+    request.type === 'lane-write' || request.type === 'session-write' ? { ...request, write } : write;
+  witness?.onDerived(named, request);
+  return named;
 }
 
 function dropIn(request: Request): RequestOf<'search-define'> | null {

@@ -23,7 +23,7 @@ import { reportsRevision } from '../connection/command_class.ts';
 import { needsCredit } from '../connection/write_admission.ts';
 import { DEFAULT_TIMEOUTS } from '../options/node_options.ts';
 import { BatchMerger, MERGED_ANSWER_BYTES, type Merged, RUNS_MIN } from './batch_merger.ts';
-import { deleteLots, isLongDrop, type Lots, resultAfter } from './long_drops.ts';
+import { deleteLots, dropAfter, isLongDrop, type Lots, resultAfter } from './long_drops.ts';
 import { targetOf } from './request_target.ts';
 import type { Router } from './routing/router.ts';
 import {
@@ -131,6 +131,7 @@ export class Pipeline {
     this.#perform(drop, deleteLots(this.#shards, drop, requester), requester, (outcome) => {
       const lots: Lots = 'type' in outcome ? { hasDeleted: false, failure: outcome } : outcome;
       this.#done = ([result]) => done([resultAfter(lots, result)]);
+      this.#batch = [dropAfter(lots, drop)];
       if (lots.failure === null) return this.resume();
       if (isUnknown(lots.failure)) this.onUnknown(drop);
       this.#results = [lots.failure];
@@ -234,6 +235,7 @@ export class Pipeline {
       this.#afterRound(results[0]);
       return;
     }
+    this.#refusedAtMs = null;
     this.#batch = results.length === this.#batch.length ? NO_BATCH : this.#batch.slice(results.length);
     this.#done(results);
   };

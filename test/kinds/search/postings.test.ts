@@ -1,6 +1,7 @@
 /** Buffered posting lists and stale keys. A store that was never migrated changes each list at once, and so is the reference. */
 import fc from 'fast-check';
 import { afterEach, expect, it } from 'vitest';
+import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { setTinySizes, sizeNames } from '../../../src/base/sizes.ts';
 import { Hit } from '../../../src/kinds/search/answer/search.ts';
 import { Part, Records } from '../../../src/kinds/search/records.ts';
@@ -15,7 +16,9 @@ import { loneMachine } from '../lone_machine.ts';
 afterEach(() => setTinySizes([]));
 
 function indexed(layout: 'migrated' | 'direct') {
-  const { store, machine, requestOf } = loneMachine();
+  const { store, machine, requestOf } = loneMachine(
+    layout === 'direct' ? OLDEST_PEER_REVISION : PEER_REVISION,
+  );
   const clock = { nowMs: 1 };
   const apply = (write: Write) =>
     machine.applyWrite(store.appliedIndex + 1, { timeMs: clock.nowMs, write }, 'wanted');
@@ -40,7 +43,6 @@ function indexed(layout: 'migrated' | 'direct') {
     while (machine.unmergedBytes !== null) apply({ type: 'tick', merges: true });
   };
   run('FT.CREATE i ON JSON SCHEMA $.t AS t TEXT $.g AS g TAG');
-  if (layout === 'migrated') apply({ type: 'tick', migrates: true });
   const records = new Records(store, machine.state.catalogue.searches?.[0].id ?? 0);
   return { store, machine, clock, apply, run, search, rest, records };
 }

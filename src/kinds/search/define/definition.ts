@@ -97,7 +97,7 @@ declare module '../../../kv/records/live_keys.ts' {
   interface Catalogue {
     /** Absent until the first index is created. */
     readonly searches?: readonly SearchIndex[];
-    /** Indexes buffer the changes of their lists, and may have stale keys. A tick sets it once there is an index. */
+    /** Indexes buffer the changes of their lists, and may have stale keys. `src/migrate` sets it once there is an index. */
     readonly searchLayout?: 2;
   }
 }

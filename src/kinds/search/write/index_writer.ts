@@ -48,6 +48,7 @@ export class IndexWriter {
   readonly #keys: LiveKeys;
   readonly #writeGraph: GraphWriter;
   #hasChanged = false;
+  #writes = 0;
   /** Of the writes since the last pause. */
   #cost = 0;
 
@@ -139,8 +140,9 @@ export class IndexWriter {
     const old = view === null ? EMPTY : slabCopy(view.subarray(header?.offset));
     const { length, vectors } = entries ?? NO_ENTRIES;
     const named = entries?.named.view() ?? EMPTY;
-    const hasChanged = !equalBytes(old, named);
-    if (hasChanged) yield* this.#writeDifference(id, old, named);
+    // Entries that only come in another order are no change.
+    const writes = this.#writes;
+    if (!equalBytes(old, named)) yield* this.#writeDifference(id, old, named);
     const record = pack([id, length], named);
     let bytes = record.length;
     for (const field of this.#schema.fields) {
@@ -148,7 +150,7 @@ export class IndexWriter {
       this.#writeVector(field, id, vectors.get(field.ordinal));
       bytes += field.vector.dimensions;
     }
-    if (!hasChanged) return bytes;
+    if (this.#writes === writes) return bytes;
     if (entries === null) this.#records.delete(Part.Document + key);
     else this.#records.put(Part.Document + key, record);
     counts.documents += Number(entries !== null) - Number(view !== null);
@@ -192,6 +194,7 @@ export class IndexWriter {
   #write(entry: FragmentCursor, id: number, added: Added): void {
     const counts = this.#counts;
     const { bytes, nameStart, nameEnd, start, end } = entry;
+    this.#writes++;
     if (bytes[nameStart] === HEAD) {
       this.#lists.change(entry, id, added);
       this.#cost += this.#lists.changeCost;

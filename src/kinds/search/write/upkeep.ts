@@ -74,6 +74,8 @@ declare module '../../../kv/requests/request.ts' {
       readonly action: (typeof ACTIONS)[number];
       /** A definition, a list of fields or a `SynonymUpdate` as JSON, or an alias. */
       readonly text: string;
+      /** As for a tick. So a store's first index never writes in the old form. */
+      readonly migrates?: boolean | undefined;
     };
   }
 }
@@ -86,7 +88,7 @@ const BACKLOG_KEYS = size('search-backlog-keys', 128, 1);
 const BACKLOG_BYTES = 32 * 1024;
 /** FT.CREATE and FT.ALTER do the work of so many ticks, so that a small index is ready at once. */
 const FIRST_BACKFILLS = size('search-backlog-first-rounds', 2, 1);
-const DUE_KEYS_MAX = 256;
+export const DUE_KEYS_MAX = 256;
 const DELETED_AT_ONCE = 256;
 
 export class SearchUpkeep implements Follower {
@@ -353,8 +355,10 @@ export function dueKeys(records: Records, nowMs: number, countMax: number): Uint
 }
 
 /** Executes FT.CREATE, FT.ALTER, FT.DROPINDEX and the commands for aliases. */
-export function defineIndex({ store, keys }: ApplyContext, write: RequestOf<'search-define'>): Work<Result> {
-  return resultOfChange(searchUpkeepOf(store).define(keys, write));
+export function* defineIndex({ store, keys }: ApplyContext, write: RequestOf<'search-define'>): Work<Result> {
+  const result = yield* resultOfChange(searchUpkeepOf(store).define(keys, write));
+  if (write.migrates === true && result === OK) store.migrate();
+  return result;
 }
 
 /** `OK`, or the refusal that the change throws. */

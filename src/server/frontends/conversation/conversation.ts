@@ -262,12 +262,15 @@ export class Conversation {
         username: this.#client.userName,
       });
     const form = formOf(command);
+    // Rows that were found under earlier rights must not be held for later pages.
+    const isOutdated = request.type === 'search' && this.#client.rights?.isCurrentIn(request) !== true;
+    const remember = isOutdated ? (key: Uint8Array) => this.#remember(key) : this.#remember;
     if (result.type !== 'list' || isWrite(request) || !reportsRevision(request.terms))
-      return answer(dialect, form, result, this.#remember);
+      return answer(dialect, form, result, remember);
     const [revision, inner] = result.items;
     return {
       type: 'array',
-      items: [answer(dialect, 'plain', revision, null), answer(dialect, form, inner, this.#remember)],
+      items: [answer(dialect, 'plain', revision, null), answer(dialect, form, inner, remember)],
     };
   }
 
