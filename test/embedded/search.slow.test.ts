@@ -302,7 +302,7 @@ describe('an index', () => {
     await db.compact();
     await reopen();
     await films().put('up', UP);
-    expect(saveMark.mock.calls.map(([mark]) => mark)).toEqual([20]);
+    expect(saveMark.mock.calls.map(([mark]) => mark)).toEqual([21]);
     saveMark.mockRestore();
   });
 

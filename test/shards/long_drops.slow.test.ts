@@ -1,6 +1,8 @@
 /** FT.DROPINDEX ... DD deletes its documents in log entries of a bounded size. */
 import { expect, it } from 'vitest';
 import { LOT_DOCUMENTS } from '../../src/kinds/search/drop_documents.ts';
+import type { Write } from '../../src/kv/requests/request.ts';
+import { loneMachine } from '../kinds/lone_machine.ts';
 import { type ShardClient, ShardRig } from './rig.ts';
 
 const CREATE = 'FT.CREATE i PREFIX 1 d: SCHEMA n NUMERIC';
@@ -54,4 +56,28 @@ it("a session's repeat of the drop spares a new index of that name", () => {
   expect(client.pipeline(CREATE, drop, CREATE)).toEqual(['OK', 'OK', 'OK']);
   fill(client, 2 * LOT_DOCUMENTS);
   expect(client.pipeline(drop, 'DBSIZE')).toEqual(['OK', 2 * LOT_DOCUMENTS]);
+});
+
+it('keeps to its index when the alias moves meanwhile', () => {
+  const rig = rigOf(1);
+  const [client, other] = [rig.client(), rig.client()];
+  client.pipeline(CREATE, 'FT.ALIASADD a i', 'FT.CREATE spared PREFIX 1 s: SCHEMA n NUMERIC', 'HSET s:1 n 1');
+  fill(client, 4 * LOT_DOCUMENTS);
+  client.send('FT.DROPINDEX a DD');
+  while (other.ask('EXISTS d:1') === 1) rig.run(1);
+  expect([client.poll(), other.ask('FT.ALIASUPDATE a spared')]).toEqual([undefined, 'OK']);
+  expect([client.next(), ...client.pipeline('FT._LIST', 'KEYS *')]).toEqual(['OK', ['spared'], ['s:1']]);
+});
+
+it('passes a hash whose expired field is not swept yet', () => {
+  const { machine, requestOf } = loneMachine();
+  const apply = (write: Write, timeMs = 1) =>
+    machine.applyWrite(machine.appliedIndex + 1, { timeMs, write }, 'wanted');
+  for (const line of [CREATE, 'HSET d:1 n 1 other 2', 'HPEXPIRE d:1 5 FIELDS 1 other'])
+    apply(requestOf(line) as Write);
+  const lot = apply(
+    { type: 'search-delete-lot', bucket: 'b', index: 'i', from: new Uint8Array(0), once: [] },
+    100,
+  );
+  expect(lot).toMatchObject({ items: [{ count: 0 }, { value: null }, {}] });
 });

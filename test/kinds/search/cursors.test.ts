@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
+import { setTinySizes } from '../../../src/base/sizes.ts';
 import { type ShardClient, ShardRig } from '../../shards/rig.ts';
 
 const OLDEST_50 = 'FT.AGGREGATE i * LOAD 1 @__key SORTBY 1 @n MAX 50 WITHCURSOR COUNT 10';
@@ -136,6 +137,22 @@ describe('a cursor', () => {
       return reader;
     };
     expect(readAll(reader, OLDEST_50, narrow)).toEqual([...keysUpTo(10), ...keysUpTo(50, 40)]);
+  });
+
+  it('holds no rows if the rights change while it runs', () => {
+    client.ask('ACL SETUSER reader on >secret ~* +@all');
+    const reader = rig.client(1);
+    reader.ask('AUTH reader secret');
+    for (const other of [2, 3]) rig.machine(other).disk.setFaults({ syncUs: { min: 20_000, max: 20_000 } });
+    setTinySizes(['search-backlog-keys']);
+    client.pipeline('FT.DROPINDEX i', 'FT.CREATE i SCHEMA n NUMERIC');
+    reader.send(OLDEST_50);
+    rig.run(10);
+    client.ask('ACL SETUSER reader resetkeys ~k4?');
+    expect(reader.poll()).toBeUndefined();
+    const [, cursor] = reader.next();
+    setTinySizes([]);
+    expect(readAll(reader, `FT.CURSOR READ i ${cursor}`)).toEqual(keysUpTo(50, 40));
   });
 
   it('outlives its node', () => {

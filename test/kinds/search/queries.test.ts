@@ -112,7 +112,7 @@ it.each([
   expect(names.join(' ').replaceAll('f:', '')).toBe(found);
 });
 
-it('only a definition that the last release would index otherwise waits for the end of an upgrade', () => {
+it('only a field that the last release cannot index waits for the end of an upgrade', () => {
   const old = new ShardRig(1, { peerRevision: OLDEST_PEER_REVISION }).client();
   const replies = old.pipeline(
     'FT.CREATE i SCHEMA "phonetic":" TEXT',
@@ -120,5 +120,5 @@ it('only a definition that the last release would index otherwise waits for the 
     'FT.CREATE j SCHEMA s GEOSHAPE',
     'FT.ALTER i SCHEMA ADD t TEXT PHONETIC dm:en',
   );
-  expect(replies).toEqual(['OK', ...Array(3).fill(expect.stringMatching(/upgrade/))]);
+  expect(replies).toEqual(['OK', 'OK', ...Array(2).fill(expect.stringMatching(/upgrade/))]);
 });
