@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { byteTextOf } from '../../../src/codec/byte_text.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { isLanguage, STEMMERS } from '../../../src/kinds/search/define/stemmers.ts';
-import { soundOf, uncachedStemOf } from '../../../src/kinds/search/define/text.ts';
+import { decodedText, soundOf, uncachedStemOf } from '../../../src/kinds/search/define/text.ts';
 import { folded } from '../../../src/kinds/search/folding.ts';
 
 const WORDS =
@@ -28,7 +28,18 @@ it('letter case is folded as it was pinned', () => {
 
 it('stems are as they were pinned', () => {
   const words = WORDS.map((word) => folded(byteTextOf(utf8(word))));
-  const languages = Object.keys(STEMMERS).filter(isLanguage);
+  const languages = Object.keys(STEMMERS)
+    .filter(isLanguage)
+    .filter((name) => name !== 'hindi');
+  const inHindi = (word: string) => decodedText(uncachedStemOf(byteTextOf(utf8(word)), 'hindi'));
+  expect(['लड़कियाँ', 'लड़कों', 'किताबें', 'खाएगा'].map(inHindi)).toMatchInlineSnapshot(`
+    [
+      "लड़क",
+      "लड़क",
+      "किताब",
+      "ख",
+    ]
+  `);
   expect(words.slice(0, 5).map((word) => uncachedStemOf(word, 'english'))).toEqual([
     'run',
     'generous',

@@ -8,10 +8,12 @@ import type { Selection } from '../parse/options.ts';
 import {
   type Clause,
   clausesIn,
+  isMergeable,
   type Nearness,
   type Pattern,
   RELATIONS,
   type VectorTerms,
+  withParts,
 } from '../parse/query.ts';
 import { parseNumber } from '../values.ts';
 import { refuse } from '../words.ts';
@@ -46,9 +48,11 @@ interface Scope {
 export function explain(schema: Schema, selection: Selection): string {
   checkQuery(schema, selection);
   const { query, inKeys, inFields } = selection;
-  const { clause, nearest } = query;
-  if (clausesIn(clause).length > CLAUSES_MAX)
-    refuse(`FT.EXPLAIN takes a query of at most ${CLAUSES_MAX} clauses`);
+  const { nearest, written = query.clause } = query;
+  const clauses = clausesIn(query.clause);
+  if (clauses.length > CLAUSES_MAX) refuse(`FT.EXPLAIN takes a query of at most ${CLAUSES_MAX} clauses`);
+  const isOrdered = selection.isInOrder || clauses.some((one) => one.is === 'and' && one.isInOrder);
+  const clause = isOrdered ? query.clause : regrouped(written, selection.dialect);
   const fields = schema.fields.filter(({ type }) => type === 'TEXT');
   const all = { fields, prefix: '', stemsPrefix: '', hasSounds: fields.some(isSounded) };
   let shown = new Explainer(schema, selection).show(
@@ -65,6 +69,19 @@ export function explain(schema: Schema, selection: Selection): string {
         : { text: 'VECTOR {', parts: [shown], end: `} => {${text}` };
   }
   return textOf(shown ?? { text: '<empty>' }, 0);
+}
+
+/**
+ * Nests a clause as Redis shows it: two operands join the first one if it is of their kind, and from dialect 2 on otherwise the second.
+ * That may change the order of the parts, so it is not for a query whose order counts.
+ */
+function regrouped(given: Clause, dialect: number): Clause {
+  const clause = withParts(given, (part) => regrouped(part, dialect));
+  if ((clause.is !== 'and' && clause.is !== 'or') || clause.parts.length < 2) return clause;
+  const [first, second, ...rest] = clause.parts;
+  if (isMergeable(first, clause.is)) return { ...clause, parts: [...first.parts, second, ...rest] };
+  const joinsSecond = dialect > 1 && isMergeable(second, clause.is);
+  return joinsSecond ? { ...clause, parts: [...second.parts, first, ...rest] } : clause;
 }
 
 class Explainer {
@@ -201,16 +218,19 @@ function wordOf(word: ByteText, prefix: string): Shown {
 
 function tagOf(pattern: Pattern): Shown {
   if (pattern.is !== 'equal') return { text: patternText(pattern) };
-  const { text, words } = pattern;
-  return words === undefined
-    ? wordOf(text, '')
+  const { text, words = [text] } = pattern;
+  return words.length === 1
+    ? wordOf(words[0], '')
     : { text: 'INTERSECT {', parts: words.map((one) => wordOf(one, '')) };
 }
 
 function patternText({ is, text }: Pattern): string {
   const before = is === 'suffix' || is === 'infix' ? '*' : '';
   const after = is === 'prefix' || is === 'infix' ? '*' : '';
-  return `${is.toUpperCase()}{${before}${decodedText(text)}${after}}`;
+  // The escapes of a wildcard pattern stay where they change its meaning.
+  const shown =
+    is === 'wildcard' ? text.replace(/\\(.)/gs, (all, one) => ('*?\\'.includes(one) ? all : one)) : text;
+  return `${is.toUpperCase()}{${before}${decodedText(shown)}${after}}`;
 }
 
 function vectorText({ parameter, field, attributes = [], alias }: VectorTerms): string {

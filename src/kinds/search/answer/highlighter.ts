@@ -7,8 +7,8 @@ import type { Steps } from '../../../kv/records/reading.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import { exponentOf } from '../../json/floats.ts';
-import { type Field, has } from '../define/schema.ts';
-import { isLanguage, type Language } from '../define/stemmers.ts';
+import { type Field, has, languageOf } from '../define/schema.ts';
+import type { Language } from '../define/stemmers.ts';
 import { type Finder, MarkedText } from '../highlight/marked_text.ts';
 import { QueryTerms } from '../highlight/query_terms.ts';
 import { type IndexView, LOOKUP_WORK } from '../match/index_view.ts';
@@ -103,8 +103,7 @@ export class Highlighter {
     const { language, languageField } = this.#view.schema.definition;
     if (languageField === undefined) return language;
     this.#view.reading.spend(LOOKUP_WORK);
-    const own = textIn(yield* this.#loader.stored(id, languageField)).toLowerCase();
-    return isLanguage(own) ? own : language;
+    return languageOf(this.#view.schema.definition, textIn(yield* this.#loader.stored(id, languageField)));
   }
 
   /** The inverse document frequency of the scorer TFIDF. */

@@ -58,7 +58,10 @@ export interface FieldDefinition {
 }
 
 export interface Definition {
-  /** The version of the rules for words, letter case and stems: see `text.ts`. 2 differs only in its `strict` filter, and is for those with a filter. */
+  /**
+   * The version of the rules for words, letter case and stems: see `text.ts`. 2 has a `strict` filter, knows Hindi in a language field,
+   * and reads the JSONPath `$name` as `$.name`. Only definitions that may meet one of these get it.
+   */
   readonly rules: 1 | 2;
   readonly on: 'HASH' | 'JSON';
   readonly prefixes: readonly ByteText[];
@@ -116,7 +119,7 @@ export function noSuchIndex(name: string): string {
 
 /** Whether the JSON of a definition, or of its fields, needs `PeerRevision.SearchChanges`. Within a JSON string, quotes are escaped. */
 export function needsSearchChanges(text: string): boolean {
-  return /"rules":2|"phonetic":"|"coordinates":"/.test(text);
+  return /"rules":2|"language":"hindi"|"phonetic":"|"coordinates":"/.test(text);
 }
 
 const NONE: readonly SearchIndex[] = [];

@@ -26,6 +26,8 @@ const FIELDS_MAX = 1024;
 const WEIGHT_MAX = 1_000_000;
 /** They change no record. NOFREQS changes scores, NOOFFSETS and NOHL forbid highlights, and the rest only let Redis save memory. */
 const HINTS = ['MAXTEXTFIELDS', 'NOOFFSETS', 'NOHL', 'NOFIELDS', 'NOFREQS'];
+/** Existing keys are always indexed in the background, and Redis has no index of scores either. */
+const WITHOUT_EFFECT = ['ASYNC', 'NOSCOREIDX'];
 const COMMON_FLAGS: readonly Flag[] = ['SORTABLE', 'UNF', 'NOINDEX', 'INDEXMISSING'];
 const FLAGS_BY_TYPE: Readonly<Record<FieldType, readonly Flag[]>> = {
   TEXT: [...COMMON_FLAGS, 'NOSTEM', 'WITHSUFFIXTRIE', 'INDEXEMPTY'],
@@ -47,13 +49,14 @@ export function parseDefinition(words: Words): Definition {
     options,
     fields: [],
   };
+  let idleSeconds: number | null = null;
   while (!words.take('SCHEMA')) {
     if (!words.hasMore) refuse('No schema found');
     const keyword = words.keyword();
     if (keyword === 'ON') made.on = words.oneOf('ON', ['HASH', 'JSON']);
     else if (keyword === 'PREFIX')
       made.prefixes = words.counted(keyword).all((each) => byteTextOf(each.bytes(keyword)));
-    else if (keyword === 'FILTER') [made.filter, made.rules] = [words.text(keyword), 2];
+    else if (keyword === 'FILTER') made.filter = words.text(keyword);
     else if (keyword === 'LANGUAGE') made.language = parseLanguage(words);
     else if (keyword === 'LANGUAGE_FIELD') made.languageField = words.text(keyword);
     else if (keyword === 'SCORE') made.score = parseScore(words);
@@ -66,10 +69,11 @@ export function parseDefinition(words: Words): Definition {
       if (!words.take('ENABLE') && !words.take('DISABLE'))
         refuse('Invalid argument for `INDEXALL`, use ENABLE/DISABLE as an argument');
     } else if (keyword === 'SKIPINITIALSCAN' || HINTS.includes(keyword)) options.push(keyword);
-    else if (keyword === 'TEMPORARY') leftOut('a TEMPORARY index');
-    // Existing keys are always indexed in the background.
-    else if (keyword !== 'ASYNC') words.unknown();
+    else if (keyword === 'TEMPORARY') idleSeconds = words.integer(keyword, 0);
+    else if (!WITHOUT_EFFECT.includes(keyword)) words.unknown();
   }
+  if (idleSeconds !== null) leftOut('a TEMPORARY index');
+  if (made.filter !== undefined || made.languageField !== undefined || made.on === 'JSON') made.rules = 2;
   if (options.includes('NOFIELDS') && options.includes('MAXTEXTFIELDS'))
     refuse('MAXTEXTFIELDS cannot be used with NOFIELDS');
   if (made.prefixes.length > PREFIXES_MAX || made.prefixes.some(({ length }) => length > PREFIX_BYTES_MAX))

@@ -14,6 +14,7 @@ import {
   type Flag,
   type SearchIndex,
 } from './definition.ts';
+import { isLanguage, type Language } from './stemmers.ts';
 import { DEFAULT_STOP_WORDS } from './text.ts';
 
 const FIELDS_MAX = 1024;
@@ -37,6 +38,17 @@ export function parsePath(on: Definition['on'], text: string): Path {
   return on === 'HASH' ? utf8(text) : parseQuery(text);
 }
 
+/** As in Redis, a schema may leave out the dot after `$`. To the `JSON.*` commands, `$name` is a member of that name. */
+function pathIn({ on, rules }: Definition, text: string): Path {
+  return parsePath(on, on === 'JSON' && rules > 1 ? text.replace(/^\$(?=\w)/, '$$.') : text);
+}
+
+/** @param named The value of the document's language field. */
+export function languageOf({ language, rules }: Definition, named: string): Language {
+  const own = named.toLowerCase();
+  return isLanguage(own) && (rules > 1 || own !== 'hindi') ? own : language;
+}
+
 export class Schema {
   readonly definition: Definition;
   readonly fields: readonly Field[];
@@ -50,7 +62,7 @@ export class Schema {
 
   /** @throws Refused */
   constructor(definition: Definition) {
-    const { on, fields, filter, stopWords = DEFAULT_STOP_WORDS } = definition;
+    const { fields, filter, stopWords = DEFAULT_STOP_WORDS } = definition;
     if (fields.length > FIELDS_MAX) refuse(`an index has at most ${FIELDS_MAX} fields (max search fields)`);
     if (JSON.stringify(definition).length > DEFINITION_BYTES_MAX)
       refuse(`a definition has at most ${DEFINITION_BYTES_MAX} bytes`);
@@ -59,7 +71,7 @@ export class Schema {
       ...field,
       ordinal,
       text: fieldText(ordinal),
-      parsedPath: parsePath(on, field.path),
+      parsedPath: pathIn(definition, field.path),
     }));
     for (const field of this.fields) {
       if (this.#byName.has(field.name)) refuse(`Duplicate field in schema - ${field.name.slice(0, 64)}`);
@@ -70,7 +82,8 @@ export class Schema {
       filter === undefined ? null : parseExpression(filter, definition.rules === 1 ? 'stored' : 'strict');
     const { languageField, scoreField, payloadField } = definition;
     for (const name of [languageField, scoreField, payloadField, ...(this.filter?.names ?? [])])
-      if (name !== undefined) this.otherPaths.set(name, this.field(name)?.parsedPath ?? parsePath(on, name));
+      if (name !== undefined)
+        this.otherPaths.set(name, this.field(name)?.parsedPath ?? pathIn(definition, name));
     this.paths = [...this.fields.map(({ parsedPath }) => parsedPath), ...this.otherPaths.values()];
   }
 

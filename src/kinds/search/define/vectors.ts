@@ -45,6 +45,28 @@ export function vectorOfBlob(blob: Uint8Array, { type, dimensions }: VectorDefin
   return finite(new Float32Array(dimensions).map((_zero, at) => read(view, bytes * at)));
 }
 
+export function doublesOfBlob(blob: Uint8Array): number[] {
+  const view = new DataView(blob.buffer, blob.byteOffset, blob.length);
+  return Array.from({ length: blob.length >> 3 }, (_none, at) => view.getFloat64(8 * at, true));
+}
+
+/** Like `reportedDistance`, with all the digits of FLOAT64. */
+export function preciseDistance(
+  { metric }: VectorDefinition,
+  one: readonly number[],
+  other: readonly number[],
+): number {
+  let [gaps, products, ownSquares, otherSquares] = [0, 0, 0, 0];
+  for (let at = 0; at < one.length; at++) {
+    gaps += (one[at] - other[at]) * (one[at] - other[at]);
+    products += one[at] * other[at];
+    ownSquares += one[at] * one[at];
+    otherSquares += other[at] * other[at];
+  }
+  if (metric !== 'COSINE') return metric === 'L2' ? gaps : 1 - products;
+  return products === 0 ? 1 : 1 - Math.max(-1, Math.min(1, products / Math.sqrt(ownSquares * otherSquares)));
+}
+
 /** @throws Refused */
 export function vectorOfNumbers(numbers: readonly unknown[], { dimensions }: VectorDefinition): Float32Array {
   if (numbers.length !== dimensions || numbers.some((number) => typeof number !== 'number'))

@@ -1,4 +1,7 @@
-/** Finds the documents whose vectors in one field are nearest to a query's. The field's graph proposes some, and flat vectors are all compared. */
+/**
+ * Finds the documents whose vectors in one field are nearest to a query's. The field's graph proposes some, and flat vectors are all
+ * compared. The index has 32-bit floats, so those found in a FLOAT64 field are measured again, in their documents.
+ */
 
 import { bytesOfText } from '../../../codec/byte_text.ts';
 import type { Holder } from '../../../kv/records/read_memory.ts';
@@ -8,14 +11,23 @@ import { Collection } from '../../vector_set/collection.ts';
 import { Search } from '../../vector_set/search.ts';
 import type { VectorDefinition } from '../define/definition.ts';
 import type { Field } from '../define/schema.ts';
-import { effortOf, metricOf, reportedDistance, vectorOfBlob } from '../define/vectors.ts';
+import {
+  doublesOfBlob,
+  effortOf,
+  metricOf,
+  preciseDistance,
+  reportedDistance,
+  vectorOfBlob,
+} from '../define/vectors.ts';
 import type { VectorTerms } from '../parse/query.ts';
 import { idText, lastIdIn, Part } from '../records.ts';
 import { refuse } from '../words.ts';
 import { Best } from './best.ts';
-import type { IdSet } from './id_set.ts';
+import { memoryOfSets } from './hidden.ts';
+import { IdSet } from './id_set.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
 import { END } from './matchers.ts';
+import { storedField } from './stored_field.ts';
 
 export interface Neighbour {
   readonly id: number;
@@ -27,6 +39,9 @@ export interface Neighbour {
 const FIRST_RANGE_COUNT = 16;
 const NEIGHBOUR_BYTES = 80;
 const NEIGHBOUR_WORK = 100;
+const COMPONENT_WORK = 60;
+/** Bounds what 32 bits change in a distance, relative to the radius and to the query's squared length. */
+const ROUNDING = 1e-5;
 
 function byDistance(one: Neighbour, other: Neighbour): number {
   return one.distance - other.distance || one.id - other.id;
@@ -39,6 +54,8 @@ export class Neighbours {
   readonly #field: Field;
   readonly #vector: VectorDefinition;
   readonly #query: Float32Array;
+  /** Null unless the field is FLOAT64. */
+  readonly #doubles: readonly number[] | null;
   readonly #effort: number;
   readonly #measure: (other: Float32Array) => number;
   readonly #expired: ReadonlySet<number> | undefined;
@@ -54,6 +71,7 @@ export class Neighbours {
     this.#field = field;
     this.#vector = vector;
     this.#query = vectorOfBlob(terms.blob, vector);
+    this.#doubles = vector.type === 'FLOAT64' ? doublesOfBlob(terms.blob) : null;
     this.#effort = effortOf(vector, terms.effort);
     this.#measure = distanceFrom(metricOf(vector), this.#query);
     this.#expired = view.expiredVectors.get(graph);
@@ -72,7 +90,7 @@ export class Neighbours {
       if (found.distance <= (best.worst?.distance ?? found.distance) && (accepts?.(found.id) ?? true))
         this.#offer(best, found);
     });
-    return yield* this.#view.reading.run(best.sorted());
+    return yield* this.#sorted(best);
   }
 
   /** Like `nearest`, but it reads the vectors of these documents, and no others. */
@@ -87,11 +105,42 @@ export class Neighbours {
       if (bytes !== null) this.#offer(best, { id, distance: this.#distanceTo(bytes) });
       if (reading.spend(2 * LOOKUP_WORK)) yield;
     }
-    return yield* reading.run(best.sorted());
+    return yield* this.#sorted(best);
   }
 
   /** Visits those that the view shows, in any order. */
   *within(radius: number, visit: (found: Neighbour) => void): Steps<void> {
+    const doubles = this.#doubles;
+    if (doubles === null) return yield* this.#within(radius, visit);
+    const ids = new IdSet(memoryOfSets(this.#view));
+    const squares = this.#vector.metric === 'COSINE' ? 0 : doubles.reduce((sum, one) => sum + one * one, 0);
+    yield* this.#within(radius + ROUNDING * (1 + radius + squares), ({ id }) => ids.add(id));
+    for (let id = ids.candidate(1); id !== END; id = ids.candidate(id + 1)) {
+      const distance = yield* this.#preciseDistance(id, doubles);
+      if (distance !== null && distance <= radius) visit({ id, distance });
+    }
+  }
+
+  *#sorted(best: Best<Neighbour>): Steps<Neighbour[]> {
+    const { reading } = this.#view;
+    const found = yield* reading.run(best.sorted());
+    if (this.#doubles === null) return found;
+    const precise = new Best(found.length, byDistance);
+    for (const { id, distance } of found)
+      this.#offer(precise, { id, distance: (yield* this.#preciseDistance(id, this.#doubles)) ?? distance });
+    return yield* reading.run(precise.sorted());
+  }
+
+  /** Null if the document has no such vector. */
+  *#preciseDistance(id: number, query: readonly number[]): Steps<number | null> {
+    const found = yield* storedField(this.#view, id, this.#field.parsedPath);
+    if (found === undefined) return null;
+    this.#view.reading.spend(COMPONENT_WORK * query.length);
+    const own: number[] = typeof found === 'string' ? [JSON.parse(found)].flat() : doublesOfBlob(found);
+    return own.length === query.length ? preciseDistance(this.#vector, query, own) : null;
+  }
+
+  *#within(radius: number, visit: (found: Neighbour) => void): Steps<void> {
     const view = this.#view;
     const shows = view.hides ? (id: number): boolean => view.shows(id) : null;
     for (

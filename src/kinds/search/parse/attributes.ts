@@ -4,7 +4,7 @@ import type { ByteText } from '../../../codec/byte_text.ts';
 import { EFFORT_MAX } from '../../../vector/spec.ts';
 import { parseNumber } from '../values.ts';
 import { refuse } from '../words.ts';
-import type { Attribute, Clause, Nearness, VectorTerms } from './query.ts';
+import { type Attribute, type Clause, type Nearness, type VectorTerms, withParts } from './query.ts';
 import { excerpt } from './query_lexer.ts';
 
 export const DISTANCE_ATTRIBUTE = 'yield_distance_as';
@@ -129,11 +129,6 @@ function withNearness(clause: Clause, nearness: Nearness): Clause {
 function withSounds(clause: Clause, isPhonetic: boolean): Clause {
   if (clause.is === 'word') return { isPhonetic, ...clause };
   return withParts(clause, (part) => withSounds(part, isPhonetic));
-}
-
-function withParts(clause: Clause, change: (part: Clause) => Clause): Clause {
-  if ('parts' in clause) return { ...clause, parts: clause.parts.map(change) };
-  return 'part' in clause ? { ...clause, part: change(clause.part) } : clause;
 }
 
 function isTrue(name: string, value: ByteText): boolean {

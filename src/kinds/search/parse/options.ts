@@ -106,10 +106,14 @@ export class SelectionParser {
 
   finish(scores: 'wanted' | 'unwanted'): Selection {
     const selection = this.#selection;
-    const { clause, nearest } = parseQuery(this.#text, selection.dialect, this.#parameters);
+    const { clause, nearest, written } = parseQuery(this.#text, selection.dialect, this.#parameters);
     return {
       ...selection,
-      query: { clause: allOf([clause, ...this.filters]), nearest },
+      query: {
+        clause: allOf([clause, ...this.filters]),
+        nearest,
+        written: this.filters.length === 0 ? written : undefined,
+      },
       scorer: scores === 'wanted' ? selection.scorer : null,
     };
   }
@@ -180,6 +184,12 @@ export function parseSearch(words: Words): SearchOptions {
   let sortBy: SearchOptions['sortBy'] = null;
   let columns: Column[] | null = null;
   let marking: Marking | null = null;
+  let hasEmptyNumber = false;
+  // Dialect 1 takes an empty number of a filter for 0.
+  const numberOf = (text: string): number => {
+    hasEmptyNumber ||= text === '';
+    return text === '' ? 0 : parseNumber(text);
+  };
   while (words.hasMore) {
     const keyword = words.keyword();
     if (FLAGS.includes(keyword)) flags.add(keyword);
@@ -192,14 +202,15 @@ export function parseSearch(words: Words): SearchOptions {
     } else if (keyword === 'ADDSCORES') refuse('SEARCH_PARSE_ARGS ADDSCORES is not supported on FT.SEARCH');
     else if (keyword === 'HIGHLIGHT' || keyword === 'SUMMARIZE')
       marking = Marking.with(marking, keyword, words);
-    else if (keyword === 'FILTER') parser.filters.push(parseNumberFilter(words));
-    else if (keyword === 'GEOFILTER') parser.filters.push(parsePlaceFilter(words));
+    else if (keyword === 'FILTER') parser.filters.push(parseNumberFilter(words, numberOf));
+    else if (keyword === 'GEOFILTER') parser.filters.push(parsePlaceFilter(words, numberOf));
     else parser.take(keyword);
   }
   if (columns?.length === 0) flags.add('NOCONTENT');
   const isScored =
     count > 0 && (sortBy === null || flags.has('WITHSCORES') || marking?.isSummarizing === true);
   const selection = parser.finish(isScored ? 'wanted' : 'unwanted');
+  if (hasEmptyNumber && selection.dialect > 1) refuse('Numeric/Geo filter value/s cannot be empty');
   if (flags.has('EXPLAINSCORE') && !flags.has('WITHSCORES'))
     refuse('EXPLAINSCORE must be accompanied with WITHSCORES');
   if (flags.has('EXPLAINSCORE') && clausesIn(selection.query.clause).length > EXPLAINED_CLAUSES_MAX)
@@ -251,22 +262,22 @@ export function withoutAt(name: string): string {
   return name[0] === '@' ? name.slice(1) : name;
 }
 
-function parseNumberFilter(words: Words): Clause {
+function parseNumberFilter(words: Words, numberOf: (text: string) => number): Clause {
   if (words.left < 3) refuse('FILTER requires 3 arguments');
   const field = words.text('FILTER');
   const [[min, excludesMin], [max, excludesMax]] = ['lower', 'upper'].map((end): [number, boolean] => {
     const text = words.text('FILTER');
-    const value = parseNumber(text.replace(/^\(/, ''));
+    const value = numberOf(text.replace(/^\((?=.)/, ''));
     return [Number.isNaN(value) ? refuse(`Bad ${end} range: ${text.slice(0, 64)}`) : value, text[0] === '('];
   });
   return { is: 'numbers', field, min, max, excludesMin, excludesMax };
 }
 
-function parsePlaceFilter(words: Words): Clause {
+function parsePlaceFilter(words: Words, numberOf: (text: string) => number): Clause {
   if (words.left < 5) refuse('GEOFILTER requires 5 arguments');
   const field = words.text('GEOFILTER');
   const numbers = ['<lon>', '<lat>', '<radius>'].map((what) => {
-    const value = parseNumber(words.bytes(what));
+    const value = numberOf(words.text(what));
     return Number.isNaN(value) ? badArguments(what, 'expected a number') : value;
   });
   return circleOf(field, numbers, words.text('GEOFILTER'));

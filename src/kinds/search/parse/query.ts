@@ -5,8 +5,13 @@ import type { Position } from '../../geo/geohash.ts';
 
 /** Selects words or tags. `text` has no escapes, except in a wildcard pattern. */
 export type Pattern =
-  /** A tag may be written as several `words`. */
-  | { readonly is: 'equal'; readonly text: ByteText; readonly words?: readonly ByteText[] }
+  /** A tag may be written as several `words`, which keep their escapes. */
+  | {
+      readonly is: 'equal';
+      readonly text: ByteText;
+      readonly words?: readonly ByteText[];
+      readonly isParameter?: true;
+    }
   | { readonly is: 'prefix' | 'suffix' | 'infix' | 'wildcard'; readonly text: ByteText }
   | { readonly is: 'fuzzy'; readonly text: ByteText; readonly edits: number };
 
@@ -84,6 +89,22 @@ export interface Query {
   readonly clause: Clause;
   /** Keeps only the nearest of the documents that the clause selects. */
   readonly nearest: Nearest | null;
+  /** The clause before its nested conjunctions and unions were merged. */
+  readonly written?: Clause | undefined;
+}
+
+export function withParts(clause: Clause, change: (part: Clause) => Clause): Clause {
+  if ('parts' in clause) return { ...clause, parts: clause.parts.map(change) };
+  return 'part' in clause ? { ...clause, part: change(clause.part) } : clause;
+}
+
+/** Whether the parts of a conjunction or a union may be those of another one of its kind. */
+export function isMergeable(
+  clause: Clause,
+  into: 'and' | 'or',
+): clause is Extract<Clause, { is: 'and' | 'or' }> {
+  if (clause.is !== into) return false;
+  return clause.is !== 'and' || (clause.slop === undefined && clause.isInOrder === undefined);
 }
 
 /** The clause and all below it. */

@@ -19,12 +19,14 @@ import { checkVectorNames, DISTANCE_ATTRIBUTE, withAttributes, withVectorAttribu
 import {
   type Attribute,
   type Clause,
+  isMergeable,
   type Nearest,
   type NumberRange,
   type Pattern,
   type Query,
   RELATIONS,
   type VectorTerms,
+  withParts,
 } from './query.ts';
 import {
   excerpt,
@@ -78,12 +80,24 @@ export function circleOf(
   };
 }
 
-/** Plain conjunctions among the parts are merged into this one, so that the planner sees all their parts together. */
 export function allOf(parts: readonly Clause[]): Clause {
-  if (parts.length === 1) return parts[0];
-  const isPlain = (part: Clause): part is Clause & { is: 'and' } =>
-    part.is === 'and' && part.slop === undefined && part.isInOrder === undefined;
-  return { is: 'and', parts: parts.flatMap((part) => (isPlain(part) ? part.parts : part)) };
+  return parts.length === 1 ? parts[0] : merged({ is: 'and', parts });
+}
+
+/** Merges nested conjunctions and unions, so that the planner sees all their parts together. */
+function merged(clause: Clause): Clause {
+  if (clause.is !== 'and' && clause.is !== 'or') return withParts(clause, merged);
+  const parts: Clause[] = [];
+  const add = (part: Clause): void => {
+    if (isMergeable(part, clause.is)) part.parts.forEach(add);
+    else parts.push(merged(part));
+  };
+  clause.parts.forEach(add);
+  return { ...clause, parts };
+}
+
+function joined(is: 'and' | 'or', parts: readonly Clause[]): Clause {
+  return parts.length === 1 ? parts[0] : { is, parts };
 }
 
 class QueryParser {
@@ -108,7 +122,7 @@ class QueryParser {
     const clause = this.#expression();
     const nearest = this.#dialect > 1 && this.#take('=>') ? this.#nearest(clause) : null;
     if (this.#at < this.#tokens.length - 1) this.#unexpected();
-    return { clause, nearest };
+    return { clause: merged(clause), nearest, written: clause };
   }
 
   get #next(): Token {
@@ -123,8 +137,7 @@ class QueryParser {
   #union(parse: () => Clause): Clause {
     const parts = [parse()];
     while (this.#take('|')) parts.push(parse());
-    if (parts.length === 1) return parts[0];
-    return { is: 'or', parts: parts.flatMap((part) => (part.is === 'or' ? part.parts : part)) };
+    return joined('or', parts);
   }
 
   /** @param ends In dialect 1, what `-` and `~` apply to ends before these signs. */
@@ -133,8 +146,9 @@ class QueryParser {
     for (;;) {
       parts.push(this.#dialect === 1 ? this.#union(() => this.#unary()) : this.#unary());
       const { is, text } = this.#next;
-      if (is === 'end' || (is === 'sign' && !'(-~%*'.includes(text))) return allOf(parts);
-      if (is === 'sign' ? ends.includes(text) : is === 'quoted' && ends.includes('"')) return allOf(parts);
+      if (is === 'end' || (is === 'sign' && !'(-~%*'.includes(text))) return joined('and', parts);
+      if (is === 'sign' ? ends.includes(text) : is === 'quoted' && ends.includes('"'))
+        return joined('and', parts);
     }
   }
 
@@ -193,7 +207,7 @@ class QueryParser {
     const parts: Clause[] = [{ is: 'word', pattern }];
     while (this.#dialect === 1 && pattern.is === 'equal' && isPlainWord(this.#next))
       parts.push({ is: 'word', pattern: this.#pattern() });
-    return allOf(parts);
+    return joined('and', parts);
   }
 
   #fuzzy(): Clause {
@@ -232,10 +246,14 @@ class QueryParser {
   #tags(): Pattern[] {
     const patterns: Pattern[] = [];
     do {
+      const start = this.#at;
       const first = this.#pattern();
-      const words = [first.text];
-      while (first.is === 'equal' && isPlainWord(this.#next, 'quoted')) words.push(this.#text());
-      patterns.push(words.length === 1 ? first : { is: 'equal', text: words.join(' '), words });
+      const texts = [first.text];
+      while (first.is === 'equal' && isPlainWord(this.#next, 'quoted')) texts.push(this.#text());
+      const tokens = this.#tokens.slice(start, this.#at);
+      const words = tokens.map(({ is, text }, at) => (is === 'word' ? text : texts[at]));
+      const origin = tokens[0].is === 'parameter' && { isParameter: true as const };
+      patterns.push(first.is === 'equal' ? { is: 'equal', text: texts.join(' '), words, ...origin } : first);
     } while (this.#take('|'));
     this.#expect('}');
     return patterns;

@@ -16,9 +16,9 @@ import type { Work } from '../../../kv/work.ts';
 import { LATITUDE_MAX, LONGITUDE_MAX, scoreOf } from '../../geo/geohash.ts';
 import { Effort, openJson } from '../../json/json_tree.ts';
 import type { CoordinateSystem } from '../define/definition.ts';
-import { type Field, has, type Schema } from '../define/schema.ts';
+import { type Field, has, languageOf, type Schema } from '../define/schema.ts';
 import { encodeShape, parseShape, SHAPE_BYTES_MAX } from '../define/shape.ts';
-import { isLanguage, type Language } from '../define/stemmers.ts';
+import type { Language } from '../define/stemmers.ts';
 import { normalTag, soundOf, stemOf, trimmed, WordReader } from '../define/text.ts';
 import { vectorOfBlob, vectorOfNumbers } from '../define/vectors.ts';
 import { isTrue } from '../expressions/expression.ts';
@@ -74,8 +74,10 @@ export function* entriesOf(schema: Schema, key: Uint8Array, document: Document):
     others.set(name, value !== null && schema.field(name)?.type === 'NUMERIC' ? numberIn(value) : value);
   }
   if (filter !== null && !isTrue(filter.evaluate(others))) return null;
-  const language = textIn(others.get(definition.languageField)).toLowerCase();
-  const builder = new EntryBuilder(schema, isLanguage(language) ? language : definition.language);
+  const builder = new EntryBuilder(
+    schema,
+    languageOf(definition, textIn(others.get(definition.languageField))),
+  );
   for (const field of schema.fields) {
     try {
       yield* builder.add(field, counted(yield* document.read(field.parsedPath)));
