@@ -252,10 +252,9 @@ describe('an index of JSON', () => {
       { __key: 'far', __score: '0.833333333333' },
       { __key: 'near', __score: '0.5' },
     ]);
-    expect(fused('RANGE 2 RADIUS 2 YIELD_SCORE_AS own COMBINE LINEAR 2 BETA 4 LOAD 2 @n @__score')).toEqual([
-      { n: '[1,9]', own: '0.5', __score: '2' },
-      { __score: '0' },
-    ]);
+    expect(
+      fused('RANGE 2 RADIUS 2 YIELD_SCORE_AS own COMBINE LINEAR 4 ALPHA 1 BETA 4 LOAD 2 @n @__score'),
+    ).toEqual([{ n: '[1,9]', own: '0.5', __score: '2' }, { __score: '0' }]);
   });
 
   it('finds the vectors within a distance', () => {

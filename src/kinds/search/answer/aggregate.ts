@@ -155,6 +155,7 @@ class LineSource {
   readonly #loader: Loader;
   readonly #stages: readonly Stage[];
   readonly #distances: readonly string[];
+  readonly #named: readonly string[];
   readonly #aggregation: Aggregation;
   readonly #lastId: number;
   #batch = { ids: [] as number[], scores: [] as number[] };
@@ -178,6 +179,7 @@ class LineSource {
     );
     this.#stages = stages.slice(0, cutOf(stages));
     this.#distances = distanceNames(selection.query);
+    this.#named = loads.map(({ name }) => name);
     this.#aggregation = aggregation;
     this.#lastId = progress === null ? Number.POSITIVE_INFINITY : lastIdOf(progress, slotOf(view));
   }
@@ -222,7 +224,12 @@ class LineSource {
     for (const stage of stages) {
       let cost = 0;
       if (stage.is === 'load-all') {
-        for (const [name, value] of yield* this.#loader.whole(id))
+        const whole = yield* this.#loader.whole(id);
+        // As in Redis, the fields that a stage names come first.
+        for (const name of this.#named)
+          if (whole.has(name) && !line.columns.has(name)) cost += setColumn(line, name, null, this.held);
+        reading.spend(STAGE_WORK * this.#named.length);
+        for (const [name, value] of whole)
           if (reading.spend(STAGE_WORK + 1000 * setColumn(line, name, value, this.held))) yield;
       } else if (stage.is === 'load') {
         const value = yield* this.#load(id, stage);

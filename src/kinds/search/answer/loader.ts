@@ -167,7 +167,7 @@ export class Loader {
       !has(field, 'SORTABLE') ||
       has(field, 'UNF') ||
       has(field, 'CASESENSITIVE') ||
-      (field.type === 'TAG' && this.#view.schema.definition.on === 'JSON')
+      this.#view.schema.definition.on === 'JSON'
     );
   }
 

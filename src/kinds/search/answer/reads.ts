@@ -76,7 +76,7 @@ const parsedByWords = new WeakMap<readonly Uint8Array[], Parsed>();
 export function parseRead(read: Pick<Read, 'command' | 'words' | 'from'>): Parsed {
   let parsed = parsedByWords.get(read.words);
   if (parsed === undefined) {
-    parsed = parseWords(read);
+    parsed = withScoresOfAll(parseWords(read), read);
     parsedByWords.set(read.words, parsed);
   }
   return parsed;
@@ -91,6 +91,17 @@ function parseWords({ command, words: given, from }: Pick<Read, 'command' | 'wor
   if (command === 'cursor') return { is: 'aggregate', options: parseContinued(given, from) };
   const index = words.text('the index');
   return { is: command, index, field: command === 'tags' ? words.text('the field') : '' };
+}
+
+/** Lets the query `*` score if the client asks for scores. A node that sends plain parts expects no round of statistics for it. */
+function withScoresOfAll<Some extends Parsed>(parsed: Some, { from }: Pick<Read, 'from'>): Some {
+  if (!('options' in parsed)) return parsed;
+  const { options } = parsed;
+  const { query, scorer } = options.selection;
+  if (query.clause.is !== 'all' || query.nearest !== null || scorer === null) return parsed;
+  const isAsked = !('flags' in options) || options.flags.has('WITHSCORES') || scorer !== 'BM25STD';
+  if (!isAsked || ('form' in options ? options.form : formAskedBy(from)) === 'plain') return parsed;
+  return { ...parsed, options: { ...options, selection: { ...options.selection, scoresAll: true } } };
 }
 
 /** Ten million documents take about so long to index. */

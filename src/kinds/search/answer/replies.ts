@@ -249,8 +249,9 @@ function describeField(field: FieldDefinition, { on }: Definition, protocol: 2 |
       compression: replyOf(settings.COMPRESSION ?? 'NO_COMPRESSION'),
     }),
   });
-  // Numbers and the tags of CASESENSITIVE are sorted as they are.
-  const isUnf = flags.includes('SORTABLE') && (type === 'NUMERIC' || flags.includes('CASESENSITIVE'));
+  // Numbers, JSON values and the tags of CASESENSITIVE are sorted as they are.
+  const isUnf =
+    flags.includes('SORTABLE') && (type === 'NUMERIC' || on === 'JSON' || flags.includes('CASESENSITIVE'));
   const words = FLAGS.filter((flag) => flags.includes(flag) || (flag === 'UNF' && isUnf)).map(word);
   return protocol === 2
     ? array([...items, ...words])

@@ -2,7 +2,7 @@
  * Executes FT.SEARCH. Each shard finds its best hits and loads them, and `pageOf` picks the page among those of all shards.
  *
  * A hit's **rank** is a list of values that orders it among all others: the value of SORTBY or the score, the distance of KNN, and then
- * its id and key. So equal hits come in the order in which they were first indexed, and pages do not overlap.
+ * its id and key. So equal hits come in the order in which they were first indexed, which DESC reverses, and pages do not overlap.
  */
 
 import { equalBytes, fromUtf8, utf8 } from '../../../codec/bytes.ts';
@@ -196,18 +196,16 @@ function* firstByNumber(
   if (has(field, 'NOINDEX') || !(2 * expected < left)) return undefined;
   view.needs(field);
   const found = new IdSet(memoryOfSets(view));
-  let [last, isComplete] = [Number.NaN, false];
+  let isComplete = false;
   yield* view.each(
     { ...view.records.range(Part.Number + field.text), reverse: first === 'highest' },
     (at) => {
       const key = at.key();
       const [id, value] = [lastIdIn(key), readScore(key.subarray(-ID_BYTES - SCORE_BYTES))];
-      // Equal values come by ascending id, which a walk from the highest meets last.
-      isComplete = found.size >= wanted && (value !== last || first === 'lowest');
+      isComplete = found.size >= wanted;
       if (isComplete || --left < 0) return 'end';
       if (!ids.has(id) || view.row(id).cellsOf(field.ordinal)[0] !== value) return 'more';
       found.add(id);
-      last = value;
       return 'more';
     },
   );
@@ -252,7 +250,7 @@ function* fieldsOf(
 }
 
 function comparisonOf({ sortBy }: SearchOptions): (one: readonly Value[], other: readonly Value[]) => number {
-  const isDescending = [sortBy?.isDescending ?? true];
+  const isDescending = sortBy === null ? [true] : sortBy.isDescending ? [true, false, true, true] : [];
   return (one, other) => compareRanks(one, other, isDescending);
 }
 

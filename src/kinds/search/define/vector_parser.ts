@@ -21,6 +21,7 @@ const SETTINGS: Readonly<Record<Algorithm, readonly string[]>> = {
 };
 const COMPRESSIONS = ['LVQ4', 'LVQ8', 'LVQ4X4', 'LVQ4X8', 'LEANVEC4X8', 'LEANVEC8X8'];
 const LARGEST: Readonly<Partial<Record<string, number>>> = {
+  DIM: DIMENSIONS_MAX,
   M: LINKS_MAX,
   GRAPH_MAX_DEGREE: 2 * LINKS_MAX,
   EF_CONSTRUCTION: EFFORT_MAX,
@@ -28,6 +29,8 @@ const LARGEST: Readonly<Partial<Record<string, number>>> = {
   CONSTRUCTION_WINDOW_SIZE: EFFORT_MAX,
   SEARCH_WINDOW_SIZE: EFFORT_MAX,
 };
+/** They decide the memory of one vector. */
+const SIZES = ['DIM', 'M', 'GRAPH_MAX_DEGREE'];
 const TRAINING_THRESHOLD_MIN = 1024;
 
 export function parseVector(words: Words): VectorDefinition {
@@ -45,6 +48,12 @@ export function parseVector(words: Words): VectorDefinition {
     if (!words.hasMore) refuse(`Expected ${count} parameters but got ${read}`);
     const name = words.keyword();
     const what = `vector similarity ${algorithm} index \`${name}\``;
+    if (
+      SIZES.includes(name) &&
+      (name === 'DIM' || SETTINGS[algorithm].includes(name)) &&
+      Number(words.peek()) > (LARGEST[name] ?? 0)
+    )
+      refuse(`SEARCH_LIMIT_OVER Vector index element size is too large: ${what} is at most ${LARGEST[name]}`);
     if (name === 'TYPE') type = words.oneOf(what, COMPONENT_TYPES);
     else if (name === 'DIM') dimensions = words.integer(what, 1, DIMENSIONS_MAX);
     else if (name === 'DISTANCE_METRIC') metric = words.oneOf(what, DISTANCE_METRICS);

@@ -5,7 +5,7 @@ import { slabCopy } from '../../../codec/slab.ts';
 import { VarintReader } from '../../../codec/varint.ts';
 import type { KeyValueIterator } from '../../../kv/records/key_value_store.ts';
 import { blockPrefix, PostingReader } from '../postings/posting_lists.ts';
-import { idText, lastIdIn } from '../records.ts';
+import { idText, List, lastIdIn } from '../records.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
 import { END, Filter } from './matchers.ts';
 import type { Scorer } from './scorer.ts';
@@ -85,6 +85,22 @@ export class ListMatcher extends Filter {
     this.#blocks?.seek(gte);
     this.#blocks ??= this.view.iterator({ gte, lt: records.range(prefix).lt });
     return this.#blocks.next() ? this.#blocks : null;
+  }
+}
+
+/** All documents, each scoring as if it had one word of the query once. */
+export class AllMatcher extends ListMatcher {
+  constructor(view: IndexView) {
+    super(view, List.All);
+  }
+
+  /** That of the document that has just matched. */
+  get length(): number {
+    return this.view.row(this.reader.id).length;
+  }
+
+  override score(scorer: Scorer): number {
+    return scorer.ofWord(1, 1, this.length);
   }
 }
 

@@ -128,6 +128,10 @@ export class Weighted implements Matcher {
     this.weight = weight;
   }
 
+  get matched(): readonly Matcher[] {
+    return this.part.matched ?? [];
+  }
+
   candidate(from: number): number {
     return this.part.candidate(from);
   }

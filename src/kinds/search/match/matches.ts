@@ -5,7 +5,6 @@ import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text
 import type { Steps } from '../../../kv/records/reading.ts';
 import { HIT_BYTES } from '../../vector_set/search.ts';
 import { checkQuery } from '../parse/check_query.ts';
-import type { Selection } from '../parse/options.ts';
 import { clausesIn, type Nearest } from '../parse/query.ts';
 import { bytesIn, listIn, numberIn, sizeOfValue, type Value } from '../values.ts';
 import { amidHidden, billShown, holdShown, memoryOfSets } from './hidden.ts';
@@ -18,7 +17,7 @@ import { type Neighbour, Neighbours } from './neighbours.ts';
 import { Planner } from './planner.ts';
 import { spreadOf } from './positions.ts';
 import { explainScore } from './score_explanation.ts';
-import { Scorer, type Statistics } from './scorer.ts';
+import { type ScoredSelection, Scorer, type Statistics } from './scorer.ts';
 
 /** By ascending id. */
 export interface Batch {
@@ -46,19 +45,20 @@ const WIDE_SHARE = 1 / 8;
 const NO_STATISTICS: Statistics = { documents: 0, length: 0, sizes: new Map() };
 
 /** Whether scores depend on the statistics of the whole index. */
-function needsStatistics({ query, scorer }: Selection): boolean {
+function needsStatistics({ query, scorer, scoresAll }: ScoredSelection): boolean {
+  if (scoresAll === true) return scorer !== 'DOCSCORE';
   return scorer !== null && clausesIn(query.clause).some(({ is }) => is === 'word' || is === 'phrase');
 }
 
 /** Whether shards that have only these statistics must exchange more. */
-export function lacksStatistics(selection: Selection, given: Statistics | null): boolean {
+export function lacksStatistics(selection: ScoredSelection, given: Statistics | null): boolean {
   const isEnough = given !== null && (selection.scorer !== 'BM25STD.NORM' || given.scoreMax !== undefined);
   return !isEnough && needsStatistics(selection);
 }
 
 export class Matches {
   readonly #view: IndexView;
-  readonly #selection: Selection;
+  readonly #selection: ScoredSelection;
   #root: Matcher;
   #distances = new Map<string, IdNumbers>();
   #scoring: Scoring | null = null;
@@ -67,14 +67,14 @@ export class Matches {
   /** The scores of the nearest documents, which `#root` then walks. Null without KNN. */
   #nearestScores: IdNumbers | null = null;
 
-  private constructor(view: IndexView, selection: Selection) {
+  private constructor(view: IndexView, selection: ScoredSelection) {
     this.#view = view;
     this.#selection = selection;
     this.#root = unionOf(view.reading, []);
   }
 
   /** @throws Refused */
-  static *plan(view: IndexView, selection: Selection): Steps<Matches> {
+  static *plan(view: IndexView, selection: ScoredSelection): Steps<Matches> {
     checkQuery(view.schema, selection);
     view.needs({ ordinal: 0 });
     view.reading.hold(QUERY_BYTES);
@@ -226,7 +226,12 @@ export class Matches {
 
   *#useStatistics(given: Statistics | null): Steps<void> {
     const view = this.#view;
-    const { scorer } = this.#selection;
+    const { query, scoresAll } = this.#selection;
+    // A listing that asks for no scores still follows SCORE_FIELD.
+    const isListing = query.clause.is === 'all' && query.nearest === null && scoresAll !== true;
+    const asked = this.#selection.scorer;
+    const scorer =
+      asked !== null && isListing && view.schema.definition.scoreField !== undefined ? 'DOCSCORE' : asked;
     if (scorer === null || (scorer !== 'DOCSCORE' && !needsStatistics(this.#selection))) return;
     const ownSizes = given === null && !view.hides ? new Map<ByteText, number>() : null;
     const { documents, length } = view.counts;

@@ -13,12 +13,12 @@ import { readScore, SCORE_BYTES } from '../../sorted_set/score.ts';
 import type { FieldType } from '../define/definition.ts';
 import { type Field, has } from '../define/schema.ts';
 import { WordReader } from '../define/text.ts';
-import type { Selection } from '../parse/options.ts';
 import type { Clause, Nearness } from '../parse/query.ts';
 import { ID_BYTES, List, lastIdIn, numberText, Part } from '../records.ts';
 import { billShown, holdShown, memoryOfSets } from './hidden.ts';
 import { IdNumbers, IdSet, LISTED_ID_BYTES, LISTED_NUMBER_BYTES } from './id_set.ts';
 import { ENTRIES_PER_ROW, type IndexView, LOOKUP_WORK } from './index_view.ts';
+import { AllMatcher } from './list_matchers.ts';
 import { type Fields, Lists, type Scoring, TEST_BYTES, type Use } from './lists.ts';
 import {
   Intersection,
@@ -33,6 +33,7 @@ import {
 import { Neighbours } from './neighbours.ts';
 import { Near } from './positions.ts';
 import { eachRelated } from './related_shapes.ts';
+import type { ScoredSelection } from './scorer.ts';
 
 type ClauseOf<Is> = Extract<Clause, { is: Is }>;
 type Range = ClauseOf<'numbers' | 'circle'>;
@@ -50,12 +51,12 @@ export class Planner {
   /** By the column's name. */
   readonly distances = new Map<string, IdNumbers>();
   readonly #view: IndexView;
-  readonly #selection: Selection;
+  readonly #selection: ScoredSelection;
   readonly #lists: Lists;
   readonly #usesSpread: boolean;
   #rangeBytes = 0;
 
-  constructor(view: IndexView, selection: Selection, scoring: Scoring | null) {
+  constructor(view: IndexView, selection: ScoredSelection, scoring: Scoring | null) {
     this.#view = view;
     this.#selection = selection;
     this.#lists = new Lists(view, selection, scoring);
@@ -93,7 +94,7 @@ export class Planner {
     if (reading.spend(CLAUSE_WORK)) yield;
     switch (clause.is) {
       case 'all':
-        return this.#lists.named(List.All);
+        return this.#selection.scoresAll === true ? new AllMatcher(this.#view) : this.#lists.named(List.All);
       case 'and':
         return yield* this.#intersect(clause.parts, clause, fields, use);
       case 'or': {

@@ -4,7 +4,7 @@ import { utf8 } from '../../../codec/bytes.ts';
 import { decodedText } from '../define/text.ts';
 import type { Value } from '../values.ts';
 import type { IndexView } from './index_view.ts';
-import { WordMatcher } from './list_matchers.ts';
+import { AllMatcher, WordMatcher } from './list_matchers.ts';
 import { type Matcher, Weighted } from './matchers.ts';
 import type { Scorer } from './scorer.ts';
 
@@ -53,7 +53,17 @@ function explainPart(scorer: Scorer, part: Matcher, weight: number): Explanation
   if (part instanceof Weighted) return explainPart(scorer, part.part, weight * part.weight);
   const sum = part.score(scorer);
   const [total, factor] = [fixed(weight * sum), `Weight ${fixed(weight)}`];
-  if (part instanceof WordMatcher) return utf8(explainWord(scorer, part, `${total} = ${factor}`));
+  const start = `${total} = ${factor}`;
+  if (part instanceof WordMatcher)
+    return utf8(
+      explainWord(scorer, start, decodedText(part.list.slice(1)), part.rarity, part.lengthAndFrequency()),
+    );
+  if (part instanceof AllMatcher)
+    return utf8(
+      scorer.name.startsWith('TFIDF')
+        ? `(TFIDF ${start} * Frequency 1)`
+        : explainWord(scorer, start, '*', 1, [part.length, 1]),
+    );
   if (!part.matched?.length)
     return utf8(
       sum === 0
@@ -69,16 +79,21 @@ function explainPart(scorer: Scorer, part: Matcher, weight: number): Explanation
 }
 
 /** @param start The word's score and its weight. */
-function explainWord(scorer: Scorer, word: WordMatcher, start: string): string {
+function explainWord(
+  scorer: Scorer,
+  start: string,
+  word: string,
+  exactRarity: number,
+  [length, stored]: readonly number[],
+): string {
   const { name, meanLength } = scorer;
-  const [length, stored] = word.lengthAndFrequency();
   const frequency = scorer.counted(stored);
-  const [rarity, mean, times] = [fixed(word.rarity), fixed(meanLength), fixed(frequency)];
+  const [rarity, mean, times] = [fixed(exactRarity), fixed(meanLength), fixed(frequency)];
   if (name === 'DISMAX') return `DISMAX ${start} * Frequency ${frequency}`;
   if (name.startsWith('TFIDF')) return `(TFIDF ${start} * TF ${frequency} * IDF ${rarity})`;
   if (name === 'BM25')
     return `(${start} * IDF ${rarity} * F ${frequency} / (F ${frequency} + k1 1.2 * (1 - b 0.5 + b 0.5 * Average Len ${mean})))`;
-  return `${decodedText(word.list.slice(1))}: (${start} * IDF ${rarity} * (F ${times} * (k1 1.2 + 1)) / (F ${times} + k1 1.2 * (1 - b 0.75 + b 0.75 * Doc Len ${length} / Average Doc Len ${mean})))`;
+  return `${word}: (${start} * IDF ${rarity} * (F ${times} * (k1 1.2 + 1)) / (F ${times} + k1 1.2 * (1 - b 0.75 + b 0.75 * Doc Len ${length} / Average Doc Len ${mean})))`;
 }
 
 function node(text: string, parts: readonly Explanation[]): Explanation {

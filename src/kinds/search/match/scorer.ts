@@ -1,12 +1,13 @@
 /**
- * Redis' scoring functions. Only words score: unlike in Redis, a tag or `*` adds nothing, so a filter never changes the order.
+ * Redis' scoring functions. Unlike in Redis, a tag adds nothing, so a filter never changes the order. Only words score, and a query that
+ * is `*` alone, as a word that each document has once.
  *
  * A score depends on the **statistics** of the whole index. With shards, a first round collects them.
  */
 
 import type { ByteText } from '../../../codec/byte_text.ts';
 import { exponentOf } from '../../json/floats.ts';
-import { logarithm } from '../expressions/arithmetic.ts';
+import { nearestLogarithm } from '../expressions/arithmetic.ts';
 import type { ScorerName, Selection } from '../parse/options.ts';
 import type { IndexView } from './index_view.ts';
 
@@ -18,6 +19,11 @@ export interface Statistics {
   readonly sizes: ReadonlyMap<ByteText, number>;
   /** The highest score of a match, which `BM25STD.NORM` divides by. Shards find it in a second round. */
   readonly scoreMax?: number | undefined;
+}
+
+export interface ScoredSelection extends Selection {
+  /** The query is `*`, and it scores. That costs a lookup for each document, so `reads.ts` sets it only if scores are asked for. */
+  readonly scoresAll?: boolean;
 }
 
 /** A clause, at the document that has just matched. */
@@ -61,7 +67,7 @@ export class Scorer {
   /** The inverse document frequency of a word that so many documents have. */
   rarityOf(size: number): number {
     const documents = Math.max(this.#documents, size);
-    if (this.#isStandard) return logarithm(1 + (documents - size + 0.5) / (size + 0.5));
+    if (this.#isStandard) return nearestLogarithm(1 + (documents - size + 0.5) / (size + 0.5));
     return exponentOf(1 + (documents + 1) / Math.max(1, size));
   }
 

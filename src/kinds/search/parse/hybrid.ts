@@ -155,6 +155,9 @@ function parseCombination(words: Words): Combination {
     else given[name] = attributes.number(name, name === 'CONSTANT' ? 0 : -Number.MAX_VALUE, Number.MAX_VALUE);
   }
   if (words.take(ALIAS)) alias = words.text(ALIAS);
+  // The other's default would hardly fit a chosen weight.
+  if ('ALPHA' in given !== 'BETA' in given)
+    refuse(`SEARCH_SYNTAX Missing value for ${'ALPHA' in given ? 'BETA' : 'ALPHA'}`);
   const { ALPHA, BETA, CONSTANT, WINDOW } = { ...DEFAULTS, ...given };
   return {
     fusion: method === 'LINEAR' ? { weights: [ALPHA, BETA] } : { constant: CONSTANT },
