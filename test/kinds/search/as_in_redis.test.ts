@@ -45,6 +45,12 @@ it('a weight leaves the distance between words in the older scores', () => {
   expect(weighted).toEqual(plain);
 });
 
+it('an aggregation takes the LIMIT by which clients ask for all rows', () =>
+  expect(client.ask('FT.AGGREGATE i * SORTBY 1 @n LIMIT 0 2147483647')).toHaveLength(4));
+
+it('parameters that end a range at the wrong infinity are refused', () =>
+  expect(keys('@n:[$min $max]', 'PARAMS 4 min 1 max -inf DIALECT 2')).toMatch(/Bad upper range/));
+
 it('LINEAR takes both weights or none', () => {
   const words = 'FT.HYBRID i SEARCH one VSIM @v $v COMBINE LINEAR 2 ALPHA 0.5 PARAMS 2 v'.split(' ');
   expect(client.ask([...words, blobOf(1)])).toMatch(/Missing value for BETA/);

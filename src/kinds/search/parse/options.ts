@@ -231,15 +231,15 @@ export function parseScorer(words: Words): ScorerName {
   return SCORERS.find((one) => one === name) ?? leftOut(`the scorer ${name.slice(0, 64)}`);
 }
 
-export function parseLimit(words: Words): [offset: number, count: number] {
+export function parseLimit(words: Words, countMax = RESULTS_MAX): [offset: number, count: number] {
   if (words.left < 2) refuse('LIMIT requires two arguments');
   const [offset, count] = [wholeNumberIn(words), wholeNumberIn(words)];
   if (offset === null || count === null)
     refuse('LIMIT needs two numeric arguments, each a whole number from 0');
   if (count === 0 && offset > 0)
     refuse('SEARCH_LIMIT_OVER The `offset` of the LIMIT must be 0 when `num` is 0');
-  if (Math.max(offset, count) > RESULTS_MAX)
-    refuse(`SEARCH_LIMIT_OVER ${count > RESULTS_MAX ? 'LIMIT' : 'OFFSET'} exceeds maximum of ${RESULTS_MAX}`);
+  if (offset > RESULTS_MAX) refuse(`SEARCH_LIMIT_OVER OFFSET exceeds maximum of ${RESULTS_MAX}`);
+  if (count > countMax) refuse(`SEARCH_LIMIT_OVER LIMIT exceeds maximum of ${countMax}`);
   return [offset, count];
 }
 

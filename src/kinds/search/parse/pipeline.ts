@@ -50,6 +50,8 @@ export const SCORE_COLUMN = '__score';
 export const PAGE_ROWS = 1000;
 /** As in Redis, SORTBY without MAX or LIMIT keeps this many rows. */
 const SORTED_ROWS = 10;
+/** Clients give such a LIMIT to get all rows. The bytes of the rows have their own bound. */
+const ROWS_MAX = 2 ** 31;
 const IDLE_MS_MAX = 300_000;
 const SORT_KEYS_MAX = 256;
 const STAGES_MAX = 4096;
@@ -98,7 +100,8 @@ export class PipelineParser {
       this.#stages.push({ is: 'filter', expression: this.#expression(words.text(keyword)) });
     else if (keyword === 'GROUPBY') this.#group();
     else if (keyword === 'SORTBY') this.#sort();
-    else if (keyword === 'LIMIT') [this.#arranged().offset, this.#arranged().count] = parseLimit(words);
+    else if (keyword === 'LIMIT')
+      [this.#arranged().offset, this.#arranged().count] = parseLimit(words, ROWS_MAX);
     else if (keyword === 'ADDSCORES') this.#hasScores = true;
     else if (keyword === 'WITHCURSOR') this.#paging = parseCursorOptions(words);
     else if (keyword === 'WITHCOUNT') this.#counts = 'all';

@@ -277,11 +277,18 @@ class QueryParser {
     }
     this.#checkRange();
     const excludesMin = this.#take('(');
+    const isMinGiven = this.#next.is === 'parameter';
     const min = this.#number();
     if (this.#sees(']') && !excludesMin && this.#dialect > 1)
       return { is: 'numbers', field, ...EVERY_NUMBER, min, max: min };
     const excludesMax = this.#take('(');
+    const isMaxGiven = this.#next.is === 'parameter';
     const max = this.#number();
+    // The parameters were surely swapped.
+    if (isMinGiven && min === Number.POSITIVE_INFINITY && max < min)
+      refuse('SEARCH_PARSE_ARGS Bad lower range: inf');
+    if (isMaxGiven && max === Number.NEGATIVE_INFINITY && max < min)
+      refuse('SEARCH_PARSE_ARGS Bad upper range: -inf');
     if (this.#sees(']')) return { is: 'numbers', field, min, max, excludesMin, excludesMax };
     return circleOf(field, [min, max, this.#number()], this.#text());
   }
