@@ -16,9 +16,7 @@ import { loneMachine } from '../lone_machine.ts';
 afterEach(() => setTinySizes([]));
 
 function indexed(layout: 'migrated' | 'direct') {
-  const { store, machine, requestOf } = loneMachine(
-    layout === 'direct' ? OLDEST_PEER_REVISION : PEER_REVISION,
-  );
+  const { store, machine, requestOf } = loneMachine();
   const clock = { nowMs: 1 };
   const apply = (write: Write) =>
     machine.applyWrite(store.appliedIndex + 1, { timeMs: clock.nowMs, write }, 'wanted');
@@ -42,7 +40,8 @@ function indexed(layout: 'migrated' | 'direct') {
     while (machine.isIndexing || machine.hasBacklog) apply({ type: 'tick' });
     while (machine.unmergedBytes !== null) apply({ type: 'tick', merges: true });
   };
-  run('FT.CREATE i ON JSON SCHEMA $.t AS t TEXT $.g AS g TAG');
+  const revision = layout === 'direct' ? OLDEST_PEER_REVISION : PEER_REVISION;
+  apply(requestOf('FT.CREATE i ON JSON SCHEMA $.t AS t TEXT $.g AS g TAG', revision) as Write);
   const records = new Records(store, machine.state.catalogue.searches?.[0].id ?? 0);
   return { store, machine, clock, apply, run, search, rest, records };
 }

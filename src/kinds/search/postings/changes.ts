@@ -52,8 +52,8 @@ export class Changes {
     }
     this.#bytes = bytes;
     const order = isAscending ? null : lastOfEach(ids);
-    this.ids = order?.map((at) => ids[at]) ?? ids;
-    this.#marks = order?.map((at) => marks[at]) ?? marks;
+    this.ids = order === null ? ids : inOrder(ids, order);
+    this.#marks = order === null ? marks : inOrder(marks, order);
   }
 
   /** The place of the first change whose id is above this one. */
@@ -108,6 +108,10 @@ export class Changes {
 }
 
 export const NO_CHANGES = new Changes(new Uint8Array(0));
+
+function inOrder(numbers: readonly number[], order: readonly number[]): number[] {
+  return order.map((at) => numbers[at]);
+}
 
 /** The place at which each id occurs last, by ascending id. */
 function lastOfEach(ids: readonly number[]): number[] {

@@ -6,7 +6,6 @@
  * Each posting passes through here four times, so this works on offsets and makes no object for a fragment.
  */
 
-import { assert } from '../../../base/assert.ts';
 import { type ByteText, byteTextOf } from '../../../codec/byte_text.ts';
 import { ByteWriter } from '../../../codec/byte_writer.ts';
 import { VarintReader } from '../../../codec/varint.ts';
@@ -14,10 +13,6 @@ import { VarintReader } from '../../../codec/varint.ts';
 const EMPTY = new Uint8Array(0);
 /** So many bytes of a name fit a number, at 9 bits each: 0 stands for the name's end. */
 const KEY_BYTES = 5;
-/** A sort's key leaves room for a fragment's place, and so has only so many bytes. */
-const SORT_KEY_BYTES = 4;
-const PLACES = 2 ** 17;
-const INSERTION_SORT_MAX = 12;
 
 /** Walks the fragments of some pages. */
 export class FragmentCursor {
@@ -63,7 +58,7 @@ export class FragmentCursor {
 
   next(): boolean {
     if (!this.skip()) return false;
-    this.key = keyOf(this.bytes, this.nameStart, this.nameEnd, KEY_BYTES);
+    this.key = keyOf(this.bytes, this.nameStart, this.nameEnd);
     return true;
   }
 
@@ -152,97 +147,17 @@ export class MergedFragments {
   }
 }
 
-/**
- * Sorts fragments by name, and joins those of one list. It sorts numbers, which V8 does natively: a few bytes of each name, and then
- * the next few where those are equal.
- * @param start It leaves out the names that do not begin so.
- */
-export function sortFragments(bytes: Uint8Array, start: ByteText = ''): Uint8Array {
-  const names: Names = { bytes, starts: [], ends: [] };
-  const changes = { starts: [] as number[], ends: [] as number[] };
-  const above = `${start}\u0100`;
-  for (const cursor = FragmentCursor.of(bytes); cursor.skip(); ) {
-    if (start !== '' && (cursor.compareName(start) < 0 || cursor.compareName(above) > 0)) continue;
-    names.starts.push(cursor.nameStart);
-    names.ends.push(cursor.nameEnd);
-    changes.starts.push(cursor.start);
-    changes.ends.push(cursor.end);
-  }
-  const order = names.starts.map((_start, place) => place);
-  sortPlaces(names, order, new Float64Array(order.length));
-  const sorted = new ByteWriter(start === '' ? bytes.length + 16 : 256);
-  for (let first = 0, end = 0; first < order.length; first = end) {
-    let length = 0;
-    for (
-      ;
-      end < order.length && (end === first || compareNames(names, order[first], order[end], 0) === 0);
-      end++
-    )
-      length += changes.ends[order[end]] - changes.starts[order[end]];
-    sorted.varint(names.ends[order[first]] - names.starts[order[first]]);
-    sorted.range(bytes, names.starts[order[first]], names.ends[order[first]]);
-    sorted.varint(length);
-    for (let at = first; at < end; at++)
-      sorted.range(bytes, changes.starts[order[at]], changes.ends[order[at]]);
-  }
-  return sorted.view();
-}
-
-/** By a fragment's place. */
-interface Names {
-  readonly bytes: Uint8Array;
-  readonly starts: number[];
-  readonly ends: number[];
-}
-
-/** Equal names keep their order. */
-function sortPlaces(names: Names, order: number[], keys: Float64Array): void {
-  assert(order.length <= PLACES, 'a buffer has few enough fragments to sort', { count: order.length });
-  // Each part of `order` has names whose first `depth` bytes are equal.
-  const parts = [[0, order.length, 0]];
-  for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
-    const [low, high, depth] = part;
-    for (let at = low; at < high; at++) {
-      const place = order[at];
-      keys[at] =
-        keyOf(names.bytes, names.starts[place] + depth, names.ends[place], SORT_KEY_BYTES) * PLACES + place;
-    }
-    keys.subarray(low, high).sort();
-    for (let first = low, end = low; first < high; first = end) {
-      const base = Math.floor(keys[first] / PLACES) * PLACES;
-      for (; end < high && keys[end] - base < PLACES; end++) order[end] = (keys[end] - base) | 0;
-      const deeper = depth + SORT_KEY_BYTES;
-      if (end - first === 1 || names.starts[order[first]] + deeper > names.ends[order[first]]) continue;
-      if (end - first > INSERTION_SORT_MAX) parts.push([first, end, deeper]);
-      else insertionSort(names, order, first, end, deeper);
-    }
-  }
-}
-
-function insertionSort(names: Names, order: number[], low: number, high: number, depth: number): void {
-  for (let next = low + 1; next < high; next++) {
-    const place = order[next];
-    let at = next;
-    for (; at > low && compareNames(names, order[at - 1], place, depth) > 0; at--) order[at] = order[at - 1];
-    order[at] = place;
-  }
-}
-
-function keyOf(bytes: Uint8Array, start: number, end: number, count: number): number {
+function keyOf(bytes: Uint8Array, start: number, end: number): number {
   let key = 0;
-  for (let at = start; at < start + count; at++) key = 512 * key + (at < end ? 1 + bytes[at] : 0);
+  for (let at = start; at < start + KEY_BYTES; at++) key = 512 * key + (at < end ? 1 + bytes[at] : 0);
   return key;
-}
-
-function compareNames({ bytes, starts, ends }: Names, one: number, other: number, depth: number): number {
-  return compareRanges(bytes, starts[one] + depth, ends[one], bytes, starts[other] + depth, ends[other]);
 }
 
 function compareCursors(one: FragmentCursor, other: FragmentCursor): number {
   return compareRanges(one.bytes, one.nameStart, one.nameEnd, other.bytes, other.nameStart, other.nameEnd);
 }
 
-function compareRanges(
+export function compareRanges(
   a: Uint8Array,
   aStart: number,
   aEnd: number,

@@ -13,9 +13,10 @@ import { UNREPORTED_COST } from '../../../kv/slices.ts';
 import type { Work } from '../../../kv/work.ts';
 import { type Counts, hasUnmerged, type Records } from '../records.ts';
 import { type Added, Changes, writeChange } from './changes.ts';
-import { type FragmentCursor, sortFragments } from './fragments.ts';
+import type { FragmentCursor } from './fragments.ts';
 import { mergeList } from './merge_list.ts';
 import { bufferName, FRAGMENT_BYTE_COST, LAST_NAME, pagesOf, type Run, Runs } from './runs.ts';
+import { sortFragments } from './sort_fragments.ts';
 
 /** These decide what an entry writes, so all replicas must have the same values. */
 const BUFFER_BYTES = size('search-buffer-bytes', 64 * 1024, 64);
@@ -85,6 +86,8 @@ export class BufferedLists implements ListWriter {
       yield* this.#mergeStep();
       runs.save();
     }
+    for (let at = 0; !hasUnmerged(this.#counts) && this.#records.get(bufferName(at)) !== null; at++)
+      this.#records.delete(bufferName(at));
   }
 
   /** Turns the buffer, and the changes that are not in it yet, into a run. */
@@ -93,8 +96,8 @@ export class BufferedLists implements ListWriter {
     const fragments = new ByteWriter(counts.bufferedBytes + this.#changes.length);
     runs.readBuffer(fragments);
     fragments.range(this.#changes.view(), 0, this.#changes.length);
-    while (counts.buffered > 0) this.#records.delete(bufferName(--counts.buffered));
-    [counts.bufferedBytes, this.#changes.length] = [0, 0];
+    // The next entries write over the buffer's records, which spares a tombstone for each.
+    [counts.buffered, counts.bufferedBytes, this.#changes.length] = [0, 0, 0];
     const sorted = sortFragments(fragments.view());
     yield FRAGMENT_BYTE_COST * fragments.length;
     const run = yield* runs.write([sorted], Math.max(1, Math.round(fragments.length / BUFFER_BYTES.value)));

@@ -12,7 +12,8 @@ import { VarintReader } from '../../../codec/varint.ts';
 import { recordCost } from '../../../kv/slices.ts';
 import type { Work } from '../../../kv/work.ts';
 import { type Counts, idText, Part, type Records, varintText } from '../records.ts';
-import { FragmentCursor, MergedFragments, sortFragments } from './fragments.ts';
+import { FragmentCursor, MergedFragments } from './fragments.ts';
+import { sortFragments } from './sort_fragments.ts';
 
 /** It decides what an entry writes, so all replicas must have the same value. */
 const PAGE_BYTES = size('search-page-bytes', 3072, 24);

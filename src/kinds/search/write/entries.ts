@@ -50,9 +50,12 @@ const POSITIONS_BETWEEN_VALUES = 100;
 const ITEMS_PER_PAUSE = 256;
 /** `JSON.parse` cannot pause, and may take sixty times the memory of its text. */
 const PARSED_CHARACTERS_MAX = 256 * 1024;
+const [OF_WORD, OF_STEM, OF_SOUND] = [List.Word, List.Stem, List.Sound].map((list) => Part.Head + list);
 
 interface Occurrences {
-  readonly head: ByteText;
+  /** The name of its list's head is these two together. */
+  readonly kind: ByteText;
+  readonly term: ByteText;
   frequency: number;
   lastPosition: number;
   text: ByteText;
@@ -96,8 +99,11 @@ class EntryBuilder {
   readonly #language: Language;
   readonly #named = new Map<ByteText, ByteText>([[Part.Head + List.All, '']]);
   readonly #vectors = new Map<number, Float32Array>();
-  /** By the head of their list. */
+  /** In the order in which they first occur. */
+  readonly #terms: Occurrences[] = [];
   readonly #words = new Map<ByteText, Occurrences>();
+  readonly #stems = new Map<ByteText, Occurrences>();
+  #sounds: Map<ByteText, Occurrences> | null = null;
   #cells = '';
   #length = 0;
   #position = 0;
@@ -137,17 +143,19 @@ class EntryBuilder {
   *finish(key: ByteText, score: number): Work<Entries> {
     const length = this.#length;
     // The row is an entry too.
-    checkCount(this.#named.size + this.#words.size + 1);
-    const named = new ByteWriter(64 + key.length + 16 * (this.#named.size + this.#words.size));
+    checkCount(this.#named.size + this.#terms.length + 1);
+    const named = new ByteWriter(64 + key.length + 16 * (this.#named.size + this.#terms.length));
     let [frequencyMax, count] = [0, 0];
     for (const [name, value] of this.#named) {
       named.sizedText(name);
       named.sizedText(value);
       if (++count % ITEMS_PER_PAUSE === 0) yield ITEMS_PER_PAUSE;
     }
-    for (const { head, frequency, text } of this.#words.values()) {
+    for (const { kind, term, frequency, text } of this.#terms) {
       frequencyMax = Math.max(frequencyMax, frequency);
-      named.sizedText(head);
+      named.varint(kind.length + term.length);
+      named.text(kind);
+      named.text(term);
       named.varint(varintSize(length) + varintSize(frequency) + text.length);
       named.varint(length);
       named.varint(frequency);
@@ -191,11 +199,13 @@ class EntryBuilder {
       if (this.#schema.stopWords.has(word)) continue;
       this.#position++;
       this.#length += ofWord;
-      this.#addOccurrence(Part.Head + List.Word + word, ordinal, ofWord);
+      this.#addOccurrence(this.#words, OF_WORD, word, ordinal, ofWord);
       const stem = isStemmed ? stemOf(word, this.#language) : word;
-      if (stem !== word) this.#addOccurrence(Part.Head + List.Stem + stem, ordinal, ofStem);
+      if (stem !== word) this.#addOccurrence(this.#stems, OF_STEM, stem, ordinal, ofStem);
       const sound = field.phonetic === undefined ? '' : soundOf(word);
-      if (sound !== '') this.#addOccurrence(Part.Head + List.Sound + sound, ordinal, ofStem);
+      if (sound === '') continue;
+      this.#sounds ??= new Map();
+      this.#addOccurrence(this.#sounds, OF_SOUND, sound, ordinal, ofStem);
     }
   }
 
@@ -213,12 +223,18 @@ class EntryBuilder {
     }
   }
 
-  #addOccurrence(head: ByteText, field: number, weight: number): void {
-    let word = this.#words.get(head);
+  #addOccurrence(
+    known: Map<ByteText, Occurrences>,
+    kind: ByteText,
+    term: ByteText,
+    field: number,
+    weight: number,
+  ): void {
+    let word = known.get(term);
     if (word === undefined) {
-      word = { head, frequency: 0, lastPosition: 0, text: '' };
-      this.#words.set(head, word);
-      checkCount(this.#words.size);
+      word = { kind, term, frequency: 0, lastPosition: 0, text: '' };
+      known.set(term, word);
+      checkCount(this.#terms.push(word));
     }
     word.frequency += weight;
     word.text += varintText(field) + varintText(this.#position - word.lastPosition);
