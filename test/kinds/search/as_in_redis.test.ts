@@ -51,6 +51,20 @@ it('an aggregation takes the LIMIT by which clients ask for all rows', () =>
 it('parameters that end a range at the wrong infinity are refused', () =>
   expect(keys('@n:[$min $max]', 'PARAMS 4 min 1 max -inf DIALECT 2')).toMatch(/Bad upper range/));
 
+it('a document without words scores 0 where a scorer divides by its length', () =>
+  expect(client.ask('FT.SEARCH many * NOCONTENT WITHSCORES SCORER TFIDF LIMIT 0 1')).toEqual([
+    300,
+    'filler:0',
+    '0',
+  ]));
+
+it('a word is in at most 4,096 groups of synonyms', () => {
+  const replies = client.pipeline(
+    ...Array.from({ length: 4097 }, (_none, at) => `FT.SYNUPDATE rated g${at} word`),
+  );
+  expect(replies.slice(-2)).toEqual(['OK', expect.stringMatching(/at most 4096 groups/)]);
+});
+
 it('LINEAR takes both weights or none', () => {
   const words = 'FT.HYBRID i SEARCH one VSIM @v $v COMBINE LINEAR 2 ALPHA 0.5 PARAMS 2 v'.split(' ');
   expect(client.ask([...words, blobOf(1)])).toMatch(/Missing value for BETA/);

@@ -25,6 +25,8 @@ export type SynonymPair = readonly [word: ByteText, group: ByteText];
 /** These decide what an entry writes, so they must never change. With them, FT.SYNDUMP is an answer of bearable size. */
 const PAIRS_MAX = 131_072;
 const BYTES_MAX = 8 * 1024 * 1024;
+/** A query reads all groups of each of its words. */
+const GROUPS_PER_WORD_MAX = 4096;
 /** So many words fit into one update, however long they are. */
 const UPDATE_WORDS = 32;
 const EMPTY = new Uint8Array(0);
@@ -38,6 +40,7 @@ export function* addSynonyms(records: Records, [group, ...words]: SynonymUpdate)
   for (const word of words) {
     if (added.has(word)) continue;
     if (records.get(SynonymPart.ByWord + sizedText(word) + group) === null) {
+      if (pairs >= GROUPS_PER_WORD_MAX) yield* checkGroupsOf(records, word);
       added.add(word);
       pairs++;
       bytes += word.length + group.length;
@@ -51,6 +54,15 @@ export function* addSynonyms(records: Records, [group, ...words]: SynonymUpdate)
     yield 2 * recordCost(word.length + group.length, 0);
   }
   if (added.size > 0) records.put(SynonymPart.Totals, pack([pairs, bytes]));
+}
+
+/** @throws Refused if the word cannot join another group. */
+function* checkGroupsOf(records: Records, word: ByteText): Work<void> {
+  const range = records.range(SynonymPart.ByWord + sizedText(word));
+  const { length } = keysIn(records.cells, range, GROUPS_PER_WORD_MAX);
+  if (length === GROUPS_PER_WORD_MAX)
+    refuse(`Maximum group IDs per term limit reached: a word is in at most ${GROUPS_PER_WORD_MAX} groups`);
+  yield (1 + length) * recordCost(word.length, 0);
 }
 
 function putPair(records: Records, [word, group]: SynonymPair): void {

@@ -108,7 +108,7 @@ export class Scorer {
     if (name === 'BM25STD.TANH') return hyperbolicTangent((own * sum) / this.tanhFactor);
     const row = name === 'BM25' ? null : this.#view.row(id);
     const norm = row === null ? 1 : name === 'TFIDF' ? row.frequencyMax : row.length;
-    return (own * sum) / norm;
+    return norm === 0 ? 0 : (own * sum) / norm;
   }
 }
 
