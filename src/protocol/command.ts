@@ -4,6 +4,7 @@ import type { Result } from '../kv/requests/result.ts';
 import type { Message } from '../kv/transactions/messages.ts';
 import type { FailureCode, Reply } from './reply.ts';
 import type { FurtherRows, OpenCursor } from './scan_cursor.ts';
+import type { SearchUse } from './search_use.ts';
 
 /**
  * A parsed command, the same for every dialect. Its byte strings are views of the received bytes, or copies if the command
@@ -188,6 +189,8 @@ export interface ProtocolLimits {
   readonly databases?: number | undefined;
   /** MONITOR sets it when the node starts. */
   tap?: WordTap;
+  /** The node sets it when it starts. */
+  searchUse?: SearchUse;
 }
 
 /** Gets the words of each command while it is on, for MONITOR. */

@@ -18,5 +18,8 @@ export function styledReply(
   { protocol, usesCodes }: ReplyStyle,
   retry: RetryAdvice,
 ): Uint8Array {
-  return writeReply(usesCodes ? withCodes(reply) : withRedisCodes(reply, RETRY_CODES[retry]), protocol);
+  const coded = usesCodes ? withCodes(reply) : withRedisCodes(reply, RETRY_CODES[retry]);
+  // The errors of search have codes of their own, as in Redis.
+  const hasOwnCode = coded.type === 'error' && coded.text.startsWith('ERR SEARCH_');
+  return writeReply(hasOwnCode ? { type: 'error', text: coded.text.slice('ERR '.length) } : coded, protocol);
 }

@@ -7,17 +7,27 @@ import type { RequestOf } from '../../kv/requests/request.ts';
 import { checkKeys, invalid } from '../../protocol/arguments.ts';
 import {
   type AnswerForm,
+  type Ask,
   ask,
   type ClientCommand,
   type CommandContext,
   type Help,
 } from '../../protocol/command.ts';
 import { ANY, type Documented, define, family } from '../../protocol/definition.ts';
-import type { Reply } from '../../protocol/reply.ts';
+import { say } from '../../protocol/node_commands.ts';
+import { type Reply, replyOf } from '../../protocol/reply.ts';
+import { counted } from './answer/counted.ts';
 import { deleteCursor, LINES_FORM, PAGE_FORM, readCursor } from './answer/cursor.ts';
 import { infoOf } from './answer/inspect.ts';
 import { PACKED_PARTS } from './answer/parts.ts';
-import { combineParts, indexWaitMs, parseRead, READ_COMMANDS, scanShard } from './answer/reads.ts';
+import {
+  combineParts,
+  indexWaitMs,
+  type Parsed,
+  parseRead,
+  READ_COMMANDS,
+  scanShard,
+} from './answer/reads.ts';
 import { explanationReply, hybridReply, infoReply, namesReply, searchReply } from './answer/replies.ts';
 import { readsGraphs, sourcesOfSearch } from './answer/sources.ts';
 import { parseSynonyms, synonymsReply } from './answer/synonyms.ts';
@@ -157,6 +167,8 @@ export const SEARCH_COMMANDS = [
         ...family('read', {
           READ: { ...reads(['', ''], [2, 4], 'cursor'), parse: readCursor },
           DEL: { ...reads(['', ''], [2, 2], 'cursor'), parse: deleteCursor },
+          // A timer frees the rows of idle cursors, so none is left to collect.
+          GC: { ...reads(['', ''], [2, 2], 'cursor'), parse: () => say('ft.cursor', replyOf(0)) },
         }),
       },
       'FT.EXPLAIN': reads(['index query [option...]', 'How a query is understood'], [2, ANY], 'explain'),
@@ -220,25 +232,31 @@ function reads(help: Help, args: readonly [number, number], command: Read['comma
         const from = mayUse(context, PeerRevision.SearchChanges) ? PACKED_PARTS : NO_CURSOR;
         const read: Read = { type: 'search', bucket: context.bucket, command, words, limit: 1, from };
         const parsed = parseRead(read);
-        if (parsed.is === 'search')
-          return ask(
-            { ...read, limit: parsed.options.count },
-            formOf((page) => searchReply(page, parsed.options)),
-          );
-        if (parsed.is === 'info')
-          return ask(
-            read,
-            formOf((described) => infoReply(infoOf(described))),
-          );
-        if (parsed.is === 'explain') return ask(read);
-        if (parsed.is === 'synonyms') return ask(read, formOf(synonymsReply));
-        if (parsed.is === 'hybrid') return ask(read, formOf(hybridReply));
-        if (parsed.is !== 'aggregate') return ask(read, formOf(namesReply));
-        const { pageRows } = parsed.options;
-        const form = pageRows === null ? LINES_FORM : PAGE_FORM;
-        return ask({ ...read, limit: pageRows ?? Number.MAX_SAFE_INTEGER }, form);
+        return counted(askFor(read, parsed, context), parsed, context);
       }),
   };
+}
+
+function askFor(read: Read, parsed: Parsed, { bucket, searchUse }: CommandContext): Ask {
+  if (parsed.is === 'search')
+    return ask(
+      { ...read, limit: parsed.options.count },
+      formOf((page) => searchReply(page, parsed.options)),
+    );
+  if (parsed.is === 'info')
+    return ask(
+      read,
+      formOf((described) =>
+        infoReply(infoOf(described), searchUse?.figuresOf({ bucket, name: parsed.index })),
+      ),
+    );
+  if (parsed.is === 'explain') return ask(read);
+  if (parsed.is === 'synonyms') return ask(read, formOf(synonymsReply));
+  if (parsed.is === 'hybrid') return ask(read, formOf(hybridReply));
+  if (parsed.is !== 'aggregate') return ask(read, formOf(namesReply));
+  const { pageRows } = parsed.options;
+  const form = pageRows === null ? LINES_FORM : PAGE_FORM;
+  return ask({ ...read, limit: pageRows ?? Number.MAX_SAFE_INTEGER }, form);
 }
 
 function explainInLines(words: readonly Uint8Array[], { bucket }: CommandContext): ClientCommand {

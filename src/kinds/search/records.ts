@@ -9,6 +9,7 @@
  * | `f` field id       | a vector that is in no graph                                                            |
  * | `g` field id       | a shape: see `define/shape.ts`                                                          |
  * | `h` list           | the head of a posting list: see `postings/posting_lists.ts`                             |
+ * | `i` field          | how often the field has made indexing fail: see `write/failures.ts`                     |
  * | `k` key            | the document's id, its length, and all its entries, so that a write can take them back  |
  * | `n` id             | the document's row: see `row.ts`                                                        |
  * | `p` length list id | a block of a posting list                                                               |
@@ -38,6 +39,7 @@ export const Part = {
   Vector: 'f',
   Shape: 'g',
   Head: 'h',
+  Failures: 'i',
   Document: 'k',
   Row: 'n',
   Block: 'p',

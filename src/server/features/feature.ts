@@ -59,6 +59,8 @@ export interface Events extends ClientEvents {
   result(request: Request, result: Result): void;
   /** Leaves out the batches that wait on purpose. */
   batch(client: ClientState, batch: AnsweredBatch): void;
+  /** A command in RESP or text has got an error reply, which begins so. */
+  errorReply(command: string, start: string): void;
   /** The client's subscriptions and other modes end, by RESET, as a RESP session closes, or as a proxy stops listening. */
   clientReset(client: ClientState): void;
   /** A replica has started on this node. */

@@ -11,6 +11,7 @@ export { MONITOR } from './monitor/index.ts';
 export { PERSISTENCE } from './persistence/index.ts';
 export { PUBSUB } from './pubsub/index.ts';
 export { SCRIPTS } from './scripts/index.ts';
+export { SEARCH_USE } from './search_use/index.ts';
 export { SENTINEL } from './sentinel/index.ts';
 export { TOPOLOGY } from './topology/index.ts';
 export { TRACKING } from './tracking/index.ts';

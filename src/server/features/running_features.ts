@@ -35,6 +35,7 @@ export class RunningFeatures {
     command: ignore,
     result: ignore,
     batch: ignore,
+    errorReply: ignore,
     clientReset: ignore,
     clientKilled: ignore,
     clientGone: ignore,

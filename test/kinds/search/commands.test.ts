@@ -147,7 +147,7 @@ describe('an index', () => {
       skipped_keys: [['p:tea', 'field `price`: Invalid numeric value']],
     });
     client.ask('HSET p:tea price 2');
-    expect(info()).toMatchObject({ num_docs: 3, hash_indexing_failures: 0 });
+    expect(info()).toMatchObject({ num_docs: 3, skipped_documents: 0 });
   });
 
   it('lists the arguments that create it, also if a field is named like an option', () => {

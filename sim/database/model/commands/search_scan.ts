@@ -268,11 +268,13 @@ export function tagsOf({ documents }: Scan): Expected {
 /** The counts are exact once the index has read the keys that were there before it. */
 export function infoOf({ index, documents, skipped }: Scan): Expected {
   const named = { index_name: index.name, aliases: index.aliases };
-  const counted = { ...named, num_docs: documents.length, hash_indexing_failures: skipped };
+  const counted = { ...named, num_docs: documents.length, skipped_documents: skipped };
   return new Matcher(
     () => `${JSON.stringify(counted)} among others`,
     (reply) => {
       const info = Object.fromEntries(groupsOf(Array.isArray(reply) ? reply : [], 2));
+      // The last release counts as failures only the documents that are skipped now.
+      info.skipped_documents ??= info.hash_indexing_failures;
       return Object.entries(info.indexing === 1 ? named : counted).every(([name, value]) =>
         matches(value, info[name]),
       );

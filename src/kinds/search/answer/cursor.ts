@@ -4,6 +4,7 @@
  */
 
 import { byteTextOf } from '../../../codec/byte_text.ts';
+import { fromUtf8 } from '../../../codec/bytes.ts';
 import { wrongTypeResult } from '../../../kv/records/live_keys.ts';
 import type { RequestOf } from '../../../kv/requests/request.ts';
 import { invalid } from '../../../protocol/arguments.ts';
@@ -41,15 +42,27 @@ export function readCursor(words: readonly Uint8Array[], context: CommandContext
   const cursor = shortCursorIn(words[1]);
   if (cursor === null)
     return invalid(`${NO_CURSOR}, id: ${byteTextOf(words[1].subarray(0, 20)).replace(/\W/g, '?')}`);
+  const { searchUse: use, bucket } = context;
+  const noted = (next: bigint): bigint => {
+    use?.onCursor({ bucket, name: fromUtf8(words[0]) }, next, cursor);
+    return next;
+  };
+  const form: OwnForm = (result, remember) => {
+    use?.onPage();
+    return PAGE_FORM(result, (bytes, rows) => noted(remember(bytes, rows)));
+  };
   const resume = (open: OpenCursor | null): Reply | null => {
+    if (open === null) return errorReply(`${NO_CURSOR}, id: ${cursor}`);
     try {
-      return open === null ? errorReply(`${NO_CURSOR}, id: ${cursor}`) : heldPage(open, words);
+      const page = heldPage({ ...open, next: (bytes, ahead) => noted(open.next(bytes, ahead)) }, words);
+      if (page !== null) use?.onPage();
+      return page;
     } catch (error) {
       const result = wrongTypeResult(error);
       return errorReply(result.type === 'error' ? result.message : NO_CURSOR);
     }
   };
-  return { verb: 'scan-on', cursor, request: requestOf(words, context), form: PAGE_FORM, resume };
+  return { verb: 'scan-on', cursor, request: requestOf(words, context), form, resume };
 }
 
 /** An unknown cursor is no error, so that the command can be repeated. */

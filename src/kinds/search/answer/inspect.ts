@@ -12,11 +12,12 @@ import { eachList } from '../match/dictionary.ts';
 import type { IndexView } from '../match/index_view.ts';
 import { ListMatcher } from '../match/list_matchers.ts';
 import { END } from '../match/matchers.ts';
-import { List, Part } from '../records.ts';
+import { List } from '../records.ts';
 import { bytesIn, compareValues, listIn, numberIn, sizeOfValue, textIn, type Value } from '../values.ts';
 import { refuse } from '../words.ts';
 import { checkSent } from './lines.ts';
-import { errorOf, fieldOfReason } from './skipped.ts';
+import { estimateSizes, SIZES } from './sizes.ts';
+import { findSkipped, SKIPPED_KEYS_MAX } from './skipped.ts';
 
 /** The shards' figures add up. */
 const FIGURES = [
@@ -29,12 +30,10 @@ const FIGURES = [
   'pendingVectors',
   'scanned',
   'building',
+  ...SIZES,
 ] as const;
-const SKIPPED_KEYS_MAX = 20;
-/** FT.INFO is polled, so it counts the failures of each field among only so many skipped documents of a shard. */
-const COUNTED_KEYS_MAX = 10_000;
 
-/** The skipped documents that one field is to blame for, and the first of them. */
+/** The failures of indexing that one field is to blame for in a shard, and the last of them. */
 export interface Failures {
   /** Null if no field is. */
   readonly field: string | null;
@@ -50,25 +49,15 @@ export interface IndexInfo extends Readonly<Record<(typeof FIGURES)[number], num
   readonly definition: Definition;
   /** The first few. */
   readonly skippedKeys: readonly { readonly key: Uint8Array; readonly why: string }[];
-  /** In the order of their keys. */
+  /** The latest comes last. */
   readonly failures: readonly Failures[];
+  /** How often indexing has failed. */
+  readonly failed: number;
 }
 
 export function* describeShard(view: IndexView): Steps<Value> {
   const { index, schema, counts, reading, hidesKeys: hides } = view;
-  const skippedKeys: Value[] = [];
-  const byField = new Map<string | null, { count: number; key: Uint8Array; why: string }>();
-  let skipped = 0;
-  yield* view.eachShown(Part.Skipped, (key, why) => {
-    if (++skipped <= SKIPPED_KEYS_MAX) skippedKeys.push([key, new Uint8Array(why)]);
-    const field = fieldOfReason(view, textIn(why))?.name ?? null;
-    const found = byField.get(field) ?? { count: 0, key, why: textIn(why) };
-    byField.set(field, { ...found, count: found.count + 1 });
-    return hides || skipped < COUNTED_KEYS_MAX ? 'more' : 'end';
-  });
-  const failures: Value[] = [];
-  for (const [field, { count, key, why }] of byField)
-    failures.push([key, field === null ? null : utf8(field), count, utf8(yield* errorOf(view, key, why))]);
+  const { count: skipped, first: skippedKeys, failures } = yield* findSkipped(view);
   const graphs = index.graphs.flatMap((id) => {
     const collection = id === 0 ? null : Collection.find(reading.view, id);
     return (collection && vectorIndexesOf(reading)?.statusOf(collection)) ?? [];
@@ -85,7 +74,7 @@ export function* describeShard(view: IndexView): Steps<Value> {
   const { documents } = yield* view.totals();
   // The other figures would count hidden documents.
   const figures: Partial<IndexInfo> = {
-    ...(hides ? { skipped } : own),
+    ...(hides ? { skipped } : { ...own, ...(yield* estimateSizes(view)) }),
     documents,
     building: Number(index.backlog !== null),
   };
@@ -96,7 +85,7 @@ export function* describeShard(view: IndexView): Steps<Value> {
 export function joinDescriptions(parts: readonly Value[]): Value {
   const lists = parts.map(listIn);
   const sums = FIGURES.map((_name, at) =>
-    lists.reduce((sum, [, figures]) => sum + numberIn(listIn(figures)[at]), 0),
+    lists.reduce((sum, [, figures]) => sum + numberIn(listIn(figures)[at] ?? 0), 0),
   );
   const skipped = lists.flatMap(([, , keys]) => listIn(keys)).sort(compareValues);
   const failures = lists.flatMap(([, , , ofShard = []]) => listIn(ofShard)).sort(compareValues);
@@ -104,21 +93,27 @@ export function joinDescriptions(parts: readonly Value[]): Value {
 }
 
 export function infoOf(described: Value): IndexInfo {
-  const [head, figures, skipped, failures = []] = listIn(described);
+  const [head, figures, skipped, ofFields = []] = listIn(described);
+  const sums = Object.fromEntries(FIGURES.map((name, at) => [name, numberIn(listIn(figures)[at] ?? 0)]));
+  const failures = listIn(ofFields)
+    .map(listIn)
+    .map(([, key, field, count, error]) => ({
+      field: field === null ? null : textIn(field),
+      count: numberIn(count),
+      key: bytesIn(key),
+      error: textIn(error),
+    }));
   return {
     ...JSON.parse(textIn(head)),
-    ...Object.fromEntries(FIGURES.map((name, at) => [name, numberIn(listIn(figures)[at])])),
+    ...sums,
     skippedKeys: listIn(skipped)
       .map(listIn)
       .map(([key, why]) => ({ key: bytesIn(key), why: textIn(why) })),
-    failures: listIn(failures)
-      .map(listIn)
-      .map(([key, field, count, error]) => ({
-        field: field === null ? null : textIn(field),
-        count: numberIn(count),
-        key: bytesIn(key),
-        error: textIn(error),
-      })),
+    failures,
+    failed: Math.max(
+      sums.skipped,
+      failures.reduce((sum, { count }) => sum + count, 0),
+    ),
   };
 }
 

@@ -3,6 +3,7 @@
 import { bytesOfText } from '../../../codec/byte_text.ts';
 import { concatBytes, utf8 } from '../../../codec/bytes.ts';
 import { bulkReply, type Reply, replyOf } from '../../../protocol/reply.ts';
+import type { UseFigures } from '../../../protocol/search_use.ts';
 import { DEFAULT_SPEC } from '../../../vector/spec.ts';
 import { type Definition, type FieldDefinition, FLAGS } from '../define/definition.ts';
 import { wordsOfDefinition } from '../define/definition_parser.ts';
@@ -12,6 +13,11 @@ import type { Failures, IndexInfo } from './inspect.ts';
 import { Hit } from './search.ts';
 
 const MIB = 1024 * 1024;
+/** About what indexing takes, in milliseconds. */
+const DOCUMENT_MS = 0.02;
+const POSTING_MS = 0.001;
+/** Redis calls an index with more text fields wide, whether it was told so or not. */
+const NARROW_TEXT_FIELDS = 32;
 
 const word = (text: string): Reply => ({ type: 'simple', text });
 const double = (value: number): Reply => ({ type: 'double', value });
@@ -131,27 +137,28 @@ export function namesReply(names: Value): Reply {
   return { type: 'set', items: listIn(names).map(replyOfValue) };
 }
 
-export function infoReply(info: IndexInfo): Reply {
-  const reply = (protocol: 2 | 3) => (): Reply => describeIndex(info, protocol);
+/** @param use Undefined in a script, whose result must not depend on the node. */
+export function infoReply(info: IndexInfo, use: UseFigures | undefined): Reply {
+  const reply = (protocol: 2 | 3) => (): Reply => describeIndex(info, use, protocol);
   return byProtocol(reply(2), reply(3));
 }
 
-/** Redis' sizes are those of memory, in which we keep only the graphs. */
-function describeIndex(info: IndexInfo, protocol: 2 | 3): Reply {
-  const { definition, documents, postings, skipped, skippedKeys, failures, building } = info;
+/** Redis' sizes are those of memory. Ours are estimates of the disk, but for the graphs and the total. */
+function describeIndex(info: IndexInfo, use: UseFigures | undefined, protocol: 2 | 3): Reply {
+  const { definition, documents, postings, failed, skippedKeys, failures, building } = info;
   const options = definition.options.flatMap((option) =>
     option === 'NOOFFSETS' ? [option, 'NOHL'] : option,
   );
+  if (definition.fields.filter(({ type }) => type === 'TEXT').length > NARROW_TEXT_FIELDS)
+    options.push('MAXTEXTFIELDS');
+  // Positions are a part of the postings, and sortable values of the documents' rows.
   const unused = [
     'offset_vectors_sz_mb',
-    'doc_table_size_mb',
     'sortable_values_size_mb',
-    'key_table_size_mb',
     'tag_overhead_sz_mb',
     'text_overhead_sz_mb',
-    'geoshapes_sz_mb',
   ];
-  const unknown = ['bytes_per_record_avg', 'offsets_per_term_avg', 'offset_bits_per_record_avg'];
+  const unknown = ['offsets_per_term_avg', 'offset_bits_per_record_avg'];
   return map({
     index_name: replyOf(info.name),
     index_options: array([...new Set(options)].filter((option) => option !== 'SKIPINITIALSCAN').map(word)),
@@ -161,13 +168,18 @@ function describeIndex(info: IndexInfo, protocol: 2 | 3): Reply {
     max_doc_id: replyOf(info.lastId),
     num_terms: replyOf(info.lists),
     num_records: replyOf(postings),
-    inverted_sz_mb: double(0),
+    inverted_sz_mb: double(info.postingBytes / MIB),
     vector_index_sz_mb: double(info.vectorBytes / MIB),
+    doc_table_size_mb: double(info.documentBytes / MIB),
+    key_table_size_mb: double(info.keyBytes / MIB),
+    geoshapes_sz_mb: double(info.shapeBytes / MIB),
     ...Object.fromEntries(unused.map((name) => [name, double(0)])),
     total_index_memory_sz_mb: double(info.vectorBytes / MIB),
     records_per_doc_avg: double(postings / documents || 0),
+    bytes_per_record_avg: double(postings > 0 ? info.postingBytes / postings : 0),
     ...Object.fromEntries(unknown.map((name) => [name, double(0)])),
-    hash_indexing_failures: replyOf(skipped),
+    hash_indexing_failures: replyOf(failed),
+    total_indexing_time: double(DOCUMENT_MS * documents + POSTING_MS * postings),
     indexing: replyOf(Math.sign(building)),
     // Nobody has counted the keys that are left.
     percent_indexed: double(building > 0 ? 0 : 1),
@@ -175,8 +187,11 @@ function describeIndex(info: IndexInfo, protocol: 2 | 3): Reply {
       stopwords_list: replyOf(definition.stopWords.map((one) => bytesOfText(one))),
     }),
     cleaning: replyOf(0),
+    // A write takes its old entries back, so there is no garbage to collect.
+    gc_stats: map({ bytes_collected: double(0), total_ms_run: double(0), total_cycles: double(0) }),
+    ...(use && describeUse(use)),
     'Index Errors': map({
-      ...describeFailures(skipped, failures.at(0)),
+      ...describeFailures(failed, failures.at(-1)),
       'background indexing status': word('OK'),
     }),
     'field statistics': array(
@@ -186,23 +201,38 @@ function describeIndex(info: IndexInfo, protocol: 2 | 3): Reply {
         return map({
           identifier: replyOf(path),
           attribute: replyOf(name),
-          'Index Errors': map(describeFailures(count, own.at(0))),
+          'Index Errors': map(describeFailures(count, own.at(-1))),
         });
       }),
     ),
     aliases: replyOf(info.aliases),
     scanned_keys: replyOf(info.scanned),
     pending_vectors: replyOf(info.pendingVectors),
+    skipped_documents: replyOf(info.skipped),
     skipped_keys: replyOf(skippedKeys.map(({ key, why }) => [key, why])),
     create_arguments: replyOf(wordsOfDefinition(definition)),
   });
 }
 
-function describeFailures(count: number, first: Failures | undefined): Record<string, Reply> {
+function describeUse({ uses, dialects, cursors, allCursors, cursorsMax }: UseFigures): Record<string, Reply> {
+  const used = [1, 2, 3, 4].map((dialect) => [`dialect_${dialect}`, replyOf(Number(dialects.has(dialect)))]);
+  return {
+    number_of_uses: replyOf(uses),
+    cursor_stats: map({
+      global_idle: replyOf(allCursors),
+      global_total: replyOf(allCursors),
+      index_capacity: replyOf(cursorsMax),
+      index_total: replyOf(cursors),
+    }),
+    dialect_stats: map(Object.fromEntries(used)),
+  };
+}
+
+function describeFailures(count: number, last: Failures | undefined): Record<string, Reply> {
   return {
     'indexing failures': replyOf(count),
-    'last indexing error': replyOf(first?.error ?? 'N/A'),
-    'last indexing error key': replyOf(first?.key ?? 'N/A'),
+    'last indexing error': replyOf(last?.error ?? 'N/A'),
+    'last indexing error key': replyOf(last?.key ?? 'N/A'),
   };
 }
 

@@ -4,15 +4,20 @@
  */
 
 import { byteTextOf } from '../../../codec/byte_text.ts';
+import { utf8 } from '../../../codec/bytes.ts';
 import { Refused } from '../../../kv/records/live_keys.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import type { Field } from '../define/schema.ts';
 import { type IndexView, LOOKUP_WORK } from '../match/index_view.ts';
-import { parseNumber } from '../values.ts';
+import { Part } from '../records.ts';
+import { parseNumber, textIn, type Value } from '../values.ts';
 import { openDocument, shown } from '../write/document.ts';
+import { decodeFailure, type Failure, fieldOfReason, REASON } from '../write/failures.ts';
 
-const REASON = /^field `(.*?)`: (.*)$/s;
+/** FT.INFO is polled, so it reads only so many of the skipped documents that no record of failures counts. */
+const COUNTED_KEYS_MAX = 10_000;
+export const SKIPPED_KEYS_MAX = 20;
 const PLACE_BYTES_MAX = 128;
 const JSON_TYPES: Readonly<Partial<Record<string, string>>> = {
   'a string': 'String type can represent only TEXT, TAG, GEO or GEOMETRY field',
@@ -21,15 +26,50 @@ const JSON_TYPES: Readonly<Partial<Record<string, string>>> = {
   'an object': 'Object type can represent only GEOMETRY field',
 };
 
-/** Undefined if the reason is the whole document, such as its size. */
-export function fieldOfReason({ schema }: IndexView, why: string): Field | undefined {
-  const name = REASON.exec(why)?.[1];
-  return name === undefined ? undefined : schema.field(name);
+export interface Skipped {
+  /** The documents that are skipped now. It is complete only if the view hides keys. */
+  readonly count: number;
+  /** The first few, with their reasons. */
+  readonly first: Value[];
+  /** By the field that was to blame: the time and key of its last failure, its name or null, its failures, and the error. */
+  readonly failures: Value[];
 }
 
-export function* errorOf(view: IndexView, key: Uint8Array, why: string): Steps<string> {
-  const field = fieldOfReason(view, why);
-  if (field === undefined) return why;
+/** Without a record of them, or if that would count hidden documents, each document that is skipped now counts as one failure. */
+export function* findSkipped(view: IndexView): Steps<Skipped> {
+  const { schema, reading, hidesKeys, counts } = view;
+  const recorded = new Map<Field | undefined, Failure>();
+  if (!hidesKeys)
+    yield* view.each(view.records.range(Part.Failures), (at) => {
+      const failure = decodeFailure(at.value(), reading.keys.state);
+      if (failure !== null) recorded.set(fieldOfReason(schema, failure.why), failure);
+      return 'more';
+    });
+  const isRecorded = [...recorded.values()].reduce((sum, { count }) => sum + count, 0) >= counts.skipped;
+  const countMax = isRecorded ? SKIPPED_KEYS_MAX : COUNTED_KEYS_MAX;
+  const present = new Map<Field | undefined, Failure>();
+  const first: Value[] = [];
+  let count = 0;
+  if (counts.skipped > 0)
+    yield* view.eachShown(Part.Skipped, (key, stored) => {
+      if (++count <= SKIPPED_KEYS_MAX) first.push([key, new Uint8Array(stored)]);
+      const why = textIn(stored);
+      const field = fieldOfReason(schema, why);
+      present.set(field, { count: 1 + (present.get(field)?.count ?? 0), atMs: 0, key, why });
+      return hidesKeys || count < countMax ? 'more' : 'end';
+    });
+  const failures: Value[] = [];
+  for (const [field, last] of new Map([...present, ...recorded])) {
+    const error = utf8(field === undefined ? last.why : yield* errorOf(view, field, last));
+    const times = Math.max(last.count, present.get(field)?.count ?? 0);
+    failures.push([last.atMs, last.key, field === undefined ? null : utf8(field.name), times, error]);
+  }
+  return { count, first, failures };
+}
+
+function* errorOf(view: IndexView, field: Field, { key, why }: Failure): Steps<string> {
+  // A document that has changed since then no longer has the value.
+  if (textIn(view.records.get(Part.Skipped + byteTextOf(key))) !== why) return why;
   const reason = REASON.exec(why)?.[2] ?? why;
   const value = yield* firstValueOf(view, key, field);
   const [, size, expected] = /^vector blob size \((\d+)\).*\((\d+)\)/.exec(reason) ?? [];

@@ -29,15 +29,20 @@ const DECODED_BYTES = 5;
 const RUN_BYTES = 8192;
 /** The planner counts an open list with so many bytes of changes. */
 const USUAL_CHANGES_BYTES = 64;
+/** FT.INFO reads a buffer up to this size. */
+const COUNTED_RECORDS_MAX = 128;
+const COUNTED_BYTES_MAX = 8192;
 
 export class StoredLists {
   readonly #reading: Reading;
   readonly #records: Records;
+  readonly #counts: Counts;
   readonly #runs: Runs | null;
 
   constructor(reading: Reading, records: Records, counts: Counts) {
     this.#reading = reading;
     this.#records = records;
+    this.#counts = counts;
     this.#runs = hasUnmerged(counts) ? new Runs(records, counts) : null;
     reading.memory.holdBounded(counts.bufferedBytes + RUN_BYTES * counts.runs);
   }
@@ -65,9 +70,10 @@ export class StoredLists {
     };
   }
 
-  /** How many lists the unmerged changes add. Amid fast writes that would cost too much, and it answers 0. */
+  /** How many lists the unmerged changes add. Amid many writes that would cost too much, and it answers 0 until they are merged. */
   *countAdded(): Steps<number> {
-    if (this.#runs?.all.some(({ weight }) => weight > 1) === true) return 0;
+    const { runs, buffered, bufferedBytes } = this.#counts;
+    if (runs > 0 || buffered > COUNTED_RECORDS_MAX || bufferedBytes > COUNTED_BYTES_MAX) return 0;
     let added = 0;
     for (const lists = this.changedFrom(''); lists?.next() === true; ) {
       const { count } = decodeHead(this.#records.get(Part.Head + lists.name));

@@ -22,6 +22,7 @@ import type { ListWriter } from '../postings/list_writer.ts';
 import { type Counts, idText, Part, type Records } from '../records.ts';
 import { openDocument } from './document.ts';
 import { type Entries, entriesOf } from './entries.ts';
+import { countFailure } from './failures.ts';
 
 /** Sets or removes a document's vector in the graph of a field. Returns whether the graph has it now. */
 export type GraphWriter = (graph: number, id: number, vector: Uint8Array | null) => boolean;
@@ -75,6 +76,7 @@ export class IndexWriter {
       problem = error.result.message;
     }
     const wasSkipped = this.#noteSkipped(name, problem);
+    if (problem !== null) countFailure(this.#records, this.#schema, this.#keys.state, { key, why: problem });
     const hasFilter = this.#schema.filter !== null;
     const isLeftOut = problem !== null || (hasFilter && entries === null && found?.tag === TIMED_TAG);
     if (isLeftOut || wasSkipped || hasFilter)

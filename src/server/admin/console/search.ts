@@ -61,7 +61,7 @@ function summaryOf(bucket: string, info: Named): IndexSummary {
     id: textOf(info.get('index_name')),
     name: showName(info.get('index_name')),
     documents: numberOf(info.get('num_docs')),
-    skipped: numberOf(info.get('hash_indexing_failures')),
+    skipped: numberOf(info.get('skipped_documents')),
     isBuilding: numberOf(info.get('indexing')) > 0,
     scannedKeys: numberOf(info.get('scanned_keys')),
     pendingVectors: numberOf(info.get('pending_vectors')),

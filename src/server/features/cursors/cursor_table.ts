@@ -18,7 +18,7 @@ import type { CursorMemory } from '../../../script/script_cursors.ts';
 import { CURSOR_BYTES_MAX } from '../../options/memory_plan.ts';
 import type { BlockPlace, HeldRows } from './held_rows.ts';
 
-const CURSORS_MAX = 10_000;
+export const CURSORS_MAX = 10_000;
 /** Used cursors keep a place for every this many unused ones, so that abandoned scans leave room for retries. */
 const UNUSED_PER_USED = 4;
 /** Memory of an entry, not counting its key. */
@@ -147,6 +147,10 @@ export class CursorTable implements CursorMemory {
     if (found?.user !== user) return null;
     if (this.markUsed(number)) this.onUsed(number);
     return found.share === ALL_SLOTS ? found.key : START;
+  }
+
+  isUnused(number: bigint): boolean {
+    return this.#unused.has(number);
   }
 
   /** Returns whether the cursor was known and unused. */

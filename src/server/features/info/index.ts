@@ -5,14 +5,20 @@ import { ADMIN, constant, familyWithHelp, immediateCommand, PLAIN } from '../../
 import { MODULES } from '../../../protocol/redis_version.ts';
 import { replyOf, timeReply } from '../../../protocol/reply.ts';
 import { feature } from '../feature.ts';
+import { SEARCH_USE } from '../search_use/index.ts';
 import { CommandLines } from './command_lines.ts';
+import { ErrorCounts } from './error_counts.ts';
 import { info } from './info.ts';
 import { askingOf, KeyCounts } from './key_counts.ts';
 import { RateMeter } from './rate_meter.ts';
+import { asksForSearch, SearchSections } from './search_sections.ts';
 
 export const INFO = feature({
   needs: ['options', 'clock', 'shards', 'clients', 'limits', 'status', 'reports'],
-  start: ({ clock, shards, clients }) => ({
+  uses: [SEARCH_USE],
+  start: ({ clock, shards, clients, searchUse }) => ({
+    searchSections: new SearchSections({ shards, clock, searchUse }),
+    errorCounts: new ErrorCounts(),
     keyCounts: new KeyCounts({ shards, clock }),
     commandRate: new RateMeter(clock),
     commandLines: new CommandLines(clients.statistics),
@@ -36,10 +42,13 @@ export const INFO = feature({
       ...immediateCommand('time', fast(PLAIN)),
     },
   },
-  prepare({ keyCounts }, client, command) {
+  prepare({ keyCounts, searchSections }, client, command) {
     if (command.verb !== 'node' || command.name !== 'info') return null;
     const mayCount = client.rights?.seesAll && client.rights.check(command, client.parser.used) === null;
-    return keyCounts.prepare(client, mayCount ? askingOf(command.args) : 'not');
+    const keys = keyCounts.prepare(client, mayCount ? askingOf(command.args) : 'not');
+    const indexes = mayCount && asksForSearch(command.args) ? searchSections.prepare(client) : null;
+    return keys === null || indexes === null ? (keys ?? indexes) : (done) => indexes(() => keys(done));
   },
+  on: { errorReply: ({ errorCounts }, _command, start) => errorCounts.add(start) },
   handlers: { info, time: (_none, _client, { clock }) => timeReply(clock.wallMs()) },
 });

@@ -15,12 +15,16 @@ import { ROLE } from '../../connection/hello.ts';
 import type { Handler, Services } from '../feature.ts';
 import { type Fields, formatFields, hexId } from '../fields.ts';
 import type { CommandLines } from './command_lines.ts';
+import type { ErrorCounts } from './error_counts.ts';
 import { askingOf, type Counts, type KeyCounts } from './key_counts.ts';
 import type { RateMeter } from './rate_meter.ts';
+import { asksForSearch, type SearchSections } from './search_sections.ts';
 
 interface InfoParts
   extends Pick<Services, 'options' | 'clock' | 'shards' | 'clients' | 'limits' | 'status' | 'reports'> {
   readonly keyCounts: KeyCounts;
+  readonly searchSections: SearchSections;
+  readonly errorCounts: ErrorCounts;
   readonly commandRate: RateMeter;
   readonly commandLines: CommandLines;
   readonly startedAtMs: number;
@@ -44,6 +48,7 @@ export const info: Handler<InfoParts> = (args, client, parts) => {
   if (counts instanceof Map && asking !== 'not') sections.set('Keyspace', keyspace(counts, parts));
   if (hasRedisRole) sections.set('Replication', { role: ROLE, ...sections.get('Replication') });
   const all: [string, Layout][] = [...sections];
+  if (asksForSearch(args)) all.push(...Object.entries(parts.searchSections.sectionsFor(client)));
   if (isAll || asked.has('envelopedb')) {
     const own = parts.status();
     // Some clients take the first field of this reply for the role.
@@ -146,6 +151,7 @@ function layoutsOf(client: ClientState, parts: InfoParts): Record<string, () => 
     CPU: () => ({ ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) }),
     Modules: () => ({}),
     Commandstats: () => ({}),
+    Errorstats: () => parts.errorCounts.fields(),
     Cluster: () => ({}),
   };
 }

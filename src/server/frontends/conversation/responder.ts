@@ -1,5 +1,6 @@
 /** Turns the results of a batch into the bytes of its replies, and records statistics and slow commands. */
 
+import { byteTextOf } from '../../../codec/byte_text.ts';
 import { errorResult, type PiecesResult, type Result } from '../../../kv/requests/result.ts';
 import { ValueList } from '../../../kv/requests/value_list.ts';
 import type { Protocol } from '../../../protocol/reply_writer.ts';
@@ -13,6 +14,7 @@ import type { Dispatch } from '../../features/running_features.ts';
 import type { Conversation } from './conversation.ts';
 import type { PendingBatch } from './pending_batch.ts';
 
+const ERROR_START_BYTES = 64;
 const NO_MEMORY = errorResult('overloaded', MEMORY_FULL);
 
 export interface ResponderParts {
@@ -74,11 +76,12 @@ export class Responder {
           ? (slot.reply ?? this.#conversation.publisher.takeReply(command))
           : this.#conversation.replyTo(dialect, command, request, isRefused ? NO_MEMORY : result);
       counts.durations.add(ms);
+      const bytes = styledReply(reply, slot, retry);
       if (reply.type === 'error') {
         countError(counts, reply.code);
         totals.errors++;
+        events.errorReply(counts.name, byteTextOf(bytes.subarray(1, ERROR_START_BYTES)));
       }
-      const bytes = styledReply(reply, slot, retry);
       totals.bytesOut += bytes.length;
       longest = Math.max(longest, bytes.length);
       output.push(bytes);
