@@ -18,6 +18,7 @@
  * | `v` field value id | empty: a number, or a place as its geohash                                              |
  * | `w` key            | the time in the record `x` of a key that is skipped or filtered out                     |
  * | `x` time id        | the key of a document that expires then, or of which a field does                       |
+ * | `x` time ff n id   | the same if the whole document expires then; `n` is its length, in six bytes            |
  * | `x` time 0 key     | the same for a key that is skipped or filtered out, and so has no id                    |
  * | `y` ...            | synonyms: see `define/synonyms.ts`                                                      |
  *
@@ -62,6 +63,8 @@ export const List = {
 } as const;
 
 export const ID_BYTES = 6;
+/** In the name of a record `x`. No id begins with it. */
+export const ENDING = '\xff';
 const HALF = 2 ** 24;
 
 export interface Counts {

@@ -16,7 +16,7 @@ import type { Reading, Steps } from '../../../kv/records/reading.ts';
 import { Draft } from '../../../kv/transactions/draft.ts';
 import type { SearchIndex } from '../define/definition.ts';
 import { BufferedLists } from '../postings/list_writer.ts';
-import { type Counts, idText, Part, Records } from '../records.ts';
+import { type Counts, ENDING, ID_BYTES, idText, lastIdIn, Part, Records } from '../records.ts';
 import { IndexWriter } from '../write/index_writer.ts';
 import { readBatch } from '../write/stale_keys.ts';
 
@@ -29,6 +29,7 @@ const DRAFTED_BYTES_MAX = 4 * 1024 * 1024;
 const DRAFT_GROWTH = 3;
 /** In nanoseconds: looking up a key and its document. */
 const KEY_WORK = 5000;
+const RECORD_WORK = 400;
 const SKIPPED_AT_ONCE = 256;
 const PAGE_IDS = 1024;
 const PAGE_BYTES = 400;
@@ -85,7 +86,14 @@ export class IndexDraft {
   *catchUp(): Steps<boolean> {
     const isComplete = (yield* this.#updateStale()) && (yield* this.#updateDue());
     if (this.#writer !== null) yield* this.#reading.run(this.#writer.save());
+    this.#countMemory();
     return isComplete;
+  }
+
+  #countMemory(): void {
+    const heldBytes = DRAFT_GROWTH * this.records.writtenBytes + this.gone.heldBytes;
+    this.#reading.memory.holdBounded(heldBytes - this.#heldBytes);
+    this.#heldBytes = heldBytes;
   }
 
   *#updateStale(): Steps<boolean> {
@@ -106,14 +114,16 @@ export class IndexDraft {
       gte: stored.key(Part.Due),
       lt: stored.key(Part.Due + idText(nowMs + 1)),
     });
+    const markAt = stored.key(Part.Due).length + ID_BYTES;
     try {
       for (
         let next = due.nextWithin(SKIPPED_AT_ONCE);
         next !== 'end';
         next = due.nextWithin(SKIPPED_AT_ONCE)
       ) {
-        if (next === 'key' && !(yield* this.#update(slabCopy(due.value())))) return false;
-        if (next === 'more' && this.#reading.spend(100 * SKIPPED_AT_ONCE)) yield;
+        const needsLookup = next === 'key' && !this.#hideEnding(due.key(), markAt);
+        if (needsLookup && !(yield* this.#update(slabCopy(due.value())))) return false;
+        if (this.#reading.spend(RECORD_WORK * (next === 'key' ? 1 : SKIPPED_AT_ONCE))) yield;
       }
     } finally {
       due.close();
@@ -134,9 +144,7 @@ export class IndexDraft {
       this.#draftedKeys++;
       yield* reading.run(this.#writer.update(key));
     }
-    const heldBytes = DRAFT_GROWTH * this.records.writtenBytes + this.gone.heldBytes;
-    reading.memory.holdBounded(heldBytes - this.#heldBytes);
-    this.#heldBytes = heldBytes;
+    this.#countMemory();
     if (reading.spend(KEY_WORK)) yield;
     return true;
   }
@@ -145,12 +153,23 @@ export class IndexDraft {
     const document = this.records.get(Part.Document + byteTextOf(key));
     if (document === null) return;
     const reader = new VarintReader(document);
-    const id = reader.read();
+    this.#hideId(reader.read(), reader.read());
+  }
+
+  /** Hides a document by its record `x` alone, if that says that it has ended. A stale key may have an outdated one. */
+  #hideEnding(name: Uint8Array, markAt: number): boolean {
+    if (name[markAt] !== ENDING.charCodeAt(0) || this.#draftedKeys < REMOVED_KEYS.value) return false;
+    if (this.#reading.keys.state.catalogue.staleKeys) return false;
+    this.#hideId(lastIdIn(name), lastIdIn(name.subarray(0, -ID_BYTES)));
+    return true;
+  }
+
+  #hideId(id: number, length: number): void {
     if (this.gone.has(id)) return;
     sometimes('a search hides the document of a key that is gone');
     this.gone.add(id);
     this.#counts.documents--;
-    this.#counts.length -= reader.read();
+    this.#counts.length -= length;
   }
 
   #newWriter(): IndexWriter {

@@ -86,8 +86,6 @@ export class BufferedLists implements ListWriter {
       yield* this.#mergeStep();
       runs.save();
     }
-    for (let at = 0; !hasUnmerged(this.#counts) && this.#records.get(bufferName(at)) !== null; at++)
-      this.#records.delete(bufferName(at));
   }
 
   /** Turns the buffer, and the changes that are not in it yet, into a run. */
@@ -154,6 +152,8 @@ export class BufferedLists implements ListWriter {
     for (const run of merging) runs.erase(run, runs.mergedUpTo, to);
     if (hasMore) runs.mergedUpTo = to;
     else [runs.all, runs.merging, runs.mergedUpTo] = [runs.all.slice(runs.merging), 0, ''];
+    if (runs.all.length + this.#counts.buffered > 0) return;
+    for (let at = 0; this.#records.get(bufferName(at)) !== null; at++) this.#records.delete(bufferName(at));
   }
 }
 

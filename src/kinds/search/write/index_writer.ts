@@ -19,7 +19,7 @@ import { type Field, type Schema, schemaOf } from '../define/schema.ts';
 import type { Added } from '../postings/changes.ts';
 import { FragmentCursor } from '../postings/fragments.ts';
 import type { ListWriter } from '../postings/list_writer.ts';
-import { type Counts, idText, Part, type Records } from '../records.ts';
+import { type Counts, ENDING, idText, Part, type Records } from '../records.ts';
 import { openDocument } from './document.ts';
 import { type Entries, entriesOf } from './entries.ts';
 import { countFailure } from './failures.ts';
@@ -97,9 +97,10 @@ export class IndexWriter {
     const place = { bucket: this.#index.bucket, key };
     const document = yield* openDocument(this.#keys, place, found, schema.definition.on, schema.paths);
     const entries = document && (yield* entriesOf(schema, key, document));
-    if (dueMs !== NEVER) {
-      entries?.named.sizedText(Part.Due + idText(dueMs));
-      entries?.named.sizedText(byteTextOf(key));
+    if (dueMs !== NEVER && entries !== null) {
+      const isEnding = dueMs === found.expiresAtMs && this.#keys.state.catalogue.searchLayout !== undefined;
+      entries.named.sizedText(Part.Due + idText(dueMs) + (isEnding ? ENDING + idText(entries.length) : ''));
+      entries.named.sizedText(byteTextOf(key));
     }
     return entries;
   }
