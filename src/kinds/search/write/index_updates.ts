@@ -29,6 +29,8 @@ export const unmigrated = {
 
 /** These decide what an entry writes, so all replicas must have the same values. An entry may pass the first by one document. */
 const WRITTEN_BYTES = size('search-entry-bytes', 8 * 1024 * 1024, 512);
+/** An entry with more keys has held other writes up for long enough, and leaves all of them. */
+const KEYS_MAX = 16_384;
 const MERGE_STEPS = 2;
 /** A deleted document is not read, so its postings tell how much it changes. */
 const CHANGE_BYTES = 8;
@@ -70,7 +72,9 @@ export class IndexUpdates {
       const keys = writtenKeys.filter((key) => covers(index, key));
       yield writtenKeys.length / 16;
       // A vector index writes no more than the key holds, and VSEARCH knows no stale keys.
-      const isUpdated = keys.length > 0 && (this.hasRoom || index.vectorPath !== undefined);
+      const isLeft =
+        index.vectorPath === undefined && this.#isMigrated && (!this.hasRoom || keys.length > KEYS_MAX);
+      const isUpdated = keys.length > 0 && !isLeft;
       const read = isUpdated ? yield* this.update(index, keys, Number.POSITIVE_INFINITY) : 0;
       for (let at = read; at < keys.length; at++) {
         left ??= new Set();
