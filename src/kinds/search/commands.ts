@@ -17,7 +17,7 @@ import { ANY, type Documented, define, family } from '../../protocol/definition.
 import { say } from '../../protocol/node_commands.ts';
 import { type Reply, replyOf } from '../../protocol/reply.ts';
 import { counted } from './answer/counted.ts';
-import { deleteCursor, LINES_FORM, PAGE_FORM, readCursor } from './answer/cursor.ts';
+import { deleteCursor, linesForm, PAGE_FORM, readCursor } from './answer/cursor.ts';
 import { infoOf } from './answer/inspect.ts';
 import { PACKED_PARTS } from './answer/parts.ts';
 import {
@@ -254,8 +254,10 @@ function askFor(read: Read, parsed: Parsed, { bucket, searchUse }: CommandContex
   if (parsed.is === 'synonyms') return ask(read, formOf(synonymsReply));
   if (parsed.is === 'hybrid') return ask(read, formOf(hybridReply));
   if (parsed.is !== 'aggregate') return ask(read, formOf(namesReply));
-  const { pageRows } = parsed.options;
-  const form = pageRows === null ? LINES_FORM : PAGE_FORM;
+  const { pageRows, selection } = parsed.options;
+  if (selection.isExpanded && read.from !== PACKED_PARTS)
+    refuse('FORMAT EXPAND needs the upgrade to be finished');
+  const form = pageRows === null ? linesForm(parsed.options) : PAGE_FORM;
   return ask({ ...read, limit: pageRows ?? Number.MAX_SAFE_INTEGER }, form);
 }
 

@@ -124,7 +124,7 @@ describe('a query', () => {
     ['@colour:{red}', '', /Unknown field at offset 0 near colour/],
     ['@price:{3}', '', /Expected a TAG field/],
     ['$word', '', /Parameter not found `word`/],
-    ['tea', 'PAYLOAD x', /PAYLOAD is not supported/],
+    ['tea', 'FORMAT XML', /FORMAT XML is not supported/],
     ['('.repeat(300), '', /max query depth/],
     ['a '.repeat(70_000), '', /max query tokens/],
   ])('%# is refused with its cause', (query, options, message) =>

@@ -5,6 +5,7 @@
 
 import type { Holder } from '../../../kv/records/read_memory.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
+import { TERMS_COLUMN } from '../expressions/expression.ts';
 import type { IndexView } from '../match/index_view.ts';
 import type { Matches } from '../match/matches.ts';
 import { bytesOfOrdered, pack, unpack } from '../packing.ts';
@@ -33,6 +34,7 @@ import {
   setColumn,
 } from './lines.ts';
 import { Loader } from './loader.ts';
+import { MatchedTerms } from './matched_terms.ts';
 import { formAskedBy, type PartForm, PartWriter } from './parts.ts';
 import { decodeCursor, lastIdOf, type Progress, parsePageRows } from './progress.ts';
 
@@ -160,6 +162,7 @@ class LineSource {
   readonly #lastId: number;
   #batch = { ids: [] as number[], scores: [] as number[] };
   #at = 0;
+  #terms: MatchedTerms | null = null;
 
   /** @throws Refused */
   constructor(view: IndexView, matches: Matches, aggregation: Aggregation, holder: Holder) {
@@ -167,7 +170,12 @@ class LineSource {
     const loads = stages.filter((stage) => stage.is === 'load');
     const loadsAll = stages.some(({ is }) => is === 'load-all');
     for (const { how, source, by } of loadsAll ? [] : loads)
-      if (how === 'compared' && source !== KEY_COLUMN && view.schema.field(source) === undefined)
+      if (
+        how === 'compared' &&
+        source !== KEY_COLUMN &&
+        source !== TERMS_COLUMN &&
+        view.schema.field(source) === undefined
+      )
         refuseUnknownColumn(source, by);
     this.held = new HeldBytes(holder);
     this.#view = view;
@@ -245,10 +253,16 @@ class LineSource {
   }
 
   *#load(id: number, { source, how }: Stage & { is: 'load' }): Steps<Value | undefined> {
-    const { hasScores, form } = this.#aggregation;
+    const { hasScores, form, selection } = this.#aggregation;
+    if (source === TERMS_COLUMN) {
+      this.#terms ??= yield* MatchedTerms.of(this.#view, selection);
+      return yield* this.#terms.in(id);
+    }
     if (this.#distances.includes(source) || (source === SCORE_COLUMN && hasScores)) return undefined;
     // A plain part cannot carry a value's marks.
     if (form === 'plain') return yield* this.#loader[how](id, source);
-    return yield* how === 'typed' ? this.#loader.loaded(id, source) : this.#loader.named(id, source);
+    return yield* how === 'typed'
+      ? this.#loader.loaded(id, source)
+      : this.#loader.named(id, source, selection);
   }
 }

@@ -13,7 +13,7 @@ import { say } from '../../../protocol/node_commands.ts';
 import { errorReply, OK, type Reply } from '../../../protocol/reply.ts';
 import { type OpenCursor, shortCursorIn } from '../../../protocol/scan_cursor.ts';
 import { Unpacker, unpack } from '../packing.ts';
-import { PAGE_ROWS } from '../parse/pipeline.ts';
+import { PAGE_ROWS, type Pipeline } from '../parse/pipeline.ts';
 import { bytesIn, listIn, numberIn, type Value, valueOfResult } from '../values.ts';
 import { Words } from '../words.ts';
 import { decodeCursor, encodeCursor, NO_CURSOR, parsePageRows } from './progress.ts';
@@ -24,7 +24,9 @@ const PAGE_BYTES_MAX = 2 * 1024 * 1024;
 const LENGTH_BYTES_MAX = 6;
 
 /** For the answer that `finish.ts` describes. A node of peer revision 20 sends only its first two items. */
-export const LINES_FORM: OwnForm = (result) => linesIn(listIn(valueOfResult(result)));
+export function linesForm(pipeline: Pipeline): OwnForm {
+  return (result) => linesIn(listIn(valueOfResult(result)), pipeline);
+}
 
 export const PAGE_FORM: OwnForm = (result, remember) => {
   const answer = listIn(valueOfResult(result));
@@ -33,9 +35,13 @@ export const PAGE_FORM: OwnForm = (result, remember) => {
   return pageReply(linesIn(answer), next instanceof Uint8Array ? remember(next, rows) : 0n);
 };
 
-function linesIn([lines, , inResp3, inResp2]: readonly Value[]): Reply {
+function linesIn([lines, , inResp3, inResp2]: readonly Value[], pipeline?: Pipeline): Reply {
   const { length } = listIn(lines);
-  return linesReply(listIn(lines), { 2: numberIn(inResp2 ?? length), 3: numberIn(inResp3 ?? length) });
+  return linesReply(
+    listIn(lines),
+    { 2: numberIn(inResp2 ?? length), 3: numberIn(inResp3 ?? length) },
+    pipeline,
+  );
 }
 
 export function readCursor(words: readonly Uint8Array[], context: CommandContext): ClientCommand {

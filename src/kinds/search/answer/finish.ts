@@ -24,8 +24,8 @@ import {
   HeldBytes,
   LINE_COST,
   type Line,
-  pairsOf,
   rankBy,
+  shownPairsOf,
 } from './lines.ts';
 import { Blocks, costIn, countedIn, entriesIn, type Horizon, horizonsIn } from './parts.ts';
 import { encodeCursor } from './progress.ts';
@@ -230,7 +230,7 @@ export class Finish {
     while (page.length !== pageRows) {
       const line = yield* flow();
       if (line === null) return [page, null, ...this.#totals(page.length)];
-      const pairs = pairsOf(line);
+      const pairs = shownPairsOf(line);
       page.push(pairs);
       after = line.rank;
       bytes += sizeOfValue(pairs);
@@ -259,7 +259,7 @@ export class Finish {
     const blocks = new Blocks(this.#held);
     for (;;) {
       const line = yield* flow();
-      const row = line && [line.rank, pairsOf(line), this.#passed];
+      const row = line && [line.rank, shownPairsOf(line), this.#passed];
       const text = pack(row);
       if (blocks.bytes + text.length > bytesMax) break;
       blocks.add(pack(text.length) + text);

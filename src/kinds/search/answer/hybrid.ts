@@ -25,7 +25,14 @@ export interface Hybrid extends HybridOptions {
 
 const LINE_COST = 2;
 const COLUMN_COST = 0.1;
-const NO_CURSOR = { pageRows: null, idleMs: 0, counts: 'met', progress: null, words: [] } as const;
+const NO_CURSOR = {
+  pageRows: null,
+  idleMs: 0,
+  counts: 'met',
+  flags: new Set<string>(),
+  progress: null,
+  words: [],
+} as const;
 const BY_SCORE: Stage = {
   is: 'arrange',
   keys: [{ name: SCORE_COLUMN, isDescending: true }],

@@ -4,7 +4,7 @@ import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import type { Holder } from '../../../kv/records/read_memory.ts';
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import type { Work } from '../../../kv/work.ts';
-import { isTrue } from '../expressions/expression.ts';
+import { isTrue, TERMS_COLUMN } from '../expressions/expression.ts';
 import { Best } from '../match/best.ts';
 import { byOrder, bytesOfOrdered, type Ordered, orderOf, pack } from '../packing.ts';
 import type { SortKey, Stage } from '../parse/pipeline.ts';
@@ -128,6 +128,12 @@ export function pairsOf({ columns }: Line): Value[] {
   const pairs: Value[] = [];
   for (const [name, value] of columns) pairs.push(utf8(name), value);
   return pairs;
+}
+
+/** Like `pairsOf`, for the client. */
+export function shownPairsOf(line: Line): Value[] {
+  line.columns.delete(TERMS_COLUMN);
+  return pairsOf(line);
 }
 
 export function encodeLine(line: Line): Value {

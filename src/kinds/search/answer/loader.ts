@@ -6,6 +6,7 @@ import type { Steps } from '../../../kv/records/reading.ts';
 import { type Field, has, type Path, parsePath } from '../define/schema.ts';
 import { folded } from '../folding.ts';
 import { type IndexView, LOOKUP_WORK } from '../match/index_view.ts';
+import type { Selection } from '../parse/options.ts';
 import { KEY_COLUMN } from '../parse/pipeline.ts';
 import { formatNumber, ignoringCase, parseNumber, standingFor, type Value } from '../values.ts';
 import { type Document, type Found, openDocument, shown } from '../write/document.ts';
@@ -58,19 +59,16 @@ export class Loader {
     const { on } = this.#view.schema.definition;
     if (source === KEY_COLUMN) return this.rowOf(id).key;
     if (source === '$' && on === 'JSON') return (yield* this.whole(id)).get('$');
-    const found = yield* this.#read(id, source);
+    const found = yield* this.read(id, source);
     if (found.length === 0) return undefined;
     return this.#showsArrays ? utf8(`[${found.join()}]`) : shown(found[0]);
   }
 
-  /** For RETURN. As in Redis, a hash's `1.50` becomes `1.5`, but a number that would lose a digit stays as it is. */
+  /** For RETURN. */
   *returned(id: number, source: string): Steps<Value | undefined> {
     const { schema } = this.#view;
     const value = yield* this.stored(id, source);
-    const isNumeric = schema.definition.on === 'HASH' && schema.field(source)?.type === 'NUMERIC';
-    if (!isNumeric || !(value instanceof Uint8Array) || value.length > EXACT_DIGITS) return value;
-    const text = formatNumber(parseNumber(value));
-    return parseNumber(text) === parseNumber(value) ? utf8(text) : value;
+    return schema.field(source)?.type === 'NUMERIC' && value instanceof Uint8Array ? respelled(value) : value;
   }
 
   /** For LOAD. It is shown as it is stored, and counts as its first value. */
@@ -81,11 +79,13 @@ export class Loader {
     const isList = field?.type === 'NUMERIC' && this.rowOf(id).cellsOf(field.ordinal).length > 1;
     if (isPlain || (field !== undefined && !this.#showsArrays && !isList))
       return yield* this.typed(id, source);
-    const found = yield* this.#read(id, source);
+    const found = yield* this.read(id, source);
     if (found.length === 0) return undefined;
     const head = `${found[0]}`;
     if (!this.#showsArrays)
-      return isList || /^[-\d]/.test(head) ? standingFor(firstOfJson(head), utf8(head)) : shown(head);
+      return isList || /^[-\d]/.test(head)
+        ? standingFor(firstOfJson(head), respelled(utf8(head)))
+        : shown(head);
     const first = field?.type === 'NUMERIC' ? ((yield* this.typed(id, source)) ?? null) : firstOfJson(head);
     const isOne = found.length === 1 && head[0] !== '[';
     // Redis takes these from the index, which has a single value as it is.
@@ -94,7 +94,11 @@ export class Loader {
   }
 
   /** For a field that a stage names without LOAD. It is shown as it is stored, and counts as `compared`. */
-  *named(id: number, source: string): Steps<Value | undefined> {
+  *named(
+    id: number,
+    source: string,
+    { isExpanded }: Pick<Selection, 'isExpanded'>,
+  ): Steps<Value | undefined> {
     const field = this.#view.schema.field(source);
     if (field === undefined || !this.#hasCell(field))
       return yield* field === undefined || this.#showsArrays
@@ -102,9 +106,9 @@ export class Loader {
         : this.typed(id, source);
     const cell = yield* this.#cell(id, field);
     const first = cell instanceof Uint8Array && !this.#keepsCase(field) ? ignoringCase(cell) : cell;
-    const found = this.#showsArrays && first !== undefined ? yield* this.#read(id, source) : [];
+    const found = this.#showsArrays && first !== undefined ? yield* this.read(id, source) : [];
     const isOne = found.length === 1 && found[0][0] !== '[';
-    if (found.length === 0 || (isOne && has(field, 'SORTABLE'))) return first;
+    if (found.length === 0 || (isOne && has(field, 'SORTABLE') && !isExpanded)) return first;
     return standingFor(first ?? null, utf8(`[${found.join()}]`));
   }
 
@@ -179,7 +183,8 @@ export class Loader {
     return isCut ? yield* this.#uncut(id, field.parsedPath) : cell;
   }
 
-  *#read(id: number, source: string): Steps<Found[]> {
+  /** All that a field or a path selects. */
+  *read(id: number, source: string): Steps<Found[]> {
     const path = this.#paths.get(source);
     const document = path === undefined ? null : yield* this.#open(id);
     if (path === undefined || document === null) return [];
@@ -214,6 +219,13 @@ export class Loader {
     this.#documentBytes = bytes;
     return this.#document;
   }
+}
+
+/** As in Redis, `1.50` becomes `1.5`, but a number that would lose a digit stays as it is. */
+function respelled(value: Uint8Array): Uint8Array {
+  if (value.length > EXACT_DIGITS) return value;
+  const text = formatNumber(parseNumber(value));
+  return parseNumber(text) === parseNumber(value) ? utf8(text) : value;
 }
 
 /** The value itself, or the first item of an array. An array or object in that place stays JSON. */

@@ -26,6 +26,7 @@ import { refuse, Words } from '../words.ts';
 import { type Aggregation, aggregateShard, parseAggregation, parseContinued } from './aggregate.ts';
 import { explain } from './explain.ts';
 import { finishAggregate } from './finish.ts';
+import { NEEDS_RESP3 } from './formats.ts';
 import { fuseSides, type Hybrid, hybridShard, parseHybrid } from './hybrid.ts';
 import { describeShard, joinDescriptions, joinNames, tagsOfShard } from './inspect.ts';
 import { formAskedBy } from './parts.ts';
@@ -157,6 +158,11 @@ function* partOf(
       parsed.is === 'info' ? describeShard(view) : tagsOfShard(view, parsed.field),
     );
   const { selection } = parsed.options;
+  if (selection.isExpanded && view.schema.definition.on !== 'JSON')
+    refuse(`EXPAND format is only supported with JSON; ${NEEDS_RESP3}`);
+  // The gaps between ids would tell of hidden documents.
+  if (view.isRestricted && parsed.is === 'search' && parsed.options.flags.has('WITHRAWIDS'))
+    refuse('WITHRAWIDS needs the right to read all keys of the index');
   const matches = yield* Matches.plan(view, selection);
   const given = statisticsIn(statistics);
   if (view.reading.keys.state.shard !== null && lacksStatistics(selection, given))

@@ -8,7 +8,10 @@ import { DEFAULT_SPEC } from '../../../vector/spec.ts';
 import { type Definition, type FieldDefinition, FLAGS } from '../define/definition.ts';
 import { wordsOfDefinition } from '../define/definition_parser.ts';
 import type { SearchOptions } from '../parse/options.ts';
-import { bytesIn, isList, listIn, numberIn, textIn, type Value } from '../values.ts';
+import { KEY_COLUMN, type Pipeline, SCORE_COLUMN } from '../parse/pipeline.ts';
+import { distanceNames } from '../parse/query.ts';
+import { bytesIn, listIn, numberIn, textIn, type Value } from '../values.ts';
+import { expandedReply, type Format, jsonColumnsOf, replyOfValue, STRINGS } from './formats.ts';
 import type { Failures, IndexInfo } from './inspect.ts';
 import { Hit } from './search.ts';
 
@@ -44,33 +47,43 @@ function byProtocol(inResp2: () => Reply, inResp3: () => Reply): Reply {
   };
 }
 
-/** A number is a string too. */
-function replyOfValue(value: Value): Reply {
-  return isList(value) ? array(value.map(replyOfValue)) : bulkReply(value === null ? null : bytesIn(value));
-}
-
-function pairsReply(pairs: Value): Reply {
-  return { type: 'map', items: listIn(pairs).map(replyOfValue) };
-}
-
-function resultsInResp3(total: number, results: readonly Reply[]): Reply {
+function resultsInResp3(total: number, results: readonly Reply[], format: Format): Reply {
   return map({
     attributes: array([]),
-    format: word('STRING'),
+    format: word(format.name),
     results: array(results),
     total_results: replyOf(total),
     warning: array([]),
   });
 }
 
-export function searchReply(page: Value, { flags, sortBy }: SearchOptions): Reply {
-  const [total, hits] = [numberIn(listIn(page)[0]), listIn(listIn(page)[1]).map(listIn)];
+export function searchReply(page: Value, options: SearchOptions): Reply {
+  const { selection, columns, countsAll } = options;
+  const hits = listIn(listIn(page)[1]).map(listIn);
+  const total = countsAll ? numberIn(listIn(page)[0]) : hits.length;
+  if (!selection.isExpanded) return hitsReply(total, hits, options, STRINGS);
+  const plain = new Set([KEY_COLUMN, ...distanceNames(selection.query)]);
+  const sources = new Map(columns?.map(({ name, source }) => [name, source] as const).reverse());
+  return expandedReply(
+    hits.map((hit) => hit[Hit.Fields]),
+    (name) => !plain.has(sources.get(name) ?? name),
+    (format) => hitsReply(total, hits, options, format),
+  );
+}
+
+function hitsReply(
+  total: number,
+  hits: readonly (readonly Value[])[],
+  { flags, sortBy }: SearchOptions,
+  format: Format,
+): Reply {
   const partsOf = (hit: readonly Value[]) => ({
     id: replyOfValue(hit[Hit.Key]),
     score: flags.has('WITHSCORES') && scoreReply(hit),
+    rawid: flags.has('WITHRAWIDS') && replyOf(numberIn(hit[Hit.Id])),
     payload: flags.has('WITHPAYLOADS') && replyOfValue(hit[Hit.Payload]),
     sortkey: flags.has('WITHSORTKEYS') && sortKeyReply(sortBy === null ? null : hit[Hit.Order]),
-    extra_attributes: !flags.has('NOCONTENT') && pairsReply(hit[Hit.Fields]),
+    extra_attributes: !flags.has('NOCONTENT') && format.fields(hit[Hit.Fields]),
   });
   return byProtocol(
     () =>
@@ -82,6 +95,7 @@ export function searchReply(page: Value, { flags, sortBy }: SearchOptions): Repl
       resultsInResp3(
         total,
         hits.map((hit) => map({ ...partsOf(hit), values: array([]) })),
+        format,
       ),
   );
 }
@@ -96,22 +110,51 @@ function sortKeyReply(value: Value): Reply {
   return bulkReply(value === null ? null : concatBytes([utf8('$'), bytesIn(value)]));
 }
 
-export function linesReply(lines: readonly Value[], totals: Readonly<Record<2 | 3, number>>): Reply {
-  return byProtocol(
-    () => array([replyOf(totals[2]), ...lines.map(pairsReply)]),
-    () =>
-      resultsInResp3(
-        totals[3],
-        lines.map((line) => map({ extra_attributes: pairsReply(line), values: array([]) })),
-      ),
-  );
+/** @param pipeline A cursor's pages need none. */
+export function linesReply(
+  lines: readonly Value[],
+  totals: Readonly<Record<2 | 3, number>>,
+  pipeline?: Pipeline,
+): Reply {
+  const sorted = pipeline?.stages.findLast((stage) => stage.is === 'arrange')?.keys.at(0)?.name;
+  const [hasKeys, hasFields] = [
+    pipeline?.flags.has('WITHSORTKEYS') === true,
+    !pipeline?.flags.has('NOCONTENT'),
+  ];
+  const replyIn = (format: Format): Reply => {
+    const partsOf = (line: Value) => ({
+      sortkey: hasKeys && sortKeyReply(columnIn(listIn(line), sorted)),
+      extra_attributes: hasFields && format.fields(line),
+    });
+    return byProtocol(
+      () =>
+        array([
+          replyOf(totals[2]),
+          ...lines.flatMap((line) => Object.values(partsOf(line)).filter((part) => part !== false)),
+        ]),
+      () =>
+        resultsInResp3(
+          totals[3],
+          lines.map((line) => map({ ...partsOf(line), values: array([]) })),
+          format,
+        ),
+    );
+  };
+  if (!pipeline?.selection.isExpanded) return replyIn(STRINGS);
+  const names = jsonColumnsOf(pipeline.stages, [SCORE_COLUMN, ...distanceNames(pipeline.selection.query)]);
+  return expandedReply(hasFields ? lines : [], (name) => names.has(name), replyIn);
+}
+
+function columnIn(pairs: readonly Value[], name: string | undefined): Value {
+  const at = pairs.findIndex((one, place) => place % 2 === 0 && textIn(one) === name);
+  return at < 0 ? null : pairs[at + 1];
 }
 
 export function hybridReply(answer: Value): Reply {
   const [total, lines, workMs] = listIn(answer);
   return map({
     total_results: replyOf(numberIn(total)),
-    results: array(listIn(lines).map(pairsReply)),
+    results: array(listIn(lines).map(STRINGS.fields)),
     warnings: array([]),
     execution_time: double(numberIn(workMs)),
   });

@@ -50,10 +50,15 @@ export function* searchShard(view: IndexView, matches: Matches, options: SearchO
   const { selection, offset, count, sortBy, columns } = options;
   const { nearest } = selection.query;
   const distances = distanceNames(selection.query);
-  if (sortBy !== null && !distances.includes(sortBy.name) && schema.field(sortBy.name) === undefined)
+  if (
+    sortBy !== null &&
+    ![...distances, ...options.loaded].includes(sortBy.name) &&
+    schema.field(sortBy.name) === undefined
+  )
     refuse(`Property \`${sortBy.name.slice(0, 64)}\` not loaded nor in schema`);
   const sources = [
     ...(columns ?? []).map(({ source }) => source),
+    ...options.loaded,
     sortBy?.name,
     schema.definition.payloadField,
   ];
@@ -153,10 +158,10 @@ function* rankMatches(
     total = all.ids.size;
   } else {
     const { plainCount } = matches;
-    while (plainCount === null || total < wanted) {
-      const { ids, scores } = yield* matches.next(
-        plainCount === null ? undefined : Math.min(wanted - total, 1024),
-      );
+    const endsEarly =
+      plainCount !== null || (!options.countsAll && !matches.hasScores && alias === undefined);
+    while (!endsEarly || total < wanted) {
+      const { ids, scores } = yield* matches.next(endsEarly ? Math.min(wanted - total, 1024) : undefined);
       if (ids.length === 0) break;
       total += ids.length;
       for (let at = 0; at < ids.length && wanted > 0; at++) {
@@ -216,11 +221,15 @@ function* firstByNumber(
 function* fieldsOf(
   id: number,
   matches: Matches,
-  { columns, sortBy }: SearchOptions,
+  { columns, sortBy, loaded }: SearchOptions,
   loader: Loader,
   distances: readonly string[],
 ): Steps<Value[]> {
-  const leading = [...distances, ...(sortBy === null ? [] : [sortBy.name])];
+  const leading = [
+    ...distances,
+    ...(sortBy === null ? [] : [sortBy.name]),
+    ...(columns === null ? loaded : []),
+  ];
   const isReturned = (name: string): boolean =>
     columns?.some((column) => column.name === name && column.source === name) ?? true;
   const first = leading.filter(isReturned).map((name) => ({ source: name, name }));

@@ -53,6 +53,10 @@ interface Machine {
 
 type Instruction = (machine: Machine) => void;
 
+/** `matched_terms` reads it. An aggregation loads it like a field, and does not show it. */
+export const TERMS_COLUMN = '__matched_terms';
+export const TERMS_MAX = 100;
+
 const TOKENS_MAX = 8192;
 const NESTING_MAX = 128;
 const HANDLED_BYTES_MAX = 32 * 1024 * 1024;
@@ -261,6 +265,10 @@ class ExpressionParser {
     }
     this.#at++;
     land();
+    if (name === 'matched_terms' && this.#use === 'asked') {
+      this.#matchedTerms(count);
+      return;
+    }
     const builtin = Object.hasOwn(FUNCTIONS, name) ? FUNCTIONS[name] : undefined;
     const [least, most] =
       builtin?.args ?? (name === 'case' ? [3, 3] : refuse(`Unknown function name '${name.slice(0, 64)}'`));
@@ -275,6 +283,17 @@ class ExpressionParser {
     this.#program.push((machine) => {
       if (name === 'exp') machine.cost += COSTS.power;
       pushHandled(machine, call(machine.stack.splice(machine.stack.length - count)));
+    });
+  }
+
+  /** As in Redis, an argument that is no fitting count is ignored. */
+  #matchedTerms(count: number): void {
+    if (count > 1) refuse(`Function 'matched_terms' expects between 0 and 1 arguments, but got ${count}`);
+    this.names.add(TERMS_COLUMN);
+    this.#program.push((machine) => {
+      const most = count === 0 ? TERMS_MAX : numberIn(firstIn(pop(machine)));
+      const terms = machine.columns.get(TERMS_COLUMN) ?? null;
+      pushHandled(machine, isList(terms) && most >= 1 ? terms.slice(0, most) : terms);
     });
   }
 

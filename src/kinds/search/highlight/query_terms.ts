@@ -45,20 +45,20 @@ const TEST_WORK = 30;
 export class QueryTerms {
   readonly #view: IndexView;
   readonly #selection: Selection;
-  readonly #keys: readonly Uint8Array[];
+  readonly #keys: Selection['inKeys'];
   /** By the name of a word's or a stem's posting list. */
   readonly #lists = new Map<ByteText, Set<Hits>>();
   readonly #patterns: { fits(word: ByteText): boolean; readonly hits: Hits }[] = [];
   #hasStems = false;
 
-  private constructor(view: IndexView, selection: Selection, keys: readonly Uint8Array[]) {
+  private constructor(view: IndexView, selection: Selection, keys: Selection['inKeys']) {
     this.#view = view;
     this.#selection = selection;
     this.#keys = keys;
   }
 
-  /** @param keys Those of the hits. */
-  static *of(view: IndexView, selection: Selection, keys: readonly Uint8Array[]): Steps<QueryTerms> {
+  /** @param keys Those of the hits. Null: any match may be one. */
+  static *of(view: IndexView, selection: Selection, keys: Selection['inKeys']): Steps<QueryTerms> {
     const terms = new QueryTerms(view, selection, keys);
     yield* terms.#add(selection.query.clause, { branch: null, fields: selection.inFields });
     return terms;

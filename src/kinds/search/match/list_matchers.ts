@@ -104,6 +104,13 @@ export class AllMatcher extends ListMatcher {
   }
 }
 
+/** The empty texts of a field, as a similar word. It scores as if one document had it. */
+export class EmptyTextMatcher extends ListMatcher {
+  override score(scorer: Scorer): number {
+    return scorer.ofWord(scorer.rarityOf(1), 1, this.view.row(this.reader.id).length);
+  }
+}
+
 /** The list of a word or a stem. `entries.ts` describes its payloads. */
 export class WordMatcher extends ListMatcher {
   /** How rare the word is. The scorer sets it. */

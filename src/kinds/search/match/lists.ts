@@ -19,7 +19,7 @@ import { eachList, testOf } from './dictionary.ts';
 import { Expansion } from './expansion.ts';
 import { billShown } from './hidden.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
-import { ListMatcher, WordMatcher } from './list_matchers.ts';
+import { EmptyTextMatcher, ListMatcher, WordMatcher } from './list_matchers.ts';
 import { END, type Matcher, PatternUnion, unionOf } from './matchers.ts';
 import type { Scorer } from './scorer.ts';
 import { synonymsOf } from './synonyms.ts';
@@ -109,7 +109,11 @@ export class Lists {
     const { all, hasSounds } = this.#scopeOf(fields);
     if (isPhonetic !== undefined && !hasSounds) refuse('field does not support phonetics');
     if (view.index.backlog !== null) for (const field of all.fields) view.needs(field);
-    if (pattern.is !== 'equal') return yield* this.#wordPattern(pattern, all, use);
+    if (pattern.is !== 'equal')
+      return unionOf(view.reading, [
+        yield* this.#wordPattern(pattern, all, use),
+        ...this.#nearEmpty(pattern, all),
+      ]);
     const expander = how === 'stemmed' ? this.#selection.expander : null;
     const words: WordMatcher[] = [];
     const add = (word: WordMatcher): null => {
@@ -145,7 +149,8 @@ export class Lists {
     const lists: ListMatcher[] = [];
     const many = isPlain ? null : this.#gatherer(null, { ...use, positions: 'unused' });
     for (const pattern of patterns) {
-      if (pattern.text === '' && pattern.is === 'equal' && !has(field, 'INDEXEMPTY')) refuse(NEEDS_EMPTY);
+      const isWrittenEmpty = pattern.text === '' && pattern.is === 'equal' && pattern.isParameter !== true;
+      if (isWrittenEmpty && !has(field, 'INDEXEMPTY')) refuse(NEEDS_EMPTY);
       const normal = { ...pattern, text: normalTag(pattern.text, letterCase) };
       billShown(view, LOOKUP_WORK);
       yield* eachList(view, List.Tag + field.text, normal, (name, stored) => {
@@ -195,6 +200,19 @@ export class Lists {
         yield* this.#eachWord(List.Word, { is: 'equal', text }, null, count);
     }
     return sizes;
+  }
+
+  /** From dialect 2 on, an empty text is similar to a word that the edits can delete. */
+  #nearEmpty(pattern: Pattern, { fields }: Scope): ListMatcher[] {
+    if (pattern.is !== 'fuzzy' || this.#selection.dialect === 1) return [];
+    const view = this.#view;
+    if (!testOf(pattern, (work) => view.reading.spend(work))('')) return [];
+    const lists = fields
+      .filter((field) => field.type === 'TEXT' && has(field, 'INDEXEMPTY'))
+      .map(({ text }) => new EmptyTextMatcher(view, List.Empty + text));
+    view.reading.spend(20 * fields.length + LOOKUP_WORK * lists.length);
+    this.#holdPlain(lists, lists.length);
+    return lists;
   }
 
   #open(list: ByteText): ListMatcher {

@@ -7,6 +7,7 @@ import { HIT_BYTES } from '../../vector_set/search.ts';
 import { checkQuery } from '../parse/check_query.ts';
 import { clausesIn, type Nearest } from '../parse/query.ts';
 import { bytesIn, listIn, numberIn, sizeOfValue, type Value } from '../values.ts';
+import { explainHamming, hammingScore } from './hamming.ts';
 import { amidHidden, billShown, holdShown, memoryOfSets } from './hidden.ts';
 import { IdNumbers, IdSet } from './id_set.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
@@ -46,6 +47,7 @@ const NO_STATISTICS: Statistics = { documents: 0, length: 0, sizes: new Map() };
 
 /** Whether scores depend on the statistics of the whole index. */
 function needsStatistics({ query, scorer, scoresAll }: ScoredSelection): boolean {
+  if (scorer === 'HAMMING') return false;
   if (scoresAll === true) return scorer !== 'DOCSCORE';
   return scorer !== null && clausesIn(query.clause).some(({ is }) => is === 'word' || is === 'phrase');
 }
@@ -61,6 +63,7 @@ export class Matches {
   readonly #selection: ScoredSelection;
   #root: Matcher;
   #distances = new Map<string, IdNumbers>();
+  #ranges: Planner['ranges'] = new Map();
   #scoring: Scoring | null = null;
   #statistics: Statistics | null = null;
   #from = 1;
@@ -86,7 +89,11 @@ export class Matches {
   get plainCount(): number | null {
     const root = this.#root;
     const isPlain = root instanceof ListMatcher && !(root instanceof WordMatcher) && !this.#view.hides;
-    return isPlain && this.#scoring === null ? root.size : null;
+    return isPlain && !this.hasScores ? root.size : null;
+  }
+
+  get hasScores(): boolean {
+    return this.#scoring !== null || this.#selection.scorer === 'HAMMING';
   }
 
   /** Those that it scores with. They may lack the words of patterns. Null if no score depends on them. */
@@ -95,7 +102,8 @@ export class Matches {
   }
 
   distanceOf(name: string, id: number): number | null {
-    return this.#distances.get(name)?.get(id) ?? null;
+    const distance = this.#distances.get(name)?.get(id) ?? null;
+    return Number.isNaN(distance) ? null : distance;
   }
 
   /** Those of the documents that this view shows. @param given Those of all shards. The highest score depends on them. */
@@ -154,7 +162,10 @@ export class Matches {
     for (let id = asked.candidate(1); id !== END; id = asked.candidate(id + 1)) {
       while (root.matches(id) === 'pause') yield;
       const spread = scorer.usesSpread ? yield* spreadOf(reading, root.matched ?? []) : 1;
-      const explanation = explainScore(view, scorer, id, root, spread);
+      const explanation =
+        scorer.name === 'HAMMING'
+          ? yield* explainHamming(view, id, selection)
+          : explainScore(view, scorer, id, root, spread);
       explanations.set(id, explanation);
       reading.hold(2 * sizeOfValue(explanation));
       if (reading.spend(20 * sizeOfValue(explanation))) yield;
@@ -177,6 +188,7 @@ export class Matches {
     const planner = new Planner(this.#view, this.#selection, this.#scoring);
     this.#root = yield* planner.plan();
     this.#distances = planner.distances;
+    this.#ranges = planner.ranges;
     this.#from = 1;
   }
 
@@ -185,6 +197,7 @@ export class Matches {
     const { reading } = view;
     const root = this.#root;
     const hasSpread = this.#scoring?.scorer.usesSpread === true;
+    const isHamming = this.#selection.scorer === 'HAMMING' && this.#nearestScores === null;
     const ids: number[] = [];
     const scores: number[] = [];
     while (ids.length < countMax && this.#from !== END) {
@@ -194,7 +207,8 @@ export class Matches {
       let decision = root.matches(id);
       for (; decision === 'pause'; decision = root.matches(id)) yield;
       if (decision && view.shows(id)) {
-        const score = this.#scoreOf(id);
+        if (this.#ranges.size > 0) this.#dropUnusedDistances(id);
+        const score = isHamming ? yield* hammingScore(view, id, this.#selection) : this.#scoreOf(id);
         ids.push(id);
         scores.push(
           hasSpread && score !== 0 ? score / (yield* spreadOf(reading, root.matched ?? [])) : score,
@@ -219,6 +233,16 @@ export class Matches {
     }
   }
 
+  /** The document that has just matched keeps the distances of only those ranges that it has matched through. */
+  #dropUnusedDistances(id: number): void {
+    const reached = new Set([this.#root]);
+    for (const { inner = [] } of reached)
+      for (const part of inner) if ('candidate' in part) reached.add(part);
+    for (const [range, distances] of this.#ranges)
+      if (!reached.has(range) && distances.get(id) !== undefined) distances.set(id, Number.NaN);
+    this.#view.reading.spend(GATHERED_WORK * (reached.size + this.#ranges.size));
+  }
+
   #scoreOf(id: number): number {
     if (this.#nearestScores !== null) return this.#nearestScores.get(id) ?? 0;
     return this.#scoring === null ? 0 : this.#scoring.scorer.ofDocument(id, this.#root);
@@ -232,6 +256,7 @@ export class Matches {
     const asked = this.#selection.scorer;
     const scorer =
       asked !== null && isListing && view.schema.definition.scoreField !== undefined ? 'DOCSCORE' : asked;
+    if (asked === 'HAMMING') return;
     if (scorer === null || (scorer !== 'DOCSCORE' && !needsStatistics(this.#selection))) return;
     const ownSizes = given === null && !view.hides ? new Map<ByteText, number>() : null;
     const { documents, length } = view.counts;
@@ -257,7 +282,7 @@ export class Matches {
       if (reading.spend(4 * GATHERED_WORK)) yield;
     }
     this.#distances.set(nearest.alias, distances);
-    [this.#root, this.#from, this.#nearestScores] = [ids, 1, scores];
+    [this.#root, this.#from, this.#nearestScores, this.#ranges] = [ids, 1, scores, new Map()];
   }
 
   /** Returns the nearest matches, and their scores. */
@@ -273,7 +298,7 @@ export class Matches {
     if (this.plainCount === documents)
       return [yield* neighbours.nearest(count, null), new IdNumbers(view.reading)];
     const { query, inKeys } = this.#selection;
-    if (view.isRestricted && query.clause.is === 'all' && inKeys === null && this.#scoring === null)
+    if (view.isRestricted && query.clause.is === 'all' && inKeys === null && !this.hasScores)
       return [yield* neighbours.nearest(count, (id) => view.shows(id)), new IdNumbers(view.reading)];
     const share = Math.min(1, this.#root.size / documents);
     // A second plan would count against a restricted user, and hidden documents would decide whether it is needed.
@@ -307,7 +332,9 @@ export class Matches {
       let decision = root.matches(id);
       for (; decision === 'pause'; decision = root.matches(id)) yield;
       if (decision && view.shows(id)) {
-        const score = this.#scoreOf(id);
+        if (this.#ranges.size > 0) this.#dropUnusedDistances(id);
+        const isHamming = this.#selection.scorer === 'HAMMING';
+        const score = isHamming ? yield* hammingScore(view, id, this.#selection) : this.#scoreOf(id);
         const hasSpread = this.#scoring?.scorer.usesSpread === true && score !== 0;
         scores.set(id, hasSpread ? score / (yield* spreadOf(reading, root.matched ?? [])) : score);
       }

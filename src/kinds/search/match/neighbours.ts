@@ -40,6 +40,8 @@ const FIRST_RANGE_COUNT = 16;
 const NEIGHBOUR_BYTES = 80;
 const NEIGHBOUR_WORK = 100;
 const COMPONENT_WORK = 60;
+/** In 32 bits, a vector may seem farther than a few that it beats. */
+const SPARE_CANDIDATES = 16;
 /** Bounds what 32 bits change in a distance, relative to the radius and to the query's squared length. */
 const ROUNDING = 1e-5;
 
@@ -83,20 +85,21 @@ export class Neighbours {
     accepts: ((id: number) => boolean) | null,
     memory: Holder = this.#view.reading,
   ): Steps<Neighbour[]> {
-    const best = new Best(count, byDistance);
+    const sought = this.#candidatesFor(count);
+    const best = new Best(sought, byDistance);
     if (count > 0)
-      yield* this.#eachInGraph(count, accepts, null, memory, (found) => this.#offer(best, found));
+      yield* this.#eachInGraph(sought, accepts, null, memory, (found) => this.#offer(best, found));
     yield* this.#eachFlat((found) => {
       if (found.distance <= (best.worst?.distance ?? found.distance) && (accepts?.(found.id) ?? true))
         this.#offer(best, found);
     });
-    return yield* this.#sorted(best);
+    return yield* this.#first(count, best);
   }
 
   /** Like `nearest`, but it reads the vectors of these documents, and no others. */
   *nearestOf(count: number, ids: IdSet): Steps<Neighbour[]> {
     const { records, reading } = this.#view;
-    const best = new Best(count, byDistance);
+    const best = new Best(this.#candidatesFor(count), byDistance);
     for (let id = ids.candidate(1); id !== END; id = ids.candidate(id + 1)) {
       const inGraph = this.#expired?.has(id)
         ? null
@@ -105,7 +108,7 @@ export class Neighbours {
       if (bytes !== null) this.#offer(best, { id, distance: this.#distanceTo(bytes) });
       if (reading.spend(2 * LOOKUP_WORK)) yield;
     }
-    return yield* this.#sorted(best);
+    return yield* this.#first(count, best);
   }
 
   /** Visits those that the view shows, in any order. */
@@ -121,11 +124,15 @@ export class Neighbours {
     }
   }
 
-  *#sorted(best: Best<Neighbour>): Steps<Neighbour[]> {
+  #candidatesFor(count: number): number {
+    return this.#doubles === null || count === 0 ? count : count + SPARE_CANDIDATES;
+  }
+
+  *#first(count: number, best: Best<Neighbour>): Steps<Neighbour[]> {
     const { reading } = this.#view;
     const found = yield* reading.run(best.sorted());
     if (this.#doubles === null) return found;
-    const precise = new Best(found.length, byDistance);
+    const precise = new Best(count, byDistance);
     for (const { id, distance } of found)
       this.#offer(precise, { id, distance: (yield* this.#preciseDistance(id, this.#doubles)) ?? distance });
     return yield* reading.run(precise.sorted());

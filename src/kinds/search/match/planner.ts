@@ -50,6 +50,8 @@ const NEIGHBOUR_WORK = 150;
 export class Planner {
   /** By the column's name. */
   readonly distances = new Map<string, IdNumbers>();
+  /** The same, by the matcher of their range. */
+  readonly ranges = new Map<Matcher, IdNumbers>();
   readonly #view: IndexView;
   readonly #selection: ScoredSelection;
   readonly #lists: Lists;
@@ -279,7 +281,9 @@ export class Planner {
       billShown(view, LOOKUP_WORK);
       holdShown(view, LISTED_ID_BYTES + (clause.alias === undefined ? 0 : LISTED_NUMBER_BYTES));
     });
-    if (clause.alias !== undefined) this.distances.set(clause.alias, distances);
+    if (clause.alias === undefined) return ids;
+    this.distances.set(clause.alias, distances);
+    this.ranges.set(ids, distances);
     return ids;
   }
 

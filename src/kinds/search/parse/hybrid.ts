@@ -3,6 +3,7 @@
 import { byteTextOf } from '../../../codec/byte_text.ts';
 import { utf8 } from '../../../codec/bytes.ts';
 import { COUNT_MAX, EFFORT_MAX } from '../../../vector/spec.ts';
+import { TERMS_COLUMN } from '../expressions/expression.ts';
 import { parseNumber } from '../values.ts';
 import { leftOut, refuse, Words } from '../words.ts';
 import { withVectorAttributes } from './attributes.ts';
@@ -56,7 +57,15 @@ const ALIAS = 'YIELD_SCORE_AS';
 const NO_DIALECT =
   'SEARCH_PARSE_ARGS DIALECT is not supported in FT.HYBRID or any of its subqueries. Please check the documentation on search-default-dialect configuration.';
 /** FT.AGGREGATE has these, but they would have no effect here. */
-const LEFT_OUT = ['WITHCURSOR', 'WITHCOUNT', 'WITHOUTCOUNT', 'ADDSCORES', 'SCORER'];
+const LEFT_OUT = [
+  'WITHCURSOR',
+  'WITHCOUNT',
+  'WITHOUTCOUNT',
+  'ADDSCORES',
+  'SCORER',
+  'NOCONTENT',
+  'WITHSORTKEYS',
+];
 const VECTOR_SETTINGS = {
   KNN: ['K', 'EF_RUNTIME', 'SHARD_K_RATIO', ALIAS],
   RANGE: ['RADIUS', 'EPSILON', ALIAS],
@@ -79,6 +88,9 @@ export function parseHybridOptions(words: Words): HybridOptions {
   const rest = words.all((each) => each.bytes('FT.HYBRID'));
   const { parsed, stages, fusion, window, alias } = parseSteps(new Words([index, text, utf8('2'), ...rest]));
   checkNoVectors(parsed.query, 'SEARCH');
+  if (parsed.isExpanded) leftOut('FORMAT EXPAND in FT.HYBRID');
+  if (stages.some((stage) => stage.is === 'load' && stage.source === TERMS_COLUMN))
+    leftOut('matched_terms() in FT.HYBRID');
   const computed = [SCORE_COLUMN, textAlias, vector.alias, alias];
   const given = stages.filter((stage) => stage.is === 'load' || stage.is === 'load-all');
   const hasLoad = given.some((stage) => stage.is === 'load-all' || stage.how === 'typed');

@@ -19,6 +19,7 @@ const SCORERS = [
   'TFIDF.DOCNORM',
   'DISMAX',
   'DOCSCORE',
+  'HAMMING',
 ] as const;
 const EXPANDERS = ['DEFAULT', 'SBSTEM', 'SYNONYM'] as const;
 export type ScorerName = (typeof SCORERS)[number];
@@ -41,6 +42,10 @@ export interface Selection extends Nearness {
   readonly scorer: ScorerName | null;
   /** `BM25STD.TANH` divides a score by it. */
   readonly tanhFactor: number;
+  /** `HAMMING` compares it with each document's. */
+  readonly payload: Uint8Array | null;
+  /** FORMAT EXPAND: the answer has JSON in the types of RESP3. */
+  readonly isExpanded: boolean;
   readonly timeoutMs: number;
 }
 
@@ -57,6 +62,10 @@ export interface SearchOptions {
   readonly sortBy: { readonly name: string; readonly isDescending: boolean } | null;
   /** Null: the whole document. */
   readonly columns: readonly Column[] | null;
+  /** The names after LOAD. They come before a whole document, and SORTBY may name one. */
+  readonly loaded: readonly string[];
+  /** Whether the total is that of all matches, and not that of the page. */
+  readonly countsAll: boolean;
   /** Null without HIGHLIGHT and SUMMARIZE. */
   readonly marking: Marking | null;
   /** Such as `WITHSCORES` and `NOCONTENT`. */
@@ -67,7 +76,9 @@ export const RESULTS_MAX = 1_000_000;
 export const TIMEOUT_MS_MAX = 30_000;
 const COLUMNS_MAX = 4096;
 const DIALECT_MAX = 4;
-const FLAGS = ['NOCONTENT', 'WITHSCORES', 'EXPLAINSCORE', 'WITHPAYLOADS', 'WITHSORTKEYS'];
+const FLAGS = ['NOCONTENT', 'WITHSCORES', 'EXPLAINSCORE', 'WITHPAYLOADS', 'WITHSORTKEYS', 'WITHRAWIDS'];
+/** From this dialect on, a JSONPath gives all that it selects. */
+const EXPANDED_DIALECT = 3;
 const TANH_FACTOR_MAX = 10_000;
 /** A hit is explained without a pause. */
 const EXPLAINED_CLAUSES_MAX = 256;
@@ -78,6 +89,7 @@ export class SelectionParser {
   readonly #text: ByteText;
   readonly #parameters = new Map<ByteText, Uint8Array>();
   #selection: Omit<Selection, 'query'>;
+  #hasDialect = false;
 
   /** Takes the index and the query. */
   constructor(words: Words) {
@@ -94,6 +106,8 @@ export class SelectionParser {
       scorer: 'BM25STD',
       keepsStopWords: false,
       tanhFactor: 4,
+      payload: null,
+      isExpanded: false,
       timeoutMs: TIMEOUT_MS_MAX,
     };
     this.#text = byteTextOf(words.bytes('the query'));
@@ -105,7 +119,11 @@ export class SelectionParser {
   }
 
   finish(scores: 'wanted' | 'unwanted'): Selection {
-    const selection = this.#selection;
+    let selection = this.#selection;
+    if (selection.isExpanded && selection.dialect < EXPANDED_DIALECT) {
+      if (this.#hasDialect) refuse(`EXPAND format requires dialect ${EXPANDED_DIALECT} or greater`);
+      selection = { ...selection, dialect: EXPANDED_DIALECT };
+    }
     const { clause, nearest, written } = parseQuery(this.#text, selection.dialect, this.#parameters);
     return {
       ...selection,
@@ -122,6 +140,7 @@ export class SelectionParser {
     const words = this.#words;
     switch (keyword) {
       case 'DIALECT':
+        this.#hasDialect = true;
         return { dialect: parseDialect(words) };
       case 'VERBATIM':
         return { isVerbatim: true };
@@ -152,16 +171,17 @@ export class SelectionParser {
         return {};
       case 'FORMAT':
         if (!words.hasMore) refuse('Need an argument for FORMAT');
-        return words.take('STRING') ? {} : leftOut(`FORMAT ${printable(words.bytes(keyword))}`);
-      // The total is always exact.
-      case 'WITHCOUNT':
-      case 'WITHOUTCOUNT':
-        return {};
+        if (words.take('EXPAND')) return { isExpanded: true };
+        return words.take('STRING')
+          ? { isExpanded: false }
+          : leftOut(`FORMAT ${printable(words.bytes(keyword))}`);
+      case 'PAYLOAD':
+        return { payload: words.bytes(keyword) };
       case 'HIGHLIGHT':
       case 'SUMMARIZE':
         return refuse(`${keyword} is not supported on FT.AGGREGATE`);
       default:
-        return keyword === 'PAYLOAD' ? leftOut(keyword) : words.unknown();
+        return words.unknown();
     }
   }
 
@@ -184,6 +204,8 @@ export function parseSearch(words: Words): SearchOptions {
   let sortBy: SearchOptions['sortBy'] = null;
   let columns: Column[] | null = null;
   let marking: Marking | null = null;
+  let loaded: string[] = [];
+  let countsAll: boolean | null = null;
   let hasEmptyNumber = false;
   // Dialect 1 takes an empty number of a filter for 0.
   const numberOf = (text: string): number => {
@@ -193,6 +215,8 @@ export function parseSearch(words: Words): SearchOptions {
   while (words.hasMore) {
     const keyword = words.keyword();
     if (FLAGS.includes(keyword)) flags.add(keyword);
+    else if (keyword === 'WITHCOUNT' || keyword === 'WITHOUTCOUNT') countsAll = keyword === 'WITHCOUNT';
+    else if (keyword === 'LOAD') loaded = parseLoaded(words, loaded);
     else if (keyword === 'LIMIT') [offset, count] = parseLimit(words);
     else if (keyword === 'RETURN') columns = [...(columns ?? []), ...parseColumns(words.counted(keyword))];
     else if (keyword === 'SORTBY') {
@@ -221,6 +245,8 @@ export function parseSearch(words: Words): SearchOptions {
     count,
     sortBy,
     columns,
+    loaded,
+    countsAll: count === 0 || (countsAll ?? selection.dialect < 4),
     marking,
     flags,
   };
@@ -256,6 +282,13 @@ export function parseColumns(words: Words): Column[] {
     return { source, name: each.take('AS') ? refuse('Alias for RETURN cannot be `AS`') : each.text('AS') };
   });
   return columns.length > COLUMNS_MAX ? refuse(`a command names at most ${COLUMNS_MAX} fields`) : columns;
+}
+
+function parseLoaded(words: Words, earlier: readonly string[]): string[] {
+  if (earlier.length > 0) refuse('FT.SEARCH takes one LOAD');
+  return parseColumns(words.counted('LOAD')).map(({ source, name }) =>
+    source === name ? name : leftOut('AS in the LOAD of FT.SEARCH'),
+  );
 }
 
 export function withoutAt(name: string): string {

@@ -1,7 +1,7 @@
 /** Parses the arguments of FT.AGGREGATE into **stages**, through which each row passes in order. */
 
-import { type Expression, parseExpression } from '../expressions/expression.ts';
-import { badArguments, refuse, Words } from '../words.ts';
+import { type Expression, parseExpression, TERMS_COLUMN } from '../expressions/expression.ts';
+import { badArguments, leftOut, refuse, Words } from '../words.ts';
 import {
   type Column,
   parseColumns,
@@ -37,6 +37,8 @@ export interface Pipeline {
   readonly selection: Selection;
   readonly stages: readonly Stage[];
   readonly hasScores: boolean;
+  /** `NOCONTENT` and `WITHSORTKEYS`. */
+  readonly flags: ReadonlySet<string>;
   /** The rows of a cursor's page. Null without a cursor. */
   readonly pageRows: number | null;
   /** How long a node holds the rows of a cursor that is not read. */
@@ -60,6 +62,7 @@ const GROUPED_COLUMNS_MAX = 256;
 /** Parsing cannot pause, so all steps together have these bounds. */
 const TOKENS_MAX = 32_768;
 const EXPRESSION_BYTES_MAX = 1024 * 1024;
+const FLAGS = ['NOCONTENT', 'WITHSORTKEYS'];
 const OF_SEARCH_ONLY = ['RETURN', 'HIGHLIGHT', 'SUMMARIZE'];
 
 export function parsePipeline(words: Words): Pipeline {
@@ -75,6 +78,7 @@ export class PipelineParser {
   readonly #stages: Stage[] = [];
   /** As in Redis, all SORTBY and LIMIT between two GROUPBY are one stage, at the place of the first. */
   #arrange: (Stage & { is: 'arrange' }) | null = null;
+  readonly #flags = new Set<string>();
   #hasScores = false;
   #paging: Paging | null = null;
   #counts: Pipeline['counts'] | null = null;
@@ -103,6 +107,7 @@ export class PipelineParser {
     else if (keyword === 'LIMIT')
       [this.#arranged().offset, this.#arranged().count] = parseLimit(words, ROWS_MAX);
     else if (keyword === 'ADDSCORES') this.#hasScores = true;
+    else if (FLAGS.includes(keyword)) this.#flags.add(keyword);
     else if (keyword === 'WITHCURSOR') this.#paging = parseCursorOptions(words);
     else if (keyword === 'WITHCOUNT') this.#counts = 'all';
     else if (keyword === 'WITHOUTCOUNT') this.#counts = 'page';
@@ -117,6 +122,8 @@ export class PipelineParser {
     if (this.#paging !== null && this.#counts === 'all')
       refuse('FT.AGGREGATE does not support using WITHCOUNT and WITHCURSOR together');
     const selection = this.#selection.finish(hasScores ? 'wanted' : 'unwanted');
+    const [option] = selection.isExpanded ? ['FORMAT EXPAND'] : this.#flags;
+    if (this.#paging !== null && option !== undefined) leftOut(`${option} with a cursor`);
     const { nearest } = selection.query;
     // Each shard has its own nearest documents, and only the nearest of all may go on.
     if (nearest !== null)
@@ -131,6 +138,7 @@ export class PipelineParser {
       selection,
       stages: withLoads(this.#stages, new Set(known)),
       hasScores,
+      flags: this.#flags,
       ...(this.#paging ?? { pageRows: null, idleMs: IDLE_MS_MAX }),
       counts: this.#counts ?? (selection.dialect >= 4 ? 'page' : 'met'),
     };
@@ -252,6 +260,7 @@ function parseCursorOptions(words: Words): Paging {
 
 /** As Redis says it for each kind of stage. */
 export function refuseUnknownColumn(name: string, by: Stage['is'] | undefined): never {
+  if (name === TERMS_COLUMN) refuse('matched_terms() cannot follow GROUPBY');
   const shown = `\`${name.slice(0, 64)}\``;
   if (by === 'arrange') return refuse(`SEARCH_PROP_NOT_FOUND Property ${shown} not loaded nor in schema`);
   const why =

@@ -264,7 +264,7 @@ function separatorOf({ definition }: Schema, { separator }: Field): ByteText {
 }
 
 /** The elements of a JSON array, or else the value itself. No field takes an object or an inner array, so in a long text one stands for all. */
-function* itemsIn(text: string): Work<unknown[]> {
+export function* itemsIn(text: string): Work<unknown[]> {
   if (text.length <= PARSED_CHARACTERS_MAX) return [JSON.parse(text)].flat();
   const texts = text[0] === '[' ? ((yield* openJson(text, 1, new Effort())) as string[]) : [text];
   const items: unknown[] = [];
