@@ -14,10 +14,12 @@ import { makeCommand } from './command_table.ts';
 import {
   type Described,
   flagsOf,
+  furtherDocsOf,
   type KeyPlace,
   keyFlagsOf,
   keyRangeOf,
   keySpecsOf,
+  shownNameOf,
   tipsOf,
 } from './command_traits.ts';
 import { ANY } from './definition.ts';
@@ -134,7 +136,7 @@ function describe(command: Listed): Reply {
   // The arity includes the verb and the subcommand. A negative one is a minimum.
   const least = args[0] + name.split('|').length;
   const items: Reply[] = [
-    replyOf(name),
+    replyOf(shownNameOf(command)),
     replyOf(args[0] === args[1] ? least : -least),
     wordSet(flagsOf(command)),
     ...keyRangeOf(command).map(replyOf),
@@ -185,16 +187,20 @@ function wordSet(texts: readonly string[]): Reply {
 
 function docs(names: readonly Uint8Array[], { commands }: CommandContext): Reply {
   return withNamed(names, commands, (found) =>
-    replyOf(Object.fromEntries(found.flatMap((one) => (one === null ? [] : [[one.name, docsOf(one)]])))),
+    replyOf(
+      Object.fromEntries(found.flatMap((one) => (one === null ? [] : [[shownNameOf(one), docsOf(one)]]))),
+    ),
   );
 }
 
-function docsOf({ help, categories }: Listed): Plain {
+function docsOf(command: Listed): Plain {
+  const { help, categories } = command;
   const [usage, summary] = help;
   const words = usage.match(/\[.*?\]|\S+/g) ?? [];
   const group = ['string', 'scripting', 'connection'].find((name) => categories.includes(name)) ?? 'generic';
   return {
     summary,
+    ...furtherDocsOf(command),
     group,
     arguments: words.map((name) => ({ name, type: name === 'key' ? 'key' : 'string' })),
   };

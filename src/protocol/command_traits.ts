@@ -63,12 +63,25 @@ const TIPS = byName({
   'request_policy:all_nodes response_policy:all_succeeded': `
     config|set slowlog|reset client|setname client|setinfo script|load script|flush acl|setuser acl|deluser`,
   'request_policy:all_shards response_policy:agg_logical_and': 'script|exists',
+  'request_policy:special': 'ft.cursor|read ft.cursor|del',
   'request_policy:all_shards response_policy:agg_min': 'wait waitaof',
   'request_policy:all_shards response_policy:agg_sum': 'dbsize',
   'request_policy:all_shards response_policy:all_succeeded':
     'flushdb flushall ping function|load function|restore function|delete function|flush',
   'request_policy:all_shards response_policy:one_succeeded': 'script|kill function|kill',
 });
+
+/** For COMMAND DOCS: the version of Redis' search module that brought a command, and what the command costs here. */
+const SEARCH_DOCS: Readonly<Partial<Record<string, { since: string; complexity: string }>>> = {
+  'ft.create': { since: '1.0', complexity: 'O(fields), and O(keys) in the background' },
+  'ft.alter': { since: '1.0', complexity: 'O(fields), and O(keys) in the background' },
+  'ft.dropindex': { since: '2.0', complexity: 'O(1), or O(documents) with DD' },
+  'ft.info': { since: '1.0', complexity: 'O(fields), or O(documents) if some are hidden from the user' },
+  'ft.search': { since: '1.0', complexity: 'O(postings of the words and tags in the query)' },
+  'ft.aggregate': { since: '1.1', complexity: 'That of FT.SEARCH, and O(matches) for each step' },
+  'ft.hybrid': { since: '8.4', complexity: 'That of two FT.SEARCH' },
+  'ft.tagvals': { since: '1.0', complexity: 'O(tags)' },
+};
 
 const READ = ['RO', 'access'];
 const UPDATE = ['RW', 'access', 'update'];
@@ -156,6 +169,15 @@ export function flagsOf({ name, access, categories, keys, subcommands }: Describ
   if (name === 'role' || name === 'lastsave') flags.delete('admin');
   if (keys === 'carried') flags.add('movablekeys');
   return FLAGS.filter((flag) => flags.has(flag));
+}
+
+export function furtherDocsOf({ name }: Pick<Described, 'name'>): Readonly<Record<string, string>> {
+  return SEARCH_DOCS[name] ?? {};
+}
+
+/** Redis shows the commands of its search module in capitals. */
+export function shownNameOf({ name }: Pick<Described, 'name'>): string {
+  return name.startsWith('ft.') ? name.toUpperCase() : name;
 }
 
 export function tipsOf({ name }: Described): readonly string[] {

@@ -289,6 +289,9 @@ function refusing(parse: () => ClientCommand): ClientCommand {
     return parse();
   } catch (error) {
     const result = wrongTypeResult(error);
-    return invalid(result.type === 'error' ? result.message : 'syntax error');
+    // Redis' search module has its own word for a path.
+    return invalid(
+      result.type === 'error' ? result.message.replace(/^invalid path/, 'Invalid JSONPath') : 'syntax error',
+    );
   }
 }

@@ -1,6 +1,7 @@
 /** What FT.INFO, INFO and COMMAND tell about search. */
 import { beforeEach, expect, it } from 'vitest';
 import { ServerRig } from '../../server/rig.ts';
+import { ShardRig } from '../../shards/rig.ts';
 import { objectOf, searcher } from './searcher.ts';
 
 const { client, info } = searcher();
@@ -58,4 +59,18 @@ it('gives errors their own codes, and counts them at the node', () => {
     'errorstat_ERR:count=1',
   ]);
   expect(asker.ask('INFO search\r\n')).toContain('search_coord_total_query_errors_syntax:1');
+});
+
+it('COMMAND names the commands of search as Redis does', () => {
+  expect(client.ask('COMMAND DOCS ft.create')).toEqual(['FT.CREATE', expect.arrayContaining(['complexity'])]);
+});
+
+it('adds up the failures of all shards at every node, and a split doubles none', () => {
+  const rig = new ShardRig(2);
+  rig.client().pipeline('FT.CREATE i SCHEMA n NUMERIC', 'HSET a n x', 'HSET a n y', 'HSET a n 1');
+  rig.operate('SHARD SET REPLICAS 1');
+  rig.operate('SHARD SPLIT INTO 2');
+  rig.run(5000);
+  rig.client().pipeline('HSET a n x', 'HSET b n x');
+  for (const id of [1, 2]) expect(rig.client(id).ask('INFO search')).toContain('indexing_failures:4');
 });

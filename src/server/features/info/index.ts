@@ -17,7 +17,7 @@ export const INFO = feature({
   needs: ['options', 'clock', 'shards', 'clients', 'limits', 'status', 'reports'],
   uses: [SEARCH_USE],
   start: ({ clock, shards, clients, searchUse }) => ({
-    searchSections: new SearchSections({ shards, clock, searchUse }),
+    searchSections: new SearchSections({ shards, clock, clients, searchUse }),
     errorCounts: new ErrorCounts(),
     keyCounts: new KeyCounts({ shards, clock }),
     commandRate: new RateMeter(clock),

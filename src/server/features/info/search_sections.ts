@@ -11,7 +11,8 @@ import { printable } from '../../../protocol/arguments.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { routeAside } from '../../cluster/pipeline.ts';
 import type { Fetch, Sections, Services } from '../feature.ts';
-import type { UseCounts } from '../search_use/use_counts.ts';
+import { localCatalogue } from '../search_use/local_catalogue.ts';
+import { QUERIES, type UseCounts } from '../search_use/use_counts.ts';
 
 const WAIT_MS = 2000;
 const INFO_READ = { type: 'search', command: 'info', limit: 1, from: new Uint8Array(0) } as const;
@@ -25,7 +26,7 @@ const TRAITS = Object.entries<(field: FieldDefinition) => boolean>({
   SVS_VAMANA: ({ vector }) => vector?.algorithm === 'SVS-VAMANA',
 });
 
-type Parts = Pick<Services, 'shards' | 'clock'> & { readonly searchUse: UseCounts };
+type Parts = Pick<Services, 'shards' | 'clock' | 'clients'> & { readonly searchUse: UseCounts };
 
 export function asksForSearch(args: readonly Uint8Array[]): boolean {
   return args.some((word) => /^(modules|search|everything)$/i.test(printable(word)));
@@ -43,11 +44,15 @@ export class SearchSections {
   /** What the client's INFO must wait for. */
   prepare(client: ClientState): Fetch | null {
     const { shards, clock } = this.#parts;
-    const left = ftIndexes(shards.first.stateMachine.state.catalogue);
-    const totals = new IndexTotals();
-    this.#fetched.set(client, totals);
-    if (left.length === 0) return null;
+    const catalogue = localCatalogue(shards);
     this.#fetched.delete(client);
+    if (catalogue === null) return null;
+    const left = ftIndexes(catalogue);
+    const totals = new IndexTotals();
+    if (left.length === 0) {
+      this.#fetched.set(client, totals);
+      return null;
+    }
     return (done) => {
       let isOver = false;
       const end = (): void => {
@@ -76,7 +81,8 @@ export class SearchSections {
   }
 
   sectionsFor(client: ClientState): Sections {
-    const { searchUse: use } = this.#parts;
+    const { searchUse: use, clients } = this.#parts;
+    const queries = clients.statistics.all.filter(({ name }) => QUERIES.includes(name));
     // At EXEC, the transaction may have changed the indexes.
     const totals = client.lastCommand === 'info' ? this.#fetched.get(client) : undefined;
     this.#fetched.delete(client);
@@ -87,6 +93,9 @@ export class SearchSections {
       search_queries: {
         search_total_queries_processed: use.queries,
         search_total_query_commands: use.queries + use.pages,
+        search_total_query_execution_time_ms: Math.floor(
+          queries.reduce((sum, { durations }) => sum + durations.sumMs, 0),
+        ),
       },
       search_coordinator_warnings_and_errors: Object.fromEntries(
         [...use.errors].map(([cause, count]) => [`search_coord_total_query_errors_${cause}`, count]),

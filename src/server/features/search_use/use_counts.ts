@@ -1,14 +1,15 @@
 /** What this node's clients have done with search since it started. An index counts by its id, so a new one of the same name starts at 0. */
 
 import type { Clock } from '../../../io/clock.ts';
-import { findIndex, ftIndexes } from '../../../kinds/search/define/definition.ts';
+import { findIndex, ftIndexes, type SearchIndex } from '../../../kinds/search/define/definition.ts';
 import type { Catalogue } from '../../../kv/records/live_keys.ts';
 import type { NamedIndex, SearchUse, UseFigures } from '../../../protocol/search_use.ts';
 import { CURSORS_MAX, type CursorTable } from '../cursors/cursor_table.ts';
 
 /** For a cursor that has begun at another node. */
 const IDLE_MS = 300_000;
-const QUERIES = ['ft.search', 'ft.aggregate', 'ft.hybrid', 'ft.cursor|read'];
+const INDEXES_MAX = 2048;
+export const QUERIES = ['ft.search', 'ft.aggregate', 'ft.hybrid', 'ft.cursor|read'];
 const CAUSES = Object.entries({
   syntax: /^SEARCH_SYNTAX /,
   arguments: /^SEARCH_(ARG_\w+|PARSE_ARGS) /,
@@ -22,7 +23,7 @@ interface IndexUse {
 }
 
 interface IssuedCursor {
-  readonly index: number;
+  readonly index: string;
   readonly idleMs: number;
   readonly atMs: number;
 }
@@ -36,12 +37,12 @@ export class UseCounts implements SearchUse {
   readonly errors = new Map(CAUSES.map(([cause]) => [cause, 0]));
   readonly #clock: Clock;
   readonly #table: Pick<CursorTable, 'isUnused'>;
-  readonly #catalogue: () => Catalogue;
-  readonly #indexes = new Map<number, IndexUse>();
+  readonly #catalogue: () => Catalogue | null;
+  readonly #indexes = new Map<string, IndexUse>();
   /** Oldest first. */
   readonly #cursors = new Map<bigint, IssuedCursor>();
 
-  constructor(clock: Clock, table: Pick<CursorTable, 'isUnused'>, catalogue: () => Catalogue) {
+  constructor(clock: Clock, table: Pick<CursorTable, 'isUnused'>, catalogue: () => Catalogue | null) {
     this.#clock = clock;
     this.#table = table;
     this.#catalogue = catalogue;
@@ -82,29 +83,38 @@ export class UseCounts implements SearchUse {
 
   /** Those that this node has issued, and that no node has seen continued or deleted. One that is idle past its MAXIDLE holds no rows, and does not count. */
   openCursors(): IssuedCursor[] {
+    if (this.#cursors.size === 0) return [];
     const [nowMs, ids] = [this.#clock.monotonicMs(), this.#ids()];
     for (const [number, { index, idleMs, atMs }] of this.#cursors)
-      if (nowMs - atMs > idleMs || !ids.has(index) || !this.#table.isUnused(number))
+      if (nowMs - atMs > idleMs || ids?.has(index) === false || !this.#table.isUnused(number))
         this.#cursors.delete(number);
     return [...this.#cursors.values()];
   }
 
-  /** 0 if this node's replica has not seen the index yet. */
-  #idOf({ bucket, name }: NamedIndex): number {
-    return findIndex(this.#catalogue(), bucket, name)?.id ?? 0;
+  #idOf(named: NamedIndex): string {
+    const catalogue = this.#catalogue();
+    return idOf((catalogue && findIndex(catalogue, named.bucket, named.name)) ?? { ...named, id: 0 });
   }
 
-  #ids(): Set<number> {
-    return new Set(ftIndexes(this.#catalogue()).map(({ id }) => id));
+  /** Null if the node does not know which indexes exist. */
+  #ids(): Set<string> | null {
+    const catalogue = this.#catalogue();
+    return catalogue && new Set(ftIndexes(catalogue).map(idOf));
   }
 
-  #useOf(id: number): IndexUse {
-    let use = this.#indexes.get(id);
+  #useOf(id: string): IndexUse {
+    const indexes = this.#indexes;
+    let use = indexes.get(id);
     if (use !== undefined) return use;
     const ids = this.#ids();
-    for (const other of this.#indexes.keys()) if (!ids.has(other)) this.#indexes.delete(other);
+    for (const other of indexes.keys())
+      if (ids?.has(other) === false || indexes.size >= INDEXES_MAX) indexes.delete(other);
     use = { uses: 0, dialects: new Set() };
-    if (id !== 0) this.#indexes.set(id, use);
+    indexes.set(id, use);
     return use;
   }
+}
+
+function idOf({ id, bucket, name }: Pick<SearchIndex, 'id' | 'bucket' | 'name'>): string {
+  return `${id} ${bucket.length} ${bucket}${name}`;
 }
