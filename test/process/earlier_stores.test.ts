@@ -138,7 +138,7 @@ it.each([
   ['with-own-answers', '7b33cfd0', OWN_ANSWERS],
   ['with-jumps', 'd292347e', JUMPS],
   ['with-finished-upgrade', 'ccf32344', FINISHED_UPGRADE],
-  ['with-runs', 'c81ba9bc', RUNS],
+  ['with-runs', '88b5c37b', RUNS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
