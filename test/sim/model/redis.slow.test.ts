@@ -5,7 +5,7 @@ import { runs } from '../../long.ts';
 import { differenceFromRedis } from './redis_judge.ts';
 
 /** `redis-server` lacks the modules for JSON and search, and the generator's vector commands have many options of our own. */
-const NOT_JUDGED = ['json', 'json-path', 'document', 'vector', 'search'];
+const NOT_JUDGED = ['json', 'json-path', 'document', 'vector', 'search', 'suggestions'];
 const SEEDS = runs(4);
 const COMMANDS = 300;
 
