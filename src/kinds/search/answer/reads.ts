@@ -100,7 +100,8 @@ function withScoresOfAll<Some extends Parsed>(parsed: Some, { from }: Pick<Read,
   const { options } = parsed;
   const { query, scorer } = options.selection;
   if (query.clause.is !== 'all' || query.nearest !== null || scorer === null) return parsed;
-  const isAsked = !('flags' in options) || options.flags.has('WITHSCORES') || scorer !== 'BM25STD';
+  const isAsked =
+    'stages' in options || !('flags' in options) || options.flags.has('WITHSCORES') || scorer !== 'BM25STD';
   if (!isAsked || ('form' in options ? options.form : formAskedBy(from)) === 'plain') return parsed;
   return { ...parsed, options: { ...options, selection: { ...options.selection, scoresAll: true } } };
 }
