@@ -146,7 +146,7 @@ export function firstIn(value: Value): Value {
   return first === undefined ? value : first;
 }
 
-/** What is sorted and compared. It has no marks. */
+/** Returns the value without its marks, for sorting and comparing. */
 export function comparedOf(value: Value): Value {
   if (isList(value)) return value.map(comparedOf);
   const first = firstIn(value);

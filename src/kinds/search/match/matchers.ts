@@ -23,7 +23,7 @@ export type Located = Matcher | Positions;
 export interface Matcher extends Scored {
   /** At most so many documents match. */
   readonly size: number;
-  /** What has matched inside it, at the document that has just matched. */
+  /** The inner clauses that match the current document. */
   readonly inner?: readonly Located[] | undefined;
   /** The clauses whose words should be near each other there. */
   readonly matched?: readonly Matcher[];

@@ -28,7 +28,7 @@ export function withAttributes(given: Clause, attributes: readonly Attribute[]):
   const own = attributes.filter(([name]) => !OF_ANY_CLAUSE.includes(name.toLowerCase()));
   checkNames(own, given.is === 'vector-range' ? OF_VECTORS : []);
   let clause = given.is === 'vector-range' ? withVectorAttributes(given, own, 'range') : given;
-  // Of a repeated attribute the last counts, so there are at most four walks of the clause.
+  // A repeated attribute keeps only its last value, so this walks the clause at most four times.
   for (const [name, value] of new Map(attributes.map(([name, value]) => [name.toLowerCase(), value]))) {
     const number = parseNumber(value);
     if (name === 'weight')

@@ -83,7 +83,7 @@ export class Changes {
     let hasOld = !isAppended && old.advance(1);
     for (let at = first; at <= end; at++) {
       const id = at < end ? this.ids[at] : Number.POSITIVE_INFINITY;
-      // Of the postings between two changes, only the first can get another gap.
+      // A change alters only the gap of the next posting, so the rest up to the next change are copied whole.
       if (hasOld && old.id < id) {
         const start = old.payloadStart;
         merged.varint(old.id - lastId);

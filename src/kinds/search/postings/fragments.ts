@@ -37,8 +37,8 @@ export class FragmentCursor {
     return new FragmentCursor(() => pages.pop() ?? null);
   }
 
-  /** Like `next`, without `key`. */
-  skip(): boolean {
+  /** Moves to the next fragment, but does not compute `key`, which only a merge needs. */
+  advance(): boolean {
     while (this.end === this.bytes.length) {
       const page = this.#nextPage();
       if (page === null) return false;
@@ -57,7 +57,7 @@ export class FragmentCursor {
   }
 
   next(): boolean {
-    if (!this.skip()) return false;
+    if (!this.advance()) return false;
     this.key = keyOf(this.bytes, this.nameStart, this.nameEnd);
     return true;
   }

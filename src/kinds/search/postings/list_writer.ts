@@ -31,7 +31,7 @@ const STEP_BUFFERS = 2;
 const LIST_COST = 5;
 
 export interface ListWriter {
-  /** Of one change, in microseconds. */
+  /** The cost of one change, in microseconds. */
   readonly changeCost: number;
   /** @param entry Has the name of the list's head, and the payload. */
   change(entry: FragmentCursor, id: number, added: Added): void;

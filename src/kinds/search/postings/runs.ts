@@ -107,7 +107,7 @@ export class Runs {
     for (const part of parts)
       for (const last = FragmentCursor.of(part); last.end < part.length; ) {
         const start = last.end;
-        while (last.end - start < PAGE_BYTES.value && last.skip());
+        while (last.end - start < PAGE_BYTES.value && last.advance());
         names.range(part, last.nameStart, last.nameEnd);
         this.#records.put(pageName(run, ends.push(names.length) - 1), part.subarray(start, last.end));
         yield recordCost(0, 0) + FRAGMENT_BYTE_COST * (last.end - start);
@@ -214,7 +214,7 @@ function findChanges(
   list: ByteText,
   order: 'sorted' | 'unsorted',
 ): void {
-  for (const cursor = FragmentCursor.of(fragments); cursor.skip(); ) {
+  for (const cursor = FragmentCursor.of(fragments); cursor.advance(); ) {
     if (cursor.nameEnd - cursor.nameStart !== list.length || cursor.compareName(list) !== 0) continue;
     to.range(fragments, cursor.start, cursor.end);
     if (order === 'sorted') return;

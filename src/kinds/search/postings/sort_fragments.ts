@@ -25,7 +25,7 @@ export function sortFragments(bytes: Uint8Array, start: ByteText = ''): Uint8Arr
 function offsetsOf(bytes: Uint8Array, start: ByteText): number[] {
   const offsets: number[] = [];
   const above = `${start}\u0100`;
-  for (const at = FragmentCursor.of(bytes); at.skip(); )
+  for (const at = FragmentCursor.of(bytes); at.advance(); )
     if (start === '' || (at.compareName(start) >= 0 && at.compareName(above) < 0))
       offsets.push(at.nameStart, at.nameEnd, at.start, at.end);
   return offsets;

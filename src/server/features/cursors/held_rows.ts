@@ -6,7 +6,7 @@
 import type { Clock, Timer } from '../../../io/clock.ts';
 import type { ClientMemory, MemoryHolder } from '../../connection/client_memory.ts';
 
-/** Of the clients' memory. */
+/** Held rows take at most this share of the clients' memory. */
 const SHARE = 1 / 4;
 const REVIEW_MS = 250;
 const BLOCK_OVERHEAD_BYTES = 400;
