@@ -15,10 +15,13 @@ function fill(client: ShardClient, count: number, padding = ''): void {
   );
 }
 
-/** The first value of each row. `between` gets those of a page, and returns the client that reads the next. */
+const CHANGED = expect.stringMatching(/they have changed since its first page/);
+
+/** The first value of each row, and then the error, if any. `between` gets those of a page, and returns the client that reads the next. */
 function readAll(client: ShardClient, command: string, between = (_keys: string[]) => client): string[] {
   const all: string[] = [];
   for (let reply = client.ask(command); all.length < 1000; ) {
+    if (typeof reply === 'string') return [...all, reply];
     const [[, ...rows], cursor] = reply;
     const keys = rows.map((row: string[]) => row[1]);
     all.push(...keys);
@@ -60,6 +63,20 @@ describe('a cursor', () => {
     recreating,
   ])('keeps its limit without its held rows, while its reader is %o', (writes) => {
     expect(readAll(client, `${OLDEST_50} MAXIDLE 1`, writing(writes, 5))).toEqual(keysUpTo(50));
+  });
+
+  it.each([
+    ['a row that it has sent moves ahead', 'HSET k3 n 20.5'],
+    ['a row that it has not sent moves back', 'HSET k30 n 0.5'],
+    ['a row that it has not sent is deleted', 'DEL k30'],
+  ])('fails without its held rows if %s', (_what, write) => {
+    const moving = writing(() => [write], 5);
+    expect(readAll(client, `${OLDEST_50} MAXIDLE 1`, moving)).toEqual([...keysUpTo(10), CHANGED]);
+  });
+
+  it('goes on when it loses its rows after some pages', () => {
+    const losing = (keys: string[]) => writing(deleting, keys[0] === 'k20' ? 1000 : 0)(keys);
+    expect(readAll(client, `${OLDEST_50} MAXIDLE 900`, losing)).toEqual(keysUpTo(50));
   });
 
   it('skips its offset once, and counts the rows that a later filter drops', () => {
@@ -136,7 +153,7 @@ describe('a cursor', () => {
       client.ask('ACL SETUSER reader resetkeys ~k4?');
       return reader;
     };
-    expect(readAll(reader, OLDEST_50, narrow)).toEqual([...keysUpTo(10), ...keysUpTo(50, 40)]);
+    expect(readAll(reader, OLDEST_50, narrow)).toEqual([...keysUpTo(10), CHANGED]);
   });
 
   it('holds no rows if the rights change while it runs', () => {
@@ -152,7 +169,7 @@ describe('a cursor', () => {
     expect(reader.poll()).toBeUndefined();
     const [, cursor] = reader.next();
     setTinySizes([]);
-    expect(readAll(reader, `FT.CURSOR READ i ${cursor}`)).toEqual(keysUpTo(50, 40));
+    expect(readAll(reader, `FT.CURSOR READ i ${cursor}`)).toEqual([CHANGED]);
   });
 
   it('outlives its node', () => {
@@ -179,4 +196,9 @@ it('pages, groups and cuts on shards while a node has the last release', () => {
   );
   expect(readAll(client, 'FT.AGGREGATE i * LOAD 1 @__key WITHCURSOR COUNT 7')).toHaveLength(60);
   expect(heldBy(client)).toBe(0);
+  const moving = () => {
+    client.ask('HSET k3 n 20.5');
+    return client;
+  };
+  expect(readAll(client, OLDEST_50, moving)).toEqual([...keysUpTo(10), CHANGED]);
 });

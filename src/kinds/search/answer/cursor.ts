@@ -16,7 +16,7 @@ import { Unpacker, unpack } from '../packing.ts';
 import { PAGE_ROWS, type Pipeline } from '../parse/pipeline.ts';
 import { bytesIn, listIn, numberIn, type Value, valueOfResult } from '../values.ts';
 import { Words } from '../words.ts';
-import { decodeCursor, encodeCursor, NO_CURSOR, parsePageRows } from './progress.ts';
+import { checksumOfRow, decodeCursor, encodeCursor, NO_CURSOR, parsePageRows } from './progress.ts';
 import { linesReply, pageReply } from './replies.ts';
 
 /** A page of held rows ends with the row that passes this size, since it is made without a pause. */
@@ -94,7 +94,7 @@ function heldPage(open: OpenCursor, words: readonly Uint8Array[]): Reply | null 
   const pageRows = parsePageRows(new Words(words.slice(2)), state.pageRows);
   const lines: Value[] = [];
   const reply = (cursor: bigint): Reply => pageReply(linesReply(lines, { 2: 0, 3: 0 }), cursor);
-  let { after, passed, offset } = state;
+  let { after, passed, offset, rest } = state;
   let ahead = 0;
   for (let bytes = 0; block !== undefined && lines.length < pageRows && bytes < PAGE_BYTES_MAX; ) {
     const head = new Unpacker(byteTextOf(block.subarray(offset, offset + LENGTH_BYTES_MAX)));
@@ -109,7 +109,8 @@ function heldPage(open: OpenCursor, words: readonly Uint8Array[]): Reply | null 
     const [rank, pairs, place] = listIn(row);
     [after, passed] = [listIn(rank), numberIn(place)];
     lines.push(pairs);
+    if (rest !== null) rest -= checksumOfRow(rank, pairs);
     if (offset === block.length) [block, offset] = [open.block(++ahead), 0];
   }
-  return reply(open.next(encodeCursor({ ...state, after, passed, offset }), ahead));
+  return reply(open.next(encodeCursor({ ...state, after, passed, offset, rest }), ahead));
 }

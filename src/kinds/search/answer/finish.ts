@@ -28,7 +28,7 @@ import {
   shownPairsOf,
 } from './lines.ts';
 import { Blocks, costIn, countedIn, entriesIn, type Horizon, horizonsIn } from './parts.ts';
-import { encodeCursor } from './progress.ts';
+import { checksumOfRow, encodeCursor, ROWS_CHANGED } from './progress.ts';
 
 /** Gives the next line, or null after the last. */
 type Flow = () => Work<Line | null>;
@@ -226,47 +226,56 @@ export class Finish {
   *#answer(flow: Flow, horizons: readonly Horizon[]): Work<Value[]> {
     const { stages, pageRows, words, form, idleMs, progress } = this.#aggregation;
     const page: Value[] = [];
-    let [bytes, after] = [0, [] as readonly Value[]];
+    const expected = progress?.rest ?? null;
+    let [bytes, after, checksum] = [0, [] as readonly Value[], 0];
     while (page.length !== pageRows) {
       const line = yield* flow();
-      if (line === null) return [page, null, ...this.#totals(page.length)];
+      if (line === null) {
+        if (expected !== null && checksum !== expected) refuse(ROWS_CHANGED);
+        return [page, null, ...this.#totals(page.length)];
+      }
       const pairs = shownPairsOf(line);
       page.push(pairs);
       after = line.rank;
+      if (expected !== null) checksum += checksumOfRow(after, pairs);
       bytes += sizeOfValue(pairs);
       checkSent(bytes);
       this.#held.hold(heapBytesOf(pairs));
       yield LINE_COST + costOfValue(pairs);
     }
-    const cursor = encodeCursor({
+    const state = {
       words,
       after,
       passed: this.#passed,
       horizons,
       pageRows: progress?.pageRows ?? page.length,
       offset: 0,
-    });
+      rest: null,
+    };
+    const cursor = encodeCursor(state);
     // Without these stages the next page begins where this one ends, which is cheap.
-    const isHeld = form === 'packed' && stages.some(needsAllLines);
-    const rest = isHeld
-      ? yield* this.#rest(flow, ANSWER_BYTES_MAX - FRAME_BYTES - bytes - cursor.length)
-      : [];
-    return [page, cursor, ...this.#totals(page.length), rest, idleMs];
+    if (!stages.some(needsAllLines)) return [page, cursor, ...this.#totals(page.length), [], idleMs];
+    const room = form === 'packed' ? ANSWER_BYTES_MAX - FRAME_BYTES - bytes - cursor.length : 0;
+    const [blocks, rest] = yield* this.#rest(flow, room);
+    if (expected !== null && checksum + rest !== expected) refuse(ROWS_CHANGED);
+    return [page, encodeCursor({ ...state, rest }), ...this.#totals(page.length), blocks, idleMs];
   }
 
-  /** Packs as many rows as fit. The cursor runs the command again for the others. */
-  *#rest(flow: Flow, bytesMax: number): Work<Uint8Array[]> {
+  /** Packs as many rows as fit, and sums the checksums of all. The cursor runs the command again for those that do not fit. */
+  *#rest(flow: Flow, bytesMax: number): Work<[blocks: Uint8Array[], checksum: number]> {
     const blocks = new Blocks(this.#held);
-    for (;;) {
+    for (let [checksum, hasRoom] = [0, true]; ; ) {
       const line = yield* flow();
       const row = line && [line.rank, shownPairsOf(line), this.#passed];
-      const text = pack(row);
-      if (blocks.bytes + text.length > bytesMax) break;
-      blocks.add(pack(text.length) + text);
-      if (row === null) break;
-      yield LINE_COST + costOfValue(row);
+      if (hasRoom) {
+        const text = pack(row);
+        hasRoom = blocks.bytes + text.length <= bytesMax;
+        if (hasRoom) blocks.add(pack(text.length) + text);
+      }
+      if (row === null) return [blocks.finish(), checksum];
+      checksum += checksumOfRow(row[0], row[1]);
+      yield 2 * (LINE_COST + costOfValue(row));
     }
-    return blocks.finish();
   }
 
   /**

@@ -1,12 +1,18 @@
 /**
  * What a cursor is: the command, and how far it has come. Any node can run the command again and go on from there.
  *
- *     [the command's words, the rank of the last line sent, the lines passed, horizons, rows of a page, place in the held rows]
+ *     [the command's words, the rank of the last line sent, the lines passed, horizons, rows of a page, place in the held rows, rest]
+ *
+ * If the command sorts, groups or has a limit, a write can move a row past the cursor. So a further run must find the very rows that
+ * the first has left, which their checksum tells.
  *
  * A node of peer revision 20 writes and reads only the first two. A cursor that begins while there is such a node has no horizons.
  */
 
 import { decode, encode } from '@msgpack/msgpack';
+import { bytesOfText } from '../../../codec/byte_text.ts';
+import { crc32 } from '../../../codec/crc32.ts';
+import { pack } from '../packing.ts';
 import { bytesIn, isList, listIn, numberIn, type Value } from '../values.ts';
 import { refuse, type Words } from '../words.ts';
 import type { Horizon } from './parts.ts';
@@ -19,6 +25,8 @@ export interface Progress {
   readonly horizons: readonly Horizon[];
   /** The rows of a page, unless FT.CURSOR READ has a COUNT. */
   readonly pageRows: number;
+  /** The sum of the checksums of the rows that are still to be sent. Null if the cursor may find others. */
+  readonly rest: number | null;
 }
 
 export interface CursorState extends Progress {
@@ -29,14 +37,22 @@ export interface CursorState extends Progress {
 
 export const NO_CURSOR = 'Cursor not found';
 
-export function encodeCursor({ words, after, passed, horizons, pageRows, offset }: CursorState): Uint8Array {
-  return encode([words, after, passed, horizons, pageRows, offset]);
+export const ROWS_CHANGED =
+  'the node no longer holds the rows of the cursor, and they have changed since its first page: run the aggregation again';
+
+export function checksumOfRow(rank: Value, pairs: Value): number {
+  return crc32(bytesOfText(pack([rank, pairs]))) >>> 0;
+}
+
+export function encodeCursor(state: CursorState): Uint8Array {
+  const { words, after, passed, horizons, pageRows, offset, rest } = state;
+  return encode([words, after, passed, horizons, pageRows, offset, rest]);
 }
 
 /** A client may also name the cursor of a SCAN, whose bytes are a key. @throws Refused */
 export function decodeCursor(bytes: Uint8Array): CursorState {
   try {
-    const [words, after, passed, horizons, pageRows, offset] = decode(bytes) as Value[];
+    const [words, after, passed, horizons, pageRows, offset, rest] = decode(bytes) as Value[];
     if (isList(words) && isList(after))
       return {
         words: words.map(bytesIn),
@@ -45,6 +61,7 @@ export function decodeCursor(bytes: Uint8Array): CursorState {
         horizons: listIn(horizons).map((one) => [countIn(listIn(one)[0]), countIn(listIn(one)[1])]),
         pageRows: countIn(pageRows),
         offset: countIn(offset),
+        rest: typeof rest === 'number' ? rest : null,
       };
   } catch {
     // Refused below.
