@@ -27,6 +27,12 @@ const amidOthers = storeWith([
     'g',
     times(3000, (at) => `u${at}x`).join(),
   ],
+  ...[1000, 1900, 20_000, 30_000].map((count) => [
+    'HSET',
+    `other:${count}x`,
+    't',
+    'red common '.repeat(count),
+  ]),
   ...times(300, (at) => [
     'HSET',
     `other:${at}`,

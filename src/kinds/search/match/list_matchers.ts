@@ -1,8 +1,9 @@
 /** The matchers that read one posting list, a block at a time. */
 
 import type { ByteText } from '../../../codec/byte_text.ts';
-import { slabCopy } from '../../../codec/slab.ts';
+import { joinInSlab, slabCopy } from '../../../codec/slab.ts';
 import { VarintReader } from '../../../codec/varint.ts';
+import { pack } from '../../../kv/records/collections.ts';
 import type { KeyValueIterator } from '../../../kv/records/key_value_store.ts';
 import { blockPrefix, PostingReader } from '../postings/posting_lists.ts';
 import { idText, List, lastIdIn } from '../records.ts';
@@ -26,6 +27,8 @@ export class ListMatcher extends Filter {
   #blocks: KeyValueIterator | null = null;
   /** The bound of the current block. It is `END` in the head. */
   #bound = 0;
+  /** The part of the current block that counts towards a refusal, beyond its usual size. */
+  #refusableBytes = 0;
 
   constructor(view: IndexView, list: ByteText, stored = view.lists.get(list)) {
     super();
@@ -51,12 +54,45 @@ export class ListMatcher extends Filter {
     this.#useBlock(NO_POSTINGS);
   }
 
-  #useBlock(postings: Uint8Array): void {
-    const { reading } = this.view;
-    const before = Math.max(this.reader.bytes.length, USUAL_BLOCK_BYTES);
-    reading.hold(Math.max(postings.length, USUAL_BLOCK_BYTES) - before);
-    reading.spend(postings.length >> 2);
+  #useBlock(block: Uint8Array): void {
+    const { reading, isRestricted } = this.view;
+    const [postings, refusableBytes] =
+      isRestricted && block.length > USUAL_BLOCK_BYTES
+        ? this.#withoutHidden(block)
+        : [block, excessOf(block)];
+    const added = refusableBytes - this.#refusableBytes;
+    reading.memory.holdBounded(excessOf(postings) - excessOf(this.reader.bytes) - added);
+    reading.hold(added);
+    reading.spend(block.length >> 2);
+    this.#refusableBytes = refusableBytes;
     this.reader = new PostingReader(postings, this.list);
+  }
+
+  /**
+   * Drops the very long postings of hidden documents, which must neither count towards a refusal nor take memory without a bound.
+   * Returns the other postings, and the bytes of the very long ones among them.
+   */
+  #withoutHidden(block: Uint8Array): [Uint8Array, number] {
+    const parts: Uint8Array[] = [];
+    const reader = new PostingReader(block, this.list);
+    let [longBytes, keptId, start, followsHidden] = [0, 0, 0, false];
+    while (reader.advance(reader.id + 1)) {
+      const bytes = reader.end - reader.payloadStart;
+      const isHidden = bytes > USUAL_BLOCK_BYTES && !this.view.shows(reader.id);
+      if (isHidden) {
+        parts.push(block.subarray(start, reader.start));
+        start = reader.end;
+      } else {
+        if (followsHidden) {
+          parts.push(pack([reader.id - keptId], NO_POSTINGS));
+          start = reader.payloadStart;
+        }
+        if (bytes > USUAL_BLOCK_BYTES) longBytes += bytes;
+        keptId = reader.id;
+      }
+      followsHidden = isHidden;
+    }
+    return [parts.length === 0 ? block : joinInSlab([...parts, block.subarray(start)]), longBytes];
   }
 
   /** Moves to the first block whose bound is at least `from`. */
@@ -86,6 +122,10 @@ export class ListMatcher extends Filter {
     this.#blocks ??= this.view.iterator({ gte, lt: records.range(prefix).lt });
     return this.#blocks.next() ? this.#blocks : null;
   }
+}
+
+function excessOf({ length }: Uint8Array): number {
+  return Math.max(0, length - USUAL_BLOCK_BYTES);
 }
 
 /** All documents, each scoring as if it had one word of the query once. */
