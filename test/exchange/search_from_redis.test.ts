@@ -60,7 +60,13 @@ function infoOf(definition: Plain[], fields: Plain[][], ...rest: Plain[]): Plain
 async function copy(replies: Readonly<Record<string, Plain>>, target: Link | null = node): Promise<string[]> {
   const warnings: string[] = [];
   const masterLinks = [
-    redisWith({ 'FT._LIST': ['+i'], 'FT.SYNDUMP i': [], 'FT.ALIASLIST i': [], ...replies }),
+    redisWith({
+      'FT._LIST': ['+i'],
+      'FT.SYNDUMP i': [],
+      'FT.ALIASLIST i': [],
+      'FT.EXPLAIN i sounding': 'sounding\n',
+      ...replies,
+    }),
   ];
   await copyIndexes({ info: 'search_number_of_indexes:1', masterLinks }, target, (one) => warnings.push(one));
   return warnings;
@@ -93,12 +99,14 @@ it.each<[Plain, string]>([
           8,
           '+ef_construction',
           50,
+          '+ef_runtime',
+          20,
         ],
       ],
       '+stopwords_list',
       ['der'],
     ),
-    `PREFIX 2 a: b: FILTER @n>1 LANGUAGE german SCORE 0 SCORE_FIELD s STOPWORDS 1 der NOFREQS SCHEMA t AS NOSTEM TEXT WEIGHT 2.5 NOSTEM WITHSUFFIXTRIE SORTABLE UNF g TAG SEPARATOR \n CASESENSITIVE INDEXEMPTY INDEXMISSING n NUMERIC NOINDEX SORTABLE UNF v VECTOR HNSW 10 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 M 8 EF_CONSTRUCTION 50`,
+    `PREFIX 2 a: b: FILTER @n>1 LANGUAGE german SCORE 0 SCORE_FIELD s STOPWORDS 1 der NOFREQS SCHEMA t AS NOSTEM TEXT WEIGHT 2.5 NOSTEM WITHSUFFIXTRIE SORTABLE UNF g TAG SEPARATOR \n CASESENSITIVE INDEXEMPTY INDEXMISSING n NUMERIC NOINDEX SORTABLE UNF v VECTOR HNSW 12 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 M 8 EF_CONSTRUCTION 50 EF_RUNTIME 20`,
   ],
   [
     infoOf(
@@ -117,6 +125,19 @@ it.each<[Plain, string]>([
   expect(client.ask(`FT.CREATE same ${created}`)).toBe('OK');
   expect(await copy({ 'FT.INFO i': info })).toEqual([]);
   expect(definitionOf('i')).toEqual(definitionOf('same'));
+});
+
+it('learns from the plans of queries which fields are PHONETIC', async () => {
+  const plan = (prefix: string) => `${prefix}UNION {\n  ${prefix}sounding\n  ${prefix}<SNTN(expanded)\n}\n`;
+  const replies = {
+    'FT.INFO i': infoOf(HASH, [words('+u +u +TEXT'), words('+t +t-1 +TEXT')]),
+    'FT.EXPLAIN i sounding': plan(''),
+    'FT.EXPLAIN i @u:(sounding)=>{$phonetic:true}': '-field does not support phonetics',
+    'FT.EXPLAIN i @t\\-1:(sounding)=>{$phonetic:true}': plan('@t-1:'),
+  };
+  expect(await copy(replies)).toEqual([]);
+  expect(definitionOf('i').join(' ')).toMatch(/SCHEMA u AS u TEXT t AS t-1 TEXT PHONETIC dm:en$/);
+  expect(keys('kar')).toBe('k');
 });
 
 it('brings synonyms and aliases, and may be repeated', async () => {
@@ -146,6 +167,24 @@ it.each<[Record<string, Plain>, RegExp, number]>([
   [
     { 'FT.INFO i': infoOf(HASH, [words('+t +t +TEXT'), words('+v +v +VECTOR')]) },
     /field 'v': .* does not show/,
+    1,
+  ],
+  [{ 'FT.EXPLAIN i sounding': '-NOPERM no' }, /PHONETIC, if a field has it/, 1],
+  [
+    {
+      'FT.INFO i': infoOf(HASH, [words('+t +t +TEXT'), words('+u +u +TEXT')]),
+      'FT.EXPLAIN i sounding': '<SNTN(expanded)',
+    },
+    /PHONETIC may differ/,
+    1,
+  ],
+  [
+    {
+      'FT.INFO i': infoOf(HASH, [
+        words('+v +v +VECTOR +algorithm +HNSW +data_type +FLOAT32 +dim 2 +distance_metric +L2'),
+      ]),
+    },
+    /the EF_RUNTIME of the field 'v'/,
     1,
   ],
   [{ 'FT.SYNDUMP i': '-NOPERM no' }, /synonyms of search index 'i' are left out/, 1],

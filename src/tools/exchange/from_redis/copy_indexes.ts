@@ -6,11 +6,16 @@
 import { counted } from '../../../base/counted.ts';
 import { EnvelopeError } from '../../../base/errors.ts';
 import { exportSynonyms, SEARCH_EXCHANGE } from '../../../kinds/search/exchange.ts';
-import { itemsOf, type Words } from '../../../protocol/kind_exchange.ts';
+import { itemsOf, type ReadReply, type Words } from '../../../protocol/kind_exchange.ts';
 import { ExportRun, type Link, type Warn } from '../export_run.ts';
 import { outcomeOf } from '../read_kinds.ts';
 import { toBuffer } from '../record.ts';
-import { describedIndex, wordOf } from './index_info.ts';
+import { type DescribedIndex, describedIndex, wordOf } from './index_info.ts';
+
+/** No stop word. */
+const PROBE = 'sounding';
+/** How FT.EXPLAIN shows the sound of a word. */
+const SOUND = /<\w+\(expanded\)/;
 
 export interface IndexSource {
   /** The text of INFO EVERYTHING, or null. */
@@ -58,15 +63,47 @@ async function copyDefinition(name: string, master: Link, target: Link, warn: Wa
   };
   const [info] = await master.send([['FT.INFO', name]]);
   if (info.type === 'error') return leaveOut(info.text);
-  let described: ReturnType<typeof describedIndex>;
+  let described: DescribedIndex;
   try {
     described = describedIndex(info);
   } catch (error) {
     if (error instanceof EnvelopeError) return leaveOut(error.message);
     throw error;
   }
-  for (const field of described.leftOut) warn(`not copied: in the search index '${name}', ${field}`);
-  return await define(['FT.CREATE', name, ...described.words], `the search index '${name}'`, target, warn);
+  const lacks: Warn = (what) => warn(`not copied: in the search index '${name}', ${what}`);
+  for (const field of described.leftOut) lacks(field);
+  const { words } = describedIndex(info, await phoneticFields(name, described, master, lacks));
+  return await define(['FT.CREATE', name, ...words], `the search index '${name}'`, target, warn);
+}
+
+/** Only the plan of a query tells them: Redis adds a word's sound to it, and refuses to do so in any other field. */
+async function phoneticFields(
+  name: string,
+  { textFields, hasMixedOrder }: DescribedIndex,
+  master: Link,
+  lacks: Warn,
+): Promise<string[]> {
+  if (textFields.length === 0) return [];
+  const hasSound = (plan: ReadReply): boolean => plan.type !== 'error' && SOUND.test(String(wordOf(plan)));
+  const [plan] = await master.send([['FT.EXPLAIN', name, PROBE]]);
+  if (plan.type === 'error') lacks(`PHONETIC, if a field has it: Redis refuses FT.EXPLAIN: ${plan.text}`);
+  if (!hasSound(plan)) return [];
+  if (textFields.length === 1) return [...textFields];
+  const plans = await master.send(
+    textFields.map((field) => [
+      'FT.EXPLAIN',
+      name,
+      `@${field.replace(/[^\w\x80-\uffff]/g, '\\$&')}:(${PROBE})=>{$phonetic:true}`,
+    ]),
+  );
+  const found = textFields.filter((_field, at) => hasSound(plans[at]));
+  const isUnclear = plans.some((one) => one.type === 'error' && !one.text.includes('phonetic'));
+  // Some of Redis' checks take a field's place among the text fields for its place among all.
+  if (found.length === 0 || isUnclear || hasMixedOrder)
+    lacks(
+      `PHONETIC may differ, since Redis does not tell for sure which fields have it: here they are [${found}]`,
+    );
+  return found;
 }
 
 async function copySynonyms(name: string, master: Link, target: Link, warn: Warn): Promise<void> {

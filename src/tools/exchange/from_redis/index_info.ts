@@ -11,11 +11,22 @@ import { bulkOf } from '../record.ts';
 export interface DescribedIndex {
   /** Those of FT.CREATE, after the name. */
   readonly words: Words;
-  /** Each field that they lack, and why. */
+  /** Each field or setting that they lack, and why. */
   readonly leftOut: readonly string[];
+  /** The names of the text fields that can be searched. FT.INFO does not show which of them are `PHONETIC`. */
+  readonly textFields: readonly string[];
+  /** Whether a field of another type comes before one of those. */
+  readonly hasMixedOrder: boolean;
 }
 
 type Named = ReadonlyMap<string, ReadReply>;
+
+interface DescribedField {
+  readonly name: string;
+  readonly type: string;
+  readonly field: Named;
+  readonly flags: readonly string[];
+}
 
 /** The keywords of FT.CREATE, by the names that FT.INFO has for them. */
 const INDEX_OPTIONS = {
@@ -35,12 +46,19 @@ const VECTOR_OPTIONS = {
   ef_runtime: 'EF_RUNTIME',
   graph_max_degree: 'GRAPH_MAX_DEGREE',
   construction_window_size: 'CONSTRUCTION_WINDOW_SIZE',
+  search_window_size: 'SEARCH_WINDOW_SIZE',
 };
 /** Redis wants these two last. */
 const LAST_FLAGS = ['SORTABLE', 'UNF'];
 
-/** @throws EnvelopeError if the reply has another shape. */
-export function describedIndex(reply: ReadReply): DescribedIndex {
+/** By algorithm, the setting that decides how many neighbours a query misses. */
+const EFFORTS: Readonly<Partial<Record<string, string>>> = {
+  HNSW: 'EF_RUNTIME',
+  'SVS-VAMANA': 'SEARCH_WINDOW_SIZE',
+};
+
+/** @param phonetic The names of the fields that get `PHONETIC`. @throws EnvelopeError if the reply has another shape. */
+export function describedIndex(reply: ReadReply, phonetic: readonly string[] = []): DescribedIndex {
   const info = namedIn(itemsOf(reply));
   const definition = namedIn(itemsOf(required(info, 'index_definition')));
   const listed = (keyword: string, list: ReadReply | undefined): Words => {
@@ -49,7 +67,9 @@ export function describedIndex(reply: ReadReply): DescribedIndex {
     return list === undefined ? [] : [keyword, `${items.length}`, ...items.map(wordOf)];
   };
   const score = definition.get('default_score');
-  const fields = itemsOf(required(info, 'attributes')).map((field) => wordsOfField(itemsOf(field)));
+  const described = itemsOf(required(info, 'attributes')).map((field) => describedField(itemsOf(field)));
+  const fields = described.map((field) => wordsOfField(field, phonetic));
+  const texts = described.filter(({ type, flags }) => type === 'TEXT' && !flags.includes('NOINDEX'));
   return {
     words: [
       ...optionsIn(definition, INDEX_OPTIONS),
@@ -61,28 +81,47 @@ export function describedIndex(reply: ReadReply): DescribedIndex {
       'SCHEMA',
       ...fields.filter((field) => typeof field !== 'string').flat(),
     ],
-    leftOut: fields.filter((field) => typeof field === 'string'),
+    leftOut: [...fields.filter((field) => typeof field === 'string'), ...described.flatMap(hiddenEffortOf)],
+    textFields: texts.map(({ name }) => name),
+    hasMixedOrder: texts.some((field, at) => field !== described[at]),
   };
 }
 
-/** A string says why the field cannot be defined. */
-function wordsOfField(items: readonly ReadReply[]): Words | string {
+function describedField(items: readonly ReadReply[]): DescribedField {
   const texts = items.map((item) => (item.type === 'array' ? '' : String(wordOf(item))));
   const firstFlag = texts.findIndex((text, at) => at % 2 === 0 && FLAGS.some((flag) => flag === text));
   const field = namedIn(firstFlag < 0 ? items : items.slice(0, firstFlag));
   const flags = firstFlag < 0 ? [] : texts.slice(firstFlag);
-  const [path, name, type] = ['identifier', 'attribute', 'type'].map((one) => wordOf(required(field, one)));
-  if (!FIELD_TYPES.some((known) => known === String(type)))
-    return `the field '${name}': ${type} is not supported`;
-  if (String(type) === 'VECTOR' && !field.has('dim'))
+  const [name, type] = ['attribute', 'type'].map((one) => String(wordOf(required(field, one))));
+  return { name, type, field, flags };
+}
+
+function hiddenEffortOf({ name, field }: DescribedField): string[] {
+  const algorithm = field.get('algorithm');
+  const setting = algorithm && EFFORTS[String(wordOf(algorithm))];
+  return setting === undefined || field.has(setting.toLowerCase())
+    ? []
+    : [`the ${setting} of the field '${name}', if it has one: this Redis does not show it`];
+}
+
+/** A string says why the field cannot be defined. */
+function wordsOfField(
+  { name, type, field, flags }: DescribedField,
+  phonetic: readonly string[],
+): Words | string {
+  const [path, attribute] = ['identifier', 'attribute'].map((one) => wordOf(required(field, one)));
+  if (!FIELD_TYPES.some((known) => known === type)) return `the field '${name}': ${type} is not supported`;
+  if (type === 'VECTOR' && !field.has('dim'))
     return `the field '${name}': this Redis does not show its settings`;
   const vector = optionsIn(field, VECTOR_OPTIONS);
   const separator = field.get('SEPARATOR');
   return [
-    ...[path, 'AS', name, type],
+    ...[path, 'AS', attribute, type],
     ...(vector.length === 0 ? [] : [wordOf(required(field, 'algorithm')), `${vector.length}`, ...vector]),
     ...(field.has('coord_system') ? [wordOf(required(field, 'coord_system'))] : []),
     ...optionsIn(field, { WEIGHT: 'WEIGHT' }),
+    // Redis' four matchers are one algorithm.
+    ...(phonetic.includes(name) ? ['PHONETIC', 'dm:en'] : []),
     // A tag of a JSON value has none by default.
     ...(separator === undefined || wordOf(separator).length === 0
       ? []
