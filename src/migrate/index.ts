@@ -14,6 +14,7 @@ import './keyspace.ts';
 import './pops.ts';
 import './restore.ts';
 import './search/direct_lists.ts';
+import './search/first_rules.ts';
 import './streams.ts';
 import './strings.ts';
 import './vectors/index.ts';
