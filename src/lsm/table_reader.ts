@@ -265,8 +265,9 @@ export class TableReader {
    */
   verifyRecords(block: number): number {
     if (!this.isReadable) return this.verifyBlock(block);
-    this.copyBlock(block, 'each', null).verifyAll();
-    return this.bytesOf(block);
+    const bytes = this.bytesOf(block);
+    this.copyBlock(block, 'each', bytes <= verified.length ? verified : null).verifyAll();
+    return bytes;
   }
 
   /** Rereads and verifies everything after the data blocks, and returns its size. @throws CorruptionError, DiskError */
@@ -300,6 +301,9 @@ export class TableReader {
     return openSection(this.#file.view(start, end - start), this.#file.path, this.number, start, what);
   }
 }
+
+/** The copy of the block whose records are being verified. A new one for each would cost more than the checks. */
+const verified = new Uint8Array(32 * 1024);
 
 function copyOf(bytes: Uint8Array, into: Uint8Array | null): Uint8Array {
   if (into === null) return bytes.slice();

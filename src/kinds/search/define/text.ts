@@ -8,7 +8,7 @@
 import { doubleMetaphone } from 'double-metaphone';
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
-import { BEYOND_ASCII, folded } from '../folding.ts';
+import { folded } from '../folding.ts';
 import { type Language, STEMMERS } from './stemmers.ts';
 
 export const DEFAULT_STOP_WORDS: readonly ByteText[] =
@@ -26,10 +26,13 @@ const SOUND_LETTERS = 4;
 const CACHED_STEMS_MAX = 32_768;
 /** V8 stores a longer part of a text as a reference, which would keep the whole text in the cache. */
 const CACHED_BYTES_MAX = 12;
-const BACKSLASH = 0x5c;
-const IS_IN_WORD = Uint8Array.from({ length: 256 }, (_none, byte) =>
-  Number(byte >= 0x80 || byte === BACKSLASH || /\w/.test(String.fromCharCode(byte))),
-);
+/** A byte's bits: 0 if it ends a word. A word of plain bytes is normal as it is spelled. */
+const [PLAIN, UNFOLDED, ESCAPE] = [1, 2, 4];
+const BYTE_CLASSES = Uint8Array.from({ length: 256 }, (_none, byte) => {
+  const character = String.fromCharCode(byte);
+  if (byte >= 0x80 || /[A-Z]/.test(character)) return UNFOLDED;
+  return character === '\\' ? ESCAPE : /\w/.test(character) ? PLAIN : 0;
+});
 
 const cachedStems = new Map<Language, Map<ByteText, ByteText>>();
 
@@ -48,17 +51,19 @@ export class WordReader {
     const text = this.#text;
     for (let at = this.end; at < text.length; at++) {
       const start = at;
-      let isEscaped = false;
-      for (; at < text.length && IS_IN_WORD[text.charCodeAt(at)] === 1; at++) {
-        if (text.charCodeAt(at) !== BACKSLASH) continue;
-        isEscaped = true;
-        at++;
+      let classes = 0;
+      for (; at < text.length; at++) {
+        const one = BYTE_CLASSES[text.charCodeAt(at)];
+        if (!one) break;
+        classes |= one;
+        if (one === ESCAPE) at++;
       }
       this.start = start;
       this.end = Math.min(at, text.length);
       if (at === start) continue;
+      if (classes === PLAIN) return text.slice(start, Math.min(at, start + WORD_BYTES_MAX));
       const spelled = text.slice(start, Math.min(at, start + 2 * WORD_BYTES_MAX));
-      const word = isEscaped ? unescaped(spelled) : spelled;
+      const word = classes & ESCAPE ? unescaped(spelled) : spelled;
       if (word !== '') return normalWord(word);
     }
     this.end = text.length;
@@ -100,7 +105,7 @@ export function stemOf(word: ByteText, language: Language): ByteText {
 export function uncachedStemOf(word: ByteText, language: Language): ByteText {
   if (word.length > STEMMED_BYTES_MAX) return word;
   const stem = STEMMERS[language](decodedText(word));
-  return (/^\w*$/.test(stem) ? stem : byteTextOf(utf8(stem))) || word;
+  return (isAscii(stem) ? stem : byteTextOf(utf8(stem))) || word;
 }
 
 /** The start of the primary Double Metaphone code of a word's ASCII letters. Empty if it has none, or the word is short. */
@@ -110,7 +115,14 @@ export function soundOf(word: ByteText): ByteText {
 }
 
 export function decodedText(text: ByteText): string {
-  return BEYOND_ASCII.test(text) ? fromUtf8(bytesOfText(text)) : text;
+  return isAscii(text) ? text : fromUtf8(bytesOfText(text));
+}
+
+/** For a word, this takes a third of the time of a regular expression. */
+function isAscii(text: string): boolean {
+  let bits = 0;
+  for (let at = 0; at < text.length; at++) bits |= text.charCodeAt(at);
+  return bits < 0x80;
 }
 
 /** Without the ASCII white space at its ends. `trim` would also take the byte 0xa0. */

@@ -21,8 +21,8 @@ import { sortFragments } from './sort_fragments.ts';
 /** These decide what an entry writes, so all replicas must have the same values. */
 const BUFFER_BYTES = size('search-buffer-bytes', 64 * 1024, 64);
 const BUFFER_RECORDS = 128;
-/** A document with more changes than so many buffers hold is written in several runs. */
-const DOCUMENT_BUFFERS = 8;
+/** An entry with more changes than so many buffers hold writes several runs. */
+const ENTRY_BUFFERS = 8;
 const RUNS_JOINED = size('search-runs-joined', 8, 2);
 const MERGED_WEIGHT = size('search-merged-weight', 384, 6);
 /** A step of the merge takes the changes of so many buffers. */
@@ -35,8 +35,8 @@ export interface ListWriter {
   readonly changeCost: number;
   /** @param entry Has the name of the list's head, and the payload. */
   change(entry: FragmentCursor, id: number, added: Added): void;
-  /** Call it every few dozen changes, after each document, and last with `entry`. It may change the counts. */
-  flush(end: 'changes' | 'document' | 'entry'): Work<void>;
+  /** Call it every few hundred changes, and last with `entry`. It may change the counts. */
+  flush(end: 'changes' | 'entry'): Work<void>;
 }
 
 export class BufferedLists implements ListWriter {
@@ -63,10 +63,10 @@ export class BufferedLists implements ListWriter {
     writeChange(this.#changes, entry, id, added);
   }
 
-  *flush(end: 'changes' | 'document' | 'entry'): Work<void> {
+  *flush(end: 'changes' | 'entry'): Work<void> {
     const [counts, changes] = [this.#counts, this.#changes];
     if (changes.length === 0) return;
-    const bytesMax = BUFFER_BYTES.value * (end === 'changes' ? DOCUMENT_BUFFERS : 1);
+    const bytesMax = BUFFER_BYTES.value * (end === 'changes' ? ENTRY_BUFFERS : 1);
     if (counts.bufferedBytes + changes.length >= bytesMax || counts.buffered >= BUFFER_RECORDS) {
       const { weight } = yield* this.#seal();
       yield* this.#keepUp(weight);

@@ -7,6 +7,7 @@ import { compareRanges, FragmentCursor } from './fragments.ts';
 const INSERTION_SORT_MAX = 16;
 /** A bucket for the names that have ended, and one for each byte. */
 const BUCKETS = 257;
+/** All are 0 between two splits. */
 const bucketEnds = new Int32Array(BUCKETS);
 
 /**
@@ -37,14 +38,18 @@ class FragmentSort {
   readonly #bytes: Uint8Array;
   readonly #offsets: readonly number[];
   readonly #spare: Int32Array;
+  readonly #buckets: Uint16Array;
   /** The parts of `order` that are left to sort: where each begins and ends, and how many first bytes its names share. */
   readonly #parts: number[] = [];
 
   constructor(bytes: Uint8Array, offsets: readonly number[]) {
     this.#bytes = bytes;
     this.#offsets = offsets;
-    this.order = new Int32Array(offsets.length / 4).map((_none, at) => 4 * at);
-    this.#spare = new Int32Array(this.order.length);
+    const count = offsets.length / 4;
+    this.order = new Int32Array(count);
+    for (let at = 0; at < count; at++) this.order[at] = 4 * at;
+    this.#spare = new Int32Array(count);
+    this.#buckets = new Uint16Array(count);
   }
 
   run(): void {
@@ -85,17 +90,31 @@ class FragmentSort {
   #split(low: number, high: number, depth: number): void {
     const { order } = this;
     const spare = this.#spare;
-    bucketEnds.fill(0);
-    for (let at = low; at < high; at++) bucketEnds[this.#bucketOf(order[at], depth)]++;
-    for (let bucket = 0, start = low; bucket < BUCKETS; bucket++) {
+    const buckets = this.#buckets;
+    // Most parts are small, and use only the buckets of a few letters.
+    let [lowest, highest] = [BUCKETS, 0];
+    for (let at = low; at < high; at++) {
+      const bucket = this.#bucketOf(order[at], depth);
+      buckets[at] = bucket;
+      bucketEnds[bucket]++;
+      lowest = Math.min(lowest, bucket || BUCKETS);
+      highest = Math.max(highest, bucket);
+    }
+    const ended = low + bucketEnds[0];
+    bucketEnds[0] = low;
+    for (let bucket = lowest, start = ended; bucket <= highest; bucket++) {
       start += bucketEnds[bucket];
       bucketEnds[bucket] = start - bucketEnds[bucket];
     }
-    for (let at = low; at < high; at++) spare[bucketEnds[this.#bucketOf(order[at], depth)]++] = order[at];
+    for (let at = low; at < high; at++) spare[bucketEnds[buckets[at]]++] = order[at];
     for (let at = low; at < high; at++) order[at] = spare[at];
-    for (let bucket = 1; bucket < BUCKETS; bucket++)
-      if (bucketEnds[bucket] - bucketEnds[bucket - 1] > 1)
-        this.#sort(bucketEnds[bucket - 1], bucketEnds[bucket], depth + 1);
+    bucketEnds[0] = 0;
+    for (let bucket = lowest, start = ended; bucket <= highest; bucket++) {
+      const end = bucketEnds[bucket];
+      bucketEnds[bucket] = 0;
+      if (end - start > 1) this.#sort(start, end, depth + 1);
+      start = end;
+    }
   }
 
   #bucketOf(fragment: number, depth: number): number {

@@ -3,6 +3,7 @@
  * writes the difference. So it needs neither the old value nor the command.
  */
 
+import { size } from '../../../base/sizes.ts';
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import { equalBytes, utf8 } from '../../../codec/bytes.ts';
 import { slabCopy } from '../../../codec/slab.ts';
@@ -38,6 +39,8 @@ export interface IndexTarget {
 const NO_ENTRIES: Omit<Entries, 'named'> = { length: 0, vectors: new Map() };
 const EMPTY = new Uint8Array(0);
 const ENTRIES_PER_PAUSE = 128;
+/** In microseconds. It decides where runs end, so all replicas must have the same value. */
+const PAUSE_COST = size('search-pause-cost', 256, 0);
 const HEAD = Part.Head.charCodeAt(0);
 
 export class IndexWriter {
@@ -82,11 +85,13 @@ export class IndexWriter {
     if (isLeftOut || wasSkipped || hasFilter)
       this.#noteLeftOut(name, found && isLeftOut ? dueTimeOf(found) : NEVER);
     const bytes = yield* this.#replace(name, entries);
-    yield 4 * recordCost(key.length, bytes);
+    this.#cost += 4 * recordCost(key.length, bytes);
+    if (this.#cost >= PAUSE_COST.value) yield* this.#pause();
     return bytes;
   }
 
   *save(): Work<void> {
+    yield this.#cost;
     yield* this.#lists.flush('entry');
     if (this.#hasChanged) this.#records.saveCounts(this.#counts);
   }
@@ -159,7 +164,6 @@ export class IndexWriter {
     counts.documents += Number(entries !== null) - Number(view !== null);
     counts.length += length - oldLength;
     this.#hasChanged = true;
-    yield* this.#pause('document');
     return bytes;
   }
 
@@ -179,19 +183,19 @@ export class IndexWriter {
       const value = isReplaced ? left.get(name) : undefined;
       if (value === undefined) this.#write(at, id, 1);
       else if (left.delete(name) && value !== text.slice(at.start, at.end)) this.#write(at, id, 0);
-      if (++steps % ENTRIES_PER_PAUSE === 0) yield* this.#pause('changes');
+      if (++steps % ENTRIES_PER_PAUSE === 0) yield* this.#pause();
     }
     for (const at = FragmentCursor.of(old); at.advance(); ) {
       if (!isReplaced || left.has(oldText.slice(at.nameStart, at.nameEnd))) this.#write(at, id, -1);
-      if (++steps % ENTRIES_PER_PAUSE === 0) yield* this.#pause('changes');
+      if (++steps % ENTRIES_PER_PAUSE === 0) yield* this.#pause();
     }
   }
 
-  *#pause(end: 'changes' | 'document'): Work<void> {
+  *#pause(): Work<void> {
     const cost = this.#cost + ENTRIES_PER_PAUSE / 8;
     this.#cost = 0;
     yield cost;
-    yield* this.#lists.flush(end);
+    yield* this.#lists.flush('changes');
   }
 
   #write(entry: FragmentCursor, id: number, added: Added): void {
