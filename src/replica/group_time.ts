@@ -241,7 +241,8 @@ export class GroupTime {
       if (nowMs < this.#nextSweepMs || !stateMachine.isTickDue(this.nowMs())) return;
       this.#nextSweepMs = nowMs + (isSlowed ? LONG_SWEEP_PAUSE_MS : SWEEP_PAUSE_MS);
     }
-    if (this.#isSweepUnfinished && this.#vainTicks === 0)
+    // A tick that also updates indexes takes far longer than a sync, and writes would wait for all of them.
+    if (this.#isSweepUnfinished && this.#vainTicks === 0 && !stateMachine.unmergedBytes)
       for (let ticks = 1; ticks < TICKS_AT_ONCE; ticks++) this.#options.propose({ type: 'tick' }, () => {});
     this.tick(() => {});
   }
