@@ -11,6 +11,7 @@ import type { Encoding } from '../codec/encoding.ts';
 import { monotonicMs, setTimeout } from '../io/node/timers.ts';
 import { infoOf } from '../kinds/search/answer/inspect.ts';
 import { parseRead } from '../kinds/search/answer/reads.ts';
+import { rowsIn } from '../kinds/search/answer/rows.ts';
 import { Hit } from '../kinds/search/answer/search.ts';
 import {
   DEFINITION_BYTES_MAX,
@@ -215,20 +216,18 @@ export class SearchIndex<K = string, D = unknown> {
     const [total, hits] = listIn(page);
     return {
       total: numberIn(total),
-      hits: listIn(hits)
-        .map(listIn)
-        .map((hit) => {
-          const pairs = pairsIn(hit[Hit.Fields]);
-          const distance = hit[Hit.Distance] ?? pairs.find(([, value]) => typeof value === 'number')?.[1];
-          return {
-            key: this.#keys.decode(bytesIn(hit[Hit.Key])),
-            score: numberIn(hit[Hit.Score]),
-            distance: typeof distance === 'number' ? distance : null,
-            ...(columns === null
-              ? { document: this.#documentOf(pairs, added) }
-              : { fields: this.#fieldsOf(pairs) }),
-          };
-        }),
+      hits: [...rowsIn(hits)].map(listIn).map((hit) => {
+        const pairs = pairsIn(hit[Hit.Fields]);
+        const distance = hit[Hit.Distance] ?? pairs.find(([, value]) => typeof value === 'number')?.[1];
+        return {
+          key: this.#keys.decode(bytesIn(hit[Hit.Key])),
+          score: numberIn(hit[Hit.Score]),
+          distance: typeof distance === 'number' ? distance : null,
+          ...(columns === null
+            ? { document: this.#documentOf(pairs, added) }
+            : { fields: this.#fieldsOf(pairs) }),
+        };
+      }),
     };
   }
 
@@ -243,7 +242,7 @@ export class SearchIndex<K = string, D = unknown> {
       this.#readOf('FT.AGGREGATE', aggregateWords(query, steps, options)),
       options,
     );
-    return listIn(listIn(answer)[0]).map(
+    return [...rowsIn(listIn(answer)[0])].map(
       (line) =>
         Object.fromEntries(pairsIn(line).map(([name, value]) => [fromUtf8(name), cellOf(value)])) as Row,
     );

@@ -29,8 +29,13 @@ export type Reply =
   | { readonly type: 'pushes'; readonly pushes: readonly (readonly Reply[])[] }
   /** Only the header of a list, whose items are sent after it. */
   | ({ readonly type: 'list-head' } & ListShape)
-  /** Another reply in RESP2 than in RESP3. */
-  | { readonly type: 'by-protocol'; readonly 2: Reply; readonly 3: Reply }
+  /** Another reply in RESP2 than in RESP3. A long one has a `LongArray`. */
+  | {
+      readonly type: 'by-protocol';
+      readonly 2: Reply;
+      readonly 3: Reply;
+      readonly isLong?: boolean | undefined;
+    }
   /** A null array. */
   | { readonly type: 'no-array' };
 
@@ -45,6 +50,22 @@ export class BulkArray {
 
   get items(): readonly Reply[] {
     return mapValues(this.runs, bulkReply);
+  }
+}
+
+/** An array whose items are made as they are written, so that it can be sent in pieces. */
+export class LongArray {
+  readonly type = 'array';
+  readonly length: number;
+  readonly each: () => Iterable<Reply>;
+
+  constructor(length: number, each: () => Iterable<Reply>) {
+    this.length = length;
+    this.each = each;
+  }
+
+  get items(): readonly Reply[] {
+    return [...this.each()];
   }
 }
 

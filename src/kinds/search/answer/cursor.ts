@@ -18,9 +18,10 @@ import { bytesIn, listIn, numberIn, type Value, valueOfResult } from '../values.
 import { Words } from '../words.ts';
 import { checksumOfRow, decodeCursor, encodeCursor, NO_CURSOR, parsePageRows } from './progress.ts';
 import { linesReply, pageReply } from './replies.ts';
+import { countOfRows } from './rows.ts';
 
 /** A page of held rows ends with the row that passes this size, since it is made without a pause. */
-const PAGE_BYTES_MAX = 2 * 1024 * 1024;
+const PAGE_BYTES_MAX = 512 * 1024;
 const LENGTH_BYTES_MAX = 6;
 
 /** For the answer that `finish.ts` describes. A node of peer revision 20 sends only its first two items. */
@@ -36,12 +37,8 @@ export const PAGE_FORM: OwnForm = (result, remember) => {
 };
 
 function linesIn([lines, , inResp3, inResp2]: readonly Value[], pipeline?: Pipeline): Reply {
-  const { length } = listIn(lines);
-  return linesReply(
-    listIn(lines),
-    { 2: numberIn(inResp2 ?? length), 3: numberIn(inResp3 ?? length) },
-    pipeline,
-  );
+  const length = countOfRows(lines);
+  return linesReply(lines, { 2: numberIn(inResp2 ?? length), 3: numberIn(inResp3 ?? length) }, pipeline);
 }
 
 export function readCursor(words: readonly Uint8Array[], context: CommandContext): ClientCommand {

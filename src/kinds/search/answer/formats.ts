@@ -39,7 +39,7 @@ export function replyOfValue(value: Value): Reply {
  * @param isJson Whether a column has what a path selects.
  */
 export function expandedReply(
-  rows: readonly Value[],
+  rows: Iterable<Value>,
   isJson: (name: string) => boolean,
   replyIn: (format: Format) => Reply,
 ): Reply {
@@ -59,6 +59,7 @@ export function expandedReply(
     type: 'by-protocol',
     2: errorReply(NEEDS_RESP3),
     3: reply.type === 'by-protocol' ? reply[3] : reply,
+    ...('isLong' in reply && { isLong: reply.isLong }),
   };
 }
 
@@ -76,7 +77,7 @@ export function jsonColumnsOf(stages: readonly Stage[], computed: readonly strin
 }
 
 /** Each value of JSON follows a comma or a bracket. Those within strings count too. */
-function fits(rows: readonly Value[]): boolean {
+function fits(rows: Iterable<Value>): boolean {
   let [bytes, values] = [0, 0];
   for (const row of rows)
     for (const text of listIn(row)) {

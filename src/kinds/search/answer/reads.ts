@@ -30,6 +30,7 @@ import { NEEDS_RESP3 } from './formats.ts';
 import { fuseSides, type Hybrid, hybridShard, parseHybrid } from './hybrid.ts';
 import { describeShard, joinDescriptions, joinNames, tagsOfShard } from './inspect.ts';
 import { formAskedBy } from './parts.ts';
+import { withPackedRows } from './rows.ts';
 import { pageOf, searchShard } from './search.ts';
 import { dumpSynonyms } from './synonyms.ts';
 
@@ -140,9 +141,18 @@ export function* scanShard(
     }
   }
   // Without shards, a search has cut its page already.
+  const isJoined = shard === null && parsed.is !== 'search';
+  const answer = isJoined ? yield* reading.run(joinParts(parsed, [part], reading)) : part;
   return resultOfValue(
-    shard !== null || parsed.is === 'search' ? part : yield* reading.run(joinParts(parsed, [part], reading)),
+    isJoined || parsed.is === 'search' ? yield* reading.run(packed(parsed, read, answer, reading)) : answer,
   );
+}
+
+/** Packs the rows of a long answer, if all nodes can read that. */
+function* packed(parsed: Parsed, { from }: Read, answer: Value, holder: Holder): Work<Value> {
+  if (!('options' in parsed) || parsed.is === 'explain') return answer;
+  if ((parsed.is === 'search' ? formAskedBy(from) : parsed.options.form) === 'plain') return answer;
+  return yield* withPackedRows(answer, parsed.is === 'aggregate' ? 0 : 1, holder);
 }
 
 function* partOf(
@@ -190,14 +200,14 @@ export function* combineParts(read: Read, results: readonly Result[], holder: Ho
     const isQuery = 'options' in parsed && parsed.is !== 'explain';
     if (isQuery && lacksStatistics(parsed.options.selection, statisticsIn(read.statistics)))
       return { again: { ...read, statistics: encode(encodeStatistics(decodeStatistics(parts))) } };
-    return resultOfValue(yield* joinParts(parsed, parts, holder));
+    return resultOfValue(yield* packed(parsed, read, yield* joinParts(parsed, parts, holder), holder));
   } catch (error) {
     return wrongTypeResult(error);
   }
 }
 
 function* joinParts(parsed: Parsed, parts: readonly Value[], holder: Holder): Work<Value> {
-  if (parsed.is === 'search') return yield* pageOf(parts, parsed.options);
+  if (parsed.is === 'search') return yield* pageOf(parts, parsed.options, holder);
   if (parsed.is === 'explain' || parsed.is === 'synonyms') return parts[0];
   if (parsed.is === 'hybrid') return yield* fuseSides(parts, parsed.options, holder);
   if (parsed.is === 'info') return joinDescriptions(parts);

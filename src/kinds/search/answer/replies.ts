@@ -2,7 +2,7 @@
 
 import { bytesOfText } from '../../../codec/byte_text.ts';
 import { concatBytes, utf8 } from '../../../codec/bytes.ts';
-import { bulkReply, type Reply, replyOf } from '../../../protocol/reply.ts';
+import { bulkReply, LongArray, type Reply, replyOf } from '../../../protocol/reply.ts';
 import type { UseFigures } from '../../../protocol/search_use.ts';
 import { DEFAULT_SPEC } from '../../../vector/spec.ts';
 import { type Definition, type FieldDefinition, FLAGS } from '../define/definition.ts';
@@ -13,6 +13,7 @@ import { distanceNames } from '../parse/query.ts';
 import { bytesIn, listIn, numberIn, textIn, type Value } from '../values.ts';
 import { expandedReply, type Format, jsonColumnsOf, replyOfValue, STRINGS } from './formats.ts';
 import type { Failures, IndexInfo } from './inspect.ts';
+import { arePacked, countOfRows, rowsIn } from './rows.ts';
 import { Hit } from './search.ts';
 
 const MIB = 1024 * 1024;
@@ -35,9 +36,10 @@ function map(fields: Readonly<Record<string, Reply | undefined | false>>): Reply
 }
 
 /** Builds only the reply that the client's protocol needs. */
-function byProtocol(inResp2: () => Reply, inResp3: () => Reply): Reply {
+function byProtocol(inResp2: () => Reply, inResp3: () => Reply, { isLong = false } = {}): Reply {
   return {
     type: 'by-protocol',
+    isLong,
     get 2() {
       return inResp2();
     },
@@ -47,11 +49,38 @@ function byProtocol(inResp2: () => Reply, inResp3: () => Reply): Reply {
   };
 }
 
-function resultsInResp3(total: number, results: readonly Reply[], format: Format): Reply {
+/** @param itemsOf It makes equally many items of each row. */
+function arrayOfRows(rows: Value, itemsOf: (row: Value) => Reply[], head: readonly Reply[] = []): Reply {
+  if (!arePacked(rows)) return array([...head, ...listIn(rows).flatMap(itemsOf)]);
+  const [first] = rowsIn(rows);
+  return new LongArray(head.length + countOfRows(rows) * itemsOf(first).length, function* () {
+    yield* head;
+    for (const row of rowsIn(rows)) yield* itemsOf(row);
+  });
+}
+
+/** The reply of a search or an aggregation. @param partsOf What it has of a row, by the names of RESP3. */
+function rowsReply(
+  rows: Value,
+  totals: Readonly<Record<2 | 3, number>>,
+  format: Format,
+  partsOf: (row: readonly Value[]) => Readonly<Record<string, Reply | false>>,
+): Reply {
+  const inResp2 = (row: Value): Reply[] =>
+    Object.values(partsOf(listIn(row))).filter((part) => part !== false);
+  const inResp3 = (row: Value): Reply[] => [map({ ...partsOf(listIn(row)), values: array([]) })];
+  return byProtocol(
+    () => arrayOfRows(rows, inResp2, [replyOf(totals[2])]),
+    () => resultsInResp3(totals[3], arrayOfRows(rows, inResp3), format),
+    { isLong: arePacked(rows) },
+  );
+}
+
+function resultsInResp3(total: number, results: Reply, format: Format): Reply {
   return map({
     attributes: array([]),
     format: word(format.name),
-    results: array(results),
+    results,
     total_results: replyOf(total),
     warning: array([]),
   });
@@ -59,24 +88,23 @@ function resultsInResp3(total: number, results: readonly Reply[], format: Format
 
 export function searchReply(page: Value, options: SearchOptions): Reply {
   const { selection, columns, countsAll } = options;
-  const hits = listIn(listIn(page)[1]).map(listIn);
-  const total = countsAll ? numberIn(listIn(page)[0]) : hits.length;
+  const hits = listIn(page)[1];
+  const total = countsAll ? numberIn(listIn(page)[0]) : countOfRows(hits);
   if (!selection.isExpanded) return hitsReply(total, hits, options, STRINGS);
   const plain = new Set([KEY_COLUMN, ...distanceNames(selection.query)]);
   const sources = new Map(columns?.map(({ name, source }) => [name, source] as const).reverse());
   return expandedReply(
-    hits.map((hit) => hit[Hit.Fields]),
+    fieldsOfHits(hits),
     (name) => !plain.has(sources.get(name) ?? name),
     (format) => hitsReply(total, hits, options, format),
   );
 }
 
-function hitsReply(
-  total: number,
-  hits: readonly (readonly Value[])[],
-  { flags, sortBy }: SearchOptions,
-  format: Format,
-): Reply {
+function* fieldsOfHits(hits: Value): Iterable<Value> {
+  for (const hit of rowsIn(hits)) yield listIn(hit)[Hit.Fields];
+}
+
+function hitsReply(total: number, hits: Value, { flags, sortBy }: SearchOptions, format: Format): Reply {
   const partsOf = (hit: readonly Value[]) => ({
     id: replyOfValue(hit[Hit.Key]),
     score: flags.has('WITHSCORES') && scoreReply(hit),
@@ -85,19 +113,7 @@ function hitsReply(
     sortkey: flags.has('WITHSORTKEYS') && sortKeyReply(sortBy === null ? null : hit[Hit.Order]),
     extra_attributes: !flags.has('NOCONTENT') && format.fields(hit[Hit.Fields]),
   });
-  return byProtocol(
-    () =>
-      array([
-        replyOf(total),
-        ...hits.flatMap((hit) => Object.values(partsOf(hit)).filter((part) => part !== false)),
-      ]),
-    () =>
-      resultsInResp3(
-        total,
-        hits.map((hit) => map({ ...partsOf(hit), values: array([]) })),
-        format,
-      ),
-  );
+  return rowsReply(hits, { 2: total, 3: total }, format, partsOf);
 }
 
 function scoreReply(hit: readonly Value[]): Reply {
@@ -112,7 +128,7 @@ function sortKeyReply(value: Value): Reply {
 
 /** @param pipeline A cursor's pages need none. */
 export function linesReply(
-  lines: readonly Value[],
+  lines: Value,
   totals: Readonly<Record<2 | 3, number>>,
   pipeline?: Pipeline,
 ): Reply {
@@ -121,28 +137,14 @@ export function linesReply(
     pipeline?.flags.has('WITHSORTKEYS') === true,
     !pipeline?.flags.has('NOCONTENT'),
   ];
-  const replyIn = (format: Format): Reply => {
-    const partsOf = (line: Value) => ({
-      sortkey: hasKeys && sortKeyReply(columnIn(listIn(line), sorted)),
+  const replyIn = (format: Format): Reply =>
+    rowsReply(lines, totals, format, (line) => ({
+      sortkey: hasKeys && sortKeyReply(columnIn(line, sorted)),
       extra_attributes: hasFields && format.fields(line),
-    });
-    return byProtocol(
-      () =>
-        array([
-          replyOf(totals[2]),
-          ...lines.flatMap((line) => Object.values(partsOf(line)).filter((part) => part !== false)),
-        ]),
-      () =>
-        resultsInResp3(
-          totals[3],
-          lines.map((line) => map({ ...partsOf(line), values: array([]) })),
-          format,
-        ),
-    );
-  };
+    }));
   if (!pipeline?.selection.isExpanded) return replyIn(STRINGS);
   const names = jsonColumnsOf(pipeline.stages, [SCORE_COLUMN, ...distanceNames(pipeline.selection.query)]);
-  return expandedReply(hasFields ? lines : [], (name) => names.has(name), replyIn);
+  return expandedReply(hasFields ? rowsIn(lines) : [], (name) => names.has(name), replyIn);
 }
 
 function columnIn(pairs: readonly Value[], name: string | undefined): Value {
@@ -152,12 +154,13 @@ function columnIn(pairs: readonly Value[], name: string | undefined): Value {
 
 export function hybridReply(answer: Value): Reply {
   const [total, lines, workMs] = listIn(answer);
-  return map({
+  const reply = map({
     total_results: replyOf(numberIn(total)),
-    results: array(listIn(lines).map(STRINGS.fields)),
+    results: arrayOfRows(lines, (line) => [STRINGS.fields(line)]),
     warnings: array([]),
     execution_time: double(numberIn(workMs)),
   });
+  return arePacked(lines) ? { type: 'by-protocol', 2: reply, 3: reply, isLong: true } : reply;
 }
 
 /** @param cursor 0 after the last page. */
@@ -168,7 +171,7 @@ export function pageReply(reply: Reply, cursor: bigint): Reply {
       { type: 'integer', value: cursor },
     ]);
   };
-  return byProtocol(pair(2), pair(3));
+  return byProtocol(pair(2), pair(3), { isLong: reply.type === 'by-protocol' && reply.isLong });
 }
 
 /** FT.EXPLAINCLI: a line an item. */

@@ -7,6 +7,7 @@
 
 import { equalBytes, fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { Refused } from '../../../kv/records/live_keys.ts';
+import type { Holder } from '../../../kv/records/read_memory.ts';
 import type { Steps } from '../../../kv/records/reading.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
@@ -22,10 +23,19 @@ import type { Matches } from '../match/matches.ts';
 import type { SearchOptions } from '../parse/options.ts';
 import { distanceNames } from '../parse/query.ts';
 import { ID_BYTES, lastIdIn, Part } from '../records.ts';
-import { compareRanks, listIn, numberIn, sizeOfValue, type Value } from '../values.ts';
+import {
+  compareRanks,
+  costOfValue,
+  heapBytesOf,
+  listIn,
+  numberIn,
+  sizeOfValue,
+  type Value,
+} from '../values.ts';
 import { refuse } from '../words.ts';
 import { Highlighter } from './highlighter.ts';
 import { Loader } from './loader.ts';
+import { arePacked, rowsIn } from './rows.ts';
 
 /** The places in a hit, which is a list. Its rank comes first. */
 export const Hit = {
@@ -264,16 +274,17 @@ function comparisonOf({ sortBy }: SearchOptions): (one: readonly Value[], other:
 }
 
 /** Joins what `searchShard` has answered in each shard. */
-export function* pageOf(parts: readonly Value[], options: SearchOptions): Work<Value> {
+export function* pageOf(parts: readonly Value[], options: SearchOptions, holder: Holder): Work<Value> {
   const { selection, offset, count } = options;
   const { nearest } = selection.query;
   let total = parts.reduce((sum: number, part) => sum + numberIn(listIn(part)[0]), 0);
   let hits: (readonly Value[])[] = [];
-  for (const part of parts) {
-    const [, ofShard] = listIn(part);
-    hits = hits.concat(listIn(ofShard).map(listIn));
-    yield hits.length / 64;
-  }
+  for (const part of parts)
+    for (const hit of rowsIn(listIn(part)[1])) {
+      hits.push(listIn(hit));
+      if (arePacked(listIn(part)[1])) holder.hold(heapBytesOf(hit));
+      yield 1 + costOfValue(hit);
+    }
   if (nearest !== null) {
     const byDistance = (one: readonly Value[], other: readonly Value[]): number =>
       compareRanks(one.slice(Hit.Distance), other.slice(Hit.Distance), []);

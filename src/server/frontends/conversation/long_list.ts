@@ -1,6 +1,7 @@
 /** Gathers the items of a long answer from its sources, and encodes them. KEYS has one in each shard, and their sorted items are merged. */
 
 import { joinInSlab } from '../../../codec/slab.ts';
+import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { PIECE_BYTES } from '../../../kv/reads/long_answer.ts';
 import { compareValues } from '../../../kv/requests/division.ts';
 import { ITEM_BYTES } from '../../../kv/requests/request.ts';
@@ -21,7 +22,20 @@ interface Input {
   pieces: number;
 }
 
-export class LongList {
+/** What follows the first bytes of a long answer. */
+export interface LongAnswerRest {
+  /** The memory of the items that came with the result. */
+  readonly knownBytes: number;
+  readonly isDone: boolean;
+  /** Calls `done` with the next bytes, possibly before returning, or with null if the answer has ended early. */
+  next(done: (bytes: Uint8Array | null) => void): void;
+  /** Keeps its sources from lapsing. */
+  touch(): void;
+  close(): void;
+}
+
+export class LongList implements LongAnswerRest {
+  readonly knownBytes: number;
   readonly #exchange: PieceExchange;
   readonly #inputs: Input[];
   readonly #pieceBytes: number;
@@ -33,6 +47,7 @@ export class LongList {
   #stringBytes: number;
 
   constructor({ sources, items, form, length }: PiecesResult, protocol: Protocol, exchange: PieceExchange) {
+    this.knownBytes = answerBytes({ type: 'list', items });
     this.#exchange = exchange;
     this.#inputs = sources.map((source) => ({ source, items: [], pieces: 0 }));
     if (items.length > 0) this.#inputs.push({ source: null, items: [...items], pieces: 0 });
@@ -46,7 +61,6 @@ export class LongList {
     return this.#left === 0 && this.#stringBytes === 0;
   }
 
-  /** Calls `done` with the next bytes, possibly before returning, or with null if a source has ended early. */
   next(done: (bytes: Uint8Array | null) => void): void {
     const empty = this.#inputs.find(({ source, items }) => source !== null && items.length === 0);
     if (empty === undefined || empty.source === null) {

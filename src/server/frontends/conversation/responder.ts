@@ -1,9 +1,10 @@
 /** Turns the results of a batch into the bytes of its replies, and records statistics and slow commands. */
 
 import { byteTextOf } from '../../../codec/byte_text.ts';
+import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { errorResult, type PiecesResult, type Result } from '../../../kv/requests/result.ts';
 import { ValueList } from '../../../kv/requests/value_list.ts';
-import type { Protocol } from '../../../protocol/reply_writer.ts';
+import { isLongReply } from '../../../protocol/reply_writer.ts';
 import { type RetryAdvice, styledReply } from '../../../protocol/styled_reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { Clients } from '../../clients/clients.ts';
@@ -12,6 +13,8 @@ import { MEMORY_FULL } from '../../connection/client_memory.ts';
 import { countError } from '../../connection/command_statistics.ts';
 import type { Dispatch } from '../../features/running_features.ts';
 import type { Conversation } from './conversation.ts';
+import { type LongAnswerRest, LongList } from './long_list.ts';
+import { LongReply } from './long_reply.ts';
 import type { PendingBatch } from './pending_batch.ts';
 
 const ERROR_START_BYTES = 64;
@@ -24,8 +27,10 @@ export interface ResponderParts {
 }
 
 export interface LongAnswerSender {
-  /** Takes the items of a list whose header is written. Returns the place for the replies after it. */
-  add(pieces: PiecesResult, protocol: Protocol): Uint8Array[];
+  /** False if it takes no further long answer. That of a search is then written at once. */
+  readonly takesLongReply: boolean;
+  /** Takes the rest of an answer whose header is written. Returns the place for the replies after it. */
+  add(rest: LongAnswerRest): Uint8Array[];
 }
 
 export class Responder {
@@ -76,16 +81,21 @@ export class Responder {
           ? (slot.reply ?? this.#conversation.publisher.takeReply(command))
           : this.#conversation.replyTo(dialect, command, request, isRefused ? NO_MEMORY : result);
       counts.durations.add(ms);
-      const bytes = styledReply(reply, slot, retry);
+      const long =
+        request?.type === 'search' && result !== null && isLongReply(reply) && this.#sender.takesLongReply
+          ? new LongReply(reply, slot.protocol, answerBytes(result))
+          : null;
+      const bytes = long === null ? styledReply(reply, slot, retry) : long.head();
       if (reply.type === 'error') {
         countError(counts, reply.code);
         totals.errors++;
         events.errorReply(counts.name, byteTextOf(bytes.subarray(1, ERROR_START_BYTES)));
       }
       totals.bytesOut += bytes.length;
-      longest = Math.max(longest, bytes.length);
+      longest = Math.max(longest, long?.knownBytes ?? bytes.length);
       output.push(bytes);
-      if (pieces !== null) output = this.#sender.add(pieces, slot.protocol);
+      if (pieces !== null) output = this.#sender.add(new LongList(pieces, slot.protocol, this.#parts.pieces));
+      else if (long?.isDone === false) output = this.#sender.add(long);
     }
     totals.commands += answered;
     this.#report(batch, answered, ms);

@@ -154,7 +154,8 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
 
   get heldBytes(): number {
     if (this.#isDestroyed) return 0;
-    const output = this.#outputBytes + this.#connection.bufferedBytes;
+    const output =
+      this.#outputBytes + this.#connection.bufferedBytes + (this.#relays?.pieces?.knownBytes ?? 0);
     const streams = this.#streamBytes + (this.#subscriptions?.heldBytes ?? 0);
     return this.#callBytes + this.#relayBytes + streams + this.#frames.unreadBytes + output;
   }

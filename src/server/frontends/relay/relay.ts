@@ -10,7 +10,7 @@ import { sometimes } from '../../../base/rare.ts';
 import { isPoint, isWrite, operationOf } from '../../../kv/operations/operation.ts';
 import { inPiecesIfLong, isInPieces } from '../../../kv/reads/long_answer.ts';
 import { DEFAULT_BUCKET, type Request } from '../../../kv/requests/request.ts';
-import type { PiecesResult, Result } from '../../../kv/requests/result.ts';
+import type { Result } from '../../../kv/requests/result.ts';
 import type { InLane } from '../../../kv/shard/lane_writes.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
 import { hasLostAnswer, isNotOpen } from '../../../kv/transactions/sessions.ts';
@@ -18,7 +18,6 @@ import { KeyCollector } from '../../../kv/transactions/touched_keys.ts';
 import type { ClientParser } from '../../../protocol/client_parser.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
 import { errorReply, type Reply } from '../../../protocol/reply.ts';
-import type { Protocol } from '../../../protocol/reply_writer.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { ErrorCode, RelayStatus } from '../../../wire/envelopedb_pb.ts';
 import { ClientState } from '../../clients/client_state.ts';
@@ -30,7 +29,7 @@ import { type Body, errorBody } from '../calls/call.ts';
 import { isRepeatable, NOT_REPEATABLE, type Problem, problemOfResult, refusal } from '../calls/errors.ts';
 import { hasLane, inLane, NO_SESSION } from '../calls/session_claims.ts';
 import { NO_FUNCTION } from '../conversation/binder.ts';
-import { LongList } from '../conversation/long_list.ts';
+import type { LongAnswerRest } from '../conversation/long_list.ts';
 import { SLOT_BYTES, type Slot } from '../conversation/pending_batch.ts';
 import type { MessageSink } from '../conversation/publisher.ts';
 import { Responder } from '../conversation/responder.ts';
@@ -71,7 +70,7 @@ export class Relay implements MessageSink {
   #catchUp: CatchUp | null = null;
   #wait: RelayWait | null = null;
   /** The rest of the reply, if that comes in pieces. */
-  #list: LongList | null = null;
+  #list: LongAnswerRest | null = null;
   #isHurried = false;
   #messages = 0;
   /** The last of the call's messages that some node may lack. */
@@ -126,9 +125,14 @@ export class Relay implements MessageSink {
     if (this.#catchUp?.interrupt() === true) this.#fail(STOPPING);
   }
 
+  /** A reply in pieces needs a call of its own. */
+  get takesLongReply(): boolean {
+    return this.#commands.batch.slots.length === 1 && Boolean(this.#host.pieces);
+  }
+
   /** Takes a long answer from the `Responder`. No reply follows it. */
-  add(pieces: PiecesResult, protocol: Protocol): Uint8Array[] {
-    this.#list = new LongList(pieces, protocol, this.#host.parts.pieces);
+  add(rest: LongAnswerRest): Uint8Array[] {
+    this.#list = rest;
     return [];
   }
 
@@ -361,7 +365,7 @@ export class Relay implements MessageSink {
     else this.#sendPieces(replies[0], this.#list);
   }
 
-  #sendPieces(head: Uint8Array, list: LongList): void {
+  #sendPieces(head: Uint8Array, list: LongAnswerRest): void {
     this.#host.pieces?.start(this.#request.id, head, list, (last) =>
       last === null ? this.#fail(ENDED_EARLY) : this.#answer({ replies: [last] }),
     );

@@ -5,7 +5,7 @@
 
 import { RelayStatus } from '../../../wire/envelopedb_pb.ts';
 import type { Body } from '../calls/call.ts';
-import type { LongList } from '../conversation/long_list.ts';
+import type { LongAnswerRest } from '../conversation/long_list.ts';
 
 interface Sending {
   readonly id: number;
@@ -15,7 +15,7 @@ interface Sending {
 }
 
 export class RelayPieces {
-  readonly #lists = new Map<LongList, Sending>();
+  readonly #lists = new Map<LongAnswerRest, Sending>();
   readonly #send: (id: number, body: Body) => void;
 
   /** @param send It must lead to a call of `pump`. */
@@ -23,8 +23,15 @@ export class RelayPieces {
     this.#send = send;
   }
 
+  /** The memory of the results that are still being sent. */
+  get knownBytes(): number {
+    let bytes = 0;
+    if (this.#lists.size > 0) for (const { knownBytes } of this.#lists.keys()) bytes += knownBytes;
+    return bytes;
+  }
+
   /** @param head The bytes before the list's items. */
-  start(id: number, head: Uint8Array, list: LongList, done: Sending['done']): void {
+  start(id: number, head: Uint8Array, list: LongAnswerRest, done: Sending['done']): void {
     this.#lists.set(list, { id, done, isFetching: false });
     this.#sendPiece(id, head);
   }
@@ -44,7 +51,7 @@ export class RelayPieces {
   }
 
   /** Idempotent. */
-  end(list: LongList, last: Uint8Array | null): void {
+  end(list: LongAnswerRest, last: Uint8Array | null): void {
     const sending = this.#lists.get(list);
     this.#lists.delete(list);
     list.close();

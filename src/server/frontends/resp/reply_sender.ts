@@ -8,17 +8,13 @@
 import { sometimes } from '../../../base/rare.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
 import type { Clock, Timer } from '../../../io/clock.ts';
-import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { PIECE_BYTES } from '../../../kv/reads/long_answer.ts';
-import type { PiecesResult } from '../../../kv/requests/result.ts';
-import type { Protocol } from '../../../protocol/reply_writer.ts';
 import { ANSWER_LAPSE_MS } from '../../../replica/open_answers.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { Clients } from '../../clients/clients.ts';
-import type { PieceExchange } from '../../cluster/piece_exchange.ts';
 import type { Shards } from '../../cluster/shards.ts';
 import type { MemoryHolder } from '../../connection/client_memory.ts';
-import { LongList } from '../conversation/long_list.ts';
+import type { LongAnswerRest } from '../conversation/long_list.ts';
 
 /** The memory of an answer besides its unsent bytes, in pieces: the items as objects, and the cached nodes of its tree. */
 const HELD_PIECES = 6;
@@ -27,10 +23,8 @@ const TOUCH_MS = ANSWER_LAPSE_MS / 10;
 const CLOSING_MS = 1000;
 
 /** The items of a list whose header is sent before it, and the replies after it. */
-interface LongReply {
-  readonly list: LongList;
-  /** The bytes of the items that came with the result. */
-  readonly knownBytes: number;
+interface QueuedAnswer {
+  readonly list: LongAnswerRest;
   readonly following: Uint8Array[];
 }
 
@@ -38,13 +32,13 @@ export interface SenderParts {
   readonly clock: Clock;
   readonly clients: Clients;
   readonly shards: Pick<Shards, 'first'>;
-  readonly pieces: PieceExchange;
 }
 
 export class ReplySender {
   /** When the latest piece was written. */
   activeAtMs = Number.NEGATIVE_INFINITY;
-  readonly #replies: LongReply[] = [];
+  readonly takesLongReply = true;
+  readonly #replies: QueuedAnswer[] = [];
   readonly #client: ClientState;
   readonly #parts: SenderParts;
   readonly #session: MemoryHolder;
@@ -82,17 +76,15 @@ export class ReplySender {
   get heldBytes(): number {
     if (!this.isBusy) return 0;
     let bytes = HELD_PIECES * PIECE_BYTES.value;
-    for (const { knownBytes, following } of this.#replies)
-      bytes += following.reduce((sum, { length }) => sum + length, knownBytes);
+    for (const { list, following } of this.#replies)
+      bytes += following.reduce((sum, { length }) => sum + length, list.knownBytes);
     return bytes;
   }
 
   /** Queues the items of a list, to be sent in a later turn. Returns the place for the replies after it. */
-  add(pieces: PiecesResult, protocol: Protocol): Uint8Array[] {
-    const list = new LongList(pieces, protocol, this.#parts.pieces);
-    const knownBytes = answerBytes({ type: 'list', items: pieces.items });
+  add(list: LongAnswerRest): Uint8Array[] {
     const following: Uint8Array[] = [];
-    this.#replies.push({ list, knownBytes, following });
+    this.#replies.push({ list, following });
     if (this.#isStopped) this.stop();
     else if (this.#replies.length === 1) {
       this.#awaitsDrain = false;
@@ -139,7 +131,7 @@ export class ReplySender {
     for (const { list } of this.#replies.splice(0)) list.close();
   }
 
-  #write({ list, following }: LongReply, bytes: Uint8Array): void {
+  #write({ list, following }: QueuedAnswer, bytes: Uint8Array): void {
     sometimes('an answer is sent in pieces');
     const { clock, clients } = this.#parts;
     const { connection, wait } = this.#client;
