@@ -275,13 +275,14 @@ export function parseSortKey(words: Words): { name: string; isDescending: boolea
 }
 
 export function parseColumns(words: Words): Column[] {
-  const columns = words.all((each) => {
+  let count = 0;
+  return words.all((each) => {
+    if (++count > COLUMNS_MAX) refuse(`a command names at most ${COLUMNS_MAX} fields`);
     const source = withoutAt(each.text('a field'));
     if (!each.take('AS')) return { source, name: source };
     if (!each.hasMore) refuse('RETURN path AS name - must be accompanied with NAME');
     return { source, name: each.take('AS') ? refuse('Alias for RETURN cannot be `AS`') : each.text('AS') };
   });
-  return columns.length > COLUMNS_MAX ? refuse(`a command names at most ${COLUMNS_MAX} fields`) : columns;
 }
 
 function parseLoaded(words: Words, earlier: readonly string[]): string[] {

@@ -20,6 +20,8 @@ const TOKENS_MAX = 65_536;
 const WORD = /(?:[\w\x80-\xff]+|\\[^\w\x80-\xff]|\\_)+/y;
 const NUMBER = /[+-]?(?:(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?![\w\x80-\xff]))/iy;
 const QUOTED = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/sy;
+/** Characters that begin no token. */
+const SEPARATORS = /[^\w\x80-\xff\\"'$@*+.=(){}[\]|:;~%-]+/y;
 const SIGN = /=>|[(){}[\]|:;~*%-]/y;
 const COMPARISON = /\s*([=!<>]=|[<>])(?=\s*[+-]?\s*[\d.$i])/iy;
 
@@ -30,7 +32,7 @@ export function tokensOf(query: ByteText, dialect: number): Token[] {
   const tokens: Token[] = [];
   const match = (pattern: RegExp, at: number): string => {
     pattern.lastIndex = at;
-    return pattern.exec(query)?.[0] ?? '';
+    return pattern.test(query) ? query.slice(at, pattern.lastIndex) : '';
   };
   const add = (is: Token['is'], text: ByteText, offset: number, stars = ''): void => {
     const token = { is, text, offset, hasStarBefore: stars[0] === '*', hasStarAfter: stars[1] === '*' };
@@ -56,6 +58,8 @@ export function tokensOf(query: ByteText, dialect: number): Token[] {
     return longer === '' ? null : ['word', longer, longer.length];
   };
   for (let at = 0; at < query.length; ) {
+    at += match(SEPARATORS, at).length;
+    if (at === query.length) break;
     const wildcard = query[at] === 'w' && dialect > 1 ? quotedAt(at + 1) : '';
     const field = query[at] === '@' ? match(WORD, at + 1) : '';
     const start = query[at] === '*' ? at + 1 : at;
