@@ -85,7 +85,7 @@ export class Responder {
         request?.type === 'search' && result !== null && isLongReply(reply) && this.#sender.takesLongReply
           ? new LongReply(reply, slot.protocol, answerBytes(result))
           : null;
-      const bytes = long === null ? styledReply(reply, slot, retry) : long.head();
+      const bytes = long?.head() ?? styledReply(reply, slot, retry);
       if (reply.type === 'error') {
         countError(counts, reply.code);
         totals.errors++;
