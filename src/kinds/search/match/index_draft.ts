@@ -10,6 +10,7 @@ import { size } from '../../../base/sizes.ts';
 import { byteTextOf } from '../../../codec/byte_text.ts';
 import { slabCopy } from '../../../codec/slab.ts';
 import { VarintReader } from '../../../codec/varint.ts';
+import { keyAfter } from '../../../kv/records/collections.ts';
 import { covers } from '../../../kv/records/followed_index.ts';
 import { keyInStoreKey } from '../../../kv/records/key_space.ts';
 import type { Reading, Steps } from '../../../kv/records/reading.ts';
@@ -18,7 +19,7 @@ import type { SearchIndex } from '../define/definition.ts';
 import { BufferedLists } from '../postings/list_writer.ts';
 import { type Counts, ENDING, ID_BYTES, idText, lastIdIn, Part, Records } from '../records.ts';
 import { IndexWriter } from '../write/index_writer.ts';
-import { readBatch } from '../write/stale_keys.ts';
+import { indexedKeysIn, readBatch, type StaleRange } from '../write/stale_keys.ts';
 
 /** Hiding makes a search walk lists to count them, so it removes this many documents first. */
 const REMOVED_KEYS = size('search-removed-keys', 128, 1);
@@ -100,12 +101,26 @@ export class IndexDraft {
     const { cells, state } = this.#reading.keys;
     const queue = state.catalogue.staleKeys;
     for (let number = queue?.first ?? 0; queue && number < queue.end; number++) {
-      const { lastIndex, keys } = readBatch(cells, queue, number);
+      const batch = readBatch(cells, queue, number);
+      if ('gte' in batch) {
+        if (batch.index === this.#index.id && !(yield* this.#updateRange(batch))) return false;
+        continue;
+      }
+      const { lastIndex, keys } = batch;
       for (const key of this.#index.id > lastIndex ? [] : keys)
         if (covers(this.#index, key) && !(yield* this.#update(keyInStoreKey(key)))) return false;
       if (this.#reading.spend(200 * keys.length)) yield;
     }
     return true;
+  }
+
+  *#updateRange({ gte, lt }: StaleRange): Steps<boolean> {
+    for (let from = gte; ; ) {
+      const keys = indexedKeysIn(this.#stored.cells, this.#index, { gte: from, lt });
+      if (keys.length === 0) return true;
+      for (const key of keys) if (!(yield* this.#update(keyInStoreKey(key)))) return false;
+      from = keyAfter(keys[keys.length - 1]);
+    }
   }
 
   *#updateDue(): Steps<boolean> {

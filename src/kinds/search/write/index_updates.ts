@@ -5,6 +5,7 @@ import { sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import { equalBytes } from '../../../codec/bytes.ts';
+import { keyAfter } from '../../../kv/records/collections.ts';
 import { covers, type Update } from '../../../kv/records/followed_index.ts';
 import { keyInStoreKey } from '../../../kv/records/key_space.ts';
 import type { Cells } from '../../../kv/records/key_value_store.ts';
@@ -17,7 +18,15 @@ import { asVectorIndex } from '../define/vector_index.ts';
 import { BufferedLists, type ListWriter } from '../postings/list_writer.ts';
 import { type Counts, hasUnmerged, idText, Records } from '../records.ts';
 import { IndexWriter } from './index_writer.ts';
-import { dropFirstBatch, queueKeys, readBatch } from './stale_keys.ts';
+import {
+  dropFirstBatch,
+  indexedKeysIn,
+  putRange,
+  queueKeys,
+  readBatch,
+  type StaleKeys,
+  type StaleRange,
+} from './stale_keys.ts';
 import { updateVectors } from './vector_writer.ts';
 
 /** How a store without `Catalogue.searchLayout` writes posting lists. `src/migrate` sets it. */
@@ -94,7 +103,9 @@ export class IndexUpdates {
     const store = this.#store;
     const { staleKeys: queue = null } = store.state.catalogue;
     if (queue === null) return;
-    const { lastIndex, keys } = readBatch(store.unwatched, queue, queue.first);
+    const batch = readBatch(store.unwatched, queue, queue.first);
+    if ('gte' in batch) return yield* this.#followRange(queue, batch);
+    const { lastIndex, keys } = batch;
     for (const index of ftIndexes(store.state.catalogue).sort((one, other) => one.id - other.id)) {
       if (index.id < queue.index || index.id > lastIndex) continue;
       const covered = keys.filter((key) => covers(index, key));
@@ -106,6 +117,16 @@ export class IndexUpdates {
         return store.updateCatalogue({ staleKeys: { ...queue, index: index.id, doneKeys } });
     }
     store.updateCatalogue({ staleKeys: dropFirstBatch(store.unwatched, queue) });
+  }
+
+  *#followRange(queue: StaleKeys, range: StaleRange): Work<void> {
+    const store = this.#store;
+    const index = ftIndexes(store.state.catalogue).find(({ id }) => id === range.index);
+    const keys = index === undefined ? [] : indexedKeysIn(store.unwatched, index, range);
+    if (index === undefined || keys.length === 0)
+      return store.updateCatalogue({ staleKeys: dropFirstBatch(store.unwatched, queue) });
+    const read = yield* this.update(index, keys, Number.POSITIVE_INFINITY);
+    putRange(store.unwatched, queue, queue.first, { ...range, gte: keyAfter(keys[read - 1]) });
   }
 
   /** Merges a part of the unmerged changes into the lists. Returns whether some are left. */

@@ -53,6 +53,7 @@ import { graphSpecOf } from '../define/vectors.ts';
 import { idText, Part, Records } from '../records.ts';
 import { refuse } from '../words.ts';
 import { IndexUpdates } from './index_updates.ts';
+import { listedKeysMax, queueRange } from './stale_keys.ts';
 
 export const ACTIONS = [
   'create',
@@ -125,8 +126,20 @@ export class SearchUpkeep implements Follower {
     return indexes.length > 0 && covers(indexes, key);
   }
 
+  /** It leaves a range with many keys to the ticks. VSEARCH knows no stale keys, so those of vector indexes are always listed. */
   watchedIn(range: Required<KeyRange>): Uint8Array[] {
-    return coveredKeysIn(this.#store, this.#indexes, range);
+    const store = this.#store;
+    const { catalogue } = store.state;
+    const countMax = catalogue.searchLayout === undefined ? Number.POSITIVE_INFINITY : listedKeysMax();
+    const keys = coveredKeysIn(store, this.#indexes, range, countMax + 1);
+    if (keys.length <= countMax) return keys;
+    let { staleKeys = null } = catalogue;
+    for (const index of ftIndexes(catalogue)) {
+      if (coveredKeysIn(store, index, range, 1).length > 0)
+        staleKeys = queueRange(store.unwatched, staleKeys, { ...range, index: index.id });
+    }
+    store.updateCatalogue({ staleKeys });
+    return coveredKeysIn(store, vectorIndexes(catalogue), range);
   }
 
   /** As in Redis, flushing a database drops its indexes. A vector index is only emptied. */
