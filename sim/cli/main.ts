@@ -52,7 +52,12 @@ const COMMANDS: Readonly<Record<string, Entry>> = {
   recoveries: {
     what: 'interrupt each recovery at each of its packets and syncs',
     needsClone: true,
-    load: async () => (await import('./recoveries.ts')).recoveriesCommand,
+    load: async () => (await import('./recoveries.ts')).interruptCommand.bind(null, 'recoveries'),
+  },
+  requests: {
+    what: 'break each kind of request at each of its packets and syncs',
+    needsClone: true,
+    load: async () => (await import('./recoveries.ts')).interruptCommand.bind(null, 'requests'),
   },
   mutants: {
     what: 'plant known bugs and count the seeds that find them',

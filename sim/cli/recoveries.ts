@@ -1,10 +1,11 @@
-/** `npm run sim -- recoveries`: interrupts each recovery at each of its packets and syncs, with each second event. */
+/** `npm run sim -- recoveries` and `requests`: interrupt each one at each of its packets and syncs, with each fault. */
 
 import { Argument } from 'commander';
 import { CONDITIONS } from '../database/explore/recoveries/conditions.ts';
 import { INTERRUPTIONS } from '../database/explore/recoveries/interruptions.ts';
 import { RECOVERIES } from '../database/explore/recoveries/recoveries.ts';
 import type { RecoveryAnswer, RecoveryOrder } from '../database/explore/recoveries/recovery_worker.ts';
+import { REQUESTS } from '../database/explore/requests/requests.ts';
 import { HuntThread, ThreadFailure } from '../database/mutants/hunt_thread.ts';
 import { runInParallel } from '../database/mutants/in_parallel.ts';
 import { SimRandom } from '../env/random.ts';
@@ -15,31 +16,45 @@ import { FailedScenarios } from './failed_scenarios.ts';
 import { ProgressLine } from './progress_line.ts';
 
 const WORKER = 'sim/database/explore/recoveries/recovery_worker.ts';
-const NAMES = RECOVERIES.map(({ name }) => name);
+const SUBJECTS = { recoveries: RECOVERIES, requests: REQUESTS };
 const CONDITION_NAMES = CONDITIONS.map(({ name }) => name);
-const NAME_WIDTH = Math.max(...NAMES.map(({ length }) => length));
+const NAME_WIDTH = Math.max(...[...RECOVERIES, ...REQUESTS].map(({ name }) => name.length));
+/** The second fault of a pair comes at most so many points after the first. */
+const PAIR_POINTS_MAX = 40;
 
 const ABOUT =
-  'Sets off each recovery, and interrupts it at each of its packets and syncs with each second event: ' +
+  'Runs each one without a fault, and then again for each of its packets and syncs and each fault: ' +
   `${INTERRUPTIONS.map(({ name }) => name).join(', ')}.`;
 
-export async function recoveriesCommand(args: readonly string[]): Promise<number> {
-  const line = commandLine('recoveries', ABOUT)
-    .addArgument(new Argument('[name...]', 'all of them by default').choices(NAMES))
+export async function interruptCommand(
+  command: keyof typeof SUBJECTS,
+  args: readonly string[],
+): Promise<number> {
+  const names = SUBJECTS[command].map(({ name }) => name);
+  const line = commandLine(command, ABOUT)
+    .addArgument(new Argument('[name...]', 'all of them by default').choices(names))
     .option('--seed <seed>', "any text; it draws the clients' requests and the latencies", '1')
     .option(
       '--under <list>',
       `conditions for every run, with commas: ${CONDITION_NAMES.join(', ')}`,
       conditionsIn,
     )
-    .addOption(countOption('--sample <n>', 'only so many interruptions of each recovery, drawn by the seed'))
+    .addOption(countOption('--sample <n>', 'only so many interruptions of each, drawn by the seed'))
+    .addOption(countOption('--pairs <n>', 'also so many pairs of faults for each, drawn by the seed'))
     .option('--failures <dir>', 'where failing scenarios are saved', 'failures')
     .addOption(jobsOption())
     .parse(args, { from: 'user' });
-  const { seed, under: conditions = [], sample = Number.POSITIVE_INFINITY, failures, jobs } = line.opts();
-  const sweep = new Sweep(await bundle(WORKER), { seed, conditions, sample, failures, jobs });
+  const {
+    seed,
+    under: conditions = [],
+    sample = Number.POSITIVE_INFINITY,
+    pairs = 0,
+    failures,
+    jobs,
+  } = line.opts();
+  const sweep = new Sweep(await bundle(WORKER), { seed, conditions, sample, pairs, failures, jobs });
   try {
-    for (const name of line.args.length > 0 ? line.args : NAMES) await sweep.interrupt(name);
+    for (const name of line.args.length > 0 ? line.args : names) await sweep.interrupt(name);
   } finally {
     sweep.end();
   }
@@ -59,6 +74,7 @@ interface SweepOptions {
   readonly seed: string;
   readonly conditions: readonly string[];
   readonly sample: number;
+  readonly pairs: number;
   readonly failures: string;
   readonly jobs: number;
 }
@@ -85,23 +101,33 @@ class Sweep {
 
   /** Prints one line at the end. */
   async interrupt(name: string): Promise<void> {
-    const { seed, conditions, sample, jobs } = this.#options;
-    const [recovery, startedAtMs, failedBefore] = [NAMES.indexOf(name), performance.now(), this.failed];
-    const { pointNumbers = [] } = (await this.#run({ recovery, seed, conditions, second: null })) ?? {};
+    const { seed, conditions, sample, pairs, jobs } = this.#options;
+    const [startedAtMs, failedBefore, random] = [
+      performance.now(),
+      this.failed,
+      new SimRandom(`${seed}/${name}`),
+    ];
+    const { pointNumbers = [] } = (await this.#run({ subject: name, seed, conditions, strikes: [] })) ?? {};
     const all = pointNumbers.flatMap((pointNumber) =>
-      INTERRUPTIONS.map((_one, interruption) => ({ pointNumber, interruption })),
+      INTERRUPTIONS.map((_one, interruption) => [{ pointNumber, interruption }]),
     );
-    const chosen = sample < all.length ? drawSome([...all], sample, new SimRandom(`${seed}/${name}`)) : all;
+    const chosen = [
+      ...(sample < all.length ? drawSome([...all], sample, random) : all),
+      ...Array.from({ length: all.length > 0 ? pairs : 0 }, () => [
+        ...random.pick(all),
+        { pointNumber: random.between(1, PAIR_POINTS_MAX), interruption: random.below(INTERRUPTIONS.length) },
+      ]),
+    ];
     let [done, served] = [0, 0];
-    await runInParallel(chosen, jobs, async (second) => {
-      if ((await this.#run({ recovery, seed, conditions, second }))?.isServed) served++;
+    await runInParallel(chosen, jobs, async (strikes) => {
+      if ((await this.#run({ subject: name, seed, conditions, strikes }))?.isServed) served++;
       done++;
       this.#progress.show(() => `${name}: ${done} of ${chosen.length} interruptions`);
     });
     const seconds = Math.round((performance.now() - startedAtMs) / 1000);
     this.#progress.end();
     process.stdout.write(
-      `${name.padEnd(NAME_WIDTH)}  ${`${pointNumbers.length}`.padStart(4)} packets and syncs, ${done} of ${all.length} interruptions, ${served} served before healing, ${this.failed - failedBefore} failed, ${seconds} s\n`,
+      `${name.padEnd(NAME_WIDTH)}  ${`${pointNumbers.length}`.padStart(4)} packets and syncs, ${done} of ${all.length + pairs} interruptions, ${served} served before healing, ${this.failed - failedBefore} failed, ${seconds} s\n`,
     );
   }
 
@@ -130,10 +156,9 @@ class Sweep {
   }
 }
 
-function describeOrder({ recovery, second }: RecoveryOrder): string {
-  const event =
-    second === null ? 'alone' : `with ${INTERRUPTIONS[second.interruption].name} at ${second.pointNumber}`;
-  return `${NAMES[recovery]} ${event}`;
+function describeOrder({ subject, strikes }: RecoveryOrder): string {
+  const faults = strikes.map((one) => `${INTERRUPTIONS[one.interruption].name} at ${one.pointNumber}`);
+  return `${subject} ${faults.length === 0 ? 'alone' : `with ${faults.join(' and ')}`}`;
 }
 
 function drawSome<T>(rest: T[], length: number, random: SimRandom): T[] {

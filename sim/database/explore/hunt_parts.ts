@@ -1,10 +1,12 @@
-/** Short scenarios as parts of a bug hunt: the corpus, and with each seed some interrupted recoveries and new scenarios. They get no feedback from the bug's place. */
+/** Short scenarios as parts of a bug hunt: the corpus, and with each seed some interrupted recoveries and requests, and new scenarios. They get no feedback from the bug's place. */
 
 import { SimRandom } from '../../env/random.ts';
 import { partsOf, TRIAL_PARTS } from '../world/parts.ts';
 import { linesOfCorpus } from './corpus_file.ts';
-import { playDrawnRecovery } from './recoveries/play_recovery.ts';
+import { INTERRUPTIONS } from './recoveries/interruptions.ts';
+import { playDrawn } from './recoveries/play_recovery.ts';
 import { RECOVERIES } from './recoveries/recoveries.ts';
+import { REQUESTS_AT_ALL_ENTRANCES } from './requests/requests.ts';
 import { type Played, playShortScenario, playSteps } from './run/short_run.ts';
 import { decodeShortScenario } from './scenario_file.ts';
 import { sceneFileNames } from './scene_files.ts';
@@ -17,7 +19,9 @@ const PARTS_OF_A_SEED = 16;
 /** Each part has one recovery, and they take turns. */
 const RECOVERY_PARTS_OF_A_SEED = 2 * RECOVERIES.length;
 const RECOVERIES_AT_ONCE = 6;
-const PART = /^(corpus|short scenarios|recoveries) (\d+)$/;
+/** Each part has one fault, and every kind of request. */
+const REQUEST_PARTS_OF_A_SEED = 2 * INTERRUPTIONS.length;
+const PART = /^(corpus|short scenarios|recoveries|requests) (\d+)$/;
 
 /** With a file's name after it, this names the part that plays its scenes. */
 export const SCENES = 'scenes of ';
@@ -38,6 +42,7 @@ export function partsWithShortOnes(seed: number): string[] {
   return [
     ...new Set([
       ...TRIAL_PARTS,
+      ...named('requests', REQUEST_PARTS_OF_A_SEED),
       ...recoveries.slice(0, RECOVERIES.length),
       ...replayed.slice(0, replayed.length / 3),
       ...recoveries,
@@ -73,7 +78,13 @@ function* runsOf(seed: string, part: string): Iterable<Played> {
   if (name === 'recoveries') {
     const recovery = RECOVERIES[(Number(number) - 1) % RECOVERIES.length];
     for (let at = 0; at < RECOVERIES_AT_ONCE; at++)
-      yield playDrawnRecovery(new SimRandom(`${seed}/${part}/${at}`), playSteps, recovery);
+      yield playDrawn(new SimRandom(`${seed}/${part}/${at}`), playSteps, recovery);
+    return;
+  }
+  if (name === 'requests') {
+    const fault = INTERRUPTIONS[(Number(number) - 1) % INTERRUPTIONS.length];
+    for (const request of REQUESTS_AT_ALL_ENTRANCES)
+      yield playDrawn(new SimRandom(`${seed}/${part}/${request.name}`), playSteps, request, fault);
     return;
   }
   for (const [at, way] of (

@@ -37,12 +37,13 @@ export interface Setup {
 export const CLIENT_ACTS = ['leave', 'half-close', 'stall', 'read'] as const;
 
 /**
- * At a sync, the disk is the receiver, and a fault of a connection does nothing. `late` lasts long enough for an election. `slow`
- * lasts only long enough for later packets and syncs to overtake this one. With `late fin` the connection's client sees it break
+ * At a sync, the disk is the receiver, and a fault of a connection does nothing. `late` lasts long enough for an election, and
+ * `overdue` until the sender has repeated its request. `slow` lasts only long enough for later packets and syncs to overtake this one. With `late fin` the connection's client sees it break
  * at once, and the packet still arrives, long after the client has repeated it.
  */
 export const MISHAPS = [
   'late',
+  'overdue',
   'slow',
   'fin',
   'late fin',

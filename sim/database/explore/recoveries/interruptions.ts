@@ -1,4 +1,4 @@
-/** The second events that interrupt a recovery. Each follows one of its packets or syncs. */
+/** The faults that interrupt a recovery or a request. Each hits one of its packets or syncs, or follows it. */
 
 import { routesBetween } from '../../world/faults/faults.ts';
 import type { World } from '../../world/world.ts';
@@ -19,7 +19,7 @@ export interface Interruption {
   readonly name: string;
   /** Hits the packet or sync itself. */
   readonly mishap?: Mishap;
-  readonly steps: (moment: Moment) => Iterable<Step>;
+  readonly steps?: (moment: Moment) => Iterable<Step>;
 }
 
 /** Enough for an election. */
@@ -37,9 +37,20 @@ export const ANY_FAULT: Interruption = {
 };
 
 export const INTERRUPTIONS: readonly Interruption[] = [
+  { name: 'lost', mishap: 'silence' },
+  { name: 'late', mishap: 'late' },
+  { name: 'repeated', mishap: 'overdue' },
+  { name: 'repeated-elsewhere', mishap: 'late fin' },
+  { name: 'reset', mishap: 'reset' },
+  { name: 'closed', mishap: 'fin' },
   { name: 'crash', steps: ({ node }) => [{ fault: { kind: 'crash', node } }] },
   { name: 'peer-crash', steps: ({ peer }) => [{ fault: { kind: 'crash', node: peer } }] },
   { name: 'restart', steps: ({ node }) => restart('kill', [node]) },
+  { name: 'peer-restart', steps: ({ peer }) => restart('kill', [peer]) },
+  { name: 'stop', mishap: 'slow', steps: ({ node }) => [{ fault: { kind: 'stop', node } }] },
+  { name: 'peer-stop', mishap: 'late', steps: ({ peer }) => [{ fault: { kind: 'stop', node: peer } }] },
+  { name: 'freeze', mishap: 'receiver pauses' },
+  { name: 'peer-freeze', steps: ({ peer }) => [{ fault: { kind: 'pause', node: peer } }] },
   {
     name: 'blackout',
     steps: ({ world }) =>
@@ -73,7 +84,6 @@ export const INTERRUPTIONS: readonly Interruption[] = [
   },
   { name: 'broken-connection', steps: ({ node, peer }) => [{ fault: { kind: 'reset', node, peer } }] },
   { name: 'overtaken', mishap: 'slow', steps: ({ traffic }) => traffic.inFlight() },
-  { name: 'stop', mishap: 'slow', steps: ({ node }) => [{ fault: { kind: 'stop', node } }] },
   {
     name: 'others-forget',
     *steps({ world, traffic, node }) {

@@ -1,12 +1,14 @@
 /**
- * Plays a recovery as a short scenario. A **survey** lets it run to its end, and lists its **points**: its packets and syncs.
- * The same seed then gives the same run up to any point, where a second event interrupts it. The running nodes must finish the
- * recovery and serve before the faults heal, since healing would hide a wait for the wrong node.
+ * Plays a **subject**, which is a recovery or a request, as a short scenario. A **survey** lets it run to its end, and lists its
+ * **points**: its packets and syncs. The same seed then gives the same run up to any point, where a fault interrupts it. The running
+ * nodes must finish their work and serve before the faults heal, since healing would hide a wait for the wrong node.
  */
 
 import { SimRandom } from '../../../env/random.ts';
 import type { World } from '../../world/world.ts';
 import { SERVED_MARK, unfinishedRecovery } from '../checks/majority.ts';
+import { blocks } from '../checks/waiting_calls.ts';
+import { REQUESTS_AT_ALL_ENTRANCES } from '../requests/requests.ts';
 import type { Harness } from '../run/harness.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import type { Point } from '../run/state.ts';
@@ -18,113 +20,162 @@ import { Repeats } from './repeats.ts';
 import { Traffic } from './traffic.ts';
 
 const RECOVERY_MS = 20_000;
-/** The last syncs and messages of a recovery follow the moment at which it looks finished. */
+/** The last syncs and messages of a subject follow the moment at which it looks finished. */
 const AFTERMATH_MS = 10;
-/** A second event may hide what the recovery leaves behind. */
+/** A fault may hide what a recovery leaves behind. */
 const UNINTERRUPTED_PERMILLE = 200;
-const OPTIONAL_SETTINGS = ['leases', 'power-cuts'];
+const PAIR_PERMILLE = 250;
+/** About how many points a subject may have, and how far apart a pair's faults may be. */
+const RECOVERY_POINTS = [20, 60, 200];
+const REQUEST_POINTS = [10, 25, 60];
+
+type Steps = (harness: Harness, random: SimRandom) => Iterable<Step>;
+
+export interface Subject extends Recovery {
+  /** Its points begin with the first of `steps`. */
+  readonly request?: Readonly<Record<'before' | 'steps' | 'after', Steps>>;
+}
 
 export interface Survey extends Played {
-  /** The numbers of its points, from 1. Repeats and the packets of clients are numbered too, but left out. */
+  /** The numbers of its points, from 1. Repeats are numbered too, but left out. */
   readonly pointNumbers: readonly number[];
 }
 
-/** Decides a run up to its second event. */
+/** Decides a run up to its first fault. */
 export interface Occasion {
-  readonly recovery: Recovery;
+  readonly subject: Subject;
   readonly seed: string;
   readonly conditions?: readonly Condition[];
 }
 
-export function surveyRecovery(occasion: Occasion): Survey {
-  const { recovery, conditions = [] } = occasion;
+/** The points of a second strike count from the first. */
+export interface Strike {
+  readonly pointNumber: number;
+  readonly interruption: Interruption;
+}
+
+interface Run {
+  readonly harness: Harness;
+  readonly traffic: Traffic;
+  /** The steps that send the request. None for a recovery. */
+  readonly start: Iterable<Step>;
+}
+
+export function survey(occasion: Occasion): Survey {
+  const { subject, conditions = [] } = occasion;
   const pointNumbers: number[] = [];
-  const played = playRecovery(occasion, playSteps, function* ({ harness: { state } }) {
+  const played = playSubject(occasion, playSteps, function* ({ harness, start }) {
+    const { state } = harness;
     const { world, marks } = state;
-    const missingMark = (): string | undefined => recovery.marks.find((mark) => !marks.has(mark));
+    const missingMark = (): string | undefined => subject.marks.find((mark) => !marks.has(mark));
+    const isOver = (): boolean =>
+      subject.request === undefined
+        ? (missingMark() ?? unfinishedRecovery(world)) === null
+        : harness.waitingCalls.every(blocks);
     const repeats = new Repeats();
     let count = 0;
     state.onPoint = (point) => {
       count++;
       if (point !== null && repeats.add(point) === 'new') pointNumbers.push(count);
     };
-    const endUs = state.nowUs + 1000 * RECOVERY_MS;
-    while (state.nowUs < endUs && (missingMark() ?? unfinishedRecovery(world)) !== null) yield { pass: 1 };
+    yield* start;
+    for (const endUs = state.nowUs + 1000 * RECOVERY_MS; state.nowUs < endUs && !isOver(); )
+      yield { pass: 1 };
     // If it is merely unfinished, the step `serve` says so. A condition may lead the cluster another way.
     if (missingMark() !== undefined && conditions.length === 0)
-      world.fail('survey', `the steps of ${recovery.name} do not reach the mark '${missingMark()}'`);
+      world.fail('survey', `the steps of ${subject.name} do not reach the mark '${missingMark()}'`);
     yield { waitMs: AFTERMATH_MS };
     state.onPoint = () => {};
   });
   return { ...played, pointNumbers };
 }
 
-export function interruptRecovery(
-  occasion: Occasion,
-  pointNumber: number,
-  { mishap, steps }: Interruption,
-  play: Player = playSteps,
-): Played {
-  return playRecovery(occasion, play, function* ({ harness: { state }, traffic }) {
-    const points: (Point | null)[] = [];
-    state.onPoint = (point) => points.push(point);
-    if (mishap !== undefined) yield { mishap, after: pointNumber - 1 };
-    yield { pass: pointNumber };
-    state.onPoint = () => {};
-    yield* steps({ traffic, ...nodesOf(points.at(pointNumber - 1) ?? null, state.world) });
+export function interrupt(occasion: Occasion, strikes: readonly Strike[], play: Player = playSteps): Played {
+  return playSubject(occasion, play, function* ({ harness: { state }, traffic, start }) {
+    if (strikes.length === 0) yield* start;
+    for (const [at, { pointNumber, interruption }] of strikes.entries()) {
+      const points: (Point | null)[] = [];
+      state.onPoint = (point) => points.push(point);
+      if (interruption.mishap !== undefined) yield { mishap: interruption.mishap, after: pointNumber - 1 };
+      if (at === 0) yield* start;
+      if (points.length < pointNumber) yield { pass: pointNumber - points.length };
+      state.onPoint = () => {};
+      yield* interruption.steps?.({ traffic, ...nodesOf(points.at(pointNumber - 1) ?? null, state.world) }) ??
+        [];
+    }
   });
 }
 
-/** Draws the conditions and the second event. It needs no survey, so that event may come after the recovery has ended. */
-export function playDrawnRecovery(
+/**
+ * Draws the conditions and the points, and what is not given. It needs no survey, so a fault may come after the subject has ended.
+ */
+export function playDrawn(
   random: SimRandom,
   play: Player = playSteps,
-  recovery = random.pick(RECOVERIES),
+  subject: Subject = random.pick(random.pick([RECOVERIES, REQUESTS_AT_ALL_ENTRANCES])),
+  first?: Interruption,
 ): Played {
-  const pointNumber = random.between(1, random.pick([20, 60, 200]));
-  const conditions = CONDITIONS.filter(({ permille }) => random.chance(permille));
-  const occasion = { recovery, seed: `${random.below(1e9)}`, conditions };
-  return random.chance(UNINTERRUPTED_PERMILLE)
-    ? playRecovery(occasion, play, () => [])
-    : interruptRecovery(occasion, pointNumber, random.pick([...INTERRUPTIONS, ANY_FAULT, ANY_FAULT]), play);
+  const isRequest = subject.request !== undefined;
+  // A condition that is a fault excuses delays and errors, which are what most bugs of a request come to.
+  const conditions = CONDITIONS.filter(({ permille }) => random.chance(isRequest ? permille >> 2 : permille));
+  const strike = (
+    interruption = random.pick([...INTERRUPTIONS, ANY_FAULT, ANY_FAULT, ANY_FAULT]),
+  ): Strike => ({
+    pointNumber: random.between(1, random.pick(isRequest ? REQUEST_POINTS : RECOVERY_POINTS)),
+    interruption,
+  });
+  const strikes =
+    !isRequest && random.chance(UNINTERRUPTED_PERMILLE)
+      ? []
+      : [strike(first), ...(random.chance(PAIR_PERMILLE) ? [strike()] : [])];
+  return interrupt({ subject, seed: `${random.below(1e9)}`, conditions }, strikes, play);
 }
 
-function playRecovery(
-  { recovery, seed, conditions = [] }: Occasion,
+function playSubject(
+  { subject, seed, conditions = [] }: Occasion,
   play: Player,
-  during: (run: { harness: Harness; traffic: Traffic }) => Iterable<Step>,
+  during: (run: Run) => Iterable<Step>,
 ): Played {
-  const random = new SimRandom(`${seed}/${recovery.name}`);
+  const random = new SimRandom(`${seed}/${subject.name}`);
   const noise = random.below(1e6);
   const setup = conditions.reduce(
     (drawn, condition) => condition.setup?.(drawn, random) ?? drawn,
-    drawSetup(recovery, random),
+    drawSetup(subject, random),
   );
   return play({ noise, setup }, function* (harness) {
+    const { request } = subject;
     const traffic = new Traffic(harness, random);
-    yield* traffic.answered([1, 2]);
+    if (request === undefined) yield* traffic.answered([1, 2]);
     for (const { steps } of conditions) yield* steps?.(traffic, harness.state.world, random) ?? [];
-    for (const step of recovery.cause(traffic, harness.state.world, random)) {
+    for (const step of request?.before(harness, random) ??
+      subject.cause(traffic, harness.state.world, random)) {
       harness.state.marks.clear();
       yield step;
     }
-    yield* during({ harness, traffic });
+    yield* during({ harness, traffic, start: request?.steps(harness, random) ?? [] });
+    if (request !== undefined) {
+      // The next request comes before the nodes know of the fault, while they react, or after that.
+      yield { pass: random.below(random.pick([1, 4, 30])) };
+      yield* request.after(harness, random);
+    }
     // Requests meet the recovery's end, but they would also hide a forgotten timer or report.
-    if (random.chance(500)) yield* traffic.inFlight();
+    else if (random.chance(500)) yield* traffic.inFlight();
     harness.state.world.marks.delete(SERVED_MARK);
     yield { serve: true };
   });
 }
 
-function drawSetup({ setups }: Recovery, random: SimRandom): Setup {
+function drawSetup({ setups, request }: Subject, random: SimRandom): Setup {
   const setup = random.pick(setups);
-  const optional = OPTIONAL_SETTINGS.filter(() => random.chance(500));
-  return { ...setup, settings: [...(setup.settings ?? []), ...optional, 'blackout'] };
+  // The last two multiply the time of a request's run.
+  const permilles = request === undefined ? [500, 500, 1000] : [500, 50, 150];
+  const optional = ['leases', 'power-cuts', 'blackout'].filter((_name, at) => random.chance(permilles[at]));
+  return { ...setup, settings: [...(setup.settings ?? []), ...optional] };
 }
 
 function nodesOf(point: Point | null, world: World): Omit<Moment, 'traffic'> {
   const running = world.inService().flatMap(({ id, process }) => (process.alive ? id : []));
   const candidates = [world.leader() ?? [], running, 1, 2].flat();
   const node = point?.node ?? candidates[0];
-  return { world, node, peer: point?.packet?.sender ?? candidates.filter((id) => id !== node)[0] };
+  return { world, node, peer: point?.packet?.sender || candidates.filter((id) => id !== node)[0] };
 }

@@ -1,46 +1,47 @@
-/** The worker thread of `sim recoveries`. */
+/** The worker thread of `sim recoveries` and `sim requests`. */
 
 import { parentPort } from 'node:worker_threads';
 import type { Failure } from '../../world/result.ts';
 import { SERVED_MARK } from '../checks/majority.ts';
+import { REQUESTS } from '../requests/requests.ts';
 import type { Played } from '../run/short_run.ts';
 import { encodeShortScenario } from '../scenario_file.ts';
 import { CONDITIONS } from './conditions.ts';
 import { INTERRUPTIONS } from './interruptions.ts';
-import { interruptRecovery, surveyRecovery } from './play_recovery.ts';
+import { interrupt, survey } from './play_recovery.ts';
 import { RECOVERIES } from './recoveries.ts';
 
-/** `recovery` and `interruption` are places in their tables. */
 export interface RecoveryOrder {
-  readonly recovery: number;
+  /** The name of a recovery or a request. */
+  readonly subject: string;
   readonly seed: string;
   /** Their names. */
   readonly conditions: readonly string[];
-  /** Null for the survey. */
-  readonly second: { readonly pointNumber: number; readonly interruption: number } | null;
+  /** None for the survey. `interruption` is a place in its table. */
+  readonly strikes: readonly { readonly pointNumber: number; readonly interruption: number }[];
 }
 
 export interface RecoveryAnswer {
   /** Empty except for a survey. */
   readonly pointNumbers: readonly number[];
-  /** A majority was left after the second event, and has served. */
+  /** A majority was left after the faults, and has served. */
   readonly isServed: boolean;
   /** `text` is the scenario's file. */
   readonly failure: (Failure & { readonly text: string }) | null;
 }
 
-function obey({ recovery, seed, conditions, second }: RecoveryOrder): RecoveryAnswer {
+function obey({ subject, seed, conditions, strikes }: RecoveryOrder): RecoveryAnswer {
   const occasion = {
-    recovery: RECOVERIES[recovery],
+    subject: [...RECOVERIES, ...REQUESTS].filter(({ name }) => name === subject)[0],
     seed,
     conditions: CONDITIONS.filter(({ name }) => conditions.includes(name)),
   };
-  if (second === null) {
-    const survey = surveyRecovery(occasion);
-    return { pointNumbers: survey.pointNumbers, ...outcomeOf(survey) };
+  if (strikes.length === 0) {
+    const surveyed = survey(occasion);
+    return { pointNumbers: surveyed.pointNumbers, ...outcomeOf(surveyed) };
   }
-  const played = interruptRecovery(occasion, second.pointNumber, INTERRUPTIONS[second.interruption]);
-  return { pointNumbers: [], ...outcomeOf(played) };
+  const resolved = strikes.map((strike) => ({ ...strike, interruption: INTERRUPTIONS[strike.interruption] }));
+  return { pointNumbers: [], ...outcomeOf(interrupt(occasion, resolved)) };
 }
 
 function outcomeOf({ scenario, result: { failure, marks } }: Played): Omit<RecoveryAnswer, 'pointNumbers'> {

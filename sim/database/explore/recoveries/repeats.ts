@@ -10,7 +10,7 @@ export class Repeats {
 
   /** The first of each content on each route is no repeat. */
   add({ node, packet }: Point): 'new' | 'repeat' {
-    if (packet === null) return 'new';
+    if (!packet?.sender) return 'new';
     const labels = new PeerStream('peer-answering').push(packet.bytes);
     const known = this.#seen.size;
     for (const { name, text } of labels)

@@ -10,6 +10,14 @@ import { CLIENT_LINK, type Point, type RunState } from './state.ts';
 const LATE_US = 900_000;
 /** Several round trips and syncs, and less than a heartbeat. */
 const SLOW_US = 30_000;
+/** Longer than a node waits before it asks again. */
+const OVERDUE_US = 1_200_000;
+const DELAYS_US: Partial<Record<Mishap, number>> = {
+  slow: SLOW_US,
+  late: LATE_US,
+  'late fin': LATE_US,
+  overdue: OVERDUE_US,
+};
 const RESTART_US = 2000;
 const CALL_ROUTE = /(proxy|driver)>node|^node\d>.*(proxy|driver)/;
 const SYNC = /^(node\d) sync(-directory)?$/;
@@ -70,11 +78,12 @@ export class Mishaps {
     if (from.startsWith('node') && to.startsWith('node'))
       this.#state.onFault(mishap, (/^(sender|receiver)/.test(mishap) ? [host] : [from, to]).map(nodeOf));
     else this.#state.onFault(CLIENT_LINK, [], mishap);
+    const delayUs = DELAYS_US[mishap];
     if (mishap === 'fin') link.hangUp();
-    else if (mishap === 'late' || mishap === 'slow' || mishap === 'late fin') {
+    else if (delayUs !== undefined) {
       if (mishap === 'late fin') link.hangUp();
       channel.block();
-      this.#state.world.scheduler.after(mishap === 'slow' ? SLOW_US : LATE_US, () => channel.unblock());
+      this.#state.world.scheduler.after(delayUs, () => channel.unblock());
     } else if (mishap === 'silence') {
       for (const one of link.channels) one.cut();
       this.#silenced.push(link);
@@ -89,9 +98,9 @@ export class Mishaps {
     this.#state.onFault(mishap, [nodeOf(host)]);
     const { disk } = world.machine(nodeOf(host));
     if (mishap === 'slow') disk.delayNextSync(SLOW_US);
-    else if (mishap === 'late' || mishap === 'silence') {
+    else if (mishap === 'late' || mishap === 'overdue' || mishap === 'silence') {
       disk.setSickness({ of: 'any', delayUs: Number.POSITIVE_INFINITY });
-      if (mishap === 'late') world.scheduler.after(LATE_US, () => disk.setSickness(null));
+      if (mishap !== 'silence') world.scheduler.after(DELAYS_US[mishap] ?? 0, () => disk.setSickness(null));
     } else if (mishap === 'sender crashes')
       world.scheduler.soon(() => world.inject({ kind: 'kill', node: nodeOf(host) }));
     else world.scheduler.soon(() => this.#hitNode(mishap, nodeOf(host)));
@@ -109,6 +118,6 @@ export class Mishaps {
 
 function pointOf({ route, dueBytes }: Channel): Point | null {
   const [from, to] = route.split('>');
-  if (!from.startsWith('node') || !to.startsWith('node')) return null;
-  return { node: nodeOf(to), packet: { sender: nodeOf(from), bytes: dueBytes } };
+  const nodes = [to, from].filter((host) => host.startsWith('node')).map(nodeOf);
+  return nodes.length === 0 ? null : { node: nodes[0], packet: { sender: nodes[1] ?? 0, bytes: dueBytes } };
 }

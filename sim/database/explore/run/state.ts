@@ -21,17 +21,17 @@ const CLIENTS_HOST = 'clients';
 export const CLIENT_LINK = 'client link';
 
 /** These end by themselves within a second. */
-const BRIEF_FAULTS = /^(late|slow|fin|late fin|reset|receiver restarts|receiver pauses)$/;
+const BRIEF_FAULTS = /^(late|overdue|slow|fin|late fin|reset|receiver restarts|receiver pauses)$/;
 /** Each fault may cost a call a second or two. */
 const FAULTS_OF_A_CALL_MAX = 3;
 /** Longer than the timeouts of the proxy and a driver, so an older fault cannot have delayed a call that ends now. */
 const CALL_US = 12_000_000;
 
-/** A sync, or a packet between nodes. */
+/** A sync, or a packet from or to a node. */
 export interface Point {
   /** The node that syncs or receives. */
   readonly node: number;
-  /** Null for a sync. */
+  /** Null for a sync. If the other end is a client or the proxy, `sender` is 0. */
   readonly packet: { readonly sender: number; readonly bytes: Uint8Array } | null;
 }
 
@@ -61,7 +61,7 @@ export class RunState implements Audited {
   readonly culprits: (readonly number[])[] = [];
   /** The coverage marks that nodes have reached in the steps. */
   readonly marks = new Set<string>();
-  /** Null stands for a packet of a client. */
+  /** Null stands for a packet between a client and the proxy. */
   onPoint: (point: Point | null) => void = () => {};
 
   /** A fault has happened that need not end by itself. */

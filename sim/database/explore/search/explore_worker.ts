@@ -7,7 +7,7 @@ import { crc32 } from '../../../../src/codec/crc32.ts';
 import { SimRandom } from '../../../env/random.ts';
 import { isWords } from '../../model/request.ts';
 import type { Failure } from '../../world/result.ts';
-import { playDrawnRecovery } from '../recoveries/play_recovery.ts';
+import { playDrawn } from '../recoveries/play_recovery.ts';
 import type { Harness } from '../run/harness.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import { decodeShortScenario, encodeShortScenario } from '../scenario_file.ts';
@@ -145,7 +145,7 @@ function obey(order: ExploreOrder, play: Player): Played {
   }
   const random = new SimRandom(order.seed);
   if ('draw' in order) {
-    if (order.draw === 'recovery') return playDrawnRecovery(random, play);
+    if (order.draw === 'recovery') return playDrawn(random, play);
     return order.draw === 'talks' ? playTalks(random, play) : playNew(random, order.draw, play);
   }
   const parent = { ...decodeShortScenario(order.mutate), focus: order.focus };
