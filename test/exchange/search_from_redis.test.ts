@@ -155,8 +155,8 @@ it.each<[Record<string, Plain>, RegExp, number]>([
   [{ 'FT._LIST': '-NOPERM no' }, /1 search index, because Redis refuses FT._LIST/, 0],
   [{ 'FT.INFO i': ['+index_name', '+i'] }, /'i': FT.INFO has no index_definition/, 0],
   [
-    { 'FT.INFO i': infoOf([...HASH, '+default_language', '+chinese'], [words('+t +t +TEXT')]) },
-    /'i': .*chinese/,
+    { 'FT.INFO i': infoOf([...HASH, '+default_language', '+klingon'], [words('+t +t +TEXT')]) },
+    /'i': .*Invalid language/,
     0,
   ],
   [

@@ -32,7 +32,7 @@ import { explanationReply, hybridReply, infoReply, namesReply, searchReply } fro
 import { readsGraphs, sourcesOfSearch } from './answer/sources.ts';
 import { parseSynonyms, synonymsReply } from './answer/synonyms.ts';
 import { DEFINITION_BYTES_MAX, needsSearchChanges } from './define/definition.ts';
-import { parseDefinition, parseFields } from './define/definition_parser.ts';
+import { checkNewFields, parseDefinition, parseFields } from './define/definition_parser.ts';
 import { Schema } from './define/schema.ts';
 import { stepsOfDefine } from './drop_documents.ts';
 import { type Value, valueOfResult } from './values.ts';
@@ -58,6 +58,7 @@ export const SEARCH_COMMANDS = [
         (words, context) => {
           const index = nameIn(words);
           const { definition } = new Schema(parseDefinition(words));
+          checkNewFields(definition.fields);
           if (mayUse(context, PeerRevision.SearchChanges))
             return { index, action: 'create', text: JSON.stringify(definition), migrates: true };
           // A filter must still work during an upgrade, and so gets the rules that all nodes have.
@@ -72,7 +73,9 @@ export const SEARCH_COMMANDS = [
           const index = nameIn(words);
           const action = words.take('SKIPINITIALSCAN') ? 'alter-without-scan' : 'alter';
           if (!words.take('SCHEMA') || !words.take('ADD')) refuse('FT.ALTER needs SCHEMA ADD');
-          return { index, action, text: JSON.stringify(parseFields(words)) };
+          const fields = parseFields(words);
+          checkNewFields(fields);
+          return { index, action, text: JSON.stringify(fields) };
         },
       ),
       'FT.DROPINDEX': writes(

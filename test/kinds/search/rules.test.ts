@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { byteTextOf } from '../../../src/codec/byte_text.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
-import { isLanguage, STEMMERS } from '../../../src/kinds/search/define/stemmers.ts';
+import { isLanguage, LATER_LANGUAGES, STEMMERS } from '../../../src/kinds/search/define/stemmers.ts';
 import { decodedText, soundOf, uncachedStemOf } from '../../../src/kinds/search/define/text.ts';
 import { folded } from '../../../src/kinds/search/folding.ts';
 
@@ -30,7 +30,7 @@ it('stems are as they were pinned', () => {
   const words = WORDS.map((word) => folded(byteTextOf(utf8(word))));
   const languages = Object.keys(STEMMERS)
     .filter(isLanguage)
-    .filter((name) => name !== 'hindi');
+    .filter((name) => !LATER_LANGUAGES.includes(name));
   const inHindi = (word: string) => decodedText(uncachedStemOf(byteTextOf(utf8(word)), 'hindi'));
   expect(['लड़कियाँ', 'लड़कों', 'किताबें', 'खाएगा'].map(inHindi)).toMatchInlineSnapshot(`
     [
@@ -50,6 +50,16 @@ it('stems are as they were pinned', () => {
   expect(
     digestOf(languages.flatMap((language) => words.map((word) => uncachedStemOf(word, language)))),
   ).toMatchInlineSnapshot(`"3bd825e405c3e0f220a8356e17c277d0ceb9bfc3"`);
+});
+
+it.each([
+  ['basque', 'etxeak mendiak mendian', 'etxe mendi mendi'],
+  ['catalan', 'cantava cantar nacionals', 'cant cant nacion'],
+  ['tagalog', 'kumain kinain sumulat sulatan', 'kain kain sulat sulat'],
+  ['yiddish', 'שרײַבן שרײַבט געזאָגט קינדער', 'שרייב שרייב זאג קינד'],
+] as const)('the stems of %s are as they were pinned', (language, words, stems) => {
+  const stemOf = (word: string) => decodedText(uncachedStemOf(byteTextOf(utf8(word)), language));
+  expect(words.split(' ').map(stemOf).join(' ')).toBe(stems);
 });
 
 it('sounds are as they were pinned', () =>

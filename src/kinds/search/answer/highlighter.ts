@@ -85,6 +85,7 @@ export class Highlighter {
       const stems = has(field, 'NOSTEM') ? null : language;
       const isIndexed = !has(field, 'NOINDEX') && (value.length > 0 || has(field, 'INDEXEMPTY'));
       const finder: Finder = {
+        language,
         stopWords: schema.stopWords,
         termOf: (word) => (isIndexed ? this.#terms.listOf(id, word, stems, field) : null),
         weightOf: (list) => this.#rarityOf(list),

@@ -51,6 +51,7 @@ export class MatchedTerms {
         for (const item of typeof found === 'string' ? yield* reading.run(itemsIn(found)) : [found]) {
           const reader = new WordReader(
             item instanceof Uint8Array ? byteTextOf(item) : byteTextOf(utf8(`${item ?? ''}`)),
+            language,
           );
           if (reading.spend(WORD_WORK)) yield;
           for (let word = reader.next(); word !== null && words.size < TERMS_MAX; word = reader.next()) {

@@ -14,7 +14,8 @@ import type { Reading, Steps } from '../../../kv/records/reading.ts';
 import type { RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Work } from '../../../kv/work.ts';
-import { findIndex, ftIndexes, noSuchIndex, UNKNOWN_INDEX } from '../define/definition.ts';
+import { findIndex, ftIndexes, indexNotFound, noSuchIndex, UNKNOWN_INDEX } from '../define/definition.ts';
+import { withChinesePhrases } from '../match/chinese.ts';
 import { amidHidden } from '../match/hidden.ts';
 import { IndexView } from '../match/index_view.ts';
 import { decodeStatistics, encodeStatistics, lacksStatistics, Matches } from '../match/matches.ts';
@@ -128,9 +129,7 @@ export function* scanShard(
     part = ftIndexes(catalogue).flatMap(({ bucket, name }) => (bucket === read.bucket ? [utf8(name)] : []));
   else {
     const name = 'options' in parsed ? parsed.options.selection.index : parsed.index;
-    const index =
-      findIndex(catalogue, read.bucket, name) ??
-      refuse('options' in parsed || parsed.is === 'synonyms' ? noSuchIndex(name) : UNKNOWN_INDEX);
+    const index = findIndex(catalogue, read.bucket, name) ?? refuseUnknownIndex(parsed, name);
     const view = new IndexView(reading, index, read.visible);
     const timeoutMs = 'options' in parsed ? parsed.options.selection.timeoutMs : TIMEOUT_MS_MAX;
     try {
@@ -155,12 +154,18 @@ function* packed(parsed: Parsed, { from }: Read, answer: Value, holder: Holder):
   return yield* withPackedRows(answer, parsed.is === 'aggregate' ? 0 : 1, holder);
 }
 
+function refuseUnknownIndex(parsed: Parsed, name: string): never {
+  if (parsed.is === 'explain') refuse(indexNotFound(name));
+  return refuse('options' in parsed || parsed.is === 'synonyms' ? noSuchIndex(name) : UNKNOWN_INDEX);
+}
+
 function* partOf(
   view: IndexView,
   parsed: Exclude<Parsed, { is: 'list' }>,
   { statistics }: Read,
 ): Steps<Value> {
-  if (parsed.is === 'explain') return utf8(explain(view.schema, parsed.options.selection));
+  if (parsed.is === 'explain')
+    return utf8(explain(view.schema, yield* withChinesePhrases(view, parsed.options.selection)));
   if (parsed.is === 'synonyms') return yield* dumpSynonyms(view);
   yield* amidHidden(view, view.removeExpired(parsed.is === 'info' ? 'go-on' : 'wait'));
   if (!('options' in parsed))

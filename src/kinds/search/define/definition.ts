@@ -8,7 +8,7 @@ import type { KeyRange } from '../../../kv/records/key_value_store.ts';
 import type { Catalogue } from '../../../kv/records/live_keys.ts';
 import type { Quantization } from '../../../vector/spec.ts';
 import { refuse } from '../words.ts';
-import type { Language } from './stemmers.ts';
+import { LATER_LANGUAGES, type Language } from './stemmers.ts';
 
 export const FIELD_TYPES = ['TEXT', 'TAG', 'NUMERIC', 'GEO', 'GEOSHAPE', 'VECTOR'] as const;
 export const COORDINATE_SYSTEMS = ['SPHERICAL', 'FLAT'] as const;
@@ -59,10 +59,11 @@ export interface FieldDefinition {
 
 export interface Definition {
   /**
-   * The version of the rules for words, letter case and stems: see `text.ts`. 2 has a `strict` filter, knows Hindi in a language field,
-   * and reads the JSONPath `$name` as `$.name`. Only definitions that may meet one of these get it.
+   * The version of the rules for words, letter case and stems: see `text.ts`. 2 has a `strict` filter, knows `LATER_LANGUAGES` in a
+   * language field, and reads the JSONPath `$name` as `$.name`. 3 also treats JSON arrays as Redis does. That skips more documents, so no
+   * existing index is migrated to it. A definition gets the lowest version that it needs.
    */
-  readonly rules: 1 | 2;
+  readonly rules: 1 | 2 | 3;
   readonly on: 'HASH' | 'JSON';
   readonly prefixes: readonly ByteText[];
   readonly filter?: string;
@@ -112,14 +113,22 @@ export const DEFINITION_BYTES_MAX = 1024 * 1024;
 export const UNKNOWN_INDEX = 'Unknown index name';
 export const INDEX_EXISTS = 'Index already exists';
 
-/** It has the text of Redis 8.8, and that of earlier versions. */
+/** The text of Redis 8.8. */
+export function indexNotFound(name: string): string {
+  return `SEARCH_INDEX_NOT_FOUND Index not found: ${name.slice(0, 256)}`;
+}
+
+/** It also has the text of earlier versions, which libraries look for after a search. */
 export function noSuchIndex(name: string): string {
-  return `SEARCH_INDEX_NOT_FOUND Index not found: ${name.slice(0, 256)} (No such index ${name.slice(0, 256)})`;
+  return `${indexNotFound(name)} (No such index ${name.slice(0, 256)})`;
 }
 
 /** Whether the JSON of a definition, or of its fields, needs `PeerRevision.SearchChanges`. Within a JSON string, quotes are escaped. */
 export function needsSearchChanges(text: string): boolean {
-  return /"rules":2|"language":"hindi"|"phonetic":"|"coordinates":"/.test(text);
+  return (
+    /"rules":[23]|"phonetic":"|"coordinates":"/.test(text) ||
+    LATER_LANGUAGES.some((language) => text.includes(`"language":"${language}"`))
+  );
 }
 
 const NONE: readonly SearchIndex[] = [];

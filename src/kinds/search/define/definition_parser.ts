@@ -2,6 +2,7 @@
 
 import { bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import { utf8 } from '../../../codec/bytes.ts';
+import { parseExpression } from '../expressions/expression.ts';
 import { parseNumber } from '../values.ts';
 import { leftOut, refuse, type Words } from '../words.ts';
 import {
@@ -13,10 +14,12 @@ import {
   FLAGS,
   type Flag,
   PHONETIC_MATCHERS,
+  type VectorDefinition,
 } from './definition.ts';
 import { isLanguage, type Language } from './stemmers.ts';
 import { normalWord } from './text.ts';
 import { parseVector } from './vector_parser.ts';
+import { graphSpecOf, vectorOfSpec } from './vectors.ts';
 
 type Editable<T> = { -readonly [Name in keyof T]: T[Name] };
 
@@ -49,6 +52,7 @@ export function parseDefinition(words: Words): Definition {
     options,
     fields: [],
   };
+  let score = '1';
   let idleSeconds: number | null = null;
   while (!words.take('SCHEMA')) {
     if (!words.hasMore) refuse('No schema found');
@@ -56,10 +60,10 @@ export function parseDefinition(words: Words): Definition {
     if (keyword === 'ON') made.on = words.oneOf('ON', ['HASH', 'JSON']);
     else if (keyword === 'PREFIX')
       made.prefixes = words.counted(keyword).all((each) => byteTextOf(each.bytes(keyword)));
-    else if (keyword === 'FILTER') made.filter = words.text(keyword);
+    else if (keyword === 'FILTER') made.filter = parseFilter(words);
     else if (keyword === 'LANGUAGE') made.language = parseLanguage(words);
     else if (keyword === 'LANGUAGE_FIELD') made.languageField = words.text(keyword);
-    else if (keyword === 'SCORE') made.score = parseScore(words);
+    else if (keyword === 'SCORE') score = scoreIn(words);
     else if (keyword === 'SCORE_FIELD') made.scoreField = words.text(keyword);
     else if (keyword === 'PAYLOAD_FIELD') made.payloadField = words.text(keyword);
     else if (keyword === 'STOPWORDS')
@@ -72,8 +76,10 @@ export function parseDefinition(words: Words): Definition {
     else if (keyword === 'TEMPORARY') idleSeconds = words.integer(keyword, 0);
     else if (!WITHOUT_EFFECT.includes(keyword)) words.unknown();
   }
+  made.score = checkedScore(parseNumber(score));
   if (idleSeconds !== null) leftOut('a TEMPORARY index');
-  if (made.filter !== undefined || made.languageField !== undefined || made.on === 'JSON') made.rules = 2;
+  if (made.on === 'JSON') made.rules = 3;
+  else if (made.filter !== undefined || made.languageField !== undefined) made.rules = 2;
   if (options.includes('NOFIELDS') && options.includes('MAXTEXTFIELDS'))
     refuse('MAXTEXTFIELDS cannot be used with NOFIELDS');
   if (made.prefixes.length > PREFIXES_MAX || made.prefixes.some(({ length }) => length > PREFIX_BYTES_MAX))
@@ -83,16 +89,27 @@ export function parseDefinition(words: Words): Definition {
 
 export function parseLanguage(words: Words): Language {
   const name = words.text('LANGUAGE').toLowerCase();
-  return isLanguage(name)
-    ? name
-    : refuse(`SEARCH_ADD_ARGS Invalid language: '${name.slice(0, 64)}' is not supported`);
+  return isLanguage(name) ? name : refuse('SEARCH_ADD_ARGS Invalid language');
 }
 
-function parseScore(words: Words): number {
-  const score = parseNumber(words.bytes('SCORE'));
+/** Redis checks only the start of the word before it reads on. Our errors come in the same order, and the rest is checked last. */
+function scoreIn(words: Words): string {
+  const text = words.text('SCORE');
+  checkedScore(Number.parseFloat(text));
+  return text;
+}
+
+function checkedScore(score: number): number {
   return score >= 0 && score <= 1
     ? score
     : refuse('SEARCH_ADD_ARGS Invalid score: expected a number from 0 to 1');
+}
+
+/** A filter without its quotes is several words, and its own error says more than that of the next word. */
+function parseFilter(words: Words): string {
+  const text = words.text('FILTER');
+  parseExpression(text, 'strict');
+  return text;
 }
 
 export function parseFields(words: Words): FieldDefinition[] {
@@ -101,6 +118,31 @@ export function parseFields(words: Words): FieldDefinition[] {
   return fields.length > FIELDS_MAX
     ? refuse(`Schema is limited to ${FIELDS_MAX} fields (max search fields)`)
     : fields;
+}
+
+/** Refuses new fields that Redis would refuse. An older index may have such fields, and an export must still parse it. */
+export function checkNewFields(fields: readonly FieldDefinition[]): void {
+  for (const { name, flags, vector } of fields) {
+    if (flags.includes('NOINDEX') && flags.includes('INDEXMISSING'))
+      refuse(`Field cannot be defined with both \`NOINDEX\` and \`INDEXMISSING\` \`${name.slice(0, 64)}\``);
+    if (vector !== undefined && !hasKnownType(vector))
+      refuse('Not supported data type is given. Expected: FLOAT16, FLOAT32');
+  }
+}
+
+function hasKnownType({ algorithm, type }: VectorDefinition): boolean {
+  return algorithm !== 'SVS-VAMANA' || type === 'FLOAT16' || type === 'FLOAT32';
+}
+
+/** The nearest field that `checkNewFields` takes. It finds all that the given one finds. */
+function creatable(field: FieldDefinition): FieldDefinition {
+  const { flags, vector } = field;
+  const spec = vector === undefined || hasKnownType(vector) ? null : graphSpecOf(vector);
+  return {
+    ...field,
+    flags: flags.filter((flag) => flag !== 'NOINDEX' || !flags.includes('INDEXMISSING')),
+    ...(vector && spec && { vector: { ...vectorOfSpec(spec), type: vector.type } }),
+  };
 }
 
 function parseField(words: Words): FieldDefinition {
@@ -150,7 +192,7 @@ export function wordsOfDefinition(definition: Definition): Uint8Array[] {
     ...(stopWords ?? []).map((word) => bytesOfText(word)),
     ...options.filter((word) => HINTS.includes(word)),
     'SCHEMA',
-    ...fields.flatMap(wordsOfField),
+    ...fields.map(creatable).flatMap(wordsOfField),
   ];
   return words.map((word) => (word instanceof Uint8Array ? word : utf8(`${word}`)));
 }

@@ -14,7 +14,7 @@ import {
   type Flag,
   type SearchIndex,
 } from './definition.ts';
-import { isLanguage, type Language } from './stemmers.ts';
+import { isLanguage, LATER_LANGUAGES, type Language } from './stemmers.ts';
 import { DEFAULT_STOP_WORDS } from './text.ts';
 
 const FIELDS_MAX = 1024;
@@ -43,10 +43,17 @@ function pathIn({ on, rules }: Definition, text: string): Path {
   return parsePath(on, on === 'JSON' && rules > 1 ? text.replace(/^\$(?=\w)/, '$$.') : text);
 }
 
+function hasOrder(path: Path): boolean {
+  return (
+    path instanceof Uint8Array ||
+    path.segments.every(({ isDeep, selectors }) => !isDeep && selectors.every(({ is }) => is !== 'all'))
+  );
+}
+
 /** @param named The value of the document's language field. */
 export function languageOf({ language, rules }: Definition, named: string): Language {
   const own = named.toLowerCase();
-  return isLanguage(own) && (rules > 1 || own !== 'hindi') ? own : language;
+  return isLanguage(own) && (rules > 1 || !LATER_LANGUAGES.includes(own)) ? own : language;
 }
 
 export class Schema {
@@ -58,6 +65,10 @@ export class Schema {
   readonly otherPaths = new Map<string, Path>();
   /** All that indexing reads of a document. */
   readonly paths: readonly Path[];
+  /** The text fields whose JSONPath has a wildcard or a descent. JSON gives their values no order, so words have no distance. */
+  readonly unorderedFields: ReadonlySet<string>;
+  /** If a text field has WITHSUFFIXTRIE, those that lack it. */
+  readonly fieldsWithoutSuffixes: ReadonlySet<string>;
   readonly #byName = new Map<string, Field>();
 
   /** @throws Refused */
@@ -77,6 +88,12 @@ export class Schema {
       if (this.#byName.has(field.name)) refuse(`Duplicate field in schema - ${field.name.slice(0, 64)}`);
       this.#byName.set(field.name, field);
     }
+    const texts = this.fields.filter(({ type }) => type === 'TEXT');
+    const namesOf = (some: readonly Field[]) => new Set(some.map(({ name }) => name));
+    const checksOrder = definition.rules >= 3 && !definition.options.includes('NOOFFSETS');
+    this.unorderedFields = namesOf(texts.filter(({ parsedPath }) => checksOrder && !hasOrder(parsedPath)));
+    const plain = texts.filter((field) => !has(field, 'WITHSUFFIXTRIE'));
+    this.fieldsWithoutSuffixes = namesOf(plain.length < texts.length ? plain : []);
     this.stopWords = new Set(stopWords);
     this.filter =
       filter === undefined ? null : parseExpression(filter, definition.rules === 1 ? 'stored' : 'strict');

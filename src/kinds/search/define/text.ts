@@ -3,6 +3,9 @@
  * folded by a library's table. A test pins that table, the stemmers and the sounds. Other rules need a new `Definition.rules`, beside these.
  *
  * As in Redis, ASCII punctuation other than `_` ends a word, unless a backslash precedes it. Unlike there, so does a line end.
+ *
+ * Chinese has no spaces, and a dictionary of its words would be part of the format. So each Han character counts as a word, and a
+ * query seeks a longer word as a phrase: see `match/chinese.ts`.
  */
 
 import { doubleMetaphone } from 'double-metaphone';
@@ -34,6 +37,11 @@ const BYTE_CLASSES = Uint8Array.from({ length: 256 }, (_none, byte) => {
   return character === '\\' ? ESCAPE : /\w/.test(character) ? PLAIN : 0;
 });
 
+/** In UTF-8: U+3400 to U+9FFF, U+F900 to U+FAFF, and the planes 2 and 3. */
+const HAN = /(?:\xe3[\x90-\xbf]|[\xe4-\xe9].|\xef[\xa4-\xab]|\xf0[\xa0-\xbf].)./sy;
+/** In UTF-8: U+2000 to U+203F, U+3000 to U+303F, and the punctuation of full width. */
+const WIDE_SIGN = /[\xe2\xe3]\x80.|\xef\xbc[\x80-\x8f\x9a-\xa0\xbb-\xbf]|\xef\xbd[\x80\x9b-\xa5]/sy;
+
 const cachedStems = new Map<Language, Map<ByteText, ByteText>>();
 
 /** Yields the folded words of a text, one by one. */
@@ -42,19 +50,31 @@ export class WordReader {
   start = 0;
   end = 0;
   readonly #text: ByteText;
+  readonly #isChinese: boolean;
 
-  constructor(text: ByteText) {
+  constructor(text: ByteText, language?: Language) {
     this.#text = text;
+    this.#isChinese = language === 'chinese';
   }
 
   next(): ByteText | null {
     const text = this.#text;
     for (let at = this.end; at < text.length; at++) {
       const start = at;
+      if (this.#isChinese && beginsAt(WIDE_SIGN, text, at)) {
+        at = WIDE_SIGN.lastIndex - 1;
+        continue;
+      }
+      if (this.#isChinese && beginsAt(HAN, text, at)) {
+        [this.start, this.end] = [at, HAN.lastIndex];
+        return text.slice(at, this.end);
+      }
       let classes = 0;
       for (; at < text.length; at++) {
         const one = BYTE_CLASSES[text.charCodeAt(at)];
         if (!one) break;
+        if (one === UNFOLDED && this.#isChinese && (beginsAt(HAN, text, at) || beginsAt(WIDE_SIGN, text, at)))
+          break;
         classes |= one;
         if (one === ESCAPE) at++;
       }
@@ -69,6 +89,12 @@ export class WordReader {
     this.end = text.length;
     return null;
   }
+}
+
+function beginsAt(pattern: RegExp, text: ByteText, at: number): boolean {
+  if (text.charCodeAt(at) < 0xe2) return false;
+  pattern.lastIndex = at;
+  return pattern.test(text);
 }
 
 export function unescaped(text: ByteText): ByteText {

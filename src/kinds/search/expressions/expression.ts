@@ -309,6 +309,7 @@ class ExpressionParser {
 
   #unknown(token: string): never {
     const shown = token.slice(0, 64);
+    if (this.tokens.length === 1) refuse(`SEARCH_EXPR Unknown symbol '${shown}'`);
     return refuse(
       `Syntax error at offset ${this.#offsets[this.#at - 1]} near '${shown}': Unknown symbol '${shown}'`,
     );

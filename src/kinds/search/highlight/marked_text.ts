@@ -8,12 +8,14 @@ import { Refused } from '../../../kv/records/live_keys.ts';
 import type { Reading, Steps } from '../../../kv/records/reading.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
+import type { Language } from '../define/stemmers.ts';
 import { WordReader } from '../define/text.ts';
 import { Best, firstOf } from '../match/best.ts';
 import type { Style, Summary, Tags } from '../parse/marking.ts';
 
 /** What the query makes of the words of one field in one hit. */
 export interface Finder {
+  readonly language: Language;
   readonly stopWords: ReadonlySet<ByteText>;
   /** The name of the term that has found the word, or null. An empty text counts as the empty word. */
   termOf(word: ByteText): ByteText | null;
@@ -83,7 +85,7 @@ export class MarkedText {
       if (fragment !== null && best.add(fragment) === undefined) reading.hold(FRAGMENT_BYTES);
     };
     const terms = new Set<ByteText>();
-    const reader = new WordReader(this.#text);
+    const reader = new WordReader(this.#text, finder.language);
     const isEmptyMatch = this.#text === '' && finder.termOf('') !== null;
     let fragment: Fragment | null = isEmptyMatch ? { start: 0, end: 0, between: 0, score: 0 } : null;
     let gap = 0;
@@ -141,6 +143,7 @@ export class MarkedText {
     let at = from;
     while (at > limit && !this.#isEdge(at)) at--;
     while (at > limit && this.#isEdge(at)) at--;
+    while ((this.#text.charCodeAt(at + 1) & 0xc0) === 0x80 && at < limit + 3) at++;
     return at + 1;
   }
 
@@ -166,17 +169,21 @@ export class MarkedText {
     if (tags === undefined) return yield* this.#copy(from, to);
     const finder = this.#finder;
     if (this.#text === '' && finder.termOf('') !== null) this.#write(tags.join(''));
-    const reader = new WordReader(this.#text.slice(from, to));
-    let written = from;
+    const reader = new WordReader(this.#text.slice(from, to), finder.language);
+    let [written, isOpen] = [from, false];
     for (let word = reader.next(); word !== null; word = reader.next()) {
       if (this.#reading.spend(WORD_WORK + BYTE_WORK * (reader.end - reader.start))) yield;
       if (finder.stopWords.has(word) || finder.termOf(word) === null) continue;
-      yield* this.#copy(written, from + reader.start);
-      written = from + reader.end;
-      this.#write(tags[0]);
+      // Chinese characters in a row share their tags.
+      if (!isOpen || written < from + reader.start) {
+        if (isOpen) this.#write(tags[1]);
+        yield* this.#copy(written, from + reader.start);
+        this.#write(tags[0]);
+      }
+      [written, isOpen] = [from + reader.end, true];
       yield* this.#copy(from + reader.start, written);
-      this.#write(tags[1]);
     }
+    if (isOpen) this.#write(tags[1]);
     yield* this.#copy(written, to);
   }
 

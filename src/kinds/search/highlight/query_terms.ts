@@ -9,6 +9,7 @@ import type { Steps } from '../../../kv/records/reading.ts';
 import type { Field } from '../define/schema.ts';
 import type { Language } from '../define/stemmers.ts';
 import { normalWord, soundOf, stemOf, uncachedStemOf, WordReader } from '../define/text.ts';
+import { withChinesePhrases } from '../match/chinese.ts';
 import { testOf } from '../match/dictionary.ts';
 import type { IndexView } from '../match/index_view.ts';
 import { Matches } from '../match/matches.ts';
@@ -58,7 +59,8 @@ export class QueryTerms {
   }
 
   /** @param keys Those of the hits. Null: any match may be one. */
-  static *of(view: IndexView, selection: Selection, keys: Selection['inKeys']): Steps<QueryTerms> {
+  static *of(view: IndexView, given: Selection, keys: Selection['inKeys']): Steps<QueryTerms> {
+    const selection = yield* withChinesePhrases(view, given);
     const terms = new QueryTerms(view, selection, keys);
     yield* terms.#add(selection.query.clause, { branch: null, fields: selection.inFields });
     return terms;

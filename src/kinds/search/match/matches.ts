@@ -7,6 +7,7 @@ import { HIT_BYTES } from '../../vector_set/search.ts';
 import { checkQuery } from '../parse/check_query.ts';
 import { clausesIn, type Nearest } from '../parse/query.ts';
 import { bytesIn, listIn, numberIn, sizeOfValue, type Value } from '../values.ts';
+import { withChinesePhrases } from './chinese.ts';
 import { explainHamming, hammingScore } from './hamming.ts';
 import { amidHidden, billShown, holdShown, memoryOfSets } from './hidden.ts';
 import { IdNumbers, IdSet } from './id_set.ts';
@@ -82,7 +83,7 @@ export class Matches {
     view.needs({ ordinal: 0 });
     view.reading.hold(QUERY_BYTES);
     if (view.reading.spend(0)) yield;
-    return new Matches(view, selection);
+    return new Matches(view, yield* withChinesePhrases(view, selection));
   }
 
   /** The number of matches, if that is known without a walk and all score alike. */

@@ -45,8 +45,8 @@ const ENTRIES_MAX = 262_144;
 const ITEMS_MAX = 1024 * 1024;
 const READ_BYTES_MAX = 32 * 1024 * 1024;
 const STEM_WEIGHT = 0.2;
-/** Between the texts of a JSON array, so that no phrase spans two. */
-const POSITIONS_BETWEEN_VALUES = 100;
+/** By `Definition.rules`: the unused positions between the texts of a JSON array, so that no phrase spans two. */
+const POSITIONS_BETWEEN_VALUES = { 1: 100, 2: 100, 3: 99 };
 const ITEMS_PER_PAUSE = 256;
 /** `JSON.parse` cannot pause, and may take sixty times the memory of its text. */
 const PARSED_CHARACTERS_MAX = 256 * 1024;
@@ -116,22 +116,32 @@ class EntryBuilder {
   }
 
   *add(field: Field, found: readonly Found[]): Work<void> {
+    const isStrict = this.#schema.definition.rules >= 3;
     if (found.length === 0 && has(field, 'INDEXMISSING')) this.#set(Part.Head + List.Missing + field.text);
     if (field.vector !== undefined) {
       const [vector, other] = found.filter((one) => one !== 'null');
       if (other !== undefined) refuse('several vectors in one field are not supported');
       if (vector instanceof Uint8Array) this.#vectors.set(field.ordinal, vectorOfBlob(vector, field.vector));
-      else if (vector !== undefined)
-        this.#vectors.set(field.ordinal, vectorOfNumbers(yield* itemsIn(vector), field.vector));
+      else if (vector !== undefined) {
+        const numbers = yield* itemsIn(vector);
+        this.#vectors.set(field.ordinal, vectorOfNumbers(numbers, field.vector));
+        if (isStrict && field.vector.type.endsWith('INT8') && !numbers.every(Number.isInteger))
+          refuse(`expected whole numbers for ${field.vector.type}`);
+      }
       return;
     }
     if (field.coordinates !== undefined) return yield* this.#addShape(field, field.coordinates, found);
     let isFirst = true;
     for (const one of found) {
+      const isArray = typeof one === 'string' && one[0] === '[';
+      if (isStrict && isArray && found.length > 1 && field.type !== 'NUMERIC' && field.type !== 'GEO')
+        refuse('expected a string, got an array');
       const items: unknown[] = typeof one === 'string' ? yield* itemsIn(one) : [one];
       for (const item of items) {
         if (this.#isPauseDue()) yield ITEMS_PER_PAUSE;
         if (item === null) continue;
+        if (isStrict && isArray && typeof item === 'boolean' && field.type === 'TAG')
+          refuse('expected a string, got a boolean');
         if (field.type === 'NUMERIC') this.#addNumber(field, numberOf(item));
         else if (field.type === 'GEO') this.#addNumber(field, placeOf(stringOf(field, item)));
         else yield* this.#addString(field, stringOf(field, item), isFirst ? 'first' : 'further');
@@ -188,12 +198,12 @@ class EntryBuilder {
       this.#cells += stringCell(field.ordinal, text);
     if (has(field, 'NOINDEX')) return;
     if (field.type === 'TAG') return yield* this.#addTags(field, text);
-    if (place === 'further') this.#position += POSITIONS_BETWEEN_VALUES;
+    if (place === 'further') this.#position += POSITIONS_BETWEEN_VALUES[this.#schema.definition.rules];
     if (text === '' && has(field, 'INDEXEMPTY')) this.#set(Part.Head + List.Empty + field.text);
     const { weight = 1, ordinal } = field;
     const [ofWord, ofStem] = [Math.max(1, Math.trunc(weight)), Math.max(1, Math.trunc(STEM_WEIGHT * weight))];
     const isStemmed = !has(field, 'NOSTEM');
-    const reader = new WordReader(text);
+    const reader = new WordReader(text, this.#language);
     for (let word = reader.next(); word !== null; word = reader.next()) {
       if (this.#isPauseDue()) yield 2 * ITEMS_PER_PAUSE;
       if (this.#schema.stopWords.has(word)) continue;
