@@ -57,6 +57,35 @@ describe('a JSON array', () => {
   });
 });
 
+it.each([
+  'HNSW 6 TYPE FLOAT32',
+  'FLAT 6 TYPE FLOAT64',
+])('the nearest of several vectors counts in %s', (kind) => {
+  const name = kind.slice(0, 4);
+  const origin = kind.endsWith('32') ? blobOf(0) : blobOf(0, 0);
+  const nearest = (query: string) =>
+    client
+      .ask([
+        'FT.SEARCH',
+        name,
+        query,
+        'PARAMS',
+        '2',
+        'v',
+        origin,
+        ...'RETURN 1 d SORTBY d DIALECT 2'.split(' '),
+      ])
+      .flat();
+  client.pipeline(
+    `FT.CREATE ${name} ON JSON PREFIX 1 ${name} SCHEMA $.v[*] AS v VECTOR ${kind} DIM 1 DISTANCE_METRIC L2`,
+    `JSON.SET ${name}1 $ {"v":[[2]]}`,
+    `JSON.SET ${name}2 $ {"v":[[9],null,[1],[3]]}`,
+  );
+  expect(nearest('*=>[KNN 3 @v $v AS d]')).toEqual([2, `${name}2`, 'd', '1', `${name}1`, 'd', '4']);
+  client.pipeline(`JSON.SET ${name}1 $ {"v":[[7],[0]]}`, `JSON.SET ${name}2 $ {"v":[[3]]}`);
+  expect(nearest('@v:[VECTOR_RANGE 5 $v]=>{$yield_distance_as: d}')).toEqual([1, `${name}1`, 'd', '0']);
+});
+
 it('neighbours come by distance only with SORTBY', () => {
   client.pipeline(
     'FT.CREATE near PREFIX 1 n: SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2',

@@ -7,7 +7,7 @@ import type { Value } from '../values.ts';
 import { shown } from '../write/document.ts';
 import { billShown } from './hidden.ts';
 import type { IndexView } from './index_view.ts';
-import { storedField } from './stored_field.ts';
+import { storedValues } from './stored_field.ts';
 
 const BITS = Uint8Array.from({ length: 256 }, (_none, byte) => byte.toString(2).replaceAll('0', '').length);
 const BYTES_AT_ONCE = 65_536;
@@ -33,7 +33,7 @@ function* differingBits(view: IndexView, id: number, { payload }: Selection): St
   const { otherPaths, definition } = view.schema;
   const path = definition.payloadField === undefined ? undefined : otherPaths.get(definition.payloadField);
   if (path === undefined || payload === null || payload.length === 0) return null;
-  const own = shown(yield* storedField(view, id, path));
+  const own = shown((yield* storedValues(view, id, path))[0]);
   if (own?.length !== payload.length) return null;
   let bits = 0;
   for (let start = 0; start < own.length; start += BYTES_AT_ONCE) {

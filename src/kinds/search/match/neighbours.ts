@@ -27,7 +27,7 @@ import { memoryOfSets } from './hidden.ts';
 import { IdSet } from './id_set.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
 import { END } from './matchers.ts';
-import { storedField } from './stored_field.ts';
+import { storedValues } from './stored_field.ts';
 
 export interface Neighbour {
   readonly id: number;
@@ -140,11 +140,14 @@ export class Neighbours {
 
   /** Null if the document has no such vector. */
   *#preciseDistance(id: number, query: readonly number[]): Steps<number | null> {
-    const found = yield* storedField(this.#view, id, this.#field.parsedPath);
-    if (found === undefined) return null;
-    this.#view.reading.spend(COMPONENT_WORK * query.length);
-    const own: number[] = typeof found === 'string' ? [JSON.parse(found)].flat() : doublesOfBlob(found);
-    return own.length === query.length ? preciseDistance(this.#vector, query, own) : null;
+    let least: number | null = null;
+    for (const found of yield* storedValues(this.#view, id, this.#field.parsedPath)) {
+      const own: number[] = typeof found === 'string' ? [JSON.parse(found)].flat() : doublesOfBlob(found);
+      if (own.length === query.length)
+        least = Math.min(least ?? Number.POSITIVE_INFINITY, preciseDistance(this.#vector, query, own));
+      if (this.#view.reading.spend(COMPONENT_WORK * query.length)) yield;
+    }
+    return least;
   }
 
   *#within(radius: number, visit: (found: Neighbour) => void): Steps<void> {
@@ -208,8 +211,15 @@ export class Neighbours {
     });
   }
 
+  /** @param bytes A document's vectors. The nearest counts. */
   #distanceTo(bytes: Uint8Array): number {
     this.#view.reading.spend(bytes.length);
-    return reportedDistance(this.#vector, this.#measure(lendFloats(bytes)));
+    const size = this.#query.byteLength;
+    if (bytes.length === size) return reportedDistance(this.#vector, this.#measure(lendFloats(bytes)));
+    let least = Number.POSITIVE_INFINITY;
+    for (let at = 0; at < bytes.length; at += size)
+      least = Math.min(least, this.#measure(lendFloats(bytes.subarray(at, at + size))));
+    this.#view.reading.spend((NEIGHBOUR_WORK * bytes.length) / size);
+    return reportedDistance(this.#vector, least);
   }
 }

@@ -6,8 +6,8 @@ import { type Found, openDocument } from '../write/document.ts';
 import { billShown } from './hidden.ts';
 import { type IndexView, LOOKUP_WORK } from './index_view.ts';
 
-/** The first value that is not null. @param id That of a document which the view shows. */
-export function* storedField(view: IndexView, id: number, path: Path): Steps<Found | undefined> {
+/** The values that are not null. @param id That of a document which the view shows. */
+export function* storedValues(view: IndexView, id: number, path: Path): Steps<Found[]> {
   const { reading, index, schema } = view;
   const place = { bucket: index.bucket, key: view.row(id).key };
   const stored = reading.keys.find(place.bucket, place.key);
@@ -16,5 +16,5 @@ export function* storedField(view: IndexView, id: number, path: Path): Steps<Fou
   const found = document === null ? [] : yield* reading.run(document.read(path));
   billShown(view, 3 * LOOKUP_WORK);
   if (reading.spend(3 * LOOKUP_WORK)) yield;
-  return found.find((one) => one !== 'null');
+  return found.filter((one) => one !== 'null');
 }

@@ -15,7 +15,7 @@ import { Refused } from '../../../kv/records/live_keys.ts';
 import type { Work } from '../../../kv/work.ts';
 import { LATITUDE_MAX, LONGITUDE_MAX, scoreOf } from '../../geo/geohash.ts';
 import { Effort, openJson } from '../../json/json_tree.ts';
-import type { CoordinateSystem } from '../define/definition.ts';
+import type { CoordinateSystem, VectorDefinition } from '../define/definition.ts';
 import { type Field, has, languageOf, type Schema } from '../define/schema.ts';
 import { encodeShape, parseShape, SHAPE_BYTES_MAX } from '../define/shape.ts';
 import type { Language } from '../define/stemmers.ts';
@@ -36,7 +36,7 @@ export interface Entries {
    * which ends with the id.
    */
   readonly named: ByteWriter;
-  /** By field. */
+  /** By field. Several vectors of one field follow each other. */
   readonly vectors: ReadonlyMap<number, Float32Array>;
 }
 
@@ -44,6 +44,7 @@ export interface Entries {
 const ENTRIES_MAX = 262_144;
 const ITEMS_MAX = 1024 * 1024;
 const READ_BYTES_MAX = 32 * 1024 * 1024;
+const COMPONENTS_MAX = 262_144;
 const STEM_WEIGHT = 0.2;
 /** By `Definition.rules`: the unused positions between the texts of a JSON array, so that no phrase spans two. */
 const POSITIONS_BETWEEN_VALUES = { 1: 100, 2: 100, 3: 99 };
@@ -118,18 +119,7 @@ class EntryBuilder {
   *add(field: Field, found: readonly Found[]): Work<void> {
     const isStrict = this.#schema.definition.rules >= 3;
     if (found.length === 0 && has(field, 'INDEXMISSING')) this.#set(Part.Head + List.Missing + field.text);
-    if (field.vector !== undefined) {
-      const [vector, other] = found.filter((one) => one !== 'null');
-      if (other !== undefined) refuse('several vectors in one field are not supported');
-      if (vector instanceof Uint8Array) this.#vectors.set(field.ordinal, vectorOfBlob(vector, field.vector));
-      else if (vector !== undefined) {
-        const numbers = yield* itemsIn(vector);
-        this.#vectors.set(field.ordinal, vectorOfNumbers(numbers, field.vector));
-        if (isStrict && field.vector.type.endsWith('INT8') && !numbers.every(Number.isInteger))
-          refuse(`expected whole numbers for ${field.vector.type}`);
-      }
-      return;
-    }
+    if (field.vector !== undefined) return yield* this.#addVectors(field.ordinal, field.vector, found);
     if (field.coordinates !== undefined) return yield* this.#addShape(field, field.coordinates, found);
     let isFirst = true;
     for (const one of found) {
@@ -175,6 +165,27 @@ class EntryBuilder {
     named.sizedText(Part.Row);
     named.sizedText(encodeRow(key, { length, frequencyMax, score }, this.#cells));
     return { length, named, vectors: this.#vectors };
+  }
+
+  *#addVectors(ordinal: number, definition: VectorDefinition, found: readonly Found[]): Work<void> {
+    const { type, dimensions } = definition;
+    const isStrict = this.#schema.definition.rules >= 3;
+    const given = found.filter((one) => one !== 'null');
+    if (given.length > 1 && !isStrict) refuse('several vectors in one field are not supported');
+    if (given.length * dimensions > COMPONENTS_MAX)
+      refuse(`the vectors of one field have more than ${COMPONENTS_MAX} components`);
+    const joined = given.length > 1 ? new Float32Array(given.length * dimensions) : null;
+    for (const [at, one] of given.entries()) {
+      const numbers = typeof one === 'string' ? yield* itemsIn(one) : [];
+      const vector =
+        typeof one === 'string' ? vectorOfNumbers(numbers, definition) : vectorOfBlob(one, definition);
+      if (isStrict && type.endsWith('INT8') && !numbers.every(Number.isInteger))
+        refuse(`expected whole numbers for ${type}`);
+      this.#vectors.set(ordinal, joined ?? vector);
+      if (joined === null) continue;
+      joined.set(vector, at * dimensions);
+      yield 1 + dimensions / 8;
+    }
   }
 
   *#addShape(field: Field, system: CoordinateSystem, found: readonly Found[]): Work<void> {

@@ -156,7 +156,7 @@ export class IndexWriter {
     for (const field of this.#schema.fields) {
       if (field.vector === undefined) continue;
       this.#writeVector(field, id, vectors.get(field.ordinal));
-      bytes += field.vector.dimensions;
+      bytes += Math.max(field.vector.dimensions, vectors.get(field.ordinal)?.length ?? 0);
     }
     if (this.#writes === writes) return bytes;
     if (entries === null) this.#records.delete(Part.Document + key);
@@ -215,10 +215,14 @@ export class IndexWriter {
     this.#cost += recordCost(name.length, end - start);
   }
 
-  /** A graph cannot take huge components, so such a vector is stored as those of a flat field are. */
+  /** A graph cannot take huge components, nor several vectors of one document. These are stored as those of a flat field are. */
   #writeVector(field: Field, id: number, vector: Float32Array | undefined): void {
     const graph = this.#index.graphs[field.ordinal];
-    const fits = graph !== 0 && vector !== undefined && componentProblem(vector) === null;
+    const fits =
+      graph !== 0 &&
+      vector !== undefined &&
+      vector.length === field.vector?.dimensions &&
+      componentProblem(vector) === null;
     const isInGraph = graph !== 0 && this.#writeGraph(graph, id, fits ? bytesOf(vector) : null);
     const name = Part.Vector + field.text + idText(id);
     const old = this.#records.get(name);
