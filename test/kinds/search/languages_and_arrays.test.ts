@@ -99,6 +99,14 @@ it('neighbours come by distance only with SORTBY', () => {
   ]);
 });
 
+it('_REQUIRED_FIELDS repeats values as sort keys', () =>
+  expect(found('i', '学校', 'SORTBY', 't', '_REQUIRED_FIELDS', '2', 't', 'u')).toEqual([
+    1,
+    'zh:2',
+    '$学校很大',
+    null,
+  ]));
+
 it('a pattern without a fixed start needs WITHSUFFIXTRIE in its field, once another field has it', () => {
   client.pipeline(
     'FT.CREATE ends PREFIX 1 e: SCHEMA a TEXT WITHSUFFIXTRIE b TEXT',

@@ -64,11 +64,11 @@ function rowsReply(
   rows: Value,
   totals: Readonly<Record<2 | 3, number>>,
   format: Format,
-  partsOf: (row: readonly Value[]) => Readonly<Record<string, Reply | false>>,
+  partsOf: (row: readonly Value[], protocol: 2 | 3) => Readonly<Record<string, Reply | false>>,
 ): Reply {
   const inResp2 = (row: Value): Reply[] =>
-    Object.values(partsOf(listIn(row))).filter((part) => part !== false);
-  const inResp3 = (row: Value): Reply[] => [map({ ...partsOf(listIn(row)), values: array([]) })];
+    Object.values(partsOf(listIn(row), 2)).filter((part) => part !== false);
+  const inResp3 = (row: Value): Reply[] => [map({ ...partsOf(listIn(row), 3), values: array([]) })];
   return byProtocol(
     () => arrayOfRows(rows, inResp2, [replyOf(totals[2])]),
     () => resultsInResp3(totals[3], arrayOfRows(rows, inResp3), format),
@@ -104,13 +104,29 @@ function* fieldsOfHits(hits: Value): Iterable<Value> {
   for (const hit of rowsIn(hits)) yield listIn(hit)[Hit.Fields];
 }
 
-function hitsReply(total: number, hits: Value, { flags, sortBy }: SearchOptions, format: Format): Reply {
-  const partsOf = (hit: readonly Value[]) => ({
+function hitsReply(
+  total: number,
+  hits: Value,
+  { flags, sortBy, required }: SearchOptions,
+  format: Format,
+): Reply {
+  // The sort key stands for the first.
+  const names = required.slice(Number(flags.has('WITHSORTKEYS')));
+  const requiredOf = (hit: readonly Value[], protocol: 2 | 3): Record<string, Reply> => {
+    const keys = names.map((name) =>
+      sortKeyReply(name === sortBy?.name ? hit[Hit.Order] : columnIn(listIn(hit[Hit.Fields]), name)),
+    );
+    return protocol === 2
+      ? Object.fromEntries(keys.map((key, at) => [`required_${at}`, key]))
+      : { required_fields: { type: 'map', items: names.flatMap((name, at) => [replyOf(name), keys[at]]) } };
+  };
+  const partsOf = (hit: readonly Value[], protocol: 2 | 3) => ({
     id: replyOfValue(hit[Hit.Key]),
     score: flags.has('WITHSCORES') && scoreReply(hit),
     rawid: flags.has('WITHRAWIDS') && replyOf(numberIn(hit[Hit.Id])),
     payload: flags.has('WITHPAYLOADS') && replyOfValue(hit[Hit.Payload]),
     sortkey: flags.has('WITHSORTKEYS') && sortKeyReply(sortBy === null ? null : hit[Hit.Order]),
+    ...(names.length > 0 && requiredOf(hit, protocol)),
     extra_attributes: !flags.has('NOCONTENT') && format.fields(hit[Hit.Fields]),
   });
   return rowsReply(hits, { 2: total, 3: total }, format, partsOf);

@@ -64,6 +64,8 @@ export interface SearchOptions {
   readonly columns: readonly Column[] | null;
   /** The names after LOAD. They come before a whole document, and SORTBY may name one. */
   readonly loaded: readonly string[];
+  /** `_REQUIRED_FIELDS`: each hit repeats these of its values as sort keys, for a client that merges the answers of several servers. */
+  readonly required: readonly string[];
   /** Whether the total is that of all matches, and not that of the page. */
   readonly countsAll: boolean;
   /** Null without HIGHLIGHT and SUMMARIZE. */
@@ -72,6 +74,7 @@ export interface SearchOptions {
   readonly flags: ReadonlySet<string>;
 }
 
+const REQUIRED_FIELDS_MAX = 8;
 export const RESULTS_MAX = 1_000_000;
 export const TIMEOUT_MS_MAX = 30_000;
 const COLUMNS_MAX = 4096;
@@ -205,6 +208,7 @@ export function parseSearch(words: Words): SearchOptions {
   let columns: Column[] | null = null;
   let marking: Marking | null = null;
   let loaded: string[] = [];
+  let required: string[] = [];
   let countsAll: boolean | null = null;
   let hasEmptyNumber = false;
   // Dialect 1 takes an empty number of a filter for 0.
@@ -217,6 +221,8 @@ export function parseSearch(words: Words): SearchOptions {
     if (FLAGS.includes(keyword)) flags.add(keyword);
     else if (keyword === 'WITHCOUNT' || keyword === 'WITHOUTCOUNT') countsAll = keyword === 'WITHCOUNT';
     else if (keyword === 'LOAD') loaded = parseLoaded(words, loaded);
+    else if (keyword === '_REQUIRED_FIELDS')
+      required = words.counted(keyword).all((each) => each.text(keyword));
     else if (keyword === 'LIMIT') [offset, count] = parseLimit(words);
     else if (keyword === 'RETURN') columns = [...(columns ?? []), ...parseColumns(words.counted(keyword))];
     else if (keyword === 'SORTBY') {
@@ -231,6 +237,8 @@ export function parseSearch(words: Words): SearchOptions {
     else parser.take(keyword);
   }
   if (columns?.length === 0) flags.add('NOCONTENT');
+  if (required.length > REQUIRED_FIELDS_MAX)
+    refuse(`_REQUIRED_FIELDS takes at most ${REQUIRED_FIELDS_MAX} fields`);
   const isScored =
     count > 0 && (sortBy === null || flags.has('WITHSCORES') || marking?.isSummarizing === true);
   const selection = parser.finish(isScored ? 'wanted' : 'unwanted');
@@ -246,6 +254,7 @@ export function parseSearch(words: Words): SearchOptions {
     sortBy,
     columns,
     loaded,
+    required,
     countsAll: count === 0 || (countsAll ?? selection.dialect < 4),
     marking,
     flags,
