@@ -6,7 +6,7 @@ import { linesOfCorpus } from './corpus_file.ts';
 import { INTERRUPTIONS } from './recoveries/interruptions.ts';
 import { playDrawn } from './recoveries/play_recovery.ts';
 import { RECOVERIES } from './recoveries/recoveries.ts';
-import { REQUESTS_AT_ALL_ENTRANCES } from './requests/requests.ts';
+import { CROWD } from './requests/requests.ts';
 import { type Played, playShortScenario, playSteps } from './run/short_run.ts';
 import { decodeShortScenario } from './scenario_file.ts';
 import { sceneFileNames } from './scene_files.ts';
@@ -17,10 +17,11 @@ import type { ShortScenario } from './short_scenario.ts';
 const REPLAYED_AT_ONCE = 8;
 const PARTS_OF_A_SEED = 16;
 /** Each part has one recovery, and they take turns. */
-const RECOVERY_PARTS_OF_A_SEED = 2 * RECOVERIES.length;
-const RECOVERIES_AT_ONCE = 6;
-/** Each part has one fault, and every kind of request. */
-const REQUEST_PARTS_OF_A_SEED = 2 * INTERRUPTIONS.length;
+const RECOVERY_PARTS_OF_A_SEED = 3 * RECOVERIES.length;
+const RECOVERIES_AT_ONCE = 4;
+/** Each part has one fault, and they take turns. */
+const REQUEST_PARTS_OF_A_SEED = 3 * INTERRUPTIONS.length;
+const REQUESTS_AT_ONCE = 5;
 const PART = /^(corpus|short scenarios|recoveries|requests) (\d+)$/;
 
 /** With a file's name after it, this names the part that plays its scenes. */
@@ -33,24 +34,27 @@ function corpus(): readonly string[] {
   return lines;
 }
 
-/** All parts of a seed, in the order of a blind hunt: those that find the most in their time come first. */
+/**
+ * All parts of a seed, in the order of a blind hunt. The kinds of parts take turns, so that a hunt's first minute meets every command
+ * and every fault. The corpus has its best scenarios first.
+ */
 export function partsWithShortOnes(seed: number): string[] {
   const named = (name: string, length: number): string[] =>
     Array.from({ length }, (_none, at) => `${name} ${at + 1}`);
-  const recoveries = named('recoveries', RECOVERY_PARTS_OF_A_SEED);
-  const replayed = named('corpus', seed === 1 ? Math.ceil(corpus().length / REPLAYED_AT_ONCE) : 0);
-  return [
-    ...new Set([
-      ...TRIAL_PARTS,
-      ...named('requests', REQUEST_PARTS_OF_A_SEED),
-      ...recoveries.slice(0, RECOVERIES.length),
-      ...replayed.slice(0, replayed.length / 3),
-      ...recoveries,
-      ...replayed,
-      ...named('short scenarios', PARTS_OF_A_SEED),
-      ...partsOf(String(seed)),
-    ]),
+  const worlds = partsOf(String(seed)).filter((part) => !TRIAL_PARTS.includes(part));
+  // Each with about the number of its parts in a minute.
+  const kinds: [string[], number][] = [
+    [TRIAL_PARTS, 2 * TRIAL_PARTS.length],
+    [named('requests', REQUEST_PARTS_OF_A_SEED), INTERRUPTIONS.length],
+    [named('recoveries', RECOVERY_PARTS_OF_A_SEED), RECOVERIES.length],
+    [named('corpus', seed === 1 ? Math.ceil(corpus().length / REPLAYED_AT_ONCE) : 0), 12],
+    [named('short scenarios', PARTS_OF_A_SEED), 3],
+    [worlds, 2],
   ];
+  return kinds
+    .flatMap(([parts, perMinute]) => parts.map((part, at) => ({ part, minute: (at + 0.5) / perMinute })))
+    .sort((one, other) => one.minute - other.minute)
+    .map(({ part }) => part);
 }
 
 export function sceneParts(): string[] {
@@ -83,8 +87,8 @@ function* runsOf(seed: string, part: string): Iterable<Played> {
   }
   if (name === 'requests') {
     const fault = INTERRUPTIONS[(Number(number) - 1) % INTERRUPTIONS.length];
-    for (const request of REQUESTS_AT_ALL_ENTRANCES)
-      yield playDrawn(new SimRandom(`${seed}/${part}/${request.name}`), playSteps, request, fault);
+    for (let at = 0; at < REQUESTS_AT_ONCE; at++)
+      yield playDrawn(new SimRandom(`${seed}/${part}/${at}`), playSteps, CROWD, fault);
     return;
   }
   for (const [at, way] of (

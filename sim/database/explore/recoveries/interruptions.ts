@@ -26,6 +26,8 @@ export interface Interruption {
 const ISOLATED_MS = 900;
 /** Enough for the other nodes to apply what is in flight. */
 const COMMIT_MS = 20;
+/** Longer than a stopping node waits for its requests. */
+const STALL_MS = 1500;
 
 /** For drawn runs, in which it need not be the same at each point. */
 export const ANY_FAULT: Interruption = {
@@ -49,6 +51,16 @@ export const INTERRUPTIONS: readonly Interruption[] = [
   { name: 'peer-restart', steps: ({ peer }) => restart('kill', [peer]) },
   { name: 'stop', mishap: 'slow', steps: ({ node }) => [{ fault: { kind: 'stop', node } }] },
   { name: 'peer-stop', mishap: 'late', steps: ({ peer }) => [{ fault: { kind: 'stop', node: peer } }] },
+  {
+    name: 'stop-in-stall',
+    *steps({ world, node, peer }) {
+      // The leader is heard, and commits nothing.
+      const followers = world.inService().flatMap(({ id }) => (id === world.leader() ? [] : id));
+      for (const id of followers) yield { fault: { kind: 'disk-hangs', node: id, of: 'log' } };
+      yield { fault: { kind: 'stop', node: followers.includes(node) ? node : peer } };
+      yield { waitMs: STALL_MS };
+    },
+  },
   { name: 'freeze', mishap: 'receiver pauses' },
   { name: 'peer-freeze', steps: ({ peer }) => [{ fault: { kind: 'pause', node: peer } }] },
   {

@@ -8,7 +8,7 @@ import { SimRandom } from '../../../env/random.ts';
 import type { World } from '../../world/world.ts';
 import { SERVED_MARK, unfinishedRecovery } from '../checks/majority.ts';
 import { blocks } from '../checks/waiting_calls.ts';
-import { REQUESTS_AT_ALL_ENTRANCES } from '../requests/requests.ts';
+import { CROWD } from '../requests/requests.ts';
 import type { Harness } from '../run/harness.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import type { Point } from '../run/state.ts';
@@ -24,16 +24,18 @@ const RECOVERY_MS = 20_000;
 const AFTERMATH_MS = 10;
 /** A fault may hide what a recovery leaves behind. */
 const UNINTERRUPTED_PERMILLE = 200;
+const CROWD_PERMILLE = 400;
 const PAIR_PERMILLE = 250;
 /** About how many points a subject may have, and how far apart a pair's faults may be. */
 const RECOVERY_POINTS = [20, 60, 200];
-const REQUEST_POINTS = [10, 25, 60];
-
-type Steps = (harness: Harness, random: SimRandom) => Iterable<Step>;
+const REQUEST_POINTS = [25, 60, 120];
 
 export interface Subject extends Recovery {
   /** Its points begin with the first of `steps`. */
-  readonly request?: Readonly<Record<'before' | 'steps' | 'after', Steps>>;
+  readonly request?: (
+    harness: Harness,
+    random: SimRandom,
+  ) => Record<'before' | 'steps' | 'after', Iterable<Step>>;
 }
 
 export interface Survey extends Played {
@@ -112,7 +114,7 @@ export function interrupt(occasion: Occasion, strikes: readonly Strike[], play: 
 export function playDrawn(
   random: SimRandom,
   play: Player = playSteps,
-  subject: Subject = random.pick(random.pick([RECOVERIES, REQUESTS_AT_ALL_ENTRANCES])),
+  subject: Subject = random.chance(CROWD_PERMILLE) ? CROWD : random.pick(RECOVERIES),
   first?: Interruption,
 ): Played {
   const isRequest = subject.request !== undefined;
@@ -143,20 +145,19 @@ function playSubject(
     drawSetup(subject, random),
   );
   return play({ noise, setup }, function* (harness) {
-    const { request } = subject;
+    const request = subject.request?.(harness, random);
     const traffic = new Traffic(harness, random);
     if (request === undefined) yield* traffic.answered([1, 2]);
     for (const { steps } of conditions) yield* steps?.(traffic, harness.state.world, random) ?? [];
-    for (const step of request?.before(harness, random) ??
-      subject.cause(traffic, harness.state.world, random)) {
+    for (const step of request?.before ?? subject.cause(traffic, harness.state.world, random)) {
       harness.state.marks.clear();
       yield step;
     }
-    yield* during({ harness, traffic, start: request?.steps(harness, random) ?? [] });
+    yield* during({ harness, traffic, start: request?.steps ?? [] });
     if (request !== undefined) {
       // The next request comes before the nodes know of the fault, while they react, or after that.
-      yield { pass: random.below(random.pick([1, 4, 30])) };
-      yield* request.after(harness, random);
+      yield { waitMs: random.pick([0, 10, 10, 300]) };
+      yield* request.after;
     }
     // Requests meet the recovery's end, but they would also hide a forgotten timer or report.
     else if (random.chance(500)) yield* traffic.inFlight();

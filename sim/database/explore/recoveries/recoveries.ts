@@ -46,7 +46,7 @@ function hostsOf({ machines }: World, shard: number): Machine[] {
 }
 
 /** After the split of five nodes, the balancer removes two of each shard's replicas. */
-function* awaitBalance(world: World): Iterable<Step> {
+export function* awaitBalance(world: World): Iterable<Step> {
   for (
     let left = BALANCER_WAITS;
     left > 0 && [0, 1].some((shard) => hostsOf(world, shard).length > 3);

@@ -146,6 +146,7 @@ export const HARMLESS_MAYBES = [
   'slow-script',
   'low-probe',
   'lone-round',
+  'relayed-in-pieces',
 ];
 export const DISTURBING_MAYBES = [
   'late-call',

@@ -6,7 +6,7 @@
  * messages carry an id, and a failure of the cluster is an error of the call, never a reply.
  */
 
-import { sometimes } from '../../../base/rare.ts';
+import { maybe, sometimes } from '../../../base/rare.ts';
 import { isPoint, isWrite, operationOf } from '../../../kv/operations/operation.ts';
 import { inPiecesIfLong, isInPieces } from '../../../kv/reads/long_answer.ts';
 import { DEFAULT_BUCKET, type Request } from '../../../kv/requests/request.ts';
@@ -400,8 +400,11 @@ export class Relay implements MessageSink {
 
 /** Whether the read was refused for a length that it may have in pieces. */
 function needsPieces(read: Request, result: Result): boolean {
-  if (result.type !== 'error' || isInPieces(read) || operationOf(read).list === null) return false;
-  return result.reason === 'answer-too-long' || result.reason === 'string-too-long';
+  const isTooLong =
+    result.type === 'error'
+      ? result.reason === 'answer-too-long' || result.reason === 'string-too-long'
+      : maybe('relayed-in-pieces');
+  return isTooLong && !isInPieces(read) && operationOf(read).list !== null;
 }
 
 /** A message's id contains the session. */
