@@ -192,7 +192,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
       'slow-sweep': random.pick([0, 1000]),
       'late-finish': random.pick([0, 500]),
       'prompt-forget': random.pick([0, 500]),
-      'slow-scan': random.pick([0, 0, 500]),
+      'slow-scan': random.pick(weights.subjects?.includes('search') ? [0, 500, 800] : [0, 0, 500]),
       'lone-round': random.fork('lone rounds').pick([0, 500, 1000]),
       'lost-coordinator': random.fork('lost coordinators').pick([0, 50, 300]),
     },
