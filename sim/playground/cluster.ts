@@ -6,9 +6,7 @@ import type { Configuration } from '../../src/raft/configuration.ts';
 import { hostOf, type Route } from '../database/world/faults/faults.ts';
 import type { Machine } from '../database/world/machine.ts';
 import { addressOf, identityOf } from '../database/world/members.ts';
-import { repeat } from '../database/world/profiles/profile.ts';
 import { SCENARIO_FORMAT } from '../database/world/scenario.ts';
-import { ShardSafety } from '../database/world/shards/shard_checks.ts';
 import { World } from '../database/world/world.ts';
 import { Recorder } from '../report/recorder.ts';
 import type { Action } from './actions.ts';
@@ -20,7 +18,6 @@ import { Prompt } from './prompt.ts';
 import { startTraffic } from './traffic.ts';
 import { LATENCY_US, SYNC_US, VISITOR, WORLD_OPTIONS } from './world_options.ts';
 
-const SHARD_CHECK_MS = 20;
 const OPERATOR_RETRY_MS = 1000;
 /** In thousandths of the file. A table starts with its data. */
 const FLIP_POSITION = 20;
@@ -224,8 +221,6 @@ export class Cluster {
       if (world.atlas.isInjured(id)) journal.add('fault', `Node ${id} stops: ${error.message}`);
       else world.fail('node failure', `node ${id} stopped: ${error.message}`);
     };
-    const safety = new ShardSafety(world);
-    repeat(world, SHARD_CHECK_MS, () => safety.check());
     const checkInvariants = scheduler.afterEach;
     scheduler.afterEach = () => {
       checkInvariants?.();

@@ -16,8 +16,9 @@ import { Trace } from '../../env/trace.ts';
 import type { Probe } from '../../report/probe.ts';
 import { FinalCheck } from './checks/final_check.ts';
 import { HistoryWatch } from './checks/history_watch.ts';
-import { Invariants } from './checks/invariants.ts';
+import type { Invariants } from './checks/invariants.ts';
 import { PowerCutWatch } from './checks/power_cut_watch.ts';
+import { RaftGroups } from './checks/raft_groups.ts';
 import type { SimClient } from './clients/client.ts';
 import type { Batch } from './clients/workload.ts';
 import { drawOptions } from './draw_options.ts';
@@ -60,7 +61,7 @@ export class World implements WorldState {
   readonly machines: Machine[] = [];
   readonly history = new History();
   readonly historyWatch: HistoryWatch;
-  readonly invariants: Invariants;
+  #raftGroups: RaftGroups;
   readonly atlas: Atlas;
   onElection: (node: number) => void = () => {};
   onMark: (node: number, name: string) => void = () => {};
@@ -124,8 +125,6 @@ export class World implements WorldState {
           });
     this.#connectProbe();
     this.members = new Members(this, nodes, spares);
-    this.invariants = new Invariants(nodes + spares);
-    this.invariants.onConfiguration = (...committed) => this.members.onCommitted(...committed);
     this.atlas = new Atlas({
       machines: nodes,
       spares,
@@ -133,25 +132,6 @@ export class World implements WorldState {
       random: this.random.fork('atlas'),
       filesOf: (machine) => this.machine(machine).disk.files(),
     });
-    this.historyWatch = new HistoryWatch({
-      history: this.history,
-      invariants: this.invariants,
-      workload: this.options.workload,
-    });
-    this.invariants.nowUs = () => this.scheduler.nowUs;
-    this.invariants.monotonicMsOf = (node) => {
-      const { process, clock, node: running } = this.machine(node);
-      return process.alive && running !== null && !running.isStopped ? clock.monotonicMs() : null;
-    };
-    this.invariants.mayBeDamaged = (node) => this.atlas.isInjured(node);
-    this.invariants.onVote = (node) => {
-      this.#powerCuts.consider(this.machine(node));
-      this.onVote(node);
-    };
-    this.invariants.onElection = (node) => {
-      this.#powerCuts.consider(this.machine(node));
-      this.onElection(node);
-    };
     this.network = this.#makeNetwork();
     this.addresses = Array.from({ length: nodes + spares }, (_none, at) => ({
       host: hostOf(at + 1),
@@ -164,6 +144,12 @@ export class World implements WorldState {
       onLine,
     });
     for (let id = 1; id <= nodes + spares; id++) this.machines.push(this.#makeMachine(id));
+    this.#raftGroups = this.#followGroups(this.machines);
+    this.historyWatch = new HistoryWatch({
+      history: this.history,
+      invariants: this.invariants,
+      workload: this.options.workload,
+    });
     // A spare stays off until the operator starts it.
     for (const { process } of this.machines.slice(nodes)) process.crash();
     this.#operator = new Operator(this);
@@ -176,6 +162,11 @@ export class World implements WorldState {
       this.#checkInvariants();
       this.finalCheck.look();
     };
+  }
+
+  /** Those of the first group. */
+  get invariants(): Invariants {
+    return this.#raftGroups.first;
   }
 
   get isScripted(): boolean {
@@ -197,6 +188,13 @@ export class World implements WorldState {
 
   machine(id: number): Machine {
     return this.machines[id - 1];
+  }
+
+  /** These machines start a new cluster from a backup, with a history of its own. No node of the old one may run any more. */
+  onRestored(machines: readonly Machine[]): void {
+    const { areValuesUnique } = this.invariants;
+    this.#raftGroups = this.#followGroups(machines);
+    this.invariants.areValuesUnique = areValuesUnique;
   }
 
   leader(): number | null {
@@ -316,6 +314,22 @@ export class World implements WorldState {
     return this.machines.filter(({ id }) => this.members.isMember(id) && !this.atlas.isDownForGood(id));
   }
 
+  #followGroups(machines: readonly Machine[]): RaftGroups {
+    const groups = new RaftGroups(this, machines);
+    // The operator, the nemesis and the power cuts know a node by the id of its machine.
+    if (machines.some(({ id }, at) => id !== at + 1)) return groups;
+    groups.first.onConfiguration = (...committed) => this.members.onCommitted(...committed);
+    groups.first.onVote = (node) => {
+      this.#powerCuts.consider(this.machine(node));
+      this.onVote(node);
+    };
+    groups.first.onElection = (node) => {
+      this.#powerCuts.consider(this.machine(node));
+      this.onElection(node);
+    };
+    return groups;
+  }
+
   #makeNetwork(): SimNetwork {
     const { surroundings } = this.options;
     return new SimNetwork({
@@ -366,17 +380,13 @@ export class World implements WorldState {
   }
 
   #checkInvariants(): void {
-    const { invariants } = this;
     try {
       for (const machine of this.machines) {
         if (!machine.process.hasRun) continue;
         machine.process.hasRun = false;
         if (machine.node === null) continue;
         this.#probe?.onNode(machine.id, machine.node);
-        if (!machine.isChecked) continue;
-        machine.disk.setLookedAt(true);
-        invariants.check(machine.id, machine.node);
-        machine.disk.setLookedAt(false);
+        if (machine.isChecked) this.#raftGroups.check(machine);
       }
     } catch (error) {
       this.fail('invariant', error instanceof Error ? error.message : String(error));

@@ -1,6 +1,6 @@
 /**
  * In each group, a follower has on disk all that the leader of its term counts for it. Raft's invariants notice a wrong count
- * only if it decides a commit, and only in the first group.
+ * only if it decides a commit.
  */
 
 import type { World } from '../../world/world.ts';

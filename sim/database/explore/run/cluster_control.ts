@@ -3,7 +3,6 @@
 import { PEER_REVISION } from '../../../../src/base/peer_revision.ts';
 import { startUpgrade } from '../../world/audit/upgrade.ts';
 import { compareReplicas } from '../../world/checks/replica_equality.ts';
-import { isDiskFault } from '../../world/faults/disk_faults.ts';
 import { faultProblem } from '../../world/faults/fault_shape.ts';
 import type { FaultAction } from '../../world/faults/faults.ts';
 import type { Machine } from '../../world/machine.ts';
@@ -91,9 +90,6 @@ export class ClusterControl {
     const [state, world] = [this.#state, this.#world];
     if (faultProblem({ ...fault }, world.machines.length) !== null) return;
     if ('node' in fault && !world.members.isWanted(fault.node)) return;
-    // The injuries and configurations of replaced data directories are not tracked.
-    const needsTracking = isDiskFault(fault) || (fault.kind === 'command' && fault.text === 'MEMBER LIST');
-    if (needsTracking && !world.machine(fault.node).isChecked) return;
     if (fault.kind === 'command') {
       if (fault.text.startsWith('SHARD') && state.setup.splits === undefined) return;
       state.isRearranged ||= fault.text.includes(' ');

@@ -1,7 +1,4 @@
-/**
- * Replaces the data directories of a short scenario's nodes. Their logs then begin at an index that no node was seen to commit, so
- * the checks of Raft end. The oracle and the comparison of replicas go on.
- */
+/** Replaces the data directories of a short scenario's nodes. */
 
 import { fetchBackup } from '../../../../src/backup/fetch_backup.ts';
 import { restoreNode } from '../../../../src/backup/restore/restore_node.ts';
@@ -71,14 +68,17 @@ export function restoreFromBackup(state: RunState): void {
       copyToOtherDisk(operator, BACKUP, disk);
       return restoreNode(BACKUP, new Target(disk, DATA), { ...QUIET, disk, clock: machine.clock, member });
     });
+  world.onRestored(world.machines);
   const { options } = hooks;
   hooks.options = (machine) => ({ ...options(machine), ...restoredNodeOptions(machine) });
   for (const machine of machines) world.lifecycle.boot(machine);
 }
 
 function replaceData(state: RunState, machine: Machine, task: (disk: Disk) => Steps<unknown>): void {
+  // This is no injury, because all nodes begin anew.
   machine.isChecked = false;
   machine.disk.wipe();
+  machine.isChecked = true;
   runTask(state, machine, task);
 }
 

@@ -16,7 +16,6 @@ import { readsOfAll } from '../../world/oracle/reads_of_all.ts';
 import { repeat } from '../../world/profiles/profile.ts';
 import type { RunResult } from '../../world/result.ts';
 import { type Scenario, scenarioWithoutEvents } from '../../world/scenario.ts';
-import { ShardSafety } from '../../world/shards/shard_checks.ts';
 import { World } from '../../world/world.ts';
 import { awaitLostAnswers, leftoverOf, vectorHolderOf } from '../checks/at_rest.ts';
 import { ClusterTime } from '../checks/cluster_time.ts';
@@ -128,7 +127,6 @@ class ShortRun {
 
   constructor(state: RunState, plainReplies: PlainReplies) {
     const harness = new Harness(state);
-    const safety = new ShardSafety(state.world);
     this.#state = state;
     this.#plainReplies = plainReplies;
     this.harness = harness;
@@ -141,7 +139,6 @@ class ShortRun {
       for (const watch of [harness.waiting, harness.unknownOutcomes, harness.refusals, ...watches])
         watch.look();
       checkMatchIndices(state.world);
-      if (state.hasMasters) safety.check();
     });
   }
 

@@ -62,12 +62,11 @@ class BackupTrial {
     run.hooks.options = (machine) => ({
       store,
       snapshots: { logTailEntries: null },
-      ...(!machine.isChecked && restoredNodeOptions(machine)),
+      ...(this.#new.includes(machine) && restoredNodeOptions(machine)),
     });
     this.#old = run.machines.slice(0, OLD);
     // Skip the first spare machine: it is only added as a member of the old cluster, and never starts.
     this.#new = run.machines.slice(OLD + 1);
-    for (const machine of this.#new) machine.isChecked = false;
   }
 
   run(): void {
@@ -245,6 +244,7 @@ class BackupTrial {
         });
       });
     }
+    this.#run.world.onRestored(this.#new);
     for (const life of ['first', 'second']) {
       this.#run.boot(...this.#new);
       const caller = this.#run.call(this.#run.settle());

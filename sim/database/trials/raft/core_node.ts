@@ -160,6 +160,6 @@ export class CoreNode {
 
   #observe(): FollowedNode {
     const { raft, log, hardState } = this;
-    return { replica: { raft, appliedIndex: 0 }, groupLog: log, hardState };
+    return { replica: { raft, appliedIndex: 0 }, log, hardState };
   }
 }

@@ -52,9 +52,7 @@ export function sendThrough(
     const { error } = outcome;
     if (!(error instanceof DriverError)) throw error;
     const { code, message, mayHaveApplied } = error;
-    // On a store that a tool has made, the first attempt may have had no lane.
-    const hasLanes = audit.world.machines.every(({ isChecked }) => isChecked);
-    if (code === 'UNKNOWN_OUTCOME' && hasScript(request.action) && hasLanes)
+    if (code === 'UNKNOWN_OUTCOME' && hasScript(request.action))
       audit.world.fail('unknown outcome', `a driver has not repeated ${call}: ${message}`);
     // A driver cannot repeat PUBLISH, and the node may not know what an earlier attempt did.
     if (code === 'UNKNOWN_OUTCOME' || (code in PREFIXES && code !== 'SCRIPT' && mayHaveApplied))

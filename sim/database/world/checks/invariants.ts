@@ -1,5 +1,5 @@
 /**
- * Checks Raft's safety properties (thesis, figure 3.2) after every event, against the history of all nodes:
+ * Checks Raft's safety properties (thesis, figure 3.2) in one group after every event, against the history of all nodes:
  *
  * - election safety: a term has at most one leader;
  * - log matching: logs with the same term at an index are equal up to that index;
@@ -14,13 +14,15 @@
  * - a write that may have taken effect is not proposed again (`write_ledger.ts`);
  * - a process never lowers its term, commit index or applied index, and votes once per term.
  *
+ * The history begins where the log of the first replica does, which for a shard or a restored store is not at index 0.
  * Only the changes since the last event are examined, so a step costs a few comparisons.
  */
 import { CorruptionError, DiskError } from '../../../../src/base/errors.ts';
 import { equalBytes } from '../../../../src/codec/bytes.ts';
 import { crc32 } from '../../../../src/codec/crc32.ts';
 import { decodeWrite } from '../../../../src/kv/operations/write_codec.ts';
-import { type Entry, EntryKind } from '../../../../src/log/entry.ts';
+import { shardOfGroup } from '../../../../src/kv/shard/shard_group.ts';
+import { type Entry, EntryKind, type GroupId } from '../../../../src/log/entry.ts';
 import type { GroupLog } from '../../../../src/log/group_log.ts';
 import type { Store } from '../../../../src/lsm/store.ts';
 import {
@@ -30,7 +32,8 @@ import {
 } from '../../../../src/raft/configuration.ts';
 import type { HardStateFile } from '../../../../src/replica/hard_state_file.ts';
 import type { Replica } from '../../../../src/replica/replica.ts';
-import { wrongConfiguration } from './member_rules.ts';
+import { FIRST_GROUP } from '../../../../src/server/options/node_options.ts';
+import { wrongConfiguration, wrongNumbers } from './member_rules.ts';
 import { WriteLedger } from './write_ledger.ts';
 
 export class InvariantViolation extends Error {
@@ -47,7 +50,7 @@ export class InvariantViolation extends Error {
 export interface FollowedNode {
   readonly replica: Pick<Replica, 'raft' | 'appliedIndex'> &
     Partial<Pick<Replica, 'isStopped' | 'isInstalling'>>;
-  readonly groupLog: Pick<
+  readonly log: Pick<
     GroupLog,
     'firstIndex' | 'lastIndex' | 'lastTerm' | 'durableIndex' | 'termAt' | 'entry' | 'damage'
   >;
@@ -60,6 +63,14 @@ export interface FollowedNode {
 interface EntryFingerprint {
   readonly prevTerm: number;
   readonly checksum: number;
+}
+
+interface CommittedEntry {
+  readonly term: number;
+  /** The term in which it was first seen committed, which may be later than its own. */
+  readonly inTerm: number;
+  /** The virtual time of that moment. */
+  readonly atUs: number;
 }
 
 /** A configuration, with the position of its log entry. */
@@ -77,10 +88,11 @@ class LastCheckedState {
   commitIndex = 0;
   appliedIndex = 0;
   isLeader = false;
-  /** Terms of the node's log by index; position 0 is unused. */
-  readonly terms: number[] = [0];
+  /** Terms of the node's log by index. */
+  readonly terms = new Map<number, number>();
   /** The index before the log's first entry. */
   base = 0;
+  lastIndex = 0;
   durableIndex = 0;
   /** The term and vote that the node considers durable. */
   durableTerm = 0;
@@ -91,16 +103,16 @@ class LastCheckedState {
 }
 
 export class Invariants {
+  readonly #group: GroupId;
   readonly #shadows: LastCheckedState[];
   readonly #leaders = new Map<number, number>();
   /** Every entry seen, by index and then by term. */
-  readonly #entries: Map<number, EntryFingerprint>[] = [new Map()];
-  /** Terms of the committed entries by index; position 0 is unused. */
-  readonly #committed: number[] = [0];
-  /** The term in which each entry was first seen committed, which may be later than the entry's own. */
-  readonly #committedIn: number[] = [0];
-  /** The virtual time at which each entry was first seen committed. */
-  readonly #committedAtUs: number[] = [0];
+  readonly #entries = new Map<number, Map<number, EntryFingerprint>>();
+  /** By index. Empty until a replica has shown where the history begins. */
+  readonly #committed = new Map<number, CommittedEntry>();
+  /** The index before the history's first entry. */
+  #origin = 0;
+  #commitIndex = 0;
   readonly #writes = new WriteLedger();
   /** Every configuration seen in any log, by ascending index. */
   readonly #configurations: KnownConfiguration[] = [];
@@ -124,19 +136,20 @@ export class Invariants {
   /** Called when a leader commits a configuration. */
   onConfiguration: (configuration: Configuration, leader: number) => void = () => {};
 
-  constructor(nodes: number) {
+  constructor(nodes: number, group: GroupId = FIRST_GROUP) {
+    this.#group = group;
     this.#shadows = Array.from({ length: nodes }, () => new LastCheckedState());
   }
 
   get commitIndex(): number {
-    return this.#committed.length - 1;
+    return this.#commitIndex;
   }
 
   /** The index of the first committed entry that writes this value, or null. */
   committedIndexOf(bucket: string, key: string, value: string): number | null {
     let first: number | null = null;
     for (const { index, term } of this.#writes.placesOf(bucket, key, value)) {
-      if (this.#committed[index] === term && (first === null || index < first)) first = index;
+      if (this.committedTermAt(index) === term && (first === null || index < first)) first = index;
     }
     return first;
   }
@@ -146,7 +159,7 @@ export class Invariants {
     const pending = this.#configurations.filter(
       ({ index, term }) =>
         index > this.commitIndex &&
-        this.#shadows.some(({ terms }, at) => terms[index] === term && isHolder(at + 1)),
+        this.#shadows.some(({ terms }, at) => terms.get(index) === term && isHolder(at + 1)),
     );
     return pending.map(({ configuration }) => configuration);
   }
@@ -154,13 +167,14 @@ export class Invariants {
   /** The configuration in force at this committed index, and all later ones seen in any log. */
   configurationsSince(index: number): Configuration[] {
     const later = this.#configurations.filter((known) => known.index > index);
-    const inForce = this.#configurationIn(this.#committed, index)?.configuration ?? this.#founders;
+    const inForce =
+      this.#configurationIn({ get: this.committedTermAt }, index)?.configuration ?? this.#founders;
     return [...(inForce === null ? [] : [inForce]), ...later.map(({ configuration }) => configuration)];
   }
 
   /** True if only one leader was elected before the first commit, so the cluster's time started from a single wall clock. */
   get hasOneTime(): boolean {
-    return this.commitIndex > 0 && this.#foundingLeaders === 1;
+    return this.commitIndex > this.#origin && this.#foundingLeaders === 1;
   }
 
   /** True if an entry after the commit index writes this value. */
@@ -174,13 +188,14 @@ export class Invariants {
    */
   committedAtUs(bucket: string, key: string, value: string): number | null {
     const index = this.committedIndexOf(bucket, key, value);
-    return index === null ? null : (this.#committedAtUs[index] ?? null);
+    return index === null ? null : (this.#committed.get(index)?.atUs ?? null);
   }
 
   /** @param id Starts at 1. */
   check(id: number, subject: FollowedNode): void {
     const shadow = this.#shadows[id - 1];
     const { raft } = subject.replica;
+    if (this.#committed.size === 0 && !this.#begin(subject.log)) return;
     const isNew = shadow.subject !== subject;
     if (isNew) this.#onRestart(id, shadow, subject);
     const { term, vote, role, commitIndex } = raft;
@@ -188,9 +203,9 @@ export class Invariants {
     const mayHaveLed = role === 'leader' || shadow.isLeader;
     const isOfTerm = term === shadow.term;
     if (term !== shadow.term || vote !== shadow.vote) {
-      if (term < shadow.term) fail('terms only rise', { id, from: shadow.term, to: term });
+      if (term < shadow.term) this.#fail('terms only rise', { id, from: shadow.term, to: term });
       if (term === shadow.term && shadow.vote !== null) {
-        fail('one vote a term', { id, term, first: shadow.vote, second: vote });
+        this.#fail('one vote a term', { id, term, first: shadow.vote, second: vote });
       }
       const hasVoted = !isNew && vote !== null && (term > shadow.term || shadow.vote === null);
       shadow.term = term;
@@ -199,16 +214,16 @@ export class Invariants {
     }
     // A leader may have appended the next configuration in this same event.
     const inForce = [shadow.configuration ?? raft.configuration, raft.configuration];
-    this.#checkLog(id, shadow, subject.groupLog);
+    this.#checkLog(id, shadow, subject.log);
     this.#checkConfiguration(id, shadow, subject);
     const { durable } = subject.hardState;
-    shadow.durableIndex = subject.groupLog.durableIndex;
+    shadow.durableIndex = subject.log.durableIndex;
     shadow.durableTerm = durable.term;
     shadow.durableVote = durable.vote;
     if (commitIndex > this.commitIndex && !mayHaveLed)
-      fail('only a leader commits', { id, commitIndex, term });
-    if (commitIndex > this.commitIndex && isOfTerm && subject.groupLog.termAt(commitIndex) !== term)
-      fail('entries of earlier terms are committed by one of this term', { id, commitIndex, term });
+      this.#fail('only a leader commits', { id, commitIndex, term });
+    if (commitIndex > this.commitIndex && isOfTerm && subject.log.termAt(commitIndex) !== term)
+      this.#fail('entries of earlier terms are committed by one of this term', { id, commitIndex, term });
     if (commitIndex !== shadow.commitIndex) this.#checkCommit(id, subject, commitIndex, inForce);
     shadow.isLeader = role === 'leader';
     if (role === 'leader' && this.#leaders.get(term) !== id) this.#checkLeader(id, term, subject, inForce);
@@ -216,17 +231,26 @@ export class Invariants {
     // Raft's commit index can trail an installed snapshot in two cases: the node stops during the installation, or it must
     // install again because the snapshot's configuration is unreadable.
     if (applied > commitIndex && !isStopped && !isInstalling)
-      fail('only committed entries are applied', { id, applied, commitIndex });
+      this.#fail('only committed entries are applied', { id, applied, commitIndex });
     if (applied < shadow.appliedIndex) {
-      fail('what is applied stays so', { id, from: shadow.appliedIndex, to: applied });
+      this.#fail('what is applied stays so', { id, from: shadow.appliedIndex, to: applied });
     }
     shadow.appliedIndex = applied;
     // A snapshot is installed as durable tables; the log may be behind them for a while.
     const keptIndex = Math.max(shadow.durableIndex, subject.store?.flushedIndex ?? 0);
     if (applied > keptIndex && !this.mayBeDamaged(id)) {
-      fail('only durable entries are applied', { id, applied, durableIndex: shadow.durableIndex });
+      this.#fail('only durable entries are applied', { id, applied, durableIndex: shadow.durableIndex });
     }
     if (term < this.#latestTerm && role === 'leader') this.#checkLease(id);
+  }
+
+  /** Returns false for the empty replica of a shard, which waits for a snapshot. */
+  #begin(log: FollowedNode['log']): boolean {
+    if (this.#group !== FIRST_GROUP && log.lastIndex === 0) return false;
+    this.#origin = log.firstIndex - 1;
+    this.#commitIndex = this.#origin;
+    this.#committed.set(this.#origin, { term: log.termAt(this.#origin), inTerm: 0, atUs: 0 });
+    return true;
   }
 
   #onRestart(id: number, shadow: LastCheckedState, subject: FollowedNode): void {
@@ -238,55 +262,59 @@ export class Invariants {
     shadow.vote = null;
     // A crash may lower the term, because a term that was not durable was never sent.
     shadow.term = 0;
-    shadow.terms.length = 1;
+    shadow.terms.clear();
     shadow.base = 0;
+    shadow.lastIndex = 0;
   }
 
-  #checkKept(id: number, shadow: LastCheckedState, { groupLog, hardState }: FollowedNode): void {
+  #checkKept(id: number, shadow: LastCheckedState, { log, hardState }: FollowedNode): void {
     const { durableIndex, durableTerm, durableVote } = shadow;
     const { term, vote } = hardState.durable;
     if (term < durableTerm || (term === durableTerm && durableVote !== null && vote !== durableVote)) {
-      fail('term and vote are kept', { id, durableTerm, durableVote, term, vote });
+      this.#fail('term and vote are kept', { id, durableTerm, durableVote, term, vote });
     }
     // A node that knows it lost entries is fenced: it no longer votes or acknowledges as if it had them.
-    if (groupLog.damage.isFenced && this.mayBeDamaged(id)) return;
-    const { firstIndex, lastIndex } = groupLog;
+    // So is a shard that returns to a node, unless its earlier replica never had a term.
+    if ((log.damage.isFenced || term === 0) && (this.mayBeDamaged(id) || this.#group !== FIRST_GROUP)) return;
+    const { firstIndex, lastIndex } = log;
     // A restart may finish installing a snapshot that replaces an uncommitted entry. By log matching, the entries after that
     // one were not committed either.
     const base = firstIndex - 1;
-    const replaced = this.#committed[base];
-    if (base <= durableIndex && replaced !== undefined && replaced !== shadow.terms[base]) return;
+    const replaced = this.committedTermAt(base);
+    if (base <= durableIndex && replaced !== null && replaced !== (shadow.terms.get(base) ?? replaced))
+      return;
     for (let index = firstIndex; index <= durableIndex; index++) {
-      const found = index <= lastIndex ? groupLog.termAt(index) : null;
-      const before = shadow.terms[index];
-      if (found !== before) fail('durable entries are kept', { id, index, term: before, found, lastIndex });
+      const found = index <= lastIndex ? log.termAt(index) : null;
+      const before = shadow.terms.get(index);
+      if (found !== before)
+        this.#fail('durable entries are kept', { id, index, term: before, found, lastIndex });
     }
   }
 
-  #checkLog(id: number, shadow: LastCheckedState, log: FollowedNode['groupLog']): void {
+  #checkLog(id: number, shadow: LastCheckedState, log: FollowedNode['log']): void {
     const { terms } = shadow;
     const last = log.lastIndex;
     const base = log.firstIndex - 1;
     // Entries before the log's start are committed, even if a snapshot replaced different ones.
-    for (let index = shadow.base + 1; index <= base; index++)
-      terms[index] = this.#committed[index] ?? log.termAt(base);
+    for (let index = Math.max(shadow.base + 1, this.#origin); index <= base; index++)
+      terms.set(index, this.committedTermAt(index) ?? log.termAt(base));
     shadow.base = base;
-    let from = Math.min(last, terms.length - 1);
-    if (from === last && terms.length - 1 === last && terms[last] === log.lastTerm) return;
-    while (from > base && terms[from] !== log.termAt(from)) from--;
-    terms.length = from + 1;
-    terms[from] = log.termAt(from);
+    if (shadow.lastIndex === last && terms.get(last) === log.lastTerm) return;
+    let from = Math.max(base, Math.min(last, shadow.lastIndex));
+    while (from > base && terms.get(from) !== log.termAt(from)) from--;
+    for (let index = shadow.lastIndex; index > from; index--) terms.delete(index);
+    shadow.lastIndex = last;
+    terms.set(from, log.termAt(from));
     for (let index = from + 1; index <= last; index++) {
       const entry = this.#read(id, log, index);
-      if (entry !== null) {
-        this.#checkEntry(id, entry, { prevTerm: terms[index - 1], checksum: crc32(entry.payload) });
-      }
-      terms.push(log.termAt(index));
+      if (entry !== null)
+        this.#checkEntry(id, entry, { prevTerm: log.termAt(index - 1), checksum: crc32(entry.payload) });
+      terms.set(index, log.termAt(index));
     }
   }
 
   /** Returns null for an unreadable entry on a node whose disk may be damaged. */
-  #read(id: number, log: FollowedNode['groupLog'], index: number): Entry | null {
+  #read(id: number, log: FollowedNode['log'], index: number): Entry | null {
     try {
       return log.entry(index);
     } catch (error) {
@@ -298,21 +326,22 @@ export class Invariants {
 
   #checkEntry(id: number, entry: Entry, mark: EntryFingerprint): void {
     const { index, term } = entry;
-    while (this.#entries.length <= index) this.#entries.push(new Map());
-    const known = this.#entries[index].get(term);
+    const byTerm = this.#entries.get(index) ?? new Map<number, EntryFingerprint>();
+    const known = byTerm.get(term);
     if (known === undefined) {
-      this.#entries[index].set(term, mark);
-      if (entry.kind === EntryKind.Command) this.#checkWrite(id, entry);
+      this.#entries.set(index, byTerm.set(term, mark));
+      // A shard may refuse an entry whose key is locked, and the write is then proposed again.
+      if (entry.kind === EntryKind.Command && this.#group === FIRST_GROUP) this.#checkWrite(id, entry);
       else if (entry.kind === EntryKind.Configuration) this.#onConfigurationEntry(id, entry);
     } else if (known.checksum !== mark.checksum || known.prevTerm !== mark.prevTerm) {
-      fail('log matching', { id, index, term, known, found: mark });
+      this.#fail('log matching', { id, index, term, known, found: mark });
     }
   }
 
   #checkWrite(id: number, { index, term, payload }: Entry): void {
     const { write } = decodeWrite(payload);
     const problem = this.#writes.onEntry(index, term, write, this.committedTermAt, this.commitIndex);
-    if (problem !== null && this.areValuesUnique) fail('each write is proposed once', { id, problem });
+    if (problem !== null && this.areValuesUnique) this.#fail('each write is proposed once', { id, problem });
   }
 
   /** Checks a configuration entry when it first appears in any log. */
@@ -325,23 +354,18 @@ export class Invariants {
       // Check only the leader that appended the entry. After a restart, its commit index of that time is lost.
       const isByLeader = role === 'leader' && current === term;
       if (isByLeader && known.index > commitIndex)
-        fail('one configuration is changed at a time', { id, index, before: known.index, commitIndex });
+        this.#fail('one configuration is changed at a time', { id, index, before: known.index, commitIndex });
     }
     const before = known?.configuration ?? this.#founders;
     if (before !== null) {
-      this.#checkNumbers(id, before, configuration);
-      const why = wrongConfiguration(before, configuration);
-      if (why !== null) fail('one member is changed at a time', { id, index, why, before, configuration });
+      // Shards take their members' ids from the first group.
+      const why =
+        wrongConfiguration(before, configuration) ??
+        (this.#group === FIRST_GROUP ? wrongNumbers(before, configuration) : null);
+      if (why !== null)
+        this.#fail('one member is changed at a time', { id, index, why, before, configuration });
     }
     this.#noteConfiguration(index, term, configuration);
-  }
-
-  #checkNumbers(id: number, before: Configuration, after: Configuration): void {
-    const { lastId } = before;
-    const isNew = (node: number): boolean => before.members.every((member) => member.id !== node);
-    const again = after.members.filter((member) => member.id <= lastId && isNew(member.id));
-    if (again.length > 0 || after.lastId < lastId)
-      fail('no number is given twice', { id, lastId, again, after: after.lastId });
   }
 
   #noteConfiguration(index: number, term: number, configuration: Configuration): void {
@@ -350,8 +374,8 @@ export class Invariants {
     this.#configurations.splice(at, 0, { index, term, configuration });
   }
 
-  #checkConfiguration(id: number, shadow: LastCheckedState, { replica, groupLog }: FollowedNode): void {
-    const expected = this.#configurationIn(shadow.terms, groupLog.lastIndex);
+  #checkConfiguration(id: number, shadow: LastCheckedState, { replica, log }: FollowedNode): void {
+    const expected = this.#configurationIn(shadow.terms, log.lastIndex);
     const { configuration } = replica.raft;
     if (configuration === shadow.configuration && expected === shadow.expected) return;
     shadow.configuration = configuration;
@@ -365,20 +389,23 @@ export class Invariants {
     const { index, configuration: said } = expected ?? { index: 0, configuration: this.#founders };
     if (said === null || sameConfiguration(configuration, said)) return;
     if (expected === null && configuration.members.length === 0) return;
-    fail('a node goes by the last configuration of its log', { id, index, said, found: configuration });
+    this.#fail('a node goes by the last configuration of its log', { id, index, said, found: configuration });
   }
 
   /** The last configuration entry up to `lastIndex`, or null if the founding one applies. */
-  #configurationIn(terms: readonly number[], lastIndex: number): KnownConfiguration | null {
+  #configurationIn(
+    terms: { get(index: number): number | null | undefined },
+    lastIndex: number,
+  ): KnownConfiguration | null {
     for (let at = this.#configurations.length - 1; at >= 0; at--) {
       const known = this.#configurations[at];
-      if (known.index <= lastIndex && terms[known.index] === known.term) return known;
+      if (known.index <= lastIndex && terms.get(known.index) === known.term) return known;
     }
     return null;
   }
 
   /** The term of the committed entry at `index`, or null if there is none yet. */
-  readonly committedTermAt = (index: number): number | null => this.#committed[index] ?? null;
+  readonly committedTermAt = (index: number): number | null => this.#committed.get(index)?.term ?? null;
 
   #checkCommit(
     id: number,
@@ -388,19 +415,18 @@ export class Invariants {
   ): void {
     const shadow = this.#shadows[id - 1];
     if (commitIndex < shadow.commitIndex) {
-      fail('the commit index only rises', { id, from: shadow.commitIndex, to: commitIndex });
+      this.#fail('the commit index only rises', { id, from: shadow.commitIndex, to: commitIndex });
     }
-    const first = Math.max(shadow.commitIndex + 1, subject.groupLog.firstIndex - 1, 1);
+    const first = Math.max(shadow.commitIndex + 1, subject.log.firstIndex - 1, this.#origin);
     for (let index = first; index <= commitIndex; index++) {
-      const term = subject.groupLog.termAt(index);
-      if (index >= this.#committed.length) {
+      const term = subject.log.termAt(index);
+      if (index > this.#commitIndex) {
         this.#checkQuorum(id, index, term, inForce);
-        this.#committed.push(term);
-        this.#committedIn.push(subject.replica.raft.term);
-        this.#committedAtUs.push(this.nowUs());
+        this.#committed.set(index, { term, inTerm: subject.replica.raft.term, atUs: this.nowUs() });
+        this.#commitIndex = index;
         this.#reportConfiguration(id, index, term);
-      } else if (this.#committed[index] !== term) {
-        fail('state machine safety', { id, index, term, committedTerm: this.#committed[index] });
+      } else if (this.committedTermAt(index) !== term) {
+        this.#fail('state machine safety', { id, index, term, committedTerm: this.committedTermAt(index) });
       }
     }
     shadow.commitIndex = commitIndex;
@@ -416,7 +442,7 @@ export class Invariants {
     const has = (voter: number): boolean => this.#holds(voter, index, term);
     if (inForce.some((configuration) => isMajority(configuration, has))) return;
     const { voters, outgoing } = inForce[0];
-    fail('what is committed is durable on a majority', {
+    this.#fail('what is committed is durable on a majority', {
       id,
       index,
       term,
@@ -428,14 +454,14 @@ export class Invariants {
 
   #holds(id: number, index: number, term: number): boolean {
     const { durableIndex, terms } = this.#shadows[id - 1];
-    return (durableIndex >= index && terms[index] === term) || this.mayBeDamaged(id);
+    return (durableIndex >= index && terms.get(index) === term) || this.mayBeDamaged(id);
   }
 
   #checkVotes(id: number, term: number, inForce: readonly Configuration[]): void {
     const has = (voter: number): boolean => this.#mayHaveVoted(voter, term, id);
     if (inForce.some((configuration) => isMajority(configuration, has))) return;
     const { voters, outgoing } = inForce[0];
-    fail('a leader has durable votes of a majority', {
+    this.#fail('a leader has durable votes of a majority', {
       id,
       term,
       voters,
@@ -455,31 +481,35 @@ export class Invariants {
     const raft = this.#shadows[id - 1].subject?.replica.raft;
     if (nowMs === null || raft === undefined || raft.term >= this.#latestTerm || !raft.holdsLeaseAt(nowMs))
       return;
-    fail('the holder of a lease is the only leader', { id, term: raft.term, laterTerm: this.#latestTerm });
+    this.#fail('the holder of a lease is the only leader', {
+      id,
+      term: raft.term,
+      laterTerm: this.#latestTerm,
+    });
   }
 
-  #checkLeader(
-    id: number,
-    term: number,
-    { groupLog: log }: FollowedNode,
-    inForce: readonly Configuration[],
-  ): void {
+  #checkLeader(id: number, term: number, { log }: FollowedNode, inForce: readonly Configuration[]): void {
     const other = this.#leaders.get(term);
-    if (other !== undefined) fail('election safety', { term, leaders: [other, id] });
+    if (other !== undefined) this.#fail('election safety', { term, leaders: [other, id] });
     this.elections++;
     this.#leaders.set(term, id);
-    if (this.commitIndex === 0) this.#foundingLeaders++;
+    if (this.commitIndex === this.#origin) this.#foundingLeaders++;
     this.#latestTerm = Math.max(this.#latestTerm, term);
     this.#checkVotes(id, term, inForce);
     for (let node = 1; node <= this.#shadows.length; node++) this.#checkLease(node);
-    for (let index = Math.max(1, log.firstIndex - 1); index < this.#committed.length; index++) {
+    for (let index = Math.max(this.#origin, log.firstIndex - 1); index <= this.#commitIndex; index++) {
+      const committed = this.#committed.get(index);
       // Skip entries committed in this or later terms: an election can finish after a later leader has committed more.
-      if (this.#committedIn[index] >= term) continue;
-      if (index > log.lastIndex || log.termAt(index) !== this.#committed[index]) {
-        fail('leader completeness', { id, term, index, committedTerm: this.#committed[index] });
-      }
+      if (committed === undefined || committed.inTerm >= term) continue;
+      if (index > log.lastIndex || log.termAt(index) !== committed.term)
+        this.#fail('leader completeness', { id, term, index, committedTerm: committed.term });
     }
     this.onElection(id);
+  }
+
+  #fail(invariant: string, details: Readonly<Record<string, unknown>>): never {
+    const shard = shardOfGroup(this.#group);
+    throw new InvariantViolation(invariant, shard === null ? details : { shard, ...details });
   }
 }
 
@@ -490,8 +520,4 @@ function isMajority({ voters, outgoing }: Configuration, has: (voter: number) =>
 
 function sameConfiguration(a: Configuration, b: Configuration): boolean {
   return equalBytes(encodeConfiguration(a), encodeConfiguration(b));
-}
-
-function fail(invariant: string, details: Readonly<Record<string, unknown>>): never {
-  throw new InvariantViolation(invariant, details);
 }

@@ -21,6 +21,15 @@ export function wrongConfiguration(before: Configuration, after: Configuration):
   );
 }
 
+/** The group that assigns ids gives each new member the next one. */
+export function wrongNumbers(before: Configuration, after: Configuration): string | null {
+  const added = memberSteps(before, after).find(
+    ({ id, from }) => from === 'none' && id !== before.lastId + 1,
+  );
+  if (added !== undefined) return `node ${added.id} was given a number out of turn`;
+  return after.lastId < before.lastId ? 'the last id has fallen' : null;
+}
+
 /** Lists the members whose role differs. A leaving member counts as removed. */
 export function memberSteps(before: Configuration, after: Configuration): MemberStep[] {
   const ids = new Set([...before.members, ...after.members].map(({ id }) => id));
@@ -72,7 +81,6 @@ function newChangeProblem(before: Configuration, after: Configuration): string |
   for (const { id, from, to } of steps) {
     const isAllowed = to === 'none' || (from === 'none' ? to === 'learner' : to === 'voter');
     if (!isAllowed) return `node ${id} was ${from} and is ${to}`;
-    if (from === 'none' && id !== before.lastId + 1) return `node ${id} was given a number out of turn`;
   }
   const changesVoters = steps.some(({ from, to }) => from === 'voter' || to === 'voter');
   if (!haveSameIds(after.outgoing, changesVoters ? before.voters : []))

@@ -1,6 +1,5 @@
 /** Checks of the shards themselves, apart from what clients see. */
 import { CorruptionError } from '../../../../src/base/errors.ts';
-import { crc32 } from '../../../../src/codec/crc32.ts';
 import { hasKey, SLOTS } from '../../../../src/codec/slots.ts';
 import { keysIn } from '../../../../src/kv/records/collections.ts';
 import { keyInStoreKey, userRange } from '../../../../src/kv/records/key_space.ts';
@@ -23,43 +22,6 @@ function replicasOn(machines: readonly Machine[]): Replica[] {
       shard.hosted === null ? [] : [{ machine, shard, hosted: shard.hosted }],
     );
   });
-}
-
-/** Raft's safety in each shard: a term has one leader, an index one committed entry, and a node votes once per term. */
-export class ShardSafety {
-  readonly #world: WorldState;
-  readonly #facts = new Map<string, number>();
-  readonly #checkedIndex = new WeakMap<HostedGroup, number>();
-
-  constructor(world: WorldState) {
-    this.#world = world;
-  }
-
-  check(): void {
-    for (const { machine, shard, hosted } of replicasOn(this.#world.machines)) {
-      const { log, replica, hardState } = hosted;
-      const { term, vote } = hardState.durable;
-      const name = `shard ${shard.first}:`;
-      if (replica.isLeader) this.#hold(`${name} the leader of term ${replica.raft.term}`, machine.id);
-      if (vote !== null) this.#hold(`${name} the vote of node ${machine.id} in term ${term}`, vote);
-      const from = Math.max(log.firstIndex, (this.#checkedIndex.get(hosted) ?? 0) + 1);
-      // Reading the log could set off an armed disk fault.
-      machine.disk.setLookedAt(true);
-      for (let index = from; index <= replica.raft.commitIndex; index++) {
-        this.#hold(`${name} the term of entry ${index}`, log.termAt(index));
-        if (!this.#world.atlas.isInjured(machine.id))
-          this.#hold(`${name} the checksum of entry ${index}`, crc32(log.entry(index).payload));
-      }
-      machine.disk.setLookedAt(false);
-      this.#checkedIndex.set(hosted, replica.raft.commitIndex);
-    }
-  }
-
-  #hold(what: string, value: number): void {
-    const known = this.#facts.get(what) ?? value;
-    this.#facts.set(what, known);
-    if (known !== value) this.#world.fail('shard safety', `${what} was ${known}, and is ${value}`);
-  }
 }
 
 /**

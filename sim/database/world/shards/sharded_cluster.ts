@@ -12,7 +12,7 @@ import type { Machine } from '../machine.ts';
 import { slotOfKey } from '../oracle/timeline.ts';
 import { type Actor, repeat } from '../profiles/profile.ts';
 import type { WorldState } from '../state.ts';
-import { ShardSafety, unfinishedWork } from './shard_checks.ts';
+import { unfinishedWork } from './shard_checks.ts';
 import { Tellers } from './tellers.ts';
 
 const MISSED_SPLIT_PERMILLE = 400;
@@ -22,7 +22,6 @@ const SHARDS_MAX = 7;
 /** The operator splits quickly until it has this many shards, so that most of a storm has them. */
 const FIRST_SHARDS = [2, 2, 3, 5];
 const SPLIT_MS = 40;
-const CHECK_MS = 20;
 const SETTLE_TIMEOUTS = 300;
 /** Only one restart in ten is quick enough that the followers sleep on. */
 const RESTARTS_IN_SLEEP = [0, 0, 6];
@@ -32,7 +31,6 @@ export class ShardedCluster implements Actor {
   readonly #random: SimRandom;
   readonly #keys: readonly string[];
   readonly #stopOperator: () => void;
-  readonly #stopChecks: () => void;
   readonly #firstShards: number;
   readonly #slowGroupPermille: number;
   #isStarting = true;
@@ -43,8 +41,6 @@ export class ShardedCluster implements Actor {
     this.#world = world;
     this.#random = world.random.fork('shards');
     this.#keys = keys;
-    const safety = new ShardSafety(world);
-    this.#stopChecks = repeat(world, CHECK_MS, () => safety.check());
     // A scenario lists the operator's commands among its faults.
     const everyMs = this.#random.pick([100, 300]);
     // The first splits meet an empty store, or one with data.
@@ -76,7 +72,6 @@ export class ShardedCluster implements Actor {
       tellers.run();
       this.#settle('the tellers');
     }
-    this.#stopChecks();
   }
 
   #operate(): void {
