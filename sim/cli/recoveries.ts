@@ -1,17 +1,18 @@
 /** `npm run sim -- recoveries` and `requests`: interrupt each one at each of its packets and syncs, with each fault. */
 
-import { Argument } from 'commander';
+import { Argument, Option } from 'commander';
 import { CONDITIONS } from '../database/explore/recoveries/conditions.ts';
 import { INTERRUPTIONS } from '../database/explore/recoveries/interruptions.ts';
 import { RECOVERIES } from '../database/explore/recoveries/recoveries.ts';
 import type { RecoveryAnswer, RecoveryOrder } from '../database/explore/recoveries/recovery_worker.ts';
 import { REQUESTS } from '../database/explore/requests/requests.ts';
+import { findMutant } from '../database/mutants/find.ts';
 import { HuntThread, ThreadFailure } from '../database/mutants/hunt_thread.ts';
 import { runInParallel } from '../database/mutants/in_parallel.ts';
 import { SimRandom } from '../env/random.ts';
 import { UsageError } from './arguments.ts';
 import { commandLine, countOption, jobsOption } from './command_line.ts';
-import { bundle } from './compile.ts';
+import { bundle, planting } from './compile.ts';
 import { FailedScenarios } from './failed_scenarios.ts';
 import { ProgressLine } from './progress_line.ts';
 
@@ -41,6 +42,8 @@ export async function interruptCommand(
     )
     .addOption(countOption('--sample <n>', 'only so many interruptions of each, drawn by the seed'))
     .addOption(countOption('--pairs <n>', 'also so many pairs of faults for each, drawn by the seed'))
+    .addOption(new Option('--fault <name>', 'only this fault').choices(INTERRUPTIONS.map(({ name }) => name)))
+    .option('--mutant <name>', 'with a known bug planted; npm run mutants -- --list names them')
     .option('--failures <dir>', 'where failing scenarios are saved', 'failures')
     .addOption(jobsOption())
     .parse(args, { from: 'user' });
@@ -52,7 +55,17 @@ export async function interruptCommand(
     failures,
     jobs,
   } = line.opts();
-  const sweep = new Sweep(await bundle(WORKER), { seed, conditions, sample, pairs, failures, jobs });
+  const { mutant, fault } = line.opts();
+  const bug = mutant === undefined ? undefined : planting(findMutant(mutant));
+  const sweep = new Sweep(await bundle(WORKER, bug), {
+    seed,
+    conditions,
+    fault,
+    sample,
+    pairs,
+    failures,
+    jobs,
+  });
   try {
     for (const name of line.args.length > 0 ? line.args : names) await sweep.interrupt(name);
   } finally {
@@ -73,6 +86,7 @@ function conditionsIn(list: string): string[] {
 interface SweepOptions {
   readonly seed: string;
   readonly conditions: readonly string[];
+  readonly fault: string | undefined;
   readonly sample: number;
   readonly pairs: number;
   readonly failures: string;
@@ -101,7 +115,7 @@ class Sweep {
 
   /** Prints one line at the end. */
   async interrupt(name: string): Promise<void> {
-    const { seed, conditions, sample, pairs, jobs } = this.#options;
+    const { seed, conditions, fault, sample, pairs, jobs } = this.#options;
     const [startedAtMs, failedBefore, random] = [
       performance.now(),
       this.failed,
@@ -109,7 +123,9 @@ class Sweep {
     ];
     const { pointNumbers = [] } = (await this.#run({ subject: name, seed, conditions, strikes: [] })) ?? {};
     const all = pointNumbers.flatMap((pointNumber) =>
-      INTERRUPTIONS.map((_one, interruption) => [{ pointNumber, interruption }]),
+      INTERRUPTIONS.flatMap((one, interruption) =>
+        one.name === (fault ?? one.name) ? [[{ pointNumber, interruption }]] : [],
+      ),
     );
     const chosen = [
       ...(sample < all.length ? drawSome([...all], sample, random) : all),

@@ -9,7 +9,7 @@ import { UsageError } from '../../sim/cli/arguments.ts';
 import { Campaign, type CampaignOptions } from '../../sim/cli/campaign.ts';
 import { FailureStore } from '../../sim/cli/failure_store.ts';
 import { mutantsCommand } from '../../sim/cli/mutants.ts';
-import { recoveriesCommand } from '../../sim/cli/recoveries.ts';
+import { interruptCommand } from '../../sim/cli/recoveries.ts';
 import { replayCommand } from '../../sim/cli/replay.ts';
 import { runCommand } from '../../sim/cli/run.ts';
 import { shrinkCommand } from '../../sim/cli/shrink.ts';
@@ -190,7 +190,9 @@ if (IS_LONG)
 describe('the command line', () => {
   it('refuses an unknown option or condition', async () => {
     expect(await refusal(() => runCommand(['--sed']))).toBe("unknown option '--sed' (Did you mean --seed?)");
-    expect(await refusal(() => recoveriesCommand(['--under', 'rain']))).toMatch("no condition 'rain'");
+    expect(await refusal(() => interruptCommand('recoveries', ['--under', 'rain']))).toMatch(
+      "no condition 'rain'",
+    );
   });
 
   it('reports a usage error in one line, with exit code 2', () => {

@@ -1,14 +1,19 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { toError } from '../../../src/base/errors.ts';
 import { decodeText } from '../../../src/codec/text_encoding.ts';
 import { UsageError } from '../../cli/arguments.ts';
+import { ROOT } from '../../root.ts';
 import { findGenerated } from './generated/candidates.ts';
 import { MUTANTS } from './index.ts';
 import type { Mutant } from './mutant.ts';
 
-/** A known bug or a generated one. @throws UsageError when there is none of that name */
+const BLIND = join(ROOT, 'sim/database/mutants/blind');
+
+/** A known bug, one of a blind set, or a generated one. @throws UsageError when there is none of that name */
 export function findMutant(name: string): Mutant {
-  const found = MUTANTS.find((mutant) => mutant.name === name) ?? findGenerated(name);
+  const blind = readdirSync(BLIND).flatMap((file) => readFile(join(BLIND, file)));
+  const found = [...MUTANTS, ...blind].find((mutant) => mutant.name === name) ?? findGenerated(name);
   if (found === null) throw new UsageError(`no planted bug '${name}'; npm run mutants -- --list names them`);
   return found;
 }

@@ -7,18 +7,21 @@ import type { SimRandom } from '../../../env/random.ts';
 import type { Subject } from '../recoveries/play_recovery.ts';
 import { awaitBalance } from '../recoveries/recoveries.ts';
 import type { Harness } from '../run/harness.ts';
+import { hasSetting } from '../run/settings.ts';
 import type { Setup, Step } from '../short_scenario.ts';
 import { RequestDraws } from './request_draws.ts';
 
 /** Node 1 leads at first. */
 const ENTRANCES = { follower: '2', proxy: 'proxy', driver: 'driver', leader: '1' };
 
-/** A batch's writes take several entries, these take several messages, and an answer takes several pieces. */
+/** A batch's entries take several messages, and an answer takes several pieces. */
 const SMALL = {
-  tiny: ['entry-chunk', 'answer-piece'],
+  tiny: ['answer-piece'],
   maybes: { 'short-append': 500, 'relayed-in-pieces': 500 },
 };
 const WHOLE: Setup = { nodes: 3, ...SMALL };
+/** A new leader may then have only the first entries of a batch. */
+const NARROW: Setup = { ...WHOLE, settings: ['one-entry-in-flight'] };
 const SPLIT: Setup = { ...WHOLE, splits: [8000] };
 /** A node without a replica of a shard must fetch its answers. */
 const SPREAD: Setup = { ...SPLIT, nodes: 4 };
@@ -29,7 +32,7 @@ type Steps = (draws: RequestDraws) => Iterable<Step>;
 interface Kind {
   readonly name: string;
   readonly setups?: readonly Setup[];
-  /** The share of crowds that have it. Default: half. */
+  /** The share of crowds that have it, unless their setup is one of its own. Default: half. */
   readonly permille?: number;
   readonly before?: Steps;
   readonly steps: Steps;
@@ -42,6 +45,11 @@ const KINDS: readonly Kind[] = [
   { name: 'read', steps: (draws) => [draws.send(draws.command('read'))] },
   {
     name: 'batch',
+    setups: [NARROW, SPLIT],
+    steps: (draws) => [draws.send(draws.append(), draws.write(), draws.append(), draws.append())],
+  },
+  {
+    name: 'mixed-batch',
     steps: (draws) => [
       draws.send(draws.append(), draws.write(), draws.script(), draws.command('read'), draws.append()),
     ],
@@ -81,9 +89,9 @@ export const REQUESTS: readonly Subject[] = KINDS.flatMap((kind) =>
 );
 
 /** Several kinds at all entrances at once, so that one fault meets many requests. Hunts and the explorer draw this one. */
-export const CROWD = subjectOf('crowd', [WHOLE, WHOLE, WHOLE, SPLIT, SPREAD], (random, setup) =>
+export const CROWD = subjectOf('crowd', [WHOLE, WHOLE, NARROW, SPLIT, SPREAD], (random, setup) =>
   KINDS.filter(({ permille = 500, setups }) =>
-    random.chance(setups?.some(({ nodes }) => nodes === setup.nodes && nodes > 3) ? 900 : permille),
+    random.chance(setups?.some((own) => isLike(own, setup)) ? 900 : permille),
   ).flatMap((kind) => Object.values(ENTRANCES).map((way): [Kind, string] => [kind, way])),
 );
 
@@ -113,4 +121,11 @@ function subjectOf(
     };
   };
   return { name, setups, marks: [], cause: () => [], request };
+}
+
+/** A run adds settings of its own. */
+function isLike({ nodes, splits, settings = [] }: Setup, setup: Setup): boolean {
+  return (
+    nodes === setup.nodes && splits === setup.splits && settings.every((name) => hasSetting(setup, name))
+  );
 }

@@ -84,6 +84,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
     tuning: { flow: { ...DEFAULT_FLOW, appendBytesMax: 1, inFlightMax: 1, uncommittedBytesMax: 200 } },
     disturbs: true,
   },
+  'one-entry-in-flight': { tuning: { flow: { ...DEFAULT_FLOW, appendBytesMax: 1, inFlightMax: 1 } } },
   hasty: { tuning: { answerMs: 60, noLeaderMs: 100 }, proxy: { timeoutMs: 300 }, disturbs: true },
   'small-proxy': { proxy: { memoryBytes: SMALL_MEMORY_BYTES, connectionsMax: 3 }, disturbs: true },
   'small-memory': { actor: limitClientMemory, disturbs: true },
