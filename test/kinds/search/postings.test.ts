@@ -4,6 +4,7 @@ import { afterEach, expect, it } from 'vitest';
 import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { setTinySizes, sizeNames } from '../../../src/base/sizes.ts';
 import { Hit } from '../../../src/kinds/search/answer/search.ts';
+import { StoredLists } from '../../../src/kinds/search/match/stored_lists.ts';
 import { Part, Records } from '../../../src/kinds/search/records.ts';
 import { listIn, numberIn, textIn, valueOfResult } from '../../../src/kinds/search/values.ts';
 import { isWrite } from '../../../src/kv/operations/operation.ts';
@@ -135,4 +136,14 @@ it('answers at once after a mass expiry', () => {
   expect(found).toMatchObject({ total: 2 });
   index.rest();
   expect(index.search('all')).toEqual(found);
+});
+
+it('holds the unmerged changes of a word once, however often a query names it', () => {
+  const { run, machine, records } = indexed('migrated');
+  for (let at = 0; at < 100; at++) run(`JSON.SET k${at} $ ${documentOf(['common'], 'g')}`);
+  const reading = machine.reading(1);
+  const lists = new StoredLists(reading, records, records.loadCounts());
+  const heldBytes = [1, 2].map(() => lists.get('wcommon').count === 100 && reading.memory.bytes);
+  expect(heldBytes[0]).toBeGreaterThan(0);
+  expect(heldBytes[1]).toBe(heldBytes[0]);
 });

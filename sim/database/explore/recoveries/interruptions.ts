@@ -82,12 +82,16 @@ export const INTERRUPTIONS: readonly Interruption[] = [
     *steps({ world, traffic, node, peer }) {
       const leads = (id: number): boolean =>
         [...(world.machine(id).node?.groups.values() ?? [])].some(({ replica }) => replica.isLeader);
-      const { cut, join } = isolation(world, [node, peer].find(leads) ?? world.leader() ?? node);
+      const deposed = [node, peer].find(leads) ?? world.leader() ?? node;
+      const { cut, join } = isolation(world, deposed);
       yield* cut;
       yield* traffic.inFlight();
-      yield { waitMs: ISOLATED_MS };
+      // It returns before its requests have given up, so it must learn what became of them.
+      for (let ms = 0; ms < ISOLATED_MS && (world.leader() ?? deposed) === deposed; ms += COMMIT_MS)
+        yield { waitMs: COMMIT_MS };
       yield* traffic.inFlight();
-      yield* join;
+      // Its connections survive, and what was sent meanwhile arrives late.
+      yield* join.slice(-1);
     },
   },
   {

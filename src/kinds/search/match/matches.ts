@@ -161,7 +161,7 @@ export class Matches {
       if (reading.spend(GATHERED_WORK)) yield;
     }
     for (let id = asked.candidate(1); id !== END; id = asked.candidate(id + 1)) {
-      while (root.matches(id) === 'pause') yield;
+      yield* amidHidden(view, moveTo(root, id));
       const spread = scorer.usesSpread ? yield* spreadOf(reading, root.matched ?? []) : 1;
       const explanation =
         scorer.name === 'HAMMING'
@@ -368,4 +368,8 @@ export function decodeStatistics(parts: readonly Value[]): Statistics {
     }
   }
   return { ...sum, scoreMax };
+}
+
+function* moveTo(root: Matcher, id: number): Steps<void> {
+  while (root.matches(id) === 'pause') yield;
 }

@@ -38,6 +38,8 @@ export class StoredLists {
   readonly #records: Records;
   readonly #counts: Counts;
   readonly #runs: Runs | null;
+  /** Those with many unmerged changes. A query may name one any number of times, and must hold it once. */
+  readonly #decoded = new Map<ByteText, PostingList>();
 
   constructor(reading: Reading, records: Records, counts: Counts) {
     this.#reading = reading;
@@ -48,6 +50,8 @@ export class StoredLists {
   }
 
   get(list: ByteText): PostingList {
+    const known = this.#decoded.size > 0 ? this.#decoded.get(list) : undefined;
+    if (known !== undefined) return known;
     const changes = this.#runs?.changesOf(list);
     if (this.#runs !== null) this.#reading.spend(RUN_WORK * (BUFFER_RUNS + this.#runs.all.length));
     const head = this.#records.get(Part.Head + list);
@@ -59,15 +63,19 @@ export class StoredLists {
     const { count, sealedId, lastId, postings } = decodeHead(stored);
     if (unmerged === undefined || unmerged.length === 0)
       return { count, sealedId, postings, changes: NO_CHANGES };
+    const known = this.#decoded.get(list);
+    if (known !== undefined) return known;
     this.#reading.spend(CHANGED_BYTE_WORK * unmerged.length);
     this.#reading.memory.holdBounded(DECODED_BYTES * Math.max(0, unmerged.length - USUAL_CHANGES_BYTES));
     const changes = new Changes(unmerged);
-    return {
+    const decoded = {
       count: count + changes.added,
       sealedId,
       postings: changes.applyTo(postings, list, changes.after(sealedId), changes.ids.length, lastId),
       changes,
     };
+    if (unmerged.length > USUAL_CHANGES_BYTES) this.#decoded.set(list, decoded);
+    return decoded;
   }
 
   /** How many lists the unmerged changes add. Amid many writes that would cost too much, and it answers 0 until they are merged. */
