@@ -24,6 +24,8 @@ export interface Interruption {
 
 /** Enough for an election. */
 const ISOLATED_MS = 900;
+/** Enough for most elections. */
+const ELECTED_MS = 600;
 /** Enough for the other nodes to apply what is in flight. */
 const COMMIT_MS = 20;
 /** Longer than a stopping node waits for its requests. */
@@ -80,18 +82,20 @@ export const INTERRUPTIONS: readonly Interruption[] = [
   {
     name: 'deposed-leader',
     *steps({ world, traffic, node, peer }) {
-      const leads = (id: number): boolean =>
-        [...(world.machine(id).node?.groups.values() ?? [])].some(({ replica }) => replica.isLeader);
-      const deposed = [node, peer].find(leads) ?? world.leader() ?? node;
-      const { cut, join } = isolation(world, deposed);
+      const { cut, join } = isolation(world, leaderAmong(world, node, peer));
       yield* cut;
       yield* traffic.inFlight();
-      // It returns before its requests have given up, so it must learn what became of them.
-      for (let ms = 0; ms < ISOLATED_MS && (world.leader() ?? deposed) === deposed; ms += COMMIT_MS)
-        yield { waitMs: COMMIT_MS };
+      yield { waitMs: ISOLATED_MS };
       yield* traffic.inFlight();
-      // Its connections survive, and what was sent meanwhile arrives late.
-      yield* join.slice(-1);
+      yield* join;
+    },
+  },
+  {
+    // It returns before its requests have given up, and learns what became of them. What it had sent arrives late.
+    name: 'returning-leader',
+    *steps({ world, node, peer }) {
+      const { cut, join } = isolation(world, leaderAmong(world, node, peer));
+      yield* [...cut, { waitMs: ELECTED_MS }, ...join.slice(-1)];
     },
   },
   {
@@ -116,3 +120,10 @@ export const INTERRUPTIONS: readonly Interruption[] = [
     },
   },
 ];
+
+/** The first of the two that leads a group, or else the leader of the first group. */
+function leaderAmong(world: World, node: number, peer: number): number {
+  const leads = (id: number): boolean =>
+    [...(world.machine(id).node?.groups.values() ?? [])].some(({ replica }) => replica.isLeader);
+  return [node, peer].find(leads) ?? world.leader() ?? node;
+}
