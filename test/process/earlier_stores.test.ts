@@ -12,6 +12,7 @@ import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { open } from '../../src/index.ts';
 import { contents } from '../fixtures/contents.ts';
 import { allowedTo, PROBES } from '../fixtures/rights.ts';
+import { HELD as ARRAYS } from '../fixtures/with_arrays.ts';
 import { HELD as BUNDLES } from '../fixtures/with_bundles.ts';
 import { HELD as CHECKSUMS } from '../fixtures/with_checksums.ts';
 import { HELD as COLLECTIONS } from '../fixtures/with_collections.ts';
@@ -139,6 +140,7 @@ it.each([
   ['with-jumps', 'd292347e', JUMPS],
   ['with-finished-upgrade', 'ccf32344', FINISHED_UPGRADE],
   ['with-runs', '88b5c37b', RUNS],
+  ['with-arrays', '8fd42c24', ARRAYS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
