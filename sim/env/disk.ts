@@ -114,6 +114,11 @@ export class SimDisk {
     this.#drive.armed.arm({ what: 'append', goes: onto }, aim);
   }
 
+  /** Calls `damage` when a file has just been synced. The file may have lost its name by then. */
+  damageOnceSynced(aim: Aim, damage: (path: string) => void): void {
+    this.#drive.armed.arm({ what: 'synced', damage }, aim);
+  }
+
   /** Gives the disk a size, which lasts. */
   setCapacity(capacityBytes: number): void {
     this.#drive.faults = { ...this.#drive.faults, capacityBytes };
@@ -122,6 +127,17 @@ export class SimDisk {
   /** What `statfs` would say. */
   space(): { freeBytes: number; totalBytes: number } {
     return { freeBytes: this.#drive.freeBytes(), totalBytes: this.#drive.faults.capacityBytes };
+  }
+
+  /** The faults that last until they are healed. */
+  get condition(): {
+    readonly isLimited: boolean;
+    readonly shortage: Shortage | null;
+    readonly sickness: Sickness | null;
+    readonly slowness: number;
+  } {
+    const { fullAtBytes, shortage, sickness, slowness } = this.#drive;
+    return { isLimited: fullAtBytes !== Number.MAX_SAFE_INTEGER, shortage, sickness, slowness };
   }
 
   /** Leaves only `leftBytes` of free space, until `restoreSpace`. */
@@ -247,6 +263,14 @@ export class SimDisk {
     this.#drive.named('disk-rot', path, offset, bit);
     file.flipBit(offset, bit);
     this.#drive.injure('rot', path, offset, offset + 1);
+  }
+
+  /** As `flipByte`, for every `stride`-th byte of the range. */
+  flipBytes(path: string, start: number, end: number, stride: number): void {
+    const file = this.#file(path);
+    this.#drive.named('disk-rot', path, start, end);
+    for (let at = start; at < end; at += stride) file.flipBit(at, this.#drive.crashRandom.below(8));
+    this.#drive.injure('rot', path, start, end);
   }
 
   /** Zeroes the sector that contains `offset`, as if an acknowledged write had been lost. */

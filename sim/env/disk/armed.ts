@@ -27,6 +27,8 @@ export type ArmedFault =
    */
   | { readonly what: 'sync'; readonly seen: Seen }
   | { readonly what: 'read' }
+  /** The sync succeeds, and `damage` strikes the file before the process hears of it. */
+  | { readonly what: 'synced'; readonly damage: (path: string) => void }
   /** EIO after writing a prefix, which may be empty. */
   | { readonly what: 'write' }
   /** The append is acknowledged but never stored. */

@@ -85,6 +85,10 @@ export class Drive {
     return file.survivor(++this.#files);
   }
 
+  get sickness(): Sickness | null {
+    return this.#sickness;
+  }
+
   /** Sets which syncs are slow or hang. Syncs that are hanging start again under the new setting. */
   setSickness(sickness: Sickness | null): void {
     this.#sickness = sickness;

@@ -126,6 +126,7 @@ export class Life {
       // After a failure, later syncs of the same open file fail too, and their data may be lost.
       if (error !== null) file.failSync(flight, lost ?? 'forgotten');
       else file.land(flight);
+      if (error === null && !drive.armed.isEmpty) drive.armed.take('synced', path)?.damage(path);
       drive.event(error === null ? this.labels.synced : this.labels.syncFailed, file.number, flight.size);
       this.arrive(done, error);
     });

@@ -17,6 +17,20 @@ export function restart(kind: 'crash' | 'kill', nodes: readonly number[]): Step[
   return ([kind, 'boot'] as const).flatMap((each) => nodes.map((node) => ({ fault: { kind: each, node } })));
 }
 
+/** Another program takes all free space, until the faults heal. */
+export function fillDisk(_world: World, node: number): Step[] {
+  return [{ fault: { kind: 'disk-full', node, leftBytes: 0 } }];
+}
+
+/**
+ * Rots the records of all the node's tables, and of the table that its memtable or a raft snapshot becomes next. It does nothing
+ * where the cluster could not repair that.
+ */
+export function damageDisk(_world: World, node: number): Step[] {
+  const fault = { kind: 'damage', node, how: 'spreading-rot', file: 'table', which: 0, where: 0 } as const;
+  return [{ fault }, { fault: { kind: 'command', node, text: 'FLUSH' } }];
+}
+
 /** The steps that cut a node off from all others, and those that bring it back. What was sent meanwhile is lost. */
 export function isolation({ machines }: World, node: number): Record<'cut' | 'join', Step[]> {
   const peers = machines.flatMap(({ id }) => (id === node ? [] : id));

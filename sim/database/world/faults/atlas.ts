@@ -51,13 +51,15 @@ type Part = 'log' | 'tables' | 'vote' | 'any';
 
 export class Atlas {
   /** The founders that may be damaged, in ascending order. They are fewer than half. */
-  readonly minority: readonly number[];
+  minority: readonly number[];
   readonly mode: AtlasMode;
   readonly #machines: number;
   readonly #spares: number;
   readonly #random: SimRandom;
   /** The machines that may be damaged: the initial minority, plus the new voters added by `admit`. */
   readonly #mayBeHarmed: Set<number>;
+  /** Those of them that a fault was aimed at. It may strike later. */
+  readonly #aimedAt = new Set<number>();
   readonly #filesOf: (machine: number) => readonly string[];
   readonly #injuries = new Map<number, BookedInjury[]>();
   readonly #downForGood = new Set<number>();
@@ -81,6 +83,22 @@ export class Atlas {
   /** True if this kind of injury may be injected on the machine. Its cost is known only afterwards. */
   allows(machine: number, kind: InjuryKind): boolean {
     return isTransientInjury(kind) || this.mode === 'unrecoverable' || this.#mayBeHarmed.has(machine);
+  }
+
+  /** As `allows`, for a fault that is injected now. */
+  aimAt(machine: number, kind: InjuryKind): boolean {
+    if (!this.allows(machine, kind)) return false;
+    if (!isTransientInjury(kind)) this.#aimedAt.add(machine);
+    return true;
+  }
+
+  /** Puts the machine into the minority in place of an unharmed one, if there is one and the members cannot change. */
+  expose(machine: number): void {
+    const spared = this.minority.find((id) => !this.#aimedAt.has(id) && !this.isDamaged(id));
+    if (spared === undefined || this.#spares > 0 || this.#mayBeHarmed.has(machine)) return;
+    this.minority = this.minority.map((id) => (id === spared ? machine : id)).sort((a, b) => a - b);
+    this.#mayBeHarmed.delete(spared);
+    this.#mayBeHarmed.add(machine);
   }
 
   /**

@@ -30,11 +30,14 @@ export type DiskFaultAction =
   /** The machine runs out of this resource. */
   | { readonly kind: 'disk-short'; readonly node: number; readonly of: 'space-at-sync' | 'descriptors' }
   | { readonly kind: 'disk-free'; readonly node: number }
-  /** Damages a file of this kind. `which` picks the file and `where` the offset, both in thousandths. */
+  /**
+   * Damages a file of this kind. `which` picks the file and `where` the offset, both in thousandths. `spreading-rot` is for
+   * tables: it hits all records from that offset on, in that table, in all newer ones, and in the next one that is written.
+   */
   | {
       readonly kind: 'damage';
       readonly node: number;
-      readonly how: 'rot' | 'lost-write' | 'overwritten' | 'bad-sector' | 'lost-name';
+      readonly how: 'rot' | 'spreading-rot' | 'lost-write' | 'overwritten' | 'bad-sector' | 'lost-name';
       readonly file: FileKind;
       readonly which: number;
       readonly where: number;

@@ -41,7 +41,7 @@ const FIELDS: Readonly<Record<FaultAction['kind'], Readonly<Record<string, Field
   'disk-free': OF_A_NODE,
   damage: {
     node: 'node',
-    how: ['rot', 'lost-write', 'overwritten', 'bad-sector', 'lost-name'],
+    how: ['rot', 'spreading-rot', 'lost-write', 'overwritten', 'bad-sector', 'lost-name'],
     file: FILES,
     which: 'count',
     where: 'count',

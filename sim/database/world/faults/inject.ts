@@ -1,4 +1,6 @@
 /** Applies a fault to a world. A fault that does not fit, such as a crash of a stopped process, does nothing. */
+import { readUint32 } from '../../../../src/lsm/bytes.ts';
+import { FOOTER_BYTES } from '../../../../src/lsm/table_format.ts';
 import { type Aim, type FileKind, fileKindOf, type InjuryKind, type SimDisk } from '../../../env/disk.ts';
 import type { Machine } from '../machine.ts';
 import type { WorldState } from '../state.ts';
@@ -7,6 +9,9 @@ import { type FaultAction, hostOf } from './faults.ts';
 import { slowGroup } from './slow_group.ts';
 
 type Damage = DiskFaultAction & { kind: 'damage' };
+
+/** Shorter than any record with its checksum. */
+const ROT_STRIDE_BYTES = 5;
 
 export function applyFault(world: WorldState, fault: FaultAction): void {
   switch (fault.kind) {
@@ -103,7 +108,8 @@ function applyToMachine(
 
 function applyDiskFault(world: WorldState, machine: Machine, fault: DiskFaultAction): void {
   const { disk, id } = machine;
-  if (!world.atlas.allows(id, injuryOf(fault))) return;
+  if (fault.kind === 'damage' && fault.how === 'spreading-rot') world.atlas.expose(id);
+  if (!world.atlas.aimAt(id, injuryOf(fault))) return;
   switch (fault.kind) {
     case 'disk-error': {
       const aim = aimOf(fault);
@@ -145,12 +151,31 @@ function aimOf({ after, file }: { readonly after: number; readonly file: FileKin
 
 function damage(disk: SimDisk, { how, file, which, where }: Damage): void {
   const paths = disk.files().filter((path) => fileKindOf(path) === file);
-  const path = paths[Math.floor((which * paths.length) / 1000)];
-  if (path !== undefined) damageFile(disk, path, how, where);
+  const picked = paths.slice(Math.floor((which * paths.length) / 1000));
+  if (how !== 'spreading-rot') {
+    if (picked.length > 0) damageFile(disk, picked[0], how, where);
+  } else if (file === 'table') {
+    for (const path of picked) rotRecords(disk, path, where);
+    disk.damageOnceSynced({ kind: file }, (path) => rotRecords(disk, path, where));
+  }
+}
+
+/** Spares the table's index and footer, so that only a reader of its records meets the damage. */
+function rotRecords(disk: SimDisk, path: string, where: number): void {
+  if (!disk.files().includes(path) || disk.sizeOf(path) < FOOTER_BYTES) return;
+  const bytes = disk.readRaw(path);
+  // The footer begins with the offset at which the records end. An unfinished table has none.
+  const end = Math.min(bytes.length, readUint32(bytes, bytes.length - FOOTER_BYTES));
+  if (end > 0) disk.flipBytes(path, Math.floor((where * end) / 1000), end, ROT_STRIDE_BYTES);
 }
 
 /** @param where The offset, in thousandths of the file. */
-export function damageFile(disk: SimDisk, path: string, how: Damage['how'], where: number): void {
+export function damageFile(
+  disk: SimDisk,
+  path: string,
+  how: Exclude<Damage['how'], 'spreading-rot'>,
+  where: number,
+): void {
   if (how === 'lost-name') {
     disk.loseName(path);
     return;
@@ -175,7 +200,7 @@ function injuryOf(fault: DiskFaultAction): InjuryKind {
     case 'disk-free':
       return 'full';
     case 'damage':
-      return fault.how;
+      return fault.how === 'spreading-rot' ? 'rot' : fault.how;
     case 'disk-lost':
       return 'wiped';
   }
