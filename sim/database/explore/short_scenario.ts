@@ -44,6 +44,7 @@ export const CLIENT_ACTS = ['leave', 'half-close', 'stall', 'read'] as const;
 export const MISHAPS = [
   'late',
   'overdue',
+  'overdue, then silence',
   'slow',
   'fin',
   'late fin',

@@ -3,7 +3,7 @@
 import { routesBetween } from '../../world/faults/faults.ts';
 import type { World } from '../../world/world.ts';
 import type { Mishap, Step } from '../short_scenario.ts';
-import { flush, isolation, restart } from './fault_steps.ts';
+import { damageDisk, fillDisk, flush, isolation, restart } from './fault_steps.ts';
 import type { Traffic } from './traffic.ts';
 
 export interface Moment {
@@ -45,6 +45,7 @@ export const INTERRUPTIONS: readonly Interruption[] = [
   { name: 'late', mishap: 'late' },
   { name: 'repeated', mishap: 'overdue' },
   { name: 'repeated-elsewhere', mishap: 'late fin' },
+  { name: 'last-words', mishap: 'overdue, then silence' },
   { name: 'reset', mishap: 'reset' },
   { name: 'closed', mishap: 'fin' },
   { name: 'crash', steps: ({ node }) => [{ fault: { kind: 'crash', node } }] },
@@ -103,6 +104,8 @@ export const INTERRUPTIONS: readonly Interruption[] = [
     steps: ({ node, peer }) => [{ fault: { kind: 'cut', routes: routesBetween(node, [peer]) } }],
   },
   { name: 'broken-connection', steps: ({ node, peer }) => [{ fault: { kind: 'reset', node, peer } }] },
+  { name: 'disk-full', steps: ({ world, node }) => fillDisk(world, node) },
+  { name: 'disk-damaged', steps: ({ world, node }) => damageDisk(world, node) },
   { name: 'overtaken', mishap: 'slow', steps: ({ traffic }) => traffic.inFlight() },
   {
     name: 'others-forget',

@@ -115,7 +115,7 @@ export class RequestDraws {
     return TAGS.map((tag) => ['LRANGE', tag + this.#queue, '0', '-1']);
   }
 
-  /** A new client waits for ever. */
+  /** A new client waits for an element. */
   wait(way = this.#way): Step {
     return this.#sendAt(way, [this.#drawnPop()]);
   }
@@ -146,7 +146,10 @@ export class RequestDraws {
   }
 
   #drawnPop(): Words {
-    const fixed: Record<string, string> = { timeout: '0', destination: `done-${this.#queue}` };
+    const fixed: Record<string, string> = {
+      timeout: this.#random.pick(['0', '1']),
+      destination: `done-${this.#queue}`,
+    };
     this.#pop ??= parse(
       this.#shared.generator.commandOf(this.#random.pick(POPS), [this.#queue]),
     ).args.list.map(({ slot, word }) => fixed[slot ?? ''] ?? word);

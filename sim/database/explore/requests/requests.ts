@@ -14,10 +14,10 @@ import { RequestDraws } from './request_draws.ts';
 /** Node 1 leads at first. */
 const ENTRANCES = { follower: '2', proxy: 'proxy', driver: 'driver', leader: '1' };
 
-/** A batch's entries take several messages, and an answer takes several pieces. */
+/** A batch's entries take several messages, and an answer several slices and pieces. */
 const SMALL = {
-  tiny: ['answer-piece'],
-  maybes: { 'short-append': 500, 'relayed-in-pieces': 500 },
+  tiny: ['answer-piece', 'unreported-cost'],
+  maybes: { 'short-append': 500, 'short-slice': 800, 'relayed-in-pieces': 800 },
 };
 const WHOLE: Setup = { nodes: 3, ...SMALL };
 /** A new leader may then have only the first entries of a batch. */

@@ -17,6 +17,7 @@ const DELAYS_US: Partial<Record<Mishap, number>> = {
   late: LATE_US,
   'late fin': LATE_US,
   overdue: OVERDUE_US,
+  'overdue, then silence': OVERDUE_US,
 };
 const RESTART_US = 2000;
 const CALL_ROUTE = /(proxy|driver)>node|^node\d>.*(proxy|driver)/;
@@ -30,6 +31,8 @@ export class Mishaps {
   /** The packets so far between nodes and the proxy or a driver. */
   #calls = 0;
   readonly #armedCalls = new Map<number, Mishap>();
+  /** So many more of their packets arrive. */
+  readonly #dying = new Map<Channel, number>();
   readonly #silenced: Link[] = [];
 
   constructor(state: RunState) {
@@ -37,6 +40,9 @@ export class Mishaps {
     const { probe } = trace;
     this.#state = state;
     network.onPacket = (link, channel) => {
+      const left = this.#dying.get(channel);
+      if (left !== undefined) this.#dying.set(channel, left - 1);
+      if (left === 0) this.#hitPacket('silence', link, channel);
       const aimed = CALL_ROUTE.test(channel.route) ? this.#armedCalls.get(this.#calls++) : undefined;
       if (aimed === undefined)
         this.#onPoint(pointOf(channel), (mishap) => this.#hitPacket(mishap, link, channel));
@@ -62,6 +68,7 @@ export class Mishaps {
   heal(): void {
     this.#state.isArmed = false;
     this.#armed.clear();
+    this.#dying.clear();
     this.#armedCalls.clear();
     for (const link of this.#silenced.splice(0)) link.reset();
   }
@@ -82,6 +89,7 @@ export class Mishaps {
     if (mishap === 'fin') link.hangUp();
     else if (delayUs !== undefined) {
       if (mishap === 'late fin') link.hangUp();
+      if (mishap === 'overdue, then silence') this.#dying.set(channel, 1);
       channel.block();
       this.#state.world.scheduler.after(delayUs, () => channel.unblock());
     } else if (mishap === 'silence') {
@@ -98,7 +106,7 @@ export class Mishaps {
     this.#state.onFault(mishap, [nodeOf(host)]);
     const { disk } = world.machine(nodeOf(host));
     if (mishap === 'slow') disk.delayNextSync(SLOW_US);
-    else if (mishap === 'late' || mishap === 'overdue' || mishap === 'silence') {
+    else if (mishap in DELAYS_US || mishap === 'silence') {
       disk.setSickness({ of: 'any', delayUs: Number.POSITIVE_INFINITY });
       if (mishap !== 'silence') world.scheduler.after(DELAYS_US[mishap] ?? 0, () => disk.setSickness(null));
     } else if (mishap === 'sender crashes')
