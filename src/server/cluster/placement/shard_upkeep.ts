@@ -12,6 +12,7 @@ import type { ShardState } from '../../../kv/records/shard_state.ts';
 import { finishOfAnswer } from '../../../kv/shard/intents.ts';
 import { DEFAULTS } from '../../../lsm/store_options.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
+import { AGREEING_MS_MAX } from '../../../replica/member_clocks.ts';
 import type { HostedGroup } from '../groups/hosted_group.ts';
 import type { Shard } from '../shards/shard.ts';
 import { call, type Task } from '../shards/shard_calls.ts';
@@ -40,6 +41,8 @@ export class ShardUpkeep {
   /** The replicas with a flush or a tick of this class in progress. */
   readonly #busy = new WeakSet<HostedGroup>();
   readonly #sessionCursors = new WeakMap<Shard, Uint8Array>();
+  /** How far this node's wall clock was ahead of each shard's time when it last woke the leader for that. */
+  readonly #reportedAheadMs = new WeakMap<HostedGroup, number>();
   #pulses = 0;
   #uncheckedBytes = 0;
 
@@ -57,6 +60,7 @@ export class ShardUpkeep {
       shard.reviewWaiting();
       if (hosted.replica.isAsleep && needsTurn(hosted, ++shard.reviews)) hosted.replica.review();
       this.#unpinLog(hosted);
+      this.#reportClock(hosted);
       if (state !== null && (shard.isLeader || shard.servesReads))
         this.#resolve(shard, state, dueAtMs, nowMs);
     }
@@ -97,6 +101,16 @@ export class ShardUpkeep {
     if (this.#busy.has(hosted) || hosted.replica.isInstalling) return;
     this.#busy.add(hosted);
     hosted.store.flush(() => this.#busy.delete(hosted));
+  }
+
+  /** A sleeping leader hears no clocks, and would miss that a majority's were set. So a follower whose clock moves wakes it. */
+  #reportClock(hosted: HostedGroup): void {
+    const { replica, router } = hosted;
+    if (!replica.isAsleep || replica.isLeader) return;
+    const aheadMs = replica.clockAheadMs;
+    if (Math.abs(aheadMs - (this.#reportedAheadMs.get(hosted) ?? 0)) <= AGREEING_MS_MAX) return;
+    this.#reportedAheadMs.set(hosted, aheadMs);
+    router.route([{ type: 'tick' }], () => {});
   }
 
   /** An idle group's last entry keeps this node's log from shrinking. Its leader's own log may be short, so ask for a tick. */
