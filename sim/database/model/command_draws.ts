@@ -5,6 +5,7 @@
 import { assert } from '../../../src/base/assert.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { COMMON_SLOTS, type Draws, type Trait } from './command.ts';
+import { bytesOf } from './commands/sort.ts';
 import { Database, type Draft, type Stored } from './database.ts';
 import { execute, isAllowed } from './execute.ts';
 import { Episodes, hasAny, type Mix, TAG } from './mix.ts';
@@ -59,6 +60,11 @@ const TAKES_ANY_BYTES =
 const EDGE_PERMILLE = 200;
 const ECHO_PERMILLE = 120;
 const CANDIDATES_MAX = 3;
+/**
+ * Each GET of a SORT multiplies its items, and STORE feeds them back. The model lacks most limits of size and memory, so no command
+ * is drawn whose result comes near them.
+ */
+const MULTIPLIED_BYTES_MAX = 128 * 1024;
 const FOREIGN_KEY_PERMILLE = 40;
 const REDRAW_PERMILLE = 750;
 const REDRAW_IDLE_PERMILLE = 600;
@@ -206,9 +212,11 @@ export class CommandDraws implements Draws, WordSource {
     const [before, earlier] = [this.stored, draft.changes];
     draft.changes = new Map(earlier);
     const answer = execute({ database, action: words }, draft, 'one');
-    const { changes } = draft;
+    const [{ changes }, items] = [draft, words.includes('STORE') ? this.stored?.content : answer];
+    const isMultiplied =
+      words.includes('GET') && Array.isArray(items) && bytesOf(items) > MULTIPLIED_BYTES_MAX;
     draft.changes = earlier;
-    return { words, before, answer, changes };
+    return { words, before, answer: isMultiplied ? UNPARSABLE : answer, changes };
   }
 
   #drawKey(slot: string): string {

@@ -78,8 +78,11 @@ function store(args: Arguments, db: Database): number {
   return save(db, args.one('destination'), { type: 'list', content }, null);
 }
 
-function bytesOf(items: readonly (string | null)[]): number {
-  return items.reduce((bytes, item) => bytes + ITEM_BYTES + (item?.length ?? 0), 0);
+export function bytesOf(items: readonly unknown[]): number {
+  return items.reduce(
+    (bytes: number, item) => bytes + ITEM_BYTES + (typeof item === 'string' ? item.length : 0),
+    0,
+  );
 }
 
 function withinLimit(rows: readonly Row[], args: Arguments): Row[] {

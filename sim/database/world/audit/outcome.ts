@@ -20,15 +20,7 @@ export function outcomeOf(
 ): Outcome {
   if (!(reply instanceof ErrorReply)) return 'answered';
   if (reply.text.includes('CROSSSLOT') && call && oracle.mayCrossSlots(call, reply.text)) return 'refused';
-  if (reply.text.includes('(max script memory)') && hasHugeList(oracle)) return 'refused';
   return outcomeOfError(world, reply);
-}
-
-/** Each SORT with GET and STORE multiplies a list, until its answers are too long for a script. */
-function hasHugeList({ timeline }: Oracle): boolean {
-  return timeline.someSince(0, ({ records }) =>
-    [...records.values()].some((one) => one.type === 'list' && one.content.length > 50_000),
-  );
 }
 
 export function outcomeOfError(world: WorldState, { text }: ErrorReply): Outcome {
