@@ -53,8 +53,6 @@ export function say(harness: Harness, client: string, words: Words): void {
   const { row, args } = parseTalk(words);
   const doubted = harness.once(doubtedTopics);
   if (!row.ways.includes(entranceOf(client).way) || doubted.has(row.topic)) return;
-  // An upgrade changes what the nodes report of themselves.
-  if (harness.state.oracle.isBeforeUpgrade) return;
   const line = harness.lineOf(client);
   if (line.pending.length > 0 || line.isStalled || line.rules !== undefined) return;
   const talk = new Talk(harness, line, words, args);
