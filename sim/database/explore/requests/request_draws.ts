@@ -105,14 +105,20 @@ export class RequestDraws {
       : { multi: [...commands, this.command('write')] };
   }
 
-  fillLists(): Step {
+  /** A list and a string in each half of the slots. */
+  fillLong(): Step {
     const items = Array.from({ length: LIST_ITEMS }, () => `item ${++this.#shared.count}`);
-    return { client: 'filler@1', send: TAGS.map((tag) => requestOf(['RPUSH', tag + this.#queue, ...items])) };
+    const writes = TAGS.flatMap((tag) => [
+      ['RPUSH', tag + this.#queue, ...items],
+      ['SET', `${tag}long`, items.join()],
+    ]);
+    return { client: 'filler@1', send: writes.map(requestOf) };
   }
 
-  /** One for each half of the slots. */
+  /** One of each shard, and one of both. */
   longReads(): Words[] {
-    return TAGS.map((tag) => ['LRANGE', tag + this.#queue, '0', '-1']);
+    const strings = TAGS.map((tag) => `${tag}long`);
+    return [...TAGS.map((tag) => ['LRANGE', tag + this.#queue, '0', '-1']), ['MGET', ...strings, ...strings]];
   }
 
   /** A new client waits for an element. */

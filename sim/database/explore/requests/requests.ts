@@ -16,15 +16,16 @@ const ENTRANCES = { follower: '2', proxy: 'proxy', driver: 'driver', leader: '1'
 
 /** A batch's entries take several messages, and an answer several slices and pieces. */
 const SMALL = {
+  settings: ['merged-packets'],
   tiny: ['answer-piece', 'unreported-cost'],
   maybes: { 'short-append': 500, 'short-slice': 800, 'relayed-in-pieces': 800 },
 };
 const WHOLE: Setup = { nodes: 3, ...SMALL };
 /** A new leader may then have only the first entries of a batch. */
-const NARROW: Setup = { ...WHOLE, settings: ['one-entry-in-flight'] };
+const NARROW: Setup = { ...WHOLE, settings: [...SMALL.settings, 'one-entry-in-flight'] };
 const SPLIT: Setup = { ...WHOLE, splits: [8000] };
 /** A node without a replica of a shard must fetch its answers. */
-const SPREAD: Setup = { ...SPLIT, nodes: 4 };
+const SPREAD: Setup = { ...SPLIT, nodes: 5 };
 const SETTLE_MS = 10;
 
 type Steps = (draws: RequestDraws) => Iterable<Step>;
@@ -59,7 +60,7 @@ const KINDS: readonly Kind[] = [
   {
     name: 'long-answer',
     setups: [SPREAD],
-    before: (draws) => [draws.fillLists()],
+    before: (draws) => [draws.fillLong()],
     steps: (draws) => draws.longReads().map((read) => draws.send(read)),
   },
   {

@@ -91,6 +91,8 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   'small-segments': { tuning: { segmentBytes: 4096 } },
   fragments: { surroundings: { fragmentPermille: 500, ownership: 'watched' } },
   'flipped-bits': { surroundings: { bitFlipPerMillion: 10_000 }, disturbs: true },
+  /** Packets that have waited arrive in one read, as TCP's do. */
+  'merged-packets': { network: { mergePermille: 900 } },
   'narrow-window': { network: { windowBytes: 512, highWaterBytes: 64 } },
   zones: { node: (id) => ({ zone: `zone${id % 3}` }) },
   secret: { node: () => ({ security: { clusterSecret: { secret: 'shared', stage: 'require' } } }) },
