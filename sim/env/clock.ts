@@ -131,7 +131,7 @@ class SimTimer implements Timer {
     this.#delayMs = delayMs;
     this.#task = task;
     this.#holdings = process.holdings;
-    this.#holdings.timers++;
+    this.#holdings.timerTasks.set(this, { task, delayMs });
     // `bind` is faster than a named arrow function, and there are many timers.
     this.#run = SimTimer.prototype.fire.bind(this);
     // Even without a delay a timer fires in a later event.
@@ -139,7 +139,7 @@ class SimTimer implements Timer {
   }
 
   cancel(): void {
-    if (this.#task !== null) this.#holdings.timers--;
+    this.#holdings.timerTasks.delete(this);
     this.#task = null;
     this.#handle?.cancel();
     this.#handle = null;
@@ -152,7 +152,7 @@ class SimTimer implements Timer {
       const task = this.#task;
       if (task === null) return;
       this.#task = null;
-      this.#holdings.timers--;
+      this.#holdings.timerTasks.delete(this);
       task();
       return;
     }

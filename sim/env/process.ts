@@ -22,9 +22,14 @@ export class SimCrash extends Error {
 
 /** Counts the resources that one life of a process holds. After a graceful shutdown all counts are zero. */
 export class Holdings {
-  timers = 0;
+  /** By pending timer. */
+  readonly timerTasks = new Map<object, { readonly task: () => void; readonly delayMs: number }>();
   files = 0;
   connections = 0;
+
+  get timers(): number {
+    return this.timerTasks.size;
+  }
 }
 
 export class SimProcess {

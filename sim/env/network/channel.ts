@@ -95,6 +95,11 @@ export class Channel {
     return this.#pieces.size === 0;
   }
 
+  /** It is neither blocked nor cut. */
+  get isFree(): boolean {
+    return !this.#isBlocked && !this.#isCut;
+  }
+
   send(piece: Piece): void {
     if (this.#isCut) return;
     const sentUs = this.#weather.transmit(this.route, piece.bytes.length);

@@ -74,6 +74,16 @@ export class SimProxy {
       world.fail('unknown outcome', `the proxy had time left, but answered '${text}' to ${call}`);
   }
 
+  get process(): SimProcess {
+    return this.#process;
+  }
+
+  /** What it holds for clients. */
+  get held(): Record<string, number> {
+    const { connections, feeds, memory } = this.#proxy;
+    return { clients: connections, 'feeds of invalidations': feeds.size, 'bytes of clients': memory.bytes };
+  }
+
   /** Call it once its clients have left. */
   finish(): void {
     const world = this.#world;
