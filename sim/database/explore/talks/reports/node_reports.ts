@@ -52,7 +52,7 @@ export const NODE_REPORTS: Topic = {
   rows: [
     talk('INFO [ALL|SERVER|REPLICATION|MEMORY|ENVELOPEDB]', info, ANYWHERE),
     talk('INFO CLIENTS', clientCounts, AT_NODES),
-    talk('INFO KEYSPACE', keyspace, ANYWHERE),
+    talk('INFO KEYSPACE', keyspace),
     talk('SAVE', (t) => t.expect('OK')),
     talk('BGSAVE [SCHEDULE]', (t) => t.expect('Background saving started')),
     talk('BGREWRITEAOF', (t) => t.expect('Background append only file rewriting started')),
