@@ -26,6 +26,9 @@ const ATTEMPTS = 4;
 /** Pinned memtables may take this share of the clients' memory, beyond what the stores themselves may have. */
 const PINNED_SHARE = 0.25;
 
+/** A caller that can repeat its read elsewhere need not wait for a holder whose link is down. */
+export type Patience = 'all-attempts' | 'while-linked';
+
 const NEXT_PIECE: Query<Piece | null> = {
   question: MessageType.PieceRead,
   answer: MessageType.Piece,
@@ -61,7 +64,7 @@ export class PieceExchange {
   }
 
   /** Fetches the pieces of a source one at a time, numbered from 1. `done` may be called before this returns. */
-  fetch(source: PieceSource, number: number, bytes: number, done: OnPiece): void {
+  fetch(source: PieceSource, number: number, bytes: number, patience: Patience, done: OnPiece): void {
     const { node, id } = source;
     const ask = (attempt: number): void => {
       const cancel = this.#bus.ask(NEXT_PIECE, {
@@ -72,7 +75,8 @@ export class PieceExchange {
         accepts: ([answered]) => answered === number,
         done: (pieces) => {
           this.#fetches.delete(id);
-          if (pieces.size === 0 && attempt + 1 < ATTEMPTS) ask(attempt + 1);
+          const mayCome = attempt + 1 < ATTEMPTS && (patience === 'all-attempts' || this.#bus.isUp(node));
+          if (pieces.size === 0 && mayCome) ask(attempt + 1);
           else done(pieces.get(node) ?? null);
         },
       });

@@ -9,7 +9,7 @@ import type { ListShape, PieceSource, PiecesResult, Result } from '../../../kv/r
 import { plainAnswer } from '../../../protocol/answer.ts';
 import type { Reply } from '../../../protocol/reply.ts';
 import { CRLF, type Protocol, writeListItems } from '../../../protocol/reply_writer.ts';
-import type { PieceExchange } from '../../cluster/piece_exchange.ts';
+import type { Patience, PieceExchange } from '../../cluster/piece_exchange.ts';
 
 /** Many sources share the bytes of a piece, but each gets at least this part. */
 const SOURCE_SHARE_MIN = 1 / 32;
@@ -28,7 +28,7 @@ export interface LongAnswerRest {
   readonly knownBytes: number;
   readonly isDone: boolean;
   /** Calls `done` with the next bytes, possibly before returning, or with null if the answer has ended early. */
-  next(done: (bytes: Uint8Array | null) => void): void;
+  next(done: (bytes: Uint8Array | null) => void, patience?: Patience): void;
   /** Keeps its sources from lapsing. */
   touch(): void;
   close(): void;
@@ -61,7 +61,7 @@ export class LongList implements LongAnswerRest {
     return this.#left === 0 && this.#stringBytes === 0;
   }
 
-  next(done: (bytes: Uint8Array | null) => void): void {
+  next(done: (bytes: Uint8Array | null) => void, patience: Patience = 'all-attempts'): void {
     const empty = this.#inputs.find(({ source, items }) => source !== null && items.length === 0);
     if (empty === undefined || empty.source === null) {
       const items = this.#merge();
@@ -71,14 +71,14 @@ export class LongList implements LongAnswerRest {
       return;
     }
     const { source } = empty;
-    this.#exchange.fetch(source, ++empty.pieces, this.#pieceBytes, (piece) => {
+    this.#exchange.fetch(source, ++empty.pieces, this.#pieceBytes, patience, (piece) => {
       if (piece === null) return done(null);
       empty.items = [...piece.items];
       if (piece.isLast) {
         this.#exchange.close(source);
         empty.source = null;
       }
-      this.next(done);
+      this.next(done, patience);
     });
   }
 

@@ -46,7 +46,7 @@ export class RelayPieces {
         sending.isFetching = false;
         if (bytes === null || list.isDone) this.end(list, bytes);
         else if (this.#lists.has(list)) this.#sendPiece(sending.id, bytes);
-      });
+      }, 'while-linked');
     }
   }
 
