@@ -407,7 +407,7 @@ export class Node {
       this.#features.stateOf(USERS).userGossip.announce();
       shards.gossip.hasUsers = true;
       this.#clients.review(users);
-      this.#listeners.watchStrangers();
+      if (!users.isOpen) this.#listeners.watchStrangers();
     };
     shards.first.stateMachine.onSystemChange = () => {
       users.load();
