@@ -27,6 +27,8 @@ const ROWS_OF_FAMILIES = FAMILIES.filter(({ type }) => type !== null)
 const POPS = TABLE.filter((row) => hasAny(row, ['blocks']) && row.family.type !== 'stream');
 const FIRST_WRITES = 8;
 const LIST_ITEMS = 6;
+/** A few such keys are more than a shard lists at once. */
+const LONG_KEY_BYTES = 200;
 /** One for each half of the slots. */
 const TAGS = ['{a}', '{b}'];
 
@@ -105,20 +107,25 @@ export class RequestDraws {
       : { multi: [...commands, this.command('write')] };
   }
 
-  /** A list and a string in each half of the slots. */
+  /** A list, a string and some long keys in each half of the slots. */
   fillLong(): Step {
     const items = Array.from({ length: LIST_ITEMS }, () => `item ${++this.#shared.count}`);
     const writes = TAGS.flatMap((tag) => [
       ['RPUSH', tag + this.#queue, ...items],
       ['SET', `${tag}long`, items.join()],
+      ['MSET', ...items.flatMap((_item, at) => [`listed${tag}${at}`.padEnd(LONG_KEY_BYTES, '.'), 'v'])],
     ]);
     return { client: 'filler@1', send: writes.map(requestOf) };
   }
 
-  /** One of each shard, and one of both. */
+  /** One of each shard, and two of both. The proxy sends all but KEYS to a node that has the answer. */
   longReads(): Words[] {
     const strings = TAGS.map((tag) => `${tag}long`);
-    return [...TAGS.map((tag) => ['LRANGE', tag + this.#queue, '0', '-1']), ['MGET', ...strings, ...strings]];
+    return [
+      ...TAGS.map((tag) => ['LRANGE', tag + this.#queue, '0', '-1']),
+      ['MGET', ...strings, ...strings],
+      ['KEYS', 'listed*'],
+    ];
   }
 
   /** A new client waits for an element. */

@@ -17,7 +17,7 @@ const ENTRANCES = { follower: '2', proxy: 'proxy', driver: 'driver', leader: '1'
 /** A batch's entries take several messages, and an answer several slices and pieces. */
 const SMALL = {
   settings: ['merged-packets'],
-  tiny: ['answer-piece', 'unreported-cost'],
+  tiny: ['answer-piece', 'listed-keys', 'unreported-cost'],
   maybes: { 'short-append': 500, 'short-slice': 800, 'relayed-in-pieces': 800 },
 };
 const WHOLE: Setup = { nodes: 3, ...SMALL };
