@@ -6,9 +6,14 @@ import { BLOCKING } from '../../../../src/server/features/blocking/index.ts';
 import { MONITOR } from '../../../../src/server/features/monitor/index.ts';
 import { PUBSUB } from '../../../../src/server/features/pubsub/index.ts';
 import { TRACKING } from '../../../../src/server/features/tracking/index.ts';
+import type { Node } from '../../../../src/server/node/node.ts';
 import type { Endpoint } from '../../../env/network/endpoint.ts';
 import { WORKER_FAILURE } from '../../world/audit/sim_workers.ts';
+import type { Machine } from '../../world/machine.ts';
+import { repeat } from '../../world/profiles/profile.ts';
 import type { Failure } from '../../world/result.ts';
+import { RECOVERY_MS } from '../run/cluster_control.ts';
+import type { Harness } from '../run/harness.ts';
 import { CLIENT_LINK, type RunState } from '../run/state.ts';
 
 const HEALTHY: Readonly<Record<string, string | number>> = {
@@ -20,6 +25,9 @@ const HEALTHY: Readonly<Record<string, string | number>> = {
   odd_one_out: 'none',
   damaged_entries: 0,
 };
+const LOOK_MS = 10;
+/** A timer that waits longer is for upkeep, such as a disk's probe. */
+const POLL_MS_MAX = 1000;
 const SCOPES = ['channel', 'pattern', 'shard'] as const;
 /** What clients cause by their own commands. */
 const CAUSED_BY_CLIENTS = /^(access-denied|http-refused|login-|vector-value-skipped)/;
@@ -38,63 +46,123 @@ export function watchWarnings(state: RunState): void {
   };
 }
 
-/** A node keeps a long answer until it lapses, if the message that names or closes it was lost between nodes. */
-export function awaitLostAnswers(state: RunState): void {
-  if ([...state.pastFaults].every((fault) => fault === CLIENT_LINK)) return;
-  state.runUntil(ANSWER_LAPSE_MS, () =>
-    state.world.inService().every(({ node }) => !node?.internals.pieces.answers.size),
+/** Once the clients have left, the nodes and the proxy must give back all that they held for them. */
+export class Leftovers {
+  readonly #harness: Harness;
+  /** The code of the timers that the nodes had before the clients came. */
+  readonly #ownTimers = new Set<string>();
+
+  /** @param start Starts the cluster. */
+  constructor(harness: Harness, start: () => void) {
+    const { world } = harness.state;
+    const look = (): void => {
+      for (const machine of world.machines) for (const code of pollsOf(machine)) this.#ownTimers.add(code);
+    };
+    const stopLooking = repeat(world, LOOK_MS, look);
+    this.#harness = harness;
+    start();
+    stopLooking();
+    look();
+  }
+
+  /** Call it while the proxy still runs, since its end would hide what it has left at the nodes. */
+  awaitTables(): void {
+    const { state } = this.#harness;
+    // A node keeps a long answer until it lapses, if the message that names or closes it was lost between nodes.
+    const mayLapse = [...state.pastFaults].some((fault) => fault !== CLIENT_LINK) || state.world.crashes > 0;
+    this.#await(mayLapse ? ANSWER_LAPSE_MS + RECOVERY_MS : RECOVERY_MS, ({ node }) =>
+      countsOf(node && heldBy(node)),
+    );
+  }
+
+  /**
+   * A table of waiters or streams has a timer that sweeps it, so a new feature joins this check by itself. It compares like with
+   * like: other settings, users, members, shards or clocks need timers of their own.
+   */
+  awaitTimers(): void {
+    const { isRearranged, isReconfigured, hasTrueClocks, pastFaults, world, setup } = this.#harness.state;
+    const hasSameNodes = !pastFaults.has('member') && world.inService().length === setup.nodes;
+    if (isRearranged || isReconfigured || !hasTrueClocks || !hasSameNodes) return;
+    this.#await(RECOVERY_MS, (machine) =>
+      pollsOf(machine).flatMap((code) =>
+        this.#ownTimers.has(code) ? [] : `the timer ${code.replaceAll(/\s+/g, ' ')}`,
+      ),
+    );
+  }
+
+  #await(limitMs: number, leftAt: (machine: Machine) => readonly string[]): void {
+    const { state, proxy } = this.#harness;
+    const { world } = state;
+    state.settle(limitMs, () => {
+      // TCP's keep-alive ends the connections whose clients have left without a word.
+      for (const { process } of [...world.machines, ...(proxy ? [proxy] : [])])
+        world.network.probeFrom(process);
+      return world
+        .inService()
+        .reduce<Failure | null>(
+          (found, machine) => found ?? failureOf(`node ${machine.id}`, leftAt(machine)),
+          failureOf('the proxy', countsOf(proxy?.held ?? null)),
+        );
+    });
+  }
+}
+
+function heldBy(node: Node): Record<string, number> {
+  const { features, pieces } = node.internals;
+  const { memory, sessions: clients } = node.internals.clients;
+  const { pubsub } = features.stateOf(PUBSUB);
+  const groups = [...node.groups.values()];
+  return {
+    'blocked clients': features.stateOf(BLOCKING).blocked.count,
+    subscribers: pubsub.subscriptions.subscribers,
+    monitors: Number(features.stateOf(MONITOR).monitors.isOn),
+    trackers: features.stateOf(TRACKING).tracking.clients,
+    channels: SCOPES.reduce((sum, scope) => sum + pubsub.subscriptions.sizeOf(scope), 0),
+    'bytes of waiting messages': pubsub.delivery.waitingBytes,
+    snapshots: groups.reduce((sum, { store }) => sum + store.statistics().snapshots, 0),
+    'open answers': pieces.answers.size,
+    'clients without a connection': [...clients.keys()].filter(
+      ({ connection }) => (connection as Endpoint).isClosed,
+    ).length,
+    'bytes of no client': [...clients.values()].reduce(
+      (rest, { countedBytes }) => rest - countedBytes,
+      memory.bytes,
+    ),
+    'groups with unanswered requests': groups.filter(
+      ({ replica, router }) => !replica.isIdle || !router.isIdle,
+    ).length,
+  };
+}
+
+function pollsOf({ process }: Machine): string[] {
+  return [...process.holdings.timerTasks.values()].flatMap(({ task, delayMs }) =>
+    delayMs <= POLL_MS_MAX ? String(task) : [],
   );
 }
 
-export function leftoverOf({ world, hasTrueClocks, pastFaults }: RunState): Failure | null {
-  // A removed node that still runs is a problem.
-  const isWhole =
-    !pastFaults.has('member') && world.inService().length === world.members.committed.members.length;
-  for (const { id, node } of world.inService()) {
-    if (node === null) continue;
-    const { features, pieces } = node.internals;
-    const { memory, sessions: clients } = node.internals.clients;
-    const { pubsub } = features.stateOf(PUBSUB);
-    const groups = [...node.groups.values()];
-    const status = node.status();
-    const wrong =
-      isWhole && hasTrueClocks ? Object.keys(HEALTHY).filter((name) => status[name] !== HEALTHY[name]) : [];
-    const held = {
-      'blocked clients': features.stateOf(BLOCKING).blocked.count,
-      subscribers: pubsub.subscriptions.subscribers,
-      monitors: Number(features.stateOf(MONITOR).monitors.isOn),
-      trackers: features.stateOf(TRACKING).tracking.clients,
-      channels: SCOPES.reduce((sum, scope) => sum + pubsub.subscriptions.sizeOf(scope), 0),
-      'bytes of waiting messages': pubsub.delivery.waitingBytes,
-      snapshots: groups.reduce((sum, { store }) => sum + store.statistics().snapshots, 0),
-      'open answers': pieces.answers.size,
-      'clients without a connection': [...clients.keys()].filter(
-        ({ connection }) => (connection as Endpoint).isClosed,
-      ).length,
-      'bytes of no client': [...clients.values()].reduce(
-        (rest, { countedBytes }) => rest - countedBytes,
-        memory.bytes,
-      ),
-      'groups with unanswered requests': groups.filter(
-        ({ replica, router }) => !replica.isIdle || !router.isIdle,
-      ).length,
-    };
-    // A node cannot know that a client has left over a broken connection.
-    const mayNotKnow =
-      pastFaults.has(CLIENT_LINK) &&
-      [...clients.keys()].some(({ connection }) => isHalfOpen(connection as Endpoint));
-    const left = mayNotKnow ? [] : Object.entries(held).filter(([, count]) => count !== 0);
-    const all = [
-      ...wrong.map((name) => `${name} ${status[name]} ${status.problem_1 ?? ''}`),
-      ...left.map(([name, count]) => `${count} ${name}`),
-    ];
-    if (all.length > 0) return { check: 'leftover', message: `node ${id} has ${all.join(', ')}` };
-  }
-  return null;
+function countsOf(held: Record<string, number> | null): string[] {
+  return Object.entries(held ?? {}).flatMap(([name, count]) => (count === 0 ? [] : `${count} ${name}`));
 }
 
-function isHalfOpen({ isClosed, peer }: Endpoint): boolean {
-  return !isClosed && peer?.isClosed !== false;
+function failureOf(holder: string, left: readonly string[]): Failure | null {
+  return left.length === 0 ? null : { check: 'leftover', message: `${holder} has ${left.join(', ')}` };
+}
+
+export function wrongStatusOf({ world, hasTrueClocks, pastFaults }: RunState): Failure | null {
+  // A removed node that still runs is a problem.
+  if (
+    !hasTrueClocks ||
+    pastFaults.has('member') ||
+    world.inService().length !== world.members.committed.members.length
+  )
+    return null;
+  for (const { id, node } of world.inService()) {
+    const status = node?.status() ?? HEALTHY;
+    const wrong = Object.keys(HEALTHY).find((name) => status[name] !== HEALTHY[name]);
+    if (wrong !== undefined)
+      return failureOf(`node ${id}`, [`${wrong} ${status[wrong]} ${status.problem_1 ?? ''}`]);
+  }
+  return null;
 }
 
 /** A node that counts memory for vector indexes. */

@@ -1,6 +1,6 @@
 /**
- * Every call must be answered, unless it blocks and the model has nothing for it. Without faults that happens soon, and clients
- * that wait for the same key are served in their order. No blocked call gives up before its time.
+ * Every call must be answered soon, unless it blocks and the model has nothing for it, or an obstacle explains the delay. Without
+ * faults, clients that wait for the same key are served in their order. No blocked call gives up before its time.
  */
 
 import { execute } from '../../model/execute.ts';
@@ -9,6 +9,7 @@ import { commandsIn, hasTrait, isWords, waitMsOf } from '../../model/request.ts'
 import { parse } from '../../model/table.ts';
 import type { Call } from '../../world/oracle/call.ts';
 import type { Failure } from '../../world/result.ts';
+import type { Harness } from '../run/harness.ts';
 import { hasSetting } from '../run/settings.ts';
 import type { RunState } from '../run/state.ts';
 
@@ -21,33 +22,33 @@ const QUEUED_US = 40_000;
 
 export class WaitingCalls {
   readonly #state: RunState;
-  readonly #waiting: () => readonly Call[];
+  readonly #harness: Harness;
   /** When each call was first seen at the head of its pipeline, and since when it could have been answered. */
   readonly #seen = new WeakMap<Call, { readonly firstUs: number; dueSinceUs: number | null }>();
 
-  /** @param waiting The oldest unanswered call of each connection, and all those of drivers. */
-  constructor(state: RunState, waiting: () => readonly Call[]) {
-    this.#state = state;
-    this.#waiting = waiting;
+  constructor(harness: Harness) {
+    this.#state = harness.state;
+    this.#harness = harness;
   }
 
   /** Call it every few milliseconds. */
   look(): void {
-    const { nowUs, isCalm, world } = this.#state;
-    for (const call of this.#waiting()) {
+    const { nowUs, world, isRearranged, isDisturbed, hasMasters, setup } = this.#state;
+    const isSlowed = isRearranged || (isDisturbed && hasMasters) || hasSetting(setup, 'backups');
+    const harness = this.#harness;
+    for (const call of harness.waitingCalls) {
       const seen = this.#seen.get(call) ?? { firstUs: nowUs, dueSinceUs: null };
       this.#seen.set(call, seen);
-      seen.dueSinceUs = isCalm && this.isDue(call) ? (seen.dueSinceUs ?? nowUs) : null;
-      const limitMs =
-        this.#state.isRearranged ||
-        (this.#state.isDisturbed && this.#state.hasMasters) ||
-        hasSetting(this.#state.setup, 'backups')
-          ? REARRANGED_MS
-          : PROMPT_MS;
-      if (nowUs - (seen.dueSinceUs ?? nowUs) > 1000 * limitMs)
+      seen.dueSinceUs = this.isDue(call) ? (seen.dueSinceUs ?? nowUs) : null;
+      const sinceUs = seen.dueSinceUs ?? nowUs;
+      const dueMs = (nowUs - sinceUs) / 1000;
+      if (
+        dueMs > (isSlowed ? REARRANGED_MS : PROMPT_MS) &&
+        !harness.obstacles.explain(sinceUs, harness.lineWith(call))
+      )
         world.fail(
           'waiting',
-          `the model has had an answer for ${limitMs} ms, but the cluster has none to ${call}`,
+          `the model has had an answer for ${dueMs} ms, but the cluster has none to ${call}`,
         );
     }
   }
@@ -61,7 +62,7 @@ export class WaitingCalls {
   }
 
   unanswered(): Failure | null {
-    const call = this.#waiting().find((one) => this.isDue(one));
+    const call = this.#harness.waitingCalls.find((one) => this.isDue(one));
     return call === undefined ? null : { check: 'waiting', message: `there is no answer to ${call}` };
   }
 
@@ -77,7 +78,7 @@ export class WaitingCalls {
       (name) => name === 'checked-waiters' || name === 'proxy-wait-ms',
     );
     if (isDisturbed || this.#state.isRearranged || !isOrdered || !call.hasTakenEffect) return;
-    const earlier = this.#waiting().find(
+    const earlier = this.#harness.waitingCalls.find(
       (other) =>
         (this.#seen.get(other)?.firstUs ?? nowUs) + QUEUED_US < call.startUs &&
         !this.isDue(other) &&

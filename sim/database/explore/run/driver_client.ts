@@ -39,7 +39,7 @@ export class DriverClient {
 
   /** The result gives the oldest call that has no answer yet. */
   send(requests: readonly Sendable[]): () => Call | undefined {
-    const { state, driverCalls } = this.#harness;
+    const { state, driverCalls, obstacles } = this.#harness;
     if (!this.#connect()) return () => undefined;
     const calls = requests.flatMap(({ request }) => {
       const sent = callOf(request);
@@ -53,7 +53,7 @@ export class DriverClient {
           state.nowUs >= call.startUs + 1000 * TIMEOUT_MS_MAX
         )
           state.world.fail('service', `the cluster could serve, but the time was up for ${call}`);
-        if (reply === undefined && !call.hasFailed && state.isCalm)
+        if (reply === undefined && !call.hasFailed && !obstacles.explain(call.startUs, undefined))
           state.world.fail('service', `no fault explains that ${call} has no answer`);
       });
       driverCalls.add(call);
@@ -152,9 +152,10 @@ export class DriverClient {
     else hangUp(state.world, this.#driver.name);
   }
 
-  /** Waits for its blocked calls first. */
+  /** Waits for its blocked calls first. In half of the runs, the nodes then see a reset instead of a goodbye. */
   close(): void {
     this.#harness.state.runUntil(TIMEOUT_MS_MAX + 1, () => this.#driver.pending === 0 && this.#isConnected);
+    if (this.#driver.random.chance(500)) this.#driver.cutOff(0);
     this.#unsubscribe();
     this.#driver.close();
   }

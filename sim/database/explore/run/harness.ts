@@ -5,6 +5,7 @@ import { UnknownOutcomes } from '../../world/audit/unknown_outcomes.ts';
 import type { Call } from '../../world/oracle/call.ts';
 import type { Failure } from '../../world/result.ts';
 import { Deliveries } from '../checks/deliveries.ts';
+import { Obstacles } from '../checks/obstacles.ts';
 import { Refusals } from '../checks/refusals.ts';
 import { WaitingCalls } from '../checks/waiting_calls.ts';
 import { entranceOf } from '../short_scenario.ts';
@@ -19,6 +20,7 @@ export class Harness {
   readonly state: RunState;
   readonly deliveries: Deliveries;
   readonly waiting: WaitingCalls;
+  readonly obstacles: Obstacles;
   readonly unknownOutcomes: UnknownOutcomes;
   readonly refusals: Refusals;
   /** The calls of drivers that have not ended. */
@@ -36,7 +38,8 @@ export class Harness {
     this.deliveries = new Deliveries(state);
     this.unknownOutcomes = new UnknownOutcomes(state.world);
     this.refusals = new Refusals(state);
-    this.waiting = new WaitingCalls(state, () => this.waitingCalls);
+    this.waiting = new WaitingCalls(this);
+    this.obstacles = new Obstacles(state);
     state.oracle.onBegin = (call) => this.deliveries.onCall(call);
   }
 
@@ -47,6 +50,11 @@ export class Harness {
 
   get waitingCalls(): Call[] {
     return [...this.#all.flatMap(({ oldestCall }) => oldestCall ?? []), ...this.driverCalls];
+  }
+
+  /** Undefined unless the call is the oldest of a connection. */
+  lineWith(call: Call): Line | undefined {
+    return this.#all.find(({ oldestCall }) => oldestCall === call);
   }
 
   /** Whether the cluster has this client's way in. */

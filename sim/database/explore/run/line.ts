@@ -116,9 +116,20 @@ export class Line {
     return this.isClosed ? undefined : this.pending.find(({ call }) => call)?.call;
   }
 
+  /** Its node has left the cluster, the other end has died silently, or the rest of a reply may lie on a node that is down. */
+  get isStranded(): boolean {
+    const { node } = this.entrance;
+    const members = this.#state.world.inService();
+    if (this.endpoint.peer?.isClosed || (node !== 0 && !members.some(({ id }) => id === node))) return true;
+    return this.#reader.isMidReply && this.#state.world.machines.some(({ process }) => !process.alive);
+  }
+
   /** `flush` sends it. */
   add(exchange: Exchange, text = encode(exchange.commands)): void {
     this.pending.push(exchange);
+    this.#state.isReconfigured ||= exchange.commands.some(([verb, sub]) =>
+      /^(config set|acl .*)$/i.test(`${verb} ${sub}`),
+    );
     this.#commands += exchange.commands.length;
     if (exchange.call !== undefined) this.#calls.set(this.#commands - 1, exchange.call);
     this.#unsent += text;
@@ -174,14 +185,14 @@ export class Line {
     this.leave();
   }
 
-  /** Amid faults, an idle connection still lasts as long as its node, unless it would miss what is pushed to it. */
+  /** Amid faults, a connection still lasts as long as its node, unless it would miss a push or the rest of an answer. */
   #mayBreak(): boolean {
     const { isDisturbed, pastFaults } = this.#state;
     const isPushedTo = this.subscriptions.length + this.caches.size > 0 || this.cache !== null;
     const hasEnded =
       this.endpoint.peer?.process.generation !== this.#generation || this.#state.world.atlas.isAnyInjured;
-    const isAtRisk =
-      isPushedTo || hasEnded || this.#hasSeenError || this.pending.length > 0 || this.user !== 'default';
+    const mayLoseAnswer = this.pending.length > 0 && !this.#state.keepsLongAnswers;
+    const isAtRisk = isPushedTo || hasEnded || this.#hasSeenError || mayLoseAnswer || this.user !== 'default';
     return (
       isDisturbed &&
       (isAtRisk || [CLIENT_LINK, 'setup', 'stop', 'member'].some((kind) => pastFaults.has(kind)))

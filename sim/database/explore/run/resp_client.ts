@@ -194,7 +194,7 @@ export class RespClient {
   }
 
   #outcomeOf(line: Line, call: Call, reply: Reply): Outcome {
-    const { state, proxy, unknownOutcomes } = this.#harness;
+    const { state, proxy, unknownOutcomes, obstacles } = this.#harness;
     const { isUnblocked } = line;
     line.isUnblocked = false;
     if (isUnblocked && (reply === null || matches(new Refusal('UNBLOCKED'), reply))) return 'refused';
@@ -207,7 +207,7 @@ export class RespClient {
     if (line.isHalfClosed && blocks(call) && reply.text.includes('needs an open connection'))
       return 'refused';
     const outcome = outcomeOf(state, call, reply);
-    if (outcome !== 'answered' && state.isCalm && !NEEDS_NO_FAULT.test(reply.text))
+    if (outcome !== 'answered' && !NEEDS_NO_FAULT.test(reply.text) && !obstacles.explain(call.startUs, line))
       state.world.fail('service', `no fault explains '${reply.text}' to ${call}`);
     if ('inert' in call.request.action && call.request.action.answer === null) return 'answered';
     if (!state.hasTrueClocks || line.isStalled) return outcome;

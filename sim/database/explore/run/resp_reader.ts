@@ -14,6 +14,10 @@ export class RespReader {
   #at = 0;
   #needsResp3 = false;
 
+  get isMidReply(): boolean {
+    return this.#at < this.#text.length;
+  }
+
   push(bytes: Uint8Array): void {
     this.#text = this.#text.slice(this.#at) + textOf(bytes);
     this.#at = 0;

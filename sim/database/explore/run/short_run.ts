@@ -17,7 +17,7 @@ import { repeat } from '../../world/profiles/profile.ts';
 import type { RunResult } from '../../world/result.ts';
 import { type Scenario, scenarioWithoutEvents } from '../../world/scenario.ts';
 import { World } from '../../world/world.ts';
-import { awaitLostAnswers, leftoverOf, vectorHolderOf } from '../checks/at_rest.ts';
+import { Leftovers, vectorHolderOf, wrongStatusOf } from '../checks/at_rest.ts';
 import { ClusterTime } from '../checks/cluster_time.ts';
 import { KeyEvents } from '../checks/key_events.ts';
 import { checkMajorityServes } from '../checks/majority.ts';
@@ -120,6 +120,7 @@ class ShortRun {
   readonly #state: RunState;
   readonly #control: ClusterControl;
   readonly #events: KeyEvents;
+  readonly #leftovers: Leftovers;
   readonly #cursors: SharedCursors;
   readonly #clients = new Map<string, RespClient | DriverClient>();
   readonly #stopLooking: () => void;
@@ -133,10 +134,16 @@ class ShortRun {
     this.#events = new KeyEvents(state, harness.deliveries);
     this.#control = new ClusterControl(harness);
     this.#cursors = new SharedCursors(state.world);
-    this.#control.start();
+    this.#leftovers = new Leftovers(harness, () => this.#control.start());
     const watches = [new Minorities(state), new ClusterTime(state)];
     this.#stopLooking = repeat(state.world, LOOK_MS, () => {
-      for (const watch of [harness.waiting, harness.unknownOutcomes, harness.refusals, ...watches])
+      for (const watch of [
+        harness.obstacles,
+        harness.waiting,
+        harness.unknownOutcomes,
+        harness.refusals,
+        ...watches,
+      ])
         watch.look();
       checkMatchIndices(state.world);
     });
@@ -180,11 +187,13 @@ class ShortRun {
       () => this.#state.settle(RECOVERY_MS, () => this.#cursors.missing()),
       () => this.#readAll(),
       () => actors.finish?.(),
+      () => this.#leftovers.awaitTables(),
       () => this.harness.proxy?.finish(),
+      () => this.#leftovers.awaitTimers(),
       ...(hasSetting(setup, 'blackout') ? blackout : []),
       () => this.#control.awaitRest(),
-      () => awaitLostAnswers(this.#state),
-      () => this.#state.settle(RECOVERY_MS, () => leftoverOf(this.#state)),
+      () => this.#leftovers.awaitTables(),
+      () => this.#state.settle(RECOVERY_MS, () => wrongStatusOf(this.#state)),
       () => checkRecords(world),
       () => this.#freeVectors(),
       this.#stopLooking,

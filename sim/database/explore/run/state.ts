@@ -5,6 +5,7 @@ import { oddKeysOf } from '../../model/edges.ts';
 import { keysOfFamily } from '../../model/mix.ts';
 import { FAMILIES } from '../../model/table.ts';
 import type { Audited } from '../../world/audit/audited.ts';
+import { PLAIN_TUNING } from '../../world/options.ts';
 import { Oracle } from '../../world/oracle/oracle.ts';
 import type { Failure } from '../../world/result.ts';
 import type { World } from '../../world/world.ts';
@@ -16,7 +17,7 @@ const ALL_KEYS = FAMILIES.flatMap((family) =>
   family.type === null ? [] : [...keysOfFamily(family, KEY_NUMBERS), ...oddKeysOf(family.name)],
 );
 
-const CLIENTS_HOST = 'clients';
+export const CLIENTS_HOST = 'clients';
 /** The kind of a fault that hits a connection from outside the cluster. */
 export const CLIENT_LINK = 'client link';
 
@@ -52,6 +53,8 @@ export class RunState implements Audited {
   isArmed = false;
   /** An operator has split or moved something. */
   isRearranged = false;
+  /** A client may have changed a node's settings or the users. */
+  isReconfigured = false;
   /** A reader of feeds or cursors may be at work beside the steps. */
   hasFollowers = false;
   /** The kinds of the faults that have happened, and of those that have not healed. */
@@ -63,6 +66,7 @@ export class RunState implements Audited {
   readonly marks = new Set<string>();
   /** Null stands for a packet between a client and the proxy. */
   onPoint: (point: Point | null) => void = () => {};
+  onStruck: (kind: string, effect: string) => void = () => {};
 
   /** A fault has happened that need not end by itself. */
   #hasLastingFault = false;
@@ -121,6 +125,17 @@ export class RunState implements Audited {
     return !this.#hasLastingFault && recent.length <= FAULTS_OF_A_CALL_MAX;
   }
 
+  /** No replica can have lost the state that it has pinned, as by a restart, a move or a raft snapshot. */
+  get keepsLongAnswers(): boolean {
+    const { crashes, options } = this.world;
+    return (
+      this.isServing &&
+      crashes === 0 &&
+      !this.isRearranged &&
+      options.tuning.snapshots === PLAIN_TUNING.snapshots
+    );
+  }
+
   /** @param effect What a fault of a client's link does to it. */
   onFault(kind: string, culprits: readonly number[] = [], effect = kind): void {
     this.#hasLastingFault ||= !BRIEF_FAULTS.test(effect);
@@ -130,6 +145,7 @@ export class RunState implements Audited {
     this.isCalm = false;
     this.pastFaults.add(kind);
     this.openFaults.add(kind);
+    this.onStruck(kind, effect);
   }
 
   onRecovered(): void {

@@ -1,0 +1,90 @@
+/**
+ * Tells whether the faults explain a call's delay or error. An **obstacle** is something in the world that can hold up a call: a
+ * fault as it strikes, a link or a disk that passes nothing, a node that pauses, starts or stops, or a shard without a leader. A
+ * node that is down is none, once the others lead its shards. An obstacle on a client's link holds up only the calls that use it.
+ *
+ * After the last obstacle, the product must repeat what was lost. It does so within a second, or doubles its wait each time.
+ */
+
+import type { Endpoint } from '../../../env/network/endpoint.ts';
+import type { Machine } from '../../world/machine.ts';
+import type { Line } from '../run/line.ts';
+import { CLIENT_LINK, CLIENTS_HOST, type RunState } from '../run/state.ts';
+import { MISHAPS } from '../short_scenario.ts';
+
+/** The second of a redial, a ping, a piece or a waiter's renewal, two ticks of a driver, and the work itself. */
+const RETRY_MS = 1600;
+/** The world shows how long these last. Any other fault is an obstacle until it heals. */
+const VISIBLE_FAULTS = new Set([
+  ...MISHAPS,
+  CLIENT_LINK,
+  ...'crash kill stop boot pause resume cut join'.split(' '),
+]);
+
+/** Among the nodes, between them and the proxy or a driver, or on the connection of a Redis client. */
+type Place = 'nodes' | 'engines' | Endpoint;
+
+export class Obstacles {
+  readonly #state: RunState;
+  readonly #lastAtUs = new Map<Place, number>();
+
+  constructor(state: RunState) {
+    this.#state = state;
+    state.onStruck = (kind, effect) =>
+      this.#note(kind === CLIENT_LINK && !/^(sender|receiver)/.test(effect) ? 'engines' : 'nodes');
+  }
+
+  /** Call it every few milliseconds. */
+  look(): void {
+    const { world, isCalm } = this.#state;
+    if (isCalm) return;
+    if (this.#areNodesHindered()) this.#note('nodes');
+    for (const { client, channels } of world.network.links) {
+      if (client.isClosed || channels.every(({ isFree }) => isFree)) continue;
+      // A long answer that is not read holds up those who wait for what it has pinned.
+      if (
+        client.localHost.startsWith('node') ||
+        world.machines.some(({ node }) => node?.internals.pieces.answers.size)
+      )
+        this.#note('nodes');
+      else this.#note(client.localHost === CLIENTS_HOST ? client : 'engines');
+    }
+  }
+
+  /**
+   * Whether a call that has been due since then may still lack its answer, or get an error.
+   * @param line Undefined for a driver.
+   */
+  explain(sinceUs: number, line: Line | undefined): boolean {
+    const { isCalm, nowUs } = this.#state;
+    if (isCalm) return false;
+    const places: Place[] = line === undefined ? ['nodes'] : ['nodes', line.endpoint];
+    if (line === undefined || line.entrance.way === 'proxy') places.push('engines');
+    const lastUs = Math.max(...places.map((place) => this.#lastAtUs.get(place) ?? Number.NEGATIVE_INFINITY));
+    return nowUs <= lastUs + 1000 * RETRY_MS + Math.max(0, lastUs - sinceUs) || line?.isStranded === true;
+  }
+
+  #note(place: Place): void {
+    this.#lastAtUs.set(place, this.#state.nowUs);
+  }
+
+  #areNodesHindered(): boolean {
+    const { world, openFaults, pastFaults, hasTrueClocks } = this.#state;
+    if (!hasTrueClocks || pastFaults.has('setup')) return true;
+    const running = world.inService().filter(({ process }) => process.alive);
+    return (
+      [...openFaults].some((kind) => !VISIBLE_FAULTS.has(kind)) ||
+      running.length === 0 ||
+      running.some((machine) => machine.disk.isSick || !this.#knowsLeaders(machine))
+    );
+  }
+
+  #knowsLeaders({ node, process }: Machine): boolean {
+    if (node === null || node.isStopped || process.paused) return false;
+    const { first, map } = node.internals.shards;
+    return [{ group: first.group, leader: first.replica.leader }, ...map.all].every(
+      ({ group, leader }) =>
+        leader !== null && this.#state.world.machine(leader).node?.groups.get(group)?.replica.isLeader,
+    );
+  }
+}
