@@ -107,10 +107,10 @@ export class Lifecycle implements NodeControl {
     Node.open(
       {
         ...this.settings(id),
+        diskReserveBytes: DISK_RESERVE_BYTES,
         ...this.hooks.options(machine),
         disk: machine.disk.attach(process),
         diskSpace: () => machine.disk.space(),
-        diskReserveBytes: DISK_RESERVE_BYTES,
         clock: machine.clock,
         network: this.#parts.powerCuts.watch(machine, this.#world.network.attach(process, machine.host)),
         random: this.#world.random.fork(`node${id}.${++this.#incarnations}`),

@@ -112,7 +112,7 @@ function clients(out: Families, { counts, connections, statistics, memory }: Cli
   out.counter('connections_evicted_total', 'Clients closed to free memory', memory.evicted);
 }
 
-function consensus(
+export function consensus(
   out: Families,
   { replica, groupLog, internals }: Node,
   totals: GroupTotals,
@@ -204,7 +204,7 @@ function shards(out: Families, { internals }: Node): void {
   );
 }
 
-function health(out: Families, node: Node, totals: GroupTotals, { events }: MetricSources): void {
+export function health(out: Families, node: Node, totals: GroupTotals, { events }: MetricSources): void {
   const { clockAheadMs } = node.replica;
   const reasons = node.whyNotReady();
   out.gauge(

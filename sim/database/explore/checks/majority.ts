@@ -14,6 +14,9 @@ import type { World } from '../../world/world.ts';
 import type { Harness } from '../run/harness.ts';
 import { settingsOf } from '../run/settings.ts';
 import type { RunState } from '../run/state.ts';
+import { MISHAPS } from '../short_scenario.ts';
+import { checkFullDisks } from './healing.ts';
+import { hasSoundDisk, isReached, reportsOf } from './reports.ts';
 import { blocks } from './waiting_calls.ts';
 
 /** Longer than a stalled fetch, an abandoned transaction and several elections. */
@@ -23,6 +26,8 @@ const REPLICAS_MIN = 3;
 /** The world's state shows which nodes these faults have left. After any other, nothing is checked. */
 const PLAIN_FAULTS =
   /^(crash|kill|stop|boot|cut|join|reset|slow|slow-group|damage|member|setup|wall-jump|client link)$/;
+/** The world's state shows whether these have ended. */
+const VISIBLE_FAULTS = /^(pause|resume|disk-(hangs|crawls|recovers|full|free))$/;
 /** A shard of a few slots may have none of these. */
 const KEYS = Array.from({ length: 64 }, (_none, at) => `served${at}`);
 /** A run has this mark if a node was due to serve, and did. */
@@ -33,9 +38,12 @@ export function checkMajorityServes(harness: Harness): void {
   const { world } = state;
   // A node may yet stop, or leave the group.
   const isPromised = (): boolean => isMajorityLeft(state);
+  const staleReport = (): string | null => (isComplete(world) ? harness.once(reportsOf).stale() : null);
+  const isAnyFull = world.machines.some(({ disk }) => disk.condition.isLimited);
+  if (isAnyFull && hasOnlyFullDisks(state) && checkFullDisks(harness)) world.marks.add(SERVED_MARK);
   state.settle(PATIENCE_MS, () => {
     const isWhole = isPromised() && hubs(world).length === connected(world).length;
-    const message = isWhole ? (unfinishedRecovery(world) ?? staleProblem(state)) : null;
+    const message = isWhole ? (unfinishedRecovery(world) ?? staleReport()) : null;
     // A pop that waits on several shards begins one transaction after another.
     if (message === null || (message.includes('transaction') && harness.waitingCalls.some(blocks)))
       return null;
@@ -103,23 +111,38 @@ export function unfinishedRecovery(world: World): string | null {
   return splitting === undefined ? null : `node ${splitting.id} has a pending split`;
 }
 
-/** Once exactly the members run and reach each other, none may report a problem, unless its clock is wrong. */
-function staleProblem({ world, hasTrueClocks }: RunState): string | null {
-  const running = world.machines.filter(({ process }) => process.alive);
-  const isComplete =
-    hubs(world).length === running.length && running.length === world.members.committed.members.length;
-  const reporting =
-    isComplete && hasTrueClocks ? running.find(({ node }) => node?.status().problems !== 0) : undefined;
-  return reporting === undefined
-    ? null
-    : `node ${reporting.id} reports ${reporting.node?.status().problem_1}`;
+/** All members run and reach each other. */
+function isComplete(world: World): boolean {
+  const members = world.members.committed.members.map(({ id }) => world.machine(id));
+  return members.every((one) => members.every((other) => isReached(world, one, other)));
 }
 
-function isMajorityLeft({ world, setup, openFaults, hasSteadyClocks }: RunState): boolean {
+function hasOnlyFullDisks(state: RunState): boolean {
+  const { world } = state;
+  const isOnlyFull = ({ id, disk: { condition } }: Machine): boolean =>
+    condition.sickness === null && condition.shortage === null && !world.atlas.isDamaged(id);
+  const isOver = (kind: string): boolean => VISIBLE_FAULTS.test(kind) || MISHAPS.some((one) => one === kind);
+  return (
+    isPlain(state, isOver) && isComplete(world) && world.members.isSettled && world.machines.every(isOnlyFull)
+  );
+}
+
+function isPlain(
+  { setup, openFaults, hasSteadyClocks }: RunState,
+  isOver: (kind: string) => boolean,
+): boolean {
+  if (!hasSteadyClocks || settingsOf(setup).some(({ disturbs }) => disturbs)) return false;
+  return [...openFaults].every((kind) => PLAIN_FAULTS.test(kind) || isOver(kind));
+}
+
+function isMajorityLeft(state: RunState): boolean {
+  const { world, setup } = state;
   const { atlas, members } = world;
   const machines = connected(world);
-  if (!hasSteadyClocks || settingsOf(setup).some(({ disturbs }) => disturbs)) return false;
-  if (![...openFaults].every((kind) => PLAIN_FAULTS.test(kind))) return false;
+  const isOver = (kind: string): boolean =>
+    VISIBLE_FAULTS.test(kind) &&
+    world.machines.every((one) => !one.process.paused && hasSoundDisk(world, one));
+  if (!isPlain(state, isOver)) return false;
   if (machines.some(({ id }) => atlas.isDamaged(id) && !atlas.isRepairable(id))) return false;
   // The only other copy of a damaged entry may lie on a node that is away.
   const sound = machines.flatMap(({ id }) => (atlas.hasRottenLog(id) ? [] : id));

@@ -5,13 +5,16 @@
 
 import { OLDEST_PEER_REVISION } from '../../../../src/base/peer_revision.ts';
 import { groupOfShard } from '../../../../src/kv/shard/shard_group.ts';
+import { snapshotPath } from '../../../../src/replica/transfer/snapshots.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import type { FaultAction, OperatorCommand } from '../../world/faults/faults.ts';
+import { DATA } from '../../world/lifecycle.ts';
 import type { Machine } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
+import { SMALL_RESERVE_BYTES } from '../run/settings.ts';
 import { drawLostCall } from '../search/draw_faults.ts';
 import type { Setup, Step } from '../short_scenario.ts';
-import { flush, isolation, restart } from './fault_steps.ts';
+import { damageDisk, fillDisk, flush, isolation, restart } from './fault_steps.ts';
 import type { Traffic } from './traffic.ts';
 
 export interface Recovery {
@@ -36,6 +39,9 @@ const SLEEP_MS = 1000;
 const REFUSAL_MS = 1200;
 const BALANCER_WAITS = 50;
 const BALANCER_WAIT_MS = 200;
+/** Longer than a node waits before it reports a peer that has fallen silent, or a disk. */
+const LASTING_MS = 10_000;
+const HOUR_MS = 3_600_000;
 const SPLIT = [8000];
 
 const fault = (action: FaultAction): Step => ({ fault: action });
@@ -54,6 +60,33 @@ export function* awaitBalance(world: World): Iterable<Step> {
   )
     yield { waitMs: BALANCER_WAIT_MS };
   yield { serve: true };
+}
+
+/** Node 3 is down, and lacks entries that the others have dropped. */
+function* fallBehind(traffic: Traffic): Iterable<Step> {
+  yield fault({ kind: 'crash', node: 3 });
+  yield* traffic.fill([1, 2]);
+  yield* flush([1, 2]);
+  // A replica compacts its log in its next turn.
+  yield* traffic.answered([1]);
+}
+
+/** The steps that begin a fault which an operator must hear of, and those that end it. */
+function drawLastingFault(world: World, random: SimRandom): [begin: Step[], end: Step[]] {
+  const node = random.between(1, 3);
+  const { cut, join } = isolation(world, node);
+  const pair = (begin: FaultAction, end: FaultAction): [Step[], Step[]] => [[fault(begin)], [fault(end)]];
+  const recovery = { kind: 'disk-recovers', node } as const;
+  return random.pick([
+    [cut, join],
+    pair({ kind: 'crash', node }, { kind: 'boot', node }),
+    pair({ kind: 'stop', node }, { kind: 'boot', node }),
+    pair({ kind: 'pause', node }, { kind: 'resume', node }),
+    [fillDisk(world, node), [fault({ kind: 'disk-free', node })]],
+    pair({ kind: 'disk-hangs', node, of: 'any' }, recovery),
+    pair({ kind: 'disk-crawls', node, of: 'any', syncMs: 250 }, recovery),
+    pair({ kind: 'wall-jump', node, ms: HOUR_MS }, { kind: 'wall-jump', node, ms: -HOUR_MS }),
+  ]);
 }
 
 export const RECOVERIES: readonly Recovery[] = [
@@ -109,12 +142,69 @@ export const RECOVERIES: readonly Recovery[] = [
     })),
     marks: ['a snapshot is installed'],
     *cause(traffic) {
-      yield fault({ kind: 'crash', node: 3 });
-      yield* traffic.fill([1, 2]);
-      yield* flush([1, 2]);
-      // A replica compacts its log in its next turn.
-      yield* traffic.answered([1]);
+      yield* fallBehind(traffic);
       yield fault({ kind: 'boot', node: 3 });
+    },
+  },
+  {
+    name: 'dropped-snapshot',
+    setups: [{ nodes: 3, settings: ['short-log'] }],
+    marks: ['a snapshot is installed'],
+    *cause(traffic, world, random) {
+      yield* fallBehind(traffic);
+      yield fault({ kind: 'boot', node: 3 });
+      const hasChunk = (): boolean => world.machine(3).disk.files().includes(snapshotPath(DATA));
+      yield { until: 'a follower is offered a snapshot' };
+      for (let left = 100; left > 0 && !hasChunk(); left--) yield { pass: 1 };
+      // Only the same sender can lead then.
+      if (random.chance(700)) yield fault({ kind: 'crash', node: 2 });
+      yield* restart('kill', [1]);
+    },
+  },
+  {
+    name: 'damaged-snapshot',
+    setups: [{}, { splits: SPLIT }].map((shards) => ({ nodes: 3, settings: ['short-log'], ...shards })),
+    marks: ['a snapshot is installed'],
+    *cause(traffic, world) {
+      yield* fallBehind(traffic);
+      yield fault({ kind: 'boot', node: 3 });
+      yield { until: 'a follower is offered a snapshot' };
+      yield damageDisk(world, 3)[0];
+    },
+  },
+  {
+    name: 'met-damage',
+    setups: [{ nodes: 3, settings: ['short-log', 'no-resident-set'] }],
+    marks: ['a damaged table is put aside'],
+    *cause(traffic, world, random) {
+      const node = random.pick([1, 1, 1, 2]);
+      yield* traffic.fill();
+      yield* damageDisk(world, node);
+      yield* flush([node]);
+      yield* traffic.touchFilled(node);
+    },
+  },
+  {
+    name: 'divergence',
+    setups: [{ nodes: 3, settings: ['short-log'] }],
+    marks: [],
+    *cause(traffic, _world, random) {
+      yield* traffic.fill();
+      yield { client: `f@${random.between(2, 3)}`, say: ['DIVERGE', ...random.pick([[], ['LEAD']])] };
+    },
+  },
+  {
+    name: 'full-disks',
+    setups: [{ nodes: 3, settings: ['small-disk'] }],
+    marks: [],
+    *cause(traffic, world, random) {
+      const nodes = random.pick([[random.between(1, 3)], [1, 2], [1, 2, 3], [1, 2, 3]]);
+      const isByData = random.chance(400);
+      const leftBytes = (isByData ? 2.5 : 6) * SMALL_RESERVE_BYTES;
+      for (const node of nodes) yield fault({ kind: 'disk-full', node, leftBytes });
+      yield { client: 'f@1', say: ['FILL', '100'] };
+      if (!isByData) yield* nodes.flatMap((node) => fillDisk(world, node));
+      yield* traffic.inFlight();
     },
   },
   {
@@ -303,6 +393,36 @@ export const RECOVERIES: readonly Recovery[] = [
       yield* traffic.lostCalls();
       yield drawLostCall(random);
       yield* traffic.inFlight(['proxy']);
+    },
+  },
+  {
+    name: 'balancer',
+    setups: [{ nodes: 4, splits: SPLIT }],
+    marks: [],
+    *cause(_traffic, world, random) {
+      yield* awaitBalance(world);
+      const shards = world.machine(1).node?.internals.shards.map.all ?? [];
+      // Node 1 runs the balancer. It loses the answer of a shard's leader.
+      const shard = Math.max(
+        0,
+        shards.findIndex(({ leader }) => leader !== 1),
+      );
+      yield command(1, `MEMBER DRAIN ${random.pick(hostsOf(world, shard)).id}`);
+      yield { until: 'the balancer takes a step' };
+      yield { pass: random.between(1, 6) };
+      yield* restart('kill', [shards[shard].leader ?? 2]);
+    },
+  },
+  {
+    name: 'lasting-faults',
+    setups: [{ nodes: 3 }, { nodes: 3 }, { nodes: 3, splits: SPLIT }],
+    marks: [],
+    *cause(traffic, world, random) {
+      const [begin, end] = drawLastingFault(world, random);
+      // A report must come the second time too.
+      yield* [...begin, { waitMs: REPORT_MS }, ...end, { waitMs: REFUSAL_MS }];
+      yield* [...begin, { waitMs: LASTING_MS }, ...end];
+      yield* traffic.inFlight();
     },
   },
 ];

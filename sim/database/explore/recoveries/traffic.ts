@@ -36,6 +36,7 @@ export class Traffic {
   readonly #harness: Harness;
   readonly #random: SimRandom;
   readonly #draws: StepDraws;
+  readonly #filled: string[] = [];
   #count = 0;
 
   constructor(harness: Harness, random: SimRandom) {
@@ -62,6 +63,7 @@ export class Traffic {
     for (let left = FILLED_KEYS; left > 0; left--) {
       const key = `${random.pick(TAGS)}fill${++this.#count}`.padEnd(random.pick(KEY_BYTES), '_');
       const value = '_'.repeat(random.pick(VALUE_BYTES));
+      this.#filled.push(key);
       yield { client: `filler@${random.pick(nodes)}`, send: [requestOf(['SET', key, value])] };
     }
   }
@@ -121,6 +123,18 @@ export class Traffic {
   *readAll(node: number): Iterable<Step> {
     const send = readsOfAll(this.#harness.state.oracle).map((read) => ({ ...read, level: 1000 }));
     yield { client: `reader@${node}`, send, overlapUs: 0 };
+  }
+
+  /** One request of a drawn kind needs the value of a key that `fill` has written. */
+  *touchFilled(node: number): Iterable<Step> {
+    const key = this.#random.pick(this.#filled);
+    const words = this.#random.pick([
+      ['GET', key],
+      ['APPEND', key, '+'],
+    ]);
+    const script = { script: [words], verb: 'EVAL', through: 'call', ending: 'return' } as const;
+    const action = this.#random.pick<Action>([words, script, script, { multi: [words] }]);
+    yield { client: `toucher@${node}`, send: [requestOf(action)], overlapUs: 0 };
   }
 
   /** Its first write shows whether it was lost, repeated or reordered. A new client is held up by no earlier call. */

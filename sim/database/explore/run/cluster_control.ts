@@ -10,7 +10,9 @@ import { type Actor, allOf } from '../../world/profiles/profile.ts';
 import { unfinishedWork } from '../../world/shards/shard_checks.ts';
 import type { World } from '../../world/world.ts';
 import { watchWarnings } from '../checks/at_rest.ts';
+import { unsettledPlacement, watchMetDamage } from '../checks/healing.ts';
 import { unfinishedRecovery } from '../checks/majority.ts';
+import { type Reports, reportsOf } from '../checks/reports.ts';
 import { blocks } from '../checks/waiting_calls.ts';
 import { beginAfter, restoreFromBackup } from './data_directories.ts';
 import type { Harness } from './harness.ts';
@@ -34,6 +36,8 @@ export class ClusterControl {
   readonly #state: RunState;
   readonly #world: World;
   #upgrade: Actor | null;
+  /** Null until the cluster has started. The first steps may meet the balancer at work. */
+  #reports: Reports | null = null;
 
   constructor(harness: Harness) {
     const { state } = harness;
@@ -77,6 +81,8 @@ export class ClusterControl {
     state.isRearranged = splits.length > 0 && nodes > REPLICAS_MAX;
     world.isStorm = true;
     watchWarnings(state);
+    watchMetDamage(world);
+    this.#reports = this.#harness.once(reportsOf);
     world.network.setFaults({ bitFlipPerMillion: world.options.surroundings.bitFlipPerMillion });
     for (const { network = {} } of settings) world.network.setFaults(network);
     const isRough =
@@ -148,7 +154,8 @@ export class ClusterControl {
     this.#state.settle(RECOVERY_MS, () => {
       // A node may end only now, because it was stopped or over an earlier error of its disk.
       if (world.inService().some(({ process }) => !process.alive)) world.phases.heal();
-      const message = this.#unrest();
+      const message =
+        this.#unrest() ?? (this.#reports && (unsettledPlacement(world) ?? this.#reports.stale()));
       return message === null ? null : { check: 'liveness', message };
     });
   }

@@ -54,6 +54,7 @@ interface Setting {
 
 const LIMITS = { ...DEFAULT_LIMITS, valueBytes: VALUE_BYTES };
 const SMALL_MEMORY_BYTES = 20 * 1024;
+export const SMALL_RESERVE_BYTES = 64 * 1024;
 const SHORT_LOG = { ...DEFAULT_SNAPSHOT_LIMITS, logTailEntries: 0, chunkBytes: 300 };
 
 export const SETTINGS: Readonly<Record<string, Setting>> = {
@@ -76,6 +77,15 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   },
   'capped-log': {
     tuning: { segmentBytes: 4096, snapshots: { ...DEFAULT_SNAPSHOT_LIMITS, logBytesMax: 8192 } },
+  },
+  /** The reserve, the log and the tables have the proportions of a real node's, so deletions must get through a full disk. */
+  'small-disk': {
+    tuning: {
+      segmentBytes: 4096,
+      memtableBytes: 4096,
+      snapshots: { ...DEFAULT_SNAPSHOT_LIMITS, logBytesMax: SMALL_RESERVE_BYTES / 2 },
+    },
+    node: () => ({ diskReserveBytes: SMALL_RESERVE_BYTES }),
   },
   'no-resident-set': { tuning: { residentBytes: 0 } },
   scrubbing: { tuning: { scrubBytesPerSecond: 100_000 } },
