@@ -7,6 +7,7 @@ import { OLDEST_PEER_REVISION } from '../../../../src/base/peer_revision.ts';
 import { groupOfShard } from '../../../../src/kv/shard/shard_group.ts';
 import { snapshotPath } from '../../../../src/replica/transfer/snapshots.ts';
 import type { SimRandom } from '../../../env/random.ts';
+import { EVERY_MS as BACKUP_EVERY_MS } from '../../world/audit/backups.ts';
 import type { FaultAction, OperatorCommand } from '../../world/faults/faults.ts';
 import { DATA } from '../../world/lifecycle.ts';
 import type { Machine } from '../../world/machine.ts';
@@ -396,6 +397,15 @@ export const RECOVERIES: readonly Recovery[] = [
     },
   },
   {
+    name: 'ended-session',
+    setups: [{ nodes: 3, splits: SPLIT }],
+    marks: [],
+    *cause(traffic) {
+      yield { client: 'f@1', say: ['OUTLIVE', 'SESSION'] };
+      yield* traffic.inFlight();
+    },
+  },
+  {
     name: 'balancer',
     setups: [{ nodes: 4, splits: SPLIT }],
     marks: [],
@@ -411,6 +421,16 @@ export const RECOVERIES: readonly Recovery[] = [
       yield { until: 'the balancer takes a step' };
       yield { pass: random.between(1, 6) };
       yield* restart('kill', [shards[shard].leader ?? 2]);
+    },
+  },
+  {
+    name: 'backup',
+    setups: [{}, { splits: SPLIT }].map((shards) => ({ nodes: 3, settings: ['backups'], ...shards })),
+    marks: ['a node holds its tables for a backup'],
+    *cause(traffic, { scheduler }) {
+      yield* traffic.fill();
+      yield { waitMs: BACKUP_EVERY_MS - (Math.ceil(scheduler.nowUs / 1000) % BACKUP_EVERY_MS) };
+      yield* traffic.acrossShards(2);
     },
   },
   {

@@ -13,6 +13,7 @@ import { COPIES } from './exchange/copies.ts';
 import { FOLLOWERS } from './keys/followers.ts';
 import { OWN_KEYS } from './keys/own_keys.ts';
 import { PROMISES } from './operations/promises.ts';
+import { SESSIONS } from './operations/sessions.ts';
 import { CLUSTER_REPORTS } from './reports/cluster_reports.ts';
 import { NODE_REPORTS } from './reports/node_reports.ts';
 import { doubtedTopics, INTERRUPTED, Talk, type Topic } from './talk.ts';
@@ -29,6 +30,7 @@ export const TOPICS: readonly Topic[] = [
   COPIES,
   OWN_KEYS,
   PROMISES,
+  SESSIONS,
 ];
 
 export const TALKS = TOPICS.flatMap((topic) =>

@@ -23,7 +23,7 @@ import { ENTRIES_MAX, EntryOrder } from './history/entry_order.ts';
 import { differencesOf } from './history/restored_keys.ts';
 import { advanceUntil, knownMachines } from './wire.ts';
 
-const EVERY_MS = 700;
+export const EVERY_MS = 700;
 const PATIENCE_MS = 60_000;
 const NAME = 'backups';
 

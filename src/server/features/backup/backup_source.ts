@@ -5,6 +5,7 @@
  */
 
 import { DiskError } from '../../../base/errors.ts';
+import { sometimes } from '../../../base/rare.ts';
 import { utf8 } from '../../../codec/bytes.ts';
 import type { Timer } from '../../../io/clock.ts';
 import type { ReadFile } from '../../../io/disk.ts';
@@ -180,6 +181,7 @@ export class BackupSource {
 
   #opened(kept: readonly KeptGroup[]): Reply {
     const tables = kept.flatMap((group) => group.tables).length;
+    sometimes('a node holds its tables for a backup');
     this.#options.logger.log('info', 'backup-opened', { index: kept[0].index, groups: kept.length, tables });
     return transferReply(this.#options, kept);
   }
