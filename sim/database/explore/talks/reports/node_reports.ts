@@ -149,7 +149,7 @@ function lastingRecords({ state }: Talk): Stored[] {
   const all = state.oracle.latest().all();
   const soonMs = state.world.machine(1).clock.wallMs() + 60_000;
   const isPartial = state.hasMasters && (state.world.machines.length > 3 || state.isRearranged);
-  if (isPartial || !all.every((stored) => isLive(stored, soonMs))) throw INTERRUPTED;
+  if (isPartial || !state.hasTrueClocks || !all.every((stored) => isLive(stored, soonMs))) throw INTERRUPTED;
   return all;
 }
 
@@ -165,7 +165,11 @@ function keyspace(t: Talk): void {
       ? undefined
       : `keys=${own.length},expires=${own.filter(({ expiresAtMs }) => expiresAtMs).length},avg_ttl=0`;
   };
-  t.expect(withFields({ db1: countsOf(1), db2: countsOf(2) }));
+  const { timeline } = t.state.oracle;
+  const [{ records }, expected] = [timeline.latest, withFields({ db1: countsOf(1), db2: countsOf(2) })];
+  const reply = t.ask();
+  // Another client's write may have taken effect meanwhile.
+  if (timeline.latest.records === records) t.compare(reply, expected);
 }
 
 function bigKeys(t: Talk): void {
