@@ -15,10 +15,7 @@ const TAKES_MUTANT = /^(run|shrink|replay|-.*)$/;
 
 const args = process.argv.slice(2);
 const mutant = TAKES_MUTANT.test(args[0] ?? '') ? mutantIn(args) : undefined;
-if (args[0] === 'play' && args.some((arg) => arg.includes('/bug='))) {
-  // A link of the playground names its own bug.
-  run(await bundle(ENTRY, (await import('./playground/planted_bug.ts')).SWITCHED_BUG));
-} else if (mutant === undefined) run(readFileSync(await compiled(ENTRY), 'utf8'));
+if (mutant === undefined) run(readFileSync(await compiled(ENTRY), 'utf8'));
 else await runPlanted(mutant);
 
 /** Bypasses the TypeScript loader, which would scan the whole bundle. */

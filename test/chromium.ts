@@ -1,7 +1,7 @@
 /** The system's Chromium, for the tests of pages. */
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { type Browser, chromium } from 'playwright-core';
+import { type Browser, chromium, type Page } from 'playwright-core';
 
 export const CHROMIUM = (process.env.PATH ?? '')
   .split(delimiter)
@@ -16,4 +16,14 @@ export function launchChromium(): Promise<Browser> {
     '--disable-component-update',
   ];
   return chromium.launch({ executablePath: CHROMIUM ?? '', args });
+}
+
+/** True if the whole element is inside the window, with none of its text cut off. */
+export function isReadable(page: Page, selector: string): Promise<boolean> {
+  return page.evaluate(`(() => {
+    const part = document.querySelector(${JSON.stringify(selector)});
+    const { top, left, bottom, right, height } = part.getBoundingClientRect();
+    const isInside = top >= -1 && left >= 0 && bottom <= innerHeight && right <= innerWidth;
+    return height > 0 && isInside && part.scrollHeight <= part.clientHeight + 1;
+  })()`);
 }

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { build, type Plugin } from 'esbuild';
 import { licencesOf } from '../licences_of.ts';
 import { ROOT } from '../root.ts';
-import { SWITCHED_BUG } from './planted_bug.ts';
 
 const HERE = join(ROOT, 'sim', 'playground');
 
@@ -19,13 +18,9 @@ const STAND_INS: readonly (readonly [imported: RegExp, file: string])[] = [
 
 const FOR_BROWSER: Plugin = {
   name: 'for browser',
-  setup: ({ onResolve, onLoad }) => {
+  setup: ({ onResolve }) => {
     for (const [filter, file] of STAND_INS)
       onResolve({ filter }, () => ({ path: join(HERE, 'browser', file) }));
-    onLoad({ filter: SWITCHED_BUG.filter }, ({ path }) => ({
-      contents: SWITCHED_BUG.change(path, readFileSync(path, 'utf8')),
-      loader: 'ts',
-    }));
   },
 };
 
@@ -49,7 +44,7 @@ export async function buildPlayground(): Promise<Map<string, string>> {
     target: 'es2022',
     inject: [join(HERE, 'browser', 'globals.ts')],
     define: { 'import.meta.url': '""' },
-    banner: { js: `"use strict"; ${SWITCHED_BUG.before}` },
+    banner: { js: '"use strict";' },
     logLevel: 'silent',
     plugins: [FOR_BROWSER],
   });

@@ -15,14 +15,19 @@ export type Outcome = ClientReply | { readonly type: 'unreachable' | 'lost' };
 
 interface Request {
   readonly operation: Operation | null;
+  readonly isSubscription: boolean;
   readonly done: (outcome: Outcome) => void;
 }
 
 interface NodeConnection {
   readonly socket: Connection;
   readonly waiting: Request[];
+  /** The life of the node's process that it was made to. */
+  readonly generation: number;
   isOpen: boolean;
-  /** False after a command such as USE, which changes what GET and SET mean. */
+  /** After MONITOR or SUBSCRIBE, the node also sends what answers no command. */
+  isListening: boolean;
+  /** False after a command such as USE or MONITOR. The checker then takes no reply on it as evidence. */
   isPlain: boolean;
 }
 
@@ -36,6 +41,10 @@ export interface CallerOptions {
   readonly onPush?: (node: number, reply: ClientReply) => void;
 }
 
+const SUBSCRIPTION = /^[ps]?(un)?subscribe$/i;
+const MESSAGE = /^[ps]?message$/;
+const MONITOR_LINE = /^\d+\.\d+ \[/;
+
 export class Caller {
   readonly #options: CallerOptions;
   readonly #network: Network;
@@ -48,8 +57,13 @@ export class Caller {
 
   call(node: number, words: readonly Uint8Array[], done: (outcome: Outcome) => void): void {
     const { world, patienceMs } = this.#options;
+    const old = this.#connections.get(node);
+    // A process may die without a word to its clients. A command on such a connection would be lost.
+    if (old !== undefined && old.generation !== world.machine(node).process.generation)
+      this.#close(node, old);
     const connection = this.#connections.get(node) ?? this.#connect(node);
-    const request = { operation: this.#invoke(connection, words), done };
+    const isSubscription = SUBSCRIPTION.test(fromUtf8(words[0]));
+    const request = { operation: this.#invoke(connection, words), isSubscription, done };
     connection.waiting.push(request);
     connection.socket.write(encodeCommand(words));
     world.scheduler.after(patienceMs * 1000, () => {
@@ -68,8 +82,9 @@ export class Caller {
       if (verb === 'DEL' && words.length === 2) return checker.invoke(client, 'delete', key, null, nowUs);
       if (verb === 'SET' && words.length === 3) return checker.invoke(client, 'set', key, value, nowUs);
     }
-    const { keys, changesConnection } = effectsOf(words);
-    if (changesConnection) connection.isPlain = false;
+    const { keys, changesReads, listens } = effectsOf(words);
+    if (listens) connection.isListening = true;
+    if (listens || changesReads) connection.isPlain = false;
     checker.stopChecking(keys, nowUs);
     return null;
   }
@@ -84,7 +99,7 @@ export class Caller {
       onData: (bytes) => {
         reader.push(bytes);
         for (let reply = reader.next(); reply !== null; reply = reader.next()) {
-          const request = connection.waiting.shift();
+          const request = isPush(reply, connection) ? undefined : connection.waiting.shift();
           if (request === undefined) this.#options.onPush?.(node, reply);
           else this.#end(request, reply);
         }
@@ -92,7 +107,15 @@ export class Caller {
       onEnd: close,
       onClose: close,
     });
-    const connection: NodeConnection = { socket, waiting: [], isOpen: false, isPlain: true };
+    const { generation } = this.#options.world.machine(node).process;
+    const connection: NodeConnection = {
+      socket,
+      waiting: [],
+      generation,
+      isOpen: false,
+      isListening: false,
+      isPlain: true,
+    };
     this.#connections.set(node, connection);
     return connection;
   }
@@ -121,4 +144,14 @@ export class Caller {
     }
     done(outcome);
   }
+}
+
+/** RESP2 does not mark what answers no command, so its form must tell. */
+function isPush(reply: ClientReply, { isListening, waiting }: NodeConnection): boolean {
+  if (!isListening) return false;
+  if (reply.type === 'simple') return MONITOR_LINE.test(reply.text);
+  const first = reply.type === 'array' ? reply.items?.[0] : undefined;
+  const kind = first?.type === 'bulk' && first.value !== null ? fromUtf8(first.value) : '';
+  // A subscription is confirmed once for each channel.
+  return MESSAGE.test(kind) || (SUBSCRIPTION.test(kind) && waiting[0]?.isSubscription !== true);
 }

@@ -7,11 +7,11 @@
 import { History, type Operation } from '../check/history.ts';
 import { checkLinearizability } from '../check/linearizability.ts';
 import type { Failure } from '../database/world/result.ts';
-import { seconds } from './seconds.ts';
+import { describeWrongAnswer, fewestOperations, wrongAnswerIn } from '../report/evidence.ts';
 import { VISITOR } from './world_options.ts';
 
 export interface Violation extends Failure {
-  /** The wrong answer, and the last write that was acknowledged before it was asked for. */
+  /** The fewest operations that show it. */
   readonly operations: readonly Operation[];
   readonly atUs: number;
 }
@@ -91,25 +91,13 @@ export class Checker {
 
 /** @param prefix The shortest history that is not linearizable. It ends with the wrong answer. */
 function explain(prefix: readonly Operation[]): Violation {
-  const returned = prefix
-    .flatMap((one) => (one.returnedAt === null ? [] : [{ ...one, returnedAt: one.returnedAt }]))
-    .sort((a, b) => a.returnedAt - b.returnedAt);
-  const read = returned[returned.length - 1];
-  const write = returned.findLast(({ kind, returnedAt }) => kind !== 'get' && returnedAt < read.invokedAt);
-  const who = read.client === VISITOR ? 'You' : `Client ${read.client}`;
-  const answer = `${who} read ${read.key} = ${show(read.result)} at ${seconds(read.returnedAt)}`;
-  const why =
-    write === undefined || write.argument === read.result
-      ? 'which no order of the operations explains'
-      : `but ${show(write.argument)} was acknowledged at ${seconds(write.returnedAt)}, before the read began`;
+  const operations = fewestOperations(prefix);
+  const answer = wrongAnswerIn(operations);
+  const client = answer?.client === VISITOR ? 'You' : `Client ${answer?.client}`;
   return {
     check: 'linearizability',
-    message: `${answer}, ${why}.`,
-    operations: write === undefined ? [read] : [write, read],
-    atUs: read.returnedAt,
+    message: describeWrongAnswer('linearizability', operations, { client, node: null }),
+    operations,
+    atUs: answer?.returnedAt ?? 0,
   };
-}
-
-function show(value: string | null): string {
-  return value === null ? 'nothing' : JSON.stringify(value);
 }

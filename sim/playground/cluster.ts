@@ -3,9 +3,11 @@
  * An action that does not fit, such as killing a node that is down, does nothing.
  */
 import type { Configuration } from '../../src/raft/configuration.ts';
+import type { HostedGroup } from '../../src/server/cluster/groups/hosted_group.ts';
 import { hostOf, type Route } from '../database/world/faults/faults.ts';
 import type { Machine } from '../database/world/machine.ts';
 import { addressOf, identityOf } from '../database/world/members.ts';
+import { repeat } from '../database/world/profiles/profile.ts';
 import { SCENARIO_FORMAT } from '../database/world/scenario.ts';
 import { World } from '../database/world/world.ts';
 import { Recorder } from '../report/recorder.ts';
@@ -16,8 +18,10 @@ import { NODES_MAX, SHARDS_MAX } from './limits.ts';
 import { type EntryView, type NodeView, type ReplicaView, replicasOf, tablesOf } from './node_view.ts';
 import { Prompt } from './prompt.ts';
 import { startTraffic } from './traffic.ts';
+import { repairObstacle } from './troubles.ts';
 import { LATENCY_US, SYNC_US, VISITOR, WORLD_OPTIONS } from './world_options.ts';
 
+const REPAIR_CHECK_MS = 20;
 const OPERATOR_RETRY_MS = 1000;
 /** In thousandths of the file. A table starts with its data. */
 const FLIP_POSITION = 20;
@@ -28,13 +32,16 @@ export class Cluster {
   readonly checker = new Checker();
   readonly journal: Journal;
   readonly prompt: Prompt;
+  readonly hasBug: boolean;
   #committed: Configuration;
   #shardsWanted = 1;
+  #repairObstacle: string | null = null;
   readonly #frozen = new Set<number>();
   readonly #toTear = new Set<number>();
   readonly #whenDown = new Map<number, ReplicaView[]>();
 
-  constructor(seed: string) {
+  constructor(seed: string, bug: string | null) {
+    this.hasBug = bug !== null;
     const script = { seed, noise: 0, options: WORLD_OPTIONS, stormMs: 0, strokes: [], batches: [] };
     const world = new World(seed, { format: SCENARIO_FORMAT, ...script }, null, () => this.recorder);
     this.world = world;
@@ -54,6 +61,11 @@ export class Cluster {
     return this.world.machines.map(({ id }) => id).filter((id) => this.world.members.isWanted(id));
   }
 
+  /** The nodes that belong to the cluster now. */
+  members(): number[] {
+    return this.#committed.members.map(({ id }) => id);
+  }
+
   leader(): number | null {
     return this.world.leader();
   }
@@ -69,6 +81,38 @@ export class Cluster {
   /** True if the node has applied everything that is committed. */
   isCaughtUp(id: number): boolean {
     return this.world.machine(id).node?.replica.appliedIndex === this.world.invariants.commitIndex;
+  }
+
+  /** True if the leader has committed an entry of its term, and every member but `except` follows it. */
+  isSettled(except: number | null): boolean {
+    const leader = this.leader();
+    const raftOf = (id: number) => this.world.machine(id).node?.replica.raft;
+    if (leader === null || this.termAt(leader, raftOf(leader)?.commitIndex ?? 0) !== raftOf(leader)?.term)
+      return false;
+    return this.members().every((id) => id === except || raftOf(id)?.leader === leader);
+  }
+
+  /** The end of the node's log in the first group, or 0 unless the node is up. */
+  lastIndex(id: number): number {
+    return this.#logOf(id)?.lastIndex ?? 0;
+  }
+
+  /** The term of an entry of the first group. Null unless the node is up and has it. */
+  termAt(id: number, index: number): number | null {
+    const log = this.#logOf(id);
+    return log === undefined || index < log.firstIndex - 1 || index > log.lastIndex
+      ? null
+      : log.termAt(index);
+  }
+
+  #logOf(id: number): HostedGroup['log'] | undefined {
+    const { node } = this.world.machine(id);
+    return [...(node?.groups.values() ?? [])].find(({ replica }) => replica === node?.replica)?.log;
+  }
+
+  isIsolated(id: number): boolean {
+    const peers = this.members().filter((peer) => peer !== id);
+    return peers.length > 0 && peers.every((peer) => this.isCut(id, peer));
   }
 
   isCut(a: number, b: number): boolean {
@@ -221,11 +265,18 @@ export class Cluster {
       if (world.atlas.isInjured(id)) journal.add('fault', `Node ${id} stops: ${error.message}`);
       else world.fail('node failure', `node ${id} stopped: ${error.message}`);
     };
+    repeat(world, REPAIR_CHECK_MS, () => this.#noteRepairObstacle());
     const checkInvariants = scheduler.afterEach;
     scheduler.afterEach = () => {
       checkInvariants?.();
       for (const id of this.#toTear) this.#tearIfWriting(world.machine(id));
     };
+  }
+
+  #noteRepairObstacle(): void {
+    const obstacle = repairObstacle(this);
+    if (obstacle !== null && obstacle !== this.#repairObstacle) this.journal.add('fault', obstacle);
+    this.#repairObstacle = obstacle;
   }
 
   #onConfiguration(after: Configuration): void {

@@ -10,7 +10,8 @@ export interface Note {
 export class Journal {
   readonly notes: Note[] = [];
   readonly #nowUs: () => number;
-  readonly #logged = new Set<string>();
+  /** When each node last logged each event. */
+  readonly #loggedUs = new Map<string, number>();
 
   constructor(nowUs: () => number) {
     this.#nowUs = nowUs;
@@ -20,12 +21,12 @@ export class Journal {
     this.notes.push({ atUs: this.#nowUs(), tone, text });
   }
 
-  hasLogged(node: number, event: string): boolean {
-    return this.#logged.has(`${node} ${event}`);
+  hasLogged(node: number, event: string, sinceUs: number): boolean {
+    return (this.#loggedUs.get(`${node} ${event}`) ?? -1) >= sinceUs;
   }
 
   onLog(id: number, event: string, fields: LogFields): void {
-    this.#logged.add(`${id} ${event}`);
+    this.#loggedUs.set(`${id} ${event}`, this.#nowUs());
     const node = `Node ${id}`;
     const shard = fields.shard === undefined ? '' : ` shard ${fields.shard}`;
     switch (event) {

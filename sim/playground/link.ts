@@ -16,7 +16,8 @@ import {
   SEED_CHARACTERS_MAX,
   SESSION_US_MAX,
 } from './limits.ts';
-import { DEFAULT_SEED, OPENING_US, PLANTED_BUG, STORIES, STORY_NAMES, type StoryName } from './stories.ts';
+import { PLANTED_BUG } from './planted_bug.ts';
+import { DEFAULT_SEED, OPENING_US, STORIES, STORY_NAMES, type StoryName } from './stories.ts';
 
 export interface Link {
   readonly story: StoryName;
@@ -43,6 +44,11 @@ export function openingOf(story: StoryName, seed = DEFAULT_SEED): Link {
 export function formatLink({ story, seed, bug, atUs, actions }: Link): string {
   const settings = [`seed=${encode(seed)}`, `t=${atUs / 1e6}`, ...(bug === null ? [] : [`bug=${bug}`])];
   return [VERSION, story, ...settings, ...actions.map(formatAction)].join('/');
+}
+
+/** @param sim How the user starts the simulator. */
+export function playCommandLine(sim: string, link: Link): string {
+  return `${sim} play ${formatLink(link)}`;
 }
 
 function formatAction(action: TimedAction): string {

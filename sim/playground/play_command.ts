@@ -4,8 +4,9 @@ import { expectWritable } from '../cli/arguments.ts';
 import { commandLine } from '../cli/command_line.ts';
 import { readCommit } from '../report/commit.ts';
 import { renderReport } from '../report/render.ts';
-import { parseLink } from './link.ts';
-import { seconds } from './seconds.ts';
+import { seconds } from '../report/seconds.ts';
+import { SIM } from '../root.ts';
+import { parseLink, playCommandLine } from './link.ts';
 import { Session } from './session.ts';
 
 export function playCommand(args: readonly string[]): number {
@@ -19,7 +20,8 @@ export function playCommand(args: readonly string[]): number {
   const session = new Session(link);
   session.advanceTo(link.atUs);
   process.stdout.write(describeSession(session));
-  if (values.report !== undefined) writeFileSync(values.report, renderReport(session.finish(readCommit())));
+  if (values.report !== undefined)
+    writeFileSync(values.report, renderReport(session.finish(readCommit(), playCommandLine(SIM, link))));
   return session.verdict().failure === null ? 0 : 1;
 }
 
@@ -33,6 +35,7 @@ function describeSession(session: Session): string {
     .sort((a, b) => a.atUs - b.atUs)
     .map(({ atUs, text }) => `${seconds(atUs).padStart(9)}  ${text}`);
   const { failure, operations, uncheckedKeys } = session.verdict();
+  if (session.teller.remark !== null) lines.push(session.teller.remark);
   if (session.ending !== null) lines.push(`stopped: ${session.ending}`);
   if (uncheckedKeys.length > 0) lines.push(`keys that are no longer checked: ${uncheckedKeys.join(' ')}`);
   lines.push(`${session.nowUs / 1e6} s simulated, ${operations} operations, hash ${session.hash}`);

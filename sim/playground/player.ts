@@ -30,10 +30,18 @@ export class Player {
   #deferred: Action[] = [];
   /** Where the end of the story paused the session. An action there plays on, since the visitor did not ask for a pause. */
   #storyEndUs: number | null = null;
+  #playsIfUnfinished = false;
 
   constructor(link: Link) {
     this.session = new Session(link);
     this.#seeking = { session: this.session, toUs: link.atUs };
+  }
+
+  /** Like the constructor, but it plays on from there while the story or a command is unfinished. */
+  static resuming(link: Link): Player {
+    const player = new Player(link);
+    player.#playsIfUnfinished = true;
+    return player;
   }
 
   /** The time that is shown, or that is being sought. */
@@ -99,6 +107,8 @@ export class Player {
       if (!advance(session, toUs, isOver)) return;
       this.session = session;
       this.#seeking = null;
+      if (this.#playsIfUnfinished) this.isPlaying ||= isUnfinished(session);
+      this.#playsIfUnfinished = false;
       for (const action of this.#deferred.splice(0)) this.act(action);
     } else if (this.isPlaying) this.#play(Math.min(elapsedMs, TICK_MS_MAX), isOver);
     this.reachedUs = Math.max(this.reachedUs, this.session.nowUs);
@@ -110,7 +120,7 @@ export class Player {
     const fromUs = session.nowUs;
     const hadFailed = session.verdict().failure !== null;
     advance(session, fromUs + Math.ceil(1000 * elapsedMs * this.speed), isOver);
-    const lastStepUs = session.stepTimesUs[session.story.steps.length - 1] ?? Number.POSITIVE_INFINITY;
+    const lastStepUs = session.teller.endedUs ?? Number.POSITIVE_INFINITY;
     const isStoryOver = fromUs < lastStepUs + EPILOGUE_US && lastStepUs + EPILOGUE_US <= session.nowUs;
     const isFailing = !hadFailed && session.verdict().failure !== null;
     // A failure is often the story's last step, which is noticed a moment later.
@@ -125,6 +135,10 @@ export class Player {
       .filter(({ fate, kind }) => fate === 'arrived' && kind !== 'control')
       .map(({ endUs }) => endUs);
   }
+}
+
+function isUnfinished({ story, teller, cluster }: Session): boolean {
+  return !cluster.prompt.isIdle || (story.steps.length > 0 && teller.endedUs === null);
 }
 
 /** Returns false if the slice was over first. */

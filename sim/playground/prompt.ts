@@ -21,6 +21,7 @@ export interface Exchange {
 }
 
 const PATIENCE_MS = 3000;
+const START_POLL_MS = 5;
 const REPLY_COLUMNS = 80;
 const REPLY_LINES_MAX = 100;
 const REPLY_CHARACTERS_MAX = 4000;
@@ -31,6 +32,7 @@ export class Prompt {
   readonly exchanges: Exchange[] = [];
   readonly #world: World;
   readonly #caller: Caller;
+  readonly #unsent: { readonly exchange: Exchange; readonly words: readonly Uint8Array[] }[] = [];
 
   constructor(world: World, checker: Checker) {
     this.#world = world;
@@ -43,11 +45,6 @@ export class Prompt {
     return this.exchanges.every(({ reply }) => reply !== null);
   }
 
-  /** True if the last command was answered with OK. */
-  get isAcknowledged(): boolean {
-    return this.exchanges.at(-1)?.reply === 'OK';
-  }
-
   type(node: number, line: string): void {
     const exchange = this.#begin(node, line);
     const refuse = (why: string): void => end(exchange, { type: 'error', text: why });
@@ -57,7 +54,24 @@ export class Prompt {
     else {
       const { refusal } = effectsOf(words.value);
       if (refusal !== null) refuse(refusal);
-      else this.#caller.call(node, words.value, (outcome) => end(exchange, outcome));
+      else {
+        this.#unsent.push({ exchange, words: words.value });
+        if (this.#unsent.length === 1) this.#send();
+      }
+    }
+  }
+
+  /** Sends the commands in their order. A node that is starting does not listen yet, so its command waits. */
+  #send(): void {
+    for (; this.#unsent.length > 0; this.#unsent.shift()) {
+      const { exchange, words } = this.#unsent[0];
+      const { node, process } = this.#world.machine(exchange.node);
+      const isPatient = this.#world.scheduler.nowUs < exchange.atUs + 1000 * PATIENCE_MS;
+      if (process.alive && node === null && isPatient) {
+        this.#world.scheduler.after(1000 * START_POLL_MS, () => this.#send());
+        return;
+      }
+      this.#caller.call(exchange.node, words, (outcome) => end(exchange, outcome));
     }
   }
 

@@ -11,11 +11,13 @@ import { repeat } from '../database/world/profiles/profile.ts';
 import type { Failure } from '../database/world/result.ts';
 import type { Lane, RunRecord } from '../report/record.ts';
 import type { Action, TimedAction } from './actions.ts';
-import { switchBug } from './bug_switch.ts';
 import { Cluster } from './cluster.ts';
 import { ACTIONS_MAX, EVENTS_MAX, LINK_CHARACTERS_MAX, SESSION_US_MAX } from './limits.ts';
 import { formatLink, type Link } from './link.ts';
-import { type Cast, OPENING_US, STORIES, type Story } from './stories.ts';
+import { switchBug } from './planted_bug.ts';
+import { STORIES, type Story } from './stories.ts';
+import { Storyteller } from './storyteller.ts';
+import { repairObstacle } from './troubles.ts';
 import { VISITOR } from './world_options.ts';
 
 export type Recent = Omit<RunRecord, 'format' | 'header'>;
@@ -34,21 +36,19 @@ const LINK_SLACK_CHARACTERS = 16;
 export class Session {
   readonly cluster: Cluster;
   readonly story: Story;
-  /** The time of each step of the story that has happened. */
-  readonly stepTimesUs: number[] = [];
+  readonly teller: Storyteller;
   readonly #start: Link;
   #actions: readonly TimedAction[];
   #applied = 0;
-  #cast: Cast | null = null;
 
-  /** Starts at time 0. @throws LinkError if the link has a bug that this program lacks */
+  /** Starts at time 0. */
   constructor(link: Link) {
-    switchBug(link.bug);
     this.#start = link;
     this.#actions = link.actions;
     this.story = STORIES[link.story];
-    this.cluster = new Cluster(link.seed);
-    repeat(this.cluster.world, STORY_TICK_MS, () => this.#followStory());
+    this.cluster = new Cluster(link.seed, link.bug);
+    this.teller = new Storyteller(this.story, this.cluster);
+    repeat(this.cluster.world, STORY_TICK_MS, () => this.teller.tick());
   }
 
   get nowUs(): number {
@@ -74,14 +74,20 @@ export class Session {
       : null;
   }
 
+  /** What the visitor should know now: why a table stays damaged, or why the story does not go on. */
+  get remark(): string | null {
+    return repairObstacle(this.cluster) ?? this.teller.remark;
+  }
+
   /** Runs until this time, or until the session ends. */
   advanceTo(us: number): void {
-    switchBug(this.#start.bug);
     const endUs = Math.min(us, SESSION_US_MAX);
     for (; this.#applied < this.#actions.length; this.#applied++) {
       const action = this.#actions[this.#applied];
       if (action.atUs > endUs || !this.#runUntil(action.atUs)) break;
+      this.teller.observe();
       this.cluster.apply(action);
+      this.teller.observe();
     }
     this.#runUntil(endUs);
   }
@@ -116,14 +122,17 @@ export class Session {
     return { ...recent, lanes: recent.lanes.map(nameVisitor) };
   }
 
-  /** The record for a report. The session must not go on afterwards. */
-  finish(commit: string | null): RunRecord {
+  /**
+   * The record for a report. The session must not go on afterwards.
+   * @param replay The command that replays it.
+   */
+  finish(commit: string | null, replay: string): RunRecord {
     const { world, recorder, checker } = this.cluster;
     const { failure, operations } = this.verdict();
     const record = recorder.finish({
       seed: this.#start.seed,
       commit,
-      replay: playCommandLine(this.link),
+      replay,
       check: failure?.check ?? null,
       message: failure?.message ?? null,
       hash: this.hash,
@@ -139,37 +148,17 @@ export class Session {
   #runUntil(us: number): boolean {
     const { world } = this.cluster;
     setTinySizes(world.options.tinySizes);
+    switchBug(this.#start.bug);
     try {
       while (!world.failed && world.trace.count < EVENTS_MAX) if (!world.scheduler.stepUntil(us)) return true;
     } catch (error) {
       world.fail('panic', toError(error).message);
     } finally {
       setTinySizes([]);
+      switchBug(null);
     }
     return false;
   }
-
-  /** Takes the story's next step if it is due. */
-  #followStory(): void {
-    const { cluster, stepTimesUs } = this;
-    const step = this.story.steps[stepTimesUs.length];
-    if (step === undefined || this.nowUs < (stepTimesUs.at(-1) ?? OPENING_US) + 1000 * (step.afterMs ?? 0))
-      return;
-    this.#cast ??= castOf(cluster);
-    if (this.#cast === null || step.when?.(cluster, this.#cast) === false) return;
-    stepTimesUs.push(this.nowUs);
-    step.act?.(cluster, this.#cast);
-  }
-}
-
-export function playCommandLine(link: Link): string {
-  return `npm run sim -- play ${formatLink(link)}`;
-}
-
-function castOf(cluster: Cluster): Cast | null {
-  const leader = cluster.leader();
-  const follower = cluster.nodes().findLast((id) => id !== leader && cluster.isRunning(id));
-  return leader === null || follower === undefined ? null : { leader, follower, term: cluster.highestTerm() };
 }
 
 function nameVisitor(lane: Lane): Lane {

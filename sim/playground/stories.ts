@@ -1,22 +1,41 @@
 /**
- * The guided scenarios. Each is a list of steps with a sentence on what to watch. A step waits until its condition holds,
- * and then acts, so the sentences hold at any seed. If the visitor interferes, a step may never come.
+ * The guided scenarios. Each is a list of steps with a sentence on what to watch, and a test of whether that has happened.
+ * So the sentences hold at any seed, and whatever the visitor does. `storyteller.ts` follows them.
  */
+import type { Action } from './actions.ts';
 import type { Cluster } from './cluster.ts';
+import type { TableView } from './node_view.ts';
+import { PLANTED_BUG } from './planted_bug.ts';
+import type { Exchange } from './prompt.ts';
 
 export interface Step {
   readonly text: string;
-  /** The least time after the previous step. Default: 0. */
+  /** The node that the story is about from this step on. Undefined leaves the choice to the script. */
+  readonly subject?: (cluster: Cluster, cast: Cast) => number | undefined;
+  /** The story's node is meant to be down or cut off while this step is awaited. */
+  readonly isWithoutNode?: true;
+  readonly hasHappened: (cluster: Cluster, cast: Cast) => boolean;
+  /** Why the step can no longer happen, or null. */
+  readonly turn?: (cluster: Cluster, cast: Cast) => string | null;
+  /** How long after the previous step the script acts. Default: 0. */
   readonly afterMs?: number;
-  readonly when?: (cluster: Cluster, cast: Cast) => boolean;
-  readonly act?: (cluster: Cluster, cast: Cast) => void;
+  /** The script's action, which waits for a healthy cluster. `leader` leads now. */
+  readonly act?: (cast: Cast, leader: number) => Action;
+  /** The script's action, if it suits any cluster. */
+  readonly always?: (cast: Cast) => Action;
 }
 
-/** The roles of the nodes, and the leader's term, at the story's first step. */
 export interface Cast {
+  /** The last leader before the first step, and the highest term then. */
   readonly leader: number;
-  readonly follower: number;
   readonly term: number;
+  /** The node that the story is about. It is a follower, unless a step names another. */
+  node: number;
+  /** The end of that leader's log at the first step. */
+  lastIndex: number;
+  /** The times of the first step and of the latest. */
+  beganUs: number;
+  previousUs: number;
 }
 
 export interface Story {
@@ -29,7 +48,6 @@ export interface Story {
 
 /** Stories open here, when the cluster has a leader, a log and tables. */
 export const OPENING_US = 4_000_000;
-export const PLANTED_BUG = 'reads-of-a-follower-unasked';
 export const DEFAULT_SEED = '1';
 
 const ELECTION: Story = {
@@ -38,25 +56,34 @@ const ELECTION: Story = {
   steps: [
     {
       text: 'The leader is killed. Its heartbeats stop, and writes wait.',
+      subject: (_cluster, { leader }) => leader,
+      hasHappened: (cluster, { node }) => !cluster.isRunning(node),
       afterMs: 300,
-      act: (cluster, { leader }) => cluster.apply({ kind: 'kill', node: leader }),
+      act: ({ leader }) => ({ kind: 'kill', node: leader }),
     },
     {
       text: 'A follower misses the heartbeats, and asks for votes in a new term.',
-      when: (cluster, { term }) => cluster.highestTerm() > term,
+      isWithoutNode: true,
+      hasHappened: (cluster, { term }) => cluster.highestTerm() > term,
     },
     {
-      text: 'Two votes of three make it leader. New log entries get the colour of its term.',
-      when: (cluster) => cluster.leader() !== null,
+      text: 'A majority of the votes makes a leader. New log entries get the colour of its term.',
+      isWithoutNode: true,
+      hasHappened: hasNewLeader,
+      turn: (cluster, { node }) =>
+        cluster.leader() === node ? 'The old leader was back in time to win the election itself.' : null,
     },
     {
       text: 'The old leader restarts, as a follower.',
+      isWithoutNode: true,
+      hasHappened: (cluster, { node }) => cluster.isRunning(node),
       afterMs: 500,
-      act: (cluster, { leader }) => cluster.apply({ kind: 'start', node: leader }),
+      always: ({ node }) => ({ kind: 'start', node }),
     },
     {
       text: 'It copies the entries that it missed.',
-      when: (cluster, { leader }) => cluster.isCaughtUp(leader),
+      hasHappened: (cluster, { node, term }) =>
+        cluster.isCaughtUp(node) && (cluster.termAt(node, cluster.lastIndex(node)) ?? 0) > term,
     },
   ],
 };
@@ -66,25 +93,41 @@ const PARTITION: Story = {
   intro: 'A write counts only once a majority has it. What if the leader is left alone?',
   steps: [
     {
-      text: 'The leader’s links are cut. It still takes your write, but cannot commit it: the entry stays dashed.',
+      text: 'The leader’s links are cut.',
+      subject: (_cluster, { leader }) => leader,
+      hasHappened: (cluster, { node }) => cluster.isIsolated(node) && cluster.leader() === node,
       afterMs: 300,
-      act: (cluster, { leader }) => {
-        cluster.apply({ kind: 'isolate', node: leader });
-        cluster.apply({ kind: 'type', node: leader, text: 'SET note lonely' });
-      },
+      act: ({ leader }) => ({ kind: 'isolate', node: leader }),
     },
     {
-      text: 'The other two are a majority. They elect a leader and go on.',
-      when: (cluster, { leader }) => (cluster.leader() ?? leader) !== leader,
+      text: 'It still takes a write, but cannot commit it: the entry stays dashed.',
+      isWithoutNode: true,
+      hasHappened: (cluster, { node, term, lastIndex }) => cluster.termAt(node, lastIndex + 1) === term,
+      turn: (cluster, cast) => {
+        if (cluster.shards > 1)
+          return 'After a split, writes go to the shards’ logs, which this story does not follow.';
+        if (cluster.leader() !== cast.node) return 'The leader lost its role before a write reached its log.';
+        return mendedEarly(cluster, cast);
+      },
+      always: ({ node }) => ({ kind: 'type', node, text: 'SET note lonely' }),
+    },
+    {
+      text: 'The others are a majority. They elect a leader and go on.',
+      isWithoutNode: true,
+      hasHappened: hasNewLeader,
+      turn: mendedEarly,
     },
     {
       text: 'The links are mended.',
+      isWithoutNode: true,
+      hasHappened: (cluster, { node }) => cluster.members().every((peer) => !cluster.isCut(node, peer)),
       afterMs: 900,
-      act: (cluster, { leader }) => cluster.apply({ kind: 'rejoin', node: leader }),
+      always: ({ node }) => ({ kind: 'rejoin', node }),
     },
     {
       text: 'The new leader’s entries replace the dashed ones. No client was told OK for those, so nothing is lost.',
-      when: (cluster, { leader }) => cluster.isCaughtUp(leader),
+      hasHappened: (cluster, { node, term, lastIndex }) =>
+        cluster.isCaughtUp(node) && (cluster.termAt(node, lastIndex + 1) ?? term) > term,
     },
   ],
 };
@@ -94,27 +137,35 @@ const TORN_LOG: Story = {
   intro: 'A disk does not write all bytes at once. What if the power fails half way?',
   steps: [
     {
-      text: 'A follower is set to lose power during its next write.',
+      text: 'A node is set to lose power during its next write.',
+      subject: (cluster) => cluster.members().find((id) => cluster.view(id).willTear),
+      hasHappened: (cluster, { node }) => cluster.view(node).willTear,
       afterMs: 200,
-      act: (cluster, { follower }) => cluster.apply({ kind: 'tear', node: follower }),
+      act: ({ node }) => ({ kind: 'tear', node }),
     },
     {
-      text: 'Only a part of the new entry reaches its disk. The other two nodes go on.',
-      when: (cluster, { follower }) =>
-        cluster.view(follower).replicas.some(({ entries }) => entries.at(-1)?.state === 'torn'),
+      text: 'Only a part of the new entry reaches its disk.',
+      hasHappened: (cluster, { node }) =>
+        cluster.view(node).replicas.some(({ entries }) => entries.at(-1)?.state === 'torn'),
+      turn: (cluster, { node }) =>
+        cluster.isRunning(node) ? null : 'The node was killed before its next write, so nothing is torn.',
     },
     {
-      text: 'The follower restarts, and reads its log.',
+      text: 'The node restarts, and reads its log.',
+      isWithoutNode: true,
+      hasHappened: (cluster, { node }) => cluster.isRunning(node),
       afterMs: 700,
-      act: (cluster, { follower }) => cluster.apply({ kind: 'start', node: follower }),
+      always: ({ node }) => ({ kind: 'start', node }),
     },
     {
       text: 'A checksum exposes the torn entry, which was never acknowledged. It is cut off.',
-      when: (cluster, { follower }) => cluster.journal.hasLogged(follower, 'log-torn-tail-cut'),
+      hasHappened: (cluster, cast) => hasLogged(cluster, cast, 'log-torn-tail-cut'),
+      turn: (cluster, { node }) =>
+        cluster.view(node).state === 'up' ? 'This start found no torn bytes in the log.' : null,
     },
     {
-      text: 'The leader sends the entry again, with all later ones.',
-      when: (cluster, { follower }) => cluster.isCaughtUp(follower),
+      text: 'The leader sends it the entries that it lacks.',
+      hasHappened: (cluster, { node }) => cluster.leader() !== null && cluster.isCaughtUp(node),
     },
   ],
 };
@@ -124,17 +175,22 @@ const BIT_ROT: Story = {
   intro: 'Older data lies in sorted tables on disk. What if a bit changes there?',
   steps: [
     {
-      text: 'One bit flips in a follower’s table, marked orange. The node does not know yet.',
+      text: 'One bit flips in a node’s table, marked orange. The node does not know yet.',
+      subject: (cluster) => cluster.members().find((id) => hasTable(cluster, id, 'flipped')),
+      hasHappened: (cluster, { node }) => hasTable(cluster, node, 'flipped'),
       afterMs: 300,
-      act: (cluster, { follower }) => cluster.apply({ kind: 'flip', node: follower }),
+      act: ({ node }) => ({ kind: 'flip', node }),
     },
     {
       text: 'Nodes keep rereading their tables. A checksum fails, and the table turns red: it is no longer used.',
-      when: (cluster, { follower }) => cluster.journal.hasLogged(follower, 'table-damaged'),
+      hasHappened: (cluster, cast) => hasLogged(cluster, cast, 'table-damaged'),
+      turn: tableReplaced,
     },
     {
       text: 'The node fetches those keys from a peer, and writes a new table. No client saw a wrong value.',
-      when: (cluster, { follower }) => cluster.journal.hasLogged(follower, 'table-mended'),
+      hasHappened: (cluster, cast) => hasLogged(cluster, cast, 'table-mended'),
+      turn: (cluster, cast) =>
+        hasLogged(cluster, cast, 'snapshot-installed') ? tableReplaced(cluster, cast) : null,
     },
   ],
 };
@@ -146,27 +202,47 @@ const STALE_READ: Story = {
   steps: [
     {
       text: 'You set “door” to “open”.',
+      hasHappened: (cluster, cast) => typed(cluster, cast, /^SET door open$/i)?.reply === 'OK',
       afterMs: 100,
-      act: (cluster, { leader }) => cluster.apply({ kind: 'type', node: leader, text: 'SET door open' }),
+      act: (_cast, leader) => ({ kind: 'type', node: leader, text: 'SET door open' }),
     },
     {
-      text: 'A follower is cut off, and misses your next write, which sets “door” to “locked”.',
-      afterMs: 400,
-      when: (cluster) => cluster.prompt.isAcknowledged,
-      act: (cluster, { leader, follower }) => {
-        cluster.apply({ kind: 'isolate', node: follower });
-        cluster.apply({ kind: 'type', node: leader, text: 'SET door locked' });
+      text: 'A follower is cut off.',
+      subject: (cluster) => {
+        const followers = cluster.members().filter((id) => id !== cluster.leader() && cluster.isRunning(id));
+        return followers.find((id) => cluster.isIsolated(id)) ?? followers.at(-1);
       },
+      hasHappened: (cluster, { node }) => cluster.isIsolated(node),
+      afterMs: 300,
+      act: ({ node }) => ({ kind: 'isolate', node }),
+    },
+    {
+      text: 'It misses your next write, which sets “door” to “locked”.',
+      isWithoutNode: true,
+      hasHappened: (cluster, cast) => typed(cluster, cast, /^SET door locked$/i)?.reply === 'OK',
+      turn: reconnectedEarly,
+      act: (_cast, leader) => ({ kind: 'type', node: leader, text: 'SET door locked' }),
     },
     {
       text: 'You ask that follower for “door”.',
-      afterMs: 150,
-      when: (cluster) => cluster.prompt.isAcknowledged,
-      act: (cluster, { follower }) => cluster.apply({ kind: 'type', node: follower, text: 'GET door' }),
+      isWithoutNode: true,
+      hasHappened: (cluster, cast) => typed(cluster, cast, /^GET door$/i)?.node === cast.node,
+      turn: reconnectedEarly,
+      afterMs: 30,
+      always: ({ node }) => ({ kind: 'type', node, text: 'GET door' }),
     },
     {
       text: 'With the bug it answers “open”, and the checker objects. Without it, it refuses.',
-      when: (cluster) => cluster.prompt.isIdle,
+      isWithoutNode: true,
+      hasHappened: (cluster, cast) => {
+        const reply = doorRead(cluster, cast);
+        if (cluster.hasBug) return reply === '"open"' && cluster.checker.violation() !== null;
+        return reply?.startsWith('(error) CLUSTERDOWN') === true;
+      },
+      turn: (cluster, cast) => {
+        const reply = doorRead(cluster, cast);
+        return reply === null ? null : `After your actions the read ends differently: ${reply.slice(0, 80)}`;
+      },
     },
   ],
 };
@@ -190,3 +266,46 @@ export const STORIES = {
 export type StoryName = keyof typeof STORIES;
 
 export const STORY_NAMES = Object.keys(STORIES) as StoryName[];
+
+function hasNewLeader(cluster: Cluster, { node }: Cast): boolean {
+  return (cluster.leader() ?? node) !== node;
+}
+
+function mendedEarly(cluster: Cluster, { node }: Cast): string | null {
+  return cluster.isIsolated(node)
+    ? null
+    : 'You mended a link before the others had a new leader, so the old leader’s entries may commit after all.';
+}
+
+function reconnectedEarly(cluster: Cluster, { node }: Cast): string | null {
+  return cluster.isIsolated(node) ? null : 'You reconnected the follower, so it gets the new value in time.';
+}
+
+function hasLogged(cluster: Cluster, { node, beganUs }: Cast, event: string): boolean {
+  return cluster.journal.hasLogged(node, event, beganUs);
+}
+
+function hasTable(cluster: Cluster, node: number, state: TableView['state']): boolean {
+  return cluster.view(node).tables.some((table) => table.state === state);
+}
+
+function tableReplaced(cluster: Cluster, { node }: Cast): string | null {
+  return hasTable(cluster, node, 'flipped') || hasTable(cluster, node, 'damaged')
+    ? null
+    : 'The node has replaced that table as a whole, so nothing is left to repair.';
+}
+
+/** The last such command since the previous step. */
+function typed(cluster: Cluster, { previousUs }: Cast, pattern: RegExp): Exchange | undefined {
+  return cluster.prompt.exchanges.findLast(
+    ({ atUs, command }) => atUs >= previousUs && pattern.test(command ?? ''),
+  );
+}
+
+function doorRead(cluster: Cluster, { node, previousUs }: Cast): string | null {
+  return (
+    cluster.prompt.exchanges.find(
+      (one) => one.atUs >= previousUs && one.node === node && /^GET door$/i.test(one.command ?? ''),
+    )?.reply ?? null
+  );
+}

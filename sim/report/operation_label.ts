@@ -2,6 +2,8 @@
 import type { Operation, OperationKind } from '../check/history.ts';
 
 const VALUE_LENGTH_MAX = 60;
+/** The simulated clients fill their values up behind a unique word, in plain text or in JSON. */
+const PADDING = /(?<=^c\d+\.\d+)[ ."x]+$|,"pad":"\.*"(?=\}$)/;
 const BLIND: ReadonlySet<OperationKind> = new Set(['set', 'delete', 'append', 'mset', 'drop']);
 
 export function describeOperation({ kind, key, argument, parts }: Operation): string {
@@ -20,6 +22,13 @@ export function isWriting({ kind }: Operation): boolean {
   return kind !== 'get' && kind !== 'exists' && kind !== 'mget' && kind !== 'scan';
 }
 
-function shorten(text: string): string {
+/** A value in a sentence. JSON keeps its own quotes. */
+export function describeValue(value: string | null): string {
+  if (value === null) return 'nothing';
+  return value.startsWith('{') ? shorten(value) : `"${shorten(value)}"`;
+}
+
+function shorten(padded: string): string {
+  const text = padded.replace(PADDING, '');
   return text.length > VALUE_LENGTH_MAX ? `${text.slice(0, VALUE_LENGTH_MAX)}...` : text;
 }

@@ -29,6 +29,8 @@ export interface Header {
   readonly message: string | null;
   /** Only for a lab's failed run. Its last line says what was wrong. */
   readonly story?: readonly StoryLine[];
+  /** The lane of the node that gave the wrong answer, or that the message names first. */
+  readonly suspect?: number;
   /** The fingerprint of the run. */
   readonly hash: string;
   readonly endUs: number;

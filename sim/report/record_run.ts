@@ -12,6 +12,7 @@ import {
 import { runWorld } from '../database/world/run.ts';
 import type { Scenario } from '../database/world/scenario.ts';
 import { World } from '../database/world/world.ts';
+import { describeWrongAnswer, fewestOperations, formatEvidence, wrongAnswerIn } from './evidence.ts';
 import type { RunRecord } from './record.ts';
 import { Recorder } from './recorder.ts';
 
@@ -41,26 +42,41 @@ export function recordRun(
 ): RecordedRun {
   const script = typeof subject === 'string' ? null : subject;
   const seed = typeof subject === 'string' ? subject : subject.seed;
-  let recorder: Recorder | null = null;
+  const made: Recorder[] = [];
   const world = new World(seed, script, options.onLine ?? null, (topology) => {
-    recorder = new Recorder(topology);
-    return recorder;
+    made.push(new Recorder(topology));
+    return made[0];
   });
+  const [recorder] = made;
   const result = run(world);
   const { events, operations, entries, elections, faults, crashes } = result;
-  const record = (recorder as Recorder | null)?.finish({
+  const record = recorder.finish({
     seed,
     commit: options.commit,
     replay: options.replay,
     check: result.failure?.check ?? null,
-    message: result.failure === null ? null : messageOf(result.failure),
+    message: result.failure === null ? null : explain(result.failure, recorder),
     hash: result.hash,
     figures: { events, operations, 'entries committed': entries, elections, faults, crashes },
     options: world.options,
     operations: world.history.operations(),
   });
-  if (record === undefined) throw new Error('a world makes its probe when it is made');
   return { result, record, operations: world.history.operations() };
+}
+
+/** Leaves the recorder with the fewest operations that show a wrong answer, and describes those. */
+function explain(failure: Failure, recorder: Recorder): string {
+  const { check } = failure;
+  if (recorder.offending.length === 0 || (check !== 'linearizability' && check !== 'expiry')) {
+    // The final check may also have objected, after the failure that is shown.
+    recorder.onOffending([]);
+    return messageOf(failure);
+  }
+  if (check === 'linearizability') recorder.onOffending(fewestOperations(recorder.offending));
+  const { offending, answeringLane } = recorder;
+  const client = `Client ${wrongAnswerIn(offending)?.client}`;
+  const node = answeringLane === null ? null : `node ${answeringLane}`;
+  return `${describeWrongAnswer(check, offending, { client, node })}\n${formatEvidence(offending)}`;
 }
 
 /** The record shows only the cluster, so the message must say when the failure came from a trial. */

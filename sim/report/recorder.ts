@@ -2,6 +2,7 @@
 import type { Operation } from '../check/history.ts';
 import { describeFault, type FaultAction } from '../database/world/faults/faults.ts';
 import { DiskLog } from './disk_log.ts';
+import { wrongAnswerIn } from './evidence.ts';
 import { MessageLog } from './message_log.ts';
 import { NodeLog } from './node_log.ts';
 import { describeAnswer, describeOperation, isWriting } from './operation_label.ts';
@@ -64,7 +65,7 @@ export class Recorder implements Probe {
   readonly #nodeLog: NodeLog;
   readonly #diskLog: DiskLog;
   readonly #givenUp = new Map<number, GivenUp>();
-  readonly #offending = new Set<number>();
+  #offending: readonly Operation[] = [];
   readonly #partitions = new PartitionLog(WORLD);
   #nowUs: () => number = () => 0;
 
@@ -176,7 +177,26 @@ export class Recorder implements Probe {
   }
 
   onOffending(operations: readonly Operation[]): void {
-    for (const { id } of operations) this.#offending.add(id);
+    this.#offending = operations;
+  }
+
+  /** The evidence of the failed check. */
+  get offending(): readonly Operation[] {
+    return this.#offending;
+  }
+
+  /** The lane of the node that gave the wrong answer, or null. */
+  get answeringLane(): number | null {
+    const answer = wrongAnswerIn(this.#offending);
+    if (answer === undefined) return null;
+    // After a retry, that is not the node that was asked first.
+    const reply = this.#messages
+      .since(answer.invokedAt, this.#nowUs())
+      .findLast(
+        ({ to, isReply, endUs }) =>
+          isReply && to === this.#servers + answer.client && endUs === answer.returnedAt,
+      );
+    return reply?.from ?? null;
   }
 
   /** The record from `fromUs` until now, without its header. The recording goes on. */
@@ -197,7 +217,9 @@ export class Recorder implements Probe {
   finish(ending: Ending): RunRecord {
     const endUs = this.#nowUs();
     const { operations, ...rest } = ending;
-    const header: Header = { ...rest, endUs };
+    const named = Number(/\bnode (\d+)/i.exec(rest.message?.split('\n')[0] ?? '')?.[1]);
+    const suspect = this.answeringLane ?? (named >= 1 && named <= this.#nodes ? named : null);
+    const header: Header = { ...rest, endUs, ...(suspect !== null && { suspect }) };
     if (header.check !== null) {
       const [firstLine = ''] = (header.message ?? '').split('\n');
       this.#mark(WORLD, 'failure', `${header.check}: ${firstLine.slice(0, MESSAGE_LENGTH_MAX)}`);
@@ -290,6 +312,7 @@ export class Recorder implements Probe {
     endUs: number,
   ): OperationRecord[] {
     const requests = requestsByLane(messages);
+    const offending = new Set(this.#offending.map(({ id }) => id));
     const refused = [...this.#givenUp.values()].filter(({ outcome }) => outcome === 'refused');
     return [...operations, ...refused.map(({ operation }) => operation)]
       .sort((a, b) => a.invokedAt - b.invokedAt || a.id - b.id)
@@ -308,7 +331,7 @@ export class Recorder implements Probe {
           invokedUs: invokedAt,
           endUs: until,
           outcome: returnedAt !== null ? ('ok' as const) : (givenUp?.outcome ?? ('unknown' as const)),
-          isOffending: this.#offending.has(operation.id),
+          isOffending: offending.has(operation.id),
         };
       });
   }

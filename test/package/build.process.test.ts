@@ -94,6 +94,15 @@ describe('the installed package', () => {
     expect(consumer.shell(`npx envelopedb sim play ${link}`)).toEqual({ status: 0, output: inClone.stdout });
   });
 
+  it('replays a link with the planted bug, and names the installed command in its report', () => {
+    const line = 'npx envelopedb sim play v1/stale-read/seed=1/t=5/bug=reads-of-a-follower-unasked';
+    expect(consumer.shell(`${line} --report stale.html`)).toEqual({
+      status: 1,
+      output: expect.stringContaining('failed: linearizability: You read door = "open"'),
+    });
+    expect(readFileSync(consumer.pathOf('stale.html'), 'utf8')).toContain(`"replay":"${line}"`);
+  });
+
   it('serves the playground, whose page names the installed command', async () => {
     const args = [consumer.pathOf('node_modules/.bin/envelopedb'), 'sim', 'playground', '--port', '0'];
     const server = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -101,7 +110,7 @@ describe('the installed package', () => {
     const greeting = await Promise.race([once(server.stdout, 'data'), once(server, 'exit')]);
     const [address] = /http:\S+/.exec(String(greeting)) ?? expect.fail('the playground did not start');
     expect(await (await fetch(address)).text()).toContain('<title>EnvelopeDB playground');
-    expect(await (await fetch(`${address}playground.js`)).text()).toContain('npx envelopedb sim play ');
+    expect(await (await fetch(`${address}playground.js`)).text()).toContain('"npx envelopedb sim"');
   });
 
   it('says which commands of the simulator need a clone', () => {

@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { CHROMIUM, launchChromium } from '../chromium.ts';
+import { CHROMIUM, isReadable, launchChromium } from '../chromium.ts';
+import { FIREFOX, textInFirefox } from '../firefox.ts';
 import { IS_LONG } from '../long.ts';
 import { scratchFolder } from '../scratch_folder.ts';
 
@@ -63,6 +64,7 @@ function see(text: string): Promise<void> {
 /** Names the parts that overlap, leave the window, or need scrolling. A narrow page may scroll down. */
 function layoutProblems(): Promise<string[]> {
   return page.evaluate(`(() => {
+    scrollTo(0, 0);
     const parts = [...document.querySelectorAll('header > *, .bar > *, .card, #scissors button, #clients span, #hint, #legend, #strip, aside > *')]
       .filter((part) => part.checkVisibility()).map((part) => [part.id || part.textContent, part.getBoundingClientRect()]);
     const height = innerWidth < 1180 ? document.documentElement.scrollHeight : innerHeight;
@@ -78,6 +80,8 @@ function layoutProblems(): Promise<string[]> {
 
 if (CHROMIUM === undefined)
   process.stderr.write("left out: the playground's page; needs Chromium on the PATH\n");
+
+if (FIREFOX === undefined) process.stderr.write('left out: the hash in Firefox; needs Firefox on the PATH\n');
 
 describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
   beforeAll(async () => {
@@ -215,16 +219,77 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
     onTestFinished(() => page.setViewportSize({ width: 1280, height: 720 }));
     for (const link of ['v1/partition/t=4.5', 'v1/free/t=6/1,add/3,add/4,split']) {
       await open(link);
-      for (const width of [360, 412, 768, 1024]) {
+      for (const width of [360, 390, 768, 1024]) {
         await page.setViewportSize({ width, height: 740 });
         await page.click('#node-2');
         await page.evaluate(
           'new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))',
         );
         expect(await layoutProblems(), `${link} at ${width} px`).toEqual([]);
+        for (const top of [0, 10_000]) {
+          await page.evaluate(`scrollTo(0, ${top})`);
+          expect(await isReadable(page, '#verdict'), `${width} px wide, ${top} px down`).toBe(true);
+        }
       }
     }
     expect(await page.locator('.card:has(.shard)').count()).toBe(5);
+  });
+
+  it('shows the reply to GET after MONITOR, also from a restarted node, and accuses nobody', async () => {
+    await open('v1/free/t=2/1,type,1,SET%20a%201/1.3,kill,1/1.4,start,1');
+    await page.selectOption('#speed', 'real time');
+    await type('MONITOR');
+    await type('GET a');
+    expect(await page.locator('#events samp').allInnerTexts()).toEqual([
+      'OK',
+      'OK',
+      '"1"',
+      expect.stringContaining('"GET" "a"'),
+    ]);
+    expect(await page.innerText('#verdict')).toContain('all is correct');
+  });
+
+  it.each([
+    ['election/t=5.6/4.1,kill,3', 5, 0, ''],
+    ['partition/t=5.5/4.4,rejoin,3', 2, 3, 'You mended a link before'],
+    ['bit-rot/t=5.5/4,flip,1/4,flip,2/4,flip,3', 2, 0, 'Every copy of some keys is damaged'],
+  ])('shows what became of the story in %s', async (link, done, missed, remark) => {
+    await open(`v1/${link}`);
+    expect(await page.locator('#steps .done').count()).toBe(done);
+    expect(await page.locator('#steps .missed').count()).toBe(missed);
+    expect(
+      (await page.locator('#remark:visible').allInnerTexts()).join().slice(0, remark.length || undefined),
+    ).toBe(remark);
+    expect(await layoutProblems()).toEqual([]);
+  });
+
+  it('keeps the actions and the moment when the bug is switched', async () => {
+    const actions = '1,type,3,SET%20a%201/1.5,isolate,2/1.5,type,3,SET%20a%202/1.7,type,2,GET%20a';
+    await open(`v1/free/t=3/${actions}`);
+    await page.check('#bug');
+    expect((await rest()).link).toBe(
+      `${address}#v1/free/seed=1/t=3/bug=reads-of-a-follower-unasked/${actions}`,
+    );
+    expect(await page.innerText('#verdict')).toContain('You read a = "1"');
+    await page.uncheck('#bug');
+    expect((await rest()).link).toBe(`${address}#v1/free/seed=1/t=3/${actions}`);
+    expect(await page.innerText('#verdict')).toContain('all is correct');
+  });
+
+  it.skipIf(FIREFOX === undefined)('gives the hash that Firefox gives', async () => {
+    const typed = [
+      'VADD v VALUES 2 0.1 0.7 a',
+      'VSIM v VALUES 2 0.3 0.2 WITHSCORES',
+      'GEOADD g 13.4 52.5 é',
+      'GEOPOS g é',
+    ];
+    const actions = typed.map((line) => `2,type,1,${encodeURIComponent(line)}`).join('/');
+    const fragment = `v1/election/t=6/1,flip,1/${actions}/2.5,add/3,split/5.5,tear,2`;
+    const inFirefox = textInFirefox(`${address}#${fragment}`, 'body[aria-busy=false] #hash');
+    await open(fragment);
+    const hash = await page.innerText('#hash');
+    expect(hash).toMatch(/^\w{16}$/);
+    expect(await inFirefox).toBe(hash);
   });
 
   it('keeps the range of the slider while it is dragged', async () => {

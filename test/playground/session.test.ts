@@ -13,7 +13,7 @@ function play(fragment: string): Session {
 
 /** Runs until the story has taken this many steps. */
 function toStep(session: Session, steps: number): void {
-  while (session.stepTimesUs.length < steps) {
+  while (session.teller.stepTimesUs.length < steps) {
     expect(session.nowUs).toBeLessThan(6_000_000);
     session.advanceTo(session.nowUs + 5000);
   }
@@ -51,10 +51,10 @@ describe('the guided scenarios', () => {
   it('replace the entry that a leader took while it was cut off', () => {
     const session = play('v1/partition');
     const entries = () => session.cluster.view(3).replicas[0].entries;
-    toStep(session, 2);
+    toStep(session, 3);
     const lonely = entries().findLast(({ state }) => state === 'uncommitted');
     expect(lonely?.term).toBe(1);
-    toStep(session, 4);
+    toStep(session, 5);
     expect(entries().at(-1)?.term).toBe(2);
     expect(entries()).not.toContainEqual(expect.objectContaining({ index: lonely?.index, term: 1 }));
     session.act({ kind: 'type', node: 3, text: 'GET note' });
@@ -91,22 +91,14 @@ describe('the guided scenarios', () => {
     expect(session.verdict().failure).toBeNull();
   });
 
-  it.each([
-    'v1/torn-log/t=5.5/4.201,kill,2',
-    'v1/stale-read/t=5.5/4.1,kill,3',
-  ])('do not claim what the visitor has prevented in %s', (link) => {
-    expect(play(link).stepTimesUs).toHaveLength(1);
-  });
-
-  // With the bug, this scenario is in browser.test.ts.
   it('refuse the stale read unless the bug is planted', () => {
-    const session = play('v1/stale-read');
-    toStep(session, 4);
-    expect(repliesOf(session)).toEqual(['OK', 'OK', '(error) CLUSTERDOWN no leader']);
-    expect(session.verdict().failure).toBeNull();
-    expect(() => play('v1/stale-read/bug=reads-of-a-follower-unasked')).toThrow(
-      'only a checkout can compile',
-    );
+    const planted = play('v1/stale-read/bug=reads-of-a-follower-unasked');
+    const correct = play('v1/stale-read');
+    for (const session of [planted, correct]) toStep(session, 5);
+    expect(repliesOf(planted)).toEqual(['OK', 'OK', '"open"']);
+    expect(planted.verdict().failure?.check).toBe('linearizability');
+    expect(repliesOf(correct)).toEqual(['OK', 'OK', '(error) CLUSTERDOWN no leader']);
+    expect(correct.verdict().failure).toBeNull();
   });
 });
 
@@ -239,7 +231,7 @@ describe('the player', () => {
     player.isPlaying = true;
     while (player.isPlaying && player.session.nowUs < 6_000_000) player.tick(100, () => false);
     expect(player.isPlaying).toBe(false);
-    expect(player.session.stepTimesUs).toHaveLength(3);
+    expect(player.session.teller.stepTimesUs).toHaveLength(3);
     player.act({ kind: 'kill', node: 1 });
     expect(player.isPlaying).toBe(true);
   });

@@ -2,13 +2,13 @@
 import { toError } from '../../../src/base/errors.ts';
 import { applyTheme, prefersStillness } from '../../../src/display/page/theme.js';
 import { byId, element } from '../../report/page/dom.js';
+import { seconds } from '../../report/seconds.ts';
 import type { Action } from '../actions.ts';
 import { COMMAND_CHARACTERS_MAX, SEED_CHARACTERS_MAX, SESSION_US_MAX } from '../limits.ts';
-import { formatLink, type Link, openingOf, parseLink } from '../link.ts';
+import { formatLink, type Link, openingOf, parseLink, playCommandLine } from '../link.ts';
+import { PLANTED_BUG } from '../planted_bug.ts';
 import { Player } from '../player.ts';
-import { seconds } from '../seconds.ts';
-import { playCommandLine } from '../session.ts';
-import { OPENING_US, PLANTED_BUG, STORIES, STORY_NAMES } from '../stories.ts';
+import { OPENING_US, STORIES, STORY_NAMES } from '../stories.ts';
 import { fill, setText, typedById } from './elements.ts';
 import { FAULT_BUTTONS } from './fault_buttons.ts';
 import { drawSidebar } from './sidebar.ts';
@@ -23,6 +23,8 @@ const ADDRESS_EVERY_MS = 400;
 const SLIDER_US = 10_000_000;
 const SLIDER_KEY_US = 100_000;
 const COPIED_MS = 1500;
+/** The package puts its own command in the place of this text when it serves the page. */
+const SIM = 'npm run sim --';
 
 export class App {
   #player = new Player(openingOf('election'));
@@ -86,8 +88,7 @@ export class App {
   }
 
   /** A story's opening plays at once. Any other moment was shared to be looked at, so it opens paused. */
-  #open(link: Link): void {
-    const player = new Player(link);
+  #open(link: Link, player = new Player(link)): void {
     player.speed = Number(this.#speed.value);
     player.isPlaying = link.atUs === OPENING_US && link.actions.length === 0 && !prefersStillness();
     player.onRefused = (why) => {
@@ -117,19 +118,22 @@ export class App {
       this.#navigate(openingOf(this.#player.link.story, this.#seed.value));
     });
     byId('bug').addEventListener('change', () => {
-      const { story, seed, bug } = this.#player.link;
-      this.#navigate({ ...openingOf(story, seed), bug: bug === null ? PLANTED_BUG : null });
+      // The same moment after the same actions shows what the bug changes.
+      const link = { ...this.#player.link, bug: this.#player.link.bug === null ? PLANTED_BUG : null };
+      const { isPlaying } = this.#player;
+      this.#navigate(link, prefersStillness() ? new Player(link) : Player.resuming(link));
+      this.#player.isPlaying = isPlaying;
     });
     byId('show-help').addEventListener('click', () => this.#showHelp());
     this.#copyOnClick('copy-link', (link) => new URL(`#${formatLink(link)}`, location.href).href);
-    this.#copyOnClick('copy-command', playCommandLine);
+    this.#copyOnClick('copy-command', (link) => playCommandLine(SIM, link));
   }
 
   /** Starts another session. The browser's Back button returns to this one. */
-  #navigate(link: Link): void {
+  #navigate(link: Link, player = new Player(link)): void {
     this.#fragment = `#${formatLink(link)}`;
     history.pushState(null, '', this.#fragment);
-    this.#open(link);
+    this.#open(link, player);
   }
 
   #copyOnClick(id: string, textOf: (link: Link) => string): void {
@@ -150,7 +154,7 @@ export class App {
 
   #showHelp(): void {
     this.#player.isPlaying = false;
-    setText(byId('replay'), playCommandLine(this.#player.link));
+    setText(byId('replay'), playCommandLine(SIM, this.#player.link));
     this.#help.showModal();
     // On a phone the focus on Close has scrolled it to the end.
     this.#help.scrollTop = 0;

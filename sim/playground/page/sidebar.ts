@@ -1,7 +1,7 @@
 /** The column on the right: the checker's verdict, the story's steps, and the events with the visitor's commands. */
 import { byId, element } from '../../report/page/dom.js';
+import { seconds } from '../../report/seconds.ts';
 import { formatLink, openingOf } from '../link.ts';
-import { seconds } from '../seconds.ts';
 import type { Session } from '../session.ts';
 import { STORIES, STORY_NAMES } from '../stories.ts';
 import { fill, setText, typedById } from './elements.ts';
@@ -31,17 +31,20 @@ function drawVerdict(session: Session): void {
   setText(byId('verdict-text'), failure?.message ?? held);
 }
 
-function drawStory({ story, stepTimesUs, link }: Session): void {
+function drawStory({ story, teller, link, remark }: Session): void {
   setText(byId('story-title'), story.steps.length === 0 ? story.title : `${story.title}: what to watch`);
   setText(byId('story-intro'), story.intro);
-  const done = stepTimesUs.length;
-  fill(byId('steps'), [link.story, done], () =>
+  const done = teller.stepTimesUs.length;
+  const isOver = teller.endedUs !== null;
+  fill(byId('steps'), [link.story, done, isOver], () =>
     story.steps.map(({ text }, at) => {
-      const state = at === done - 1 ? 'done latest' : at < done ? 'done' : 'coming';
+      const state = at === done - 1 ? 'done latest' : at < done ? 'done' : isOver ? 'missed' : 'coming';
       return element('li', { class: state, ...(at === done - 1 && { 'aria-current': 'step' }) }, [text]);
     }),
   );
-  byId('bug-label').hidden = story.bug === undefined && link.bug === null;
+  byId('remark').hidden = remark === null;
+  setText(byId('remark'), remark ?? '');
+  byId('bug-label').hidden = story.bug === undefined && link.bug === null && link.story !== 'free';
   typedById('bug', HTMLInputElement).checked = link.bug !== null;
   const next = STORY_NAMES.at(STORY_NAMES.indexOf(link.story) + 1);
   const anchor = typedById('next', HTMLAnchorElement);

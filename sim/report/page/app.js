@@ -16,7 +16,7 @@ import {
 import { drawFrame, drawGround, drawRoleNames, drawSpans } from './draw_lanes.js';
 import { drawOperations } from './draw_operations.js';
 import { makeFilter, maskOf, search } from './filter.js';
-import { firstLineAt, firstView, lastFinding } from './findings.js';
+import { firstLineAt, firstView, laneOrder, lastFinding } from './findings.js';
 import { AXIS_HEIGHT, hit, sceneTime } from './geometry.js';
 import { followDrag } from './gestures.js';
 import { fillHeader } from './header.js';
@@ -70,6 +70,7 @@ export class App {
   #query = /** @type {HTMLInputElement} */ (byId('search'));
   #listing = /** @type {HTMLSelectElement} */ (byId('listing'));
   #commands;
+  #laneOrder;
   #table;
   /** Every line of the transcript, and those that pass the filter. */
   /** @type {TableLine[]} */
@@ -96,6 +97,7 @@ export class App {
     const items = buildItems(record);
     this.#lines = searchable(buildLines(items, record.lanes), record.lanes);
     this.#commands = commandsIn(record.messages);
+    this.#laneOrder = laneOrder(record, items);
     this.#scene = {
       record,
       items,
@@ -105,13 +107,14 @@ export class App {
         mark: groupItems(items, 'mark'),
         operation: groupItems(items, 'operation'),
       },
-      layout: layOut(record.lanes, items, this.#filter.hiddenLanes),
+      layout: layOut(record.lanes, items, this.#filter.hiddenLanes, this.#laneOrder),
       mask: maskOf(items, this.#filter),
       view: viewFromHash(location.hash, record.header.endUs) ?? firstView(record, items),
       scrollY: 0,
       width: 0,
       height: 0,
       gutter: GUTTER,
+      suspect: record.header.suspect,
     };
     const names = record.lanes.map(({ name }) => name);
     this.#table = new Table(byId('transcript'), names, (line) => this.#select(line.item, 'from table'));
@@ -160,6 +163,15 @@ export class App {
     drawOperations(context, scene, palette);
     drawMarks(context, scene, palette);
     drawFrame(context, scene, palette);
+    const names = this.#laneOrder.flatMap((lane) => {
+      const box = scene.layout.boxes[lane];
+      const isWhole =
+        box !== null &&
+        box.top >= scene.scrollY &&
+        box.top + box.height <= scene.scrollY + height - AXIS_HEIGHT;
+      return isWhole ? [scene.record.lanes[lane].name] : [];
+    });
+    this.#canvas.ariaLabel = `space-time diagram of ${names.join(', ')}; the transcript below holds the same events as text`;
     const strip = fitCanvas(this.#overview);
     drawOverview(strip.context, scene, palette, strip.width, strip.height);
     const span = formatDuration(scene.view.toUs - scene.view.fromUs);
@@ -191,7 +203,7 @@ export class App {
   #applyFilter() {
     const scene = this.#scene;
     scene.mask = maskOf(scene.items, this.#filter);
-    scene.layout = layOut(scene.record.lanes, scene.items, this.#filter.hiddenLanes);
+    scene.layout = layOut(scene.record.lanes, scene.items, this.#filter.hiddenLanes, this.#laneOrder);
     const { lanes } = scene.record;
     const { value } = this.#listing;
     this.#shown =
@@ -247,7 +259,7 @@ export class App {
         const view = reveal(scene.view, item.fromUs, scene.record.header.endUs);
         if (view !== scene.view) this.#plan();
         scene.view = view;
-        this.#revealLane(item);
+        this.#revealLane(item.lane);
       } else {
         this.#table.mark(this.#lineOf(item));
       }
@@ -260,10 +272,10 @@ export class App {
     return this.#shown.findIndex((line) => line.item === item);
   }
 
-  /** @param {Item} item */
-  #revealLane(item) {
+  /** @param {number} lane */
+  #revealLane(lane) {
     const scene = this.#scene;
-    const box = scene.layout.boxes[item.lane];
+    const box = scene.layout.boxes[lane];
     if (box === null) return;
     const room = this.#canvas.clientHeight - AXIS_HEIGHT;
     const before = scene.scrollY;
@@ -276,7 +288,14 @@ export class App {
     const finding = lastFinding(this.#scene.items);
     this.#select(finding, 'from picture');
     // Positions are known only after layout.
-    if (finding !== null) requestAnimationFrame(() => this.#revealLane(finding));
+    requestAnimationFrame(() => {
+      // If not all fit, the later ones win.
+      const marked = this.#scene.record.operations
+        .filter(({ isOffending }) => isOffending)
+        .map(({ lane }) => lane);
+      for (const lane of [...marked, finding?.lane, this.#scene.record.header.suspect])
+        if (lane !== undefined) this.#revealLane(lane);
+    });
     byId('to-finding').hidden = this.#scene.record.header.check === null;
   }
 
@@ -365,7 +384,7 @@ export class App {
       .slice(first, firstLineAt(this.#shown, atUs + 1))
       .find(({ item }) => item.fromUs === atUs);
     if (line !== undefined) this.#select(line.item, 'from picture');
-    if (line !== undefined) this.#revealLane(line.item);
+    if (line !== undefined) this.#revealLane(line.item.lane);
   }
 
   #showSelected() {

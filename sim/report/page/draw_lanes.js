@@ -106,7 +106,7 @@ export function drawFrame(context, scene, palette) {
     const y = sceneY(scene, box.top);
     context.fillStyle = palette.line;
     context.fillRect(0, y + box.height - 1, scene.gutter, 1);
-    context.fillStyle = palette.ink;
+    context.fillStyle = box.lane === scene.suspect ? palette.bad : palette.ink;
     context.font = FONT_BOLD;
     context.fillText(lane.name, 10, y + Math.min(box.height / 2, 16));
   }

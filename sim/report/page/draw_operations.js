@@ -12,6 +12,9 @@ import { outcomeText } from './items.js';
 
 /** The label of a narrower bar starts after it. */
 const NARROW_BAR = 24;
+const TAG_HEIGHT = 16;
+/** More would hide the diagram. */
+const TAGS_MAX = 5;
 
 /**
  * @param {CanvasRenderingContext2D} context
@@ -37,7 +40,44 @@ export function drawOperations(context, scene, palette) {
     row.push({ item, rect });
     rows.set(rect.y, row);
   }
-  for (const row of rows.values()) labelOperations(context, scene, palette, row);
+  const unlabelled = [...rows.values()].flatMap((row) => labelOperations(context, scene, palette, row));
+  drawTags(context, scene, palette, unlabelled.sort((a, b) => a.rect.x - b.rect.x).slice(-TAGS_MAX));
+}
+
+/**
+ * Labels offending operations below their bars, each on a line where it covers no other tag.
+ * @param {CanvasRenderingContext2D} context
+ * @param {Scene} scene
+ * @param {Palette} palette
+ * @param {readonly Bar[]} bars
+ */
+function drawTags(context, scene, palette, bars) {
+  context.font = FONT_BOLD;
+  /** @type {Bar['rect'][]} */
+  const tags = [];
+  for (const { item, rect } of bars) {
+    const label = labelOf(item);
+    const width = widthOf(context, label) + 8;
+    const x = Math.max(scene.gutter, Math.min(rect.x, scene.width - width - 8));
+    const tag = { x, y: rect.y + rect.height + 5, width, height: TAG_HEIGHT };
+    const covers = (/** @type {Bar['rect']} */ other) =>
+      other.x < x + width && x < other.x + other.width && Math.abs(other.y - tag.y) <= TAG_HEIGHT;
+    while (tags.some(covers)) tag.y += TAG_HEIGHT + 2;
+    tags.push(tag);
+    context.fillStyle = palette.bad;
+    // The line to the bar passes behind earlier tags, which have the same colour.
+    context.fillRect(Math.max(rect.x, scene.gutter), rect.y + rect.height, 1, tag.y - rect.y - rect.height);
+    context.fillRect(x, tag.y, width, TAG_HEIGHT);
+  }
+  context.fillStyle = palette.paper;
+  for (const [at, { x, y }] of tags.entries())
+    context.fillText(labelOf(bars[at].item), x + 4, y + TAG_HEIGHT / 2 + 1);
+}
+
+/** @param {OperationItem} item */
+function labelOf({ record }) {
+  const outcome = outcomeText(record);
+  return record.isWrite && outcome === 'OK' ? record.text : `${record.text} → ${outcome}`;
 }
 
 /**
@@ -47,15 +87,16 @@ export function drawOperations(context, scene, palette) {
  * @param {Scene} scene
  * @param {Palette} palette
  * @param {readonly Bar[]} row
+ * @returns {Bar[]} The offending operations whose labels found no room.
  */
 function labelOperations(context, scene, palette, row) {
+  if (row[0].rect.height < 9) return row.filter(({ item }) => item.record.isOffending);
+  const unlabelled = [];
   let takenToX = scene.gutter;
   context.fillStyle = palette.ink;
   for (const [at, { item, rect }] of row.entries()) {
-    if (rect.height < 9) return;
-    const { isWrite, isOffending, text } = item.record;
-    const outcome = outcomeText(item.record);
-    const label = isWrite && outcome === 'OK' ? text : `${text} → ${outcome}`;
+    const { isOffending } = item.record;
+    const label = labelOf(item);
     context.font = isOffending ? FONT_BOLD : FONT;
     const width = widthOf(context, label) + 8;
     const startX = rect.width < NARROW_BAR ? rect.x + rect.width : rect.x;
@@ -64,9 +105,11 @@ function labelOperations(context, scene, palette, row) {
       if (startX + width < (row[at + 1]?.rect.x ?? scene.width)) place = { ...rect, x: startX, width };
       else if (isOffending && rect.x - width > takenToX) place = { ...rect, x: rect.x - width, width };
     }
-    textInBar(context, label, place, scene.gutter, scene.width);
+    if (isOffending && width > place.width) unlabelled.push({ item, rect });
+    else textInBar(context, label, place, scene.gutter, scene.width);
     takenToX = Math.max(rect.x + rect.width, place.x + place.width);
   }
+  return unlabelled;
 }
 
 /**

@@ -46,6 +46,27 @@ export function firstView(record, items) {
 }
 
 /**
+ * The lanes from top to bottom. The node at fault is the last node, below its leader, and the clients of the evidence come
+ * right after it. A window has room for only a few lanes, and so shows these together.
+ * @param {RunRecord} record
+ * @param {readonly Item[]} items
+ */
+export function laneOrder({ lanes, spans, operations, header }, items) {
+  const last = lastFinding(items);
+  if (last === null) return [...lanes.keys()];
+  const leader = spans.findLast(
+    ({ kind, fromUs, toUs }) => kind === 'leader' && fromUs <= last.toUs && last.toUs <= toUs,
+  );
+  const clients = operations.filter(({ isOffending }) => isOffending).map(({ lane }) => lane);
+  const near = [...new Set([last.lane, ...clients])];
+  if (header.suspect !== undefined) near.unshift(header.suspect);
+  if (leader !== undefined && !near.includes(leader.lane)) near.unshift(leader.lane);
+  const others = [...lanes.keys()].filter((lane) => !near.includes(lane));
+  const above = others.filter((lane) => lanes[lane].kind !== 'client');
+  return [...above, ...near, ...others.filter((lane) => !above.includes(lane))];
+}
+
+/**
  * The offending operation that was answered last. It completes the contradiction.
  * @param {readonly Item[]} items
  * @returns {Item | null}

@@ -21,6 +21,7 @@ import { timeOf, xOf } from './viewport.js';
  * @property {number} width Of the whole canvas, in CSS pixels, as `height`.
  * @property {number} height
  * @property {number} gutter Width of the names at the left.
+ * @property {number | undefined} [suspect] The lane of the node at fault.
  */
 
 /** Height of the axis at the top. */

@@ -31,9 +31,10 @@ export const SYNC_HEIGHT = 4;
  * @param {readonly Lane[]} lanes
  * @param {readonly Item[]} items
  * @param {ReadonlySet<number>} hidden
+ * @param {readonly number[]} [order] The lanes from top to bottom.
  * @returns {Layout} Its `rows` gives each item's row within its lane.
  */
-export function layOut(lanes, items, hidden) {
+export function layOut(lanes, items, hidden, order = [...lanes.keys()]) {
   const rows = new Int16Array(items.length);
   const counts = lanes.map(({ kind }, lane) => {
     const stacked = items.filter((item) => item.lane === lane && isStacked(item, kind));
@@ -44,12 +45,13 @@ export function layOut(lanes, items, hidden) {
     return stack(stacked, rows);
   });
   let top = 0;
-  const boxes = lanes.map((lane, at) => {
-    if (hidden.has(at)) return null;
-    const box = makeBox(lane, at, top, counts[at]);
+  /** @type {Layout['boxes']} */
+  const boxes = lanes.map(() => null);
+  for (const at of order.filter((lane) => !hidden.has(lane))) {
+    const box = makeBox(lanes[at], at, top, counts[at]);
+    boxes[at] = box;
     top += box.height;
-    return box;
-  });
+  }
   return { boxes, height: top, rows };
 }
 
