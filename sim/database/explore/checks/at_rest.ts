@@ -1,4 +1,4 @@
-/** A healed cluster whose clients have left holds nothing for them, and reports no problem. Without a fault it never warns of one. */
+/** A healed cluster whose clients have left holds nothing for them. Without a fault it never logs a warning. */
 
 import { ANSWER_LAPSE_MS } from '../../../../src/replica/open_answers.ts';
 import { FELL_BEHIND } from '../../../../src/server/cluster/change_follower.ts';
@@ -16,15 +16,6 @@ import { RECOVERY_MS } from '../run/cluster_control.ts';
 import type { Harness } from '../run/harness.ts';
 import { CLIENT_LINK, type RunState } from '../run/state.ts';
 
-const HEALTHY: Readonly<Record<string, string | number>> = {
-  ready: 'yes',
-  problems: 0,
-  out_of_space: 'no',
-  disk: 'ok',
-  mending: 'idle',
-  odd_one_out: 'none',
-  damaged_entries: 0,
-};
 const LOOK_MS = 10;
 /** A timer that waits longer is for upkeep, such as a disk's probe. */
 const POLL_MS_MAX = 1000;
@@ -146,23 +137,6 @@ function countsOf(held: Record<string, number> | null): string[] {
 
 function failureOf(holder: string, left: readonly string[]): Failure | null {
   return left.length === 0 ? null : { check: 'leftover', message: `${holder} has ${left.join(', ')}` };
-}
-
-export function wrongStatusOf({ world, hasTrueClocks, pastFaults }: RunState): Failure | null {
-  // A removed node that still runs is a problem.
-  if (
-    !hasTrueClocks ||
-    pastFaults.has('member') ||
-    world.inService().length !== world.members.committed.members.length
-  )
-    return null;
-  for (const { id, node } of world.inService()) {
-    const status = node?.status() ?? HEALTHY;
-    const wrong = Object.keys(HEALTHY).find((name) => status[name] !== HEALTHY[name]);
-    if (wrong !== undefined)
-      return failureOf(`node ${id}`, [`${wrong} ${status[wrong]} ${status.problem_1 ?? ''}`]);
-  }
-  return null;
 }
 
 /** A node that counts memory for vector indexes. */

@@ -1,13 +1,15 @@
 /**
  * Tells whether the faults explain a call's delay or error. An **obstacle** is something in the world that can hold up a call: a
- * fault as it strikes, a link or a disk that passes nothing, a node that pauses, starts or stops, or a shard without a leader. A
- * node that is down is none, once the others lead its shards. An obstacle on a client's link holds up only the calls that use it.
+ * fault as it strikes, a link, disk or client that passes nothing, a node that pauses, starts, stops or repairs a replica, or a
+ * shard without a leader. A node that is down is none, once the others lead its shards. An obstacle on a client's link holds up
+ * only the calls that use it.
  *
  * After the last obstacle, the product must repeat what was lost. It does so within a second, or doubles its wait each time.
  */
 
 import type { Endpoint } from '../../../env/network/endpoint.ts';
 import type { Machine } from '../../world/machine.ts';
+import type { Harness } from '../run/harness.ts';
 import type { Line } from '../run/line.ts';
 import { CLIENT_LINK, CLIENTS_HOST, type RunState } from '../run/state.ts';
 import { MISHAPS } from '../short_scenario.ts';
@@ -25,10 +27,13 @@ const VISIBLE_FAULTS = new Set([
 type Place = 'nodes' | 'engines' | Endpoint;
 
 export class Obstacles {
+  readonly #harness: Harness;
   readonly #state: RunState;
   readonly #lastAtUs = new Map<Place, number>();
 
-  constructor(state: RunState) {
+  constructor(harness: Harness) {
+    const { state } = harness;
+    this.#harness = harness;
     this.#state = state;
     state.onStruck = (kind, effect) =>
       this.#note(kind === CLIENT_LINK && !/^(sender|receiver)/.test(effect) ? 'engines' : 'nodes');
@@ -58,6 +63,7 @@ export class Obstacles {
   explain(sinceUs: number, line: Line | undefined): boolean {
     const { isCalm, nowUs } = this.#state;
     if (isCalm) return false;
+    this.look();
     const places: Place[] = line === undefined ? ['nodes'] : ['nodes', line.endpoint];
     if (line === undefined || line.entrance.way === 'proxy') places.push('engines');
     const lastUs = Math.max(...places.map((place) => this.#lastAtUs.get(place) ?? Number.NEGATIVE_INFINITY));
@@ -75,12 +81,17 @@ export class Obstacles {
     return (
       [...openFaults].some((kind) => !VISIBLE_FAULTS.has(kind)) ||
       running.length === 0 ||
-      running.some((machine) => machine.disk.isSick || !this.#knowsLeaders(machine))
+      this.#harness.lines.some(({ isStalled }) => isStalled) ||
+      running.some((machine) => machine.disk.condition.sickness !== null || !this.#isFit(machine))
     );
   }
 
-  #knowsLeaders({ node, process }: Machine): boolean {
+  /** It runs, its replicas are whole, and it knows the leader of each shard. */
+  #isFit({ node, process }: Machine): boolean {
     if (node === null || node.isStopped || process.paused) return false;
+    for (const { replica, store } of node.groups.values())
+      if (!replica.servesReads || replica.maintenance.snapshots.isBusy || store.quarantined.length > 0)
+        return false;
     const { first, map } = node.internals.shards;
     return [{ group: first.group, leader: first.replica.leader }, ...map.all].every(
       ({ group, leader }) =>

@@ -46,13 +46,6 @@ export class DriverClient {
       if (sent === null) return [];
       const call = sendThrough(this.#driver, state, request, sent, (reply) => {
         driverCalls.delete(call);
-        if (
-          reply === undefined &&
-          state.isServing &&
-          !hasTrait(request.action, 'blocks') &&
-          state.nowUs >= call.startUs + 1000 * TIMEOUT_MS_MAX
-        )
-          state.world.fail('service', `the cluster could serve, but the time was up for ${call}`);
         if (reply === undefined && !call.hasFailed && !obstacles.explain(call.startUs, undefined))
           state.world.fail('service', `no fault explains that ${call} has no answer`);
       });

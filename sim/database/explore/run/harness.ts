@@ -39,7 +39,7 @@ export class Harness {
     this.unknownOutcomes = new UnknownOutcomes(state.world);
     this.refusals = new Refusals(state);
     this.waiting = new WaitingCalls(this);
-    this.obstacles = new Obstacles(state);
+    this.obstacles = new Obstacles(this);
     state.oracle.onBegin = (call) => this.deliveries.onCall(call);
   }
 

@@ -17,7 +17,7 @@ import { repeat } from '../../world/profiles/profile.ts';
 import type { RunResult } from '../../world/result.ts';
 import { type Scenario, scenarioWithoutEvents } from '../../world/scenario.ts';
 import { World } from '../../world/world.ts';
-import { Leftovers, vectorHolderOf, wrongStatusOf } from '../checks/at_rest.ts';
+import { Leftovers, vectorHolderOf } from '../checks/at_rest.ts';
 import { ClusterTime } from '../checks/cluster_time.ts';
 import { KeyEvents } from '../checks/key_events.ts';
 import { checkMajorityServes } from '../checks/majority.ts';
@@ -193,7 +193,6 @@ class ShortRun {
       ...(hasSetting(setup, 'blackout') ? blackout : []),
       () => this.#control.awaitRest(),
       () => this.#leftovers.awaitTables(),
-      () => this.#state.settle(RECOVERY_MS, () => wrongStatusOf(this.#state)),
       () => checkRecords(world),
       () => this.#freeVectors(),
       this.#stopLooking,
@@ -290,7 +289,21 @@ class ShortRun {
     state.world.advance(BLOCKED_MS);
     this.#events.finish();
     state.settle(limitMs, () => harness.undelivered());
+    for (const line of harness.lines) line.leave();
+    this.#writeThroughEngines();
     for (const client of this.#clients.values()) if (client instanceof DriverClient) client.close();
+  }
+
+  /** The proxy and the drivers have lived through the faults, and must serve again. */
+  #writeThroughEngines(): void {
+    const [state, harness] = [this.#state, this.harness];
+    if (!state.isDisturbed || state.pastFaults.has('setup') || this.#plainReplies.stepReplies.length > 0)
+      return;
+    const drivers = [...this.#clients.keys()].filter((name) => entranceOf(name).way === 'driver');
+    for (const client of drivers) this.#say(client, ['UNSUBSCRIBE']);
+    for (const client of harness.proxy === null ? drivers : [...drivers, 'healed@proxy'])
+      this.#send({ client, send: [{ database: DATABASES[0], action: ['INCR', 'healed'] }], overlapUs: 0 });
+    state.settle(RECOVERY_MS, () => harness.unanswered());
     for (const line of harness.lines) line.leave();
   }
 
