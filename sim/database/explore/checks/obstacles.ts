@@ -39,6 +39,10 @@ export class Obstacles {
       this.#note(kind === CLIENT_LINK && !/^(sender|receiver)/.test(effect) ? 'engines' : 'nodes');
   }
 
+  get haveHitNodes(): boolean {
+    return this.#lastAtUs.has('nodes');
+  }
+
   /** Call it every few milliseconds. */
   look(): void {
     const { world, isCalm } = this.#state;
@@ -61,13 +65,22 @@ export class Obstacles {
    * @param line Undefined for a driver.
    */
   explain(sinceUs: number, line: Line | undefined): boolean {
-    const { isCalm, nowUs } = this.#state;
-    if (isCalm) return false;
+    const lastUs = this.#lastUsOf(line);
+    return this.#state.nowUs <= lastUs + 1000 * RETRY_MS + Math.max(0, lastUs - sinceUs);
+  }
+
+  /** Whether an obstacle holds up this connection's calls at this moment. */
+  hinder(line: Line | undefined): boolean {
+    return this.#lastUsOf(line) === this.#state.nowUs;
+  }
+
+  #lastUsOf(line: Line | undefined): number {
+    if (this.#state.isCalm) return Number.NEGATIVE_INFINITY;
+    if (line?.isStranded) return this.#state.nowUs;
     this.look();
     const places: Place[] = line === undefined ? ['nodes'] : ['nodes', line.endpoint];
     if (line === undefined || line.entrance.way === 'proxy') places.push('engines');
-    const lastUs = Math.max(...places.map((place) => this.#lastAtUs.get(place) ?? Number.NEGATIVE_INFINITY));
-    return nowUs <= lastUs + 1000 * RETRY_MS + Math.max(0, lastUs - sinceUs) || line?.isStranded === true;
+    return Math.max(...places.map((place) => this.#lastAtUs.get(place) ?? Number.NEGATIVE_INFINITY));
   }
 
   #note(place: Place): void {

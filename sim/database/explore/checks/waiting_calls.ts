@@ -33,9 +33,10 @@ export class WaitingCalls {
 
   /** Call it every few milliseconds. */
   look(): void {
-    const { nowUs, world, isRearranged, isDisturbed, hasMasters, setup } = this.#state;
-    const isSlowed = isRearranged || (isDisturbed && hasMasters) || hasSetting(setup, 'backups');
+    const { nowUs, world, isRearranged, hasMasters, setup } = this.#state;
     const harness = this.#harness;
+    const isSlowed =
+      isRearranged || (hasMasters && harness.obstacles.haveHitNodes) || hasSetting(setup, 'backups');
     for (const call of harness.waitingCalls) {
       const seen = this.#seen.get(call) ?? { firstUs: nowUs, dueSinceUs: null };
       this.#seen.set(call, seen);
@@ -61,8 +62,8 @@ export class WaitingCalls {
     return execute(call.request, oracle.latest(), 'one') !== null;
   }
 
-  unanswered(): Failure | null {
-    const call = this.#harness.waitingCalls.find((one) => this.isDue(one));
+  unanswered(calls = this.#harness.waitingCalls): Failure | null {
+    const call = calls.find((one) => this.isDue(one));
     return call === undefined ? null : { check: 'waiting', message: `there is no answer to ${call}` };
   }
 

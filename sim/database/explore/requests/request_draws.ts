@@ -1,5 +1,6 @@
 /** Draws the steps of one kind of request at one entrance. Commands come from the model's table, so a new one joins by itself. */
 
+import type { Link } from '../../../env/network/link.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import { DATABASES, type Trait } from '../../model/command.ts';
 import { CHANNELS } from '../../model/commands/messages.ts';
@@ -8,6 +9,7 @@ import { hasAny, keysOfFamily } from '../../model/mix.ts';
 import type { Action, Request, Script } from '../../model/request.ts';
 import type { Words } from '../../model/syntax.ts';
 import { FAMILIES, parse, type Row, TABLE } from '../../model/table.ts';
+import type { World } from '../../world/world.ts';
 import type { Harness } from '../run/harness.ts';
 import type { Step } from '../short_scenario.ts';
 
@@ -26,6 +28,8 @@ const ROWS_OF_FAMILIES = FAMILIES.filter(({ type }) => type !== null)
   .filter((rows) => new Set(rows.map(({ access }) => access)).size === 2);
 const POPS = TABLE.filter((row) => hasAny(row, ['blocks']) && row.family.type !== 'stream');
 const FIRST_WRITES = 8;
+const LATE_PAUSE_MS = 100;
+const LATE_PAUSES_MAX = 15;
 const LIST_ITEMS = 6;
 /** A few such keys are more than a shard lists at once. */
 const LONG_KEY_BYTES = 200;
@@ -45,6 +49,7 @@ const sharedOfRun = (): { value?: Shared } => ({});
 
 export class RequestDraws {
   readonly #random: SimRandom;
+  readonly #world: World;
   readonly #shared: Shared;
   readonly #way: string;
   /** The key of its pops. */
@@ -60,6 +65,7 @@ export class RequestDraws {
       shared.value = { rows, keys: keysOfFamily(family, 2), generator, connected: new Set(), count: 0 };
     }
     this.#random = random;
+    this.#world = harness.state.world;
     this.#shared = shared.value;
     this.#way = way;
     this.#queue = `${kind}-${way}`;
@@ -131,6 +137,14 @@ export class RequestDraws {
   /** A new client waits for an element. */
   wait(way = this.#way): Step {
     return this.#sendAt(way, [this.#drawnPop()]);
+  }
+
+  /** A call that is held up on its way to a node may arrive after its repeat has ended. */
+  *awaitLateCalls(): Iterable<Step> {
+    const isLate = ({ client, channels: [forward] }: Link): boolean =>
+      !client.localHost.startsWith('node') && !forward.isFree && !forward.isEmpty;
+    for (let pauses = 0; pauses < LATE_PAUSES_MAX && this.#world.network.links.some(isLate); pauses++)
+      yield { waitMs: LATE_PAUSE_MS };
   }
 
   wake(): Step {

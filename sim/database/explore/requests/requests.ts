@@ -66,7 +66,10 @@ const KINDS: readonly Kind[] = [
   {
     name: 'pop-waits',
     steps: (draws) => [draws.wait()],
-    after: (draws) => [draws.wait('3'), draws.wake(), draws.wake()],
+    *after(draws) {
+      yield* draws.awaitLateCalls();
+      yield* [draws.wait('3'), draws.wait('2'), draws.wake(), draws.wake()];
+    },
   },
   {
     name: 'pop-wakes',

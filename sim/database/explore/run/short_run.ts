@@ -12,6 +12,7 @@ import { DATABASES } from '../../model/command.ts';
 import type { Reply } from '../../model/reply.ts';
 import type { Words } from '../../model/syntax.ts';
 import { checkRecords } from '../../world/audit/records.ts';
+import type { Call } from '../../world/oracle/call.ts';
 import { readsOfAll } from '../../world/oracle/reads_of_all.ts';
 import { repeat } from '../../world/profiles/profile.ts';
 import type { RunResult } from '../../world/result.ts';
@@ -281,6 +282,9 @@ class ShortRun {
     const isSlowed = state.isDisturbed || state.isRearranged || state.world.options.tinySizes.length > 0;
     const limitMs = isSlowed ? RECOVERY_MS : UNDISTURBED_MS;
     for (const { endpoint } of harness.lines) endpoint.resume();
+    // Healing would end a wait that the faults do not explain.
+    const isFree = (call: Call): boolean => !harness.obstacles.hinder(harness.lineWith(call));
+    state.settle(TIMEOUTS_MS, () => harness.waiting.unanswered(harness.waitingCalls.filter(isFree)));
     this.#awaitTimeouts();
     this.#control.heal();
     state.settle(limitMs, () => harness.unanswered());
