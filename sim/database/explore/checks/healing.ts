@@ -77,7 +77,15 @@ export function unsettledPlacement(world: World): string | null {
 export function checkFullDisks(harness: Harness): boolean {
   const { world, setup } = harness.state;
   const members = world.inService();
+  const { faults } = harness.state;
   const expect = expectingOk(harness);
+  const hasRoom = members.every(hasRoomToDelete);
+  harness.state.settle(RESUME_MS, () => {
+    const keeper = harness.state.faults === faults ? members.find(keepsSpare) : undefined;
+    return keeper
+      ? { check: 'healing', message: `node ${keeper.id} keeps its spare file on a full disk` }
+      : null;
+  });
   const roomy = members.filter(({ disk }) => !disk.condition.isLimited);
   // A shard may have only three of the nodes.
   const isSpared = setup.splits === undefined || members.length - roomy.length <= 1;
@@ -88,7 +96,7 @@ export function checkFullDisks(harness: Harness): boolean {
   if (setup.splits !== undefined) return false;
   checkReserves(harness, members);
   // Only these settings keep the proportions of a real disk.
-  if (!hasSetting(setup, 'small-disk') || !members.every(hasRoomToDelete)) return false;
+  if (!hasSetting(setup, 'small-disk') || !hasRoom) return false;
   expect(members[0], ['FLUSHDB'], 'the disks have room for deletions');
   if (members.every(fitsAfterReclaiming))
     expect(members[0], ['SET', 'room', 'v'], 'the deletions have made space');
@@ -115,10 +123,18 @@ function reserveOf(node: Node | null): number {
   return node?.diskMonitor.reserve.reserveBytes ?? 0;
 }
 
+function spareOf({ disk }: Machine): number {
+  const path = disk.files().find((one) => one.endsWith(SPARE_FILE));
+  return path === undefined ? 0 : disk.sizeOf(path);
+}
+
 /** The node has its spare file, or as much free space. */
-function hasRoomToDelete({ disk, node }: Machine): boolean {
-  const spare = disk.files().find((path) => path.endsWith(SPARE_FILE));
-  return disk.space().freeBytes + (spare ? disk.sizeOf(spare) : 0) >= spareBytesOf(reserveOf(node));
+function hasRoomToDelete(machine: Machine): boolean {
+  return machine.disk.space().freeBytes + spareOf(machine) >= spareBytesOf(reserveOf(machine.node));
+}
+
+function keepsSpare(machine: Machine): boolean {
+  return spareOf(machine) > 0 && machine.disk.space().freeBytes < spareBytesOf(reserveOf(machine.node));
 }
 
 /** The disk can hold the live records twice, a log as large as the reserve, the spare file, and more than the reserve. */
