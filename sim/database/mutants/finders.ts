@@ -69,8 +69,6 @@ export const FINDERS: Readonly<Record<string, string>> = {
     unfinished-restore-forgotten`,
   'divergence trial': `
     odd-one-forgotten odd-state-shown`,
-  'drift trial': `
-    deletes-not-digested keys-not-digested odd-by-one-vote`,
   'driver-shards profile': `
     lane-dropped-across-shards lanes-lost-in-split scan-past-a-lock session-commits-again`,
   'drivers profile': `
@@ -109,6 +107,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'reads trial': `
     heartbeat-for-a-proof minimum-revision-ignored proof-dated-by-its-answer proof-not-applied
     read-before-applied reads-of-a-run-without-those-before`,
+  'recoveries 9': `
+    deletes-not-digested keys-not-digested odd-by-one-vote`,
   'recoveries 36': `
     sleeping-leader-never-woken`,
   'repair trial': `

@@ -7,7 +7,6 @@ import { tryDialling } from './client/dial_trial.ts';
 import { tryBackups } from './cluster/backup_trial.ts';
 import { tryDiscovery } from './cluster/discovery_trial.ts';
 import { tryDivergence } from './cluster/divergence_trial.ts';
-import { tryDrift } from './cluster/drift_trial.ts';
 import { tryLostDisk } from './cluster/lost_disk_trial.ts';
 import { tryCopy } from './embedded/copy_trial.ts';
 import { tryEmbedded } from './embedded/embedded_trial.ts';
@@ -42,7 +41,6 @@ export const TRIALS: readonly Trial[] = [
   { name: 'command trial', run: tryCommands },
   { name: 'dial trial', run: tryDialling },
   { name: 'divergence trial', run: tryDivergence },
-  { name: 'drift trial', run: tryDrift },
   { name: 'lost-disk trial', run: tryLostDisk },
   { name: 'discovery trial', run: tryDiscovery },
   { name: 'backup trial', run: tryBackups },

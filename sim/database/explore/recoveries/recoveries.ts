@@ -191,7 +191,8 @@ export const RECOVERIES: readonly Recovery[] = [
     marks: [],
     *cause(traffic, _world, random) {
       yield* traffic.fill();
-      yield { client: `f@${random.between(2, 3)}`, say: ['DIVERGE', ...random.pick([[], ['LEAD']])] };
+      const how = ['DELETION', 'LEAD'].filter(() => random.chance(500));
+      yield { client: `f@${random.between(2, 3)}`, say: ['DIVERGE', ...how] };
     },
   },
   {

@@ -8,6 +8,7 @@ import { bigEndian, littleEndian } from '../../../model/rdb/packing.ts';
 import { moduleIdOf } from '../../../model/rdb/values.ts';
 import { type Matcher, Refusal, type Reply, textOf } from '../../../model/reply.ts';
 import type { Words } from '../../../model/syntax.ts';
+import { DATA } from '../../../world/lifecycle.ts';
 import { hasSetting, VALUE_BYTES } from '../../run/settings.ts';
 import { times } from '../helpers/lists.ts';
 import { between, type Talk, type Topic, talk } from '../talk.ts';
@@ -157,7 +158,7 @@ export const OWN_KEYS: Topic = {
         [between(Number(revision), 2 ** 53), answer, answer],
       );
     }),
-    talk('DIVERGE [LEAD]', diverge, ['node']),
+    talk('DIVERGE [DELETION] [LEAD]', diverge, ['node']),
   ],
 };
 
@@ -255,11 +256,15 @@ function diverge(first: Talk): void {
       world.fail('divergence', `the healthy node ${id} blames itself`);
     isDetected ||= event === 'state-odd-one-out';
   };
+  const t = first.as(`writer@${world.leader()}`);
+  const isDeletion = first.args.has('DELETION');
+  // The wrong deletion has the right answer.
+  if (isDeletion) t.ask(['MSET', 'misread', 'v', '\0isread', 'v']);
+  if (isDeletion) world.advance(LEAD_MS);
   groupLog.entries = (from, to, bytesMax) =>
     entries(from, to, bytesMax).map((entry) => (from === store.appliedIndex + 1 ? misread(entry) : entry));
-  const t = first.as(`writer@${world.leader()}`);
   first.state.onFault('setup');
-  t.ask(['SET', 'misread', 'v']);
+  t.ask(isDeletion ? ['DEL', 'misread'] : ['SET', 'misread', 'v']);
   if (first.args.has('LEAD')) {
     world.advance(LEAD_MS);
     world.operate(victim.id, `MEMBER TRANSFER ${victim.id}`);
@@ -269,4 +274,8 @@ function diverge(first: Talk): void {
     t.ask(['INCR', 'written']) && first.state.runUntil(10, () => isDetected);
   groupLog.entries = entries;
   if (!isDetected) t.fail(`node ${victim.id} has misread an entry unnoticed`);
+  // A node that loses its record of the divergence would notice it again only through a write of that key.
+  const isRecorded = (): boolean => victim.disk.files().includes(`${DATA}/odd`);
+  first.state.runUntil(LEAD_MS, () => isRecorded() || !victim.node?.replica.maintenance.repair.isDiverged);
+  world.advance(world.options.surroundings.syncMsMax + 1);
 }
