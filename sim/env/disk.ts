@@ -176,10 +176,6 @@ export class SimDisk {
     this.setSickness(null);
   }
 
-  get isSick(): boolean {
-    return this.#drive.isSick;
-  }
-
   /** Makes syncs slow or hanging, even across crashes. Null heals the disk and resumes the hanging syncs. */
   setSickness(sickness: Sickness | null): void {
     this.#drive.setSickness(sickness);

@@ -90,10 +90,6 @@ export class Drive {
   }
 
   /** Sets which syncs are slow or hang. Syncs that are hanging start again under the new setting. */
-  get isSick(): boolean {
-    return this.#sickness !== null;
-  }
-
   setSickness(sickness: Sickness | null): void {
     this.#sickness = sickness;
     for (const begin of this.#hanging.splice(0)) begin();

@@ -89,7 +89,11 @@ export class Mishaps {
     if (mishap === 'fin') link.hangUp();
     else if (delayUs !== undefined) {
       if (mishap === 'late fin') link.hangUp();
-      if (mishap === 'overdue, then silence') this.#dying.set(channel, 1);
+      if (mishap === 'overdue, then silence') {
+        this.#dying.set(channel, 1);
+        // The packets that are to be lost must not arrive as a part of this one.
+        this.#state.world.network.setFaults({ mergePermille: 0 });
+      }
       channel.block();
       this.#state.world.scheduler.after(delayUs, () => channel.unblock());
     } else if (mishap === 'silence') {
