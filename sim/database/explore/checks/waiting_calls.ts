@@ -4,7 +4,7 @@
  */
 
 import { execute } from '../../model/execute.ts';
-import type { Reply } from '../../model/reply.ts';
+import { Refusal, type Reply } from '../../model/reply.ts';
 import { commandsIn, hasTrait, isWords, waitMsOf } from '../../model/request.ts';
 import { parse } from '../../model/table.ts';
 import type { Call } from '../../world/oracle/call.ts';
@@ -17,14 +17,22 @@ import type { RunState } from '../run/state.ts';
 const PROMPT_MS = 300;
 /** A request may wait for the first election of a new shard. */
 const REARRANGED_MS = 2500;
+/** No write wakes a waiter whose key expires or gets another type. Its node finds out by its next confirmation. */
+const CONFIRMED_MS = 1100;
 /** Enough for a command to arrive and find nothing. */
 const QUEUED_US = 40_000;
+
+interface Seen {
+  /** When the call was first seen at the head of its pipeline. */
+  readonly firstUs: number;
+  /** From this time on it could have been answered. */
+  dueSinceUs: number | null;
+}
 
 export class WaitingCalls {
   readonly #state: RunState;
   readonly #harness: Harness;
-  /** When each call was first seen at the head of its pipeline, and since when it could have been answered. */
-  readonly #seen = new WeakMap<Call, { readonly firstUs: number; dueSinceUs: number | null }>();
+  readonly #seen = new WeakMap<Call, Seen>();
 
   constructor(harness: Harness) {
     this.#state = harness.state;
@@ -40,7 +48,7 @@ export class WaitingCalls {
     for (const call of harness.waitingCalls) {
       const seen = this.#seen.get(call) ?? { firstUs: nowUs, dueSinceUs: null };
       this.#seen.set(call, seen);
-      seen.dueSinceUs = this.isDue(call) ? (seen.dueSinceUs ?? nowUs) : null;
+      seen.dueSinceUs = this.isDue(call) ? (seen.dueSinceUs ?? nowUs + 1000 * this.#noticeMsOf(call)) : null;
       const sinceUs = seen.dueSinceUs ?? nowUs;
       const dueMs = (nowUs - sinceUs) / 1000;
       if (
@@ -52,6 +60,11 @@ export class WaitingCalls {
           `the model has had an answer for ${dueMs} ms, but the cluster has none to ${call}`,
         );
     }
+  }
+
+  #noticeMsOf(call: Call): number {
+    const answer = blocks(call) ? execute(call.request, this.#state.oracle.latest(), 'one') : null;
+    return answer instanceof Refusal ? CONFIRMED_MS : 0;
   }
 
   isDue(call: Call): boolean {
