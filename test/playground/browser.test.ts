@@ -251,12 +251,12 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
 
   it.each([
     ['election/t=5.6/4.1,kill,3', 5, 0, ''],
-    ['partition/t=5.5/4.4,rejoin,3', 2, 3, 'You mended a link before'],
-    ['bit-rot/t=5.5/4,flip,1/4,flip,2/4,flip,3', 2, 0, 'Every copy of some keys is damaged'],
-  ])('shows what became of the story in %s', async (link, done, missed, remark) => {
+    ['partition/t=5.5/4.4,rejoin,3', 2, 0, 'You mended a link before'],
+    ['bit-rot/t=5.5/4,flip,1/4,flip,2/4,flip,3', 2, 1, 'Every copy of some keys is damaged'],
+  ])('shows what became of the story in %s', async (link, done, coming, remark) => {
     await open(`v1/${link}`);
     expect(await page.locator('#steps .done').count()).toBe(done);
-    expect(await page.locator('#steps .missed').count()).toBe(missed);
+    expect(await page.locator('#steps .coming').count()).toBe(coming);
     expect(
       (await page.locator('#remark:visible').allInnerTexts()).join().slice(0, remark.length || undefined),
     ).toBe(remark);

@@ -37,8 +37,8 @@ function drawStory({ story, teller, link, remark }: Session): void {
   const done = teller.stepTimesUs.length;
   const isOver = teller.endedUs !== null;
   fill(byId('steps'), [link.story, done, isOver], () =>
-    story.steps.map(({ text }, at) => {
-      const state = at === done - 1 ? 'done latest' : at < done ? 'done' : isOver ? 'missed' : 'coming';
+    story.steps.slice(0, isOver ? done : undefined).map(({ text }, at) => {
+      const state = at === done - 1 ? 'done latest' : at < done ? 'done' : 'coming';
       return element('li', { class: state, ...(at === done - 1 && { 'aria-current': 'step' }) }, [text]);
     }),
   );

@@ -45,7 +45,7 @@ export function drawOperations(context, scene, palette) {
 }
 
 /**
- * Labels offending operations below their bars, each on a line where it covers no other tag.
+ * Labels offending operations below their bars, or above near the lower edge, each on a line where it covers no other tag.
  * @param {CanvasRenderingContext2D} context
  * @param {Scene} scene
  * @param {Palette} palette
@@ -59,14 +59,20 @@ function drawTags(context, scene, palette, bars) {
     const label = labelOf(item);
     const width = widthOf(context, label) + 8;
     const x = Math.max(scene.gutter, Math.min(rect.x, scene.width - width - 8));
-    const tag = { x, y: rect.y + rect.height + 5, width, height: TAG_HEIGHT };
+    const isLow = rect.y < scene.height && rect.y + rect.height + 3 * TAG_HEIGHT > scene.height;
+    const tag = {
+      x,
+      y: isLow ? rect.y - TAG_HEIGHT - 5 : rect.y + rect.height + 5,
+      width,
+      height: TAG_HEIGHT,
+    };
     const covers = (/** @type {Bar['rect']} */ other) =>
       other.x < x + width && x < other.x + other.width && Math.abs(other.y - tag.y) <= TAG_HEIGHT;
-    while (tags.some(covers)) tag.y += TAG_HEIGHT + 2;
+    while (tags.some(covers)) tag.y += (isLow ? -1 : 1) * (TAG_HEIGHT + 2);
     tags.push(tag);
     context.fillStyle = palette.bad;
     // The line to the bar passes behind earlier tags, which have the same colour.
-    context.fillRect(Math.max(rect.x, scene.gutter), rect.y + rect.height, 1, tag.y - rect.y - rect.height);
+    context.fillRect(Math.max(rect.x, scene.gutter), rect.y, 1, tag.y - rect.y);
     context.fillRect(x, tag.y, width, TAG_HEIGHT);
   }
   context.fillStyle = palette.paper;
