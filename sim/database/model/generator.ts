@@ -235,7 +235,8 @@ export class Generator {
     const draws = this.#begin('clients', { database });
     const type = draws.db.draft.find(nameOf(database, key))?.type ?? 'string';
     // Other families must not meet the key of an isolated one, even while it is missing.
-    const [isolated] = [...this.#mix.keys].find(([one, keys]) => one.isIsolated && keys.includes(key)) ?? [];
+    // Its name tells the family, which a mutated scenario may have had although this generator lacks it.
+    const isolated = FAMILIES.find(({ isIsolated, name }) => isIsolated && key.includes(name));
     // MGET and EXISTS take keys of every type.
     const fits = ({ family, syntax }: Row): boolean =>
       isolated
