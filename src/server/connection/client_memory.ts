@@ -115,6 +115,11 @@ export class ClientMemory {
     if (this.isFull) this.review();
   }
 
+  /** Connections may read beyond their own limits. */
+  get hasSpare(): boolean {
+    return this.#bytes < SPARE_SHARE * this.bytesMax;
+  }
+
   /** Call it when the connection has closed. Its pause would otherwise outlive a stop. */
   remove(holder: MemoryHolder): void {
     this.#pauses.get(holder)?.timer?.cancel();
@@ -132,7 +137,7 @@ export class ClientMemory {
     askAgain: () => void,
   ): 'read' | 'pause' {
     this.count(holder);
-    if (this.#bytes < SPARE_SHARE * this.bytesMax) return 'read';
+    if (this.hasSpare) return 'read';
     const [last, { sentBytes = 0 }] = [this.#pauses.get(holder), client.connection];
     if (last !== undefined && last.timer !== null) return 'pause';
     if (last?.sentBytes !== sentBytes) {

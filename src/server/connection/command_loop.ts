@@ -15,6 +15,8 @@ import type { Reader } from './read_admission.ts';
 
 export interface LoopedSession extends MemoryHolder, Reader {
   readonly isOpen: boolean;
+  /** A blocking command waits for its key. */
+  readonly isBlocked: boolean;
   /** Starts the next batch, which may end at once. Returns false if the input has none. */
   step(): boolean;
   afterSteps?(): void;
@@ -109,7 +111,8 @@ export class CommandLoop {
     } else {
       // A busy session starts nothing, so the limit on its backlog is enough.
       const mayRead = this.#hasPermit() || session.isBusy;
-      wanted = mayRead && !hasBacklog ? 'read' : 'pause';
+      // The end of a blocked client's connection comes after its backlog. If nobody read that far, a dead client would take an element.
+      wanted = mayRead && (!hasBacklog || (session.isBlocked && memory.hasSpare)) ? 'read' : 'pause';
     }
     if (wanted === 'read' && this.isPaused) session.onResume?.();
     this.#backPressure.set(wanted);

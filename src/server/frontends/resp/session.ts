@@ -125,6 +125,10 @@ export class Session implements ConnectionHandler, LoopedSession {
     return this.#sender.isBusy || this.#inFlight !== 'nothing';
   }
 
+  get isBlocked(): boolean {
+    return this.#parts.waits.blocked.isBlocked(this.#client);
+  }
+
   get isStranger(): boolean {
     return this.#client.rights === null;
   }
