@@ -13,6 +13,7 @@ import { hangUp } from '../../world/drivers/outages.ts';
 import { SimDriver, TIMEOUT_MS_MAX } from '../../world/drivers/sim_driver.ts';
 import type { Call } from '../../world/oracle/call.ts';
 import { Subscription } from '../checks/deliveries.ts';
+import { blocks } from '../checks/waiting_calls.ts';
 import type { CLIENT_ACTS } from '../short_scenario.ts';
 import type { Harness } from './harness.ts';
 import type { Sendable } from './sendable.ts';
@@ -46,7 +47,14 @@ export class DriverClient {
       if (sent === null) return [];
       const call = sendThrough(this.#driver, state, request, sent, (reply) => {
         driverCalls.delete(call);
-        if (reply === undefined && !call.hasFailed && !obstacles.explain(call.startUs, undefined))
+        // A pop that a fault has left in doubt may outwait its session, and nobody knows its outcome then.
+        const mayBeForgotten = state.isDisturbed && blocks(call) && this.#driver.hasShortSession;
+        if (
+          reply === undefined &&
+          !call.hasFailed &&
+          !mayBeForgotten &&
+          !obstacles.explain(call.startUs, undefined)
+        )
           state.world.fail('service', `no fault explains that ${call} has no answer`);
       });
       driverCalls.add(call);

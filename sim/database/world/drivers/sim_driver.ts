@@ -60,6 +60,8 @@ export class SimDriver {
   writes = 0;
   /** Callers stop, and so do the driver's own faults. */
   isCalm = false;
+  /** Its session expires while a pop waits. */
+  hasShortSession = false;
   readonly #process: SimProcess;
   readonly #seams: DriverSeams;
   readonly #breakPermille: number;
@@ -180,6 +182,7 @@ export class SimDriver {
 
   #connect(addresses: readonly Address[], onConnected: (driver: SimDriver) => void): Engine {
     const sessionIdleMs = this.random.pick([1000, 0, 0]);
+    this.hasShortSession = sessionIdleMs > 0;
     const login = { user: '', password: undefined, clientName: this.name };
     const engine = new Engine({ addresses, login, sessionIdleMs }, this.#seams);
     engine.connect((error) => {
