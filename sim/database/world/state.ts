@@ -69,6 +69,8 @@ export interface WorldState extends MembersWorld {
   machine(id: number): Machine;
   /** The members' machines, except those that are down permanently. */
   inService(): Machine[];
+  /** These machines start a new cluster from a backup, with a history of its own. No node of the old one may run any more. */
+  onRestored(machines: readonly Machine[]): void;
   /** Adds an event to the trace. */
   note(label: string, a?: number, b?: number): void;
   /** Applies a fault now and records it for the scenario. */

@@ -190,7 +190,6 @@ export class World implements WorldState {
     return this.machines[id - 1];
   }
 
-  /** These machines start a new cluster from a backup, with a history of its own. No node of the old one may run any more. */
   onRestored(machines: readonly Machine[]): void {
     const { areValuesUnique } = this.invariants;
     this.#raftGroups = this.#followGroups(machines);
