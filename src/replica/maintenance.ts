@@ -5,6 +5,7 @@
 
 import { CorruptionError, toError } from '../base/errors.ts';
 import { rarely } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
 import { VectorIndexes } from '../kinds/vector_set/indexes.ts';
 import type { Result } from '../kv/requests/result.ts';
 import type { Index, Term } from '../log/entry.ts';
@@ -37,7 +38,7 @@ export interface MaintenanceOptions {
 }
 
 /** A snapshot held for a peer is released after this long without a request. */
-const RANGE_IDLE_MS = 30_000;
+const RANGE_IDLE_MS = size('range-idle-ms', 30_000, 5000);
 const REINSTALLED_MAX = 3;
 /** Minimum pause between leadership transfers caused by a full disk, in case every node's disk is full. */
 const HAND_OVER_EVERY_MS = 2000;
@@ -75,7 +76,7 @@ export class Maintenance {
       isSound: () => !this.snapshots.isInstalling && !this.tableRepair.mustRebuild,
       isPeer: (node) => this.#peers().includes(node) || options.raft.followers.has(node),
       chunkBytes: limits.chunkBytes,
-      idleMs: RANGE_IDLE_MS,
+      idleMs: RANGE_IDLE_MS.value,
     });
     this.tableRepair = this.#makeTableRepair();
     this.repair = this.#makeRepair();

@@ -18,10 +18,10 @@ const REPLAYED_AT_ONCE = 8;
 const PARTS_OF_A_SEED = 16;
 /** Each part has one recovery, and they take turns. */
 const RECOVERY_PARTS_OF_A_SEED = 3 * RECOVERIES.length;
-const RECOVERIES_AT_ONCE = 4;
+const RECOVERIES_AT_ONCE = 3;
 /** Each part has one fault, and they take turns. */
 const REQUEST_PARTS_OF_A_SEED = 3 * INTERRUPTIONS.length;
-const REQUESTS_AT_ONCE = 5;
+const REQUESTS_AT_ONCE = 2;
 const PART = /^(corpus|short scenarios|recoveries|requests) (\d+)$/;
 
 /** With a file's name after it, this names the part that plays its scenes. */

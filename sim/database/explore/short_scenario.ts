@@ -38,12 +38,13 @@ export const CLIENT_ACTS = ['leave', 'half-close', 'stall', 'read'] as const;
 
 /**
  * At a sync, the disk is the receiver, and a fault of a connection does nothing. `late` lasts long enough for an election, and
- * `overdue` until the sender has repeated its request. `slow` lasts only long enough for later packets and syncs to overtake this one. With `late fin` the connection's client sees it break
+ * `overdue` until the sender has repeated its request; `all overdue` holds all packets between nodes as long. `slow` lasts only long enough for later packets and syncs to overtake this one. With `late fin` the connection's client sees it break
  * at once, and the packet still arrives, long after the client has repeated it.
  */
 export const MISHAPS = [
   'late',
   'overdue',
+  'all overdue',
   'overdue, then silence',
   'slow',
   'fin',

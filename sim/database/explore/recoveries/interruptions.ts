@@ -44,6 +44,7 @@ export const INTERRUPTIONS: readonly Interruption[] = [
   { name: 'lost', mishap: 'silence' },
   { name: 'late', mishap: 'late' },
   { name: 'repeated', mishap: 'overdue' },
+  { name: 'all-repeated', mishap: 'all overdue' },
   { name: 'repeated-elsewhere', mishap: 'late fin' },
   { name: 'last-words', mishap: 'overdue, then silence' },
   { name: 'reset', mishap: 'reset' },

@@ -25,6 +25,9 @@ const AFTERMATH_MS = 10;
 /** A fault may hide what a recovery leaves behind. */
 const UNINTERRUPTED_PERMILLE = 200;
 const CROWD_PERMILLE = 400;
+const ROUNDS = 3;
+/** A fault ends soon, or when the calls that it has hit are due. */
+const BEFORE_HEALING_MS = [100, 2500, 2500];
 const PAIR_PERMILLE = 250;
 /** About how many points a subject may have, and how far apart a pair's faults may be. */
 const RECOVERY_POINTS = [20, 60, 200];
@@ -63,37 +66,46 @@ interface Run {
   readonly start: Iterable<Step>;
 }
 
+/** The steps from the beginning of a subject to its last fault. */
+type Round = (run: Run) => Iterable<Step>;
+
 export function survey(occasion: Occasion): Survey {
   const { subject, conditions = [] } = occasion;
   const pointNumbers: number[] = [];
-  const played = playSubject(occasion, playSteps, function* ({ harness, start }) {
-    const { state } = harness;
-    const { world, marks } = state;
-    const missingMark = (): string | undefined => subject.marks.find((mark) => !marks.has(mark));
-    const isOver = (): boolean =>
-      subject.request === undefined
-        ? (missingMark() ?? unfinishedRecovery(world)) === null
-        : harness.waitingCalls.every(blocks);
-    const repeats = new Repeats();
-    let count = 0;
-    state.onPoint = (point) => {
-      count++;
-      if (point !== null && repeats.add(point) === 'new') pointNumbers.push(count);
-    };
-    yield* start;
-    for (const endUs = state.nowUs + 1000 * RECOVERY_MS; state.nowUs < endUs && !isOver(); )
-      yield { pass: 1 };
-    // If it is merely unfinished, the step `serve` says so. A condition may lead the cluster another way.
-    if (missingMark() !== undefined && conditions.length === 0)
-      world.fail('survey', `the steps of ${subject.name} do not reach the mark '${missingMark()}'`);
-    yield { waitMs: AFTERMATH_MS };
-    state.onPoint = () => {};
-  });
+  const played = playSubject(occasion, playSteps, [
+    function* ({ harness, start }) {
+      const { state } = harness;
+      const { world, marks } = state;
+      const missingMark = (): string | undefined => subject.marks.find((mark) => !marks.has(mark));
+      const isOver = (): boolean =>
+        subject.request === undefined
+          ? (missingMark() ?? unfinishedRecovery(world)) === null
+          : harness.waitingCalls.every(blocks);
+      const repeats = new Repeats();
+      let count = 0;
+      state.onPoint = (point) => {
+        count++;
+        if (point !== null && repeats.add(point) === 'new') pointNumbers.push(count);
+      };
+      yield* start;
+      for (const endUs = state.nowUs + 1000 * RECOVERY_MS; state.nowUs < endUs && !isOver(); )
+        yield { pass: 1 };
+      // If it is merely unfinished, the step `serve` says so. A condition may lead the cluster another way.
+      if (missingMark() !== undefined && conditions.length === 0)
+        world.fail('survey', `the steps of ${subject.name} do not reach the mark '${missingMark()}'`);
+      yield { waitMs: AFTERMATH_MS };
+      state.onPoint = () => {};
+    },
+  ]);
   return { ...played, pointNumbers };
 }
 
 export function interrupt(occasion: Occasion, strikes: readonly Strike[], play: Player = playSteps): Played {
-  return playSubject(occasion, play, function* ({ harness: { state }, traffic, start }) {
+  return playSubject(occasion, play, [striking(strikes)]);
+}
+
+function striking(strikes: readonly Strike[]): Round {
+  return function* ({ harness: { state }, traffic, start }) {
     if (strikes.length === 0) yield* start;
     for (const [at, { pointNumber, interruption }] of strikes.entries()) {
       const points: (Point | null)[] = [];
@@ -102,14 +114,16 @@ export function interrupt(occasion: Occasion, strikes: readonly Strike[], play: 
       if (at === 0) yield* start;
       if (points.length < pointNumber) yield { pass: pointNumber - points.length };
       state.onPoint = () => {};
-      yield* interruption.steps?.({ traffic, ...nodesOf(points.at(pointNumber - 1) ?? null, state.world) }) ??
-        [];
+      const moment = { traffic, ...nodesOf(points.at(pointNumber - 1) ?? null, state.world) };
+      yield* interruption.steps?.(moment) ?? [];
     }
-  });
+  };
 }
 
 /**
  * Draws the conditions and the points, and what is not given. It needs no survey, so a fault may come after the subject has ended.
+ * A request has several rounds, since starting and checking a cluster costs more than one.
+ * @param first The first fault of each round.
  */
 export function playDrawn(
   random: SimRandom,
@@ -126,17 +140,18 @@ export function playDrawn(
     pointNumber: random.between(1, random.pick(isRequest ? REQUEST_POINTS : RECOVERY_POINTS)),
     interruption,
   });
-  const strikes =
+  const rounds = Array.from({ length: isRequest ? ROUNDS : 1 }, () =>
     !isRequest && random.chance(UNINTERRUPTED_PERMILLE)
       ? []
-      : [strike(first), ...(random.chance(PAIR_PERMILLE) ? [strike()] : [])];
-  return interrupt({ subject, seed: `${random.below(1e9)}`, conditions }, strikes, play);
+      : [strike(first), ...(random.chance(PAIR_PERMILLE) ? [strike()] : [])],
+  );
+  return playSubject({ subject, seed: `${random.below(1e9)}`, conditions }, play, rounds.map(striking));
 }
 
 function playSubject(
   { subject, seed, conditions = [] }: Occasion,
   play: Player,
-  during: (run: Run) => Iterable<Step>,
+  rounds: readonly Round[],
 ): Played {
   const random = new SimRandom(`${seed}/${subject.name}`);
   const noise = random.below(1e6);
@@ -145,23 +160,28 @@ function playSubject(
     drawSetup(subject, random),
   );
   return play({ noise, setup }, function* (harness) {
-    const request = subject.request?.(harness, random);
+    const { world, marks } = harness.state;
     const traffic = new Traffic(harness, random);
-    if (request === undefined) yield* traffic.answered([1, 2]);
-    for (const { steps } of conditions) yield* steps?.(traffic, harness.state.world, random) ?? [];
-    for (const step of request?.before ?? subject.cause(traffic, harness.state.world, random)) {
-      harness.state.marks.clear();
-      yield step;
+    if (subject.request === undefined) yield* traffic.answered([1, 2]);
+    for (const { steps } of conditions) yield* steps?.(traffic, world, random) ?? [];
+    for (const [at, round] of rounds.entries()) {
+      if (at > 0) yield { heal: true };
+      const request = subject.request?.(harness, random);
+      for (const step of request?.before ?? subject.cause(traffic, world, random)) {
+        marks.clear();
+        yield step;
+      }
+      yield* round({ harness, traffic, start: request?.steps ?? [] });
+      if (request !== undefined) {
+        // The next request comes before the nodes know of the fault, while they react, or after that.
+        yield { waitMs: random.pick([0, 10, 10, 300]) };
+        yield* request.after;
+        if (at + 1 < rounds.length) yield { waitMs: random.pick(BEFORE_HEALING_MS) };
+      }
+      // Requests meet the recovery's end, but they would also hide a forgotten timer or report.
+      else if (random.chance(500)) yield* traffic.inFlight();
     }
-    yield* during({ harness, traffic, start: request?.steps ?? [] });
-    if (request !== undefined) {
-      // The next request comes before the nodes know of the fault, while they react, or after that.
-      yield { waitMs: random.pick([0, 10, 10, 300]) };
-      yield* request.after;
-    }
-    // Requests meet the recovery's end, but they would also hide a forgotten timer or report.
-    else if (random.chance(500)) yield* traffic.inFlight();
-    harness.state.world.marks.delete(SERVED_MARK);
+    world.marks.delete(SERVED_MARK);
     yield { serve: true };
   });
 }
@@ -171,7 +191,11 @@ function drawSetup({ setups, request }: Subject, random: SimRandom): Setup {
   // The last two multiply the time of a request's run.
   const permilles = request === undefined ? [500, 500, 1000] : [500, 50, 150];
   const optional = ['leases', 'power-cuts', 'blackout'].filter((_name, at) => random.chance(permilles[at]));
-  return { ...setup, settings: [...(setup.settings ?? []), ...optional] };
+  return {
+    ...setup,
+    tiny: [...(setup.tiny ?? []), 'range-idle'],
+    settings: [...(setup.settings ?? []), ...optional],
+  };
 }
 
 function nodesOf(point: Point | null, world: World): Omit<Moment, 'traffic'> {

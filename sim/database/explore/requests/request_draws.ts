@@ -68,7 +68,7 @@ export class RequestDraws {
     this.#world = harness.state.world;
     this.#shared = shared.value;
     this.#way = way;
-    this.#queue = `${kind}-${way}`;
+    this.#queue = `${kind}-${++shared.value.count}`;
   }
 
   /** The proxy and the driver get their connections, and the keys some contents. */

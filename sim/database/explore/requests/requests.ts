@@ -14,11 +14,11 @@ import { RequestDraws } from './request_draws.ts';
 /** Node 1 leads at first. */
 const ENTRANCES = { follower: '2', proxy: 'proxy', driver: 'driver', leader: '1' };
 
-/** A batch's entries take several messages, and an answer several slices and pieces. */
+/** A batch's entries take several messages, and an answer several slices and pieces, which a follower mostly fetches. */
 const SMALL = {
   settings: ['merged-packets'],
   tiny: ['answer-piece', 'listed-keys', 'unreported-cost'],
-  maybes: { 'short-append': 500, 'short-slice': 800, 'relayed-in-pieces': 800 },
+  maybes: { 'short-append': 500, 'short-slice': 800, 'relayed-in-pieces': 800, 'forwarded-read': 600 },
 };
 const WHOLE: Setup = { nodes: 3, ...SMALL };
 /** A new leader may then have only the first entries of a batch. */
@@ -46,7 +46,7 @@ const KINDS: readonly Kind[] = [
   { name: 'read', steps: (draws) => [draws.send(draws.command('read'))] },
   {
     name: 'batch',
-    setups: [NARROW, SPLIT],
+    setups: [NARROW, NARROW, SPLIT],
     steps: (draws) => [draws.send(draws.append(), draws.write(), draws.append(), draws.append())],
   },
   {
@@ -59,7 +59,7 @@ const KINDS: readonly Kind[] = [
   { name: 'transaction', setups: [SPLIT, SPREAD], steps: (draws) => [draws.send(draws.transaction())] },
   {
     name: 'long-answer',
-    setups: [SPREAD],
+    setups: [WHOLE, SPLIT, SPREAD],
     before: (draws) => [draws.fillLong()],
     steps: (draws) => draws.longReads().map((read) => draws.send(read)),
   },
@@ -93,10 +93,13 @@ export const REQUESTS: readonly Subject[] = KINDS.flatMap((kind) =>
 );
 
 /** Several kinds at all entrances at once, so that one fault meets many requests. Hunts and the explorer draw this one. */
-export const CROWD = subjectOf('crowd', [WHOLE, WHOLE, NARROW, SPLIT, SPREAD], (random, setup) =>
-  KINDS.filter(({ permille = 500, setups }) =>
-    random.chance(setups?.some((own) => isLike(own, setup)) ? 900 : permille),
-  ).flatMap((kind) => Object.values(ENTRANCES).map((way): [Kind, string] => [kind, way])),
+export const CROWD = subjectOf(
+  'crowd',
+  [WHOLE, WHOLE, NARROW, NARROW, NARROW, SPLIT, SPLIT, SPREAD],
+  (random, setup) =>
+    KINDS.filter(({ permille = 500, setups }) =>
+      random.chance(setups?.some((own) => isLike(own, setup)) ? 900 : permille),
+    ).flatMap((kind) => Object.values(ENTRANCES).map((way): [Kind, string] => [kind, way])),
 );
 
 function subjectOf(

@@ -76,7 +76,14 @@ export class Mishaps {
   #onPoint(point: Point | null, hit: (mishap: Mishap) => void): void {
     this.#state.onPoint(point);
     const mishap = this.#armed.get(this.points++);
-    if (mishap !== undefined) hit(mishap);
+    if (mishap === 'all overdue') this.#holdAll();
+    else if (mishap !== undefined) hit(mishap);
+  }
+
+  #holdAll(): void {
+    for (const link of this.#state.world.network.links)
+      for (const channel of link.channels)
+        if (channel.isFree && pointOf(channel)?.packet?.sender) this.#hitPacket('overdue', link, channel);
   }
 
   #hitPacket(mishap: Mishap, link: Link, channel: Channel): void {

@@ -160,6 +160,7 @@ export const HARMLESS_MAYBES = [
   'low-probe',
   'lone-round',
   'relayed-in-pieces',
+  'forwarded-read',
 ];
 export const DISTURBING_MAYBES = [
   'late-call',

@@ -16,7 +16,7 @@
 
 import { assert } from '../../../base/assert.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
-import { rarely, sometimes } from '../../../base/rare.ts';
+import { maybe, rarely, sometimes } from '../../../base/rare.ts';
 import type { Timer } from '../../../io/clock.ts';
 import { LOCKED } from '../../../kv/operations/footprint.ts';
 import {
@@ -214,7 +214,9 @@ export class Router {
     job.dispatchedAtMs = nowMs;
     const isForThisNode =
       replica.isLeader ||
-      (!isWriting(job) && !job.isForLeader && (isStaleRead(first) || replica.servesReads));
+      (!isWriting(job) &&
+        !job.isForLeader &&
+        (isStaleRead(first) || (replica.servesReads && !maybe('forwarded-read'))));
     if (this.#stopped) this.#wait(job);
     else if (job.hasGivenUp && !isStaleRead(first)) {
       sometimes('a batch is dropped since its client has given up');
