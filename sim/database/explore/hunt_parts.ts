@@ -21,7 +21,6 @@ const RECOVERY_PARTS_OF_A_SEED = 3 * RECOVERIES.length;
 const RECOVERIES_AT_ONCE = 3;
 /** Each part has one fault, and they take turns. */
 const REQUEST_PARTS_OF_A_SEED = 3 * INTERRUPTIONS.length;
-const REQUESTS_AT_ONCE = 2;
 const PART = /^(corpus|short scenarios|recoveries|requests) (\d+)$/;
 
 /** With a file's name after it, this names the part that plays its scenes. */
@@ -35,14 +34,14 @@ function corpus(): readonly string[] {
 }
 
 /**
- * All parts of a seed, in the order of a blind hunt. The kinds of parts take turns, so that a hunt's first minute meets every command
- * and every fault. The corpus has its best scenarios first.
+ * All parts of a seed, in the order of a blind hunt. The kinds of parts take turns, so that a hunt's first round, of about 100 s, meets
+ * every command, every recovery and every fault. The corpus has its best scenarios first.
  */
 export function partsWithShortOnes(seed: number): string[] {
   const named = (name: string, length: number): string[] =>
     Array.from({ length }, (_none, at) => `${name} ${at + 1}`);
   const worlds = partsOf(String(seed)).filter((part) => !TRIAL_PARTS.includes(part));
-  // Each with about the number of its parts in a minute.
+  // Each with the number of its parts in a round.
   const kinds: [string[], number][] = [
     [TRIAL_PARTS, 2 * TRIAL_PARTS.length],
     [named('requests', REQUEST_PARTS_OF_A_SEED), INTERRUPTIONS.length],
@@ -52,8 +51,8 @@ export function partsWithShortOnes(seed: number): string[] {
     [worlds, 2],
   ];
   return kinds
-    .flatMap(([parts, perMinute]) => parts.map((part, at) => ({ part, minute: (at + 0.5) / perMinute })))
-    .sort((one, other) => one.minute - other.minute)
+    .flatMap(([parts, perRound]) => parts.map((part, at) => ({ part, round: (at + 0.5) / perRound })))
+    .sort((one, other) => one.round - other.round)
     .map(({ part }) => part);
 }
 
@@ -87,8 +86,7 @@ function* runsOf(seed: string, part: string): Iterable<Played> {
   }
   if (name === 'requests') {
     const fault = INTERRUPTIONS[(Number(number) - 1) % INTERRUPTIONS.length];
-    for (let at = 0; at < REQUESTS_AT_ONCE; at++)
-      yield playDrawn(new SimRandom(`${seed}/${part}/${at}`), playSteps, CROWD, fault);
+    yield playDrawn(new SimRandom(`${seed}/${part}`), playSteps, CROWD, fault);
     return;
   }
   for (const [at, way] of (

@@ -25,7 +25,7 @@ const AFTERMATH_MS = 10;
 /** A fault may hide what a recovery leaves behind. */
 const UNINTERRUPTED_PERMILLE = 200;
 const CROWD_PERMILLE = 400;
-const ROUNDS = 3;
+const ROUNDS = 4;
 /** A fault ends soon, or when the calls that it has hit are due. */
 const BEFORE_HEALING_MS = [100, 2500, 2500];
 const PAIR_PERMILLE = 250;
