@@ -109,7 +109,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     read-before-applied reads-of-a-run-without-those-before`,
   'recoveries 9': `
     deletes-not-digested keys-not-digested odd-by-one-vote`,
-  'recoveries 36': `
+  'recoveries 22': `
     sleeping-leader-never-woken`,
   'repair trial': `
     block-border-skipped bloom-false-negative copy-overwritten-backwards current-before-manifest

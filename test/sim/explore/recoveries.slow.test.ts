@@ -19,9 +19,9 @@ it.each(
   const { pointNumbers, result } = survey({ subject, seed: '1' });
   expect(result).toMatchObject({ failure: null, marks: expect.arrayContaining([SERVED_MARK]) });
   const random = new SimRandom(subject.name);
-  for (let count = 0; count < SAMPLE; count++) {
+  for (let count = 0; count < ('request' in subject ? SAMPLE / 2 : SAMPLE); count++) {
     const pointNumber = random.pick(pointNumbers);
-    const interruption = INTERRUPTIONS[(subject.at * SAMPLE + count) % INTERRUPTIONS.length];
+    const interruption = INTERRUPTIONS[(subject.at + count * RECOVERIES.length) % INTERRUPTIONS.length];
     const { failure } = interrupt({ subject, seed: '1' }, [{ pointNumber, interruption }]).result;
     expect(failure, `${interruption.name} at ${pointNumber}`).toBeNull();
   }

@@ -182,7 +182,8 @@ export const RECOVERIES: readonly Recovery[] = [
       yield* traffic.fill();
       yield* damageDisk(world, node);
       yield* flush([node]);
-      yield* traffic.touchFilled(node);
+      // A follower applies a script's writes without reading anything.
+      yield* node === 1 ? traffic.touchFilled(node) : traffic.readAll(node);
     },
   },
   {
