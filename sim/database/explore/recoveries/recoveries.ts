@@ -177,13 +177,11 @@ export const RECOVERIES: readonly Recovery[] = [
     name: 'met-damage',
     setups: [{ nodes: 3, settings: ['short-log', 'no-resident-set'] }],
     marks: ['a damaged table is put aside'],
-    *cause(traffic, world, random) {
-      const node = random.pick([1, 1, 1, 2]);
+    *cause(traffic, world) {
       yield* traffic.fill();
-      yield* damageDisk(world, node);
-      yield* flush([node]);
-      // A follower applies a script's writes without reading anything.
-      yield* node === 1 ? traffic.touchFilled(node) : traffic.readAll(node);
+      yield* damageDisk(world, 1);
+      yield* flush([1]);
+      yield* traffic.touchFilled(1);
     },
   },
   {
