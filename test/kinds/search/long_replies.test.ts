@@ -59,3 +59,25 @@ it('a long reply takes many turns, but a script gets it whole', () => {
   expect(pieces).toBeGreaterThan(1);
   expect(client.ask(['EVAL', "return #redis.call('FT.SEARCH', 'i', '*', 'LIMIT', 0, 1000)", '0'])).toBe(2001);
 });
+
+it('a subscriber gets no message amid a long reply', () => {
+  const { rig } = packing;
+  const [subscriber, publisher] = [rig.connect(1), rig.connect(1)];
+  subscriber.send('HELLO 3\r\nSUBSCRIBE news\r\n');
+  rig.run(10);
+  subscriber.take();
+  const ask = (): void => subscriber.send('FT.SEARCH i * SORTBY n LIMIT 0 9999\r\n');
+  ask();
+  rig.run(500);
+  const reply = subscriber.take();
+  let pieces = 0;
+  setRareProbe({
+    maybe: () => false,
+    sometimes: (name) => name === 'an answer is sent in pieces' && pieces++,
+  });
+  onTestFinished(() => setRareProbe(null));
+  ask();
+  publisher.send('PUBLISH news hello\r\n');
+  rig.run(500);
+  expect([pieces, subscriber.take().includes(reply)]).toEqual([0, true]);
+});

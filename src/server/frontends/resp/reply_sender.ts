@@ -37,7 +37,6 @@ export interface SenderParts {
 export class ReplySender {
   /** When the latest piece was written. */
   activeAtMs = Number.NEGATIVE_INFINITY;
-  readonly takesLongReply = true;
   readonly #replies: QueuedAnswer[] = [];
   readonly #client: ClientState;
   readonly #parts: SenderParts;
@@ -67,6 +66,11 @@ export class ReplySender {
     this.#session = session;
     this.#proceed = proceed;
     this.#holdsInputBack = holdsInputBack;
+  }
+
+  /** A subscriber's messages would come between the pieces. */
+  get takesLongReply(): boolean {
+    return !this.#client.isSubscribed;
   }
 
   get isBusy(): boolean {
