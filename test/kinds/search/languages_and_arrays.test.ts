@@ -26,6 +26,11 @@ describe('Chinese', () => {
     expect(queries.map((query) => keys(query))).toEqual(['zh:1', '', 'zh:1', 'zh:1', 'zh:1', 'zh:1', 'zh:2']);
   });
 
+  it('has its words separated by wide spaces and signs, and a star on a Latin end', () => {
+    const queries = ['开始　之旅', '之旅，开始', '开始　学校', '用red*', '*dis客户', '旅red*'];
+    expect(queries.map((query) => keys(query))).toEqual(['zh:1', 'zh:1', '', 'zh:1', 'zh:1', '']);
+  });
+
   it('has synonyms', () =>
     expect([keys('校园'), keys('campus'), keys('校园', 'VERBATIM')]).toEqual(['zh:2', 'zh:2', '']));
 
