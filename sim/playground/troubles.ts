@@ -1,7 +1,18 @@
 /** The faults that last, in plain sentences. They explain why a story waits, and why a table is not repaired. */
 import { compareBytes } from '../../src/codec/bytes.ts';
 import type { KeySpan } from '../../src/lsm/table.ts';
-import type { Cluster } from './cluster.ts';
+import type { World } from '../database/world/world.ts';
+import type { NodeView } from './node_view.ts';
+
+/** The part of the playground's cluster that these read. */
+interface Cluster {
+  readonly world: World;
+  members(): readonly number[];
+  view(id: number): NodeView;
+  isRunning(id: number): boolean;
+  isIsolated(id: number): boolean;
+  isCut(id: number, peer: number): boolean;
+}
 
 const NO_COPY =
   'Every copy of some keys is damaged, so no node can repair its table. The nodes refuse to read it, and keep passing the leadership on. New writes work, but only a backup can bring that data back.';

@@ -11,9 +11,8 @@ import { WORKER_FAILURE } from '../../world/audit/sim_workers.ts';
 import type { Machine } from '../../world/machine.ts';
 import { repeat } from '../../world/profiles/profile.ts';
 import type { Failure } from '../../world/result.ts';
-import { RECOVERY_MS } from '../run/cluster_control.ts';
 import type { Harness } from '../run/harness.ts';
-import { CLIENT_LINK, type RunState } from '../run/state.ts';
+import { CLIENT_LINK, RECOVERY_MS, type RunState } from '../run/state.ts';
 
 const LOOK_MS = 10;
 /** A timer that waits longer is for upkeep, such as a disk's probe. */

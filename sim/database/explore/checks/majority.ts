@@ -9,6 +9,7 @@ import { FIRST_GROUP } from '../../../../src/server/options/node_options.ts';
 import { describe, matches } from '../../model/reply.ts';
 import { hostOf } from '../../world/faults/faults.ts';
 import type { Machine } from '../../world/machine.ts';
+import { blocks } from '../../world/oracle/call.ts';
 import { slotOfKey } from '../../world/oracle/timeline.ts';
 import type { World } from '../../world/world.ts';
 import type { Harness } from '../run/harness.ts';
@@ -17,7 +18,6 @@ import type { RunState } from '../run/state.ts';
 import { MISHAPS } from '../short_scenario.ts';
 import { checkFullDisks } from './healing.ts';
 import { hasSoundDisk, isReached, reportsOf } from './reports.ts';
-import { blocks } from './waiting_calls.ts';
 
 /** Longer than a stalled fetch, an abandoned transaction and several elections. */
 const PATIENCE_MS = 20_000;

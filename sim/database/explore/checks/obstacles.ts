@@ -9,7 +9,6 @@
 
 import type { Endpoint } from '../../../env/network/endpoint.ts';
 import type { Machine } from '../../world/machine.ts';
-import type { Harness } from '../run/harness.ts';
 import type { Line } from '../run/line.ts';
 import { CLIENT_LINK, CLIENTS_HOST, type RunState } from '../run/state.ts';
 import { MISHAPS } from '../short_scenario.ts';
@@ -26,12 +25,18 @@ const VISIBLE_FAULTS = new Set([
 /** Among the nodes, between them and the proxy or a driver, or on the connection of a Redis client. */
 type Place = 'nodes' | 'engines' | Endpoint;
 
+/** The part of the harness that it needs. */
+interface Clients {
+  readonly state: RunState;
+  readonly lines: readonly Line[];
+}
+
 export class Obstacles {
-  readonly #harness: Harness;
+  readonly #harness: Clients;
   readonly #state: RunState;
   readonly #lastAtUs = new Map<Place, number>();
 
-  constructor(harness: Harness) {
+  constructor(harness: Clients) {
     const { state } = harness;
     this.#harness = harness;
     this.#state = state;

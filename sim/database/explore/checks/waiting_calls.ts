@@ -5,13 +5,14 @@
 
 import { execute } from '../../model/execute.ts';
 import { Refusal, type Reply } from '../../model/reply.ts';
-import { commandsIn, hasTrait, isWords, waitMsOf } from '../../model/request.ts';
+import { commandsIn, isWords, waitMsOf } from '../../model/request.ts';
 import { parse } from '../../model/table.ts';
-import type { Call } from '../../world/oracle/call.ts';
+import { blocks, type Call } from '../../world/oracle/call.ts';
 import type { Failure } from '../../world/result.ts';
-import type { Harness } from '../run/harness.ts';
+import type { Line } from '../run/line.ts';
 import { hasSetting } from '../run/settings.ts';
 import type { RunState } from '../run/state.ts';
+import type { Obstacles } from './obstacles.ts';
 
 /** Far below the second after which a node looks for a blocked client's keys by itself. */
 const PROMPT_MS = 300;
@@ -29,12 +30,20 @@ interface Seen {
   dueSinceUs: number | null;
 }
 
+/** The part of the harness that it needs. */
+interface Callers {
+  readonly state: RunState;
+  readonly obstacles: Obstacles;
+  readonly waitingCalls: Call[];
+  lineWith(call: Call): Line | undefined;
+}
+
 export class WaitingCalls {
   readonly #state: RunState;
-  readonly #harness: Harness;
+  readonly #harness: Callers;
   readonly #seen = new WeakMap<Call, Seen>();
 
-  constructor(harness: Harness) {
+  constructor(harness: Callers) {
     this.#state = harness.state;
     this.#harness = harness;
   }
@@ -100,10 +109,6 @@ export class WaitingCalls {
     );
     if (earlier !== undefined) world.fail('waiting', `${call} has overtaken ${earlier}`);
   }
-}
-
-export function blocks({ request: { action } }: Call): boolean {
-  return isWords(action) && hasTrait(action, 'blocks');
 }
 
 /** Whether both pop from the same single key, and expect the same type there. */

@@ -5,17 +5,17 @@
  */
 
 import { SimRandom } from '../../../env/random.ts';
+import { blocks } from '../../world/oracle/call.ts';
 import type { World } from '../../world/world.ts';
 import { SERVED_MARK, unfinishedRecovery } from '../checks/majority.ts';
-import { blocks } from '../checks/waiting_calls.ts';
-import { CROWD } from '../requests/requests.ts';
+import { CROWD, type Subject } from '../requests/requests.ts';
 import type { Harness } from '../run/harness.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import type { Point } from '../run/state.ts';
 import type { Setup, Step } from '../short_scenario.ts';
 import { CONDITIONS, type Condition } from './conditions.ts';
 import { ANY_FAULT, INTERRUPTIONS, type Interruption, type Moment } from './interruptions.ts';
-import { RECOVERIES, type Recovery } from './recoveries.ts';
+import { RECOVERIES } from './recoveries.ts';
 import { Repeats } from './repeats.ts';
 import { Traffic } from './traffic.ts';
 
@@ -32,14 +32,6 @@ const PAIR_PERMILLE = 250;
 /** About how many points a subject may have, and how far apart a pair's faults may be. */
 const RECOVERY_POINTS = [20, 60, 200];
 const REQUEST_POINTS = [25, 60, 120];
-
-export interface Subject extends Recovery {
-  /** Its points begin with the first of `steps`. */
-  readonly request?: (
-    harness: Harness,
-    random: SimRandom,
-  ) => Record<'before' | 'steps' | 'after', Iterable<Step>>;
-}
 
 export interface Survey extends Played {
   /** The numbers of its points, from 1. Repeats are numbered too, but left out. */

@@ -4,8 +4,7 @@
  */
 
 import type { SimRandom } from '../../../env/random.ts';
-import type { Subject } from '../recoveries/play_recovery.ts';
-import { awaitBalance } from '../recoveries/recoveries.ts';
+import { awaitBalance, type Recovery } from '../recoveries/recoveries.ts';
 import type { Harness } from '../run/harness.ts';
 import { hasSetting } from '../run/settings.ts';
 import type { Setup, Step } from '../short_scenario.ts';
@@ -27,6 +26,15 @@ const SPLIT: Setup = { ...WHOLE, splits: [8000] };
 /** A node without a replica of a shard must fetch its answers. */
 const SPREAD: Setup = { ...SPLIT, nodes: 5 };
 const SETTLE_MS = 10;
+
+/** A recovery, or a request. */
+export interface Subject extends Recovery {
+  /** Its points begin with the first of `steps`. */
+  readonly request?: (
+    harness: Harness,
+    random: SimRandom,
+  ) => Record<'before' | 'steps' | 'after', Iterable<Step>>;
+}
 
 type Steps = (draws: RequestDraws) => Iterable<Step>;
 

@@ -6,6 +6,7 @@ import { compareReplicas } from '../../world/checks/replica_equality.ts';
 import { faultProblem } from '../../world/faults/fault_shape.ts';
 import type { FaultAction } from '../../world/faults/faults.ts';
 import type { Machine } from '../../world/machine.ts';
+import { blocks } from '../../world/oracle/call.ts';
 import { type Actor, allOf } from '../../world/profiles/profile.ts';
 import { unfinishedWork } from '../../world/shards/shard_checks.ts';
 import type { World } from '../../world/world.ts';
@@ -13,14 +14,12 @@ import { watchWarnings } from '../checks/at_rest.ts';
 import { unsettledPlacement, watchMetDamage } from '../checks/healing.ts';
 import { unfinishedRecovery } from '../checks/majority.ts';
 import { type Reports, reportsOf } from '../checks/reports.ts';
-import { blocks } from '../checks/waiting_calls.ts';
 import { beginAfter, restoreFromBackup } from './data_directories.ts';
 import type { Harness } from './harness.ts';
 import { Mishaps } from './mishaps.ts';
 import { HARMLESS_MAYBES, hasSetting, nodeOptionsOf, settingsOf } from './settings.ts';
-import type { RunState } from './state.ts';
+import { RECOVERY_MS, type RunState } from './state.ts';
 
-export const RECOVERY_MS = 40_000;
 const REPLICAS_MAX = 3;
 /** With fewer, a cluster cannot start without its last founder. */
 const FOUNDERS_MIN = 3;

@@ -12,8 +12,8 @@ import { editingCallOf, type TypedCall, typedCallOf } from '../../world/audit/ty
 import { hangUp } from '../../world/drivers/outages.ts';
 import { SimDriver, TIMEOUT_MS_MAX } from '../../world/drivers/sim_driver.ts';
 import type { Call } from '../../world/oracle/call.ts';
+import { blocks } from '../../world/oracle/call.ts';
 import { Subscription } from '../checks/deliveries.ts';
-import { blocks } from '../checks/waiting_calls.ts';
 import type { CLIENT_ACTS } from '../short_scenario.ts';
 import type { Harness } from './harness.ts';
 import type { Sendable } from './sendable.ts';

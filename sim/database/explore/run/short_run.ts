@@ -13,6 +13,7 @@ import type { Reply } from '../../model/reply.ts';
 import type { Words } from '../../model/syntax.ts';
 import { checkRecords } from '../../world/audit/records.ts';
 import type { Call } from '../../world/oracle/call.ts';
+import { blocks } from '../../world/oracle/call.ts';
 import { readsOfAll } from '../../world/oracle/reads_of_all.ts';
 import { repeat } from '../../world/profiles/profile.ts';
 import type { RunResult } from '../../world/result.ts';
@@ -26,17 +27,16 @@ import { checkMatchIndices } from '../checks/match_indices.ts';
 import { Minorities } from '../checks/minority.ts';
 import { PlainReplies, plainScenarioOf, type StepReplies } from '../checks/plain_replies.ts';
 import { SharedCursors } from '../checks/shared_cursors.ts';
-import { blocks } from '../checks/waiting_calls.ts';
 import { type CLIENT_ACTS, entranceOf, type ShortScenario, type Step } from '../short_scenario.ts';
 import { say } from '../talks/all.ts';
 import { follow } from '../talks/keys/followers.ts';
-import { ClusterControl, RECOVERY_MS } from './cluster_control.ts';
+import { ClusterControl } from './cluster_control.ts';
 import { DriverClient } from './driver_client.ts';
 import { Harness } from './harness.ts';
 import { RespClient } from './resp_client.ts';
 import { readsFromNow, sendableOf, withLastIds } from './sendable.ts';
 import { hasSetting, worldOptionsOf } from './settings.ts';
-import { CLIENT_LINK, RunState } from './state.ts';
+import { CLIENT_LINK, RECOVERY_MS, RunState } from './state.ts';
 
 export const SHORT_SEED = 'short';
 /** Lets a failover end, so that the next step meets the new leader. */

@@ -18,6 +18,8 @@ const ALL_KEYS = FAMILIES.flatMap((family) =>
 );
 
 export const CLIENTS_HOST = 'clients';
+/** A healed cluster finishes all its work within this time. */
+export const RECOVERY_MS = 40_000;
 /** The kind of a fault that hits a connection from outside the cluster. */
 export const CLIENT_LINK = 'client link';
 

@@ -17,7 +17,7 @@ import { commandsIn, hasTrait, keysIn, type Request, type Script } from '../../m
 import type { Words } from '../../model/syntax.ts';
 import { FAMILIES, parse, TABLE } from '../../model/table.ts';
 import { TYPED_ROWS } from '../../world/audit/typed_calls.ts';
-import { blocks } from '../checks/waiting_calls.ts';
+import { blocks } from '../../world/oracle/call.ts';
 import type { Harness } from '../run/harness.ts';
 import type { Line } from '../run/line.ts';
 import { readsFromNow } from '../run/sendable.ts';

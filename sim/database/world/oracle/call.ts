@@ -110,3 +110,7 @@ export class Call {
     return `${this.name} at ${this.startUs / 1000} ms, ${describeRequest(this.request)}${watches}`;
   }
 }
+
+export function blocks({ request: { action } }: Call): boolean {
+  return isWords(action) && hasTrait(action, 'blocks');
+}
