@@ -53,9 +53,6 @@ it('stems are as they were pinned', () => {
 });
 
 it.each([
-  ['basque', 'etxeak mendiak mendian', 'etxe mendi mendi'],
-  ['catalan', 'cantava cantar nacionals', 'cant cant nacion'],
-  ['tagalog', 'kumain kinain sumulat sulatan', 'kain kain sulat sulat'],
   ['yiddish', 'שרײַבן שרײַבט געזאָגט קינדער', 'שרייב שרייב זאג קינד'],
 ] as const)('the stems of %s are as they were pinned', (language, words, stems) => {
   const stemOf = (word: string) => decodedText(uncachedStemOf(byteTextOf(utf8(word)), language));

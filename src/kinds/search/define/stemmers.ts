@@ -1,8 +1,5 @@
 /** The stemmers, most of them Snowball's. The stems are stored, so the versions of these libraries are part of the format: see `text.ts`. */
 
-import Catalan from '@nlpjs/lang-ca/src/stemmer-ca.js';
-import Basque from '@nlpjs/lang-eu/src/stemmer-eu.js';
-import Tagalog from '@nlpjs/lang-tl/src/stemmer-tl.js';
 import { stemmer as arabic } from '@orama/stemmers/arabic';
 import { stemmer as armenian } from '@orama/stemmers/armenian';
 import { stemmer as danish } from '@orama/stemmers/danish';
@@ -29,15 +26,6 @@ import { stemmer as tamil } from '@orama/stemmers/tamil';
 import { stemmer as turkish } from '@orama/stemmers/turkish';
 import { stem as english } from 'porter2';
 
-const [basque, catalan, tagalog] = [new Basque(), new Catalan(), new Tagalog()];
-
-/** The library's own `stemWord` would cache every word for ever. */
-function stemWith(stemmer: typeof basque, word: string): string {
-  stemmer.setCurrent(word);
-  stemmer.innerStem();
-  return stemmer.getCurrent();
-}
-
 const YIDDISH_LETTERS: Readonly<Record<string, string>> = {
   ך: 'כ',
   ם: 'מ',
@@ -61,8 +49,6 @@ function yiddish(word: string): string {
 export const STEMMERS = {
   arabic,
   armenian,
-  basque: (word) => stemWith(basque, word),
-  catalan: (word) => stemWith(catalan, word),
   // Its words have no endings.
   chinese: (word) => word,
   danish,
@@ -86,8 +72,6 @@ export const STEMMERS = {
   serbian,
   spanish,
   swedish,
-  // The library cuts endings first, and so would take the end of a short root such as k-um-ain for one.
-  tagalog: (word) => stemWith(tagalog, tagalog.removeInfix(word)),
   tamil,
   turkish,
   yiddish,
@@ -96,14 +80,7 @@ export const STEMMERS = {
 export type Language = keyof typeof STEMMERS;
 
 /** They need `PeerRevision.SearchChanges`. */
-export const LATER_LANGUAGES: readonly Language[] = [
-  'basque',
-  'catalan',
-  'chinese',
-  'hindi',
-  'tagalog',
-  'yiddish',
-];
+export const LATER_LANGUAGES: readonly Language[] = ['chinese', 'hindi', 'yiddish'];
 
 export function isLanguage(name: string): name is Language {
   return Object.hasOwn(STEMMERS, name);
