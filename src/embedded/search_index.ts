@@ -201,13 +201,9 @@ export class SearchIndex<K = string, D = unknown> {
     options: SearchOptions & { readonly fields?: readonly string[] } = {},
   ): Promise<SearchResult<SearchHit<K>>> {
     checkOptions('SearchIndex.search', options);
-    let read = this.#readOf('FT.SEARCH', searchWords(query, options));
+    const read = this.#readOf('FT.SEARCH', searchWords(query, options));
     const parsed = parseRead(read);
     assert(parsed.is === 'search', 'FT.SEARCH is a search');
-    const { nearest } = parsed.options.selection.query;
-    // FT.SEARCH orders the neighbours by distance only if it is asked to.
-    if (nearest !== null && options.sort === undefined)
-      read = this.#readOf('FT.SEARCH', [...searchWords(query, options), 'SORTBY', nearest.alias]);
     const { selection, sortBy, columns } = parsed.options;
     const distances = distanceNames(selection.query);
     const [page, schema] = await this.#read(read, options);

@@ -49,7 +49,7 @@ describe('a JSON array', () => {
     expect(found('texts', '@each:(red shoes)')).toEqual([1, 't:1']);
   });
 
-  it('is skipped with a boolean among tags, beside other arrays, or with a fraction for INT8', () => {
+  it('is skipped beside other arrays, or with a fraction for INT8', () => {
     client.pipeline(
       'FT.CREATE tags ON JSON PREFIX 1 g: SCHEMA $.a[*].b AS b TAG $.v AS v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2',
       'JSON.SET g:1 $ {"a":[{"b":true},{"b":"x"}],"v":[1]}',
@@ -57,8 +57,8 @@ describe('a JSON array', () => {
       'JSON.SET g:3 $ {"a":[{"b":["x"]},{"b":["y"]}]}',
       'JSON.SET g:4 $ {"v":[1.5]}',
     );
-    expect(found('tags', '*')).toEqual([1, 'g:1']);
-    expect(objectOf(client.ask('FT.INFO tags')).skipped_documents).toBe(3);
+    expect(found('tags', '*')).toEqual([2, 'g:1', 'g:2']);
+    expect(objectOf(client.ask('FT.INFO tags')).skipped_documents).toBe(2);
   });
 });
 
@@ -91,7 +91,7 @@ it.each([
   expect(nearest('@v:[VECTOR_RANGE 5 $v]=>{$yield_distance_as: d}')).toEqual([1, `${name}1`, 'd', '0']);
 });
 
-it('neighbours come by distance only with SORTBY', () => {
+it('neighbours come by distance, also without SORTBY', () => {
   client.pipeline(
     'FT.CREATE near PREFIX 1 n: SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2',
     ...[2, 9, 1].map((place) => ['HSET', `n:${place}`, 'v', blobOf(place)]),
@@ -99,7 +99,7 @@ it('neighbours come by distance only with SORTBY', () => {
   const nearest = (...options: string[]) =>
     found('near', '*=>[KNN 2 @v $v AS d]', 'PARAMS', '2', 'v', blobOf(0), ...options);
   expect([nearest(), nearest('SORTBY', 'd')]).toEqual([
-    [2, 'n:2', 'n:1'],
+    [2, 'n:1', 'n:2'],
     [2, 'n:1', 'n:2'],
   ]);
 });
@@ -111,15 +111,6 @@ it('_REQUIRED_FIELDS repeats values as sort keys', () =>
     '$学校很大',
     null,
   ]));
-
-it('a pattern without a fixed start needs WITHSUFFIXTRIE in its field, once another field has it', () => {
-  client.pipeline(
-    'FT.CREATE ends PREFIX 1 e: SCHEMA a TEXT WITHSUFFIXTRIE b TEXT',
-    'HSET e:1 a hello b hello',
-  );
-  expect(['@a:*llo', '*llo', '@b:hel*'].map((query) => found('ends', query)[0])).toEqual([1, 1, 1]);
-  expect(found('ends', '@b:*llo')).toMatch(/without WITHSUFFIXTRIE/);
-});
 
 it.each([
   ['t TAG NOINDEX INDEXMISSING', /both `NOINDEX` and `INDEXMISSING`/, 't TAG INDEXMISSING'],

@@ -1,8 +1,8 @@
 /**
  * Executes FT.SEARCH. Each shard finds its best hits and loads them, and `pageOf` picks the page among those of all shards.
  *
- * A hit's **rank** is a list of values that orders it among all others: the value of SORTBY and the distance of KNN, or else the score, and
- * then its id and key. So equal hits come in the order in which they were first indexed, which DESC reverses, and pages do not overlap.
+ * A hit's **rank** is a list of values that orders it among all others: the value of SORTBY or the score, the distance of KNN, and then
+ * its id and key. So equal hits come in the order in which they were first indexed, which DESC reverses, and pages do not overlap.
  */
 
 import { equalBytes, fromUtf8, utf8 } from '../../../codec/bytes.ts';
@@ -268,12 +268,7 @@ function* fieldsOf(
   return fields;
 }
 
-function comparisonOf({
-  sortBy,
-  selection,
-}: SearchOptions): (one: readonly Value[], other: readonly Value[]) => number {
-  if (sortBy === null && selection.query.nearest !== null)
-    return (one, other) => compareRanks(one.with(Hit.Distance, null), other.with(Hit.Distance, null), [true]);
+function comparisonOf({ sortBy }: SearchOptions): (one: readonly Value[], other: readonly Value[]) => number {
   const isDescending = sortBy === null ? [true] : sortBy.isDescending ? [true, false, true, true] : [];
   return (one, other) => compareRanks(one, other, isDescending);
 }

@@ -67,8 +67,6 @@ export class Schema {
   readonly paths: readonly Path[];
   /** The text fields whose JSONPath has a wildcard or a descent. JSON gives their values no order, so words have no distance. */
   readonly unorderedFields: ReadonlySet<string>;
-  /** If a text field has WITHSUFFIXTRIE, those that lack it. */
-  readonly fieldsWithoutSuffixes: ReadonlySet<string>;
   readonly #byName = new Map<string, Field>();
 
   /** @throws Refused */
@@ -92,8 +90,6 @@ export class Schema {
     const namesOf = (some: readonly Field[]) => new Set(some.map(({ name }) => name));
     const checksOrder = definition.rules >= 3 && !definition.options.includes('NOOFFSETS');
     this.unorderedFields = namesOf(texts.filter(({ parsedPath }) => checksOrder && !hasOrder(parsedPath)));
-    const plain = texts.filter((field) => !has(field, 'WITHSUFFIXTRIE'));
-    this.fieldsWithoutSuffixes = namesOf(plain.length < texts.length ? plain : []);
     this.stopWords = new Set(stopWords);
     this.filter =
       filter === undefined ? null : parseExpression(filter, definition.rules === 1 ? 'stored' : 'strict');

@@ -23,15 +23,6 @@ const ALGORITHMS: Readonly<Partial<Record<string, readonly string[]>>> = {
   search_buffer_capacity: ['SVS-VAMANA'],
 };
 
-const NEED_SUFFIXES = ['suffix', 'infix', 'wildcard'];
-
-/** Those of a clause's fields that cannot answer everything. */
-interface Scope {
-  readonly unordered: ReadonlySet<string>;
-  /** Null unless the query names fields. */
-  readonly withoutSuffixes: ReadonlySet<string> | null;
-}
-
 /** @throws Refused */
 export function checkQuery(schema: Schema, selection: Selection): void {
   const { query, dialect } = selection;
@@ -51,36 +42,27 @@ export function checkQuery(schema: Schema, selection: Selection): void {
   if (query.nearest !== null) checkVector(schema, query.nearest, aliases);
 }
 
-/** Refuses a clause that one of its text fields was not defined for. */
-function checkTextFields(schema: Schema, { query, inFields, slop, isInOrder }: Selection): void {
-  const { unorderedFields, fieldsWithoutSuffixes } = schema;
-  if (unorderedFields.size + fieldsWithoutSuffixes.size === 0) return;
+/** Refuses a slop or an order in a text field whose values have none. */
+function checkTextFields({ unorderedFields }: Schema, { query, inFields, slop, isInOrder }: Selection): void {
+  if (unorderedFields.size === 0) return;
   const isNear = (own: Nearness): boolean => own.slop !== undefined || own.isInOrder !== undefined;
-  const narrowed = (scope: Scope, names: readonly string[]): Scope => {
-    const among = (some: ReadonlySet<string>) => new Set(names.filter((name) => some.has(name)));
-    return {
-      unordered: among(scope.unordered),
-      withoutSuffixes: among(scope.withoutSuffixes ?? fieldsWithoutSuffixes),
-    };
-  };
-  const visit = (clause: Clause, scope: Scope): void => {
-    const isText = (part: Clause): boolean => part.is === 'word' || part.is === 'phrase';
+  const isText = (part: Clause): boolean => part.is === 'word' || part.is === 'phrase';
+  const narrowed = (unordered: readonly string[], names: readonly string[]): string[] =>
+    unordered.filter((name) => names.includes(name));
+  const visit = (clause: Clause, unordered: readonly string[]): void => {
     const asksNearness =
       clause.is === 'and'
         ? (isNear(clause) || slop !== undefined || isInOrder === true) && clause.parts.some(isText)
         : clause.is === 'phrase' && isNear(clause);
-    if (asksNearness && scope.unordered.size > 0)
+    if (asksNearness && unordered.length > 0)
       refuse(
-        `slop/inorder are not supported for field with undefined ordering \`${[...scope.unordered][0].slice(0, 64)}\``,
+        `slop/inorder are not supported for field with undefined ordering \`${unordered[0].slice(0, 64)}\``,
       );
-    if (clause.is === 'word' && NEED_SUFFIXES.includes(clause.pattern.is) && scope.withoutSuffixes?.size)
-      refuse('Contains query on fields without WITHSUFFIXTRIE support');
-    const inner = clause.is === 'in-fields' ? narrowed(scope, clause.fields) : scope;
+    const inner = clause.is === 'in-fields' ? narrowed(unordered, clause.fields) : unordered;
     for (const part of 'parts' in clause ? clause.parts : 'part' in clause ? [clause.part] : [])
       visit(part, inner);
   };
-  const all = { unordered: unorderedFields, withoutSuffixes: null };
-  visit(query.clause, inFields ? narrowed(all, inFields) : all);
+  visit(query.clause, inFields ? narrowed([...unorderedFields], inFields) : [...unorderedFields]);
 }
 
 /** @param aliases Those of the query's other vectors. It gets this one's. */

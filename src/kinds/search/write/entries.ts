@@ -130,8 +130,6 @@ class EntryBuilder {
       for (const item of items) {
         if (this.#isPauseDue()) yield ITEMS_PER_PAUSE;
         if (item === null) continue;
-        if (isStrict && isArray && typeof item === 'boolean' && field.type === 'TAG')
-          refuse('expected a string, got a boolean');
         if (field.type === 'NUMERIC') this.#addNumber(field, numberOf(item));
         else if (field.type === 'GEO') this.#addNumber(field, placeOf(stringOf(field, item)));
         else yield* this.#addString(field, stringOf(field, item), isFirst ? 'first' : 'further');
