@@ -97,7 +97,9 @@ function showsOneInstant({ request, isStale, isBeforeUpgrade }: Call): boolean {
 
 function* placementsOf(call: Call, timeline: Timeline, floor: number): Iterable<Placement> {
   yield* call.placements.filter(({ position }) => position >= floor);
-  if (call.placements.length > 0 && !call.wasMerged && call.shardTimes.length === 0) return;
+  // The proxy repeats a read whose answer was lost, and the repeat may need no entry.
+  const isPlaced = call.placements.length > 0 && call.connection?.isToProxy !== true;
+  if (isPlaced && !call.wasMerged && call.shardTimes.length === 0) return;
   const { latest } = timeline;
   const timesMs = call.timesMs.length > 0 ? [...new Set(call.timesMs)] : [0];
   const readings = [...call.shardTimes, ...timesMs.map((nowMs) => [{ first: 0, nowMs }])];
