@@ -118,10 +118,11 @@ export class KeyCounts {
     const led = this.#ledGroups(client);
     const next = ([group, ...rest]: readonly HostedGroup[], sum: Result): void => {
       if (group === undefined || sum.type === 'error') done(sum);
+      // The router waits while a transaction holds locks in the shard.
       else
-        group.replica.read([CENSUS], ({ results: [rows = NO_ROWS], refusal }) => {
+        group.router.route([CENSUS], ([rows = NO_ROWS]) => {
           const more: Result = { type: 'list', items: [...itemsOf(sum), ...itemsOf(rows)] };
-          clock.later(() => next(rest, refusal ?? (rows.type === 'error' ? rows : more)));
+          clock.later(() => next(rest, rows.type === 'error' ? rows : more));
         });
     };
     if (led === null) routeAside(shards, CENSUS, done);
