@@ -1,6 +1,6 @@
 /**
- * Follows a story. A step is ticked when the cluster shows that it has happened, whoever caused it. The script acts only if
- * the visitor has not. If the visitor has made a step impossible, the story ends and says why.
+ * Plays a story, and marks a step as done once the cluster's state shows it. It performs a step's action only if the visitor
+ * has not done so already. If the visitor has made a step impossible, the story ends and says why.
  */
 import type { Cluster } from './cluster.ts';
 import { type Cast, OPENING_US, type Step, type Story } from './stories.ts';

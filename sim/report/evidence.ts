@@ -47,7 +47,7 @@ function contradict(prefix: readonly Operation[], known: ReadonlySet<Operation>)
   return checkLinearizability(history, { statesMax: STATES_MAX }).ok === false;
 }
 
-/** Of the operations that ended before the last overwrite of their key began, the latest stands for all. */
+/** Drops the operations that ended before their key's last overwrite began, except the latest. */
 function withoutOverwritten(needed: readonly Operation[]): readonly Operation[] {
   const answer = wrongAnswerIn(needed);
   const write = answer && lastOverwriteBefore(answer, needed);

@@ -1,5 +1,5 @@
 /**
- * The operator is told the truth. `/readyz`, `INFO` and the metrics name each lasting fault of the world within its stated time
+ * Checks that `/readyz`, `INFO` and the metrics name each lasting fault of the world within its stated time
  * (`docs/monitoring.md`, `docs/troubleshooting.md`), and none that has healed.
  *
  * Each row reads the world's machines, network and disks, and says whether a fault is there. It may be unsure, as about a disk that is
