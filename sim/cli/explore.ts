@@ -243,7 +243,6 @@ ${runs} scenarios: ${runs - this.failures.count} held, ${this.failures.count} fa
         cost: 0,
         readings: [],
         operations: 0,
-        points: [],
         failure: { check: 'thread', message: error.message },
       };
     }

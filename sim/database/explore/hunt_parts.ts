@@ -21,6 +21,7 @@ const RECOVERY_PARTS_OF_A_SEED = 3 * RECOVERIES.length;
 const RECOVERIES_AT_ONCE = 3;
 /** Each part has one fault, and they take turns. */
 const REQUEST_PARTS_OF_A_SEED = 3 * INTERRUPTIONS.length;
+const REQUEST_ROUNDS = 4;
 const PART = /^(corpus|short scenarios|recoveries|requests) (\d+)$/;
 
 /** With a file's name after it, this names the part that plays its scenes. */
@@ -81,12 +82,16 @@ function* runsOf(seed: string, part: string): Iterable<Played> {
   if (name === 'recoveries') {
     const recovery = RECOVERIES[(Number(number) - 1) % RECOVERIES.length];
     for (let at = 0; at < RECOVERIES_AT_ONCE; at++)
-      yield playDrawn(new SimRandom(`${seed}/${part}/${at}`), playSteps, recovery);
+      yield playDrawn(new SimRandom(`${seed}/${part}/${at}`), playSteps, { subject: recovery });
     return;
   }
   if (name === 'requests') {
     const fault = INTERRUPTIONS[(Number(number) - 1) % INTERRUPTIONS.length];
-    yield playDrawn(new SimRandom(`${seed}/${part}`), playSteps, CROWD, fault);
+    yield playDrawn(new SimRandom(`${seed}/${part}`), playSteps, {
+      subject: CROWD,
+      first: fault,
+      rounds: REQUEST_ROUNDS,
+    });
     return;
   }
   for (const [at, way] of (

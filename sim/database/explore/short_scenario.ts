@@ -38,14 +38,19 @@ export const CLIENT_ACTS = ['leave', 'half-close', 'stall', 'read'] as const;
 
 /**
  * At a sync, the disk is the receiver, and a fault of a connection does nothing. `late` lasts long enough for an election, and
- * `overdue` until the sender has repeated its request; `all overdue` holds all packets between nodes as long. `slow` lasts only long enough for later packets and syncs to overtake this one. With `late fin` the connection's client sees it break
- * at once, and the packet still arrives, long after the client has repeated it.
+ * `overdue` until the sender has repeated its request. `slow` lasts only long enough for later packets and syncs to overtake this
+ * one. With `late fin` the connection's client sees it break at once, and the packet still arrives, long after the client has
+ * repeated it.
+ *
+ * `all overdue` hits all links between nodes, and `all overdue, then silence` those on which a call of the proxy or a driver is
+ * in flight.
  */
 export const MISHAPS = [
   'late',
   'overdue',
   'all overdue',
   'overdue, then silence',
+  'all overdue, then silence',
   'slow',
   'fin',
   'late fin',
@@ -79,8 +84,8 @@ export type Step =
   | { readonly serve: true }
   /** Heals, and replaces the cluster with one that is restored from its backup. */
   | { readonly restore: true }
-  /** Ends all faults, and waits until the cluster has recovered. */
-  | { readonly heal: true };
+  /** Ends all faults, and waits until the cluster has recovered. With `faults`, its links and clients may still be recovering. */
+  | { readonly heal: true | 'faults' };
 
 export interface Entrance {
   readonly way: 'node' | 'cluster' | 'sentinel' | 'proxy' | 'driver';

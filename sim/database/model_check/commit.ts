@@ -207,7 +207,7 @@ class CommitModel {
     const clock = { monotonicMs: () => (readings++ < ATTEMPTS ? 0 : Number.POSITIVE_INFINITY) };
     const options = { id, clock, random: { below: () => 0 } } as unknown as NodeOptions;
     const calls = this.#callsOf(name);
-    const task = new CrossShard(options, this.#map, calls).execute(
+    const task = new CrossShard(options, this.#map, calls, () => 0).execute(
       { type: 'transaction', guards: [], success, failure: [] },
       null,
       { waitingSinceMs: 0, hasGivenUp: false },

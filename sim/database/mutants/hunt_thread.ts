@@ -1,4 +1,5 @@
 /** A worker thread of a bug hunt or of the explorer, which is ended when a bug makes it hang or exhaust the memory. */
+import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import { THREAD_OPTIONS } from '../../cli/compile.ts';
 import type { HuntAnswer, HuntOrder } from './hunt_worker.ts';
@@ -13,6 +14,15 @@ const LONG_MS = 5000;
 const LOOK_MS = 1000;
 const THREAD_BYTES = 2 ** 30;
 
+/**
+ * A run is short, and takes thousands of functions a few times each. By V8's defaults, compiling them costs a third of a hunt.
+ * Node 22 has the first V8 whose middle tier is on.
+ */
+const COMPILER_FLAGS =
+  Number.parseInt(process.versions.node, 10) < 22
+    ? []
+    : ['--no-maglev-inlining', '--invocation-count-for-turbofan=100000', '--no-lazy-feedback-allocation'];
+
 /** Node 20 tells only the time and memory of the whole process, which these threads share. */
 let busyThreads = 0;
 
@@ -24,6 +34,7 @@ export class HuntThread<Order = HuntOrder, Answer = HuntAnswer> {
   readonly #worker: Worker;
 
   constructor(program: string) {
+    for (const flag of COMPILER_FLAGS) setFlagsFromString(flag);
     this.#worker = new Worker(program, { ...THREAD_OPTIONS, eval: true });
   }
 

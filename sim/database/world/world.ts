@@ -178,6 +178,11 @@ export class World implements WorldState {
     return this.#operator.isWaiting;
   }
 
+  /** The number of faults and of their ends so far. */
+  get injected(): number {
+    return this.#faults.length;
+  }
+
   get failed(): boolean {
     return this.#failure !== null;
   }

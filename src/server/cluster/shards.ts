@@ -91,7 +91,7 @@ export class Shards implements ShardContext {
     this.calls = new ShardCalls(options.clock, shared.onFailure);
     this.settings = new ShardSettings(this.first);
     this.sessions = new SessionProofs(this.first, options.clock);
-    this.transactions = new CrossShard(options, this.map, this.calls);
+    this.transactions = new CrossShard(options, this.map, this.calls, () => this.gossip.process);
     const { map, calls, transactions, peers, first, sessions } = this;
     const { diskMonitor } = shared;
     this.coordinators = new Coordinators({

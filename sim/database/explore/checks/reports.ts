@@ -3,7 +3,7 @@
  * (`docs/monitoring.md`, `docs/troubleshooting.md`), and none that has healed.
  *
  * Each row reads the world's machines, network and disks, and says whether a fault is there. It may be unsure, as about a disk that is
- * only nearly full. A node may differ from a sure row for the row's time, which begins anew with every injected fault.
+ * only nearly full. A node may differ from a sure row for the row's time, which begins anew whenever a fault strikes or heals.
  */
 
 import { isQuorum } from '../../../../src/raft/quorum.ts';
@@ -72,7 +72,8 @@ export class Reports {
   }
 
   #look(): void {
-    const { world, nowUs, faults } = this.#state;
+    const { world, nowUs } = this.#state;
+    const faults = this.#state.faults + world.injected + world.crashes;
     const known = faults === this.#faults ? this.#sinceUs : null;
     [this.#faults, this.#sinceUs] = [faults, new Map()];
     if (known === null) return;

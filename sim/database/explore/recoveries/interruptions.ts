@@ -19,6 +19,8 @@ export interface Interruption {
   readonly name: string;
   /** Hits the packet or sync itself. */
   readonly mishap?: Mishap;
+  /** Drawn runs strike this early (`byRarity`), since it needs requests that are still on their way. */
+  readonly weightMax?: number;
   readonly steps?: (moment: Moment) => Iterable<Step>;
 }
 
@@ -47,6 +49,7 @@ export const INTERRUPTIONS: readonly Interruption[] = [
   { name: 'all-repeated', mishap: 'all overdue' },
   { name: 'repeated-elsewhere', mishap: 'late fin' },
   { name: 'last-words', mishap: 'overdue, then silence' },
+  { name: 'all-last-words', mishap: 'all overdue, then silence', weightMax: 8 },
   { name: 'reset', mishap: 'reset' },
   { name: 'closed', mishap: 'fin' },
   { name: 'crash', steps: ({ node }) => [{ fault: { kind: 'crash', node } }] },

@@ -8,15 +8,15 @@ import { SimRandom } from '../../../env/random.ts';
 import { blocks } from '../../world/oracle/call.ts';
 import type { World } from '../../world/world.ts';
 import { SERVED_MARK, unfinishedRecovery } from '../checks/majority.ts';
-import { CROWD, type Subject } from '../requests/requests.ts';
+import { CROWD, REQUESTS, type Subject } from '../requests/requests.ts';
 import type { Harness } from '../run/harness.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import type { Point } from '../run/state.ts';
 import type { Setup, Step } from '../short_scenario.ts';
 import { CONDITIONS, type Condition } from './conditions.ts';
 import { ANY_FAULT, INTERRUPTIONS, type Interruption, type Moment } from './interruptions.ts';
+import { byRarity, Repeats } from './points.ts';
 import { RECOVERIES } from './recoveries.ts';
-import { Repeats } from './repeats.ts';
 import { Traffic } from './traffic.ts';
 
 const RECOVERY_MS = 20_000;
@@ -24,14 +24,19 @@ const RECOVERY_MS = 20_000;
 const AFTERMATH_MS = 10;
 /** A fault may hide what a recovery leaves behind. */
 const UNINTERRUPTED_PERMILLE = 200;
-const CROWD_PERMILLE = 400;
-const ROUNDS = 4;
+/** A lone request is cheap enough for the corpus to keep. */
+const DRAWN_SUBJECTS: readonly (readonly Subject[])[] = [[CROWD], RECOVERIES, RECOVERIES, REQUESTS, REQUESTS, REQUESTS];
 /** A fault ends soon, or when the calls that it has hit are due. */
 const BEFORE_HEALING_MS = [100, 2500, 2500];
+/** Most links are back after this time. */
+const RETRY_MS = 1000;
 const PAIR_PERMILLE = 250;
-/** About how many points a subject may have, and how far apart a pair's faults may be. */
-const RECOVERY_POINTS = [20, 60, 200];
-const REQUEST_POINTS = [25, 60, 120];
+/** About how much the points of a subject weigh together, see `byRarity`. */
+const RECOVERY_WEIGHTS = [15, 30, 45];
+const CROWD_WEIGHTS = [30, 50, 50];
+const REQUEST_WEIGHTS = [8, 16, 24];
+/** A fault that has not found its point strikes at this one. */
+const POINTS_MAX = 700;
 
 export interface Survey extends Played {
   /** The numbers of its points, from 1. Repeats are numbered too, but left out. */
@@ -47,8 +52,17 @@ export interface Occasion {
 
 /** The points of a second strike count from the first. */
 export interface Strike {
-  readonly pointNumber: number;
+  /** Its point's number, or a function that is shown each point until it takes one. */
+  readonly pointNumber: number | ((point: Point | null) => boolean);
   readonly interruption: Interruption;
+}
+
+interface Draw {
+  readonly subject?: Subject;
+  /** The first fault of each round. */
+  readonly first?: Interruption;
+  /** How often a request is sent and interrupted. Starting and checking a cluster costs more than one round. */
+  readonly rounds?: number;
 }
 
 interface Run {
@@ -100,13 +114,24 @@ function striking(strikes: readonly Strike[]): Round {
   return function* ({ harness: { state }, traffic, start }) {
     if (strikes.length === 0) yield* start;
     for (const [at, { pointNumber, interruption }] of strikes.entries()) {
+      const { mishap } = interruption;
       const points: (Point | null)[] = [];
-      state.onPoint = (point) => points.push(point);
-      if (interruption.mishap !== undefined) yield { mishap: interruption.mishap, after: pointNumber - 1 };
+      let isTaken = typeof pointNumber === 'number' ? null : pointNumber;
+      let last = typeof pointNumber === 'number' ? pointNumber : POINTS_MAX;
+      // These two steps get their final numbers when the point comes, so the scenario replays without the function.
+      const [arming, passing] = [mishap && { mishap, after: last - 1 }, { pass: 0 }];
+      state.onPoint = (point) => {
+        if (points.push(point) > last || !isTaken?.(point)) return;
+        passing.pass -= last - points.length;
+        [isTaken, last] = [null, points.length];
+        if (arming) arming.after = last - 1;
+      };
+      if (arming) yield arming;
       if (at === 0) yield* start;
-      if (points.length < pointNumber) yield { pass: pointNumber - points.length };
+      passing.pass = last - points.length;
+      if (passing.pass > 0) yield passing;
       state.onPoint = () => {};
-      const moment = { traffic, ...nodesOf(points.at(pointNumber - 1) ?? null, state.world) };
+      const moment = { traffic, ...nodesOf(points.at(last - 1) ?? null, state.world) };
       yield* interruption.steps?.(moment) ?? [];
     }
   };
@@ -114,30 +139,28 @@ function striking(strikes: readonly Strike[]): Round {
 
 /**
  * Draws the conditions and the points, and what is not given. It needs no survey, so a fault may come after the subject has ended.
- * A request has several rounds, since starting and checking a cluster costs more than one.
- * @param first The first fault of each round.
  */
 export function playDrawn(
   random: SimRandom,
   play: Player = playSteps,
-  subject: Subject = random.chance(CROWD_PERMILLE) ? CROWD : random.pick(RECOVERIES),
-  first?: Interruption,
+  { subject = random.pick(random.pick(DRAWN_SUBJECTS)), first, rounds = 1 }: Draw = {},
 ): Played {
   const isRequest = subject.request !== undefined;
   // A condition that is a fault excuses delays and errors, which are what most bugs of a request come to.
   const conditions = CONDITIONS.filter(({ permille }) => random.chance(isRequest ? permille >> 2 : permille));
+  const weights = subject === CROWD ? CROWD_WEIGHTS : isRequest ? REQUEST_WEIGHTS : RECOVERY_WEIGHTS;
   const strike = (
     interruption = random.pick([...INTERRUPTIONS, ANY_FAULT, ANY_FAULT, ANY_FAULT]),
   ): Strike => ({
-    pointNumber: random.between(1, random.pick(isRequest ? REQUEST_POINTS : RECOVERY_POINTS)),
+    pointNumber: byRarity(random.below(interruption.weightMax ?? random.pick(weights))),
     interruption,
   });
-  const rounds = Array.from({ length: isRequest ? ROUNDS : 1 }, () =>
+  const strikes = Array.from({ length: isRequest ? rounds : 1 }, () =>
     !isRequest && random.chance(UNINTERRUPTED_PERMILLE)
       ? []
       : [strike(first), ...(random.chance(PAIR_PERMILLE) ? [strike()] : [])],
   );
-  return playSubject({ subject, seed: `${random.below(1e9)}`, conditions }, play, rounds.map(striking));
+  return playSubject({ subject, seed: `${random.below(1e9)}`, conditions }, play, strikes.map(striking));
 }
 
 function playSubject(
@@ -157,7 +180,7 @@ function playSubject(
     if (subject.request === undefined) yield* traffic.answered([1, 2]);
     for (const { steps } of conditions) yield* steps?.(traffic, world, random) ?? [];
     for (const [at, round] of rounds.entries()) {
-      if (at > 0) yield { heal: true };
+      if (at > 0) yield* [{ heal: 'faults' } as const, { waitMs: RETRY_MS }];
       const request = subject.request?.(harness, random);
       for (const step of request?.before ?? subject.cause(traffic, world, random)) {
         marks.clear();
@@ -180,8 +203,8 @@ function playSubject(
 
 function drawSetup({ setups, request }: Subject, random: SimRandom): Setup {
   const setup = random.pick(setups);
-  // The last two multiply the time of a request's run.
-  const permilles = request === undefined ? [500, 500, 1000] : [500, 50, 150];
+  // The last two multiply the time of a run.
+  const permilles = request === undefined ? [500, 150, 300] : [500, 30, 100];
   const optional = ['leases', 'power-cuts', 'blackout'].filter((_name, at) => random.chance(permilles[at]));
   return {
     ...setup,

@@ -199,12 +199,16 @@ export const RECOVERIES: readonly Recovery[] = [
     setups: [{ nodes: 3, settings: ['small-disk'] }],
     marks: [],
     *cause(traffic, world, random) {
-      const nodes = random.pick([[random.between(1, 3)], [1, 2], [1, 2, 3], [1, 2, 3]]);
+      const nodes = random.pick([[random.between(1, 3)], [1, 2], [2, 3], [1, 2, 3]]);
       const isByData = random.chance(400);
       const leftBytes = (isByData ? 2.5 : 6) * SMALL_RESERVE_BYTES;
       for (const node of nodes) yield fault({ kind: 'disk-full', node, leftBytes });
       yield { client: 'f@1', say: ['FILL', '100'] };
-      if (!isByData) yield* nodes.flatMap((node) => fillDisk(world, node));
+      // Another program first reaches into the reserves, and then takes all.
+      for (const node of isByData ? [] : nodes)
+        yield fault({ kind: 'disk-full', node, leftBytes: SMALL_RESERVE_BYTES - 4096 });
+      yield { serve: true };
+      yield* nodes.flatMap((node) => fillDisk(world, node));
       yield* traffic.inFlight();
     },
   },

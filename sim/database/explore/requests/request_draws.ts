@@ -30,8 +30,9 @@ const POPS = TABLE.filter((row) => hasAny(row, ['blocks']) && row.family.type !=
 const FIRST_WRITES = 8;
 const LATE_PAUSE_MS = 100;
 const LATE_PAUSES_MAX = 15;
-const LIST_ITEMS = 6;
-/** A few such keys are more than a shard lists at once. */
+const LIST_ITEMS = 16;
+/** So many keys of this length are more than a shard lists at once. */
+const LISTED_KEYS = 12;
 const LONG_KEY_BYTES = 200;
 /** One for each half of the slots. */
 const TAGS = ['{a}', '{b}'];
@@ -55,6 +56,8 @@ export class RequestDraws {
   /** The key of its pops. */
   readonly #queue: string;
   #pop: Words | undefined;
+  /** The client that `connect` has left for the first request. */
+  #idle: string | null = null;
 
   constructor(harness: Harness, random: SimRandom, kind: string, way: string) {
     const shared = harness.once(sharedOfRun);
@@ -74,12 +77,15 @@ export class RequestDraws {
   /** The proxy and the driver get their connections, and the keys some contents. */
   *connect(): Iterable<Step> {
     const { connected } = this.#shared;
-    if (connected.has(this.#way)) return;
+    // The proxy relays a new client's settings in calls of their own, which would take the fault in place of the request.
+    if (connected.has(this.#way) && this.#way !== 'proxy') return;
     const writes = Array.from({ length: connected.size === 0 ? FIRST_WRITES : 0 }, () =>
       this.command('write'),
     );
     connected.add(this.#way);
-    yield { client: this.#client(), send: [this.append(), ...writes].map(requestOf) };
+    const client = this.#client();
+    yield { client, send: [this.append(), ...writes].map(requestOf) };
+    this.#idle = client;
   }
 
   /** The next step does not wait for the answers. */
@@ -119,18 +125,23 @@ export class RequestDraws {
     const writes = TAGS.flatMap((tag) => [
       ['RPUSH', tag + this.#queue, ...items],
       ['SET', `${tag}long`, items.join()],
-      ['MSET', ...items.flatMap((_item, at) => [`listed${tag}${at}`.padEnd(LONG_KEY_BYTES, '.'), 'v'])],
+      [
+        'MSET',
+        ...items
+          .slice(0, LISTED_KEYS)
+          .flatMap((_item, at) => [`listed${tag}${at}`.padEnd(LONG_KEY_BYTES, '.'), 'v']),
+      ],
     ]);
     return { client: 'filler@1', send: writes.map(requestOf) };
   }
 
-  /** One of each shard, and two of both. The proxy sends all but KEYS to a node that has the answer. */
+  /** Two of both shards, and one of each. The proxy sends all but KEYS to a node that has the answer. */
   longReads(): Words[] {
     const strings = TAGS.map((tag) => `${tag}long`);
     return [
-      ...TAGS.map((tag) => ['LRANGE', tag + this.#queue, '0', '-1']),
-      ['MGET', ...strings, ...strings],
       ['KEYS', 'listed*'],
+      ['MGET', ...strings, ...strings],
+      ...TAGS.map((tag) => ['LRANGE', tag + this.#queue, '0', '-1']),
     ];
   }
 
@@ -142,7 +153,7 @@ export class RequestDraws {
   /** A call that is held up on its way to a node may arrive after its repeat has ended. */
   *awaitLateCalls(): Iterable<Step> {
     const isLate = ({ client, channels: [forward] }: Link): boolean =>
-      !client.localHost.startsWith('node') && !forward.isFree && !forward.isEmpty;
+      !client.localHost.startsWith('node') && !forward.isFree && forward.size > 0;
     for (let pauses = 0; pauses < LATE_PAUSES_MAX && this.#world.network.links.some(isLate); pauses++)
       yield { waitMs: LATE_PAUSE_MS };
   }
@@ -169,7 +180,9 @@ export class RequestDraws {
 
   /** A new client is held up by no earlier call. A driver never is. */
   #client(way = this.#way): string {
-    return `c${way === 'driver' ? '' : ++this.#shared.count}@${way}`;
+    const idle = way === this.#way ? this.#idle : null;
+    if (idle !== null) this.#idle = null;
+    return idle ?? `c${way === 'driver' ? '' : ++this.#shared.count}@${way}`;
   }
 
   #drawnPop(): Words {

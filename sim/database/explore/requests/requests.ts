@@ -55,7 +55,9 @@ const KINDS: readonly Kind[] = [
   {
     name: 'batch',
     setups: [NARROW, NARROW, SPLIT],
-    steps: (draws) => [draws.send(draws.append(), draws.write(), draws.append(), draws.append())],
+    steps: (draws) => [
+      draws.send(draws.append(), draws.write(), ...Array.from({ length: 6 }, () => draws.append())),
+    ],
   },
   {
     name: 'mixed-batch',

@@ -123,11 +123,11 @@ export class ClusterControl {
   }
 
   /** Heals between two steps. Unless a fault has lasting effects, the cluster must then serve as if there had been none. */
-  recover(): void {
+  recover(how: true | 'faults' = true): void {
     const [state, world] = [this.#state, this.#world];
     this.heal();
     const isWhole = state.hasTrueClocks && ![...state.pastFaults].some((kind) => LASTING_FAULTS.test(kind));
-    if (!state.isCalm && isWhole) {
+    if (!state.isCalm && isWhole && how === true) {
       for (const line of this.#harness.lines) if (line.isStalled) line.leave();
       world.advance(RECONNECT_MS);
       this.awaitRest();

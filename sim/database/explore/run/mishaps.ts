@@ -21,16 +21,19 @@ const DELAYS_US: Partial<Record<Mishap, number>> = {
 };
 const RESTART_US = 2000;
 const CALL_ROUTE = /(proxy|driver)>node|^node\d>.*(proxy|driver)/;
+const CALL_TO_NODE = /(proxy|driver)>node/;
 const SYNC = /^(node\d) sync(-directory)?$/;
+
+type MishapStep = Extract<Step, { mishap: Mishap }>;
 
 export class Mishaps {
   /** The packets and syncs so far. */
   points = 0;
   readonly #state: RunState;
-  readonly #armed = new Map<number, Mishap>();
+  /** Each with the count at which it began. */
+  #armed: { readonly step: MishapStep; readonly from: number }[] = [];
   /** The packets so far between nodes and the proxy or a driver. */
   #calls = 0;
-  readonly #armedCalls = new Map<number, Mishap>();
   /** So many more of their packets arrive. */
   readonly #dying = new Map<Channel, number>();
   readonly #silenced: Link[] = [];
@@ -43,7 +46,7 @@ export class Mishaps {
       const left = this.#dying.get(channel);
       if (left !== undefined) this.#dying.set(channel, left - 1);
       if (left === 0) this.#hitPacket('silence', link, channel);
-      const aimed = CALL_ROUTE.test(channel.route) ? this.#armedCalls.get(this.#calls++) : undefined;
+      const aimed = CALL_ROUTE.test(channel.route) ? this.#dueAt(this.#calls++, 'calls') : undefined;
       if (aimed === undefined)
         this.#onPoint(pointOf(channel), (mishap) => this.#hitPacket(mishap, link, channel));
       else this.#hitPacket(aimed, link, channel);
@@ -58,32 +61,37 @@ export class Mishaps {
     };
   }
 
-  arm({ mishap, after, among }: Extract<Step, { mishap: Mishap }>): void {
+  arm(step: MishapStep): void {
     this.#state.isArmed = true;
-    if (among === 'calls') this.#armedCalls.set(this.#calls + after, mishap);
-    else this.#armed.set(this.points + after, mishap);
+    this.#armed.push({ step, from: step.among === 'calls' ? this.#calls : this.points });
   }
 
   /** The ends of a silent connection give up now, as TCP does in the end. */
   heal(): void {
     this.#state.isArmed = false;
-    this.#armed.clear();
+    this.#armed = [];
     this.#dying.clear();
-    this.#armedCalls.clear();
     for (const link of this.#silenced.splice(0)) link.reset();
   }
 
   #onPoint(point: Point | null, hit: (mishap: Mishap) => void): void {
     this.#state.onPoint(point);
-    const mishap = this.#armed.get(this.points++);
-    if (mishap === 'all overdue') this.#holdAll();
+    const mishap = this.#dueAt(this.points++);
+    if (mishap === 'all overdue') this.#hitAll('overdue', (channel) => pointOf(channel)?.packet?.sender);
+    else if (mishap === 'all overdue, then silence')
+      this.#hitAll('overdue, then silence', ({ route, size }) => size > 0 && CALL_TO_NODE.test(route));
     else if (mishap !== undefined) hit(mishap);
   }
 
-  #holdAll(): void {
-    for (const link of this.#state.world.network.links)
+  #dueAt(count: number, among?: MishapStep['among']): Mishap | undefined {
+    return this.#armed.findLast(({ step, from }) => step.among === among && from + step.after === count)?.step
+      .mishap;
+  }
+
+  #hitAll(mishap: Mishap, isHit: (channel: Channel) => unknown): void {
+    for (const link of [...this.#state.world.network.links])
       for (const channel of link.channels)
-        if (channel.isFree && pointOf(channel)?.packet?.sender) this.#hitPacket('overdue', link, channel);
+        if (channel.isFree && isHit(channel)) this.#hitPacket(mishap, link, channel);
   }
 
   #hitPacket(mishap: Mishap, link: Link, channel: Channel): void {
@@ -97,7 +105,7 @@ export class Mishaps {
     else if (delayUs !== undefined) {
       if (mishap === 'late fin') link.hangUp();
       if (mishap === 'overdue, then silence') {
-        this.#dying.set(channel, 1);
+        this.#state.world.scheduler.after(SLOW_US, () => this.#dying.set(channel, channel.size));
         // The packets that are to be lost must not arrive as a part of this one.
         this.#state.world.network.setFaults({ mergePermille: 0 });
       }
@@ -138,5 +146,7 @@ export class Mishaps {
 function pointOf({ route, dueBytes }: Channel): Point | null {
   const [from, to] = route.split('>');
   const nodes = [to, from].filter((host) => host.startsWith('node')).map(nodeOf);
-  return nodes.length === 0 ? null : { node: nodes[0], packet: { sender: nodes[1] ?? 0, bytes: dueBytes } };
+  return nodes.length === 0
+    ? null
+    : { node: nodes[0], packet: { sender: nodes[1] ?? 0, route, bytes: dueBytes } };
 }

@@ -59,8 +59,6 @@ export interface Played {
   /** Up to the step that has failed. */
   readonly scenario: ShortScenario;
   readonly result: RunResult;
-  /** For each step, the number of its packets and syncs. */
-  readonly points: readonly number[];
   readonly stepReplies: StepReplies;
   /** The `ask` steps that were compared with a plain node. That ends when a fault has made a command fail. */
   readonly comparedSteps: number;
@@ -88,7 +86,7 @@ export function playSteps(
   world = new World(SHORT_SEED, scriptOf({ noise, setup }), null),
   plain: Played | null = null,
 ): Played {
-  const [steps, points]: [Step[], number[]] = [[], []];
+  const steps: Step[] = [];
   const state = new RunState(world, setup);
   const plainReplies = new PlainReplies(state, plain?.stepReplies ?? null);
   if (plain?.result.failure) world.fail('plain node', plain.result.failure.message);
@@ -99,7 +97,7 @@ export function playSteps(
       for (const step of source(run.harness)) {
         if (world.failed) return;
         steps.push(step);
-        points.push(run.take(step));
+        run.take(step);
       }
       run.finish();
     } catch (error) {
@@ -110,7 +108,6 @@ export function playSteps(
   return {
     scenario: { noise, setup, steps },
     result: world.result(),
-    points,
     stepReplies: plainReplies.stepReplies,
     comparedSteps: plainReplies.compared,
   };
@@ -150,8 +147,7 @@ class ShortRun {
     });
   }
 
-  /** Returns the number of packets and syncs that it took. */
-  take(step: Step): number {
+  take(step: Step): void {
     const { mishaps } = this.#control;
     const before = mishaps.points;
     if ('waitMs' in step) this.#state.world.advance(step.waitMs);
@@ -160,16 +156,15 @@ class ShortRun {
     else if ('pass' in step) this.#state.runUntil(WAIT_MS_MAX, () => mishaps.points >= before + step.pass);
     else if ('until' in step) this.#awaitMark(step.until);
     else if ('serve' in step) checkMajorityServes(this.harness);
-    else if ('heal' in step) this.#control.recover();
+    else if ('heal' in step) this.#control.recover(step.heal);
     else if ('restore' in step) this.#control.restore();
     else if ('ask' in step) this.#plainReplies.check(step.client, step.ask, this.#ask(step.client, step.ask));
-    else if (!this.harness.admits(step.client)) return 0;
+    else if (!this.harness.admits(step.client)) return;
     else if ('send' in step) this.#send(step);
     else if ('say' in step) this.#say(step.client, step.say);
     else this.#act(step.client, step.act);
     if (hasSetting(this.#state.setup, 'followers') && 'send' in step && step.overlapUs === undefined)
       follow(this.harness);
-    return mishaps.points - before;
   }
 
   finish(): void {

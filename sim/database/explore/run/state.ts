@@ -35,7 +35,7 @@ export interface Point {
   /** The node that syncs or receives. */
   readonly node: number;
   /** Null for a sync. If the other end is a client or the proxy, `sender` is 0. */
-  readonly packet: { readonly sender: number; readonly bytes: Uint8Array } | null;
+  readonly packet: { readonly sender: number; readonly route: string; readonly bytes: Uint8Array } | null;
 }
 
 export class RunState implements Audited {

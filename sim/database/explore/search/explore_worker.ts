@@ -30,7 +30,6 @@ export interface Explored extends Run {
   readonly text: string;
   readonly failure: Failure | null;
   readonly operations: number;
-  readonly points: Played['points'];
   /** Before each step and after the last: how many of `hits` it had reached, and its cost so far. */
   readonly readings: readonly { readonly hits: number; readonly cost: number }[];
 }
@@ -50,6 +49,8 @@ const atLoad = $hits.slice();
 
 /** A talk that finds its conditions unmet calls fewer functions. */
 const IDLE_TALK_CALLS = 100;
+/** The corpus can afford to keep only a run of one round. */
+const ROUNDS = [1, 1, 1, 3];
 let callsBeforeStep = 0;
 
 function explore(order: ExploreOrder): Explored {
@@ -64,7 +65,7 @@ function explore(order: ExploreOrder): Explored {
   const readings: Explored['readings'][number][] = [];
   $hits.set(atLoad);
   $calls[0] = 0;
-  const { scenario, result, points } = obey(order, (start, source) =>
+  const { scenario, result } = obey(order, (start, source) =>
     play(start, function* (harness) {
       watchForms(harness);
       readings.push(read());
@@ -81,7 +82,6 @@ function explore(order: ExploreOrder): Explored {
     cost,
     failure,
     operations,
-    points,
     readings,
   };
 }
@@ -145,7 +145,7 @@ function obey(order: ExploreOrder, play: Player): Played {
   }
   const random = new SimRandom(order.seed);
   if ('draw' in order) {
-    if (order.draw === 'recovery') return playDrawn(random, play);
+    if (order.draw === 'recovery') return playDrawn(random, play, { rounds: random.pick(ROUNDS) });
     return order.draw === 'talks' ? playTalks(random, play) : playNew(random, order.draw, play);
   }
   const parent = { ...decodeShortScenario(order.mutate), focus: order.focus };

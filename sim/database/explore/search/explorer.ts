@@ -9,15 +9,10 @@ import { decodeShortScenario, encodeShortScenario } from '../scenario_file.ts';
 import type { ShortScenario } from '../short_scenario.ts';
 import { Corpus } from './corpus.ts';
 import type { Explored, ExploreOrder } from './explore_worker.ts';
-import { everyMishap } from './mutate.ts';
 import { trimmed } from './smaller.ts';
 
-const SHARES = { recovery: 52, fast: 12, full: 7, talks: 5, mutate: 12, trim: 10, sweep: 2 };
+const SHARES = { recovery: 50, fast: 12, full: 7, talks: 5, mutate: 12, trim: 14 };
 type Way = keyof typeof SHARES;
-
-/** A sweep replays its scenario for each mishap at each point, so that must be short. */
-const SWEPT_COST_MAX = 600;
-const SWEPT_POINTS_MAX = 40;
 
 export type Play = (order: ExploreOrder) => Promise<Explored>;
 
@@ -34,13 +29,11 @@ export class Explorer {
     talks: 0,
     mutate: 0,
     trim: 0,
-    sweep: 0,
   };
   readonly #random: SimRandom;
   readonly #onFailure: (text: string, failure: Failure) => void;
   /** How often each has been trimmed in vain. */
   readonly #trims = new WeakMap<Explored, number>();
-  #sweep: Iterator<ShortScenario> = [].values();
   /** Each way counts its own, so that a seed draws the same new scenarios however the time is shared. */
   readonly #orders: Partial<Record<Way, number>> = {};
 
@@ -75,8 +68,6 @@ export class Explorer {
     this.#orders[way] = (this.#orders[way] ?? 0) + 1;
     const seed = `${random.seed}/${way}/${this.#orders[way]}`;
     if (way === 'recovery' || way === 'fast' || way === 'full' || way === 'talks') return { draw: way, seed };
-    const swept = way === 'sweep' ? this.#nextSwept() : undefined;
-    if (swept !== undefined) return { replay: encodeShortScenario(swept) };
     if (way === 'trim') return { replay: encodeShortScenario(this.#nextTrimmed()) };
     const parent = corpus.pick(random);
     return { mutate: parent.text, focus: this.#focusOf(parent), other: corpus.pick(random).text, seed };
@@ -93,7 +84,7 @@ export class Explorer {
   /** One of the steps for which the scenario is kept. */
   #focusOf(run: Explored): number {
     const useful = this.#profitsOf(run).flatMap((profit, at) => (profit > 0 ? at : []));
-    return useful.length > 0 ? this.#random.pick(useful) : Math.max(0, run.points.length - 1);
+    return useful.length > 0 ? this.#random.pick(useful) : Math.max(0, run.readings.length - 2);
   }
 
   #nextTrimmed(): ShortScenario {
@@ -101,16 +92,6 @@ export class Explorer {
     const dearest = this.corpus.kept.reduce((one, other) => (hopeOf(other) > hopeOf(one) ? other : one));
     this.#trims.set(dearest, (this.#trims.get(dearest) ?? 0) + 1);
     return trimmed(decodeShortScenario(dearest.text), this.#profitsOf(dearest), this.#random);
-  }
-
-  #nextSwept(): ShortScenario | undefined {
-    const next = this.#sweep.next();
-    if (next.done !== true) return next.value;
-    const run = this.corpus.pick(this.#random);
-    const [{ text, cost, points }, step] = [run, this.#focusOf(run)];
-    if (cost <= SWEPT_COST_MAX && points[step] <= SWEPT_POINTS_MAX)
-      this.#sweep = everyMishap({ scenario: decodeShortScenario(text), points }, step);
-    return undefined;
   }
 
   #holds(run: Explored): boolean {

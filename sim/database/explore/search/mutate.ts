@@ -153,13 +153,3 @@ export function playMutation(
       else yield* step(new StepDraws(harness, random, setup.nodes === 1 ? 'fast' : 'full', parent.steps));
   });
 }
-
-/** Each mishap at each packet and sync of one step. The steps after the next are dropped, so that their traffic heals nothing. */
-export function* everyMishap(
-  { scenario, points }: Pick<Played, 'scenario' | 'points'>,
-  step: number,
-): Generator<ShortScenario> {
-  for (let after = 0; after < points[step]; after++)
-    for (const mishap of MISHAPS)
-      yield { ...scenario, steps: scenario.steps.slice(0, step + 2).toSpliced(step, 0, { mishap, after }) };
-}

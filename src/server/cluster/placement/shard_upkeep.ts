@@ -17,7 +17,7 @@ import type { HostedGroup } from '../groups/hosted_group.ts';
 import type { Shard } from '../shards/shard.ts';
 import { call, type Task } from '../shards/shard_calls.ts';
 import type { ShardContext } from '../shards/shard_context.ts';
-import { coordinatorOf, repeatDecision } from '../transactions/cross_shard.ts';
+import { coordinatorOf, processOf, repeatDecision } from '../transactions/cross_shard.ts';
 
 /** Each pulse checks at most this many sessions, of one shard. */
 const SESSIONS_MAX = size('shard-checked-sessions', 256, 2);
@@ -129,7 +129,7 @@ export class ShardUpkeep {
     known: ReadonlyMap<string, number>,
     nowMs: number,
   ): void {
-    const { map, calls, options, peers } = this.#shards;
+    const { map, calls, options, peers, gossip } = this.#shards;
     const { electionTimeoutMs } = options.timing ?? DEFAULT_TIMING;
     const whenDue = (txn: string, afterMs: number, task: () => Task<void>): void => {
       const name = `${shard.first} ${txn}`;
@@ -151,7 +151,12 @@ export class ShardUpkeep {
           : !peers.watch.isSending(coordinator, electionTimeoutMs));
       const followerMs = patienceMs + FOLLOWER_TIMEOUTS * electionTimeoutMs;
       const leaderMs = isLost ? 0 : patienceMs;
-      whenDue(txn, shard.isLeader ? leaderMs : followerMs, () => inquire(shard, map.learn(home), txn, epoch));
+      const waitMs = gossip.hasEnded(coordinator, processOf(txn))
+        ? 0
+        : shard.isLeader
+          ? leaderMs
+          : followerMs;
+      whenDue(txn, waitMs, () => inquire(shard, map.learn(home), txn, epoch));
     }
     const decisionMs = DECISION_TIMEOUTS * electionTimeoutMs;
     for (const [txn, decision] of shard.isLeader ? decisions : [])

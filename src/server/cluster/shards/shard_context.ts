@@ -16,8 +16,11 @@ export interface ShardContext {
   readonly calls: ShardCalls;
   readonly settings: ShardSettings;
   readonly sessions: SessionProofs;
-  /** The zone of each node that has sent a pulse. */
-  readonly gossip: { readonly zones: ReadonlyMap<NodeId, string> };
+  readonly gossip: {
+    /** The zone of each node that has sent a pulse. */
+    readonly zones: ReadonlyMap<NodeId, string>;
+    hasEnded(node: NodeId, process: number): boolean;
+  };
   /** The node is shutting down, so no group can count on it. */
   readonly isDraining: boolean;
   /** The members of the cluster. */

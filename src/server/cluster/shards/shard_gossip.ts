@@ -41,14 +41,28 @@ export class ShardGossip {
   /** The shards whose leader has had a turn since their last report. */
   readonly #stirred = new Set<Shard>();
   #pulses = 0;
-  /** See `Pulse.process`. This node draws its own when it first needs it. */
-  readonly #processes = new Map<NodeId, number>();
+  #process: number | null = null;
+  /** Each peer's latest `Pulse.process`, and the one before. */
+  readonly #processes = new Map<NodeId, { readonly latest: number; readonly ended: number | undefined }>();
 
   constructor(shards: ShardContext) {
     this.#shards = shards;
     shards.peers.bus.on(ShardMessage.Pulse, (from, message) => this.#onPulse(from, decodePulse(message)));
     this.zones.set(shards.options.id, shards.options.zone ?? '');
     this.catchingUp.add(shards.options.id);
+  }
+
+  /** See `Pulse.process`. */
+  get process(): number {
+    this.#process ??= this.#shards.options.random.below(2 ** 32);
+    return this.#process;
+  }
+
+  /** Whether the node is known to have started again since. */
+  hasEnded(node: NodeId, process: number): boolean {
+    return node === this.#shards.options.id
+      ? process !== this.process
+      : process === this.#processes.get(node)?.ended;
   }
 
   onTurn(shard: Shard): void {
@@ -86,8 +100,7 @@ export class ShardGossip {
     const { map, peers, options } = this.#shards;
     for (const shard of this.#stirred) this.#update(shard);
     this.#stirred.clear();
-    const process = this.#processes.get(options.id) ?? options.random.below(2 ** 32);
-    this.#processes.set(options.id, process);
+    const { process } = this;
     const pulseOf = (shards: Iterable<Shard>): unknown[] => {
       const reports = [...shards].flatMap(({ report }) => (report?.leader === options.id ? [report] : []));
       const isCatchingUp = this.catchingUp.has(options.id);
@@ -118,8 +131,9 @@ export class ShardGossip {
     this.hasUsers ||= hasUsers;
     if (isCatchingUp === true) this.catchingUp.add(from);
     else this.catchingUp.delete(from);
-    if (this.#processes.get(from) !== process) {
-      this.#processes.set(from, process);
+    const earlier = this.#processes.get(from)?.latest;
+    if (earlier !== process) {
+      this.#processes.set(from, { latest: process, ended: earlier });
       for (const { report } of map.all)
         if (report?.leader === from) this.#take({ ...report, state: 'retired' });
     }

@@ -103,6 +103,7 @@ export class CrossShard {
   readonly #options: NodeOptions;
   readonly #map: ShardMap;
   readonly #calls: ShardCalls;
+  readonly #process: () => number;
   #name = '';
   #attempts = 0;
   /**
@@ -111,7 +112,9 @@ export class CrossShard {
    */
   readonly #finished = new Map<Shard, string[]>();
 
-  constructor(options: NodeOptions, map: ShardMap, calls: ShardCalls) {
+  /** @param process Returns this node's `Pulse.process`. */
+  constructor(options: NodeOptions, map: ShardMap, calls: ShardCalls, process: () => number) {
+    this.#process = process;
     this.#options = options;
     this.#map = map;
     this.#calls = calls;
@@ -200,9 +203,7 @@ export class CrossShard {
     busy: Shard | null,
   ): Attempt {
     const { id, random } = this.#options;
-    this.#name ||= [id, random.below(2 ** 32), random.below(2 ** 32)]
-      .map((part) => part.toString(36))
-      .join('.');
+    this.#name ||= [id, this.#process(), random.below(2 ** 32)].map((part) => part.toString(36)).join('.');
     return {
       txn: `${this.#name}.${(this.#attempts++).toString(36)}${priorityMark(requester, number)}`,
       number,
@@ -370,6 +371,11 @@ export class CrossShard {
 /** A transaction's id begins with that of its coordinator. */
 export function coordinatorOf(txn: string): NodeId {
   return Number.parseInt(txn, 36);
+}
+
+/** The coordinator's `Pulse.process` follows it. */
+export function processOf(txn: string): number {
+  return Number.parseInt(txn.split('.')[1], 36);
 }
 
 type Round = Map<Shard, Extract<Result, { type: 'transaction' }>>;
