@@ -21,6 +21,16 @@ function lastIndex(rig: ShardRig): number {
 }
 
 describe('a blocked client', () => {
+  it('stops waiting when memory is too short to read on, since its end would go unseen', () => {
+    const rig = new ShardRig(1);
+    Object.defineProperty(rig.machine(1).node?.internals.clients.memory, 'bytesMax', { value: 400_000 });
+    const waiter = block(rig, 1, 'BLPOP q 0');
+    waiter.send(...Array(30).fill(`SET k ${'v'.repeat(5000)}`));
+    expect(`${soon(rig, waiter)}`).toMatch(/overloaded: .* follow a blocking one/);
+    expect([rig.client().ask('RPUSH q a'), rig.client().ask('LLEN q')]).toEqual([1, 1]);
+    expect(waiter.poll()).toBe('OK');
+  });
+
   it('is served first come, first served, and costs one log entry for each element', () => {
     const rig = new ShardRig(3);
     const node = (rig.leader() % 3) + 1;

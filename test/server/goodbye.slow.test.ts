@@ -4,6 +4,7 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import type { RequestBatch } from '../../src/kv/operations/request_batch.ts';
 import { errorResult, type Result } from '../../src/kv/requests/result.ts';
+import { ReadRequests } from '../../src/server/peers/last_read.ts';
 import { keyIn, ShardRig } from '../shards/rig.ts';
 import { loneFrontends } from './lone_frontends.ts';
 import { ServerRig, type TestClient } from './rig.ts';
@@ -79,6 +80,12 @@ describe('a leader that shuts down gracefully', () => {
     stop(stopping);
     rig.run(STOP_MS);
     expect(clients.map((client) => client.take())).toEqual([':3\r\n', ':2\r\n']);
+  });
+
+  it('counts the very request that it read last', () => {
+    const read = new ReadRequests();
+    expect([5, 6, 6].map((id) => read.note(1, id))).toEqual([true, true, false]);
+    expect(read.last).toEqual(new Map([[1, 6]]));
   });
 
   it('lets forwarded writes take effect once when its final goodbye frame is lost', () => {

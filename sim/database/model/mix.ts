@@ -106,7 +106,10 @@ export class Episodes {
     const [{ rows, keys, episodeRequests }, random] = [this.#mix, this.#random];
     if (episodeRequests === 0 || this.#left-- > 0) return;
     const all = [...new Set(rows)];
-    const { family } = random.pick(all.filter((row) => keys.has(row.family)));
+    const keyed = all.filter((row) => keys.has(row.family));
+    // During an upgrade, a family may have no command left.
+    if (keyed.length === 0) return;
+    const { family } = random.pick(keyed);
     const own = keys.get(family) ?? [];
     // Such as the commands that rename keys, scan them or publish.
     const keyless = [...new Set(all.map((row) => row.family))].filter((other) => !keys.has(other));

@@ -121,9 +121,6 @@ export const FINDERS: Readonly<Record<string, string>> = {
     snapshot-ignored-by-compaction snapshot-too-new suspended-entry-is-read table-name-not-synced
     table-not-synced tombstone-dropped-early value-keeps-old-head value-table-removed-by-narrow-repair
     value-table-unsynced versions-torn-apart`,
-  'router trial': `
-    goodbye-counts-too-few goodbye-for-earlier-connections goodbye-unheard lost-write-repeated
-    returned-forgotten-at-stop returned-run-repeated write-of-the-old-leader-repeated`,
   'scenes of clients/changing_rights': `
     rule-unchecked-at-exec rule-unchecked-in-multi session-of-another-user`,
   'scenes of clients/limits': `

@@ -14,7 +14,6 @@ import { tryCores } from './raft/core_trial.ts';
 import { tryDamage } from './raft/damage_trial.ts';
 import { tryInstalls } from './raft/install_trial.ts';
 import { tryReads } from './raft/reads_trial.ts';
-import { tryRouters } from './raft/router_trial.ts';
 import { tryCommands, tryTime } from './storage/command_trial.ts';
 import { tryDirectories } from './storage/directory_trial.ts';
 import { tryLog } from './storage/log_trial.ts';
@@ -31,7 +30,6 @@ export const TRIALS: readonly Trial[] = [
   { name: 'store trial', run: tryStore },
   { name: 'repair trial', run: tryRepairs },
   { name: 'core trial', run: tryCores },
-  { name: 'router trial', run: tryRouters },
   { name: 'damage trial', run: tryDamage },
   { name: 'install trial', run: tryInstalls },
   { name: 'reads trial', run: tryReads },

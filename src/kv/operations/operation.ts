@@ -66,6 +66,8 @@ export interface ScanContext {
 export interface ScanSources {
   /** The store keys on which its result depends, besides the definitions of indexes. */
   readonly ranges: readonly Required<KeyRange>[];
+  /** Any recent state of these keys will do, once no transaction is about to write one. */
+  readonly needsNoInstant?: true;
   /** Whether the derived indexes still serve that state. They wait for the search until `release`. */
   isIntact(): boolean;
   release(): void;

@@ -85,19 +85,24 @@ export const SEARCH_PIN_OPERATIONS: readonly Operation[] = [
 /** Whether the store keys of the ranges are certainly as they were at `since`, and no transaction is about to write one. */
 export function isUnchangedIn(
   store: StoreView,
-  { shard, nextDueMs, nowMs }: MachineState,
+  state: MachineState,
   journal: Pick<Journal, 'mayHaveChangedIn'>,
   ranges: readonly Required<KeyRange>[],
   since: number,
 ): boolean {
+  const { nextDueMs, nowMs } = state;
   // The journal shows a transaction only once it has finished here, and an expiry only after the sweep.
-  if (shard === null || mayWriteAnywhere(shard)) return false;
+  if (!isUnlockedIn(state, ranges)) return false;
   return ranges.every(
     (range) =>
-      !mayWriteIn(shard, range) &&
       !journal.mayHaveChangedIn(range, since) &&
       (nextDueMs > nowMs || !mayHaveExpiredIn(store, range, nextDueMs, nowMs)),
   );
+}
+
+/** Whether no transaction is about to write a store key of the ranges. Its client may have its answer already. */
+export function isUnlockedIn({ shard }: MachineState, ranges: readonly Required<KeyRange>[]): boolean {
+  return shard !== null && !mayWriteAnywhere(shard) && !ranges.some((range) => mayWriteIn(shard, range));
 }
 
 /** Whether the expiry index has an entry of the range between the two times. True also if it has too many others to tell. */

@@ -8,15 +8,23 @@
  */
 import { toError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { BackPressure, UNREAD_BYTES_MAX } from './back_pressure.ts';
 import type { ClientMemory, MemoryHolder } from './client_memory.ts';
 import type { ConnectionState } from './connection_state.ts';
 import type { Reader } from './read_admission.ts';
 
+const NO_ROOM_TO_WAIT = errorResult(
+  'overloaded',
+  'overloaded: the memory for clients is too short for the commands that follow a blocking one (memory-bytes)',
+);
+
 export interface LoopedSession extends MemoryHolder, Reader {
   readonly isOpen: boolean;
   /** A blocking command waits for its key. */
   readonly isBlocked: boolean;
+  /** Ends that wait with this answer, unless an attempt in flight finds something. */
+  unblock(answer: Result): void;
   /** Starts the next batch, which may end at once. Returns false if the input has none. */
   step(): boolean;
   afterSteps?(): void;
@@ -113,10 +121,15 @@ export class CommandLoop {
       const mayRead = this.#hasPermit() || session.isBusy;
       // The end of a blocked client's connection comes after its backlog. If nobody read that far, a dead client would take an element.
       wanted = mayRead && (!hasBacklog || (session.isBlocked && memory.hasSpare)) ? 'read' : 'pause';
+      if (wanted === 'pause' && session.isBlocked) this.#options.clock.later(this.#endUnwatchedWait);
     }
     if (wanted === 'read' && this.isPaused) session.onResume?.();
     this.#backPressure.set(wanted);
   }
+
+  readonly #endUnwatchedWait = (): void => {
+    if (this.isPaused) this.#session.unblock(NO_ROOM_TO_WAIT);
+  };
 
   #hasPermit(): boolean {
     return this.#isLastTurn || this.#options.memory.readers.admits(this.#session);

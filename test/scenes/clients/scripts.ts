@@ -7,13 +7,13 @@
  */
 
 import { describeAnswer, refused } from '../../../sim/database/spec/answer.ts';
-import { drawLuaCalls, FAILING_SCRIPTS } from '../../../sim/database/spec/lua.ts';
 import type { Caller } from '../../../sim/database/trials/cluster/caller.ts';
 import type { ClusterRun } from '../../../sim/database/trials/cluster/cluster_run.ts';
 import { drawMaybes } from '../../../sim/database/trials/cluster/cluster_run.ts';
 import type { SimRandom } from '../../../sim/env/random.ts';
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
 import { type LuaRunner, SAME_THREAD } from '../../../src/script/lua_runner.ts';
+import { drawLuaCalls, FAILING_SCRIPTS } from '../rigs/lua_calls.ts';
 import { clusterScene } from '../rigs/scene.ts';
 
 const COUNT = [

@@ -25,7 +25,6 @@ import {
 } from '../../../sim/database/model/commands/stream_content.ts';
 import { TimedFields, type Value } from '../../../sim/database/model/database.ts';
 import { compactString } from '../../../sim/database/model/rdb/packing.ts';
-import { isSoundDump } from '../../../sim/database/model/rdb/stream_check.ts';
 import { payloadOf, rdbFileOf, rdbValuesOf } from '../../../sim/database/model/rdb/values.ts';
 import {
   bytesOf,
@@ -41,6 +40,7 @@ import { VALUE_WRITERS } from '../../../src/kinds/rdb/value_writers.ts';
 import { type Case, expectAll } from '../rigs/cases.ts';
 import { scene } from '../rigs/scene.ts';
 import { inScratchDatabase } from '../rigs/scratch.ts';
+import { isSoundDump } from '../rigs/stream_dumps.ts';
 import { cellsOf } from '../rigs/tables.ts';
 
 const KEY = 'moved \xff';

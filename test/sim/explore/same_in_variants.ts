@@ -4,11 +4,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { playShortScenario } from '../../../sim/database/explore/run/short_run.ts';
 import { encodeShortScenario } from '../../../sim/database/explore/scenario_file.ts';
-import {
-  type Pipeline,
-  scenarioOfVariant,
-  VARIANTS,
-} from '../../../sim/database/explore/variants/variants.ts';
+import { type Pipeline, scenarioOfVariant, VARIANTS } from './variants.ts';
 
 /** The pipelines must get the replies of a plain node in each variant. A failing scenario is saved, to be shrunk. */
 export function expectSameInVariants(pipelines: readonly Pipeline[], variants = VARIANTS): void {

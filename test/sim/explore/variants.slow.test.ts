@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { playShortScenario } from '../../../sim/database/explore/run/short_run.ts';
 import { shrinkShortScenario } from '../../../sim/database/explore/search/smaller.ts';
-import { drawSteadyPipelines } from '../../../sim/database/explore/variants/steady_pipelines.ts';
-import { scenarioOfVariant, VARIANTS } from '../../../sim/database/explore/variants/variants.ts';
 import { FAMILIES } from '../../../sim/database/model/table.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { IS_LONG } from '../../long.ts';
 import { expectSameInVariants } from './same_in_variants.ts';
+import { drawSteadyPipelines } from './steady_pipelines.ts';
+import { scenarioOfVariant, VARIANTS } from './variants.ts';
 
 const PIPELINES = 30;
 const TURNS = 5;

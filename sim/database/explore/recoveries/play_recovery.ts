@@ -25,7 +25,14 @@ const AFTERMATH_MS = 10;
 /** A fault may hide what a recovery leaves behind. */
 const UNINTERRUPTED_PERMILLE = 200;
 /** A lone request is cheap enough for the corpus to keep. */
-const DRAWN_SUBJECTS: readonly (readonly Subject[])[] = [[CROWD], RECOVERIES, RECOVERIES, REQUESTS, REQUESTS, REQUESTS];
+const DRAWN_SUBJECTS: readonly (readonly Subject[])[] = [
+  [CROWD],
+  RECOVERIES,
+  RECOVERIES,
+  REQUESTS,
+  REQUESTS,
+  REQUESTS,
+];
 /** A fault ends soon, or when the calls that it has hit are due. */
 const BEFORE_HEALING_MS = [100, 2500, 2500];
 /** Most links are back after this time. */

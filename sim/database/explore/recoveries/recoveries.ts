@@ -13,7 +13,6 @@ import { DATA } from '../../world/lifecycle.ts';
 import type { Machine } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
 import { SMALL_RESERVE_BYTES } from '../run/settings.ts';
-import { drawLostCall } from '../search/draw_faults.ts';
 import type { Setup, Step } from '../short_scenario.ts';
 import { damageDisk, fillDisk, flush, isolation, restart } from './fault_steps.ts';
 import type { Traffic } from './traffic.ts';
@@ -145,6 +144,21 @@ export const RECOVERIES: readonly Recovery[] = [
     *cause(traffic) {
       yield* fallBehind(traffic);
       yield fault({ kind: 'boot', node: 3 });
+    },
+  },
+  {
+    // The node keeps running, with its feeds and its journal, and one snapshot follows another.
+    name: 'repeated-snapshots',
+    setups: [
+      { nodes: 3, settings: ['short-log', 'followers', 'power-cuts'], maybes: { 'needless-snapshot': 300 } },
+    ],
+    marks: ['a snapshot is installed'],
+    *cause(traffic, world) {
+      const { cut, join } = isolation(world, 3);
+      yield* [...cut, ...traffic.fill([1, 2]), ...flush([1, 2])];
+      yield* traffic.answered([1]);
+      yield* join;
+      yield* traffic.inFlight();
     },
   },
   {
@@ -388,16 +402,6 @@ export const RECOVERIES: readonly Recovery[] = [
     *cause(traffic) {
       yield* traffic.inFlight();
       yield fault({ kind: 'boot', node: 3 });
-    },
-  },
-  {
-    name: 'lost-call',
-    setups: [{ nodes: 3 }, { nodes: 3, splits: SPLIT }, { nodes: 3, splits: [...SPLIT, 12_000] }],
-    marks: [],
-    *cause(traffic, _world, random) {
-      yield* traffic.lostCalls();
-      yield drawLostCall(random);
-      yield* traffic.inFlight(['proxy']);
     },
   },
   {

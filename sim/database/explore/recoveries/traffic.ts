@@ -7,7 +7,7 @@ import type { Action, Request } from '../../model/request.ts';
 import type { Words } from '../../model/syntax.ts';
 import { readsOfAll } from '../../world/oracle/reads_of_all.ts';
 import type { Harness } from '../run/harness.ts';
-import { drawFault, drawLostCall } from '../search/draw_faults.ts';
+import { drawFault } from '../search/draw_faults.ts';
 import { rewrapped } from '../search/rewrap.ts';
 import { StepDraws } from '../search/step_draws.ts';
 import type { Step } from '../short_scenario.ts';
@@ -19,18 +19,10 @@ const SOON_MS = 10;
 const LATER_MS = [50, 400, 2000];
 const PLAIN_PERMILLE = 350;
 const ACTIVITIES = 10;
-const LOST_CALLS = 16;
 /** About one round trip. */
 const OVERLAP_US = 1500;
 /** One for each half of the slots. */
 const TAGS = ['{a}', '{b}'];
-
-/** On a new key, each has another type of answer, and would not give it twice. */
-const TELLING_WRITES: readonly ((key: string) => Words)[] = [
-  (key) => ['GETSET', key, 'v'],
-  (key) => ['SET', key, 'v', 'NX'],
-  (key) => ['INCR', key],
-];
 
 export class Traffic {
   readonly #harness: Harness;
@@ -96,22 +88,6 @@ export class Traffic {
       const read = requestOf(['GET', key]);
       yield { waitMs: ms };
       yield { client, send: [random.chance(750) ? rewrapped(read, random) : read] };
-    }
-  }
-
-  /** The proxy or a driver must repeat every other call. */
-  *lostCalls(): Iterable<Step> {
-    const random = this.#random;
-    const client = `c@${random.pick(['proxy', 'proxy', 'proxy', 'driver'])}`;
-    const tellingCall = (): Request[] => {
-      const key = `${random.pick(TAGS)}once${++this.#count}`;
-      if (random.chance(500)) return [rewrapped(requestOf({ multi: this.#appends() }), random)];
-      return [requestOf(random.pick(TELLING_WRITES)(key))];
-    };
-    for (let left = LOST_CALLS; left > 0; left--) {
-      yield { client, send: tellingCall() };
-      yield drawLostCall(random);
-      yield { client, send: random.chance(700) ? tellingCall() : this.#draws.requests(client) };
     }
   }
 

@@ -105,7 +105,11 @@ export class Mishaps {
     else if (delayUs !== undefined) {
       if (mishap === 'late fin') link.hangUp();
       if (mishap === 'overdue, then silence') {
-        this.#state.world.scheduler.after(SLOW_US, () => this.#dying.set(channel, channel.size));
+        // What is sent at about the same time still arrives, unless the faults have healed by then.
+        this.#dying.set(channel, Number.POSITIVE_INFINITY);
+        this.#state.world.scheduler.after(SLOW_US, () => {
+          if (this.#dying.has(channel)) this.#dying.set(channel, channel.size);
+        });
         // The packets that are to be lost must not arrive as a part of this one.
         this.#state.world.network.setFaults({ mergePermille: 0 });
       }

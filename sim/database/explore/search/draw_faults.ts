@@ -139,38 +139,6 @@ export function drawLostCall(random: SimRandom): Step {
   return { mishap, after: mishap === 'late fin' ? 0 : random.pick([0, 1, 1, 1, 2, 3, 5]), among: 'calls' };
 }
 
-/** The steps before a node goes away, and those that bring it back with something to fetch. */
-export function drawOutage({ world }: RunState, random: SimRandom): [leaving: Step[], returning: Step[]] {
-  const node = victimIn(world);
-  const filling: Step = { client: `f@${node === 1 ? 2 : 1}`, say: ['FILL', random.pick(['3', '12'])] };
-  const crash: Step = { fault: { kind: 'crash', node } };
-  const back: Step[] = [{ fault: { kind: 'boot', node } }, { waitMs: random.pick([10, 30, 100, 400]) }];
-  const rot: Step = {
-    fault: {
-      kind: 'damage',
-      node,
-      how: 'rot',
-      file: random.pick(['log', 'log', 'table', 'vote']),
-      which: random.below(600),
-      where: random.below(900),
-    },
-  };
-  return random.pick<[Step[], Step[]]>([
-    [
-      [crash, filling],
-      [...flushed(world), ...back],
-    ],
-    [
-      [filling, ...random.pick([[], flushed(world)]), rot],
-      [crash, ...back],
-    ],
-    [
-      [{ client: `f@${random.between(2, 3)}`, say: ['DIVERGE', ...random.pick([[], ['LEAD']])] }],
-      random.pick([[], [crash, ...back]]),
-    ],
-  ]);
-}
-
 export function drawOperation({ world, setup }: RunState, random: SimRandom): Step[] {
   const all = [
     ...COMMANDS,

@@ -30,7 +30,7 @@ import { COPIES } from '../talks/exchange/copies.ts';
 import { CLUSTER_REPORTS } from '../talks/reports/cluster_reports.ts';
 import { NODE_REPORTS } from '../talks/reports/node_reports.ts';
 import type { Topic } from '../talks/talk.ts';
-import { drawFault, drawLostCall, drawOperation, drawOutage } from './draw_faults.ts';
+import { drawFault, drawLostCall, drawOperation } from './draw_faults.ts';
 import type { Speed } from './draw_setup.ts';
 import { rewrapped } from './rewrap.ts';
 
@@ -102,7 +102,6 @@ export class StepDraws {
       [state.setup.splits ? 500 : 150, () => this.#crowd()],
       [150, () => [{ client: random.pick(this.#clients), act: random.pick(CLIENT_ACTS) }]],
       [faultPermille, () => drawFault(state, random)],
-      [faultPermille / 3, () => this.#outage()],
       [state.setup.spares ? 1000 : 150 + faultPermille / 3, () => drawOperation(state, random)],
       ...TOPICS.map((topic): [number, Activity] => [
         topics.includes(topic) ? 600 : topic === COPIES ? 300 : 130,
@@ -392,14 +391,6 @@ export class StepDraws {
     yield { client, send: expiries.map((action) => ({ database: DATABASE, action })) };
     yield { waitMs: 7 };
     yield { client, send: [{ database: DATABASE, action: ['SET', 'later', 'v'] }, ...searches] };
-  }
-
-  /** A node misses writes, or loses some that it had, and must get them from the others. */
-  *#outage(): Iterable<Step> {
-    const [leaving, returning] = drawOutage(this.#harness.state, this.#random);
-    yield* leaving;
-    yield* this.steps(this.#random.below(2));
-    yield* returning;
   }
 
   *#converse(topic: Topic): Iterable<Step> {

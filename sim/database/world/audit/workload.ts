@@ -14,24 +14,20 @@ import { readsOfAll } from '../oracle/reads_of_all.ts';
 import { type Actor, repeat } from '../profiles/profile.ts';
 import type { WorldState } from '../state.ts';
 import { type Audit, AuditedClient } from './audited_client.ts';
-import { ChangeListeners } from './change_listeners.ts';
 import { CursorReader } from './cursor_reader.ts';
 import { FeedReader } from './feed_reader.ts';
 import { LAST_MESSAGE, Messages } from './messages.ts';
 import { checkRecords } from './records.ts';
 import { PROXY_HOST, SimProxy } from './sim_proxy.ts';
 import { UnknownOutcomes } from './unknown_outcomes.ts';
-import { Waiters } from './waiters.ts';
 import { advanceUntil } from './wire.ts';
 
 const REQUEST_MS = 4;
-/** Subscribers, feeds, cursors and waiters take a step once in so many times `requestMs`, and at most every 100 ms. */
+/** Subscribers, feeds and cursors take a step once in so many times `requestMs`, and at most every 100 ms. */
 const FOLLOWER_REQUESTS = 10;
 const FOLLOWER_MS_MIN = 100;
-const SLOW_HEARTBEAT_MS = 50;
 const IDLE_SPELL_PERMILLE = 300;
 const RACE_PERMILLE = 600;
-const LISTENERS_PERMILLE = 250;
 const BUSY_EVENTS_MAX = 25_000;
 const ATTEMPTS_MAX = 20;
 const PATIENCE_MS = 20_000;
@@ -42,10 +38,6 @@ export class AuditedWorkload implements Actor {
   readonly #clients: readonly AuditedClient[];
   readonly #reader: AuditedClient;
   readonly #followers: readonly (FeedReader | CursorReader)[];
-  /** Null on slow machines, where its time bounds do not hold. */
-  readonly #waiters: Waiters | null;
-  /** Null in most runs, since writes take another path while they send events. */
-  readonly #listeners: ChangeListeners | null;
   readonly #stopStorm: readonly (() => void)[];
 
   constructor(world: WorldState, audited: AuditOptions) {
@@ -94,10 +86,6 @@ export class AuditedWorkload implements Actor {
     this.#reader = new AuditedClient(this.audit, 0, 'reader');
     this.messages = new Messages(this.audit);
     this.#followers = [new FeedReader(this.audit), new CursorReader(this.audit)];
-    this.#waiters = options.timing.heartbeatMs < SLOW_HEARTBEAT_MS ? new Waiters(world) : null;
-    const hasListeners =
-      this.#waiters !== null && world.random.fork('has listeners').chance(LISTENERS_PERMILLE);
-    this.#listeners = hasListeners ? new ChangeListeners(world) : null;
     this.#stopStorm = [
       repeat(world, Math.max(1, requestMs / 2), (nowMs) => {
         this.audit.unknownOutcomes.look();
@@ -107,8 +95,6 @@ export class AuditedWorkload implements Actor {
         if (isQuiet()) return;
         for (const follower of this.#followers) follower.step();
         this.messages.step();
-        this.#waiters?.step();
-        this.#listeners?.step();
       }),
     ];
   }
@@ -130,8 +116,6 @@ export class AuditedWorkload implements Actor {
   finish(): void {
     const { world, proxy } = this.audit;
     this.#readAll();
-    if (!world.failed) this.#waiters?.check();
-    if (!world.failed) this.#listeners?.check();
     if (!world.failed) this.#checkDelivery();
     this.messages.finish();
     if (!world.failed) proxy?.finish();

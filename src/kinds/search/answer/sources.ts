@@ -15,15 +15,15 @@ export const NO_SOURCES: ScanSources = { ranges: [], isIntact: () => true, relea
 /** Each range costs a pass through the journal. More are checked as one, with the keys between them. */
 const RANGES_MAX = 4;
 
-/** The counts of FT.INFO need no instant, so a program that polls them holds up no writer. */
+/** The counts of FT.INFO need no instant, so a program that polls them holds up no writer of one shard. */
 export function sourcesOfSearch(reading: Reading, read: RequestOf<'search'>): ScanSources {
   const parsed = parsedIfValid(read);
-  if (parsed === null || parsed.is === 'list' || parsed.is === 'info' || parsed.is === 'explain')
-    return NO_SOURCES;
+  if (parsed === null || parsed.is === 'list' || parsed.is === 'explain') return NO_SOURCES;
   const name = 'options' in parsed ? parsed.options.selection.index : parsed.index;
   const index = findIndex(reading.keys.state.catalogue, read.bucket, name);
   if (index === undefined) return NO_SOURCES;
-  return sourcesOf(reading, coveredRanges(index), readsGraphs(read) ? index.graphs : []);
+  const sources = sourcesOf(reading, coveredRanges(index), readsGraphs(read) ? index.graphs : []);
+  return parsed.is === 'info' ? { ...sources, needsNoInstant: true } : sources;
 }
 
 /** Whether the search may ask the graph of a vector field. */

@@ -57,11 +57,13 @@ export function* scanIndex(reading: Reading, read: Read): Steps<Result> {
   );
 }
 
-/** Only a search depends on the documents: the counts of VINDEX INFO need no instant. */
+/** The counts of VINDEX INFO need no instant. */
 export function sourcesOfScan(reading: Reading, read: IndexScan): ScanSources {
   const indexes = vectorIndexes(reading.keys.state.catalogue);
-  const index = read.type === 'index-search' ? indexes.find(({ name }) => name === read.index) : undefined;
-  return index === undefined ? NO_SOURCES : sourcesOf(reading, coveredRanges(index), [index.id]);
+  const index = read.type === 'index-list' ? undefined : indexes.find(({ name }) => name === read.index);
+  if (index === undefined) return NO_SOURCES;
+  if (read.type === 'index-search') return sourcesOf(reading, coveredRanges(index), [index.id]);
+  return { ...sourcesOf(reading, coveredRanges(index), []), needsNoInstant: true };
 }
 
 /**

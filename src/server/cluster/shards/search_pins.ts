@@ -11,7 +11,7 @@ import type { BatchDone } from '../../../kv/operations/request_batch.ts';
 import type { Read, RequestOf, StaleTerms } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import { type OnPin, PinnedStore } from '../../../kv/shard/pinned_store.ts';
-import { isUnchangedIn } from '../../../kv/shard/scan_check.ts';
+import { isUnchangedIn, isUnlockedIn } from '../../../kv/shard/scan_check.ts';
 import type { OpenAnswers } from '../../../replica/open_answers.ts';
 import type { HostedGroup } from '../groups/hosted_group.ts';
 
@@ -98,10 +98,13 @@ export class SearchPins {
     };
     try {
       sources = operationOf(read).sources?.(reading, read);
+      const ranges = sources?.ranges ?? [];
       const isOfInstant =
         lock === undefined
           ? !journal.mayHaveRedefined(since) &&
-            isUnchangedIn(store, state, journal, sources?.ranges ?? [], since)
+            (sources?.needsNoInstant
+              ? isUnlockedIn(state, ranges)
+              : isUnchangedIn(store, state, journal, ranges, since))
           : shard?.intents.has(lock) === true;
       if (isOfInstant && sources !== undefined) {
         const source = this.#answers.add(

@@ -2,8 +2,8 @@
  * A relayed command that waits: a blocking command, or a feed. The proxy may repeat it at another node while this one still waits.
  *
  * So each attempt of a pop is a **trial** in the call's lane: one that finds something fixes the lane's answer, and later ones
- * get that. A repeated call that times out closes the lane, or an earlier attempt could still take an element for nobody.
- * A wait may time out early (see `BlockedClient.wrap`), so its caller goes by its own clock.
+ * get that. A repeat does not wait: it closes the lane, and times out at once unless the lane has an element. Otherwise the
+ * earlier attempt could take one, and nothing would wake the repeat. So the caller goes by its own clock, and makes a new call.
  */
 
 import { sometimes } from '../../../base/rare.ts';
@@ -19,6 +19,7 @@ import type { Requester } from '../../cluster/routing/router_job.ts';
 import type { Waits } from '../../features/blocking/index.ts';
 import { anchorResultOf } from './relay_input.ts';
 
+const TIMED_OUT: Result = { type: 'nothing' };
 const ENDED = errorResult('unavailable', 'the wait was ended');
 const RIGHTS_CHANGED = errorResult('unavailable', 'the user was changed during the wait');
 const BAD_ANCHOR = errorResult('invalid', 'the anchor is not that of this command');
@@ -59,7 +60,7 @@ export class RelayWait {
 
   start(): void {
     const { request, place, isRepeated, isAllowed, done } = this.#options;
-    const { waits, clock } = this.#parts;
+    const { waits } = this.#parts;
     if (request.type === 'feed') {
       waits.feedWaits.start(request, {
         client: this.#client,
@@ -69,13 +70,8 @@ export class RelayWait {
       });
     } else if (!isPoint(request)) this.#route(request, (result) => done(result, false));
     else if (place === null || !isPointWrite(request)) this.#anchorAndBlock(request);
-    else if (!isRepeated) this.#block(request);
-    else {
-      // An earlier attempt may have taken an element, and left nothing that would end a wait.
-      this.#route(trialOf(request, place), (result) =>
-        isEmptyAnswer(result) ? clock.later(() => this.#block(request)) : done(result, false),
-      );
-    }
+    else if (isRepeated) this.#close(request, place);
+    else this.#block(request);
   }
 
   end(): void {
@@ -100,7 +96,7 @@ export class RelayWait {
   }
 
   #block(request: Point): void {
-    const { place, isRepeated, isAllowed, done } = this.#options;
+    const { place, isAllowed, done } = this.#options;
     if (this.#hasGivenUp()) {
       done(ENDED, false);
       return;
@@ -110,21 +106,17 @@ export class RelayWait {
     this.#parts.waits.blocked.start(request, waitMs, {
       client: this.#client,
       hasGivenUp: this.#hasGivenUp,
-      ...(place && write && { wrap: () => trialOf(write, place) }),
+      ...(place && write && { wrap: () => ({ type: 'lane-write', ...place, write, isTrial: true }) }),
       refusal: () => (isAllowed() ? null : RIGHTS_CHANGED),
-      done: (result) => {
-        if (!isEmptyAnswer(result)) done(result, false);
-        else if (place === null || write === null || !isRepeated) done(result, true);
-        else this.#parts.clock.later(() => this.#close(write, place, result));
-      },
+      done: (result) => done(result, isEmptyAnswer(result)),
     });
   }
 
-  #close(write: PointWrite, place: InLane, timedOut: Result): void {
+  #close(write: PointWrite, place: InLane): void {
+    const { done } = this.#options;
     sometimes('a repeated pop closes its lane');
-    this.#client.wait.onProgress(this.#parts.clock.monotonicMs());
     this.#route({ type: 'lane-write', ...place, write }, (result) =>
-      isEmptyAnswer(result) ? this.#options.done(timedOut, true) : this.#options.done(result, false),
+      isEmptyAnswer(result) ? done(TIMED_OUT, true) : done(result, false),
     );
   }
 
@@ -147,8 +139,4 @@ export class RelayWait {
     };
     this.#client.route([request], ([result]) => done(result), requester);
   }
-}
-
-function trialOf(write: PointWrite, place: InLane): Request {
-  return { type: 'lane-write', ...place, write, isTrial: true };
 }

@@ -129,6 +129,10 @@ export class Session implements ConnectionHandler, LoopedSession {
     return this.#parts.waits.blocked.isBlocked(this.#client);
   }
 
+  unblock(answer: Result): void {
+    this.#parts.waits.blocked.unblock(this.#client, answer);
+  }
+
   get isStranger(): boolean {
     return this.#client.rights === null;
   }

@@ -1,7 +1,7 @@
 /** Redis relies on parts of a dumped stream that the product's reader skips: counts, the first id, and the lengths by which it walks backwards. */
 
-import { firstIdOf, SEQUENCES, type Stream } from '../commands/stream_content.ts';
-import { backLengthOf, littleEndian, longLengthOf } from './packing.ts';
+import { firstIdOf, SEQUENCES, type Stream } from '../../../sim/database/model/commands/stream_content.ts';
+import { backLengthOf, littleEndian, longLengthOf } from '../../../sim/database/model/rdb/packing.ts';
 
 export function isSoundDump(payload: string, stream: Stream): boolean {
   const bytes = Buffer.from(payload, 'latin1');

@@ -4,13 +4,12 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { SimRandom } from '../../../env/random.ts';
-import type { Family } from '../../model/command.ts';
-import { VECTORS } from '../../model/commands/vectors.ts';
-import { Draft, type Moment, type Records, type Stored } from '../../model/database.ts';
-import { execute } from '../../model/execute.ts';
-import { Generator } from '../../model/generator.ts';
-import { describe } from '../../model/reply.ts';
+import type { Family } from '../../../sim/database/model/command.ts';
+import { VECTORS } from '../../../sim/database/model/commands/vectors.ts';
+import { Draft, type Moment, type Records, type Stored } from '../../../sim/database/model/database.ts';
+import { execute } from '../../../sim/database/model/execute.ts';
+import { Generator } from '../../../sim/database/model/generator.ts';
+import { describe } from '../../../sim/database/model/reply.ts';
 import {
   type Action,
   commandsIn,
@@ -19,10 +18,11 @@ import {
   keysIn,
   type Request,
   wireOf,
-} from '../../model/request.ts';
-import type { Words } from '../../model/syntax.ts';
-import { dumpOf } from '../../model/table.ts';
-import { slotOfKey } from '../../world/oracle/timeline.ts';
+} from '../../../sim/database/model/request.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
+import { dumpOf } from '../../../sim/database/model/table.ts';
+import { slotOfKey } from '../../../sim/database/world/oracle/timeline.ts';
+import type { SimRandom } from '../../../sim/env/random.ts';
 import type { Pipeline } from './variants.ts';
 
 /** The simulated clocks lie between these, so it is certain whether an absolute time that is drawn near one has passed. */

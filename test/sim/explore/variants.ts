@@ -3,12 +3,12 @@
  * steps, so they need no model and no expected answers.
  */
 
-import { SLOTS } from '../../../../src/codec/slots.ts';
-import type { Words } from '../../model/syntax.ts';
-import { tryToParse } from '../../model/table.ts';
-import { slotOfKey } from '../../world/oracle/timeline.ts';
-import { restart } from '../recoveries/fault_steps.ts';
-import type { Setup, ShortScenario, Step } from '../short_scenario.ts';
+import { restart } from '../../../sim/database/explore/recoveries/fault_steps.ts';
+import type { Setup, ShortScenario, Step } from '../../../sim/database/explore/short_scenario.ts';
+import type { Words } from '../../../sim/database/model/syntax.ts';
+import { tryToParse } from '../../../sim/database/model/table.ts';
+import { slotOfKey } from '../../../sim/database/world/oracle/timeline.ts';
+import { SLOTS } from '../../../src/codec/slots.ts';
 
 export type Pipeline = readonly Words[];
 

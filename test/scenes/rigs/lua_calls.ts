@@ -1,6 +1,7 @@
 /** Draws Lua expressions and whole scripts, each with the result that Redis gives. */
-import type { SimRandom } from '../../env/random.ts';
-import type { Answer } from './answer.ts';
+
+import type { Answer } from '../../../sim/database/spec/answer.ts';
+import type { SimRandom } from '../../../sim/env/random.ts';
 
 export type LuaCall = readonly [expression: string, answer: Answer];
 
