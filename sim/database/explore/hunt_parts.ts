@@ -18,10 +18,10 @@ const REPLAYED_AT_ONCE = 8;
 const PARTS_OF_A_SEED = 16;
 /** Each part has one recovery, and they take turns. */
 const RECOVERY_PARTS_OF_A_SEED = 3 * RECOVERIES.length;
-const RECOVERIES_AT_ONCE = 3;
+const RECOVERIES_AT_ONCE = 2;
 /** Each part has one fault, and they take turns. */
 const REQUEST_PARTS_OF_A_SEED = 3 * INTERRUPTIONS.length;
-const REQUEST_ROUNDS = 4;
+const REQUEST_ROUNDS = 3;
 const PART = /^(corpus|short scenarios|recoveries|requests) (\d+)$/;
 
 /** With a file's name after it, this names the part that plays its scenes. */
@@ -35,7 +35,7 @@ function corpus(): readonly string[] {
 }
 
 /**
- * All parts of a seed, in the order of a blind hunt. The kinds of parts take turns, so that a hunt's first round, of about 100 s, meets
+ * All parts of a seed, in the order of a blind hunt. The kinds of parts take turns, so that a hunt's first round, of about a minute, meets
  * every command, every recovery and every fault. The corpus has its best scenarios first.
  */
 export function partsWithShortOnes(seed: number): string[] {
@@ -44,11 +44,11 @@ export function partsWithShortOnes(seed: number): string[] {
   const worlds = partsOf(String(seed)).filter((part) => !TRIAL_PARTS.includes(part));
   // Each with the number of its parts in a round.
   const kinds: [string[], number][] = [
-    [TRIAL_PARTS, 2 * TRIAL_PARTS.length],
+    [TRIAL_PARTS, TRIAL_PARTS.length],
     [named('requests', REQUEST_PARTS_OF_A_SEED), INTERRUPTIONS.length],
     [named('recoveries', RECOVERY_PARTS_OF_A_SEED), RECOVERIES.length],
-    [named('corpus', seed === 1 ? Math.ceil(corpus().length / REPLAYED_AT_ONCE) : 0), 12],
-    [named('short scenarios', PARTS_OF_A_SEED), 3],
+    [named('corpus', seed === 1 ? Math.ceil(corpus().length / REPLAYED_AT_ONCE) : 0), 28],
+    [named('short scenarios', PARTS_OF_A_SEED), 1],
     [worlds, 2],
   ];
   return kinds

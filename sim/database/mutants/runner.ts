@@ -11,7 +11,7 @@
 
 import { toError } from '../../../src/base/errors.ts';
 import { bundle, planting, readSource, type SourceChange } from '../../cli/compile.ts';
-import { isShortPart, partsWithShortOnes, sceneParts } from '../explore/hunt_parts.ts';
+import { partsWithShortOnes, sceneParts } from '../explore/hunt_parts.ts';
 import { SCENES_FOLDER } from '../explore/scene_files.ts';
 import { plantIn } from '../model_check/planting.ts';
 import { GENERAL_WORLD, partsOf } from '../world/parts.ts';
@@ -258,7 +258,7 @@ export class Hunter {
     if (limits.shrinkSeconds !== null) return parts;
     // The hunt of an unknown bug cannot know which parts are cheap.
     if (limits.isBlind) return parts;
-    return parts.sort((a, b) => Number(isShortPart(b.name)) - Number(isShortPart(a.name)) || a.ms - b.ms);
+    return parts.sort((a, b) => a.ms - b.ms);
   }
 
   /** Lends an idle thread, or a new one. Without planted bugs it runs the program with switches. */

@@ -9,6 +9,7 @@
 import { size } from '../../../base/sizes.ts';
 import { SCAN_LOCK_MARK } from '../../../kv/operations/scanned_keys.ts';
 import type { Result } from '../../../kv/requests/result.ts';
+import { DEFAULT_TIMING } from '../../../raft/core.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from '../../options/node_options.ts';
 import { Alarm, type ShardCalls, type Task } from '../shards/shard_calls.ts';
 import type { ShardMap } from '../shards/shard_map.ts';
@@ -76,17 +77,20 @@ export class ScanLocks {
   }
 
   *#serve(): Task<void> {
-    const { clock } = this.#parts.options;
+    const { clock, timing = DEFAULT_TIMING } = this.#parts.options;
     this.#isServing = true;
     while (this.#waiters.length > 0) {
       yield { pauseMs: Math.max(0, Math.ceil(this.#restsUntilMs - clock.monotonicMs())) };
       const startMs = clock.monotonicMs();
       let locked = yield* this.#lock('at once');
       if (locked === AGAIN) locked = yield* this.#lock('in order');
-      if ('txn' in locked) yield* this.#share(locked, clock.monotonicMs() - startMs);
+      const lockingMs = clock.monotonicMs() - startMs;
+      if ('txn' in locked) yield* this.#share(locked, lockingMs);
       else this.#wake(locked);
       const nowMs = clock.monotonicMs();
-      this.#restsUntilMs = nowMs + Math.min(REST_FACTOR * (nowMs - startMs), this.#answerMs);
+      // A longer wait was for an election. Resting for that would make a failover four times as long for scans.
+      const neededMs = nowMs - startMs - Math.max(0, lockingMs - timing.electionTimeoutMs);
+      this.#restsUntilMs = nowMs + Math.min(REST_FACTOR * neededMs, this.#answerMs);
     }
     this.#isServing = false;
   }
