@@ -42,20 +42,19 @@ export const CLIENT_ACTS = ['leave', 'half-close', 'stall', 'read'] as const;
  * one. With `late fin` the connection's client sees it break at once, and the packet still arrives, long after the client has
  * repeated it.
  *
- * `all overdue` hits all links between nodes, and `all overdue, then silence` those on which a call of the proxy or a driver is
- * in flight.
+ * `all overdue` hits all links between nodes, and `callers silence` those from the proxy and the drivers to the receiver.
  */
 export const MISHAPS = [
   'late',
   'overdue',
   'all overdue',
   'overdue, then silence',
-  'all overdue, then silence',
   'slow',
   'fin',
   'late fin',
   'reset',
   'silence',
+  'callers silence',
   'sender crashes',
   'receiver crashes',
   'receiver restarts',

@@ -90,9 +90,9 @@ export class Channel {
     return this.#pieces.first?.bytes ?? NO_BYTES;
   }
 
-  /** The number of packets in flight. */
-  get size(): number {
-    return this.#pieces.size;
+  /** Nothing is in flight. */
+  get isEmpty(): boolean {
+    return this.#pieces.size === 0;
   }
 
   /** It is neither blocked nor cut. */

@@ -94,8 +94,8 @@ export class Link implements ChannelEnds, EndpointOwner {
     const { number, fromHost, toHost } = this.#parts;
     const [client, server] = [this.client, this.#server];
     if (server === null || client.isClosed === server.isClosed || this.#isReset) return null;
-    if (client.isClosed) return this.#forward.size === 0 ? { number, holder: toHost, peer: fromHost } : null;
-    return this.#backward.size === 0 ? { number, holder: fromHost, peer: toHost } : null;
+    if (client.isClosed) return this.#forward.isEmpty ? { number, holder: toHost, peer: fromHost } : null;
+    return this.#backward.isEmpty ? { number, holder: fromHost, peer: toHost } : null;
   }
 
   joins(hostA: string, hostB: string): boolean {

@@ -56,10 +56,10 @@ export class Leftovers {
 
   /** Call it while the proxy still runs, since its end would hide what it has left at the nodes. */
   awaitTables(): void {
-    const { state } = this.#harness;
+    const { state, obstacles } = this.#harness;
     // A node keeps a long answer until it lapses, if the message that names or closes it was lost between nodes.
     // That takes minutes, which would cost more than twenty runs.
-    const mayLapse = [...state.pastFaults].some((fault) => fault !== CLIENT_LINK) || state.world.crashes > 0;
+    const mayLapse = obstacles.haveHitNodes || state.world.crashes > 0;
     this.#await(RECOVERY_MS, ({ node }) => countsOf(node && heldBy(node, mayLapse ? answersOf(node) : 0)));
   }
 

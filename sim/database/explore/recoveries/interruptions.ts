@@ -19,8 +19,6 @@ export interface Interruption {
   readonly name: string;
   /** Hits the packet or sync itself. */
   readonly mishap?: Mishap;
-  /** Drawn runs strike this early (`byRarity`), since it needs requests that are still on their way. */
-  readonly weightMax?: number;
   readonly steps?: (moment: Moment) => Iterable<Step>;
 }
 
@@ -44,12 +42,12 @@ export const ANY_FAULT: Interruption = {
 
 export const INTERRUPTIONS: readonly Interruption[] = [
   { name: 'lost', mishap: 'silence' },
+  { name: 'callers-lost', mishap: 'callers silence' },
   { name: 'late', mishap: 'late' },
   { name: 'repeated', mishap: 'overdue' },
   { name: 'all-repeated', mishap: 'all overdue' },
   { name: 'repeated-elsewhere', mishap: 'late fin' },
   { name: 'last-words', mishap: 'overdue, then silence' },
-  { name: 'all-last-words', mishap: 'all overdue, then silence', weightMax: 8 },
   { name: 'reset', mishap: 'reset' },
   { name: 'closed', mishap: 'fin' },
   { name: 'crash', steps: ({ node }) => [{ fault: { kind: 'crash', node } }] },

@@ -39,9 +39,9 @@ const BEFORE_HEALING_MS = [100, 2500, 2500];
 const RETRY_MS = 1000;
 const PAIR_PERMILLE = 250;
 /** About how much the points of a subject weigh together, see `byRarity`. */
-const RECOVERY_WEIGHTS = [15, 30, 45];
-const CROWD_WEIGHTS = [30, 50, 50];
-const REQUEST_WEIGHTS = [8, 16, 24];
+const RECOVERY_WEIGHTS = [12, 24, 36];
+const CROWD_WEIGHTS = [25, 42];
+const REQUEST_WEIGHTS = [12, 22];
 /** A fault that has not found its point strikes at this one. */
 const POINTS_MAX = 700;
 
@@ -159,7 +159,7 @@ export function playDrawn(
   const strike = (
     interruption = random.pick([...INTERRUPTIONS, ANY_FAULT, ANY_FAULT, ANY_FAULT]),
   ): Strike => ({
-    pointNumber: byRarity(random.below(interruption.weightMax ?? random.pick(weights))),
+    pointNumber: byRarity(random.below(random.pick(weights))),
     interruption,
   });
   const strikes = Array.from({ length: isRequest ? rounds : 1 }, () =>

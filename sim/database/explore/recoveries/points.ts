@@ -42,5 +42,6 @@ function kindsOf(point: Point | null): Iterable<string> {
   if (point === null) return [];
   const { packet } = point;
   if (!packet?.sender) return [packet?.route.replaceAll(/\w*@|\d/g, '') ?? 'sync'];
-  return new Set(new PeerStream('peer-answering').push(packet.bytes).map(({ name }) => name.split(' ')[0]));
+  const labels = new PeerStream('peer-answering').push(packet.bytes);
+  return new Set(labels.map(({ name }) => (PERIODIC.test(name) ? 'periodic' : name.split(' ')[0])));
 }

@@ -1,6 +1,5 @@
 /** Draws the steps of one kind of request at one entrance. Commands come from the model's table, so a new one joins by itself. */
 
-import type { Link } from '../../../env/network/link.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import { DATABASES, type Trait } from '../../model/command.ts';
 import { CHANNELS } from '../../model/commands/messages.ts';
@@ -9,7 +8,6 @@ import { hasAny, keysOfFamily } from '../../model/mix.ts';
 import type { Action, Request, Script } from '../../model/request.ts';
 import type { Words } from '../../model/syntax.ts';
 import { FAMILIES, parse, type Row, TABLE } from '../../model/table.ts';
-import type { World } from '../../world/world.ts';
 import type { Harness } from '../run/harness.ts';
 import type { Step } from '../short_scenario.ts';
 
@@ -28,8 +26,8 @@ const ROWS_OF_FAMILIES = FAMILIES.filter(({ type }) => type !== null)
   .filter((rows) => new Set(rows.map(({ access }) => access)).size === 2);
 const POPS = TABLE.filter((row) => hasAny(row, ['blocks']) && row.family.type !== 'stream');
 const FIRST_WRITES = 8;
-const LATE_PAUSE_MS = 100;
-const LATE_PAUSES_MAX = 15;
+/** The proxy has left a silent node by then. */
+const REPEATED_MS = 1200;
 const LIST_ITEMS = 16;
 /** So many keys of this length are more than a shard lists at once. */
 const LISTED_KEYS = 12;
@@ -50,7 +48,6 @@ const sharedOfRun = (): { value?: Shared } => ({});
 
 export class RequestDraws {
   readonly #random: SimRandom;
-  readonly #world: World;
   readonly #shared: Shared;
   readonly #way: string;
   /** The key of its pops. */
@@ -68,7 +65,6 @@ export class RequestDraws {
       shared.value = { rows, keys: keysOfFamily(family, 2), generator, connected: new Set(), count: 0 };
     }
     this.#random = random;
-    this.#world = harness.state.world;
     this.#shared = shared.value;
     this.#way = way;
     this.#queue = `${kind}-${++shared.value.count}`;
@@ -150,12 +146,9 @@ export class RequestDraws {
     return this.#sendAt(way, [this.#drawnPop()]);
   }
 
-  /** A call that is held up on its way to a node may arrive after its repeat has ended. */
-  *awaitLateCalls(): Iterable<Step> {
-    const isLate = ({ client, channels: [forward] }: Link): boolean =>
-      !client.localHost.startsWith('node') && !forward.isFree && forward.size > 0;
-    for (let pauses = 0; pauses < LATE_PAUSES_MAX && this.#world.network.links.some(isLate); pauses++)
-      yield { waitMs: LATE_PAUSE_MS };
+  /** A wait outlasts a fault, so its element may come before or after its call is repeated. */
+  pause(): Step {
+    return { waitMs: this.#random.pick([0, REPEATED_MS]) };
   }
 
   wake(): Step {
@@ -187,7 +180,7 @@ export class RequestDraws {
 
   #drawnPop(): Words {
     const fixed: Record<string, string> = {
-      timeout: this.#random.pick(['0', '1']),
+      timeout: this.#random.pick(['0', '0', '1']),
       destination: `done-${this.#queue}`,
     };
     this.#pop ??= parse(

@@ -76,10 +76,8 @@ const KINDS: readonly Kind[] = [
   {
     name: 'pop-waits',
     steps: (draws) => [draws.wait()],
-    *after(draws) {
-      yield* draws.awaitLateCalls();
-      yield* [draws.wait('3'), draws.wait('2'), draws.wake(), draws.wake()];
-    },
+    // A second element would free the first from a waiter that sits on it.
+    after: (draws) => [draws.pause(), draws.wait('3'), draws.wait('2'), draws.wake()],
   },
   {
     name: 'pop-wakes',

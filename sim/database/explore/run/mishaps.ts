@@ -21,7 +21,6 @@ const DELAYS_US: Partial<Record<Mishap, number>> = {
 };
 const RESTART_US = 2000;
 const CALL_ROUTE = /(proxy|driver)>node|^node\d>.*(proxy|driver)/;
-const CALL_TO_NODE = /(proxy|driver)>node/;
 const SYNC = /^(node\d) sync(-directory)?$/;
 
 type MishapStep = Extract<Step, { mishap: Mishap }>;
@@ -78,8 +77,8 @@ export class Mishaps {
     this.#state.onPoint(point);
     const mishap = this.#dueAt(this.points++);
     if (mishap === 'all overdue') this.#hitAll('overdue', (channel) => pointOf(channel)?.packet?.sender);
-    else if (mishap === 'all overdue, then silence')
-      this.#hitAll('overdue, then silence', ({ route, size }) => size > 0 && CALL_TO_NODE.test(route));
+    else if (mishap === 'callers silence')
+      this.#hitAll('silence', ({ route }) => CALL_ROUTE.test(route) && route.endsWith(`>node${point?.node}`));
     else if (mishap !== undefined) hit(mishap);
   }
 
@@ -105,11 +104,7 @@ export class Mishaps {
     else if (delayUs !== undefined) {
       if (mishap === 'late fin') link.hangUp();
       if (mishap === 'overdue, then silence') {
-        // What is sent at about the same time still arrives, unless the faults have healed by then.
-        this.#dying.set(channel, Number.POSITIVE_INFINITY);
-        this.#state.world.scheduler.after(SLOW_US, () => {
-          if (this.#dying.has(channel)) this.#dying.set(channel, channel.size);
-        });
+        this.#dying.set(channel, 1);
         // The packets that are to be lost must not arrive as a part of this one.
         this.#state.world.network.setFaults({ mergePermille: 0 });
       }
@@ -141,7 +136,7 @@ export class Mishaps {
     const { world } = this.#state;
     world.inject({ kind: mishap === 'receiver pauses' ? 'pause' : 'crash', node });
     if (mishap === 'receiver pauses')
-      world.scheduler.after(LATE_US, () => world.inject({ kind: 'resume', node }));
+      world.scheduler.after(OVERDUE_US, () => world.inject({ kind: 'resume', node }));
     if (mishap === 'receiver restarts')
       world.scheduler.after(RESTART_US, () => world.inject({ kind: 'boot', node }));
   }

@@ -23,7 +23,7 @@ export const RECOVERY_MS = 40_000;
 /** The kind of a fault that hits a connection from outside the cluster. */
 export const CLIENT_LINK = 'client link';
 
-/** These end by themselves within a second. */
+/** These end by themselves after about a second. */
 const BRIEF_FAULTS = /^(late|overdue|slow|fin|late fin|reset|receiver restarts|receiver pauses)$/;
 /** Each fault may cost a call a second or two. */
 const FAULTS_OF_A_CALL_MAX = 3;
