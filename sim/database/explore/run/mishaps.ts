@@ -36,6 +36,8 @@ export class Mishaps {
   /** So many more of their packets arrive. */
   readonly #dying = new Map<Channel, number>();
   readonly #silenced: Link[] = [];
+  /** So many packets, syncs or nodes are held up. */
+  #delays = 0;
 
   constructor(state: RunState) {
     const { network, trace } = state.world;
@@ -65,10 +67,11 @@ export class Mishaps {
     this.#armed.push({ step, from: step.among === 'calls' ? this.#calls : this.points });
   }
 
-  /** The ends of a silent connection give up now, as TCP does in the end. */
+  /** Waits for the delays to end. The ends of a silent connection then give up, as TCP does in the end. */
   heal(): void {
     this.#state.isArmed = false;
     this.#armed = [];
+    this.#state.runUntil(OVERDUE_US / 1000, () => this.#delays === 0);
     this.#dying.clear();
     for (const link of this.#silenced.splice(0)) link.reset();
   }
@@ -109,7 +112,7 @@ export class Mishaps {
         this.#state.world.network.setFaults({ mergePermille: 0 });
       }
       channel.block();
-      this.#state.world.scheduler.after(delayUs, () => channel.unblock());
+      this.#endAfter(delayUs, () => channel.unblock());
     } else if (mishap === 'silence') {
       for (const one of link.channels) one.cut();
       this.#silenced.push(link);
@@ -126,17 +129,25 @@ export class Mishaps {
     if (mishap === 'slow') disk.delayNextSync(SLOW_US);
     else if (mishap in DELAYS_US || mishap === 'silence') {
       disk.setSickness({ of: 'any', delayUs: Number.POSITIVE_INFINITY });
-      if (mishap !== 'silence') world.scheduler.after(DELAYS_US[mishap] ?? 0, () => disk.setSickness(null));
+      if (mishap !== 'silence') this.#endAfter(DELAYS_US[mishap] ?? 0, () => disk.setSickness(null));
     } else if (mishap === 'sender crashes')
       world.scheduler.soon(() => world.inject({ kind: 'kill', node: nodeOf(host) }));
     else world.scheduler.soon(() => this.#hitNode(mishap, nodeOf(host)));
+  }
+
+  #endAfter(delayUs: number, end: () => void): void {
+    this.#delays++;
+    this.#state.world.scheduler.after(delayUs, () => {
+      this.#delays--;
+      end();
+    });
   }
 
   #hitNode(mishap: Mishap, node: number): void {
     const { world } = this.#state;
     world.inject({ kind: mishap === 'receiver pauses' ? 'pause' : 'crash', node });
     if (mishap === 'receiver pauses')
-      world.scheduler.after(OVERDUE_US, () => world.inject({ kind: 'resume', node }));
+      this.#endAfter(OVERDUE_US, () => world.inject({ kind: 'resume', node }));
     if (mishap === 'receiver restarts')
       world.scheduler.after(RESTART_US, () => world.inject({ kind: 'boot', node }));
   }
