@@ -7,7 +7,7 @@ import { SLOTS } from '../../../src/codec/slots.ts';
 import { commandsIn } from '../model/request.ts';
 import { parse } from '../model/table.ts';
 import { faultProblem } from '../world/faults/fault_shape.ts';
-import { DISTURBING_MAYBES, HARMLESS_MAYBES, SETTINGS } from './run/settings.ts';
+import { MAYBES, SETTINGS } from './run/settings.ts';
 import {
   CLIENT_ACTS,
   CLIENT_NAME,
@@ -95,7 +95,7 @@ function checkSetup({
     );
   for (const [name, permille] of Object.entries(maybes))
     expect(
-      [...HARMLESS_MAYBES, ...DISTURBING_MAYBES].includes(name) && isCount(permille),
+      MAYBES.includes(name) && isCount(permille),
       `\`setup.maybes\`: ${name} is not a rare path with a chance`,
     );
   expect(

@@ -7,6 +7,7 @@
  *     [Read, id, number, bytes]    [Piece, id, number, items or null, isLast]    [Touch, id]    [Close, id]
  */
 
+import { maybe } from '../../base/rare.ts';
 import type { Piece } from '../../kv/reads/long_answer.ts';
 import { decodeList, decodeNumber } from '../../kv/requests/field_codecs.ts';
 import type { PieceSource } from '../../kv/requests/result.ts';
@@ -81,8 +82,10 @@ export class PieceExchange {
         },
       });
       this.#fetches.set(id, cancel);
+      if (maybe('early-piece-repeat')) this.#bus.send(node, [MessageType.PieceRead, id, number, bytes]);
     };
     if (node === this.#self) this.answers.read(id, number, bytes, done);
+    else if (patience === 'while-linked' && number === 1 && maybe('given-up-holder')) done(null);
     else ask(0);
   }
 

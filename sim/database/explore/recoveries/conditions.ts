@@ -66,7 +66,10 @@ export const CONDITIONS: readonly Condition[] = [
     permille: 250,
     setup: (setup, random) => ({
       ...setup,
-      maybes: Object.fromEntries(HARMLESS_MAYBES.map((name) => [name, random.pick([0, 0, 100, 500])])),
+      maybes: {
+        ...Object.fromEntries(HARMLESS_MAYBES.map((name) => [name, random.pick([0, 0, 100, 500])])),
+        ...setup.maybes,
+      },
     }),
   },
   {

@@ -17,7 +17,14 @@ const ENTRANCES = { follower: '2', proxy: 'proxy', driver: 'driver', leader: '1'
 const SMALL = {
   settings: ['merged-packets'],
   tiny: ['answer-piece', 'listed-keys', 'unreported-cost'],
-  maybes: { 'short-append': 500, 'short-slice': 800, 'relayed-in-pieces': 800, 'forwarded-read': 600 },
+  maybes: {
+    'short-append': 500,
+    'short-slice': 800,
+    'relayed-in-pieces': 800,
+    'forwarded-read': 600,
+    'early-piece-repeat': 100,
+    'given-up-holder': 60,
+  },
 };
 const WHOLE: Setup = { nodes: 3, ...SMALL };
 /** A new leader may then have only the first entries of a batch. */

@@ -17,7 +17,7 @@ import { type Reports, reportsOf } from '../checks/reports.ts';
 import { beginAfter, restoreFromBackup } from './data_directories.ts';
 import type { Harness } from './harness.ts';
 import { Mishaps } from './mishaps.ts';
-import { HARMLESS_MAYBES, hasSetting, nodeOptionsOf, settingsOf } from './settings.ts';
+import { DISTURBING_MAYBES, hasSetting, nodeOptionsOf, settingsOf } from './settings.ts';
 import { RECOVERY_MS, type RunState } from './state.ts';
 
 const REPLICAS_MAX = 3;
@@ -86,7 +86,7 @@ export class ClusterControl {
     for (const { network = {} } of settings) world.network.setFaults(network);
     const isRough =
       settings.some(({ disturbs }) => disturbs) ||
-      Object.keys(maybes).some((name) => !HARMLESS_MAYBES.includes(name));
+      Object.keys(maybes).some((name) => DISTURBING_MAYBES.includes(name));
     if (isRough || revision !== undefined) state.onFault('setup');
     if (isLate) state.onFault('crash', [nodes]);
   }

@@ -161,6 +161,7 @@ export const HARMLESS_MAYBES = [
   'lone-round',
   'relayed-in-pieces',
   'forwarded-read',
+  'early-piece-repeat',
 ];
 export const DISTURBING_MAYBES = [
   'late-call',
@@ -174,6 +175,9 @@ export const DISTURBING_MAYBES = [
   'spurious-refusal',
   'unreached-shard',
 ];
+
+/** This one is harmless only while it is rare, so no setup draws it. */
+export const MAYBES = [...HARMLESS_MAYBES, ...DISTURBING_MAYBES, 'given-up-holder'];
 
 export function hasSetting({ settings = [] }: Setup, name: string): boolean {
   return settings.includes(name);

@@ -195,6 +195,8 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
       'slow-scan': random.pick(weights.subjects?.includes('search') ? [0, 500, 800] : [0, 0, 500]),
       'lone-round': random.fork('lone rounds').pick([0, 500, 1000]),
       'forwarded-read': random.fork('forwarded reads').pick([0, 0, 500]),
+      'early-piece-repeat': 100,
+      'given-up-holder': 60,
       'relayed-in-pieces': random.fork('relayed pieces').pick([0, 0, 500]),
       'lost-coordinator': random.fork('lost coordinators').pick([0, 50, 300]),
     },
