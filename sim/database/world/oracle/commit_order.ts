@@ -28,7 +28,7 @@ interface Part {
 }
 
 interface Transaction {
-  readonly calls: Call[];
+  readonly calls: [call: Call, chosen: string[]][];
   readonly parts: Part[];
 }
 
@@ -133,7 +133,7 @@ export class CommitOrder implements Witness {
   onCommitting(txn: string, request: object, result: object | null): void {
     const calls = this.#callsOf(request);
     if (calls !== undefined && !this.#hasFailedTogether(calls, result as Result | null))
-      this.#transactionOf(txn).calls.push(...calls);
+      this.#transactionOf(txn).calls.push(...this.#withAnswers(calls, result as Result | null));
   }
 
   onSent(frameId: number, requests: readonly object[]): void {
@@ -201,7 +201,8 @@ export class CommitOrder implements Witness {
       if (transaction === undefined || result.type !== 'list') return;
       const [flag] = result.items;
       const event = flag.type === 'flag' && flag.value ? 'onExecuted' : 'onDecided';
-      for (const call of transaction.calls) this.#listener[event](call, momentOf(transaction.parts, []));
+      for (const [call, chosen] of transaction.calls)
+        this.#listener[event](call, momentOf(transaction.parts, chosen));
     } else {
       const calls = this.#callsOf(write);
       if (calls === undefined || this.#isRepeatedInLane(write, result)) return;
@@ -217,14 +218,24 @@ export class CommitOrder implements Witness {
       const answer = ('answer' in write && write.type === 'lane-write' && write.answer) || result;
       const hasFailedGuard = answer.type === 'transaction' && answer.branch === 'failure';
       if (hasFailedGuard && 'multi' in calls[0].request.action) return;
-      const positions = this.#merged.get(calls);
-      if (positions === undefined) this.#listener.onExecuted(calls[0], momentOf([part], stringsIn(result)));
-      else if (answer.type === 'transaction')
-        for (const [at, call] of calls.entries()) {
-          const own = answer.results.slice(positions[at], positions[at + 1]);
-          this.#listener.onExecuted(call, momentOf([part], own.flatMap(stringsIn)));
-        }
+      const isMerged = this.#merged.has(calls);
+      if (isMerged && answer.type !== 'transaction') return;
+      for (const [call, chosen] of this.#withAnswers(calls, isMerged ? answer : result))
+        this.#listener.onExecuted(call, momentOf([part], chosen));
     }
+  }
+
+  /** Each call with the strings in its part of the result. */
+  #withAnswers(calls: readonly Call[], result: Result | null): [Call, string[]][] {
+    const positions = this.#merged.get(calls);
+    return calls.map((call, at) => [
+      call,
+      positions !== undefined && result?.type === 'transaction'
+        ? result.results.slice(positions[at], positions[at + 1]).flatMap(stringsIn)
+        : result === null
+          ? []
+          : stringsIn(result),
+    ]);
   }
 
   /** A proxy then sends the commands again, one by one. */
