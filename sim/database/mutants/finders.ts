@@ -39,24 +39,6 @@ export const FINDERS: Readonly<Record<string, string>> = {
     second-vote small-majority snapshot-keeps-wrong-suffix snapshot-without-configuration stale-log-vote
     superseded-is-refused transfer-never-given-up truncation-without-conflict unchecked-previous-entry
     unconfirmed-read unsynced-acknowledgement unsynced-own-copy`,
-  'corpus 13': `
-    vector-estimate-ignores-removal`,
-  'corpus 29': `
-    round-scans-locked-shards-only`,
-  'corpus 31': `
-    rule-unchecked-in-feed`,
-  'corpus 36': `
-    round-forgets-earlier-scripts script-events-lost borrowed-key-stays`,
-  'corpus 37': `
-    vector-expired-key-found request-ids-restart`,
-  'corpus 41': `
-    trim-spares-middle-spans`,
-  'corpus 49': `
-    proxy-delivers-both-copies`,
-  'corpus 54': `
-    answered-key-untracked recalled-batch-sent-again`,
-  'corpus 56': `
-    recall-forgets-predictions`,
   'damage trial': `
     damaged-copy-counted damaged-identity-forgotten damaged-middle-cut discard-and-lead-on discard-never
     discard-on-one-word durable-survives-truncation entries-over-a-find fence-keeps-the-term fenced-candidate
@@ -107,10 +89,6 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'reads trial': `
     heartbeat-for-a-proof minimum-revision-ignored proof-dated-by-its-answer proof-not-applied
     read-before-applied reads-of-a-run-without-those-before`,
-  'recoveries 9': `
-    deletes-not-digested keys-not-digested odd-by-one-vote`,
-  'recoveries 22': `
-    sleeping-leader-never-woken`,
   'repair trial': `
     block-border-skipped bloom-false-negative copy-overwritten-backwards current-before-manifest
     current-not-synced deepest-level-first file-left-open half-covered-table-deleted hint-too-new
@@ -165,10 +143,6 @@ export const FINDERS: Readonly<Record<string, string>> = {
     abandoned-intent-stays border-slot-in-both-halves decision-forgotten-early gone-client-takes-element
     members-left-by-a-split missed-split-stays-missing scan-misses-a-new-shard split-before-fork
     split-under-an-intent stale-map-trusted cut-overtaken-by-one resumed-with-an-old-cut`,
-  'short scenarios 3': `
-    search-finds-expired-keys`,
-  'short scenarios 13': `
-    search-ignores-field-expiry`,
   'steady time trial': `
     time-jumps-with-the-clock time-waits-for-the-clock`,
   'store trial': `
@@ -209,11 +183,15 @@ export const FINDERS: Readonly<Record<string, string>> = {
     suspended-entry-is-digested`,
 };
 
-/** A hunt of some minutes does not find these, so `npm run test:long` does not hunt them. */
+/** A hunt of some minutes does not find these, so `npm run test:long` does not hunt them. Tests in `test/server` catch those of a stop. */
 export const NOT_FOUND: readonly string[] = [
   'carried-writes-not-answered',
+  'goodbye-counts-too-few',
+  'goodbye-for-earlier-connections',
+  'goodbye-unheard',
   'lost-script-adopted',
   'pop-from-two-shards',
+  'returned-forgotten-at-stop',
 ];
 
 export function finderOf(bug: string): string | undefined {

@@ -3,7 +3,7 @@
  * because a warm thread is several times as fast as a new one. No source file is changed.
  *
  * A hunt of many bugs first surveys each seed without a bug. Runs are deterministic, so a part of the seed that never enters
- * a bug's function cannot find it, and is skipped. The other parts run cheapest first.
+ * a bug's function cannot find it, and is skipped. The corpus and the scenes run first, and else the cheapest parts.
  *
  * Bugs that have survived a few parts mostly survive the next, so they run together (group testing). A group that fails is
  * halved, and a bug counts as found only when it fails alone. One bug may mask another, which can only lower the score.
@@ -11,7 +11,7 @@
 
 import { toError } from '../../../src/base/errors.ts';
 import { bundle, planting, readSource, type SourceChange } from '../../cli/compile.ts';
-import { partsWithShortOnes, sceneParts } from '../explore/hunt_parts.ts';
+import { partsWithShortOnes, SCENES, sceneParts } from '../explore/hunt_parts.ts';
 import { SCENES_FOLDER } from '../explore/scene_files.ts';
 import { plantIn } from '../model_check/planting.ts';
 import { GENERAL_WORLD, partsOf } from '../world/parts.ts';
@@ -258,7 +258,9 @@ export class Hunter {
     if (limits.shrinkSeconds !== null) return parts;
     // The hunt of an unknown bug cannot know which parts are cheap.
     if (limits.isBlind) return parts;
-    return parts.sort((a, b) => a.ms - b.ms);
+    // The corpus and the scenes reach the most for their time.
+    const isKept = ({ name }: Part): number => Number(name.startsWith('corpus') || name.startsWith(SCENES));
+    return parts.sort((a, b) => isKept(b) - isKept(a) || a.ms - b.ms);
   }
 
   /** Lends an idle thread, or a new one. Without planted bugs it runs the program with switches. */
