@@ -99,7 +99,8 @@ export const JSON_PATHS: Family = {
     }),
     arithmetic('JSON.NUMINCRBY key path number', (value, by) => value + by),
     arithmetic('JSON.NUMMULTBY key path number:sign', (value, by) => value * by),
-    arithmetic('JSON.NUMPOWBY key path number:bit', (value, by) => value ** by),
+    // A power of -0.0 has no sign. That is what released log entries yield.
+    arithmetic('JSON.NUMPOWBY key path number:bit', (value, by) => (value === 0 ? 0 : value) ** by),
     changes('JSON.TOGGLE key path', 'boolean', (value: boolean, args) => [
       !value,
       isLegacy(args) ? `${!value}` : Number(!value),
