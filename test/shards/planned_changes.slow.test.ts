@@ -43,9 +43,16 @@ it.each([60, 130])('answers all commands while shards split, with syncs %i times
 
 /** Prepares a transaction of node 1 in all shards. Returns what aborts it. */
 function lockAllKeys(rig: ShardRig): () => void {
-  const { map, calls } = rig.shardsOf(1);
+  const { map, calls, gossip } = rig.shardsOf(1);
   const { first: home, epoch } = map.all[map.all.length - 1];
-  const lock = { txn: '1.slow', home, epoch, patienceMs: 20_000, waits: false, locks: null };
+  const lock = {
+    txn: `1.${gossip.process.toString(36)}`,
+    home,
+    epoch,
+    patienceMs: 20_000,
+    waits: false,
+    locks: null,
+  };
   for (const { router, end } of map.all)
     router.route([{ type: 'txn-prepare', ...lock, end, guards: [], points: [] }], () => {});
   rig.run(100);

@@ -42,6 +42,7 @@ interface Shared {
   readonly generator: Generator;
   readonly connected: Set<string>;
   count: number;
+  scripts: number;
 }
 
 const sharedOfRun = (): { value?: Shared } => ({});
@@ -62,7 +63,14 @@ export class RequestDraws {
       const rows = random.pick(ROWS_OF_FAMILIES);
       const [{ family }, { latest }] = [rows[0], harness.state.oracle];
       const generator = new Generator({ random, latest, without: APART, chosen: [family] });
-      shared.value = { rows, keys: keysOfFamily(family, 2), generator, connected: new Set(), count: 0 };
+      shared.value = {
+        rows,
+        keys: keysOfFamily(family, 2),
+        generator,
+        connected: new Set(),
+        count: 0,
+        scripts: 0,
+      };
     }
     this.#random = random;
     this.#shared = shared.value;
@@ -105,7 +113,9 @@ export class RequestDraws {
 
   script(): Script {
     const script = [this.append(), this.command('write'), this.command('read')];
-    return { script, verb: this.#random.pick(['EVAL', 'EVALSHA']), through: 'pcall', ending: 'return' };
+    const verb = this.#random.pick(['EVAL', 'EVALSHA'] as const);
+    // No client sends EVALSHA before the source is known.
+    return { script, verb: this.#shared.scripts++ === 0 ? 'EVAL' : verb, through: 'pcall', ending: 'return' };
   }
 
   transaction(): Action {
