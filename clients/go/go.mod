@@ -1,5 +1,5 @@
 module envelopedb.example/envelopedb
 
-go 1.23
+go 1.27
 
 require google.golang.org/protobuf v1.36.12

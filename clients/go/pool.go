@@ -243,11 +243,7 @@ func (p *pool) spawnLocked(work func()) bool {
 	if p.ctx.Err() != nil {
 		return false
 	}
-	p.goroutines.Add(1)
-	go func() {
-		defer p.goroutines.Done()
-		work()
-	}()
+	p.goroutines.Go(work)
 	return true
 }
 

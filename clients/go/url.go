@@ -94,7 +94,7 @@ func parseQuery(query string) (map[string]string, error) {
 	if query == "" {
 		return files, nil
 	}
-	for _, pair := range strings.Split(query, "&") {
+	for pair := range strings.SplitSeq(query, "&") {
 		name, value, _ := strings.Cut(pair, "=")
 		if name != "ca" && name != "cert" && name != "key" {
 			return nil, errors.New("it has a parameter other than ca, cert and key")

@@ -21,7 +21,7 @@ const QUERIES = 200;
 const METRICS = ['cosine', 'l2', 'ip'] as const;
 const COUNTS = [10, 100];
 
-describe.skipIf(!IS_LONG || !canRun('recall on real sentences', missingPython(11)))(
+describe.skipIf(!IS_LONG || !canRun('recall on real sentences', missingPython(14)))(
   'a set of sentence embeddings',
   () => {
     let data: DataSet;

@@ -21,7 +21,7 @@ async function linesOf(command: Command): Promise<string[]> {
   return lines;
 }
 
-describe.skipIf(!canRun('Celery and RQ', missingPython(10)))('in Python', () => {
+describe.skipIf(!canRun('Celery and RQ', missingPython()))('in Python', () => {
   let python: string;
   beforeAll(async () => {
     python = await virtualEnvironment(`${SOURCE}/requirements.txt`);

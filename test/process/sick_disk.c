@@ -11,9 +11,9 @@
 static void delay(const char *call, int fd) {
   const char *orders = getenv("SICK_DISK");
   int saved = errno, ms = 0;
-  FILE *file = orders ? fopen(orders, "r") : NULL;
+  FILE *file = orders ? fopen(orders, "r") : nullptr;
   if (file) {
-    char wanted[16], part[256], link[64], path[4096] = {0};
+    char wanted[16], part[256], link[64], path[4096] = {};
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     if (fscanf(file, "%15s %255s %d", wanted, part, &ms) != 3 || strcmp(wanted, call) != 0 ||
         readlink(link, path, sizeof path - 1) < 0 || !strstr(path, part))

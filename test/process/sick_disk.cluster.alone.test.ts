@@ -100,7 +100,7 @@ describe.runIf(canPreload)('a hung or slow disk', () => {
   beforeAll(() => {
     library = mkdtempSync(join(tmpdir(), 'envelopedb-sick-disk-'));
     const source = fileURLToPath(new URL('./sick_disk.c', import.meta.url));
-    execFileSync('cc', ['-shared', '-fPIC', '-o', `${library}/sick_disk.so`, source, '-ldl']);
+    execFileSync('cc', ['-std=c23', '-shared', '-fPIC', '-o', `${library}/sick_disk.so`, source, '-ldl']);
   });
 
   afterAll(() => rmSync(library, { recursive: true, force: true }));

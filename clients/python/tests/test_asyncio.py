@@ -72,7 +72,7 @@ def test_closing_leaves_no_task_and_no_timer(node: FakeNode) -> None:
 def test_cancelling_connect_closes_the_socket(node: FakeNode) -> None:
     async def main() -> None:
         node.greets = False
-        with pytest.raises(asyncio.TimeoutError):
+        with pytest.raises(TimeoutError):
             await asyncio.wait_for(envelopedb.connect_async(node.url), 0.05)
         assert asyncio.all_tasks() == {asyncio.current_task()}
 

@@ -94,7 +94,6 @@ def test_the_interpreter_exits_without_close(node: FakeNode) -> None:
         node.take("operation").result()
 
 
-@pytest.mark.skipif((3, 12) <= sys.version_info < (3, 12, 3), reason="these versions start no late thread")
 def test_a_thread_can_dial_after_the_main_thread_has_ended(node: FakeNode) -> None:
     with running("after_main", node):
         node.take("operation").peer.drop()

@@ -256,7 +256,7 @@ def write_of(write: Json) -> Put | Delete:
 
 
 async def scan(db: Any, ask: Json, read: Json) -> list[object]:
-    options = {one: raw(ask[one]) for one in ("prefix", "start", "end") if one in ask}
+    options: Json = {one: raw(ask[one]) for one in ("prefix", "start", "end") if one in ask}
     options |= {one: ask[one] for one in ("reverse", "limit") if one in ask}
     cursor = (db.keys if ask.get("keysOnly") else db.scan)(**options, **read)
     found: list[object] = []
@@ -306,7 +306,7 @@ async def answer(ask: Json) -> None:
         code = "CANCELLED" if cancels and IS_SYNC and error.code == "TIMEOUT" else error.code
         reply["error"] = {"code": code, "mayHaveApplied": error.may_have_applied, "message": error.message}
     except Exception as error:
-        codes: dict[type, str] = {asyncio.TimeoutError: "CANCELLED", CallbackError: "CALLBACK"}
+        codes: dict[type, str] = {TimeoutError: "CANCELLED", CallbackError: "CALLBACK"}
         code = codes.get(type(error), "AGENT")
         reply["error"] = {"code": code, "mayHaveApplied": False, "message": repr(error)}
     with output, suppress(BrokenPipeError):

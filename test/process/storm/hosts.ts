@@ -32,7 +32,15 @@ export class Hosts {
 
   async start(): Promise<void> {
     const source = fileURLToPath(new URL('../sick_disk.c', import.meta.url));
-    execFileSync('cc', ['-shared', '-fPIC', '-o', `${this.#directory}/sick_disk.so`, source, '-ldl']);
+    execFileSync('cc', [
+      '-std=c23',
+      '-shared',
+      '-fPIC',
+      '-o',
+      `${this.#directory}/sick_disk.so`,
+      source,
+      '-ldl',
+    ]);
     shell(
       'ip link set lo up; ip link add lan type bridge; ip link set lan address 02:00:00:00:00:01 up; ip address add 10.0.0.100/24 dev lan',
     );

@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _lock
 from ._collection_key import CollectionKey
@@ -34,8 +34,6 @@ from ._values import (
     to_ms,
 )
 from .v1 import envelopedb_pb2 as pb
-
-T = TypeVar("T")
 
 
 class AsyncBucket(AsyncCollections):
@@ -227,7 +225,7 @@ class AsyncBucket(AsyncCollections):
         transaction = pb.Transaction(guards=guards, success=[encode_write(one, self.name) for one in writes])
         return (await commit(self._runtime, transaction, self._runtime.deadline(timeout))).succeeded
 
-    async def transaction(
+    async def transaction[T](
         self,
         callback: Callable[[AsyncTransaction], Awaitable[T]],
         *,

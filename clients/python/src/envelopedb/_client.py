@@ -3,7 +3,7 @@
 import asyncio
 import json
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from ._bucket import AsyncBucket
 from ._connection import FEATURES
@@ -17,14 +17,12 @@ from ._values import UINT32_MAX, Consistency, Data, Duration, Entry, to_json, to
 from ._version import __version__
 from .v1 import envelopedb_pb2 as pb
 
-T = TypeVar("T")
-
 
 def unchanged(value: Any) -> Any:
     return value
 
 
-class AsyncJsonBucket(Generic[T]):
+class AsyncJsonBucket[T]:
     """A bucket whose values are JSON documents of one type. `raw` has all other calls."""
 
     def __init__(self, raw: AsyncBucket, decode: Callable[[Any], T], encode: Callable[[T], Any]) -> None:
@@ -75,7 +73,7 @@ class AsyncClient(AsyncBucket, Resource):
         """Another bucket, over the same connections."""
         return AsyncBucket(self._runtime, name or "default")
 
-    def json_bucket(
+    def json_bucket[T](
         self, name: str, *, decode: Callable[[Any], T] = unchanged, encode: Callable[[T], Any] = unchanged
     ) -> AsyncJsonBucket[T]:
         """A bucket of documents. `decode` gets what `json.loads` returns, and `encode` feeds `json.dumps`."""

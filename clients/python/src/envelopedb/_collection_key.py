@@ -6,14 +6,11 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import timedelta
 from time import monotonic
-from typing import TypeVar
 
 from ._errors import error_of
 from ._runtime import Runtime
 from ._values import Consistency, Data, Duration, read_request, to_bytes, to_ms
 from .v1 import envelopedb_pb2 as pb
-
-D = TypeVar("D", bound=Data)
 
 # A long wait is made of calls this long. They keep the session open, and a repeat prolongs only one.
 ROUND_SECONDS = 5
@@ -30,33 +27,33 @@ class Words:
         self._key = key
         self.list: list[bytes] = []
 
-    def value(self, value: Data) -> "Words":
+    def value(self, value: Data) -> Words:
         self.list.append(to_bytes(value))
         return self
 
-    def values(self, values: Iterable[Data]) -> "Words":
+    def values(self, values: Iterable[Data]) -> Words:
         self.list.extend(map(to_bytes, values))
         return self
 
     field = member = text = value
     fields = members = texts = values
 
-    def key(self) -> "Words":
+    def key(self) -> Words:
         return self.value(self._key)
 
-    def integer(self, integer: int) -> "Words":
+    def integer(self, integer: int) -> Words:
         return self.value(str(int(operator.index(integer))))
 
-    def real(self, real: float) -> "Words":
+    def real(self, real: float) -> Words:
         return self.value(repr(float(real)))
 
-    def duration(self, duration: Duration) -> "Words":
+    def duration(self, duration: Duration) -> Words:
         return self.integer(to_ms("a duration", duration) if duration else 0)
 
-    def pairs(self, pairs: Mapping[D, Data]) -> "Words":
+    def pairs[D: Data](self, pairs: Mapping[D, Data]) -> Words:
         return self.values(part for pair in pairs.items() for part in pair)
 
-    def scores(self, scores: Mapping[D, float]) -> "Words":
+    def scores[D: Data](self, scores: Mapping[D, float]) -> Words:
         for member, score in scores.items():
             self.real(score).value(member)
         return self

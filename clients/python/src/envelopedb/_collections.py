@@ -5,14 +5,11 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from typing import TypeVar
 
 from . import _replies as replies
 from ._collection_key import CollectionKey, KeyInTransaction
 from ._replies import Page, Scored, StreamEntry
 from ._values import Consistency, Data, Duration
-
-D = TypeVar("D", bound=Data)
 
 
 class AsyncHash:
@@ -53,7 +50,7 @@ class AsyncHash:
         """Sets a field. Returns whether it is new."""
         return replies.as_flag(await self._at.write(self._at.words().text("HSET").key().field(field).value(value), timeout))
 
-    async def set_many(self, entries: Mapping[D, Data], *, timeout: float | None = None) -> int:
+    async def set_many[D: Data](self, entries: Mapping[D, Data], *, timeout: float | None = None) -> int:
         """Sets several fields. Returns how many are new."""
         return replies.as_integer(await self._at.write(self._at.words().text("HSET").key().pairs(entries), timeout))
 
@@ -100,7 +97,7 @@ class AsyncHashInTransaction:
         """Sets a field. It takes effect at the commit."""
         self._at.write(self._at.words().text("HSET").key().field(field).value(value))
 
-    def set_many(self, entries: Mapping[D, Data]) -> None:
+    def set_many[D: Data](self, entries: Mapping[D, Data]) -> None:
         """Sets several fields. It takes effect at the commit."""
         self._at.write(self._at.words().text("HSET").key().pairs(entries))
 
@@ -323,7 +320,7 @@ class AsyncSortedSet:
         """Sets a member's score. Returns whether the member is new."""
         return replies.as_flag(await self._at.write(self._at.words().text("ZADD").key().real(score).member(member), timeout))
 
-    async def add_many(self, scores: Mapping[D, float], *, timeout: float | None = None) -> int:
+    async def add_many[D: Data](self, scores: Mapping[D, float], *, timeout: float | None = None) -> int:
         """Sets the scores of several members. Returns how many are new."""
         return replies.as_integer(await self._at.write(self._at.words().text("ZADD").key().scores(scores), timeout))
 
@@ -394,7 +391,7 @@ class AsyncSortedSetInTransaction:
         """Sets a member's score. It takes effect at the commit."""
         self._at.write(self._at.words().text("ZADD").key().real(score).member(member))
 
-    def add_many(self, scores: Mapping[D, float]) -> None:
+    def add_many[D: Data](self, scores: Mapping[D, float]) -> None:
         """Sets the scores of several members. It takes effect at the commit."""
         self._at.write(self._at.words().text("ZADD").key().scores(scores))
 
@@ -441,7 +438,7 @@ class AsyncStream:
         """Counts the entries."""
         return replies.as_integer(await self._at.read(self._at.words().text("XLEN").key(), consistency, timeout))
 
-    async def add(self, entries: Mapping[D, Data], *, timeout: float | None = None) -> str:
+    async def add[D: Data](self, entries: Mapping[D, Data], *, timeout: float | None = None) -> str:
         """Appends an entry with these fields. Returns its id."""
         return replies.as_text(await self._at.write(self._at.words().text("XADD").key().text("*").pairs(entries), timeout))
 
@@ -504,7 +501,7 @@ class AsyncStreamInTransaction:
         """Counts the entries."""
         return replies.as_integer(await self._at.read(self._at.words().text("XLEN").key()))
 
-    def add(self, entries: Mapping[D, Data]) -> None:
+    def add[D: Data](self, entries: Mapping[D, Data]) -> None:
         """Appends an entry with these fields. It takes effect at the commit."""
         self._at.write(self._at.words().text("XADD").key().text("*").pairs(entries))
 

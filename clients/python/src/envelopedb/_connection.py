@@ -46,7 +46,7 @@ class Connection(asyncio.BufferedProtocol):
         hello: pb.Hello,
         identity: int,
         on_map: Callable[[pb.ShardMap], None],
-        on_end: Callable[["Connection"], None],
+        on_end: Callable[[Connection], None],
     ) -> None:
         """Unless `identity` is 0, the node must have it."""
         self.node = 0

@@ -40,7 +40,7 @@ class Engine:
         self._sweeper: asyncio.TimerHandle | None = None
         self._sweep_at = inf
 
-    def begin(self, wait: "Wait") -> None:
+    def begin(self, wait: Wait) -> None:
         """Once the engine is closed, this touches only `wait`, and any thread may call it."""
         if self.is_closed:
             wait.fail("CLOSED", "the client is closed")
@@ -116,7 +116,7 @@ class Wait:
     is_done = False
     error: Error | None = None
     future: asyncio.Future[None] | None = None  # Wakes a task.
-    gate: "threading.Lock | None" = None  # Wakes a thread.
+    gate: threading.Lock | None = None  # Wakes a thread.
 
     def __init__(self, engine: Engine, deadline: float) -> None:
         self.engine = engine

@@ -2,16 +2,10 @@
 
 import functools
 from collections.abc import Callable, Coroutine
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, cast
-
-A = TypeVar("A")
-A_co = TypeVar("A_co", covariant=True)
-S = TypeVar("S")
-T = TypeVar("T")
-P = ParamSpec("P")
+from typing import Any, Concatenate, cast
 
 
-def _run(coroutine: Coroutine[Any, Any, T]) -> T:
+def _run[T](coroutine: Coroutine[Any, Any, T]) -> T:
     try:
         coroutine.send(None)
     except StopIteration as end:
@@ -21,12 +15,12 @@ def _run(coroutine: Coroutine[Any, Any, T]) -> T:
     raise RuntimeError("a Client cannot be called from its own background thread")
 
 
-class _Facade(Generic[A_co]):
-    def __init__(self, inner: A_co) -> None:
+class _Facade[A]:
+    def __init__(self, inner: A) -> None:
         self._inner = inner
 
 
-def _blocking(
+def _blocking[A, **P, T](
     method: Callable[Concatenate[A, P], Coroutine[Any, Any, T]],
 ) -> Callable[Concatenate[_Facade[A], P], T]:
     @functools.wraps(method)
@@ -36,7 +30,7 @@ def _blocking(
     return call
 
 
-def _wrapping(
+def _wrapping[A, **P, S, T](
     method: Callable[Concatenate[A, P], S], wrap: Callable[[S], T]
 ) -> Callable[Concatenate[_Facade[A], P], T]:
     @functools.wraps(method)

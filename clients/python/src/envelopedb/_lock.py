@@ -206,7 +206,7 @@ class AsyncObserver(Resource):
         for call, host in self._calls.copy().items():
             host.soon(call.fail, "CLOSED", "the observer is closed")
 
-    def __aiter__(self) -> "AsyncObserver":
+    def __aiter__(self) -> AsyncObserver:
         return self
 
     async def __anext__(self) -> bytes | None:

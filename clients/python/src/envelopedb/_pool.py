@@ -52,7 +52,7 @@ async def _resolve(address: Address) -> list[Address]:
     lookup = asyncio.get_running_loop().getaddrinfo(*address, type=socket.SOCK_STREAM)
     try:
         found = [entry[4] for entry in await asyncio.wait_for(lookup, DIAL_SECONDS)]
-    except asyncio.TimeoutError:
+    except TimeoutError:
         raise OSError(f"the name was not resolved within {DIAL_SECONDS:g} s") from None
     # An IPv6 address may have a scope.
     return [

@@ -2,12 +2,11 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Generic, NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from .v1 import envelopedb_pb2 as pb
 
-T = TypeVar("T")
-Decode: TypeAlias = Callable[[pb.Value], T]
+type Decode[T] = Callable[[pb.Value], T]
 
 
 class Scored(NamedTuple):
@@ -21,7 +20,7 @@ class StreamEntry(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Page(Generic[T]):
+class Page[T]:
     cursor: str
     """Where the next call continues."""
     items: T
@@ -70,7 +69,7 @@ def as_entry(reply: pb.Value) -> StreamEntry:
     return StreamEntry(as_text(name), as_pairs(fields))
 
 
-def as_maybe(decode: Decode[T]) -> Decode[T | None]:
+def as_maybe[T](decode: Decode[T]) -> Decode[T | None]:
     def maybe(reply: pb.Value) -> T | None:
         kind = reply.WhichOneof("kind")
         return None if kind is None or (kind == "list" and not reply.list.items) else decode(reply)
@@ -78,13 +77,13 @@ def as_maybe(decode: Decode[T]) -> Decode[T | None]:
     return maybe
 
 
-def as_list(decode: Decode[T]) -> Decode[list[T]]:
+def as_list[T](decode: Decode[T]) -> Decode[list[T]]:
     return lambda reply: [decode(item) for item in _items(reply)]
 
 
-def as_second(decode: Decode[T]) -> Decode[T]:
+def as_second[T](decode: Decode[T]) -> Decode[T]:
     return lambda reply: decode(items[1] if (items := _items(reply)) else pb.Value())
 
 
-def as_page(decode: Decode[T]) -> Decode[Page[T]]:
+def as_page[T](decode: Decode[T]) -> Decode[Page[T]]:
     return lambda reply: Page(as_text(_items(reply)[0]), decode(_items(reply)[1]))

@@ -1,23 +1,21 @@
 """What lets a client, lock, feed or scan be used with `async with`."""
 
 from collections.abc import Coroutine, Generator
-from typing import Any, Generic, TypeVar
-
-R = TypeVar("R", bound="Resource")
+from typing import Any, Self
 
 
 class Resource:
     async def close(self) -> None:
         raise NotImplementedError
 
-    async def __aenter__(self: R) -> R:
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
 
-class Opening(Coroutine[Any, Any, R], Generic[R]):
+class Opening[R: Resource](Coroutine[Any, Any, R]):
     """A coroutine that opens a resource. Await it, or use it in `async with` to close the resource too."""
 
     def __init__(self, coroutine: Coroutine[Any, Any, R]) -> None:

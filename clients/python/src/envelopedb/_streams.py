@@ -7,7 +7,7 @@ on after the last one received. A cursor is the caller's end: it takes the respo
 from collections import deque
 from collections.abc import Callable
 from math import inf
-from typing import Generic, Literal, TypeVar
+from typing import Literal
 
 from ._connection import Connection
 from ._engine import Call, Engine, Until, Wait, wake
@@ -16,8 +16,6 @@ from ._resource import Resource
 from ._runtime import Host, Runtime, deadline_after
 from ._values import Change, Message
 from .v1 import envelopedb_pb2 as pb
-
-T = TypeVar("T")
 
 _CHANGE_TYPES: dict[int, Literal["put", "delete", "drop"]] = {
     pb.CHANGE_TYPE_PUT: "put",
@@ -88,7 +86,7 @@ class _FeedStream(_Stream):
         self.finish(decode_error(error))
 
 
-class _Cursor(Resource, Generic[T]):
+class _Cursor[T](Resource):
     def __init__(self, runtime: Runtime, host: Host, stream: _Stream) -> None:
         self._runtime = runtime  # Keeps the client open.
         self._host = host
@@ -135,7 +133,7 @@ class _Cursor(Resource, Generic[T]):
         return True
 
 
-class AsyncScan(_Cursor[T]):
+class AsyncScan[T](_Cursor[T]):
     """Iterates over a range of keys. Closing it, or dropping it, stops the node's work."""
 
     def __init__(
@@ -146,7 +144,7 @@ class AsyncScan(_Cursor[T]):
         self._timeout = timeout
         self._convert = convert
 
-    def __aiter__(self) -> "AsyncScan[T]":
+    def __aiter__(self) -> AsyncScan[T]:
         return self
 
     async def __anext__(self) -> T:
@@ -180,7 +178,7 @@ class AsyncFeed(_Cursor[Change]):
             raise error_of("CLOSED", "the feed is closed")
         return change
 
-    def __aiter__(self) -> "AsyncFeed":
+    def __aiter__(self) -> AsyncFeed:
         return self
 
     async def __anext__(self) -> Change:
@@ -224,7 +222,7 @@ class AsyncSubscription(_Cursor[Message]):
             raise error_of("CLOSED", "the subscription is closed")
         return self._items.popleft()
 
-    def __aiter__(self) -> "AsyncSubscription":
+    def __aiter__(self) -> AsyncSubscription:
         return self
 
     async def __anext__(self) -> Message:
@@ -246,10 +244,9 @@ class AsyncSubscription(_Cursor[Message]):
             self._items.append(Message("gap"))
 
 
-C = TypeVar("C", AsyncFeed, AsyncSubscription)
-
-
-async def open_stream(kind: type[C], runtime: Runtime, request: pb.Request, timeout: float | None) -> C:
+async def open_stream[C: (AsyncFeed, AsyncSubscription)](
+    kind: type[C], runtime: Runtime, request: pb.Request, timeout: float | None
+) -> C:
     """Returns once the stream runs, so that it reports all that happens later."""
     deadline = runtime.deadline(timeout)
     cursor = kind(runtime, request)

@@ -2,7 +2,7 @@
 
 import inspect
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any, Self
 
 from ._bucket import AsyncBucket
 from ._client import AsyncClient, AsyncJsonBucket, open_client, unchanged
@@ -15,34 +15,30 @@ from ._sync_collections import Collections, CollectionsInTransaction
 from ._transaction import AsyncTransaction
 from ._values import Change, Consistency, Data, Duration, Entry, Message
 
-R_co = TypeVar("R_co", bound=Resource, covariant=True)
-S = TypeVar("S")
-T = TypeVar("T")
 
-
-def _next(coroutine: Coroutine[Any, Any, T]) -> T:
+def _next[T](coroutine: Coroutine[Any, Any, T]) -> T:
     try:
         return _run(coroutine)
     except StopAsyncIteration:
         raise StopIteration from None
 
 
-class _Closing(_Facade[R_co]):
+class _Closing[R: Resource](_Facade[R]):
     def close(self) -> None:
         """Does what leaving a `with` block does."""
         _run(self._inner.close())
 
-    def __enter__(self: S) -> S:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
 
-class Scan(_Closing[AsyncScan[T]]):
+class Scan[T](_Closing[AsyncScan[T]]):
     """Iterates over a range of keys. Closing it, or dropping it, stops the node's work."""
 
-    def __iter__(self) -> "Scan[T]":
+    def __iter__(self) -> Scan[T]:
         return self
 
     def __next__(self) -> T:
@@ -59,7 +55,7 @@ class Feed(_Closing[AsyncFeed]):
         """A new feed from here misses no change that this one has not returned yet."""
         return self._inner.position
 
-    def __iter__(self) -> "Feed":
+    def __iter__(self) -> Feed:
         return self
 
     def __next__(self) -> Change:
@@ -71,7 +67,7 @@ class Subscription(_Closing[AsyncSubscription]):
 
     next = _blocking(AsyncSubscription.next)
 
-    def __iter__(self) -> "Subscription":
+    def __iter__(self) -> Subscription:
         return self
 
     def __next__(self) -> Message:
@@ -83,7 +79,7 @@ class Observer(_Closing[AsyncObserver]):
 
     next = _blocking(AsyncObserver.next)
 
-    def __iter__(self) -> "Observer":
+    def __iter__(self) -> Observer:
         return self
 
     def __next__(self) -> bytes | None:
@@ -156,7 +152,7 @@ class Bucket(_Facade[AsyncBucket], Collections):
     def name(self) -> str:
         return self._inner.name
 
-    def transaction(
+    def transaction[T](
         self, callback: Callable[[Transaction], T], *, lock: Lock | None = None, timeout: float | None = None
     ) -> T:
         """Runs the callback until it commits without a conflict, and only while `lock` is held."""
@@ -169,7 +165,7 @@ class Bucket(_Facade[AsyncBucket], Collections):
         return _run(self._inner.transaction(call, lock=lock._inner if lock else None, timeout=timeout))
 
 
-class JsonBucket(_Facade[AsyncJsonBucket[T]]):
+class JsonBucket[T](_Facade[AsyncJsonBucket[T]]):
     """A bucket whose values are JSON documents of one type. `raw` has all other calls."""
 
     @property
@@ -214,7 +210,7 @@ class Client(Bucket, _Closing[AsyncClient]):
         """Another bucket, over the same connections."""
         return Bucket(self._inner.bucket(name))
 
-    def json_bucket(
+    def json_bucket[T](
         self, name: str, *, decode: Callable[[Any], T] = unchanged, encode: Callable[[T], Any] = unchanged
     ) -> JsonBucket[T]:
         """A bucket of documents. `decode` gets what `json.loads` returns, and `encode` feeds `json.dumps`."""

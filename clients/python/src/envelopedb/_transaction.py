@@ -3,7 +3,6 @@
 from collections.abc import Awaitable, Callable
 from itertools import count
 from time import monotonic
-from typing import TypeVar
 
 from ._collection_key import CollectionKey, KeyInTransaction, Words
 from ._collections import AsyncCollectionsInTransaction
@@ -13,8 +12,6 @@ from ._pool import backoff
 from ._runtime import Runtime
 from ._values import Data, Delete, Duration, Put, encode_write, to_bytes
 from .v1 import envelopedb_pb2 as pb
-
-T = TypeVar("T")
 
 _READ_AFTER_WRITE = "a transaction cannot read a collection that it has written: read it first"
 
@@ -125,7 +122,7 @@ async def commit(runtime: Runtime, transaction: pb.Transaction, deadline: float)
     return (await runtime.call(deadline, request, "transaction", key, writes=True)).transaction
 
 
-async def transact(
+async def transact[T](
     runtime: Runtime,
     bucket: str,
     callback: Callable[[AsyncTransaction], Awaitable[T]],

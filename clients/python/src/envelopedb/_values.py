@@ -4,17 +4,15 @@ import json
 import math
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any, Generic, Literal, TypeAlias, TypeVar
+from typing import Any, Literal
 
 from ._errors import decode_error, error_of
 from .v1 import envelopedb_pb2 as pb
 
-T = TypeVar("T")
-
-Data: TypeAlias = bytes | bytearray | memoryview | str
+type Data = bytes | bytearray | memoryview | str
 """A key or value. A str is stored as UTF-8."""
 
-Duration: TypeAlias = float | timedelta
+type Duration = float | timedelta
 """A number is in seconds."""
 
 UINT32_MAX = 2**32 - 1
@@ -29,11 +27,11 @@ class Stale:
     min_revision: int = 0
 
 
-Consistency: TypeAlias = Literal["linearizable", "lease", "stale"] | Stale
+type Consistency = Literal["linearizable", "lease", "stale"] | Stale
 
 
 @dataclass(frozen=True)
-class Entry(Generic[T]):
+class Entry[T]:
     value: T
     revision: int
 

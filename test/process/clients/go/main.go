@@ -71,7 +71,7 @@ func connect(url string, hasSentinels bool) *redis.Client {
 		return redis.NewClient(options)
 	}
 	addresses := []string{options.Addr}
-	for _, follower := range strings.Fields(os.Getenv("FOLLOWERS")) {
+	for follower := range strings.FieldsSeq(os.Getenv("FOLLOWERS")) {
 		addresses = append(addresses, follower[strings.LastIndexAny(follower, "@/")+1:])
 	}
 	return redis.NewFailoverClient(&redis.FailoverOptions{

@@ -3,6 +3,9 @@
   <groupId>envelopedb</groupId>
   <artifactId>client</artifactId>
   <version>0</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>io.lettuce</groupId>

@@ -2,7 +2,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -257,7 +258,7 @@ class Error(_message.Message):
     message: str
     may_have_applied: bool
     retryable: bool
-    def __init__(self, code: _Optional[_Union[ErrorCode, str]] = ..., message: _Optional[str] = ..., may_have_applied: bool = ..., retryable: bool = ...) -> None: ...
+    def __init__(self, code: _Optional[_Union[ErrorCode, str]] = ..., message: _Optional[str] = ..., may_have_applied: _Optional[bool] = ..., retryable: _Optional[bool] = ...) -> None: ...
 
 class OpenSession(_message.Message):
     __slots__ = ("idle_ms",)
@@ -281,7 +282,7 @@ class Once(_message.Message):
     lane: int
     number: int
     repeated: bool
-    def __init__(self, session: _Optional[int] = ..., lane: _Optional[int] = ..., number: _Optional[int] = ..., repeated: bool = ...) -> None: ...
+    def __init__(self, session: _Optional[int] = ..., lane: _Optional[int] = ..., number: _Optional[int] = ..., repeated: _Optional[bool] = ...) -> None: ...
 
 class Consistency(_message.Message):
     __slots__ = ("level", "max_age_ms", "min_revision")
@@ -339,7 +340,7 @@ class Result(_message.Message):
     value: bytes
     revision: int
     number: int
-    def __init__(self, ok: bool = ..., value: _Optional[bytes] = ..., revision: _Optional[int] = ..., number: _Optional[int] = ...) -> None: ...
+    def __init__(self, ok: _Optional[bool] = ..., value: _Optional[bytes] = ..., revision: _Optional[int] = ..., number: _Optional[int] = ...) -> None: ...
 
 class Get(_message.Message):
     __slots__ = ()
@@ -373,7 +374,7 @@ class Put(_message.Message):
     if_value: bytes
     if_exists: bool
     ticket: bytes
-    def __init__(self, value: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ..., if_revision: _Optional[int] = ..., if_value: _Optional[bytes] = ..., if_exists: bool = ..., ticket: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, value: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ..., if_revision: _Optional[int] = ..., if_value: _Optional[bytes] = ..., if_exists: _Optional[bool] = ..., ticket: _Optional[bytes] = ...) -> None: ...
 
 class Delete(_message.Message):
     __slots__ = ()
@@ -483,7 +484,7 @@ class TransactionResult(_message.Message):
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     succeeded: bool
     results: _containers.RepeatedCompositeFieldContainer[Result]
-    def __init__(self, succeeded: bool = ..., results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ...) -> None: ...
+    def __init__(self, succeeded: _Optional[bool] = ..., results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ...) -> None: ...
 
 class Scan(_message.Message):
     __slots__ = ("bucket", "start", "end", "prefix", "reverse", "keys_only", "limit")
@@ -501,7 +502,7 @@ class Scan(_message.Message):
     reverse: bool
     keys_only: bool
     limit: int
-    def __init__(self, bucket: _Optional[str] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., prefix: _Optional[bytes] = ..., reverse: bool = ..., keys_only: bool = ..., limit: _Optional[int] = ...) -> None: ...
+    def __init__(self, bucket: _Optional[str] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., prefix: _Optional[bytes] = ..., reverse: _Optional[bool] = ..., keys_only: _Optional[bool] = ..., limit: _Optional[int] = ...) -> None: ...
 
 class Page(_message.Message):
     __slots__ = ("entries", "next")
@@ -557,7 +558,7 @@ class Subscribe(_message.Message):
     PATTERNS_FIELD_NUMBER: _ClassVar[int]
     channels: _containers.RepeatedScalarFieldContainer[bytes]
     patterns: bool
-    def __init__(self, channels: _Optional[_Iterable[bytes]] = ..., patterns: bool = ...) -> None: ...
+    def __init__(self, channels: _Optional[_Iterable[bytes]] = ..., patterns: _Optional[bool] = ...) -> None: ...
 
 class Messages(_message.Message):
     __slots__ = ("messages",)
@@ -591,7 +592,7 @@ class VectorSearch(_message.Message):
     filter: str
     effort: int
     exact: bool
-    def __init__(self, bucket: _Optional[str] = ..., key: _Optional[bytes] = ..., index: _Optional[str] = ..., vector: _Optional[_Iterable[float]] = ..., count: _Optional[int] = ..., filter: _Optional[str] = ..., effort: _Optional[int] = ..., exact: bool = ...) -> None: ...
+    def __init__(self, bucket: _Optional[str] = ..., key: _Optional[bytes] = ..., index: _Optional[str] = ..., vector: _Optional[_Iterable[float]] = ..., count: _Optional[int] = ..., filter: _Optional[str] = ..., effort: _Optional[int] = ..., exact: _Optional[bool] = ...) -> None: ...
 
 class Hits(_message.Message):
     __slots__ = ("hits",)
@@ -637,7 +638,7 @@ class Value(_message.Message):
     list: Values
     map: Values
     error: Error
-    def __init__(self, data: _Optional[bytes] = ..., text: _Optional[str] = ..., integer: _Optional[int] = ..., real: _Optional[float] = ..., flag: bool = ..., list: _Optional[_Union[Values, _Mapping]] = ..., map: _Optional[_Union[Values, _Mapping]] = ..., error: _Optional[_Union[Error, _Mapping]] = ...) -> None: ...
+    def __init__(self, data: _Optional[bytes] = ..., text: _Optional[str] = ..., integer: _Optional[int] = ..., real: _Optional[float] = ..., flag: _Optional[bool] = ..., list: _Optional[_Union[Values, _Mapping]] = ..., map: _Optional[_Union[Values, _Mapping]] = ..., error: _Optional[_Union[Error, _Mapping]] = ...) -> None: ...
 
 class Values(_message.Message):
     __slots__ = ("items",)
@@ -669,7 +670,7 @@ class Relay(_message.Message):
     checks_only: bool
     tracks: bool
     arrival: str
-    def __init__(self, bucket: _Optional[str] = ..., input: _Optional[bytes] = ..., resp3: bool = ..., spare_ms: _Optional[int] = ..., settings: _Optional[bytes] = ..., watched: _Optional[_Iterable[_Union[Watched, _Mapping]]] = ..., sources: _Optional[_Iterable[bytes]] = ..., anchor: _Optional[_Iterable[bytes]] = ..., checks_only: bool = ..., tracks: bool = ..., arrival: _Optional[str] = ...) -> None: ...
+    def __init__(self, bucket: _Optional[str] = ..., input: _Optional[bytes] = ..., resp3: _Optional[bool] = ..., spare_ms: _Optional[int] = ..., settings: _Optional[bytes] = ..., watched: _Optional[_Iterable[_Union[Watched, _Mapping]]] = ..., sources: _Optional[_Iterable[bytes]] = ..., anchor: _Optional[_Iterable[bytes]] = ..., checks_only: _Optional[bool] = ..., tracks: _Optional[bool] = ..., arrival: _Optional[str] = ...) -> None: ...
 
 class Relayed(_message.Message):
     __slots__ = ("replies", "status", "bucket", "watched", "anchor", "touched", "arrival")
@@ -697,7 +698,7 @@ class Touched(_message.Message):
     read: _containers.RepeatedScalarFieldContainer[bytes]
     written: _containers.RepeatedScalarFieldContainer[bytes]
     unlisted: bool
-    def __init__(self, read: _Optional[_Iterable[bytes]] = ..., written: _Optional[_Iterable[bytes]] = ..., unlisted: bool = ...) -> None: ...
+    def __init__(self, read: _Optional[_Iterable[bytes]] = ..., written: _Optional[_Iterable[bytes]] = ..., unlisted: _Optional[bool] = ...) -> None: ...
 
 class Watched(_message.Message):
     __slots__ = ("bucket", "key", "revision", "missing", "until_ms")
@@ -711,13 +712,13 @@ class Watched(_message.Message):
     revision: int
     missing: bool
     until_ms: int
-    def __init__(self, bucket: _Optional[str] = ..., key: _Optional[bytes] = ..., revision: _Optional[int] = ..., missing: bool = ..., until_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, bucket: _Optional[str] = ..., key: _Optional[bytes] = ..., revision: _Optional[int] = ..., missing: _Optional[bool] = ..., until_ms: _Optional[int] = ...) -> None: ...
 
 class Listen(_message.Message):
     __slots__ = ("standby",)
     STANDBY_FIELD_NUMBER: _ClassVar[int]
     standby: bool
-    def __init__(self, standby: bool = ...) -> None: ...
+    def __init__(self, standby: _Optional[bool] = ...) -> None: ...
 
 class Published(_message.Message):
     __slots__ = ("id", "scope", "name", "push")

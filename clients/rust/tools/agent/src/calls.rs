@@ -266,7 +266,8 @@ async fn steps(transaction: Transaction, call: &Call) -> Outcome {
         match step.op.as_str() {
             "get" => reads.push(Json::from(view.get(&step.key).await?.map(text))),
             "collection" => {
-                reads.extend(Some(collections::in_transaction(&view, step).await?).filter(|_| step.is_read))
+                let reply = collections::in_transaction(&view, step).await?;
+                reads.extend(step.is_read.then_some(reply))
             }
             "put" => view.put(&step.key, step.value()),
             "delete" => view.delete(&step.key),

@@ -3,6 +3,9 @@
   <groupId>envelopedb</groupId>
   <artifactId>examples</artifactId>
   <version>0</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>io.lettuce</groupId>
@@ -22,7 +25,7 @@
     <dependency>
       <groupId>redis.clients</groupId>
       <artifactId>jedis</artifactId>
-      <version>7.0.0</version>
+      <version>8.0.2</version>
     </dependency>
   </dependencies>
 </project>
