@@ -1,7 +1,7 @@
 # In a clone, or in the directory of the installed package:
 #   docker build --file deploy/Dockerfile --tag envelopedb:2.0.0 .
 
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /build
 COPY . .
 # A clone is compiled. A release brings dist. A package from a git URL makes it at its first run, and lacks the AWS SDK.
@@ -22,7 +22,7 @@ RUN set -e; \
     chmod -R a+rX image; \
     chmod a+x image/dist/src/cli/main.js
 
-FROM node:24-bookworm-slim
+FROM node:26-bookworm-slim
 COPY --from=build /build/image /opt/envelopedb
 RUN ln -s /opt/envelopedb/dist/src/cli/main.js /usr/local/bin/envelopedb
 # A new Docker volume takes the owner of this directory.

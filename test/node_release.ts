@@ -8,8 +8,6 @@ import { promisify } from 'node:util';
 const CACHE = fileURLToPath(new URL('../node_modules/.cache/nodes', import.meta.url));
 const INSTALL = ['install', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'];
 
-/** `.ci/run` runs the quick tests on it too. */
-export const NEWEST_NODE = '26.15.1';
 export const HAS_NODE_RELEASES = process.platform === 'linux';
 
 /** Returns the path of the executable. */

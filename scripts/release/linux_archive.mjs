@@ -5,7 +5,7 @@ import { create, extract } from 'tar';
 import { ROOT, readManifest, run } from './tools.mjs';
 
 /** The major version in the archive, as in deploy/Dockerfile. Writes are cheaper on it than on the oldest that we support. */
-export const SHIPPED_NODE = 24;
+export const SHIPPED_NODE = 26;
 /** Where Node's own archives and packages of them keep the license, from the binary's folder. */
 const LICENSES = ['../LICENSE', '../share/doc/node/LICENSE', '../share/doc/nodejs/LICENSE'];
 const DESCRIBE = `JSON.stringify({ version: process.version, target: process.platform + '-' + process.arch,

@@ -13,14 +13,17 @@ export function spaceOutCollections(): void {
   letBuffersGrow('fast');
 }
 
-/** Node 24's V8 also runs a full collection for each 64 MB of new buffers, which is a fifth of the cost of large writes. */
+/**
+ * Node 24 and 26 also run a full collection for each 64 MB of new buffers, which is a fifth of the cost of large writes. A V8
+ * that lacks the flag would print an error.
+ */
 function letBuffersGrow(size: 'small' | 'fast'): void {
-  if (process.versions.v8.startsWith('13.6.'))
+  if (['13.6.', '14.6.'].some((release) => process.versions.v8.startsWith(release)))
     setFlagsFromString(`--${size === 'small' ? 'no-' : ''}external-memory-accounted-in-global-limit`);
 }
 
 /**
- * Node 24 grows its young generation to 128 MiB, which saves processor time. With `small`, full collections give that back, and
+ * From Node 24 on, V8 grows its young generation to 128 MiB, which saves processor time. With `small`, full collections give that back, and
  * the old generation grows in small steps.
  */
 export function sizeHeap(size: 'small' | 'fast'): void {

@@ -348,7 +348,7 @@ describe('the release command', () => {
     );
     const node22 = "--import=data:text/javascript,Object.defineProperty(process,'version',{value:'v22.9.0'})";
     if (IS_LINUX)
-      await refusal(['--only', 'linux'], { ...process.env, NODE_OPTIONS: node22 }).toThrow('ships Node 24');
+      await refusal(['--only', 'linux'], { ...process.env, NODE_OPTIONS: node22 }).toThrow('ships Node 26');
     await refusal(['--only', 'jar']).toThrow("not 'jar'");
     await refusal(['--out', repository]).toThrow('is not empty');
     expect(readdirSync(root)).not.toContain('refused');

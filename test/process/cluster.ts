@@ -19,8 +19,6 @@ export class ProcessCluster {
   readonly ports: readonly number[];
   /** Options for every node, in addition to those that list the members. */
   options: readonly string[];
-  /** The executable that runs the nodes. */
-  node = process.execPath;
   /** The credentials and TLS options that `connect` and `info` use. */
   access: ConnectOptions = {};
   readonly #children = new Map<number, ChildProcess>();
@@ -100,7 +98,7 @@ export class ProcessCluster {
   #spawn(port: number, options: readonly string[], program = ProcessCluster.program): void {
     const node = ['node', String(port), '--data', this.directory];
     const args = [...program, ...node, ...this.options, ...options];
-    const child = spawn(this.node, args, { stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     const keep = (bytes: Buffer): void => {
       this.log += bytes.toString();
     };

@@ -2,7 +2,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { PROGRAM } from '../loader.ts';
-import { HAS_NODE_RELEASES, NEWEST_NODE, nodeRelease } from '../node_release.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
 /** Of 2 MiB, which fills the buffer that it is encoded into. */
@@ -27,20 +26,16 @@ async function expectDocument(cluster: ProcessCluster, port: number): Promise<vo
   client.close();
 }
 
-it.runIf(HAS_NODE_RELEASES)(
-  'a cluster on the newest Node keeps a hot document through a flush and a failover',
-  async () => {
-    const cluster = await ProcessCluster.prepare();
-    onTestFinished(() => cluster.stop());
-    cluster.node = await nodeRelease(NEWEST_NODE);
-    for (const port of cluster.ports) cluster.start(port);
-    const leader = await cluster.leader();
-    await changeDocument(cluster, leader);
-    await expectDocument(cluster, leader);
-    await cluster.end(leader, 'SIGKILL');
-    await expectDocument(cluster, await cluster.leader());
-  },
-);
+it('a cluster keeps a hot document through a flush and a failover', async () => {
+  const cluster = await ProcessCluster.prepare();
+  onTestFinished(() => cluster.stop());
+  for (const port of cluster.ports) cluster.start(port);
+  const leader = await cluster.leader();
+  await changeDocument(cluster, leader);
+  await expectDocument(cluster, leader);
+  await cluster.end(leader, 'SIGKILL');
+  await expectDocument(cluster, await cluster.leader());
+});
 
 it('a node that a defect in the resident set has ended goes on without the set, and says so', async () => {
   const defect = `const { encodeInto } = TextEncoder.prototype;
