@@ -82,7 +82,7 @@ async function runCallers(
   const latenciesMs: number[] = [];
   const startMs = performance.now();
   const keepCalling = async (_none: unknown, caller: number): Promise<void> => {
-    for (let nowMs = startMs; nowMs < startMs + seconds * 1000; ) {
+    for (let nowMs = startMs; nowMs < startMs + seconds * 1000;) {
       await workload.call(clients[caller % clients.length]);
       const sentMs = nowMs;
       nowMs = performance.now();

@@ -59,7 +59,7 @@ function hashWrites(prefix: string, count: number): Buffer {
 
 async function repeatFor(ms: number, step: () => Promise<number>): Promise<number> {
   let failures = 0;
-  for (const endMs = performance.now() + ms; performance.now() < endMs && failures === 0; )
+  for (const endMs = performance.now() + ms; performance.now() < endMs && failures === 0;)
     failures += await step();
   return failures;
 }

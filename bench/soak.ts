@@ -87,7 +87,7 @@ async function measureInterval(
   cluster.log = '';
   const total = { operations: 0, seconds: 0 };
   let peaks = cluster.ports.map(() => 0);
-  for (const endMs = performance.now() + 1000 * interval; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + 1000 * interval; performance.now() < endMs;) {
     const { operations, seconds } = await turn(port);
     total.operations += operations;
     total.seconds += seconds;

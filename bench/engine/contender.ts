@@ -32,11 +32,7 @@ export interface Statistics {
 }
 
 export type ContenderName =
-  | 'envelopedb'
-  | 'envelopedb-tiered'
-  | 'envelopedb-deflate'
-  | 'classic-level'
-  | 'lmdb';
+  'envelopedb' | 'envelopedb-tiered' | 'envelopedb-deflate' | 'classic-level' | 'lmdb';
 
 export const CONTENDERS: readonly ContenderName[] = [
   'envelopedb',

@@ -47,7 +47,7 @@ function measure(rig: ShardRig): number {
     .flatMap(({ first, slots, leader }) => {
       const last = Number(slots.split('-')[1]);
       let tag = 0;
-      for (let slot = -1; slot < first || slot > last; ) slot = slotOf(utf8(`${++tag}`));
+      for (let slot = -1; slot < first || slot > last;) slot = slotOf(utf8(`${++tag}`));
       const request = Array.from({ length: PIPELINE }, (_none, at) => `SET {${tag}}${at} value\r\n`).join('');
       return Array.from({ length: CONNECTIONS_PER_SHARD }, () => ({
         client: rig.connect(leader),

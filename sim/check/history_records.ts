@@ -35,7 +35,7 @@ export function recordsOf(bytes: Uint8Array): Generator<HistoryRecord> {
 function* linesOf(bytes: Uint8Array): Generator<HistoryRecord> {
   const lineEnd = bytes.includes(LF) ? LF : CR;
   let line = 0;
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     line++;
     const found = bytes.indexOf(lineEnd, start);
     const end = found < 0 ? bytes.length : found;

@@ -6,14 +6,7 @@ import { checkPostgres } from './postgres/settings.ts';
 import { type ProcessSettings, processSettings } from './process_settings.ts';
 
 type Numbers =
-  | 'nodes'
-  | 'shards'
-  | 'machines'
-  | 'clients'
-  | 'stormMs'
-  | 'calmMs'
-  | 'recoveryMs'
-  | 'thinkMsMax';
+  'nodes' | 'shards' | 'machines' | 'clients' | 'stormMs' | 'calmMs' | 'recoveryMs' | 'thinkMsMax';
 
 export interface LabSettings extends Readonly<Record<Numbers, number>> {
   /** Call its functions as its methods, since they may use `this`. */

@@ -30,7 +30,7 @@ function neededIn(prefix: readonly Operation[]): Operation[] {
   let needed = prefix.filter(({ returnedAt }) => returnedAt !== null);
   let checks = 0;
   for (let size = Math.ceil(needed.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-    for (let at = 0; at < needed.length && checks++ < CHECKS_MAX; ) {
+    for (let at = 0; at < needed.length && checks++ < CHECKS_MAX;) {
       const fewer = needed.toSpliced(at, size);
       if (contradict(prefix, new Set(fewer))) needed = fewer;
       else at += size;

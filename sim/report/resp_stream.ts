@@ -45,7 +45,7 @@ export class RespStream {
   /** The commands or answers that these bytes complete. Null from the first byte on that breaks the protocol. */
   push(bytes: Uint8Array): string[] | null {
     this.#texts = [];
-    for (let at = 0; at < bytes.length && !this.#isMalformed; ) {
+    for (let at = 0; at < bytes.length && !this.#isMalformed;) {
       const isString = this.#bytesLeft > 0;
       const end = isString ? at + this.#bytesLeft : bytes.indexOf(LINE_END, at) + 1 || bytes.length + 1;
       const piece = bytes.subarray(at, end);

@@ -14,8 +14,7 @@ export interface Address {
 
 /** `why` quotes the text and says what is wrong with it. */
 export type Parsed<Value> =
-  | { readonly ok: true; readonly value: Value }
-  | { readonly ok: false; readonly why: string };
+  { readonly ok: true; readonly value: Value } | { readonly ok: false; readonly why: string };
 
 const PORT_MAX = 65_535;
 /** The maximum length of a DNS name. */

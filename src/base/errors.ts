@@ -62,8 +62,7 @@ export class LimitError extends EnvelopeError {
 
 /** A value or an error. Passed to the callbacks of operations that produce a value. */
 export type Outcome<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: Error };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: Error };
 
 function describe(details: Readonly<Record<string, unknown>>): string {
   try {

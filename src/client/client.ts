@@ -15,8 +15,7 @@ export { ClientError };
 
 /** The consistency level of a read, as in `READ` and `CONSISTENCY`. See docs/commands.md. */
 export type ReadChoice =
-  | { readonly consistency: 'linearizable' | 'lease' }
-  | ({ readonly consistency: 'stale' } & StaleChoice);
+  { readonly consistency: 'linearizable' | 'lease' } | ({ readonly consistency: 'stale' } & StaleChoice);
 
 export interface StaleChoice {
   /** The read sees every write acknowledged at least this long ago. The server's default is 10 s. */

@@ -8,8 +8,7 @@ import { type Encoding, encodingOf } from './encoding.ts';
 
 /** A `Map`, a list of pairs, or with names that are strings a plain object. */
 export type Pairs<Name, Value> =
-  | Iterable<readonly [Name, Value]>
-  | (Name extends string ? Readonly<Record<string, Value>> : never);
+  Iterable<readonly [Name, Value]> | (Name extends string ? Readonly<Record<string, Value>> : never);
 
 export interface Scored<V> {
   readonly member: V;

@@ -24,7 +24,7 @@ const HEX_DIGITS = tableOf('0123456789abcdefABCDEF');
 
 /** The offset after the closing quote of the string at `start`, or `INVALID`. */
 export function endOfString(text: string, start: number): number {
-  for (let at = start + 1; at < text.length; ) {
+  for (let at = start + 1; at < text.length;) {
     const code = text.charCodeAt(at);
     if (code === QUOTE) return at + 1;
     if (code < SPACE) break;

@@ -346,7 +346,7 @@ export class SearchIndex<K = string, D = unknown> {
     goal: 'keys' | 'keys-and-graphs',
   ): Promise<void> {
     const { reads, ticks } = this.#host;
-    for (let reportAtMs = 0; ; ) {
+    for (let reportAtMs = 0; ;) {
       signal?.throwIfAborted();
       const isBuilding = reads.now((reading) => this.#existing(reading).backlog !== null);
       const isDone =

@@ -43,7 +43,7 @@ export class SearchTicks {
   async sweep(signal?: Signal): Promise<void> {
     const { timeMs } = this.#engine;
     // A hash stays due while it has expired fields, so the loop also ends when a tick has not helped.
-    for (let last = '', due = this.#firstDue(timeMs); due !== last && due !== ''; ) {
+    for (let last = '', due = this.#firstDue(timeMs); due !== last && due !== '';) {
       signal?.throwIfAborted();
       await this.tick();
       [last, due] = [due, this.#firstDue(timeMs)];

@@ -74,13 +74,7 @@ export interface SearchSchema<K = string> {
 
 /** An array of numbers is a vector of 32-bit floats. A typed array must match its field's `components`. */
 export type SearchParameter =
-  | string
-  | number
-  | readonly number[]
-  | Float32Array
-  | Float64Array
-  | Int8Array
-  | Uint8Array;
+  string | number | readonly number[] | Float32Array | Float64Array | Int8Array | Uint8Array;
 
 export interface QueryOptions {
   /** The values of `$name` in the query. They need no escaping. */

@@ -44,7 +44,7 @@ export class TransactionDraft {
 
   /** Applies the puts and deletes of a batch. It copies their bytes. */
   addEdits(edits: Uint8Array): void {
-    for (const edit = new BatchReader(new Uint8Array(edits)); edit.next(); ) this.call(writeOf(edit));
+    for (const edit = new BatchReader(new Uint8Array(edits)); edit.next();) this.call(writeOf(edit));
   }
 
   /** Null if nothing was written. @throws as `call` */

@@ -104,12 +104,12 @@ function bytesBelow(node: TreeNode, members: number, records: TreeRecords): numb
 
 /** Whether a search finds each member where it lies. */
 function isOrdered(tree: Tree): boolean {
-  for (const at = tree.cursor(); at.next(); ) if (tree.rankOf(at.key()) !== at.rank) return false;
+  for (const at = tree.cursor(); at.next();) if (tree.rankOf(at.key()) !== at.rank) return false;
   return true;
 }
 
 function scoresAgree([byMember, byScore]: readonly Tree[]): boolean {
-  for (const at = byMember.cursor(); at.next(); )
+  for (const at = byMember.cursor(); at.next();)
     if (!byScore.has(concatBytes([at.value(), memberOf(at.key())]))) return false;
   return byMember.size === byScore.size;
 }

@@ -146,7 +146,7 @@ function recordAt(reader: TableReader, block: number, fraction: number): Sample 
   const offset = fraction * records.offset;
   const start = starts.findLast((at) => at <= offset) ?? 0;
   const end = (starts.find((at) => at > offset) ?? records.offset) / records.offset;
-  for (records.seekToFirst(); records.offset < start; ) records.next();
+  for (records.seekToFirst(); records.offset < start;) records.next();
   const { key, sequence, kind, value } = records;
   return { key: key.slice(), sequence, kind, value, end };
 }

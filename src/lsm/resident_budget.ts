@@ -77,7 +77,7 @@ export class ResidentBudget {
   }
 
   #evictOne(): void {
-    for (let spared = 0; ; ) {
+    for (let spared = 0; ;) {
       this.#hand = (this.#hand + 1) % this.#ring.length;
       const record = this.#ring[this.#hand];
       if (record === null) continue;

@@ -111,12 +111,7 @@ export function codedReply(
 }
 
 export type Plain =
-  | string
-  | number
-  | Uint8Array
-  | null
-  | readonly Plain[]
-  | { readonly [name: string]: Plain };
+  string | number | Uint8Array | null | readonly Plain[] | { readonly [name: string]: Plain };
 
 /** Texts become bulk strings, numbers integers, objects maps. */
 export function replyOf(plain: Plain): Reply {

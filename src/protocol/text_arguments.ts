@@ -195,7 +195,7 @@ function isWrite(found: FoundCommand, args: readonly Uint8Array[], context: Comm
  */
 export function cut(line: Uint8Array, start: number, wordsMax: number): Uint8Array[] {
   const args: Uint8Array[] = [];
-  for (let at = start; at < line.length || args.length === wordsMax; ) {
+  for (let at = start; at < line.length || args.length === wordsMax;) {
     if (args.length === wordsMax) {
       // A value needs a space before it, even an empty value.
       if (at <= line.length) args.push(line.subarray(at));

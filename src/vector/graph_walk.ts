@@ -106,7 +106,7 @@ export class Walk {
   /** Compares every node on `level` between the addresses `from` and `to`, and keeps the nearest as candidates. */
   *scan(from: number, to: number, level: number): Steps<void> {
     const arena = this.#arena;
-    for (let record = from; record < to; ) {
+    for (let record = from; record < to;) {
       let count = 0;
       for (; record < to && count < SCANNED_AT_ONCE.value; record = nextRecord(arena, record)) {
         if (has(arena, record, Flag.Removal)) {

@@ -291,21 +291,22 @@ describe('a continuous backup', () => {
     expect(history.store.names()).toEqual(expect.arrayContaining(before));
   });
 
-  it.each([
-    3_600_000, -600_000,
-  ])("names its moments by the nodes' clock if its own is %i ms off", (offsetMs) => {
-    const { rig, history, client, archiver } = following();
-    archiver.crash();
-    history.start({}, offsetMs);
-    client.ask('SET second 2');
-    rig.run(3000);
-    const atMs = history.nowMs;
-    client.ask('FLUSHALL');
-    rig.run(2000);
-    expect(history.eventsOf('clock')).toHaveLength(1);
-    expect(keysOf(history.restore(atMs - 1))).toEqual(['first', 'second']);
-    expect(keysOf(history.restore(history.nowMs))).toEqual([]);
-  });
+  it.each([3_600_000, -600_000])(
+    "names its moments by the nodes' clock if its own is %i ms off",
+    (offsetMs) => {
+      const { rig, history, client, archiver } = following();
+      archiver.crash();
+      history.start({}, offsetMs);
+      client.ask('SET second 2');
+      rig.run(3000);
+      const atMs = history.nowMs;
+      client.ask('FLUSHALL');
+      rig.run(2000);
+      expect(history.eventsOf('clock')).toHaveLength(1);
+      expect(keysOf(history.restore(atMs - 1))).toEqual(['first', 'second']);
+      expect(keysOf(history.restore(history.nowMs))).toEqual([]);
+    },
+  );
 
   it('begins anew after all clocks were an hour ahead', () => {
     const { rig, history, client } = following();

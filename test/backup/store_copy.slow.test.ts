@@ -93,31 +93,38 @@ describe('a backup', () => {
     }, 120_000);
   }
 
-  it.each([
-    'succeeds',
-    'fails',
-  ])('leaves an existing target empty, complete, or marked as incomplete if a restore that %s crashes', (ending) => {
-    const seen = new Set<string>();
-    for (let operation = 1; ; operation += IS_LONG ? 1 : 2) {
-      const { rig, expected } = start(`in place ${ending} ${operation}`);
-      expect(copied(rig, 'backup', '/db', '/copies/first')?.ok).toBe(true);
-      if (ending === 'fails') flip(rig, filesUnder(rig, '/copies/first').at(-1) ?? '', 5);
-      rig.process.run(() => rig.disk.attach(rig.process).makeDirectory('/mount/lost+found'));
-      rig.disk.crashInside({ after: operation });
-      const outcome = copied(rig, 'restore', '/copies/first', '/mount');
-      rig.crash();
-      const files = filesUnder(rig, '/mount').filter((path) => !path.endsWith(`${INCOMPLETE}.new`));
-      const state = files.includes(`/mount/${INCOMPLETE}`) ? 'marked' : files.length > 0 ? 'whole' : 'empty';
-      seen.add(state);
-      if (state !== 'whole' && outcome?.ok !== true) {
-        const again = copied(rig, 'restore', '/db', '/mount');
-        expect(again?.ok).toBe(true);
+  it.each(['succeeds', 'fails'])(
+    'leaves an existing target empty, complete, or marked as incomplete if a restore that %s crashes',
+    (ending) => {
+      const seen = new Set<string>();
+      for (let operation = 1; ; operation += IS_LONG ? 1 : 2) {
+        const { rig, expected } = start(`in place ${ending} ${operation}`);
+        expect(copied(rig, 'backup', '/db', '/copies/first')?.ok).toBe(true);
+        if (ending === 'fails') flip(rig, filesUnder(rig, '/copies/first').at(-1) ?? '', 5);
+        rig.process.run(() => rig.disk.attach(rig.process).makeDirectory('/mount/lost+found'));
+        rig.disk.crashInside({ after: operation });
+        const outcome = copied(rig, 'restore', '/copies/first', '/mount');
+        rig.crash();
+        const files = filesUnder(rig, '/mount').filter((path) => !path.endsWith(`${INCOMPLETE}.new`));
+        const state = files.includes(`/mount/${INCOMPLETE}`)
+          ? 'marked'
+          : files.length > 0
+            ? 'whole'
+            : 'empty';
+        seen.add(state);
+        if (state !== 'whole' && outcome?.ok !== true) {
+          const again = copied(rig, 'restore', '/db', '/mount');
+          expect(again?.ok).toBe(true);
+        }
+        expect(contentsIn(rig, '/mount')).toEqual(expected);
+        if (outcome !== null) break;
       }
-      expect(contentsIn(rig, '/mount')).toEqual(expected);
-      if (outcome !== null) break;
-    }
-    expect([...seen].sort()).toEqual(ending === 'fails' ? ['empty', 'marked'] : ['empty', 'marked', 'whole']);
-  }, 120_000);
+      expect([...seen].sort()).toEqual(
+        ending === 'fails' ? ['empty', 'marked'] : ['empty', 'marked', 'whole'],
+      );
+    },
+    120_000,
+  );
 
   it('fails and leaves nothing when any one operation fails', () => {
     const { rig } = start('failing');

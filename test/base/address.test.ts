@@ -88,16 +88,12 @@ describe('an address', () => {
 });
 
 describe('a list of addresses', () => {
-  it.each([
-    'a:1,b:2',
-    'a:1, b:2',
-    ' a:1 , b:2 , ',
-    '\ufeffa:1,\r\nb:2\r\n',
-    'a:1\nb:2\n',
-    ',a:1,,b:2',
-  ])('parses two addresses from %j', (text) => {
-    expect(parseAddresses(text)).toEqual({ ok: true, value: [address('a', 1), address('b', 2)] });
-  });
+  it.each(['a:1,b:2', 'a:1, b:2', ' a:1 , b:2 , ', '\ufeffa:1,\r\nb:2\r\n', 'a:1\nb:2\n', ',a:1,,b:2'])(
+    'parses two addresses from %j',
+    (text) => {
+      expect(parseAddresses(text)).toEqual({ ok: true, value: [address('a', 1), address('b', 2)] });
+    },
+  );
 
   it('is rejected if it is empty or has a duplicate', () => {
     expect(refusal(' , ')).toBe('there is no address in it');

@@ -28,15 +28,12 @@ describe('the vector bench', () => {
     expect(recallOf([[]], [[]])).toBe(1);
   });
 
-  it.each([
-    10,
-    11,
-    37,
-    640,
-    Infinity,
-  ])('finds the lowest search effort that reaches the target recall, when that effort is %d', async (needed) => {
-    expect(await lowestEffort(async (effort) => (effort >= needed ? 0.95 : 0.949))).toBe(
-      Math.min(needed, EFFORT_MAX),
-    );
-  });
+  it.each([10, 11, 37, 640, Infinity])(
+    'finds the lowest search effort that reaches the target recall, when that effort is %d',
+    async (needed) => {
+      expect(await lowestEffort(async (effort) => (effort >= needed ? 0.95 : 0.949))).toBe(
+        Math.min(needed, EFFORT_MAX),
+      );
+    },
+  );
 });

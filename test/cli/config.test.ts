@@ -41,18 +41,17 @@ describe('settings', () => {
 
   const TEXT =
     'peers = ["a:1", "ä:2"]\nmemory_bytes = "1.5 GiB"\nanswerTimeoutMs = "2s"\n[Log]\nlevel = "WARN"';
-  it.each([
-    TEXT,
-    `\uFEFF${TEXT.replaceAll('\n', ' \r\n')}`,
-    Buffer.from(`\uFEFF${TEXT}`, 'utf16le'),
-  ])('are read from files in UTF-8 or UTF-16, with CRLF or a byte order mark: %#', (content) => {
-    expect(load(content).values).toMatchObject({
-      peers: 'a:1,ä:2',
-      'memory-bytes': 3 * 2 ** 29,
-      'answer-timeout-ms': 2000,
-      'log-level': 'warn',
-    });
-  });
+  it.each([TEXT, `\uFEFF${TEXT.replaceAll('\n', ' \r\n')}`, Buffer.from(`\uFEFF${TEXT}`, 'utf16le')])(
+    'are read from files in UTF-8 or UTF-16, with CRLF or a byte order mark: %#',
+    (content) => {
+      expect(load(content).values).toMatchObject({
+        peers: 'a:1,ä:2',
+        'memory-bytes': 3 * 2 ** 29,
+        'answer-timeout-ms': 2000,
+        'log-level': 'warn',
+      });
+    },
+  );
 
   it.each([
     ['log-levle = "warn"', "no setting 'log-levle'; did you mean 'log-level'?"],

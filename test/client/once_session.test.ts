@@ -99,24 +99,24 @@ describe('the exactly-once client, after its session has expired,', () => {
     await client.close();
   });
 
-  it.each([
-    'lose the answer',
-    'lose the command',
-  ] as const)('reports an unknown outcome for an unanswered write, and does not resend it: %s', async (fate) => {
-    door = await new Door().open();
-    const client = door.client();
-    expect(await client.write('INCR', 'n')).toEqual(one);
-    if (fate === 'lose the command') door.rig.run(IDLE_MS + 1000);
-    door.fates.push(fate);
-    await expect(client.write('INCR', 'n')).rejects.toMatchObject({
-      code: 'CONNECTION',
-      message: expect.stringMatching(/^unknown outcome: session \d+ has expired before .* was answered: /),
-    });
-    const isDone = fate === 'lose the answer';
-    expect(door.get('n')).toBe(isDone ? '$1\r\n2\r\n' : '$1\r\n1\r\n');
-    expect(await client.write('INCR', 'n')).toEqual({ type: 'integer', value: isDone ? 3 : 2 });
-    await client.close();
-  });
+  it.each(['lose the answer', 'lose the command'] as const)(
+    'reports an unknown outcome for an unanswered write, and does not resend it: %s',
+    async (fate) => {
+      door = await new Door().open();
+      const client = door.client();
+      expect(await client.write('INCR', 'n')).toEqual(one);
+      if (fate === 'lose the command') door.rig.run(IDLE_MS + 1000);
+      door.fates.push(fate);
+      await expect(client.write('INCR', 'n')).rejects.toMatchObject({
+        code: 'CONNECTION',
+        message: expect.stringMatching(/^unknown outcome: session \d+ has expired before .* was answered: /),
+      });
+      const isDone = fate === 'lose the answer';
+      expect(door.get('n')).toBe(isDone ? '$1\r\n2\r\n' : '$1\r\n1\r\n');
+      expect(await client.write('INCR', 'n')).toEqual({ type: 'integer', value: isDone ? 3 : 2 });
+      await client.close();
+    },
+  );
 
   it('reports no unknown outcome after a long idle time with a dead connection', async () => {
     door = await new Door().open();

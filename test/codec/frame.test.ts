@@ -86,16 +86,13 @@ describe('a long frame', () => {
     return bodies;
   }
 
-  it.each([
-    101,
-    65_536,
-    200_000,
-    frame.length,
-    frame.length + 3,
-  ])('is read from pieces of %i bytes', (bytes) => {
-    const bodies = readInPieces(concatBytes([frame, writeFrame(Uint8Array.of(1)), frame]), bytes);
-    expect(bodies.map((found) => found.equals(body) || [...found])).toEqual([true, [1], true]);
-  });
+  it.each([101, 65_536, 200_000, frame.length, frame.length + 3])(
+    'is read from pieces of %i bytes',
+    (bytes) => {
+      const bodies = readInPieces(concatBytes([frame, writeFrame(Uint8Array.of(1)), frame]), bytes);
+      expect(bodies.map((found) => found.equals(body) || [...found])).toEqual([true, [1], true]);
+    },
+  );
 
   it.each([10, frame.length - 1])('is refused when byte %i is damaged', (at) => {
     expect(() => readInPieces(frame.with(at, frame[at] ^ 1), 65_536)).toThrow('checksum');

@@ -5,16 +5,17 @@ import { Packer } from '../../src/codec/message_pack.ts';
 
 const LONG = new Uint8Array(2 * 1024 * 1024 + 3).fill(9);
 
-it.each([
-  0, 14, 15, 65_534, 65_535,
-])('packs an array of %i items and a long byte string as the MessagePack library does', (items) => {
-  const value = [1, ['set', null, [LONG, ...Array<number>(items).fill(300)]], Uint8Array.of(4), LONG, true];
-  const packer = new Packer('uncopied');
-  packer.write(value);
-  const parts = packer.takeParts();
-  expect(Buffer.from(concatBytes(parts)).equals(encode(value))).toBe(true);
-  expect(parts.filter((part) => part === LONG).length).toBe(2);
-});
+it.each([0, 14, 15, 65_534, 65_535])(
+  'packs an array of %i items and a long byte string as the MessagePack library does',
+  (items) => {
+    const value = [1, ['set', null, [LONG, ...Array<number>(items).fill(300)]], Uint8Array.of(4), LONG, true];
+    const packer = new Packer('uncopied');
+    packer.write(value);
+    const parts = packer.takeParts();
+    expect(Buffer.from(concatBytes(parts)).equals(encode(value))).toBe(true);
+    expect(parts.filter((part) => part === LONG).length).toBe(2);
+  },
+);
 
 it.each([
   ['a', 65_535],

@@ -50,14 +50,15 @@ it.each(EDGES)('an array of %d items equals that of the library', (length) => {
   expect(unpack(encode(items))).toEqual(items);
 });
 
-it.each([
-  0, 10, 196, 197, 198, 199, 5000,
-])('a byte order mark before %d characters is read back', (length) => {
-  for (const text of ['\ufeff', '\ufeff\ufeff'].map((marks) => marks + 'a'.repeat(length))) {
-    const bytes = packIntoSharedBuffer([text]).slice();
-    expect([unpack(bytes), decode(bytes)]).toEqual([[text], [text]]);
-  }
-});
+it.each([0, 10, 196, 197, 198, 199, 5000])(
+  'a byte order mark before %d characters is read back',
+  (length) => {
+    for (const text of ['\ufeff', '\ufeff\ufeff'].map((marks) => marks + 'a'.repeat(length))) {
+      const bytes = packIntoSharedBuffer([text]).slice();
+      expect([unpack(bytes), decode(bytes)]).toEqual([[text], [text]]);
+    }
+  },
+);
 
 it('cut, extended or changed bytes are read or refused as by the library', () => {
   fc.assert(
@@ -72,12 +73,10 @@ it('cut, extended or changed bytes are read or refused as by the library', () =>
   );
 });
 
-it.each([
-  '92a1c010',
-  '92a2e18010',
-  '92d901c010',
-  '92d903f1808010',
-])('the cut character in %s is read as by the library', (hex) => {
-  const bytes = Buffer.from(hex, 'hex');
-  expect(unpack(bytes)).toEqual(decode(bytes));
-});
+it.each(['92a1c010', '92a2e18010', '92d901c010', '92d903f1808010'])(
+  'the cut character in %s is read as by the library',
+  (hex) => {
+    const bytes = Buffer.from(hex, 'hex');
+    expect(unpack(bytes)).toEqual(decode(bytes));
+  },
+);

@@ -60,32 +60,31 @@ async function startStore(
 }
 
 describe.skipIf(!HAS_SITE)(`a release${NO_SITE}`, () => {
-  it.for([
-    1, 8,
-  ])('with %i shards goes from 3 to 5 to 3 replicas and loses a volume, with no error', async (shards, {
-    annotate,
-  }) => {
-    const site = await install(`shards=${shards}`);
-    const endLoad = await site.startLoad();
-    await site.manual('replicas=5');
-    await site.expectVoters(5);
-    await site.manual('replicas=3');
-    expect(await site.expectVoters(3)).toEqual([1, 2, 3]);
-    expect(nodeStarts(site)).toHaveLength(5);
+  it.for([1, 8])(
+    'with %i shards goes from 3 to 5 to 3 replicas and loses a volume, with no error',
+    async (shards, { annotate }) => {
+      const site = await install(`shards=${shards}`);
+      const endLoad = await site.startLoad();
+      await site.manual('replicas=5');
+      await site.expectVoters(5);
+      await site.manual('replicas=3');
+      expect(await site.expectVoters(3)).toEqual([1, 2, 3]);
+      expect(nodeStarts(site)).toHaveLength(5);
 
-    // The pod that the manual names takes the leader with it.
-    await eventually(() => site.admin('member transfer 2'));
-    await site.kubelet.kill('envelopedb-1');
-    await site.manual('persistentvolumeclaim');
-    await eventually(() => expect(nodeStarts(site)).toHaveLength(6));
-    expect(await site.expectVoters(3)).toEqual([1, 6, 3]);
+      // The pod that the manual names takes the leader with it.
+      await eventually(() => site.admin('member transfer 2'));
+      await site.kubelet.kill('envelopedb-1');
+      await site.manual('persistentvolumeclaim');
+      await eventually(() => expect(nodeStarts(site)).toHaveLength(6));
+      expect(await site.expectVoters(3)).toEqual([1, 6, 3]);
 
-    const { counts, longest } = await endLoad();
-    await annotate(
-      `${Object.values(counts).reduce((sum, count) => sum + count)} writes, the longest ${longest.ms} ms until ${longest.at}`,
-    );
-    expect(site.kubelet.failures).toEqual([]);
-  });
+      const { counts, longest } = await endLoad();
+      await annotate(
+        `${Object.values(counts).reduce((sum, count) => sum + count)} writes, the longest ${longest.ms} ms until ${longest.at}`,
+      );
+      expect(site.kubelet.failures).toEqual([]);
+    },
+  );
 
   it('grows from one founder, shrinks by a rollback, and grows again on the old volumes', async () => {
     const site = await install('founders=1,replicas=1');
@@ -147,43 +146,43 @@ describe.skipIf(!HAS_SITE)(`a release${NO_SITE}`, () => {
     expect(site.kubelet.failures).toEqual([]);
   });
 
-  it.for([
-    'true',
-    'false',
-  ])('keeps a new password through a rollback, with --server-side=%s', async (mode) => {
-    const site = await HelmSite.open();
-    await site.kubelet.start();
-    const notes = await site.manual(
-      'helm install envelopedb',
-      `--set founders=1,replicas=1 --server-side=${mode}`,
-    );
-    await site.fetchLogin(notes);
-    await site.settle();
-    await site.manual('patch secret');
-    await site.shell(UPGRADE);
-    await site.settle();
-    const secrets = await site.plane.secrets(NAMESPACE);
-    await site.manual('helm rollback');
-    await site.settle();
-    expect(await site.plane.secrets(NAMESPACE)).toEqual(secrets);
-
-    const ping = () =>
-      site.lab.shell(
-        site.outside,
-        `envelopedb cli ${memberAddress(0)} --tls-ca ca.crt --password-file password PING`,
+  it.for(['true', 'false'])(
+    'keeps a new password through a rollback, with --server-side=%s',
+    async (mode) => {
+      const site = await HelmSite.open();
+      await site.kubelet.start();
+      const notes = await site.manual(
+        'helm install envelopedb',
+        `--set founders=1,replicas=1 --server-side=${mode}`,
       );
-    await expect(ping()).rejects.toThrow('WRONGPASS');
-    await site.fetchLogin(notes);
-    expect(await ping()).toBe('PONG\n');
+      await site.fetchLogin(notes);
+      await site.settle();
+      await site.manual('patch secret');
+      await site.shell(UPGRADE);
+      await site.settle();
+      const secrets = await site.plane.secrets(NAMESPACE);
+      await site.manual('helm rollback');
+      await site.settle();
+      expect(await site.plane.secrets(NAMESPACE)).toEqual(secrets);
 
-    await site.plane.call('PATCH', `/api/v1/namespaces/${NAMESPACE}/secrets/envelopedb-auth`, {
-      stringData: { password: `a "new" one's $(POD) >é` },
-    });
-    await site.fetchLogin(await site.shell(UPGRADE));
-    await site.settle();
-    expect(await ping()).toBe('PONG\n');
-    expect(site.kubelet.failures).toEqual([]);
-  });
+      const ping = () =>
+        site.lab.shell(
+          site.outside,
+          `envelopedb cli ${memberAddress(0)} --tls-ca ca.crt --password-file password PING`,
+        );
+      await expect(ping()).rejects.toThrow('WRONGPASS');
+      await site.fetchLogin(notes);
+      expect(await ping()).toBe('PONG\n');
+
+      await site.plane.call('PATCH', `/api/v1/namespaces/${NAMESPACE}/secrets/envelopedb-auth`, {
+        stringData: { password: `a "new" one's $(POD) >é` },
+      });
+      await site.fetchLogin(await site.shell(UPGRADE));
+      await site.settle();
+      expect(await ping()).toBe('PONG\n');
+      expect(site.kubelet.failures).toEqual([]);
+    },
+  );
 
   it('is founded by the upgrade that repairs its installation, and never by a rollback', async () => {
     const site = await HelmSite.open();

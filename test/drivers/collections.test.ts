@@ -5,11 +5,12 @@ import { COLLECTIONS } from '../../clients/collections/description.ts';
 import { GENERATED } from '../../clients/collections/generate.ts';
 import { readCases } from './support/cases.ts';
 
-it.each(
-  Object.keys(GENERATED),
-)('%s is current: run clients/collections/generate.ts after a change', (path) => {
-  expect(readFileSync(path, 'utf8')).toBe(GENERATED[path]);
-});
+it.each(Object.keys(GENERATED))(
+  '%s is current: run clients/collections/generate.ts after a change',
+  (path) => {
+    expect(readFileSync(path, 'utf8')).toBe(GENERATED[path]);
+  },
+);
 
 it('has a conformance case and a place in the manual for each call', () => {
   const cases = JSON.stringify(readCases());

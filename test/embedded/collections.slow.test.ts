@@ -115,29 +115,27 @@ it('keeps each acknowledged write through a crash, and a prefix of the others', 
   }
 });
 
-it.each([
-  'delete',
-  'put',
-  'deleteRange',
-  'clear',
-] as const)('frees the members when %s removes the key', async (how) => {
-  const rig = new EngineRig('free');
-  const engine = rig.mustOpen();
-  const bucket = bucketOf(engine);
-  await settled(
-    rig,
-    bucket.hash('h').setMany(Array.from({ length: 500 }, (_none, n) => [`${n}`, 'v'.repeat(500)] as const)),
-  );
-  expect(storedRecords(engine)).toBeGreaterThan(50);
-  const removals = {
-    delete: () => bucket.delete('h'),
-    put: () => bucket.put('h', 'v'),
-    deleteRange: () => bucket.deleteRange({ prefix: 'h' }),
-    clear: () => bucket.clear(),
-  };
-  await settled<unknown>(rig, removals[how]());
-  expect(storedRecords(engine)).toBeLessThan(10);
-});
+it.each(['delete', 'put', 'deleteRange', 'clear'] as const)(
+  'frees the members when %s removes the key',
+  async (how) => {
+    const rig = new EngineRig('free');
+    const engine = rig.mustOpen();
+    const bucket = bucketOf(engine);
+    await settled(
+      rig,
+      bucket.hash('h').setMany(Array.from({ length: 500 }, (_none, n) => [`${n}`, 'v'.repeat(500)] as const)),
+    );
+    expect(storedRecords(engine)).toBeGreaterThan(50);
+    const removals = {
+      delete: () => bucket.delete('h'),
+      put: () => bucket.put('h', 'v'),
+      deleteRange: () => bucket.deleteRange({ prefix: 'h' }),
+      clear: () => bucket.clear(),
+    };
+    await settled<unknown>(rig, removals[how]());
+    expect(storedRecords(engine)).toBeLessThan(10);
+  },
+);
 
 it('reads a long collection in steps, as it was at the call', async () => {
   const rig = new EngineRig('long');

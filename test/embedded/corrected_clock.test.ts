@@ -35,47 +35,47 @@ function openStore() {
   return { rig, put, expiryOf, reopen, machine: () => engine.machine };
 }
 
-it.each([
-  9 * HOUR_MS,
-  -9 * HOUR_MS,
-])('is right again after a start with a clock that was %i ms off', (offMs) => {
-  const { rig, put, expiryOf, reopen } = openStore();
-  put('first', { type: 'after', ms: 1000 });
-  reopen(offMs);
-  put('gone', { type: 'after', ms: 10 });
-  put('lock', { type: 'after', ms: 60_000 });
-  reopen(-offMs);
-  const atMs = Math.floor(rig.clock.wallMs()) + HOUR_MS;
-  put('new', { type: 'at', ms: atMs });
-  expect([expiryOf('gone'), expiryOf('new')]).toEqual([null, atMs]);
-  expect(Math.abs((expiryOf('lock') ?? 0) - rig.clock.wallMs() - 60_000)).toBeLessThan(1000);
-  reopen(HOUR_MS - 2000);
-  expect([expiryOf('lock'), expiryOf('new')]).toEqual([null, atMs]);
-  rig.pass(2_000_000);
-  expect(expiryOf('new')).toBeNull();
-  reopen(-HOUR_MS);
-  expect(expiryOf('new')).toBeNull();
-});
+it.each([9 * HOUR_MS, -9 * HOUR_MS])(
+  'is right again after a start with a clock that was %i ms off',
+  (offMs) => {
+    const { rig, put, expiryOf, reopen } = openStore();
+    put('first', { type: 'after', ms: 1000 });
+    reopen(offMs);
+    put('gone', { type: 'after', ms: 10 });
+    put('lock', { type: 'after', ms: 60_000 });
+    reopen(-offMs);
+    const atMs = Math.floor(rig.clock.wallMs()) + HOUR_MS;
+    put('new', { type: 'at', ms: atMs });
+    expect([expiryOf('gone'), expiryOf('new')]).toEqual([null, atMs]);
+    expect(Math.abs((expiryOf('lock') ?? 0) - rig.clock.wallMs() - 60_000)).toBeLessThan(1000);
+    reopen(HOUR_MS - 2000);
+    expect([expiryOf('lock'), expiryOf('new')]).toEqual([null, atMs]);
+    rig.pass(2_000_000);
+    expect(expiryOf('new')).toBeNull();
+    reopen(-HOUR_MS);
+    expect(expiryOf('new')).toBeNull();
+  },
+);
 
-it.each([
-  'open',
-  'closed',
-])('has its earlier deadlines again after the clock is corrected while it is %s', (state) => {
-  const { rig, put, expiryOf, reopen } = openStore();
-  const atMs = Math.floor(rig.clock.wallMs()) + 24 * HOUR_MS;
-  const names = Array.from({ length: 600 }, (_none, at) => `old${at}`);
-  for (const name of names) put(name, { type: 'at', ms: atMs });
-  put('gone', { type: 'after', ms: HOUR_MS });
-  reopen(9 * HOUR_MS);
-  put('lock', { type: 'after', ms: 60_000 });
-  reopen(0);
-  if (state === 'closed') reopen(-9 * HOUR_MS);
-  else rig.clock.jumpWallMs(-9 * HOUR_MS);
-  rig.pass(2_000_000);
-  expect(new Set(names.map(expiryOf))).toEqual(new Set([atMs]));
-  expect(expiryOf('gone')).toBeNull();
-  expect(Math.abs((expiryOf('lock') ?? 0) - rig.clock.wallMs() - 58_000)).toBeLessThan(1000);
-});
+it.each(['open', 'closed'])(
+  'has its earlier deadlines again after the clock is corrected while it is %s',
+  (state) => {
+    const { rig, put, expiryOf, reopen } = openStore();
+    const atMs = Math.floor(rig.clock.wallMs()) + 24 * HOUR_MS;
+    const names = Array.from({ length: 600 }, (_none, at) => `old${at}`);
+    for (const name of names) put(name, { type: 'at', ms: atMs });
+    put('gone', { type: 'after', ms: HOUR_MS });
+    reopen(9 * HOUR_MS);
+    put('lock', { type: 'after', ms: 60_000 });
+    reopen(0);
+    if (state === 'closed') reopen(-9 * HOUR_MS);
+    else rig.clock.jumpWallMs(-9 * HOUR_MS);
+    rig.pass(2_000_000);
+    expect(new Set(names.map(expiryOf))).toEqual(new Set([atMs]));
+    expect(expiryOf('gone')).toBeNull();
+    expect(Math.abs((expiryOf('lock') ?? 0) - rig.clock.wallMs() - 58_000)).toBeLessThan(1000);
+  },
+);
 
 it.each([
   [29, 5000],

@@ -399,7 +399,7 @@ describe('an embedded store', () => {
     for await (const [key] of bucket.entries({ gte: 'k1000' })) {
       expect(key).toBe(`k${1000 + seen++}`);
       // Busy-wait, to simulate a slow consumer.
-      if (seen % 100 === 0) for (const end = performance.now() + 10; performance.now() < end; );
+      if (seen % 100 === 0) for (const end = performance.now() + 10; performance.now() < end;);
     }
     clearImmediate(immediate);
     expect(seen).toBe(2000);
@@ -558,20 +558,20 @@ describe('an embedded store', () => {
     }
   });
 
-  it.each([
-    'vote-a',
-    'vote-b',
-  ])("refuses a node's directory that contains %s, and leaves it unchanged", async (name) => {
-    const other = join(directory, 'node');
-    await (await open(other, { segmentBytes: 64 * 1024 })).close();
-    writeFileSync(join(other, name), '');
-    const before = readdirSync(other, { recursive: true });
-    await expect(open(other)).rejects.toMatchObject({
-      code: 'NODE',
-      message: expect.stringContaining(`${other} is that of a node`),
-    });
-    expect(readdirSync(other, { recursive: true })).toEqual(before);
-  });
+  it.each(['vote-a', 'vote-b'])(
+    "refuses a node's directory that contains %s, and leaves it unchanged",
+    async (name) => {
+      const other = join(directory, 'node');
+      await (await open(other, { segmentBytes: 64 * 1024 })).close();
+      writeFileSync(join(other, name), '');
+      const before = readdirSync(other, { recursive: true });
+      await expect(open(other)).rejects.toMatchObject({
+        code: 'NODE',
+        message: expect.stringContaining(`${other} is that of a node`),
+      });
+      expect(readdirSync(other, { recursive: true })).toEqual(before);
+    },
+  );
 
   it('keeps its directory when the working directory changes', async () => {
     const from = process.cwd();

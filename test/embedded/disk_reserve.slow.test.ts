@@ -46,7 +46,7 @@ class SmallDisk {
 
   /** Writes until a write is not done, after a pause too. Returns how many were. */
   fill(writeOf = set): number {
-    for (let [count, refusals] = [0, 0]; ; ) {
+    for (let [count, refusals] = [0, 0]; ;) {
       const state = this.write(writeOf(count));
       if (state === 'done') [count, refusals] = [count + 1, 0];
       else if (state === 'waits' || ++refusals === 3) return count;

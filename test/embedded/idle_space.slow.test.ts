@@ -14,32 +14,32 @@ import { EngineRig } from './rig.ts';
 
 const MINUTE_MS = 60_000;
 
-it.each([
-  'open',
-  'reopened',
-])('frees expired values while it is %s and idle, and keeps the others', (life) => {
-  const rig = new EngineRig('idle', { store: { memtableBytes: 32 * 1024 } });
-  let engine: Engine = rig.mustOpen();
-  for (let n = 0; n < 200; n++) {
-    const expiry = { type: 'after', ms: (n % 50 === 0 ? 60 : 10) * MINUTE_MS } as const;
-    const entry = { bucket: 'b', key: utf8(`k${n}`), value: new Uint8Array(1000), expiry };
-    engine.write(
-      { type: 'set-if', ...entry, condition: { type: 'always' }, answer: 'status' },
-      'sync',
-      () => {},
-    );
-  }
-  rig.pass(9 * MINUTE_MS * 1000);
-  const before = engine.statistics().tableBytes;
-  expect(before).toBeGreaterThan(150_000);
-  if (life === 'reopened') {
-    rig.crash();
-    engine = rig.mustOpen();
-  }
-  rig.pass(2 * MINUTE_MS * 1000);
-  expect(engine.statistics().tableBytes).toBeLessThan(before / 10);
-  expect(engine.find(storeKey('b', utf8('k50')), null)).not.toBeNull();
-});
+it.each(['open', 'reopened'])(
+  'frees expired values while it is %s and idle, and keeps the others',
+  (life) => {
+    const rig = new EngineRig('idle', { store: { memtableBytes: 32 * 1024 } });
+    let engine: Engine = rig.mustOpen();
+    for (let n = 0; n < 200; n++) {
+      const expiry = { type: 'after', ms: (n % 50 === 0 ? 60 : 10) * MINUTE_MS } as const;
+      const entry = { bucket: 'b', key: utf8(`k${n}`), value: new Uint8Array(1000), expiry };
+      engine.write(
+        { type: 'set-if', ...entry, condition: { type: 'always' }, answer: 'status' },
+        'sync',
+        () => {},
+      );
+    }
+    rig.pass(9 * MINUTE_MS * 1000);
+    const before = engine.statistics().tableBytes;
+    expect(before).toBeGreaterThan(150_000);
+    if (life === 'reopened') {
+      rig.crash();
+      engine = rig.mustOpen();
+    }
+    rig.pass(2 * MINUTE_MS * 1000);
+    expect(engine.statistics().tableBytes).toBeLessThan(before / 10);
+    expect(engine.find(storeKey('b', utf8('k50')), null)).not.toBeNull();
+  },
+);
 
 it('removes the table files of a cleared bucket', async () => {
   const directory = scratchFolder();

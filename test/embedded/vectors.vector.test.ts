@@ -106,13 +106,16 @@ describe('a search', () => {
     ['cosine', 'none', 40],
     ['ip', 'none', 40],
     ['cosine', 'binary', 150],
-  ])('with metric %s and quantization %s has over 95 per cent recall', async (metric, quantization, effort) => {
-    const items = itemsOf(3000);
-    const set = await filled(items, { metric, quantization, buildEffort: 80 });
-    expect(set.stats().codeBytes).toBeGreaterThan(0);
-    expect(await recall(set, items, { effort }, metric)).toBeGreaterThan(0.95);
-    expect(await recall(set, items, { exact: true }, metric)).toBe(1);
-  });
+  ])(
+    'with metric %s and quantization %s has over 95 per cent recall',
+    async (metric, quantization, effort) => {
+      const items = itemsOf(3000);
+      const set = await filled(items, { metric, quantization, buildEffort: 80 });
+      expect(set.stats().codeBytes).toBeGreaterThan(0);
+      expect(await recall(set, items, { effort }, metric)).toBeGreaterThan(0.95);
+      expect(await recall(set, items, { exact: true }, metric)).toBe(1);
+    },
+  );
 
   it.each([
     ['short', 'é'],
@@ -335,26 +338,24 @@ describe('a write', () => {
     expect(() => docs({ metric: 'l2' })).toThrow('other settings');
   });
 
-  it.each([
-    'clear',
-    'remove',
-    'overwrite',
-    'bucket',
-  ])('that removes a set (%s) leaves none of its bytes', async (how) => {
-    const items = itemsOf(1500);
-    const set = await filled(items, { buildEffort: 10 });
-    if (how === 'clear') await set.clear();
-    else if (how === 'remove') await remove(set, items);
-    else if (how === 'overwrite') await db.bucket('vectors').put('docs', 'text');
-    else await db.bucket('vectors').clear();
-    await db.compact();
-    await reopen();
-    const tables = readdirSync(join(root, 'a/tables')).filter((name) => name.startsWith('table-'));
-    expect(
-      tables.reduce((bytes, name) => bytes + statSync(join(root, 'a/tables', name)).size, 0),
-    ).toBeLessThan(1000);
-    expect(readdirSync(join(root, 'a'))).not.toContain('vectors-1');
-  });
+  it.each(['clear', 'remove', 'overwrite', 'bucket'])(
+    'that removes a set (%s) leaves none of its bytes',
+    async (how) => {
+      const items = itemsOf(1500);
+      const set = await filled(items, { buildEffort: 10 });
+      if (how === 'clear') await set.clear();
+      else if (how === 'remove') await remove(set, items);
+      else if (how === 'overwrite') await db.bucket('vectors').put('docs', 'text');
+      else await db.bucket('vectors').clear();
+      await db.compact();
+      await reopen();
+      const tables = readdirSync(join(root, 'a/tables')).filter((name) => name.startsWith('table-'));
+      expect(
+        tables.reduce((bytes, name) => bytes + statSync(join(root, 'a/tables', name)).size, 0),
+      ).toBeLessThan(1000);
+      expect(readdirSync(join(root, 'a'))).not.toContain('vectors-1');
+    },
+  );
 });
 
 describe('the checkpoint file of a vector index', () => {
@@ -377,30 +378,28 @@ describe('the checkpoint file of a vector index', () => {
     expect(new Set(files).size).toBe(1);
   });
 
-  it.each([
-    'whole',
-    'damaged',
-    'cut',
-    'foreign',
-  ])('that is %s still lets a search give right answers', async (state) => {
-    const path = join(root, 'a/vectors-1');
-    const items = itemsOf(1100);
-    await filled(items);
-    await reopen('b');
-    const bytes = readFileSync(path);
-    if (state === 'damaged') writeFileSync(path, Buffer.from(bytes).fill(7, 5000, 5001));
-    if (state === 'cut') writeFileSync(path, bytes.subarray(0, 5000));
-    if (state === 'foreign') {
-      await filled(itemsOf(1100));
-      copyFileSync(join(root, 'b/vectors-1'), path);
-    }
-    await reopen();
-    await docs().search(draw());
-    expect(docs().stats().pending < 100).toBe(state === 'whole');
-    expect(await recall(docs(), items)).toBeGreaterThan(0.95);
-    await docs().indexed();
-    expect(readFileSync(path).equals(bytes)).toBe(true);
-  });
+  it.each(['whole', 'damaged', 'cut', 'foreign'])(
+    'that is %s still lets a search give right answers',
+    async (state) => {
+      const path = join(root, 'a/vectors-1');
+      const items = itemsOf(1100);
+      await filled(items);
+      await reopen('b');
+      const bytes = readFileSync(path);
+      if (state === 'damaged') writeFileSync(path, Buffer.from(bytes).fill(7, 5000, 5001));
+      if (state === 'cut') writeFileSync(path, bytes.subarray(0, 5000));
+      if (state === 'foreign') {
+        await filled(itemsOf(1100));
+        copyFileSync(join(root, 'b/vectors-1'), path);
+      }
+      await reopen();
+      await docs().search(draw());
+      expect(docs().stats().pending < 100).toBe(state === 'whole');
+      expect(await recall(docs(), items)).toBeGreaterThan(0.95);
+      await docs().indexed();
+      expect(readFileSync(path).equals(bytes)).toBe(true);
+    },
+  );
 });
 
 it('keeps its memory within the promise while every vector is replaced again and again', async () => {

@@ -57,21 +57,17 @@ describe('open', () => {
     await (await open(`${root}/other`, nothing as unknown as OpenOptions)).close();
   });
 
-  it.each([
-    [undefined],
-    [null],
-    [''],
-    [5],
-    ['a\0b'],
-    [new URL('file:///nowhere')],
-  ])('rejects an invalid path: %s', async (path) => {
-    await expect(open(any(path))).rejects.toMatchObject({
-      code: 'INVALID',
-      message: expect.stringContaining('the path of a directory is a string'),
-    });
-    await expect(db.checkpoint(any(path))).rejects.toMatchObject({ code: 'INVALID' });
-    await expect(db.backup(any(path))).rejects.toMatchObject({ code: 'INVALID' });
-  });
+  it.each([[undefined], [null], [''], [5], ['a\0b'], [new URL('file:///nowhere')]])(
+    'rejects an invalid path: %s',
+    async (path) => {
+      await expect(open(any(path))).rejects.toMatchObject({
+        code: 'INVALID',
+        message: expect.stringContaining('the path of a directory is a string'),
+      });
+      await expect(db.checkpoint(any(path))).rejects.toMatchObject({ code: 'INVALID' });
+      await expect(db.backup(any(path))).rejects.toMatchObject({ code: 'INVALID' });
+    },
+  );
 
   it('fails with a disk error that names the path when the directory cannot be created', async () => {
     writeFileSync(`${root}/file`, '');
@@ -222,18 +218,16 @@ describe('a bucket', () => {
     expect(() => db.bucket('b', any(options))).toThrow(message);
   });
 
-  it.each([
-    ['text'],
-    [[1, 2]],
-    [undefined],
-    [{ length: 3 }],
-  ])('rejects a custom encoding that does not return bytes: %j', async (result) => {
-    const encoding = { encode: () => any(result), decode: () => 'x' };
-    const refusal = /`encode` of an encoding gives a Uint8Array, not /;
-    await expect(db.bucket('b', { values: encoding }).put('a', 'x')).rejects.toThrow(refusal);
-    expect(() => db.bucket('b', { keys: encoding }).get('a')).toThrow(refusal);
-    expect(bucket.get('a')).toBe('1');
-  });
+  it.each([['text'], [[1, 2]], [undefined], [{ length: 3 }]])(
+    'rejects a custom encoding that does not return bytes: %j',
+    async (result) => {
+      const encoding = { encode: () => any(result), decode: () => 'x' };
+      const refusal = /`encode` of an encoding gives a Uint8Array, not /;
+      await expect(db.bucket('b', { values: encoding }).put('a', 'x')).rejects.toThrow(refusal);
+      expect(() => db.bucket('b', { keys: encoding }).get('a')).toThrow(refusal);
+      expect(bucket.get('a')).toBe('1');
+    },
+  );
 
   it('accepts a custom encoding that has its own state', async () => {
     class Reversed {

@@ -79,16 +79,14 @@ it('import replaces an expired session when no batch has an unknown outcome', as
   expect(heard.at(-1)).toBe(`SESSION DO 8 2 ${BATCH}`);
 });
 
-it.each([
-  [[TIMEOUT_MS]],
-  [['drop', EXPIRED]],
-  [['drop', '-NOPERM no']],
-  [['-INTERNAL disk']],
-])('import names the records whose outcome is unknown after %j', async (steps) => {
-  const { link, heard } = await scripted([':7', ...steps]);
-  expect(await importTwo(link)).toContain('Unknown, all or none: records 1 to 2 (lines 1 to 2).');
-  expect(heard).toHaveLength(1 + steps.length);
-});
+it.each([[[TIMEOUT_MS]], [['drop', EXPIRED]], [['drop', '-NOPERM no']], [['-INTERNAL disk']]])(
+  'import names the records whose outcome is unknown after %j',
+  async (steps) => {
+    const { link, heard } = await scripted([':7', ...steps]);
+    expect(await importTwo(link)).toContain('Unknown, all or none: records 1 to 2 (lines 1 to 2).');
+    expect(heard).toHaveLength(1 + steps.length);
+  },
+);
 
 it('export uses a transaction to read a key that keeps changing', async () => {
   const page = '*2\r\n$-1\r\n*2\r\n$1\r\nk\r\n$1\r\na';

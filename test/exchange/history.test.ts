@@ -14,4 +14,5 @@ it.each([
 ])('knows whether Redis has the write at offset 100 if %s', (_what, replicationId, offset, info, why) =>
   expect(lossOf({ replicationId: 'a', offset: 100 }, { replicationId, offset }, info)).toEqual(
     why && expect.stringMatching(why),
-  ));
+  ),
+);

@@ -49,16 +49,16 @@ function salvaged({ disk }: Machine) {
 }
 
 describe('a refetched entry', () => {
-  it.each([
-    'payload',
-    'header',
-  ] as const)('replaces one with a damaged %s, and keeps the later ones', (where) => {
-    const machine = logAfter({ record: 2, part: where }, (log) => log.repair(entry(2, 1)));
-    expect(salvaged(machine)).toEqual({ entries: ALL, lost: [] });
-    expect(itemsOf(machine).filter(({ type }) => type === 'refetch')).toMatchObject([
-      { fields: { index: 2 } },
-    ]);
-  });
+  it.each(['payload', 'header'] as const)(
+    'replaces one with a damaged %s, and keeps the later ones',
+    (where) => {
+      const machine = logAfter({ record: 2, part: where }, (log) => log.repair(entry(2, 1)));
+      expect(salvaged(machine)).toEqual({ entries: ALL, lost: [] });
+      expect(itemsOf(machine).filter(({ type }) => type === 'refetch')).toMatchObject([
+        { fields: { index: 2 } },
+      ]);
+    },
+  );
 });
 
 describe('an entry that a later leader has replaced', () => {

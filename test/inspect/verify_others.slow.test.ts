@@ -118,17 +118,18 @@ describe('verification of the files other than the log and the tables', () => {
     }
   });
 
-  it.each(
-    FILES.filter(([name]) => !['snapshot', 'mend'].includes(name)),
-  )('finds %s that is truncated, is empty, or has trailing bytes', (name, make, what) => {
-    const bytes = Buffer.from(make());
-    for (let length = 0; length < bytes.length; length++) {
-      writeFileSync(`${directory}/${name}`, bytes.subarray(0, length));
-      expect(check().damage).toEqual([expect.objectContaining({ what: expect.stringMatching(what) })]);
-    }
-    writeFileSync(`${directory}/${name}`, Buffer.concat([bytes, Buffer.from([0])]));
-    expect(check().damage).toHaveLength(1);
-  });
+  it.each(FILES.filter(([name]) => !['snapshot', 'mend'].includes(name)))(
+    'finds %s that is truncated, is empty, or has trailing bytes',
+    (name, make, what) => {
+      const bytes = Buffer.from(make());
+      for (let length = 0; length < bytes.length; length++) {
+        writeFileSync(`${directory}/${name}`, bytes.subarray(0, length));
+        expect(check().damage).toEqual([expect.objectContaining({ what: expect.stringMatching(what) })]);
+      }
+      writeFileSync(`${directory}/${name}`, Buffer.concat([bytes, Buffer.from([0])]));
+      expect(check().damage).toHaveLength(1);
+    },
+  );
 
   it('reports a snapshot fetch that a crash interrupted as unused, not as damaged', () => {
     const bytes = fetched();
@@ -176,21 +177,21 @@ describe('verification of the files other than the log and the tables', () => {
 describe('tables without a log, or a log without tables,', () => {
   const opened = (): Promise<unknown> => open(directory, { segmentBytes: 4096 }).then((db) => db.close());
 
-  it.each([
-    'is gone',
-    'is empty',
-  ])('count as damage when the log %s, and opening creates no new log', async (how) => {
-    rmSync(`${directory}/log`, { recursive: true });
-    if (how === 'is empty') mkdirSync(`${directory}/log`);
-    const missing = {
-      path: `${directory}/log`,
-      what: 'the log is missing, and tables hold 202 writes of it',
-    };
-    expect(check().damage).toMatchObject([missing]);
-    for (let attempt = 0; attempt < 2; attempt++) {
-      await expect(opened()).rejects.toMatchObject({ code: 'CORRUPTION', path: `${directory}/log` });
-    }
-  });
+  it.each(['is gone', 'is empty'])(
+    'count as damage when the log %s, and opening creates no new log',
+    async (how) => {
+      rmSync(`${directory}/log`, { recursive: true });
+      if (how === 'is empty') mkdirSync(`${directory}/log`);
+      const missing = {
+        path: `${directory}/log`,
+        what: 'the log is missing, and tables hold 202 writes of it',
+      };
+      expect(check().damage).toMatchObject([missing]);
+      for (let attempt = 0; attempt < 2; attempt++) {
+        await expect(opened()).rejects.toMatchObject({ code: 'CORRUPTION', path: `${directory}/log` });
+      }
+    },
+  );
 
   it.each(['are gone', 'are empty'])('count as damage when the tables %s', async (how) => {
     rmSync(`${directory}/tables`, { recursive: true });

@@ -100,18 +100,17 @@ for (const { name, isPresent, start } of PLACES)
       expect(await objects.get(names[1009])).toBeNull();
     });
 
-    it.each([
-      'with blanks/ and+plus',
-      'größe/日本語/🙂',
-      "a%20b&c=<d>#'e'?",
-    ])('works under the prefix %s', async (prefix) => {
-      const objects = await open(`${address}/${prefix}`);
-      for (const name of ['f/1', 'f/2']) await objects.put(name);
-      expect(await objects.listAll('f/', 'f/1')).toEqual(['f/2']);
-      expect(await objects.text('f/1')).toBe('f/1');
-      await objects.remove(['f/1']);
-      expect(await objects.listAll('')).toEqual(['f/2']);
-    });
+    it.each(['with blanks/ and+plus', 'größe/日本語/🙂', "a%20b&c=<d>#'e'?"])(
+      'works under the prefix %s',
+      async (prefix) => {
+        const objects = await open(`${address}/${prefix}`);
+        for (const name of ['f/1', 'f/2']) await objects.put(name);
+        expect(await objects.listAll('f/', 'f/1')).toEqual(['f/2']);
+        expect(await objects.text('f/1')).toBe('f/1');
+        await objects.remove(['f/1']);
+        expect(await objects.listAll('')).toEqual(['f/2']);
+      },
+    );
 
     it('ends the calls in flight once when it closes, in a later turn', async () => {
       const { store, get } = await open(address);
@@ -138,15 +137,15 @@ for (const { name, isPresent, start } of PLACES)
       await expect(objects.remove(['a'])).rejects.toMatchObject(refusal('create the bucket'));
     });
 
-    it.each([
-      'AWS_ACCESS_KEY_ID',
-      'AWS_SECRET_ACCESS_KEY',
-    ])('is refused with a wrong %s', async (variable) => {
-      vi.stubEnv(variable, 'wrong');
-      const objects = await open(address);
-      await expect(objects.get('a')).rejects.toMatchObject(refusal(variable));
-      await expect(objects.put('a', randomBytes(4 << 20))).rejects.toMatchObject(refusal(variable));
-    });
+    it.each(['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'])(
+      'is refused with a wrong %s',
+      async (variable) => {
+        vi.stubEnv(variable, 'wrong');
+        const objects = await open(address);
+        await expect(objects.get('a')).rejects.toMatchObject(refusal(variable));
+        await expect(objects.put('a', randomBytes(4 << 20))).rejects.toMatchObject(refusal(variable));
+      },
+    );
 
     it('takes the credentials and the endpoint from a profile', async () => {
       const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_ENDPOINT_URL } = server.env;

@@ -214,16 +214,16 @@ describe('a request', () => {
     await expect(store.remove(['6', '7'])).rejects.toMatchObject(failure('STORE_REFUSED', 's3://bucket/p/7'));
   });
 
-  it.each([
-    error(501, 'NotImplemented'),
-    error(400, 'InvalidArgument'),
-  ])('removes singly where the server has no batches', async (refusal) => {
-    const { requests } = await serve([refusal, error(404, 'NoSuchKey'), ok()]);
-    const store = await open();
-    await store.remove(['a', 'b']);
-    await store.remove(['c']);
-    expect(requests.map(({ method }) => method)).toEqual(['POST', 'DELETE', 'DELETE', 'DELETE']);
-  });
+  it.each([error(501, 'NotImplemented'), error(400, 'InvalidArgument')])(
+    'removes singly where the server has no batches',
+    async (refusal) => {
+      const { requests } = await serve([refusal, error(404, 'NoSuchKey'), ok()]);
+      const store = await open();
+      await store.remove(['a', 'b']);
+      await store.remove(['c']);
+      expect(requests.map(({ method }) => method)).toEqual(['POST', 'DELETE', 'DELETE', 'DELETE']);
+    },
+  );
 });
 
 describe('a write-once bucket', () => {

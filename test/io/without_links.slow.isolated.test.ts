@@ -6,25 +6,22 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { lockDirectory } from '../../src/io/node/directory_lock.ts';
 
-it.each([
-  'EISDIR',
-  'EINVAL',
-  'EACCES',
-  'UNKNOWN',
-  'EPERM',
-])('locks a directory if link fails with %s', (code) => {
-  const directory = fs.mkdtempSync(join(tmpdir(), 'envelopedb-no-links-'));
-  const { linkSync } = fs;
-  onTestFinished(() => {
-    fs.linkSync = linkSync;
+it.each(['EISDIR', 'EINVAL', 'EACCES', 'UNKNOWN', 'EPERM'])(
+  'locks a directory if link fails with %s',
+  (code) => {
+    const directory = fs.mkdtempSync(join(tmpdir(), 'envelopedb-no-links-'));
+    const { linkSync } = fs;
+    onTestFinished(() => {
+      fs.linkSync = linkSync;
+      syncBuiltinESMExports();
+      fs.rmSync(directory, { recursive: true });
+    });
+    fs.linkSync = () => {
+      throw Object.assign(new Error(`${code}: link`), { code });
+    };
     syncBuiltinESMExports();
-    fs.rmSync(directory, { recursive: true });
-  });
-  fs.linkSync = () => {
-    throw Object.assign(new Error(`${code}: link`), { code });
-  };
-  syncBuiltinESMExports();
-  const lock = lockDirectory(directory);
-  expect(() => lockDirectory(directory)).toThrow(expect.objectContaining({ code: 'LOCKED' }));
-  lock.release();
-});
+    const lock = lockDirectory(directory);
+    expect(() => lockDirectory(directory)).toThrow(expect.objectContaining({ code: 'LOCKED' }));
+    lock.release();
+  },
+);

@@ -68,22 +68,19 @@ describe('a newly registered data type', () => {
     expect([say('TGET t 1'), members()]).toEqual(['$1 c', [2, 2, 2]]);
   });
 
-  it.each([
-    'PEXPIRE t 100',
-    'DEL t',
-    'SET t 1',
-    'FLUSHDB',
-    'MULTI\nTPUSH u a\nDEL u\nDEL t\nEXEC',
-  ])('has its members freed on every node after %j', (lines) => {
-    const { rig, say, members } = start();
-    expect(say('TPUSH old a\nTPUSH old b\nEXPIRE old 1000\nRENAME old t\nTGET t 1')).toBe(
-      ':1 :2 :1 +OK $1 b',
-    );
-    expect(members()).toEqual([2, 2, 2]);
-    say(lines);
-    rig.run(3000);
-    expect(members()).toEqual([0, 0, 0]);
-  });
+  it.each(['PEXPIRE t 100', 'DEL t', 'SET t 1', 'FLUSHDB', 'MULTI\nTPUSH u a\nDEL u\nDEL t\nEXEC'])(
+    'has its members freed on every node after %j',
+    (lines) => {
+      const { rig, say, members } = start();
+      expect(say('TPUSH old a\nTPUSH old b\nEXPIRE old 1000\nRENAME old t\nTGET t 1')).toBe(
+        ':1 :2 :1 +OK $1 b',
+      );
+      expect(members()).toEqual([2, 2, 2]);
+      say(lines);
+      rig.run(3000);
+      expect(members()).toEqual([0, 0, 0]);
+    },
+  );
 
   it('appears in FEED and COMMAND', () => {
     const { say } = start();
@@ -106,19 +103,19 @@ describe('a newly registered data type', () => {
     expect(say('AUTH bob any\nTPUSH a1 x')).toContain("no permissions to run the 'tpush' command");
   });
 
-  it.each([
-    formatJson,
-    formatRedis,
-  ])('survives an export by %o and an import, beside a vector set', async (format) => {
-    const { say, call } = start();
-    say('TPUSH t a\nTPUSH t b\nSET s 1\nVADD v VALUES 2 2 0 e');
-    const send = async (commands: readonly Words[]) => commands.map(call);
-    const link = { send, ask: async (commands: readonly Words[]) => requireSuccess(await send(commands)) };
-    const chunks: Buffer[] = [];
-    for await (const records of readBucket(link, Buffer.alloc(0), expect.fail))
-      chunks.push(...records.map(format));
-    say('USE other');
-    for await (const { words } of readWrites(Readable.from(chunks), null)) requireSuccess([call(words)]);
-    expect(say('TGET t 0\nTGET t 1\nTGET t 2\nGET s\nVCARD v')).toBe('$1 a $1 b $-1 $1 1 :1');
-  });
+  it.each([formatJson, formatRedis])(
+    'survives an export by %o and an import, beside a vector set',
+    async (format) => {
+      const { say, call } = start();
+      say('TPUSH t a\nTPUSH t b\nSET s 1\nVADD v VALUES 2 2 0 e');
+      const send = async (commands: readonly Words[]) => commands.map(call);
+      const link = { send, ask: async (commands: readonly Words[]) => requireSuccess(await send(commands)) };
+      const chunks: Buffer[] = [];
+      for await (const records of readBucket(link, Buffer.alloc(0), expect.fail))
+        chunks.push(...records.map(format));
+      say('USE other');
+      for await (const { words } of readWrites(Readable.from(chunks), null)) requireSuccess([call(words)]);
+      expect(say('TGET t 0\nTGET t 1\nTGET t 2\nGET s\nVCARD v')).toBe('$1 a $1 b $-1 $1 1 :1');
+    },
+  );
 });

@@ -167,25 +167,25 @@ describe.each(DROPS)('a $type that erases its keys with range tombstones', (drop
     expect(Collection.find(bench.store, vectorIndexes(loadCatalogue(bench.store))[0].id)?.size).toBe(1);
   });
 
-  it.each([
-    'ascending',
-    'descending',
-  ] as const)('lets a fork of the state machine scan the bucket without visiting the erased keys (%s)', (order) => {
-    const bench = new Bench().fill('a', 3000);
-    const fork = bench.machine.fork();
-    const set = (key: string): Write => ({ type: 'set', bucket: 'a', key: utf8(key), value: EMPTY });
-    for (const write of [set('before'), drop, set('k5')]) bench.apply(write, fork);
-    const range = { type: 'range', bucket: 'a', from: EMPTY, to: null, prefix: EMPTY, limit: 9 } as const;
-    const read = fork.walk({ ...range, answer: 'keys', order });
-    let page: Result | null = null;
-    for (let steps = 0; page === null && steps < 10; steps++) page = read.step(10);
-    expect(page).toMatchObject({ items: [{ value: null }, { items: [{ value: utf8('k5') }] }] });
-    expect(fork.read({ type: 'get', bucket: 'a', key: utf8('k6') }, 0)).toEqual({
-      type: 'value',
-      value: null,
-    });
-    expect(bench.count('a')).toBe(3000);
-  });
+  it.each(['ascending', 'descending'] as const)(
+    'lets a fork of the state machine scan the bucket without visiting the erased keys (%s)',
+    (order) => {
+      const bench = new Bench().fill('a', 3000);
+      const fork = bench.machine.fork();
+      const set = (key: string): Write => ({ type: 'set', bucket: 'a', key: utf8(key), value: EMPTY });
+      for (const write of [set('before'), drop, set('k5')]) bench.apply(write, fork);
+      const range = { type: 'range', bucket: 'a', from: EMPTY, to: null, prefix: EMPTY, limit: 9 } as const;
+      const read = fork.walk({ ...range, answer: 'keys', order });
+      let page: Result | null = null;
+      for (let steps = 0; page === null && steps < 10; steps++) page = read.step(10);
+      expect(page).toMatchObject({ items: [{ value: null }, { items: [{ value: utf8('k5') }] }] });
+      expect(fork.read({ type: 'get', bucket: 'a', key: utf8('k6') }, 0)).toEqual({
+        type: 'value',
+        value: null,
+      });
+      expect(bench.count('a')).toBe(3000);
+    },
+  );
 });
 
 it('leaves other buckets and their expiries alone', () => {

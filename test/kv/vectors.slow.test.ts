@@ -152,44 +152,44 @@ describe('a large set', () => {
   });
 });
 
-it.each([
-  'vindex-create',
-  'index-create',
-] as const)('repairs sets and an index of %s, whichever records are lost or revert to older versions', (type) => {
-  const fates = fc.infiniteStream(fc.constantFrom('kept', 'kept', 'lost', 'older'));
-  fc.assert(
-    fc.property(fates, (fate) => {
-      const { store, machine, apply, add, sweep, leftOver } = opened();
-      const write = (round: number) => {
-        for (let n = 0; n < 18; n++) add(`s${n % 3}`, `e${(n + round) % 5}`, n + round);
-        apply({ type: 'set', bucket, key: utf8(`d${round}`), value: utf8('[1,2]') });
-      };
-      apply({ type, index: 'i', bucket, prefix: utf8('d'), path: '$', dimensions: 2 });
-      write(0);
-      const older = keysIn(store, {}).map((key) => [key, new Uint8Array(store.get(key) ?? [])]);
-      apply({ type: 'rename', bucket, key: utf8('s0'), to: utf8('s1'), target: 'any' });
-      write(1);
-      for (const key of keysIn(store, {})) if (fate.next().value === 'lost') store.delete(key);
-      for (const [key, value] of older) if (fate.next().value === 'older') store.put(key, value);
-      store.beginEntry(store.appliedIndex + 1);
-      repairRecords(store, 1);
-      machine.reload();
-      write(2);
-      sweep();
-      for (let id = 1; id < 16; id++) {
-        const set = Collection.find(store, id);
-        const counts = [liveRange(id, 0), nameRange(id, EMPTY, null)].map(
-          (range) => keysIn(store, range).length,
-        );
-        let changes = 0;
-        if (set !== null) new StoredHistory(store, set).read(0, 1000, () => changes++);
-        expect([...counts, changes]).toEqual(set === null ? [0, 0, 0] : [set.size, set.size, set.changes]);
-      }
-      apply({ type: 'vindex-drop', index: 'i' });
-      apply({ type: 'drop-all' });
-      sweep();
-      expect([leftOver(), loadCatalogue(store).sets]).toEqual([[], 0]);
-    }),
-    { seed: 26, numRuns: runs(100) },
-  );
-});
+it.each(['vindex-create', 'index-create'] as const)(
+  'repairs sets and an index of %s, whichever records are lost or revert to older versions',
+  (type) => {
+    const fates = fc.infiniteStream(fc.constantFrom('kept', 'kept', 'lost', 'older'));
+    fc.assert(
+      fc.property(fates, (fate) => {
+        const { store, machine, apply, add, sweep, leftOver } = opened();
+        const write = (round: number) => {
+          for (let n = 0; n < 18; n++) add(`s${n % 3}`, `e${(n + round) % 5}`, n + round);
+          apply({ type: 'set', bucket, key: utf8(`d${round}`), value: utf8('[1,2]') });
+        };
+        apply({ type, index: 'i', bucket, prefix: utf8('d'), path: '$', dimensions: 2 });
+        write(0);
+        const older = keysIn(store, {}).map((key) => [key, new Uint8Array(store.get(key) ?? [])]);
+        apply({ type: 'rename', bucket, key: utf8('s0'), to: utf8('s1'), target: 'any' });
+        write(1);
+        for (const key of keysIn(store, {})) if (fate.next().value === 'lost') store.delete(key);
+        for (const [key, value] of older) if (fate.next().value === 'older') store.put(key, value);
+        store.beginEntry(store.appliedIndex + 1);
+        repairRecords(store, 1);
+        machine.reload();
+        write(2);
+        sweep();
+        for (let id = 1; id < 16; id++) {
+          const set = Collection.find(store, id);
+          const counts = [liveRange(id, 0), nameRange(id, EMPTY, null)].map(
+            (range) => keysIn(store, range).length,
+          );
+          let changes = 0;
+          if (set !== null) new StoredHistory(store, set).read(0, 1000, () => changes++);
+          expect([...counts, changes]).toEqual(set === null ? [0, 0, 0] : [set.size, set.size, set.changes]);
+        }
+        apply({ type: 'vindex-drop', index: 'i' });
+        apply({ type: 'drop-all' });
+        sweep();
+        expect([leftOver(), loadCatalogue(store).sets]).toEqual([[], 0]);
+      }),
+      { seed: 26, numRuns: runs(100) },
+    );
+  },
+);

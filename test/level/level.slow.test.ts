@@ -232,7 +232,7 @@ describe('a Level database', () => {
       return turns;
     };
     const busy = (): void => {
-      for (const end = performance.now() + 0.1; performance.now() < end; );
+      for (const end = performance.now() + 0.1; performance.now() < end;);
     };
     const gets = await turnsOf(async () => {
       for (let n = 0; n < 1000; n++) {

@@ -440,16 +440,14 @@ describe('a disk failure', () => {
     expect(() => log.group(0).append(entry(3, 1))).toThrow(DiskError);
   });
 
-  it.each([
-    'sync',
-    'syncDirectory',
-    'append',
-    'create',
-  ] as const)('of a %s fails the opening', (operation) => {
-    const machine = new Machine({ preallocate: 'never' });
-    machine.disk.failFrom(operation, 0, 'EIO');
-    expect(machine.tryOpen()).toMatchObject({ ok: false, error: { code: 'DISK', errno: 'EIO' } });
-  });
+  it.each(['sync', 'syncDirectory', 'append', 'create'] as const)(
+    'of a %s fails the opening',
+    (operation) => {
+      const machine = new Machine({ preallocate: 'never' });
+      machine.disk.failFrom(operation, 0, 'EIO');
+      expect(machine.tryOpen()).toMatchObject({ ok: false, error: { code: 'DISK', errno: 'EIO' } });
+    },
+  );
 });
 
 describe('closing', () => {

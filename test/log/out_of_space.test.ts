@@ -27,46 +27,47 @@ const LACKING: readonly [Operation, string, number][] = [
 ];
 
 describe('a log', () => {
-  it.each(
-    LACKING,
-  )('waits and retries when %s fails with %s, with segments of %i bytes', (operation, errno, segmentBytes) => {
-    for (const preallocate of ['never', 'ahead'] as const) {
-      // The spare already exists, so no file is created.
-      if (operation === 'create' && preallocate === 'ahead') continue;
-      const machine = new Machine({ segmentBytes, preallocate, cacheBytes: 0 });
-      const log = machine.open();
-      const failures: Error[] = [];
-      let recovered = 0;
-      log.onFailure = (error) => failures.push(error);
-      log.onSpace = () => {
-        recovered++;
-      };
-      append(log, 1);
-      machine.finish();
-      machine.disk.failFrom(operation, 0, errno);
-      append(log, 2);
-      machine.finish();
-      for (let index = 3; index <= 5; index++) append(log, index);
-      // Let several retries fail.
-      for (let tries = 0; tries < 4; tries++) {
+  it.each(LACKING)(
+    'waits and retries when %s fails with %s, with segments of %i bytes',
+    (operation, errno, segmentBytes) => {
+      for (const preallocate of ['never', 'ahead'] as const) {
+        // The spare already exists, so no file is created.
+        if (operation === 'create' && preallocate === 'ahead') continue;
+        const machine = new Machine({ segmentBytes, preallocate, cacheBytes: 0 });
+        const log = machine.open();
+        const failures: Error[] = [];
+        let recovered = 0;
+        log.onFailure = (error) => failures.push(error);
+        log.onSpace = () => {
+          recovered++;
+        };
+        append(log, 1);
+        machine.finish();
+        machine.disk.failFrom(operation, 0, errno);
+        append(log, 2);
+        machine.finish();
+        for (let index = 3; index <= 5; index++) append(log, index);
+        // Let several retries fail.
+        for (let tries = 0; tries < 4; tries++) {
+          machine.clock.runTimer();
+          machine.finish();
+        }
+        expect([durable(log), failures, recovered]).toEqual([1, [], 0]);
+        expect(log.outOfSpace).toMatchObject({ errno });
+        for (let index = 1; index <= 5; index++) expect(log.group(1).entry(index).payload[0]).toBe(index);
+        machine.disk.heal();
         machine.clock.runTimer();
         machine.finish();
+        expect([durable(log), failures, recovered, log.outOfSpace]).toEqual([5, [], 1, null]);
+        const reported = machine.events.map(({ event }) => event).filter((event) => /space/.test(event));
+        expect(reported).toEqual(['log-out-of-space', 'log-has-space']);
+        append(log, 6);
+        machine.finish();
+        machine.restart(machine.disk.crash(() => 0));
+        expect(machine.open().group(1).lastIndex).toBe(6);
       }
-      expect([durable(log), failures, recovered]).toEqual([1, [], 0]);
-      expect(log.outOfSpace).toMatchObject({ errno });
-      for (let index = 1; index <= 5; index++) expect(log.group(1).entry(index).payload[0]).toBe(index);
-      machine.disk.heal();
-      machine.clock.runTimer();
-      machine.finish();
-      expect([durable(log), failures, recovered, log.outOfSpace]).toEqual([5, [], 1, null]);
-      const reported = machine.events.map(({ event }) => event).filter((event) => /space/.test(event));
-      expect(reported).toEqual(['log-out-of-space', 'log-has-space']);
-      append(log, 6);
-      machine.finish();
-      machine.restart(machine.disk.crash(() => 0));
-      expect(machine.open().group(1).lastIndex).toBe(6);
-    }
-  });
+    },
+  );
 
   it('retries the durability marker that it writes when idle, and appends later entries after it', () => {
     const machine = new Machine({ preallocate: 'never' });

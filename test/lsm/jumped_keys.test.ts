@@ -154,10 +154,11 @@ function nextOf({ expiries, time, isLive, reverse, low, end, at }: Reader): numb
 }
 
 describe('readers interleaved with writes', () => {
-  it.each(
-    Array.from({ length: SEEDS }, (_none, seed) => seed),
-  )('never skip a live key when they jump over empty ranges, seed %i', (seed) => {
-    const run = new Run(`jumped ${seed}`);
-    for (let step = 0; step < STEPS; step++) run.step();
-  });
+  it.each(Array.from({ length: SEEDS }, (_none, seed) => seed))(
+    'never skip a live key when they jump over empty ranges, seed %i',
+    (seed) => {
+      const run = new Run(`jumped ${seed}`);
+      for (let step = 0; step < STEPS; step++) run.step();
+    },
+  );
 });

@@ -113,20 +113,20 @@ describe.each(['levelled', 'size-tiered'] as const)('an idle %s store', (compact
     expect(bench.pass(60).bytes).toBeLessThan(before / 10);
   });
 
-  it.each([
-    'delete',
-    'deleteAll',
-  ] as const)('keeps what a snapshot sees after %s, until its release', (how) => {
-    const bench = new Bench({ compaction }).fill();
-    const before = bench.bytes;
-    const snapshot = bench.store.takeSnapshot();
-    bench[how](KEYS);
-    const written = bench.flush().writtenBytes;
-    expect(bench.pass(60).writtenBytes).toBe(written);
-    for (let n = 0; n < KEYS; n += 50) expect(snapshot.find(utf8(keyAt(n)))).not.toBeNull();
-    snapshot.release();
-    expect(bench.pass(60).bytes).toBeLessThan(before / 10);
-  });
+  it.each(['delete', 'deleteAll'] as const)(
+    'keeps what a snapshot sees after %s, until its release',
+    (how) => {
+      const bench = new Bench({ compaction }).fill();
+      const before = bench.bytes;
+      const snapshot = bench.store.takeSnapshot();
+      bench[how](KEYS);
+      const written = bench.flush().writtenBytes;
+      expect(bench.pass(60).writtenBytes).toBe(written);
+      for (let n = 0; n < KEYS; n += 50) expect(snapshot.find(utf8(keyAt(n)))).not.toBeNull();
+      snapshot.release();
+      expect(bench.pass(60).bytes).toBeLessThan(before / 10);
+    },
+  );
 
   it('rewrites nothing for a few dead keys', () => {
     const bench = new Bench({ compaction }).fill();

@@ -38,7 +38,7 @@ describe('a cursor over a table', () => {
       const cursor = new TableCursor(makeTable(), checks);
       const met: string[] = [];
       const place = new ValuePlace();
-      for (cursor.seekToLast(); cursor.isValid; ) {
+      for (cursor.seekToLast(); cursor.isValid;) {
         cursor.placeValue(place);
         const key = cursor.key.slice();
         expect(fromUtf8(cursor.value)).toBe(fromUtf8(place.view));

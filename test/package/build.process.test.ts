@@ -176,26 +176,24 @@ describe('the installed package', () => {
     expect(consumer.runBundled('whole', program('{}'), { format: 'esm', packages })).toBe('2000\n');
   });
 
-  it.each([
-    'README.md',
-    'docs/embedding.md',
-    'docs/level.md',
-    'docs/tuning.md',
-  ])('runs the examples of %s as they are written', (page) => {
-    const examples = [...readFileSync(join(ROOT, page), 'utf8').matchAll(/```ts\n(.*?)```/gs)];
-    expect(examples.length).toBeGreaterThan(1);
-    // A new user tries the first example on any version of Node, so it must run without transpiling.
-    expect(consumer.run('first.mjs', examples[0][1])).toBe('{ score: 100 }\n');
-    for (const [at, [, text]] of examples.entries()) {
-      // An example that continues an earlier one needs an open store.
-      const opening = text.includes('open(') ? '' : "await using db = await open('./data');\n";
-      const imports = text.includes('import ') ? '' : "import { open } from 'envelopedb';\n";
-      const source = text.includes('import ') ? text : `${imports}${opening}${text}`;
-      typed[`${basename(page, '.md')}_${at}.ts`] = `${source}\nexport {};\n`;
-      const { code } = transformSync(source, { loader: 'ts', format: 'esm', target: 'node20' });
-      consumer.run(`example${at}.js`, code);
-    }
-  });
+  it.each(['README.md', 'docs/embedding.md', 'docs/level.md', 'docs/tuning.md'])(
+    'runs the examples of %s as they are written',
+    (page) => {
+      const examples = [...readFileSync(join(ROOT, page), 'utf8').matchAll(/```ts\n(.*?)```/gs)];
+      expect(examples.length).toBeGreaterThan(1);
+      // A new user tries the first example on any version of Node, so it must run without transpiling.
+      expect(consumer.run('first.mjs', examples[0][1])).toBe('{ score: 100 }\n');
+      for (const [at, [, text]] of examples.entries()) {
+        // An example that continues an earlier one needs an open store.
+        const opening = text.includes('open(') ? '' : "await using db = await open('./data');\n";
+        const imports = text.includes('import ') ? '' : "import { open } from 'envelopedb';\n";
+        const source = text.includes('import ') ? text : `${imports}${opening}${text}`;
+        typed[`${basename(page, '.md')}_${at}.ts`] = `${source}\nexport {};\n`;
+        const { code } = transformSync(source, { loader: 'ts', format: 'esm', target: 'node20' });
+        consumer.run(`example${at}.js`, code);
+      }
+    },
+  );
 
   it('runs the examples of docs/vectors.md, with word counts standing in for the embedding model', () => {
     const [first, films] = [

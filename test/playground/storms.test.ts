@@ -30,20 +30,21 @@ function drawAction(random: SimRandom, nodes: readonly number[]): Action {
   ]);
 }
 
-it.each(
-  Array.from({ length: SEEDS }, (_none, at) => String(at + 1)),
-)('holds every check at seed %s', (seed) => {
-  const random = new SimRandom(seed);
-  const session = new Session(openingOf('free', seed));
-  session.advanceTo(2_500_000);
-  for (let count = 0; count < ACTIONS; count++) {
-    session.act(drawAction(random, session.cluster.nodes()));
-    session.advanceTo(session.nowUs + random.below(500_000));
-    for (const id of session.cluster.nodes()) session.cluster.view(id);
-  }
-  const link = formatLink(session.link);
-  expect(session.verdict().failure, link).toBeNull();
-  const again = new Session(parseLink(link));
-  again.advanceTo(session.nowUs);
-  expect(again.hash, link).toBe(session.hash);
-});
+it.each(Array.from({ length: SEEDS }, (_none, at) => String(at + 1)))(
+  'holds every check at seed %s',
+  (seed) => {
+    const random = new SimRandom(seed);
+    const session = new Session(openingOf('free', seed));
+    session.advanceTo(2_500_000);
+    for (let count = 0; count < ACTIONS; count++) {
+      session.act(drawAction(random, session.cluster.nodes()));
+      session.advanceTo(session.nowUs + random.below(500_000));
+      for (const id of session.cluster.nodes()) session.cluster.view(id);
+    }
+    const link = formatLink(session.link);
+    expect(session.verdict().failure, link).toBeNull();
+    const again = new Session(parseLink(link));
+    again.advanceTo(session.nowUs);
+    expect(again.hash, link).toBe(session.hash);
+  },
+);

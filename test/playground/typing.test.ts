@@ -22,21 +22,20 @@ function type(session: Session, ...lines: string[]): (string | null)[] {
   return prompt.exchanges.slice(from).flatMap(({ command, reply }) => (command === null ? [] : [reply]));
 }
 
-it.each([
-  'MONITOR',
-  'SUBSCRIBE a b c',
-  'PSUBSCRIBE *',
-])('pairs each command with its own reply after %s', (line) => {
-  const session = started();
-  type(session, 'SET a 1');
-  type(session, line);
-  session.cluster.prompt.type(1, 'PUBLISH a m');
-  session.advanceTo(session.nowUs + 300_000);
-  const wanted = line === 'MONITOR' ? '"1"' : expect.stringContaining('(error)');
-  expect(type(session, 'GET a', 'GET a', 'RESET', 'GET a')).toEqual([wanted, wanted, 'RESET', '"1"']);
-  expect(session.cluster.prompt.exchanges.some(({ command }) => command === null)).toBe(true);
-  expect(session.verdict().failure).toBeNull();
-});
+it.each(['MONITOR', 'SUBSCRIBE a b c', 'PSUBSCRIBE *'])(
+  'pairs each command with its own reply after %s',
+  (line) => {
+    const session = started();
+    type(session, 'SET a 1');
+    type(session, line);
+    session.cluster.prompt.type(1, 'PUBLISH a m');
+    session.advanceTo(session.nowUs + 300_000);
+    const wanted = line === 'MONITOR' ? '"1"' : expect.stringContaining('(error)');
+    expect(type(session, 'GET a', 'GET a', 'RESET', 'GET a')).toEqual([wanted, wanted, 'RESET', '"1"']);
+    expect(session.cluster.prompt.exchanges.some(({ command }) => command === null)).toBe(true);
+    expect(session.verdict().failure).toBeNull();
+  },
+);
 
 describe('each command of the table', () => {
   const rows = COMMAND_TABLE.all.flatMap((one) => one.subcommands?.all ?? [one]);

@@ -130,59 +130,62 @@ describe('the nodes of a cluster exit', () => {
   it.for([
     [process.execPath, ...UNBUNDLED_PROGRAM, 'cluster'],
     ['npm', 'start', '--'],
-  ])('one by one, and the printed command brings one back as it was (%#)', async ([program, ...args], {
-    skip,
-  }) => {
-    skip(program === 'npm' && !NPM, 'there is no npm');
-    const authority = await makeAuthority();
-    onTestFinished(authority.remove);
-    const tls = (await authority.issue()).flags.map((word) =>
-      word[0] === '/' ? relative(ROOT, word) : word,
-    );
-    const elsewhere = join(data, '..');
-    data += " of Ann's $HOME";
-    // `node` would refuse this file, and `auto`.
-    const config = authority.file('cluster.toml', 'nodes = 3\nslowlog-entries = 77\nserver-name = "-a b"');
-    const env = {
-      ...process.env,
-      npm_lifecycle_script: '',
-      ENVELOPEDB_CONFIG: config,
-      ENVELOPEDB_ADMIN_PORT: 'auto',
-    };
-    const sentinelPort = await freeRange(3);
-    const child = await serve(
-      program,
-      [...args, '--clear', '--sentinel-port', `${sentinelPort}`, ...tls],
-      env,
-    );
-    const ask = async (...words: string[]): Promise<string> =>
-      (await runCli(['cli', `127.0.0.1:${port + 1}`, '--tls-ca', authority.caFile, ...words])).stdout;
-    const others = [/ports from (\d+) up/, /console is at https:.*:(\d+)/].map((one) =>
-      Number(one.exec(text)?.[1]),
-    );
-    const own = [port, sentinelPort, ...others].map((first) => first + 1);
-    const pid = Number(/process_id:(\d+)/.exec(await ask('INFO', 'server'))?.[1]);
-    const kept = join(data, `node-${port + 1}`, 'kept');
-    writeFileSync(kept, '');
-    process.kill(pid, 'SIGKILL');
-    const command = await eventually(
-      'the command',
-      20_000,
-      async () => /ended .*\n {2}(.*)\n/.exec(text)?.[1] ?? null,
-    );
-    expect(command.includes(' run envelopedb -- node ')).toBe(program === 'npm');
-    const again = spawn('sh', ['-c', command], { cwd: elsewhere, env, stdio: 'ignore', detached: true });
-    onTestFinished(() => void process.kill(-Number(again.pid), 'SIGKILL'));
-    await eventually('a write', 60_000, async () => ((await ask('SET', 'k', 'v')) === 'OK\n' ? true : null));
-    expect(await Promise.all(own.map(isFree))).toEqual([false, false, false, false]);
-    expect(await ask('CONFIG', 'GET', 'slowlog-max-len')).toContain('77');
-    expect(await ask('HELLO')).toContain('-a b');
-    expect([existsSync(kept), command.includes(`--data '${elsewhere}/data of`)]).toEqual([true, true]);
-    child.kill('SIGTERM');
-    await eventually('the end of the others', 20_000, async () =>
-      (await isFree(port)) && (await isFree(port + 2)) ? true : null,
-    );
-  });
+  ])(
+    'one by one, and the printed command brings one back as it was (%#)',
+    async ([program, ...args], { skip }) => {
+      skip(program === 'npm' && !NPM, 'there is no npm');
+      const authority = await makeAuthority();
+      onTestFinished(authority.remove);
+      const tls = (await authority.issue()).flags.map((word) =>
+        word[0] === '/' ? relative(ROOT, word) : word,
+      );
+      const elsewhere = join(data, '..');
+      data += " of Ann's $HOME";
+      // `node` would refuse this file, and `auto`.
+      const config = authority.file('cluster.toml', 'nodes = 3\nslowlog-entries = 77\nserver-name = "-a b"');
+      const env = {
+        ...process.env,
+        npm_lifecycle_script: '',
+        ENVELOPEDB_CONFIG: config,
+        ENVELOPEDB_ADMIN_PORT: 'auto',
+      };
+      const sentinelPort = await freeRange(3);
+      const child = await serve(
+        program,
+        [...args, '--clear', '--sentinel-port', `${sentinelPort}`, ...tls],
+        env,
+      );
+      const ask = async (...words: string[]): Promise<string> =>
+        (await runCli(['cli', `127.0.0.1:${port + 1}`, '--tls-ca', authority.caFile, ...words])).stdout;
+      const others = [/ports from (\d+) up/, /console is at https:.*:(\d+)/].map((one) =>
+        Number(one.exec(text)?.[1]),
+      );
+      const own = [port, sentinelPort, ...others].map((first) => first + 1);
+      const pid = Number(/process_id:(\d+)/.exec(await ask('INFO', 'server'))?.[1]);
+      const kept = join(data, `node-${port + 1}`, 'kept');
+      writeFileSync(kept, '');
+      process.kill(pid, 'SIGKILL');
+      const command = await eventually(
+        'the command',
+        20_000,
+        async () => /ended .*\n {2}(.*)\n/.exec(text)?.[1] ?? null,
+      );
+      expect(command.includes(' run envelopedb -- node ')).toBe(program === 'npm');
+      const again = spawn('sh', ['-c', command], { cwd: elsewhere, env, stdio: 'ignore', detached: true });
+      onTestFinished(() => void process.kill(-Number(again.pid), 'SIGKILL'));
+      await eventually('a write', 60_000, async () =>
+        (await ask('SET', 'k', 'v')) === 'OK\n' ? true : null,
+      );
+      expect(await Promise.all(own.map(isFree))).toEqual([false, false, false, false]);
+      expect(await ask('CONFIG', 'GET', 'slowlog-max-len')).toContain('77');
+      expect(await ask('HELLO')).toContain('-a b');
+      expect([existsSync(kept), command.includes(`--data '${elsewhere}/data of`)]).toEqual([true, true]);
+      child.kill('SIGTERM');
+      await eventually('the end of the others', 20_000, async () =>
+        (await isFree(port)) && (await isFree(port + 2)) ? true : null,
+      );
+    },
+  );
 
   // npm passes SIGTERM to a shell that may not forward it, and npm cannot forward SIGKILL.
   it.runIf(NPM).each(IS_LONG ? (['SIGTERM', 'SIGKILL'] as const) : (['SIGTERM'] as const))(

@@ -80,7 +80,7 @@ describe('commands over sockets', () => {
 
   it('concurrent updates lose no write', async () => {
     const counted = async (client: Client): Promise<void> => {
-      for (let n = 0; n < 20; ) {
+      for (let n = 0; n < 20;) {
         const found = await client.getRevision('shared');
         const next = String(Number(found === null ? 0 : new TextDecoder().decode(found.value)) + 1);
         const written = await client.setIfRevision('shared', next, found?.revision ?? 0);

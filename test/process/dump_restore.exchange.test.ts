@@ -50,36 +50,37 @@ describe.skipIf(!HAS_REDIS_8)('DUMP and RESTORE', () => {
     expect(await contentOf(redis.link)).toEqual(expected);
   });
 
-  it.each([
-    3, 20_000,
-  ])('carry a released entry and pending ids of deleted entries both ways, in a stream of %i', async (count) => {
-    const [redis, node] = [
-      await RealRedis.start({ config: ['sanitize-dump-payload yes'] }),
-      linkTo(cluster.ports),
-    ];
-    const fill = `for i = 1, ${count} do redis.call('XADD', 'k', i, 'f', i) end`;
-    await redis.link.ask([
-      ['EVAL', fill, '0'],
-      ['XGROUP', 'CREATE', 'k', 'g', '0'],
-      ['XREADGROUP', 'GROUP', 'g', 'c', 'COUNT', '3', 'STREAMS', 'k', '>'],
-      ['XNACK', 'k', 'g', 'FAIL', 'IDS', '1', '1', 'RETRYCOUNT', '7'],
-      ['XDEL', 'k', '1', '2'],
-    ]);
-    const pending: Words[] = [
-      ['XPENDING', 'k', 'g'],
-      ['XPENDING', 'k', 'g', '-', '+', '1'],
-    ];
-    const expected = await redis.link.ask(pending);
-    for (const [from, to] of [
-      [redis.link, node],
-      [node, redis.link],
-    ]) {
-      const [payload] = await from.ask([['DUMP', 'k']]);
-      await to.ask([['RESTORE', 'k', '0', bytesOf(textOf(payload)), 'REPLACE']]);
-      expect(await to.ask(pending)).toEqual(expected);
-    }
-    await node.ask([['DEL', 'k']]);
-  });
+  it.each([3, 20_000])(
+    'carry a released entry and pending ids of deleted entries both ways, in a stream of %i',
+    async (count) => {
+      const [redis, node] = [
+        await RealRedis.start({ config: ['sanitize-dump-payload yes'] }),
+        linkTo(cluster.ports),
+      ];
+      const fill = `for i = 1, ${count} do redis.call('XADD', 'k', i, 'f', i) end`;
+      await redis.link.ask([
+        ['EVAL', fill, '0'],
+        ['XGROUP', 'CREATE', 'k', 'g', '0'],
+        ['XREADGROUP', 'GROUP', 'g', 'c', 'COUNT', '3', 'STREAMS', 'k', '>'],
+        ['XNACK', 'k', 'g', 'FAIL', 'IDS', '1', '1', 'RETRYCOUNT', '7'],
+        ['XDEL', 'k', '1', '2'],
+      ]);
+      const pending: Words[] = [
+        ['XPENDING', 'k', 'g'],
+        ['XPENDING', 'k', 'g', '-', '+', '1'],
+      ];
+      const expected = await redis.link.ask(pending);
+      for (const [from, to] of [
+        [redis.link, node],
+        [node, redis.link],
+      ]) {
+        const [payload] = await from.ask([['DUMP', 'k']]);
+        await to.ask([['RESTORE', 'k', '0', bytesOf(textOf(payload)), 'REPLACE']]);
+        expect(await to.ask(pending)).toEqual(expected);
+      }
+      await node.ask([['DEL', 'k']]);
+    },
+  );
 
   const members = IS_LONG ? 250_000 : 52_000;
   it.each([

@@ -118,34 +118,34 @@ async function ask(bucket: string, ...lines: (string | string[])[]): Promise<unk
   );
 }
 
-it.each([
-  'jsonl',
-  'redis',
-] as const)('restores REDUCE and vector indexes from the format %s', async (format) => {
-  const [from, to] = [`from-${format}`, `to-${format}`];
-  const reads = [
-    'VADD s VALUES 3 4 2 1 b',
-    'VSIM s VALUES 3 1 2 3 WITHSCORES',
-    `VSEARCH ${format} VECTOR 1 1`,
-    'PEXPIRETIME s',
-  ];
-  await load(
-    from,
-    `VADD s REDUCE 2 VALUES 3 1 2 4 a
+it.each(['jsonl', 'redis'] as const)(
+  'restores REDUCE and vector indexes from the format %s',
+  async (format) => {
+    const [from, to] = [`from-${format}`, `to-${format}`];
+    const reads = [
+      'VADD s VALUES 3 4 2 1 b',
+      'VSIM s VALUES 3 1 2 3 WITHSCORES',
+      `VSEARCH ${format} VECTOR 1 1`,
+      'PEXPIRETIME s',
+    ];
+    await load(
+      from,
+      `VADD s REDUCE 2 VALUES 3 1 2 4 a
     VINDEX CREATE ${format} PREFIX "\\xff" PATH on DIM 2 NOQUANT METRIC ip M 8 EF 20
     PEXPIREAT s 9000000000000
     MSET "\\xff1" '{"on":[1,2]}' uncovered '{"on":[3,4]}'`,
-  );
-  const [file, original] = [await dump(from, format), String(await dump(from))];
-  expect(original).toContain(
-    `{"vector_index":"${format}","prefix_base64":"/w==","path":"on","dimensions":2,"quantization":"f32","metric":"ip","m":8,"ef":20}\n`,
-  );
-  const answers = await ask(from, ...reads);
-  await ask(from, `VINDEX DROP ${format}`);
-  await load(to, file);
-  expect(String(await dump(to))).toBe(original);
-  expect(await ask(to, ...reads)).toEqual(answers);
-});
+    );
+    const [file, original] = [await dump(from, format), String(await dump(from))];
+    expect(original).toContain(
+      `{"vector_index":"${format}","prefix_base64":"/w==","path":"on","dimensions":2,"quantization":"f32","metric":"ip","m":8,"ef":20}\n`,
+    );
+    const answers = await ask(from, ...reads);
+    await ask(from, `VINDEX DROP ${format}`);
+    await load(to, file);
+    expect(String(await dump(to))).toBe(original);
+    expect(await ask(to, ...reads)).toEqual(answers);
+  },
+);
 
 it('keeps an index whose name an import meets, and warns unless it is the same', async () => {
   await ask('indexed', 'VINDEX CREATE i PREFIX doc: PATH e DIM 2');
@@ -165,20 +165,20 @@ it('keeps an index whose name an import meets, and warns unless it is the same',
   expect(String(await dump('indexed', 'jsonl', 'user:'))).toBe('');
 });
 
-it.each([
-  'jsonl',
-  'redis',
-] as const)('restores search indexes and aliases from the format %s', async (format) => {
-  const [from, to] = [`search-from-${format}`, `search-to-${format}`];
-  await ask(from, ...SEARCH_WRITES);
-  await load(
-    from,
-    'FT.CREATE odd PREFIX 1 "\\xff" FILTER "@n > 1" STOPWORDS 0 SCHEMA n NUMERIC "" AS t TAG SEPARATOR ;',
-  );
-  await load(to, await dump(from, format));
-  expect(await ask(to, ...SEARCHES)).toEqual(await ask(from, ...SEARCHES));
-  expect(String(await dump(to))).toBe(String(await dump(from)));
-});
+it.each(['jsonl', 'redis'] as const)(
+  'restores search indexes and aliases from the format %s',
+  async (format) => {
+    const [from, to] = [`search-from-${format}`, `search-to-${format}`];
+    await ask(from, ...SEARCH_WRITES);
+    await load(
+      from,
+      'FT.CREATE odd PREFIX 1 "\\xff" FILTER "@n > 1" STOPWORDS 0 SCHEMA n NUMERIC "" AS t TAG SEPARATOR ;',
+    );
+    await load(to, await dump(from, format));
+    expect(await ask(to, ...SEARCHES)).toEqual(await ask(from, ...SEARCHES));
+    expect(String(await dump(to))).toBe(String(await dump(from)));
+  },
+);
 
 it('keeps a search index or alias whose name an import meets, and warns unless it is the same', async () => {
   const lines = 'FT.CREATE i PREFIX 2 doc: page: SCHEMA f TAG\nFT.ALIASADD a i\n';

@@ -132,81 +132,82 @@ async function expectRefusal(directory: string, why: string, ...args: string[]):
 
 describe.skipIf(!RELEASE.isBuilt)('release 1.2.0', () => {
   if (IS_LONG)
-    it.each([
-      1, 2,
-    ])('takes back a held cluster of %i shards under load, and is refused by a finished one', async (shards) => {
-      const agents = await oldAgents();
-      const cluster = await ProcessCluster.prepare();
-      onTestFinished(() => cluster.stop());
-      const { ports, directory } = cluster;
-      const first = hostsOf([ports[0]]);
-      for (const port of ports) cluster.start(port, OLD);
-      await cluster.leader();
-      if (shards > 1) await cluster.split(shards);
-      const proxies = [await throughProxy(OLD, ports), await throughProxy(NEW, ports)];
-      for (const [at, proxy] of proxies.entries()) await proxy.call('JSON.SET', `doc${at}`, '$', '{"n":0}');
-      for (const agent of agents)
-        await agent.send({ op: 'connect', client: 'a', url: `envelopedb://${hostsOf(ports)}` });
-      const load = keepCounting([
-        ...agents.map((agent) => async () => {
-          const { result, error } = await agent.send({
-            op: 'increment',
-            client: 'a',
-            key: agent.name,
-            by: '1',
-            timeoutMs: 60_000,
-          });
-          return result ?? error?.message;
-        }),
-        ...proxies.map((proxy, at) => () => proxy.call('JSON.NUMINCRBY', `doc${at}`, '.n', 1)),
-        // These collections outgrow their keys' records.
-        ...proxies.map((proxy, at) => () => proxy.rpush(`list${at}`, 'element'.repeat(30))),
-        ...proxies.map((proxy, at) => () => proxy.eval(ADD_MEMBER, 1, `{members${at}}`)),
-        // With shards, the two keys lie in different shards.
-        () => proxies[1].eval(`redis.call('JSON.SET', 'a', '$', '{}') return redis.call('INCR', 'b')`, 0),
-      ]);
-      const restartAll = async (program: readonly string[], options: string[]): Promise<void> => {
-        cluster.options = options;
-        for (const [at, port] of ports.entries()) {
-          await node(...NEW, 'member', 'can-stop', `${at + 1}`, '--wait-ms', '1min', '--node', first);
-          expect(await cluster.end(port, 'SIGTERM')).toBe(0);
-          cluster.start(port, program);
-          await cluster.leader();
-          await load.expectProgress();
-        }
-      };
+    it.each([1, 2])(
+      'takes back a held cluster of %i shards under load, and is refused by a finished one',
+      async (shards) => {
+        const agents = await oldAgents();
+        const cluster = await ProcessCluster.prepare();
+        onTestFinished(() => cluster.stop());
+        const { ports, directory } = cluster;
+        const first = hostsOf([ports[0]]);
+        for (const port of ports) cluster.start(port, OLD);
+        await cluster.leader();
+        if (shards > 1) await cluster.split(shards);
+        const proxies = [await throughProxy(OLD, ports), await throughProxy(NEW, ports)];
+        for (const [at, proxy] of proxies.entries()) await proxy.call('JSON.SET', `doc${at}`, '$', '{"n":0}');
+        for (const agent of agents)
+          await agent.send({ op: 'connect', client: 'a', url: `envelopedb://${hostsOf(ports)}` });
+        const load = keepCounting([
+          ...agents.map((agent) => async () => {
+            const { result, error } = await agent.send({
+              op: 'increment',
+              client: 'a',
+              key: agent.name,
+              by: '1',
+              timeoutMs: 60_000,
+            });
+            return result ?? error?.message;
+          }),
+          ...proxies.map((proxy, at) => () => proxy.call('JSON.NUMINCRBY', `doc${at}`, '.n', 1)),
+          // These collections outgrow their keys' records.
+          ...proxies.map((proxy, at) => () => proxy.rpush(`list${at}`, 'element'.repeat(30))),
+          ...proxies.map((proxy, at) => () => proxy.eval(ADD_MEMBER, 1, `{members${at}}`)),
+          // With shards, the two keys lie in different shards.
+          () => proxies[1].eval(`redis.call('JSON.SET', 'a', '$', '{}') return redis.call('INCR', 'b')`, 0),
+        ]);
+        const restartAll = async (program: readonly string[], options: string[]): Promise<void> => {
+          cluster.options = options;
+          for (const [at, port] of ports.entries()) {
+            await node(...NEW, 'member', 'can-stop', `${at + 1}`, '--wait-ms', '1min', '--node', first);
+            expect(await cluster.end(port, 'SIGTERM')).toBe(0);
+            cluster.start(port, program);
+            await cluster.leader();
+            await load.expectProgress();
+          }
+        };
 
-      await restartAll(NEW, HOLD);
-      await expectUpgrade(cluster, 'held');
-      await expectNoNewCommand(proxies[1]);
-      await load.expectProgress();
-      await restartAll(OLD, []);
-      await restartAll(NEW, HOLD);
-      // It is refused until this node has reached the restarted one.
-      await expect
-        .poll(() => cluster.member(ports[1], 'finish-upgrade'), { timeout: 60_000 })
-        .toContain('the upgrade is finished');
-      await expectUpgrade(cluster, 'complete');
-      await load.expectProgress();
-      await load.stop();
-      expect(cluster.log).not.toMatch(/state-diverged|node-failed/);
+        await restartAll(NEW, HOLD);
+        await expectUpgrade(cluster, 'held');
+        await expectNoNewCommand(proxies[1]);
+        await load.expectProgress();
+        await restartAll(OLD, []);
+        await restartAll(NEW, HOLD);
+        // It is refused until this node has reached the restarted one.
+        await expect
+          .poll(() => cluster.member(ports[1], 'finish-upgrade'), { timeout: 60_000 })
+          .toContain('the upgrade is finished');
+        await expectUpgrade(cluster, 'complete');
+        await load.expectProgress();
+        await load.stop();
+        expect(cluster.log).not.toMatch(/state-diverged|node-failed/);
 
-      const [joiner] = await freePorts(1);
-      const late = spawn(process.execPath, [
-        ...OLD,
-        'node',
-        `${joiner}`,
-        '--data',
-        directory,
-        '--join',
-        first,
-      ]);
-      onTestFinished(() => void late.kill('SIGKILL'));
-      const status = async () => [...((await cluster.info(joiner)) ?? [])].join();
-      await expect.poll(status, { timeout: 60_000 }).toContain('has finished its upgrade');
-      expect((await cluster.info(joiner))?.get('applied_index')).toBe('0');
-      for (const port of ports) expect((await cluster.info(port))?.get('common_peer_revision')).toBe('21');
-    });
+        const [joiner] = await freePorts(1);
+        const late = spawn(process.execPath, [
+          ...OLD,
+          'node',
+          `${joiner}`,
+          '--data',
+          directory,
+          '--join',
+          first,
+        ]);
+        onTestFinished(() => void late.kill('SIGKILL'));
+        const status = async () => [...((await cluster.info(joiner)) ?? [])].join();
+        await expect.poll(status, { timeout: 60_000 }).toContain('has finished its upgrade');
+        expect((await cluster.info(joiner))?.get('applied_index')).toBe('0');
+        for (const port of ports) expect((await cluster.info(port))?.get('common_peer_revision')).toBe('21');
+      },
+    );
 
   it('refuses a finished node and all its copies, and changes none', async () => {
     const cluster = await ProcessCluster.prepare(HOLD, 1);

@@ -34,44 +34,43 @@ it.concurrent.each([
   { way: 'FLUSHALL', nodes: 3, compaction: 'levelled', restarts: false },
   { way: 'DEL', nodes: 1, compaction: 'size-tiered', restarts: true },
   { way: 'expiry', nodes: 1, compaction: 'levelled', restarts: false },
-])('disk space is reclaimed after $way, on $nodes $compaction node(s), restarted: $restarts', async ({
-  way,
-  nodes,
-  compaction,
-  restarts,
-}) => {
-  const cluster = await ProcessCluster.prepare([...OPTIONS, '--compaction', compaction], nodes);
-  const [first] = cluster.ports;
-  const bytesOf = (part: string): number[] =>
-    cluster.ports.map((port) => bytesIn(`${cluster.directory}/node-${port}/${part}`));
-  const connect = async (): Promise<Client> => {
-    await cluster.allAnswer();
-    const client = await cluster.connect(first);
-    await eventually(
-      'a leader',
-      20_000,
-      async () => (await client.command('GET', 'k')).type !== 'error' || null,
-    );
-    return client;
-  };
-  try {
-    for (const port of cluster.ports) cluster.start(port);
-    let client = await connect();
-    await forEachKey(client, 'SET', VALUE);
-    await eventually('tables', 20_000, async () => Math.min(...bytesOf('tables')) > 4_000_000 || null);
-    await WAYS[way](client);
-    await client.set('later', 'kept');
-    if (restarts) {
+])(
+  'disk space is reclaimed after $way, on $nodes $compaction node(s), restarted: $restarts',
+  async ({ way, nodes, compaction, restarts }) => {
+    const cluster = await ProcessCluster.prepare([...OPTIONS, '--compaction', compaction], nodes);
+    const [first] = cluster.ports;
+    const bytesOf = (part: string): number[] =>
+      cluster.ports.map((port) => bytesIn(`${cluster.directory}/node-${port}/${part}`));
+    const connect = async (): Promise<Client> => {
+      await cluster.allAnswer();
+      const client = await cluster.connect(first);
+      await eventually(
+        'a leader',
+        20_000,
+        async () => (await client.command('GET', 'k')).type !== 'error' || null,
+      );
+      return client;
+    };
+    try {
+      for (const port of cluster.ports) cluster.start(port);
+      let client = await connect();
+      await forEachKey(client, 'SET', VALUE);
+      await eventually('tables', 20_000, async () => Math.min(...bytesOf('tables')) > 4_000_000 || null);
+      await WAYS[way](client);
+      await client.set('later', 'kept');
+      if (restarts) {
+        client.close();
+        await cluster.end(first, 'SIGKILL');
+        cluster.start(first);
+        client = await connect();
+      }
+      await eventually('small tables', 60_000, async () => Math.max(...bytesOf('tables')) < 400_000 || null);
+      await eventually('short logs', 20_000, async () => Math.max(...bytesOf('log')) < LOG_BYTES_MAX || null);
+      expect(await client.command('DBSIZE')).toMatchObject({ value: 1 });
       client.close();
-      await cluster.end(first, 'SIGKILL');
-      cluster.start(first);
-      client = await connect();
+    } finally {
+      await cluster.stop();
     }
-    await eventually('small tables', 60_000, async () => Math.max(...bytesOf('tables')) < 400_000 || null);
-    await eventually('short logs', 20_000, async () => Math.max(...bytesOf('log')) < LOG_BYTES_MAX || null);
-    expect(await client.command('DBSIZE')).toMatchObject({ value: 1 });
-    client.close();
-  } finally {
-    await cluster.stop();
-  }
-}, 150_000);
+  },
+  150_000,
+);

@@ -63,18 +63,17 @@ beforeEach(async () => {
 
 afterAll(() => Promise.all([own.stop(), other.stop()]));
 
-it.each([
-  'jsonl',
-  'redis',
-  'rdb',
-] as const)('the format %s tells documents from strings, and replaces any key', async (format) => {
-  expect(await exportBucket({ ...optionsFor(own), format })).toBe(3);
-  await importBucket(optionsFor(other));
-  expect(await contentOf(other)).toEqual(await contentOf(own));
-  await exportBucket({ ...optionsFor(own), format, documents: 'all' });
-  await importBucket(optionsFor(other));
-  expect(await ask(other, 'TYPE cache')).toEqual(['ReJSON-RL']);
-});
+it.each(['jsonl', 'redis', 'rdb'] as const)(
+  'the format %s tells documents from strings, and replaces any key',
+  async (format) => {
+    expect(await exportBucket({ ...optionsFor(own), format })).toBe(3);
+    await importBucket(optionsFor(other));
+    expect(await contentOf(other)).toEqual(await contentOf(own));
+    await exportBucket({ ...optionsFor(own), format, documents: 'all' });
+    await importBucket(optionsFor(other));
+    expect(await ask(other, 'TYPE cache')).toEqual(['ReJSON-RL']);
+  },
+);
 
 it('a document is one record, which is imported whole or not at all', async () => {
   writeFileSync(path, '{"key":"new","value":1,"is_document":1}\n{"key":"doc","value":1e999,"is_document":1}');

@@ -16,21 +16,21 @@ beforeAll(async () => {
 
 afterAll(() => cluster.stop());
 
-it.each([
-  ...(IS_LONG ? ['the leader'] : []),
-  'followers',
-])('values of 16 MiB through %s cause no election and no lost connection', async (way) => {
-  await inOneTerm(cluster, async (leader) => {
-    const ports = cluster.ports.filter((port) => (port === leader) === (way === 'the leader'));
-    const clients = await Promise.all(CLIENTS.map((at) => cluster.connect(ports[at % ports.length])));
-    await Promise.all(
-      clients.map(async (client, at) => {
-        const value = Buffer.alloc(DEFAULT_LIMITS.valueBytes, `${way} ${at}`);
-        for (let round = 0; round < ROUNDS; round++) await client.set(`k${at}`, value);
-        expect(value.equals((await client.get(`k${at}`)) ?? Buffer.alloc(0))).toBe(true);
-        client.close();
-      }),
-    );
-    expect(cluster.log).not.toContain('unreachable');
-  });
-});
+it.each([...(IS_LONG ? ['the leader'] : []), 'followers'])(
+  'values of 16 MiB through %s cause no election and no lost connection',
+  async (way) => {
+    await inOneTerm(cluster, async (leader) => {
+      const ports = cluster.ports.filter((port) => (port === leader) === (way === 'the leader'));
+      const clients = await Promise.all(CLIENTS.map((at) => cluster.connect(ports[at % ports.length])));
+      await Promise.all(
+        clients.map(async (client, at) => {
+          const value = Buffer.alloc(DEFAULT_LIMITS.valueBytes, `${way} ${at}`);
+          for (let round = 0; round < ROUNDS; round++) await client.set(`k${at}`, value);
+          expect(value.equals((await client.get(`k${at}`)) ?? Buffer.alloc(0))).toBe(true);
+          client.close();
+        }),
+      );
+      expect(cluster.log).not.toContain('unreachable');
+    });
+  },
+);

@@ -68,29 +68,30 @@ it('no election happens during a transaction with scans and FLUSHDB', async () =
 });
 
 // The second scan also passes the records that the first clean-up left.
-it.each(
-  IS_LONG ? ['first', 'second'] : ['first'],
-)('a script deletes 100,000 keys in one entry without an election, the %s time', async () => {
-  const cleanUp = `local keys = redis.call('KEYS', ARGV[1])
+it.each(IS_LONG ? ['first', 'second'] : ['first'])(
+  'a script deletes 100,000 keys in one entry without an election, the %s time',
+  async () => {
+    const cleanUp = `local keys = redis.call('KEYS', ARGV[1])
     for _, key in ipairs(keys) do redis.call('DEL', key) end
     return #keys`;
-  await inOneTerm(cluster, async (leader) => {
-    const filler = await cluster.connect(leader);
-    for (let batch = 0; batch < 100; batch++) {
-      const keys = Array.from(
-        { length: 1000 },
-        (_none, n) => `session:${batch}:${String(n).padStart(64, '0')}`,
-      );
-      await filler.command('MSET', ...keys.flatMap((key) => [key, 'value']));
-    }
-    filler.close();
-  });
-  await withoutElection(async () => {
-    // The writes around the deletes get the same revision only if one entry holds them all.
-    const source = `redis.call('SET', 'first', 1) local function cleanUp() ${cleanUp} end
+    await inOneTerm(cluster, async (leader) => {
+      const filler = await cluster.connect(leader);
+      for (let batch = 0; batch < 100; batch++) {
+        const keys = Array.from(
+          { length: 1000 },
+          (_none, n) => `session:${batch}:${String(n).padStart(64, '0')}`,
+        );
+        await filler.command('MSET', ...keys.flatMap((key) => [key, 'value']));
+      }
+      filler.close();
+    });
+    await withoutElection(async () => {
+      // The writes around the deletes get the same revision only if one entry holds them all.
+      const source = `redis.call('SET', 'first', 1) local function cleanUp() ${cleanUp} end
       local count = cleanUp() redis.call('SET', 'last', 1) return count`;
-    expect(await client.command('EVAL', source, '0', 'session:*')).toMatchObject({ value: 100_000 });
-    expect(await client.command('GETREV', 'first')).toEqual(await client.command('GETREV', 'last'));
-    expect(await client.command('KEYS', 'session:*')).toMatchObject({ items: [] });
-  });
-});
+      expect(await client.command('EVAL', source, '0', 'session:*')).toMatchObject({ value: 100_000 });
+      expect(await client.command('GETREV', 'first')).toEqual(await client.command('GETREV', 'last'));
+      expect(await client.command('KEYS', 'session:*')).toMatchObject({ items: [] });
+    });
+  },
+);

@@ -289,18 +289,17 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     ]);
   });
 
-  it.each([
-    [['MOVE', 'k', '0']],
-    [['COPY', 'k', 'k', 'DB', '0']],
-    [['SWAPDB', '1', '0']],
-  ])('notices %j, sent in a database that is not moved', async (command) => {
-    const redis = await RealRedis.start();
-    const finisher = startFollower(flagsFor(`${redis.url}/0`), '--finish');
-    await until(() => expect(finisher.errors).toContain('pause the writers now'));
-    await redis.link.ask([['SELECT', '1'], ['SET', 'k', 'v'], command, ['FLUSHDB']]);
-    finisher.send('');
-    expect([await finisher.exitCode, await ask('GET', 'k')]).toEqual([0, 'v']);
-  });
+  it.each([[['MOVE', 'k', '0']], [['COPY', 'k', 'k', 'DB', '0']], [['SWAPDB', '1', '0']]])(
+    'notices %j, sent in a database that is not moved',
+    async (command) => {
+      const redis = await RealRedis.start();
+      const finisher = startFollower(flagsFor(`${redis.url}/0`), '--finish');
+      await until(() => expect(finisher.errors).toContain('pause the writers now'));
+      await redis.link.ask([['SELECT', '1'], ['SET', 'k', 'v'], command, ['FLUSHDB']]);
+      finisher.send('');
+      expect([await finisher.exitCode, await ask('GET', 'k')]).toEqual([0, 'v']);
+    },
+  );
 
   it('names what cannot be carried over once, and carries the functions as they are at the end', async () => {
     const redis = await RealRedis.start();

@@ -44,44 +44,44 @@ describe.skipIf(!HAS_REDIS_8)('an import', () => {
     return { redis, directory, file, rewrite };
   }
 
-  it.each([
-    'yes',
-    'no',
-  ])('takes an appendonlydir whole, also twice, with aof-use-rdb-preamble %s', async (preamble) => {
-    const { redis, directory, file, rewrite } = await startAppending(
-      `aof-use-rdb-preamble ${preamble}`,
-      'appendfilename "my data.aof"',
-    );
-    await redis.link.ask([
-      ...sampleData(),
-      ['FUNCTION', 'LOAD', LIBRARY],
-      ...commands('SELECT 1; MSET a 1 b 2 c 3'),
-    ]);
-    await rewrite();
-    await redis.link.ask([
-      ...commands(`MOVE a 2; FLUSHDB; RPUSH d 1; SWAPDB 1 2; INCR a; COPY a e DB 2; SELECT 0; INCR n; MULTI; INCR n;
+  it.each(['yes', 'no'])(
+    'takes an appendonlydir whole, also twice, with aof-use-rdb-preamble %s',
+    async (preamble) => {
+      const { redis, directory, file, rewrite } = await startAppending(
+        `aof-use-rdb-preamble ${preamble}`,
+        'appendfilename "my data.aof"',
+      );
+      await redis.link.ask([
+        ...sampleData(),
+        ['FUNCTION', 'LOAD', LIBRARY],
+        ...commands('SELECT 1; MSET a 1 b 2 c 3'),
+      ]);
+      await rewrite();
+      await redis.link.ask([
+        ...commands(`MOVE a 2; FLUSHDB; RPUSH d 1; SWAPDB 1 2; INCR a; COPY a e DB 2; SELECT 0; INCR n; MULTI; INCR n;
         RENAME hash renamed; EXEC; SPOP set 2; ZUNIONSTORE union 1 zset; SORT list ALPHA LIMIT 0 3 STORE sorted; LMOVE list other LEFT LEFT;
         XREADGROUP GROUP busy cat COUNT 2 STREAMS stream >; XACK stream busy 2-0; HEXPIRE renamed 9000 FIELDS 1 f1; SETEX s 9000 v;
         VADD vectors VALUES 2 1 2 e; FUNCTION DELETE lib`),
-      ['FUNCTION', 'LOAD', LIBRARY.replace('=lib', `=${preamble}`).replace('one', preamble)],
-    ]);
-    await ask('SET n 40; SELECT 2; SET mine 1');
-    for (const path of [directory, file('manifest')]) {
-      const { code, stderr } = await run('import', path);
-      expect(code, stderr).toBe(0);
-      expect(stderr).toContain('read 2 keys of database 2 into bucket db2');
-    }
-    expect(await ask(`SELECT 2; DEL mine; FCALL ${preamble} 0; FCALL one 0`)).toEqual([
-      'OK',
-      '1',
-      '1',
-      expect.stringContaining('not found'),
-    ]);
-    for (const [number, bucket] of ['default', 'db1', 'db2'].entries()) {
-      await redis.text('SELECT', String(number));
-      expect(await contentOf(linkTo(node().ports, bucket))).toEqual(await contentOf(redis.link));
-    }
-  });
+        ['FUNCTION', 'LOAD', LIBRARY.replace('=lib', `=${preamble}`).replace('one', preamble)],
+      ]);
+      await ask('SET n 40; SELECT 2; SET mine 1');
+      for (const path of [directory, file('manifest')]) {
+        const { code, stderr } = await run('import', path);
+        expect(code, stderr).toBe(0);
+        expect(stderr).toContain('read 2 keys of database 2 into bucket db2');
+      }
+      expect(await ask(`SELECT 2; DEL mine; FCALL ${preamble} 0; FCALL one 0`)).toEqual([
+        'OK',
+        '1',
+        '1',
+        expect.stringContaining('not found'),
+      ]);
+      for (const [number, bucket] of ['default', 'db1', 'db2'].entries()) {
+        await redis.text('SELECT', String(number));
+        expect(await contentOf(linkTo(node().ports, bucket))).toEqual(await contentOf(redis.link));
+      }
+    },
+  );
 
   it('names a file that is only a part or is missing, and what it skips', async () => {
     const { redis, directory, file, rewrite } = await startAppending();
@@ -106,26 +106,26 @@ describe.skipIf(!HAS_REDIS_8)('an import', () => {
     expect(await ask('GET n; USE one; GET n')).toEqual(['1', 'OK', '2']);
   });
 
-  it.each([
-    'a file',
-    'a pipe',
-  ])('writes nothing of an RDB file with a wrong checksum, from %s', async (from) => {
-    const redis = await RealRedis.start();
-    await redis.text('SET', 'k', 'right');
-    const { path, bytes } = await redis.save();
-    const importing = (content: Buffer) => {
-      writeFileSync(path, content);
-      if (from === 'a file') return run('import', path);
-      const words = [...PROGRAM, 'import', '-', ...nodeFlag(node())];
-      const { status, stderr } = spawnSync(process.execPath, words, { input: content });
-      return { code: status, stderr: String(stderr) };
-    };
-    expect(await importing(bytes)).toMatchObject({ code: 0 });
-    const damaged = Buffer.from(bytes.toString('latin1').replace('right', 'wrong'), 'latin1');
-    const said = expect.stringMatching(/checksum is wrong.*Imported: nothing/s);
-    expect(await importing(damaged)).toMatchObject({ code: 1, stderr: said });
-    expect(await ask('GET k')).toEqual(['right']);
-  });
+  it.each(['a file', 'a pipe'])(
+    'writes nothing of an RDB file with a wrong checksum, from %s',
+    async (from) => {
+      const redis = await RealRedis.start();
+      await redis.text('SET', 'k', 'right');
+      const { path, bytes } = await redis.save();
+      const importing = (content: Buffer) => {
+        writeFileSync(path, content);
+        if (from === 'a file') return run('import', path);
+        const words = [...PROGRAM, 'import', '-', ...nodeFlag(node())];
+        const { status, stderr } = spawnSync(process.execPath, words, { input: content });
+        return { code: status, stderr: String(stderr) };
+      };
+      expect(await importing(bytes)).toMatchObject({ code: 0 });
+      const damaged = Buffer.from(bytes.toString('latin1').replace('right', 'wrong'), 'latin1');
+      const said = expect.stringMatching(/checksum is wrong.*Imported: nothing/s);
+      expect(await importing(damaged)).toMatchObject({ code: 1, stderr: said });
+      expect(await ask('GET k')).toEqual(['right']);
+    },
+  );
 
   it('names the users, scripts and index settings that stay behind, and fails only for the last', async () => {
     const redis = await RealRedis.start({ config: ['user ann on >secret', 'maxmemory-policy allkeys-lru'] });

@@ -34,7 +34,7 @@ class Writer {
     let client = await this.#cluster.connect(this.#port);
     for (let n = 0; !this.#stopped; n++) {
       const startedAt = performance.now();
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         try {
           await client.set(`${this.#name}:${n}`, String(n));
           isDone = true;

@@ -97,7 +97,7 @@ const CASES: Record<string, Case> = {
     fill: (size, client) => sendEach(client, size, (at) => ['HSET', `k${at}`, 'n', `${random.below(1e9)}`]),
     async run(size, client) {
       let command = `FT.AGGREGATE i * SORTBY 2 @n ASC MAX ${size} WITHCURSOR COUNT 100`;
-      for (let rows = 0; ; ) {
+      for (let rows = 0; ;) {
         const page = `${await client.call(wordsOf(command))}`;
         const cursor = /:(\d+)\r\n$/.exec(page)?.[1];
         rows += page.split('$1\r\nn\r\n').length - 1;

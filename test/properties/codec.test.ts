@@ -59,7 +59,7 @@ function tryFrames(random: SimRandom): string | null {
   const reader = new FrameReader(BYTES_MAX);
   const stream = concatBytes(bodies.map(writeFrame));
   const found: Uint8Array[] = [];
-  for (let at = 0; at < stream.length; ) {
+  for (let at = 0; at < stream.length;) {
     const end = Math.min(stream.length, at + random.between(1, BYTES_MAX));
     reader.push(stream.slice(at, end));
     for (let body = reader.next(); body !== null; body = reader.next()) found.push(body);

@@ -146,17 +146,17 @@ it('executes nothing of a transaction whose MULTI is forbidden', () => {
   expect(replies.slice(4)).toEqual([expect.stringMatching(/^-NOPERM/), null]);
 });
 
-it.each([
-  'UNSUBSCRIBE news',
-  'PING',
-])('checks a subscription against the latest login, after %s', (between) => {
-  const rig = new ProxyRig();
-  rig.client().ask('ACL SETUSER low on nopass &news +@all');
-  const { raw } = rig.application();
-  expect(raw.ask(`HELLO 3\r\nSUBSCRIBE news\r\n${between}\r\nAUTH low x\r\n`)).toMatch(/\+OK\r\n$/);
-  expect(raw.ask('SUBSCRIBE secret\r\n')).toMatch(/^-NOPERM/);
-  expect(raw.ask('SUBSCRIBE news\r\n')).toMatch(/^>3.*news\r\n:1\r\n$/s);
-});
+it.each(['UNSUBSCRIBE news', 'PING'])(
+  'checks a subscription against the latest login, after %s',
+  (between) => {
+    const rig = new ProxyRig();
+    rig.client().ask('ACL SETUSER low on nopass &news +@all');
+    const { raw } = rig.application();
+    expect(raw.ask(`HELLO 3\r\nSUBSCRIBE news\r\n${between}\r\nAUTH low x\r\n`)).toMatch(/\+OK\r\n$/);
+    expect(raw.ask('SUBSCRIBE secret\r\n')).toMatch(/^-NOPERM/);
+    expect(raw.ask('SUBSCRIBE news\r\n')).toMatch(/^>3.*news\r\n:1\r\n$/s);
+  },
+);
 
 it('refuses CLIENT inside MULTI, and discards the transaction', () => {
   const rig = new ProxyRig();

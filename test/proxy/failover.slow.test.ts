@@ -147,42 +147,48 @@ it.each([
   [1, 2, 3],
   [2, 3, 1],
   [3, 1, 2],
-])('delivers a message of node %i once, although node %i gets it late and replaces node %i (seed 106)', (from, late, lost) => {
-  const rig = new ProxyRig();
-  const [subscriber, publisher] = [rig.application(), rig.client(from)];
-  subscriber.ask('SUBSCRIBE news');
-  publisher.ask('PUBLISH news first');
-  rig.network.block(`node${from}`, `node${late}`);
-  publisher.send('PUBLISH news second');
-  rig.run(20);
-  rig.network.resetConnections('proxy', `node${lost}`);
-  rig.run(200);
-  rig.network.unblock(`node${from}`, `node${late}`);
-  rig.run(2000);
-  expect([subscriber.poll()[2], subscriber.poll()[2], subscriber.poll()]).toEqual([
-    'first',
-    'second',
-    undefined,
-  ]);
-});
+])(
+  'delivers a message of node %i once, although node %i gets it late and replaces node %i (seed 106)',
+  (from, late, lost) => {
+    const rig = new ProxyRig();
+    const [subscriber, publisher] = [rig.application(), rig.client(from)];
+    subscriber.ask('SUBSCRIBE news');
+    publisher.ask('PUBLISH news first');
+    rig.network.block(`node${from}`, `node${late}`);
+    publisher.send('PUBLISH news second');
+    rig.run(20);
+    rig.network.resetConnections('proxy', `node${lost}`);
+    rig.run(200);
+    rig.network.unblock(`node${from}`, `node${late}`);
+    rig.run(2000);
+    expect([subscriber.poll()[2], subscriber.poll()[2], subscriber.poll()]).toEqual([
+      'first',
+      'second',
+      undefined,
+    ]);
+  },
+);
 
 it.each([
   ['is closed', (session: unknown) => [`SESSION CLOSE ${session}`]],
   ['has forgotten the answer', (session: unknown) => [`SESSION DO ${session} 100 SET other 1`]],
-])("reports an unknown outcome if the client's own session %s before the retry (seed 186)", (_what, commandsOf) => {
-  const rig = new ProxyRig();
-  const client = rig.application();
-  const session = client.ask('SESSION OPEN');
-  for (const id of [1, 2, 3]) rig.network.block(`node${id}`, 'proxy');
-  client.send(`SESSION DO ${session} 1 INCR n`);
-  rig.run(50);
-  expect(rig.client().pipeline('GET n', ...commandsOf(session))).toEqual(['1', 'OK']);
-  for (const id of [1, 2, 3]) {
-    rig.network.resetConnections('proxy', `node${id}`);
-    rig.network.unblock(`node${id}`, 'proxy');
-  }
-  expect(client.next()).toMatch(/^-ERR unknown outcome/);
-});
+])(
+  "reports an unknown outcome if the client's own session %s before the retry (seed 186)",
+  (_what, commandsOf) => {
+    const rig = new ProxyRig();
+    const client = rig.application();
+    const session = client.ask('SESSION OPEN');
+    for (const id of [1, 2, 3]) rig.network.block(`node${id}`, 'proxy');
+    client.send(`SESSION DO ${session} 1 INCR n`);
+    rig.run(50);
+    expect(rig.client().pipeline('GET n', ...commandsOf(session))).toEqual(['1', 'OK']);
+    for (const id of [1, 2, 3]) {
+      rig.network.resetConnections('proxy', `node${id}`);
+      rig.network.unblock(`node${id}`, 'proxy');
+    }
+    expect(client.next()).toMatch(/^-ERR unknown outcome/);
+  },
+);
 
 it('follows the cluster when the only node that it was given is removed', () => {
   const rig = new ProxyRig();

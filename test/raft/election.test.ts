@@ -12,7 +12,7 @@ function countPreVotes(cluster: Cluster): { count: number } {
 
 /** Advances time by nearly two election timeouts, ticking the given nodes when they are due. */
 function pass(cluster: Cluster, nodes: readonly number[], drop: (mail: Mail) => boolean): void {
-  for (const until = cluster.nowMs + 1.9 * TIMING.electionTimeoutMs; cluster.nowMs < until; ) {
+  for (const until = cluster.nowMs + 1.9 * TIMING.electionTimeoutMs; cluster.nowMs < until;) {
     cluster.nowMs++;
     for (const id of nodes) if (cluster.raft(id).deadlineMs <= cluster.nowMs) cluster.tick(id);
     cluster.settle(drop);

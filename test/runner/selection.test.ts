@@ -30,13 +30,12 @@ it('a test runs when it has changed, or a helper of it has', () => {
   expect(selectAfter(['test/process/ports.ts']).chosen).toEqual([SYSTEMD]);
 });
 
-it.each([
-  [null],
-  [['package-lock.json']],
-  [['.ci/run']],
-])('every suite runs after the changes %j', (paths) => {
-  expect(selectAfter(paths)).toMatchObject({ chosen: FILES, leftOut: [] });
-});
+it.each([[null], [['package-lock.json']], [['.ci/run']]])(
+  'every suite runs after the changes %j',
+  (paths) => {
+    expect(selectAfter(paths)).toMatchObject({ chosen: FILES, leftOut: [] });
+  },
+);
 
 it('files that do not fit into the time take turns, after those that have changed, and the run names them', () => {
   const after = (paths: string[], hour: number) =>

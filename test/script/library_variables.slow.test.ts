@@ -54,14 +54,13 @@ it.each(CASES)('%s changes %s', (body, names) => {
   expect(changedBy(libraryWith(body))).toBe(names);
 });
 
-it.each([
-  'redis.count = 1',
-  'redis.call = nil',
-  "rawset(redis, 'count', 1)",
-])('%s is refused, in a call and while loading', (line) => {
-  for (const library of [libraryWith(line), libraryWith('', line)])
-    expect(changedBy(library)).toContain('Attempt to modify a readonly table');
-});
+it.each(['redis.count = 1', 'redis.call = nil', "rawset(redis, 'count', 1)"])(
+  '%s is refused, in a call and while loading',
+  (line) => {
+    for (const library of [libraryWith(line), libraryWith('', line)])
+      expect(changedBy(library)).toContain('Attempt to modify a readonly table');
+  },
+);
 
 const GENERATORS = `local G = _G
 local ids = coroutine.wrap(function() for id = 1, 99 do coroutine.yield(id) end end)

@@ -47,10 +47,13 @@ describe('a script on the main thread', () => {
     ["for v in function() return redis.call('echo', 'a') end do return v end", 'returned', 0],
     ["return coroutine.wrap(function() return redis.call('echo', 'a') end)()", 'returned', 0],
     ["redis.call('echo', 1) coroutine.yield('echo', 2)", 'failed', 1],
-  ])('pauses at the commands where Lua can, and ends as it does without pauses: %#', (source, end, pauses) => {
-    expect([...inSlices(source)].filter((cost) => cost === 'wait')).toHaveLength(pauses);
-    expect(finish(inSlices(source))).toMatchObject({ end, result: whole(source).result });
-  });
+  ])(
+    'pauses at the commands where Lua can, and ends as it does without pauses: %#',
+    (source, end, pauses) => {
+      expect([...inSlices(source)].filter((cost) => cost === 'wait')).toHaveLength(pauses);
+      expect(finish(inSlices(source))).toMatchObject({ end, result: whole(source).result });
+    },
+  );
 
   it('runs short commands without a pause, until one is due', () => {
     const run = (source: string): Work<LuaEnding> =>

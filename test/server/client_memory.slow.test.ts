@@ -87,13 +87,13 @@ describe('when the memory for clients is full', () => {
     );
   });
 
-  it.each([
-    `SET k ${LONG}`,
-    `*3\r\n$3\r\nSET\r\n$20000\r\n${LONG}\r\n`,
-  ])('a partly received long command is refused and its connection closed if there is no room to wait: %#', (text) => {
-    const { client } = withUnread(0.95);
-    expect([client.ask(text), client.isClosed]).toEqual([expect.stringMatching(FULL), true]);
-  });
+  it.each([`SET k ${LONG}`, `*3\r\n$3\r\nSET\r\n$20000\r\n${LONG}\r\n`])(
+    'a partly received long command is refused and its connection closed if there is no room to wait: %#',
+    (text) => {
+      const { client } = withUnread(0.95);
+      expect([client.ask(text), client.isClosed]).toEqual([expect.stringMatching(FULL), true]);
+    },
+  );
 
   it('the connection that holds the most is closed after ten idle seconds, or at once if the budget is exceeded', () => {
     expect(withUnread(0.3, 0.5, 0.3).closed()).toEqual([false, true, false]);

@@ -146,21 +146,21 @@ describe.each([1, 3])('%i nodes', (nodes) => {
     expect(rig.ask('PEXPIRETIME old')).toEqual([atMs]);
   });
 
-  it.each([
-    WRONG_MS,
-    -WRONG_MS,
-  ])('keep durations and deadlines while clocks are %i ms off for a while', (ms) => {
-    const rig = new ClockRig(nodes, { clockSettlingMs: 0 });
-    const atMs = rig.trueMs + HOUR_MS;
-    rig.ask(`SET old v PXAT ${atMs}`);
-    for (const aheadMs of [ms, 0]) {
-      rig.setClocks(aheadMs);
-      rig.run(500);
-      rig.expectTrue(atMs - rig.ask('PTTL old')[0]);
-    }
-    rig.expectRightTimes();
-    expect(rig.ask('PEXPIRETIME old')).toEqual([atMs]);
-  });
+  it.each([WRONG_MS, -WRONG_MS])(
+    'keep durations and deadlines while clocks are %i ms off for a while',
+    (ms) => {
+      const rig = new ClockRig(nodes, { clockSettlingMs: 0 });
+      const atMs = rig.trueMs + HOUR_MS;
+      rig.ask(`SET old v PXAT ${atMs}`);
+      for (const aheadMs of [ms, 0]) {
+        rig.setClocks(aheadMs);
+        rig.run(500);
+        rig.expectTrue(atMs - rig.ask('PTTL old')[0]);
+      }
+      rig.expectRightTimes();
+      expect(rig.ask('PEXPIRETIME old')).toEqual([atMs]);
+    },
+  );
 
   it('follow clocks that were behind from the start, and keep durations', () => {
     const rig = new ClockRig(nodes, { clockSettlingMs: 0 });

@@ -89,7 +89,8 @@ describe('founding', () => {
       scene.nodes.setup = setup;
       scene.nodes.boot(second);
       scene.waitForReason(first, reason);
-    }));
+    }),
+  );
 
   it('replaces a founder that loses its disk after it has answered', () =>
     play(3, { founders: 3 }, (scene, machines) => {
@@ -208,9 +209,12 @@ it.each([
   ['a later founding', 2 ** 52, false, false],
   ['a cluster of 1.2.0', 7, false, true],
   ['a restored cluster', 7, true, false],
-])('a cluster with a date is known to be later than %s: %i, %s, %s', (_, cluster, hasStoredAddresses, isLater) => {
-  expect(isFoundedAfter(2 ** 51, { cluster, hasStoredAddresses })).toBe(isLater);
-});
+])(
+  'a cluster with a date is known to be later than %s: %i, %s, %s',
+  (_, cluster, hasStoredAddresses, isLater) => {
+    expect(isFoundedAfter(2 ** 51, { cluster, hasStoredAddresses })).toBe(isLater);
+  },
+);
 
 describe('a replacement', () => {
   it('gets the shards of three nodes with three replicas', () =>

@@ -25,7 +25,7 @@ function boot(rig: ShardRig, id: number, options: Partial<NodeOptions> = {}): vo
 
 /** Writes until a write is refused after a pause too. Returns the number of commands that were taken. */
 function fill(rig: ShardRig, client: ShardClient, command: (at: number) => string): number {
-  for (let [count, refusals] = [0, 0]; ; ) {
+  for (let [count, refusals] = [0, 0]; ;) {
     const reply = client.ask(command(count));
     if (!String(reply).startsWith('-')) [count, refusals] = [count + 1, 0];
     else {

@@ -13,13 +13,14 @@ import { givenUp } from '../../src/kv/transactions/lanes.ts';
 import { notOpen } from '../../src/kv/transactions/sessions.ts';
 
 describe('the reason of a failure', () => {
-  it.each(
-    Object.keys(FAILURES) as FixedReason[],
-  )('%s is recovered by decoding, although it is not encoded as a field', (reason) => {
-    expect(encodeResult(failure(reason))).toEqual(['error', ...FAILURES[reason]]);
-    const list: Result = { type: 'list', items: [failure(reason)] };
-    expect(decodeResult(encodeResult(list))).toEqual(list);
-  });
+  it.each(Object.keys(FAILURES) as FixedReason[])(
+    '%s is recovered by decoding, although it is not encoded as a field',
+    (reason) => {
+      expect(encodeResult(failure(reason))).toEqual(['error', ...FAILURES[reason]]);
+      const list: Result = { type: 'list', items: [failure(reason)] };
+      expect(decodeResult(encodeResult(list))).toEqual(list);
+    },
+  );
 
   it.each([
     ['session-not-open', notOpen(7)],

@@ -79,21 +79,24 @@ describe('users', () => {
   it.each([
     ['nopass', ''],
     ['>old', 'AUTH old\n'],
-  ])('cannot log in under the old rule %s through a node that was partitioned when the rule changed', (rule, login) => {
-    const { rig, leader, say } = started(3);
-    const late = (leader % 3) + 1;
-    say(`ACL SETUSER default ${rule}`);
-    say('AUTH default old');
-    rig.run(200);
-    for (const node of [1, 2, 3]) rig.network.block(`node${node}`, `node${late}`);
-    expect(say('ACL SETUSER default resetpass >new')).toBe('+OK');
-    rig.run(6000);
-    const client = rig.connect(late);
-    client.ask(`${login}INCR n\n`);
-    rig.network.healAll();
-    expect(client.ask('INCR n\n', 7000)).not.toMatch(/^:/m);
-    expect(rig.connect(late).ask('AUTH new\nINCR n\n')).toBe('+OK\r\n:1\r\n');
-  });
+  ])(
+    'cannot log in under the old rule %s through a node that was partitioned when the rule changed',
+    (rule, login) => {
+      const { rig, leader, say } = started(3);
+      const late = (leader % 3) + 1;
+      say(`ACL SETUSER default ${rule}`);
+      say('AUTH default old');
+      rig.run(200);
+      for (const node of [1, 2, 3]) rig.network.block(`node${node}`, `node${late}`);
+      expect(say('ACL SETUSER default resetpass >new')).toBe('+OK');
+      rig.run(6000);
+      const client = rig.connect(late);
+      client.ask(`${login}INCR n\n`);
+      rig.network.healAll();
+      expect(client.ask('INCR n\n', 7000)).not.toMatch(/^:/m);
+      expect(rig.connect(late).ask('AUTH new\nINCR n\n')).toBe('+OK\r\n:1\r\n');
+    },
+  );
 
   it('are listed as rules that recreate them, and accept password hashes from Redis', () => {
     const { say } = started();

@@ -17,30 +17,30 @@ it('a connection that has sent nothing is listed and counted, keeps its id, and 
   expect([killed.isClosed, operator.fields('INFO clients').connected_clients]).toEqual([true, '2']);
 });
 
-it.each([
-  'node',
-  'proxy',
-])('the idle timeout of a %s closes only clients that neither send nor wait', (where) => {
-  const rig = new ProxyRig(1, { idleTimeoutSeconds: 3 }, 1);
-  const target = where === 'node' ? 1 : 'proxy';
-  const inputs = [
-    '',
-    'PING\n',
-    'SUBSCRIBE news\n',
-    'BLPOP jobs 0\n',
-    where === 'node' ? 'MONITOR\n' : 'PSUBSCRIBE *\n',
-    '',
-  ];
-  if (where === 'node')
-    expect(rig.client().pipeline('CONFIG SET timeout 3', 'CONFIG GET timeout')).toEqual([
-      'OK',
-      ['timeout', '3'],
-    ]);
-  const clients = inputs.map((input) => {
-    const client = rig.connect(target);
-    client.ask(input, 10);
-    return client;
-  });
-  for (let second = 0; second < 6; second++) clients[5].ask('PING\n', 1000);
-  expect(clients.map(({ isClosed }) => isClosed)).toEqual([true, true, false, false, false, false]);
-});
+it.each(['node', 'proxy'])(
+  'the idle timeout of a %s closes only clients that neither send nor wait',
+  (where) => {
+    const rig = new ProxyRig(1, { idleTimeoutSeconds: 3 }, 1);
+    const target = where === 'node' ? 1 : 'proxy';
+    const inputs = [
+      '',
+      'PING\n',
+      'SUBSCRIBE news\n',
+      'BLPOP jobs 0\n',
+      where === 'node' ? 'MONITOR\n' : 'PSUBSCRIBE *\n',
+      '',
+    ];
+    if (where === 'node')
+      expect(rig.client().pipeline('CONFIG SET timeout 3', 'CONFIG GET timeout')).toEqual([
+        'OK',
+        ['timeout', '3'],
+      ]);
+    const clients = inputs.map((input) => {
+      const client = rig.connect(target);
+      client.ask(input, 10);
+      return client;
+    });
+    for (let second = 0; second < 6; second++) clients[5].ask('PING\n', 1000);
+    expect(clients.map(({ isClosed }) => isClosed)).toEqual([true, true, false, false, false, false]);
+  },
+);

@@ -80,19 +80,17 @@ describe('MONITOR', () => {
     expect(lines).toContain('0 "HELLO" "2" "AUTH" "(redacted)" "(redacted)"');
   });
 
-  it.each([
-    '-@admin',
-    'resetkeys ~a*',
-    'resetbuckets bucket:default',
-    'resetchannels',
-  ])('ends for a user after %s, and is refused from then on', (rules) => {
-    const rig = new ShardRig(1);
-    const [monitor, admin, again] = [rig.client(), rig.client(), rig.client()];
-    expect(monitor.pipeline('ACL SETUSER ann on >pw +@all ~* &*', 'AUTH ann pw', 'MONITOR')[2]).toBe('OK');
-    admin.pipeline(`ACL SETUSER ann ${rules}`, 'GET secret');
-    expect([linesOf(rig, monitor), monitor.raw.isClosed]).toEqual([[], true]);
-    expect(again.pipeline('AUTH ann pw', 'MONITOR')[1]).toMatch(/^-NOPERM/);
-  });
+  it.each(['-@admin', 'resetkeys ~a*', 'resetbuckets bucket:default', 'resetchannels'])(
+    'ends for a user after %s, and is refused from then on',
+    (rules) => {
+      const rig = new ShardRig(1);
+      const [monitor, admin, again] = [rig.client(), rig.client(), rig.client()];
+      expect(monitor.pipeline('ACL SETUSER ann on >pw +@all ~* &*', 'AUTH ann pw', 'MONITOR')[2]).toBe('OK');
+      admin.pipeline(`ACL SETUSER ann ${rules}`, 'GET secret');
+      expect([linesOf(rig, monitor), monitor.raw.isClosed]).toEqual([[], true]);
+      expect(again.pipeline('AUTH ann pw', 'MONITOR')[1]).toMatch(/^-NOPERM/);
+    },
+  );
 
   it('cuts off a client that does not read', () => {
     const rig = new ShardRig(1);

@@ -127,20 +127,20 @@ it('a node that lacks file descriptors at first contact keeps running, and recor
   expect(rig.connect(1).ask('SET a 1\r\n')).toBe('+OK\r\n');
 });
 
-it.each([
-  'identity-9.new',
-  'odd.new',
-])('a node removes %s, whose write a crash has interrupted (seed 109)', (name) => {
-  const rig = new ServerRig(1);
-  rig.run(1000);
-  const { disk, process } = rig.machine(1);
-  const files = disk.attach(process);
-  files.create(`/data/${name}`).close();
-  files.syncDirectory('/data', () => {});
-  rig.run(100);
-  rig.kill(1);
-  expect(disk.files()).toContain(`/data/${name}`);
-  rig.boot(1);
-  rig.run(1000);
-  expect(disk.files()).not.toContain(`/data/${name}`);
-});
+it.each(['identity-9.new', 'odd.new'])(
+  'a node removes %s, whose write a crash has interrupted (seed 109)',
+  (name) => {
+    const rig = new ServerRig(1);
+    rig.run(1000);
+    const { disk, process } = rig.machine(1);
+    const files = disk.attach(process);
+    files.create(`/data/${name}`).close();
+    files.syncDirectory('/data', () => {});
+    rig.run(100);
+    rig.kill(1);
+    expect(disk.files()).toContain(`/data/${name}`);
+    rig.boot(1);
+    rig.run(1000);
+    expect(disk.files()).not.toContain(`/data/${name}`);
+  },
+);

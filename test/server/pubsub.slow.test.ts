@@ -141,16 +141,16 @@ describe('a plain PUBLISH', () => {
     expect([client.ask('PUBLISH c alone'), heard([follower])]).toEqual([2, ['before', 'alone']]);
   });
 
-  it.each([
-    'READ STALE MAXAGE 100000 GET k',
-    'DBSIZE',
-  ])('stays withheld after %s, which does not reach a leader', (read) => {
-    const { rig, client, leader, other } = cluster();
-    for (const id of [leader, other]) rig.crash(id);
-    rig.run(2000);
-    client.send('SET k 1', read, 'PUBLISH c after');
-    expect([1, 2, 3].map(() => client.next()).at(-1)).toMatch('not published, because an earlier write');
-  });
+  it.each(['READ STALE MAXAGE 100000 GET k', 'DBSIZE'])(
+    'stays withheld after %s, which does not reach a leader',
+    (read) => {
+      const { rig, client, leader, other } = cluster();
+      for (const id of [leader, other]) rig.crash(id);
+      rig.run(2000);
+      client.send('SET k 1', read, 'PUBLISH c after');
+      expect([1, 2, 3].map(() => client.next()).at(-1)).toMatch('not published, because an earlier write');
+    },
+  );
 
   it('leaves only after the write before it has committed, also under a new leader', () => {
     const { rig, client, heard, leader, follower, other } = cluster();
@@ -227,24 +227,25 @@ describe('a subscriber', () => {
     expect(closedOf(subscribers)).toEqual([other]);
   });
 
-  it.each([
-    0, 1,
-  ])('is closed when a node restarts whose message it has missed, and then publishes %i', (count) => {
-    const { rig, client, subscribers, cut, leader, follower, other } = cluster();
-    cut(follower, other);
-    expect(client.ask('PUBLISH c lost')).toBe(2);
-    rig.crash(follower);
-    rig.network.resetConnections(`node${follower}`, `node${other}`);
-    rig.network.healAll();
-    rig.boot(follower);
-    rig.run(200);
-    if (count > 0) rig.client(follower).ask('PUBLISH c next');
-    rig.run(4000);
-    expect([subscribers[other - 1].raw.isClosed, subscribers[leader - 1].raw.isClosed]).toEqual([
-      true,
-      false,
-    ]);
-  });
+  it.each([0, 1])(
+    'is closed when a node restarts whose message it has missed, and then publishes %i',
+    (count) => {
+      const { rig, client, subscribers, cut, leader, follower, other } = cluster();
+      cut(follower, other);
+      expect(client.ask('PUBLISH c lost')).toBe(2);
+      rig.crash(follower);
+      rig.network.resetConnections(`node${follower}`, `node${other}`);
+      rig.network.healAll();
+      rig.boot(follower);
+      rig.run(200);
+      if (count > 0) rig.client(follower).ask('PUBLISH c next');
+      rig.run(4000);
+      expect([subscribers[other - 1].raw.isClosed, subscribers[leader - 1].raw.isClosed]).toEqual([
+        true,
+        false,
+      ]);
+    },
+  );
 
   it('misses no message that has succeeded: a node that is cut off answers an unknown outcome', () => {
     const { rig, client, cut, leader, follower, other } = cluster();

@@ -84,11 +84,14 @@ describe('stored users', () => {
     ['%R~* allbuckets', []],
     ['~a* allbuckets', []],
     ['~* resetbuckets bucket:a', []],
-  ])('from before channel rules, with %s, have the channels %j and are stored unchanged', (rules, channels) => {
-    const stored = `user ann on nopass ${rules} +@all`;
-    expect(parseUsers(stored).get('ann')?.channels).toEqual(channels);
-    expect(formatUsers(parseUsers(stored))).toBe(stored);
-  });
+  ])(
+    'from before channel rules, with %s, have the channels %j and are stored unchanged',
+    (rules, channels) => {
+      const stored = `user ann on nopass ${rules} +@all`;
+      expect(parseUsers(stored).get('ann')?.channels).toEqual(channels);
+      expect(formatUsers(parseUsers(stored))).toBe(stored);
+    },
+  );
 
   it.each(['~*', '~* &News.*', '~a &*', '&*'])('keep %s when they are stored', (rules) => {
     const user = applyRules('ann', ['+@all', ...rules.split(' ')]);

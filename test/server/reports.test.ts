@@ -38,30 +38,29 @@ describe.each([1, 4])('with %i shards', (shards) => {
   });
 
   // A plain INFO does not wait for the locks that a write to several shards still holds.
-  it.each([
-    'INFO keyspace',
-    'INFO all',
-    ...(shards === 1 ? ['INFO'] : []),
-  ])('%s counts the writes before it in a pipeline', (info) => {
-    for (const client of clients) {
-      const replies = client.pipeline(
-        mset(50),
-        'EXPIRE k1 99',
-        'COPY k2 k2 DB 3',
-        info,
-        'FLUSHDB',
-        info,
-        'FLUSHALL',
-        info,
-      );
-      expect([3, 5, 7].map((at) => databasesIn(replies[at]))).toEqual([
-        ['db0:keys=50,expires=1', 'db3:keys=1,expires=0'],
-        ['db3:keys=1,expires=0'],
-        [],
-      ]);
-      expect(replies[7]).toContain('# Keyspace');
-    }
-  });
+  it.each(['INFO keyspace', 'INFO all', ...(shards === 1 ? ['INFO'] : [])])(
+    '%s counts the writes before it in a pipeline',
+    (info) => {
+      for (const client of clients) {
+        const replies = client.pipeline(
+          mset(50),
+          'EXPIRE k1 99',
+          'COPY k2 k2 DB 3',
+          info,
+          'FLUSHDB',
+          info,
+          'FLUSHALL',
+          info,
+        );
+        expect([3, 5, 7].map((at) => databasesIn(replies[at]))).toEqual([
+          ['db0:keys=50,expires=1', 'db3:keys=1,expires=0'],
+          ['db3:keys=1,expires=0'],
+          [],
+        ]);
+        expect(replies[7]).toContain('# Keyspace');
+      }
+    },
+  );
 
   it('AGGREGATE COUNT adds the weights of the sets that have a member', () => {
     const [client] = clients;

@@ -148,16 +148,15 @@ it("counts a driver's OBJECT FREQ in the bucket of its call", () => {
   expect(here.reply).not.toEqual(there.reply);
 });
 
-it.each([
-  'TRAFFIC KEYS',
-  'TRAFFIC BIGKEYS',
-  'OBJECT FREQ k',
-])('refuses %s at a split node whose users may be outdated', (line) => {
-  const rig = new ShardRig(3);
-  rig.operate('SHARD SPLIT INTO 2');
-  const client = rig.client(1);
-  client.ask('SET k v');
-  for (const id of [2, 3]) rig.kill(id);
-  rig.run(10_000);
-  expect(client.ask(line)).toMatch(/^-CLUSTERDOWN /);
-});
+it.each(['TRAFFIC KEYS', 'TRAFFIC BIGKEYS', 'OBJECT FREQ k'])(
+  'refuses %s at a split node whose users may be outdated',
+  (line) => {
+    const rig = new ShardRig(3);
+    rig.operate('SHARD SPLIT INTO 2');
+    const client = rig.client(1);
+    client.ask('SET k v');
+    for (const id of [2, 3]) rig.kill(id);
+    rig.run(10_000);
+    expect(client.ask(line)).toMatch(/^-CLUSTERDOWN /);
+  },
+);

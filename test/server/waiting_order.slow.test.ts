@@ -191,17 +191,18 @@ it('a move to another shard is served before a pop that has waited for the same 
   }
 });
 
-it.each([
-  1, 2, 3,
-])('waiters at node %i keep their order when their requests are large, and so start a turn late', (node) => {
-  setTinySizes(['large-write-bytes']);
-  onTestFinished(() => void setTinySizes([]));
-  const rig = new ShardRig(3);
-  const waiters = [1, 2].map(() => block(rig, node, `BLPOP ${'k'.repeat(100)} q 0`));
-  rig.client(1).pipeline('RPUSH q first second');
-  rig.run(100);
-  expect(waiters.map((waiter) => waiter.poll())).toEqual([
-    ['q', 'first'],
-    ['q', 'second'],
-  ]);
-});
+it.each([1, 2, 3])(
+  'waiters at node %i keep their order when their requests are large, and so start a turn late',
+  (node) => {
+    setTinySizes(['large-write-bytes']);
+    onTestFinished(() => void setTinySizes([]));
+    const rig = new ShardRig(3);
+    const waiters = [1, 2].map(() => block(rig, node, `BLPOP ${'k'.repeat(100)} q 0`));
+    rig.client(1).pipeline('RPUSH q first second');
+    rig.run(100);
+    expect(waiters.map((waiter) => waiter.poll())).toEqual([
+      ['q', 'first'],
+      ['q', 'second'],
+    ]);
+  },
+);

@@ -52,33 +52,32 @@ it('refuses a large write that has queued for the whole answer timeout', { timeo
   expect(proposed()).toBe(2);
 });
 
-it.each([
-  'leader',
-  'follower',
-  'proxy',
-])('a burst at the %s waits there for credit, and smaller writes pass it', (where) => {
-  const rig = new ProxyRig();
-  const leader = rig.leader();
-  const target = where === 'proxy' ? where : where === 'leader' ? leader : (leader % 3) + 1;
-  const proposals = (): number => rig.machine(leader).node?.replica.counts.proposals ?? 0;
-  const [medium, ...clients] = Array.from({ length: 25 }, () => rig.connect(target));
-  medium.ask('SET k 0\n');
-  const set = utf8(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\n${'v'.repeat(1e6)}\r\n`);
-  const [before, answers] = [proposals(), [] as string[]];
-  for (const client of clients) client.send(set);
-  let [inFlight, placeOfMedium] = [0, -1];
-  for (let step = 0; step < 50_000 && answers.length < clients.length; step++) {
-    rig.run(0.1);
-    answers.push(...clients.map((client) => client.take()).filter(Boolean));
-    if (inFlight === 0 && proposals() > before) medium.send(`SET m ${'v'.repeat(10_000)}\n`);
-    if (medium.take() !== '') placeOfMedium = answers.length;
-    inFlight = Math.max(inFlight, proposals() - before - answers.length - Number(placeOfMedium >= 0));
-  }
-  expect(answers).toEqual(Array(clients.length).fill('+OK\r\n'));
-  expect(inFlight).toBeLessThan(12);
-  expect(placeOfMedium).toBeGreaterThanOrEqual(0);
-  expect(placeOfMedium).toBeLessThan(12);
-});
+it.each(['leader', 'follower', 'proxy'])(
+  'a burst at the %s waits there for credit, and smaller writes pass it',
+  (where) => {
+    const rig = new ProxyRig();
+    const leader = rig.leader();
+    const target = where === 'proxy' ? where : where === 'leader' ? leader : (leader % 3) + 1;
+    const proposals = (): number => rig.machine(leader).node?.replica.counts.proposals ?? 0;
+    const [medium, ...clients] = Array.from({ length: 25 }, () => rig.connect(target));
+    medium.ask('SET k 0\n');
+    const set = utf8(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\n${'v'.repeat(1e6)}\r\n`);
+    const [before, answers] = [proposals(), [] as string[]];
+    for (const client of clients) client.send(set);
+    let [inFlight, placeOfMedium] = [0, -1];
+    for (let step = 0; step < 50_000 && answers.length < clients.length; step++) {
+      rig.run(0.1);
+      answers.push(...clients.map((client) => client.take()).filter(Boolean));
+      if (inFlight === 0 && proposals() > before) medium.send(`SET m ${'v'.repeat(10_000)}\n`);
+      if (medium.take() !== '') placeOfMedium = answers.length;
+      inFlight = Math.max(inFlight, proposals() - before - answers.length - Number(placeOfMedium >= 0));
+    }
+    expect(answers).toEqual(Array(clients.length).fill('+OK\r\n'));
+    expect(inFlight).toBeLessThan(12);
+    expect(placeOfMedium).toBeGreaterThanOrEqual(0);
+    expect(placeOfMedium).toBeLessThan(12);
+  },
+);
 
 it("a shard that answers nothing holds up no other shard's writes, and does not stop their reading", () => {
   const rig = new ProxyRig(1, {}, 1);

@@ -199,7 +199,7 @@ describe('commands over several shards', () => {
       for (let at = 0; at < 40; at++) written.set(`key${at * count}`, `${count}`);
       reader.pipeline(...Array.from({ length: 40 }, (_none, at) => `SET key${at * count} ${count}`));
       own.operate(`SHARD SPLIT INTO ${count}`);
-      for (let changes = [0]; changes.length > 0; ) {
+      for (let changes = [0]; changes.length > 0;) {
         [position, changes] = reader.ask(`FEED ${position} LIMIT 7`);
         for (const [, , key, value] of changes as unknown as string[][]) seen.set(key, value);
       }

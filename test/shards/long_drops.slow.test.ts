@@ -29,25 +29,26 @@ function rigOf(shards: number): ShardRig {
   return rig;
 }
 
-it.each([
-  1, 2,
-])('with %i shards it deletes in lots, also what is not indexed yet, and keeps its place in a pipeline', (shards) => {
-  const rig = rigOf(shards);
-  const client = rig.client();
-  fill(client, 2.5 * shards * LOT_DOCUMENTS);
-  rig.run(100);
-  const most = watchEntries(rig);
-  const replies = client.pipeline(
-    CREATE,
-    'HSET d:0 n 0',
-    'SET d:s v',
-    'FT.DROPINDEX i DD',
-    'HSET d:1 n 1',
-    'DBSIZE',
-    'FT._LIST',
-  );
-  expect([replies, most()]).toEqual([['OK', 1, 'OK', 'OK', 1, 2, []], LOT_DOCUMENTS]);
-});
+it.each([1, 2])(
+  'with %i shards it deletes in lots, also what is not indexed yet, and keeps its place in a pipeline',
+  (shards) => {
+    const rig = rigOf(shards);
+    const client = rig.client();
+    fill(client, 2.5 * shards * LOT_DOCUMENTS);
+    rig.run(100);
+    const most = watchEntries(rig);
+    const replies = client.pipeline(
+      CREATE,
+      'HSET d:0 n 0',
+      'SET d:s v',
+      'FT.DROPINDEX i DD',
+      'HSET d:1 n 1',
+      'DBSIZE',
+      'FT._LIST',
+    );
+    expect([replies, most()]).toEqual([['OK', 1, 'OK', 'OK', 1, 2, []], LOT_DOCUMENTS]);
+  },
+);
 
 it("a session's repeat of the drop spares a new index of that name", () => {
   const client = rigOf(1).client();

@@ -7,31 +7,33 @@ import { keyIn, ShardRig } from './rig.ts';
 const KEYS = [keyIn(0, 2, 'a'), keyIn(1, 2, 'b')];
 const TRANSFER = ['MULTI', ...KEYS.map((key) => `INCR ${key}`), 'EXEC'];
 
-it.each([
-  0, 7, 14, 21,
-])('frees contended keys whose coordinator is killed %i ms into its transactions', (ms) => {
-  const rig = new ShardRig(3);
-  rig.operate('SHARD SPLIT INTO 2');
-  const leaders = rig
-    .client()
-    .shards()
-    .map(({ leader }) => leader);
-  const [coordinator] = [1, 2, 3].filter((id) => !leaders.includes(id));
-  const survivor = rig.client(leaders[0]);
-  for (let count = 0; count < 8; count++) rig.client(coordinator).send(...Array(1000).fill(TRANSFER).flat());
-  rig.run(50 + ms);
-  const isLocked = () => rig.shardsOf(leaders[0]).map.all.some(({ state }) => state?.intents.size);
-  for (let waited = 0; waited < 20 && !isLocked(); waited++) rig.run(1);
-  expect(isLocked()).toBe(true);
+it.each([0, 7, 14, 21])(
+  'frees contended keys whose coordinator is killed %i ms into its transactions',
+  (ms) => {
+    const rig = new ShardRig(3);
+    rig.operate('SHARD SPLIT INTO 2');
+    const leaders = rig
+      .client()
+      .shards()
+      .map(({ leader }) => leader);
+    const [coordinator] = [1, 2, 3].filter((id) => !leaders.includes(id));
+    const survivor = rig.client(leaders[0]);
+    for (let count = 0; count < 8; count++)
+      rig.client(coordinator).send(...Array(1000).fill(TRANSFER).flat());
+    rig.run(50 + ms);
+    const isLocked = () => rig.shardsOf(leaders[0]).map.all.some(({ state }) => state?.intents.size);
+    for (let waited = 0; waited < 20 && !isLocked(); waited++) rig.run(1);
+    expect(isLocked()).toBe(true);
 
-  rig.kill(coordinator);
-  const { clock } = rig.shardsOf(leaders[0]).options;
-  const startMs = clock.monotonicMs();
-  const [first, second] = survivor.pipeline(...TRANSFER)[3];
-  expect(first).toBe(second);
-  expect(clock.monotonicMs() - startMs).toBeLessThan(2 * DEFAULT_TIMING.electionTimeoutMs);
-  rig.expectNoFailure();
-});
+    rig.kill(coordinator);
+    const { clock } = rig.shardsOf(leaders[0]).options;
+    const startMs = clock.monotonicMs();
+    const [first, second] = survivor.pipeline(...TRANSFER)[3];
+    expect(first).toBe(second);
+    expect(clock.monotonicMs() - startMs).toBeLessThan(2 * DEFAULT_TIMING.electionTimeoutMs);
+    rig.expectNoFailure();
+  },
+);
 
 it('keeps the locks of a coordinator that still sends, though a firewall refuses connections to it', () => {
   const rig = new ShardRig(3);

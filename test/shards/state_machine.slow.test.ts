@@ -118,29 +118,26 @@ describe('a position', () => {
     ]);
   });
 
-  it.each([
-    '',
-    '5',
-    '0-16384@1',
-    '9-3@1',
-    '0-5@1,5-9@1',
-    '0-5@',
-    '0-5@-1',
-    '0-5@1,',
-    ' 0-5@1',
-  ])('is not %j', (text) => {
-    expect(parsePosition(text)).toBeNull();
-  });
+  it.each(['', '5', '0-16384@1', '9-3@1', '0-5@1,5-9@1', '0-5@', '0-5@-1', '0-5@1,', ' 0-5@1'])(
+    'is not %j',
+    (text) => {
+      expect(parsePosition(text)).toBeNull();
+    },
+  );
 });
 
 it.each([
   { transactions: 1, faults: 1, suspicions: 1 },
   { transactions: 2, faults: 0, suspicions: 0 },
-])('the commit over several shards holds in every order of events: %j', (bounds) => {
-  const { violation, endings } = checkCommit(bounds);
-  expect(violation).toBeNull();
-  expect(endings[bounds.transactions]).toBeGreaterThan(0);
-}, 60_000);
+])(
+  'the commit over several shards holds in every order of events: %j',
+  (bounds) => {
+    const { violation, endings } = checkCommit(bounds);
+    expect(violation).toBeNull();
+    expect(endings[bounds.transactions]).toBeGreaterThan(0);
+  },
+  60_000,
+);
 
 it.each<[string, string, Write, number]>([
   ['another key was written', 'success', { ...APPEND, key: utf8('other') }, 2],

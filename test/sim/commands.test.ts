@@ -73,18 +73,17 @@ describe('a run', () => {
     expect(await refusal(() => shrinkCommand(['']))).toBe('a seed is a text that is not empty');
   });
 
-  it.each([
-    '--report',
-    '--transcript',
-    '--history',
-  ])('names the file of %s that cannot be written', async (option) => {
-    const message = await refusal(() => runCommand(['--seed', '7', option, directory]));
-    expect(message).toMatch(`cannot write ${directory}: EISDIR`);
-    const missing = join(directory, 'none', 'file');
-    expect(await refusal(() => runCommand(['--seed', '7', option, missing]))).toMatch(
-      `cannot write ${missing}: ENOENT`,
-    );
-  });
+  it.each(['--report', '--transcript', '--history'])(
+    'names the file of %s that cannot be written',
+    async (option) => {
+      const message = await refusal(() => runCommand(['--seed', '7', option, directory]));
+      expect(message).toMatch(`cannot write ${directory}: EISDIR`);
+      const missing = join(directory, 'none', 'file');
+      expect(await refusal(() => runCommand(['--seed', '7', option, missing]))).toMatch(
+        `cannot write ${missing}: ENOENT`,
+      );
+    },
+  );
 
   it('writes the transcript of a short scenario with drivers', async () => {
     const [scenario, transcript] = ['locks.json', 'run.txt'].map((name) => join(directory, name));

@@ -45,37 +45,37 @@ const REPLAYED = 'membership';
 /** One seed of it costs as much as a dozen other profiles. */
 const DEAR = 'flood';
 
-describe.each(PROFILES.filter(({ name }) => IS_LONG || name !== DEAR))('the profile $name', ({
-  name,
-  stormMs,
-}) => {
-  let first: ReturnType<typeof recordSeed>;
-  beforeAll(() => {
-    first = recordSeed(`1/${name}`, 20_000);
-  });
-
-  it('passes all checks', () => {
-    expect(first.result.failure).toBeNull();
-  });
-
-  if (IS_LONG && name in MARKS)
-    it('reaches its coverage marks', () => {
-      const missing = new Set(MARKS[name]);
-      for (let seed = 1; missing.size > 0 && seed <= SEEDS_MAX; seed++) {
-        const { failure, marks } = seed === 1 ? first.result : runSeed(`${seed}/${name}`, { stormMs });
-        expect(failure, `seed ${seed}/${name}`).toBeNull();
-        for (const mark of marks) missing.delete(mark);
-      }
-      expect([...missing]).toEqual([]);
+describe.each(PROFILES.filter(({ name }) => IS_LONG || name !== DEAR))(
+  'the profile $name',
+  ({ name, stormMs }) => {
+    let first: ReturnType<typeof recordSeed>;
+    beforeAll(() => {
+      first = recordSeed(`1/${name}`, 20_000);
     });
 
-  if (IS_LONG || name === REPLAYED)
-    it('can be saved as a scenario and replayed from it', () => {
-      const scenario = parseScenario(encodeScenario(first.scenario));
-      expect(scenario).toMatchObject({ stormMs, options: { profile: name } });
-      expect(runScenario(scenario).failure).toBeNull();
+    it('passes all checks', () => {
+      expect(first.result.failure).toBeNull();
     });
-});
+
+    if (IS_LONG && name in MARKS)
+      it('reaches its coverage marks', () => {
+        const missing = new Set(MARKS[name]);
+        for (let seed = 1; missing.size > 0 && seed <= SEEDS_MAX; seed++) {
+          const { failure, marks } = seed === 1 ? first.result : runSeed(`${seed}/${name}`, { stormMs });
+          expect(failure, `seed ${seed}/${name}`).toBeNull();
+          for (const mark of marks) missing.delete(mark);
+        }
+        expect([...missing]).toEqual([]);
+      });
+
+    if (IS_LONG || name === REPLAYED)
+      it('can be saved as a scenario and replayed from it', () => {
+        const scenario = parseScenario(encodeScenario(first.scenario));
+        expect(scenario).toMatchObject({ stormMs, options: { profile: name } });
+        expect(runScenario(scenario).failure).toBeNull();
+      });
+  },
+);
 
 it('a seed that names a retired profile is refused', () => {
   expect(() => recordSeed('1/backup', 0)).toThrow('seed 1/backup: the profile backup is retired; there are');

@@ -111,18 +111,12 @@ describe('a filter', () => {
     );
   });
 
-  it.each([
-    'größe',
-    'gro\u0308ße',
-    'цена',
-    '価格',
-    'मूल्य',
-    'نام\u200cها',
-    '𠮷',
-    'm²',
-  ])('selects the field %s', (name) => {
-    expect(answer(`.${name}.${name}>1`, { [name]: { [name]: 2 } })).toBe(true);
-  });
+  it.each(['größe', 'gro\u0308ße', 'цена', '価格', 'मूल्य', 'نام\u200cها', '𠮷', 'm²'])(
+    'selects the field %s',
+    (name) => {
+      expect(answer(`.${name}.${name}>1`, { [name]: { [name]: 2 } })).toBe(true);
+    },
+  );
 
   it('never matches an element without attributes', () => {
     expect([undefined, null, 5, {}].map(compileFilter('1'))).toEqual([false, true, true, true]);

@@ -69,7 +69,7 @@ function run({ arena }: Ivf, task: IvfTask, workspace = 0): Numbers {
 /** Builds the index, and runs parallel tasks in reverse order. */
 function build(ivf: Ivf, { threads = 1, limit = Number.POSITIVE_INFINITY, onStep = () => {} } = {}): Ivf {
   for (let piece = ivf.build(threads, limit); piece !== null; piece = ivf.build(threads, limit)) {
-    for (let next = piece.next([]); next.done !== true; ) {
+    for (let next = piece.next([]); next.done !== true;) {
       onStep();
       const outcomes = [...next.value].reverse().map((task, workspace) => run(ivf, task, workspace));
       next = piece.next(outcomes.reverse());

@@ -63,17 +63,17 @@ describe('the kernels', () => {
     );
   });
 
-  it.each([
-    0,
-    2 ** 29,
-  ])('estimate the cosine of 8-bit vectors stored at memory offset %i (in words)', (offset) => {
-    const draw = clustered('estimate', 300);
-    const [a, b] = [draw(), draw()];
-    expect(measured({ ...DEFAULT_SPEC, dimensions: 300 }, 'simd', a, b, offset)).toBeCloseTo(
-      1 - score('cosine', a, b),
-      2,
-    );
-  });
+  it.each([0, 2 ** 29])(
+    'estimate the cosine of 8-bit vectors stored at memory offset %i (in words)',
+    (offset) => {
+      const draw = clustered('estimate', 300);
+      const [a, b] = [draw(), draw()];
+      expect(measured({ ...DEFAULT_SPEC, dimensions: 300 }, 'simd', a, b, offset)).toBeCloseTo(
+        1 - score('cosine', a, b),
+        2,
+      );
+    },
+  );
 
   it.each(['int8', 'none'] as const)('estimate inner products with inverted vectors (%s)', (quantization) => {
     const spec = { ...DEFAULT_SPEC, dimensions: 300, metric: 'ip', quantization } as const;

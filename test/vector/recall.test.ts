@@ -114,11 +114,14 @@ it.each([
 it.each([
   ['pq', 0.95],
   ['binary', 0.9],
-] as const)('a search widens when %s codes are too coarse, for a recall of %d', async (quantization, least) => {
-  const data = drawVectors(PLAIN, 1, SIZE, QUERIES);
-  const set = await fill(PLAIN, data.vectors, { quantization });
-  expect(await recallOf(set, PLAIN, data)()).toBeGreaterThanOrEqual(least);
-});
+] as const)(
+  'a search widens when %s codes are too coarse, for a recall of %d',
+  async (quantization, least) => {
+    const data = drawVectors(PLAIN, 1, SIZE, QUERIES);
+    const set = await fill(PLAIN, data.vectors, { quantization });
+    expect(await recallOf(set, PLAIN, data)()).toBeGreaterThanOrEqual(least);
+  },
+);
 
 describe('an index whose vectors have drifted', () => {
   const data = drawVectors(FAR, 1, 4000, QUERIES);

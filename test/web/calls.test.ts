@@ -324,16 +324,13 @@ describe('the prompt', () => {
     expect(await prompt('MULTI\nINCR n\nEXEC')).toBe('OK\nQUEUED\n1) (integer) 1');
   });
 
-  it.each([
-    'AUTH shop shop',
-    'reset',
-    'SUBSCRIBE news',
-    'MONITOR',
-    'GET "open',
-  ])('sends no line beside %s', async (line) => {
-    expect(await prompt(`SET sent 1\n${line}`)).toMatch(/^Nothing was sent/);
-    expect(await prompt('EXISTS sent')).toBe('(integer) 0');
-  });
+  it.each(['AUTH shop shop', 'reset', 'SUBSCRIBE news', 'MONITOR', 'GET "open'])(
+    'sends no line beside %s',
+    async (line) => {
+      expect(await prompt(`SET sent 1\n${line}`)).toMatch(/^Nothing was sent/);
+      expect(await prompt('EXISTS sent')).toBe('(integer) 0');
+    },
+  );
 
   it('stops after a bucket was refused', async () => {
     expect(await prompt('USE other\nGET shop:1', shop)).toMatch(/NOPERM.*\nNo later line was sent.$/);

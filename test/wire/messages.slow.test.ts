@@ -73,23 +73,26 @@ const outcomeOf = (decode: () => unknown): unknown => {
 it.each([
   ['request', RequestSchema, encodeRequest, decodeRequest],
   ['response', ResponseSchema, encodeResponse, decodeResponse],
-] as const)('a %s is encoded and decoded as by the library, also when damaged', (_name, schema, encode, decode) => {
-  fc.assert(
-    fc.property(messageOf(schema), fc.nat(), fc.nat(255), (init, place, byte) => {
-      const expected = toBinary<DescMessage>(schema, create<DescMessage>(schema, init));
-      const frame = Buffer.from(encode(init));
-      expect(frame.readUInt32BE()).toBe(expected.length);
-      expect(frame.subarray(4).equals(expected)).toBe(true);
-      const at = place % (expected.length || 1);
-      const damaged = expected.map((old, index) => (index === at ? byte : old));
-      for (const bytes of [expected, expected.subarray(0, at), damaged])
-        expect(outcomeOf(() => decode(bytes))).toEqual(
-          outcomeOf(() => fromBinary<DescMessage>(schema, bytes, { readUnknownFields: false })),
-        );
-    }),
-    SETTINGS,
-  );
-});
+] as const)(
+  'a %s is encoded and decoded as by the library, also when damaged',
+  (_name, schema, encode, decode) => {
+    fc.assert(
+      fc.property(messageOf(schema), fc.nat(), fc.nat(255), (init, place, byte) => {
+        const expected = toBinary<DescMessage>(schema, create<DescMessage>(schema, init));
+        const frame = Buffer.from(encode(init));
+        expect(frame.readUInt32BE()).toBe(expected.length);
+        expect(frame.subarray(4).equals(expected)).toBe(true);
+        const at = place % (expected.length || 1);
+        const damaged = expected.map((old, index) => (index === at ? byte : old));
+        for (const bytes of [expected, expected.subarray(0, at), damaged])
+          expect(outcomeOf(() => decode(bytes))).toEqual(
+            outcomeOf(() => fromBinary<DescMessage>(schema, bytes, { readUnknownFields: false })),
+          );
+      }),
+      SETTINGS,
+    );
+  },
+);
 
 it('decodes a usual get, put and result by hand, and every damaged form of them as the library does', () => {
   const bytes = Uint8Array.of(8, 1, 0xef);

@@ -66,7 +66,7 @@ export function play(model: Model, from: GlobalState, saved: readonly SavedStep[
 /** Removes, one at a time, each step that the violation does not need. */
 export function shorten(model: Model, from: GlobalState, steps: readonly Step[], property: string): Step[] {
   let best = [...steps];
-  for (let isShorter = true; isShorter; ) {
+  for (let isShorter = true; isShorter;) {
     isShorter = false;
     for (let at = best.length - 1; at >= 0; at--) {
       const saved = best.filter((_step, position) => position !== at).map(saveStep);

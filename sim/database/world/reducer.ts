@@ -60,7 +60,7 @@ export class Reducer<S extends { readonly noise: number }> {
   async run(round: () => Promise<void>): Promise<Shrunk<S> | null> {
     await this.#attempt(this.best, FIRST_EFFORT * this.#options.noises);
     if (this.#result === null) return null;
-    for (let before = Number.POSITIVE_INFINITY; this.#kind.size(this.best) < before && !this.#isOver(); ) {
+    for (let before = Number.POSITIVE_INFINITY; this.#kind.size(this.best) < before && !this.#isOver();) {
       before = this.#kind.size(this.best);
       await round();
     }
@@ -82,7 +82,7 @@ export class Reducer<S extends { readonly noise: number }> {
     list: (scenario: S) => readonly T[],
     keeping: (kept: readonly T[]) => Partial<S>,
   ): Promise<void> {
-    for (let part = Math.ceil(list(this.best).length / 2); part >= 1 && !this.#isOver(); ) {
+    for (let part = Math.ceil(list(this.best).length / 2); part >= 1 && !this.#isOver();) {
       const before = list(this.best).length;
       for (let end = before; end > 0 && !this.#isOver(); end -= part) {
         const items = list(this.best);

@@ -390,7 +390,7 @@ export class SimFile {
     const bySector = new Map<number, Range>();
     for (const range of ranges) {
       const end = Math.min(range.end, this.#size);
-      for (let start = range.start; start < end; ) {
+      for (let start = range.start; start < end;) {
         const sector = Math.floor(start / SECTOR_BYTES);
         const stop = Math.min(end, (sector + 1) * SECTOR_BYTES);
         const known = bySector.get(sector);

@@ -231,7 +231,7 @@ export function makePieces(
     return;
   }
   let cuts = isFragmented ? FRAGMENTS_MAX - 1 : 0;
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     const rest = bytes.length - start;
     const most = Math.min(rest, PIECE_BYTES_MAX);
     const length = cuts > 0 ? faultRandom.between(1, most) : most;

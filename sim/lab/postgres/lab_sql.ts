@@ -93,7 +93,7 @@ function lastRows(answers: readonly Message[], engine: Engine): object[] {
   const end = answers.findLastIndex(({ type }) => type === 'C');
   const own = answers.slice(answers.findLastIndex(({ type }, at) => type === 'C' && at < end) + 1);
   const columns: { name: string; type: number }[] = [];
-  for (let rest = own.find(({ type }) => type === 'T')?.body.subarray(2); rest?.length; ) {
+  for (let rest = own.find(({ type }) => type === 'T')?.body.subarray(2); rest?.length;) {
     const [name, after] = takeText(rest);
     columns.push({ name, type: after.readUInt32BE(TYPE_AT) });
     rest = after.subarray(COLUMN_BYTES);

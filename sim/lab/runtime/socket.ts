@@ -366,7 +366,7 @@ export class SimSocket extends Duplex {
     if (!this.#onread) return this.push(Buffer.from(bytes));
     const { buffer, callback } = this.#onread;
     let wantsMore = true;
-    for (let at = 0; at < bytes.length && !this.destroyed; ) {
+    for (let at = 0; at < bytes.length && !this.destroyed;) {
       const into = typeof buffer === 'function' ? buffer() : buffer;
       const piece = bytes.subarray(at, at + into.length);
       if (piece.length === 0) throw systemError('read', 'ENOBUFS');

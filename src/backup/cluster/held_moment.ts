@@ -73,7 +73,7 @@ function* readRuns(
   { group, index: to }: MarkedEntry,
 ): Steps<EntryRun[]> {
   const runs: EntryRun[] = [];
-  for (let from = after === undefined ? 0 : after + 1; from <= to; ) {
+  for (let from = after === undefined ? 0 : after + 1; from <= to;) {
     const reading = insist(parts, (attempt) => readLog(parts, { history, group, from, to }, attempt));
     const piece = yield* parts.tables.paced(reading, 0);
     if (typeof piece === 'string') throw again(piece);

@@ -99,7 +99,7 @@ export class HistoryStore {
   /** Passes the names on in ascending order, a slice at a time. It holds only one page. */
   *scan(folder: string, range: NameRange, use: (names: readonly string[]) => Steps<void>): Steps<void> {
     const { after = '', before } = range;
-    for (let last = after, hasMore = true; hasMore; ) {
+    for (let last = after, hasMore = true; hasMore;) {
       const page = yield* this.#call<ObjectPage>((done) => this.objects.list(folder, last, done));
       this.#onPage();
       const names = before === undefined ? page.names : page.names.filter((name) => name < before);
@@ -111,7 +111,7 @@ export class HistoryStore {
 
   /** Passes on the names of archived objects, a page at a time. Returns the first that `use` accepts, or null. */
   *findArchived(folder: string, after: string, use: (name: string) => boolean): Steps<string | null> {
-    for (let next: string | null = after; next !== null; ) {
+    for (let next: string | null = after; next !== null;) {
       const last: string = next;
       const page: ArchivedPage = yield* this.#call<ArchivedPage>((done) =>
         this.objects.archived(folder, last, done),

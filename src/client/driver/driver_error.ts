@@ -4,11 +4,7 @@ import type { DecodeFailure } from '../../codec/collection_values.ts';
 import { ErrorCode, type Error as WireError } from '../../wire/envelopedb_pb.ts';
 
 export type DriverErrorCode =
-  | Exclude<keyof typeof ErrorCode, 'UNSPECIFIED'>
-  | 'CONNECTION'
-  | 'CLOSED'
-  | 'ENCODING'
-  | 'LOCK_LOST';
+  Exclude<keyof typeof ErrorCode, 'UNSPECIFIED'> | 'CONNECTION' | 'CLOSED' | 'ENCODING' | 'LOCK_LOST';
 
 export class DriverError extends EnvelopeError {
   declare readonly code: DriverErrorCode;

@@ -171,7 +171,7 @@ export async function lock(caller: Caller, request: LockRequest, options: CallOp
   const { signal, timeoutMs } = options;
   const deadlineMs = caller.nowMs + (timeoutMs ?? 0);
   const remaining = (): CallOptions => ({ signal, timeoutMs: timeoutMs && deadlineMs - caller.nowMs });
-  for (let ticket: Uint8Array = NO_TICKET; ; ) {
+  for (let ticket: Uint8Array = NO_TICKET; ;) {
     const outcome = await acquire(caller, request, ticket, remaining());
     if (outcome instanceof Lock) return outcome;
     ticket = outcome;

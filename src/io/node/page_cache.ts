@@ -121,7 +121,7 @@ export class PageCache {
         : this.#memory.slice(start, start + length);
     }
     const bytes = new Uint8Array(length);
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const at = offset + done;
       const page = Math.floor(at / FRAME_BYTES);
       const start = at - page * FRAME_BYTES;
@@ -184,7 +184,7 @@ export class PageCache {
 
   #readUncached(source: DirectSource, offset: number, length: number): Uint8Array {
     const bytes = new Uint8Array(length);
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const at = offset + done;
       const start = at - (at % FRAME_BYTES);
       const skip = at - start;

@@ -149,7 +149,7 @@ export class Tree {
   *removeRange(from: number, to: number): Work<void> {
     assert(from >= 0 && to <= this.size, 'the range lies in the tree', { from, to, size: this.size });
     checkRemoved(to - from);
-    for (let left = to - from; left > 0; ) {
+    for (let left = to - from; left > 0;) {
       const path = this.pathToRank(from);
       const count = Math.min(left, path.leaf.count - path.index);
       this.#remove(path, count);

@@ -175,7 +175,7 @@ function* packRecords({ cells }: LiveKeys, id: number): Work<Uint8Array[]> {
 function* restoreRecords({ cells }: LiveKeys, parts: readonly Uint8Array[], needsId: boolean): Work<number> {
   const id = needsId ? newCollectionId(cells) : 0;
   for (const part of parts) {
-    for (const reader = new VarintReader(part); reader.offset < part.length; ) {
+    for (const reader = new VarintReader(part); reader.offset < part.length;) {
       const [nameLength, valueLength] = [reader.read(), reader.read()];
       assert(nameLength >= 0 && valueLength >= 0, 'a dump holds whole records');
       const valueStart = reader.offset + nameLength;

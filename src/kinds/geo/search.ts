@@ -31,8 +31,7 @@ declare module '../../kv/requests/request.ts' {
 export const EXTRAS = ['distance', 'score', 'position'] as const;
 export type Extra = (typeof EXTRAS)[number];
 export type Middle =
-  | { readonly type: 'member'; readonly member: Uint8Array }
-  | ({ readonly type: 'position' } & Position);
+  { readonly type: 'member'; readonly member: Uint8Array } | ({ readonly type: 'position' } & Position);
 
 export interface Search {
   readonly middle: Middle;
@@ -113,7 +112,7 @@ function* search(keys: LiveKeys, key: OfKey, asked: Search): Work<readonly Hit[]
   const middle = middleOf(set, asked.middle);
   const hits = new Hits(asked);
   for (const [from, to] of coveringRanges(shape, middle)) {
-    for (const at = set.byScore.cursor(set.byScore.rankOf(scoreKey(from))); at.next(); ) {
+    for (const at = set.byScore.cursor(set.byScore.rankOf(scoreKey(from))); at.next();) {
       const found = at.key();
       if (readScore(found) >= to || (isAny && hits.added === count)) break;
       const meters = distanceWithin(shape, middle, positionOf(readScore(found)));
@@ -161,7 +160,7 @@ class Hits {
     yield run.length / 4;
     while (runs.length > 0 && (until === 'one' || runs[runs.length - 1].length <= run.length)) {
       const [[earlier], merged] = [runs.splice(-1), [] as Hit[]];
-      for (let [a, b] = [0, 0]; a < earlier.length || b < run.length; ) {
+      for (let [a, b] = [0, 0]; a < earlier.length || b < run.length;) {
         const isEarlier = b === run.length || (a < earlier.length && this.#compare(earlier[a], run[b]) <= 0);
         if (merged.push(isEarlier ? earlier[a++] : run[b++]) % SORTED_HITS.value === 0)
           yield SORTED_HITS.value / 16;

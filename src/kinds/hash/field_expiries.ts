@@ -88,7 +88,7 @@ export class FieldExpiries {
 
   /** Whether the three trees fit together. A repair may have brought back older nodes of one. */
   isSound(): boolean {
-    for (const at = this.#byField.cursor(); at.next(); )
+    for (const at = this.#byField.cursor(); at.next();)
       if (!this.#members.has(at.key()) || !this.#byTime.has(concatBytes([at.value(), at.key()])))
         return false;
     return this.size === this.#byTime.size;

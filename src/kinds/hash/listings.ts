@@ -122,7 +122,7 @@ export function* listAll(hash: Hash, part: Part): Work<readonly Result[]> {
   const answer = new AnswerList();
   const ordinals: number[] = [];
   const ranks = yield* liveRanks(hash);
-  for (const next = members.cursor(); next.next() && next.rank < size; ) {
+  for (const next = members.cursor(); next.next() && next.rank < size;) {
     const at = ranks === null ? next : members.at(ranks[next.rank]);
     if (part !== 'values') answer.add(memberAt(at));
     if (isSmall || part !== 'fields') {
@@ -143,7 +143,7 @@ function* listInPieces(keys: LiveKeys, read: RequestOf<'hash-all'>): Work<Result
   const { part } = read;
   const answer = part === 'pairs' ? AnswerList.whole(keys, 2 * size, 'map') : AnswerList.whole(keys, size);
   const ranks = yield* size <= SMALL_MEMBERS_MAX ? ranksByInsertion(keys, hash) : liveRanks(hash);
-  for (const next = members.cursor(); next.next() && next.rank < size; ) {
+  for (const next = members.cursor(); next.next() && next.rank < size;) {
     const at = ranks === null ? next : members.at(ranks[next.rank]);
     if (part !== 'values') answer.add(memberAt(at));
     if (part !== 'fields') answer.add(withoutOrdinal(at.value()));
@@ -158,7 +158,7 @@ function* liveRanks(hash: Hash): Work<number[] | null> {
   const { members, size } = hash;
   if (size === members.size) return null;
   const ranks: number[] = [];
-  for (const at = members.cursor(); at.next(); ) {
+  for (const at = members.cursor(); at.next();) {
     if (!hash.isExpired(at.key())) ranks.push(at.rank);
     yield members.takeCost();
   }
@@ -168,7 +168,7 @@ function* liveRanks(hash: Hash): Work<number[] | null> {
 function* ranksByInsertion(keys: LiveKeys, hash: Hash): Work<number[]> {
   const { members } = hash;
   const [ranks, ordinals]: number[][] = [[], []];
-  for (const at = members.cursor(); at.next(); ) {
+  for (const at = members.cursor(); at.next();) {
     if (!hash.isExpired(at.key())) ordinals[ranks.push(at.rank) - 1] = ordinalOf(at.value());
     // The few values may together be longer than one command may pass.
     keys.touchedBytes = 0;

@@ -68,7 +68,7 @@ export function* scanJson(text: string, steps: readonly Step[]): Work<Scan | nul
 /** Removes the white space between the tokens of valid JSON. */
 export function* compact(text: string): Work<string> {
   const chunks: string[] = [];
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const start = at;
     const until = Math.min(text.length, at + CHUNK_CHARACTERS.value);
     const pieces: string[] = [];

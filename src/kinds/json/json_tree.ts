@@ -172,7 +172,7 @@ export function* openJson(text: string, levels: number, effort: Effort): Work<Js
   if (levels === 0) return text;
   const root: Json[] = [];
   const open: (Json[] | Map<string, Json>)[] = [root];
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     if (text[at] === ',') at++;
     else if (isClosing(text[at])) {
       open.pop();
@@ -255,7 +255,7 @@ export function* printJson(
     const entries = layout === COMPACT && 'is' in one ? one.printedEntries() : one.entries();
     open.push({ entries, closing: isObject(one) ? '}' : ']', count: 0 });
   };
-  for (begin(value); open.length > 0 && length <= lengthMax; ) {
+  for (begin(value); open.length > 0 && length <= lengthMax;) {
     const top = open[open.length - 1];
     const next = top.entries.next();
     if (next.done === true) {

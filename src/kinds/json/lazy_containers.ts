@@ -302,7 +302,7 @@ class ArrayView extends View<Json[]> implements LazyArray {
     this.#starts ??= this.#countStarts();
     const starts = this.#starts;
     let low = 0;
-    for (let high = starts.length - 1; low < high; ) {
+    for (let high = starts.length - 1; low < high;) {
       const middle = (low + high + 1) >> 1;
       if (starts[middle] <= index) low = middle;
       else high = middle - 1;

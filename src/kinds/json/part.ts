@@ -113,7 +113,7 @@ function textPart(text: string, steps: readonly Step[], { part, parent }: Scan):
 /** @param cuts The start and the end of each range that `item` replaces. */
 function* replaced(text: string, cuts: readonly number[], item: string): Work<Uint8Array> {
   const chunks: string[] = [];
-  for (let at = 0; at <= cuts.length; ) {
+  for (let at = 0; at <= cuts.length;) {
     const pieces: string[] = [];
     for (const until = Math.min(cuts.length + 1, at + CHUNK_CUTS.value); at < until; at += 2)
       pieces.push(text.slice(at === 0 ? 0 : cuts[at - 1], cuts[at]));

@@ -20,7 +20,7 @@ export function* respell(text: string, floats?: FloatType): Work<string> {
   if (floats === undefined && !MAY_CHANGE.test(text)) return text;
   const chunks: string[] = [];
   let floatsEnd = 0;
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const pieces: string[] = [];
     const start = at;
     while (at < Math.min(text.length, start + CHUNK_CHARACTERS.value)) {

@@ -25,7 +25,7 @@ export function isContainer(value: Buffer): boolean {
 
 /** What RedisJSON would refuse in this valid text, or null. */
 export function faultInRedis(text: string): string | null {
-  for (let at = 0, depth = 0; at < text.length; ) {
+  for (let at = 0, depth = 0; at < text.length;) {
     const token = tokenAt(text, at);
     at += token.length;
     depth += Number(token === '[' || token === '{') - Number(token === ']' || token === '}');

@@ -80,7 +80,7 @@ function* exportKey(
       yield recordCost(0, PART_BYTES.value);
     }
   }
-  for (let next = exporting?.next([]); exporting && next?.done === false && answer.count < parts; ) {
+  for (let next = exporting?.next([]); exporting && next?.done === false && answer.count < parts;) {
     const step = next.value;
     const replies: ReadReply[] = [];
     if ('ask' in step) for (const words of step.ask) replies.push(yield* reads.ask(words));

@@ -117,7 +117,7 @@ function* insert(keys: LiveKeys, write: RequestOf<'list-insert'>): Work<Result> 
   const list = findList(keys, write);
   if (list === null) return countResult(0);
   const { members } = list;
-  for (const at = members.cursor(); at.next(); ) {
+  for (const at = members.cursor(); at.next();) {
     if (at.hasValue(write.pivot)) {
       yield members.takeCost();
       members.insertAt(write.side === 'before' ? at.rank : at.rank + 1, write.element);

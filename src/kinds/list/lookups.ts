@@ -130,7 +130,7 @@ function* range(keys: LiveKeys, read: RequestOf<'list-range'>): Work<Result> {
   const [from, to] = rankRange(read.start, read.stop, members.size);
   const answer = new ValueList();
   const items: Result[] | null = read.inPieces === true ? null : [];
-  for (const at = members.cursor(from); at.rank + 1 < to && at.next(); ) {
+  for (const at = members.cursor(from); at.rank + 1 < to && at.next();) {
     // A read that is refused must not count as having touched the elements beyond the limit.
     const run = at.values(answer.itemBytes < FITTING_BYTES_MAX ? to - at.rank : 1);
     answer.add(run);
@@ -146,7 +146,7 @@ function* rangeInPieces(keys: LiveKeys, read: RequestOf<'list-range'>): Work<Res
   const { members } = openList(keys, read);
   const [from, to] = rankRange(read.start, read.stop, members.size);
   const answer = AnswerList.whole(keys, Math.max(0, to - from));
-  for (const at = members.cursor(from); at.rank + 1 < to && at.next(); ) {
+  for (const at = members.cursor(from); at.rank + 1 < to && at.next();) {
     answer.add(at.value());
     if (members.isCostDue || answer.isPieceFull) yield members.takeCost();
   }

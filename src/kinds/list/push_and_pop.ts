@@ -200,7 +200,7 @@ function* take(list: StoredCollection, { end, count }: Taking, space: AnswerSpac
     return valueResult(element);
   }
   const answer = new AnswerList();
-  for (const at = cursorFrom(members, end); answer.items.length < count && at.next(); ) {
+  for (const at = cursorFrom(members, end); answer.items.length < count && at.next();) {
     if (!answer.addIfFits(valueResult(at.value()), space)) break;
     yield members.takeCost();
   }

@@ -120,7 +120,7 @@ function* encodeCollection(
   const writer = VALUE_WRITERS[marker]({ nowMs, newQueue });
   const exporting = exportKey(key);
   let bytes = 0;
-  for (let next = exporting.next([]); next.done !== true; ) {
+  for (let next = exporting.next([]); next.done !== true;) {
     const step = next.value;
     const replies: ReadReply[] = [];
     if ('records' in step) {

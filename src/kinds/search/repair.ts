@@ -66,7 +66,7 @@ export function damageOfIndexes(store: KeyValueStore): string[] {
 function storedDefinitions(store: KeyValueStore): Map<number, Definition> {
   const definitions = new Map<number, Definition>();
   const { lt } = memberRange(Number.MAX_SAFE_INTEGER);
-  for (let id = 0; ; ) {
+  for (let id = 0; ;) {
     const [key] = keysIn(store, { gte: memberRange(id).lt, lt }, 1);
     if (key === undefined) return definitions;
     id = key.subarray(3, 3 + key[2]).reduce((number, byte) => 256 * number + byte, 0);

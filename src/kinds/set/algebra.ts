@@ -67,7 +67,7 @@ function* merge(keys: LiveKeys, { bucket, keys: names }: OfKeys, take: Take): Wo
 function* unite(keys: LiveKeys, { bucket, keys: names }: OfKeys, take: Take): Work<void> {
   for (const name of names) {
     const tree = yield* openTree(keys, bucket, name);
-    for (const at = tree.cursor(); at.next(); ) {
+    for (const at = tree.cursor(); at.next();) {
       tree.addCost(take(at.key()));
       if (tree.isCostDue) yield tree.takeCost();
     }
@@ -94,7 +94,7 @@ export function* intersect(
   const first = yield* openTree(keys, bucket, bySize[smallest.sizeClass].splice(smallest.at, 1)[0]);
   const others = bySize.flat();
   let count = 0;
-  for (const at = first.cursor(); at.rank + 1 < first.size && count < limit; ) {
+  for (const at = first.cursor(); at.rank + 1 < first.size && count < limit;) {
     let batch = yield* nextBatch(first, at);
     for (let other = 0; other < others.length && batch.length > 0; other++)
       batch = yield* heldBy(yield* openTree(keys, bucket, others[other]), batch);
@@ -110,7 +110,7 @@ export function* intersect(
 
 function* nextBatch(tree: Tree, at: Cursor): Work<Uint8Array[]> {
   const batch: Uint8Array[] = [];
-  for (let bytes = 0; batch.length < BATCH_MEMBERS.value && bytes < BATCH_BYTES.value && at.next(); ) {
+  for (let bytes = 0; batch.length < BATCH_MEMBERS.value && bytes < BATCH_BYTES.value && at.next();) {
     const key = at.key();
     batch.push(key);
     bytes += key.length;
@@ -141,7 +141,7 @@ function* subtract(keys: LiveKeys, { bucket, keys: names }: OfKeys, take: Take):
   for (const name of names.slice(1)) {
     const other = yield* openTree(keys, bucket, name);
     const isSmaller = other.size < first.size;
-    for (const at = (isSmaller ? other : first).cursor(); at.next(); ) {
+    for (const at = (isSmaller ? other : first).cursor(); at.next();) {
       if (isSmaller) {
         const key = at.key();
         if (first.has(key)) strike(first.rankOf(key));
@@ -150,7 +150,7 @@ function* subtract(keys: LiveKeys, { bucket, keys: names }: OfKeys, take: Take):
       if (first.isCostDue) yield first.takeCost();
     }
   }
-  for (const at = first.cursor(); at.next(); ) {
+  for (const at = first.cursor(); at.next();) {
     if (!isStruck(at.rank)) first.addCost(take(at.key()));
     if (first.isCostDue) yield first.takeCost();
   }

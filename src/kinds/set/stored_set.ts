@@ -30,7 +30,7 @@ export function openSet(keys: LiveKeys, key: OfKey): StoredCollection {
 /** @throws Refused */
 export function* listMembers(tree: Tree, answer = new AnswerList()): Work<readonly Result[]> {
   const list = new MemberList(answer);
-  for (const at = tree.cursor(); at.next(); ) {
+  for (const at = tree.cursor(); at.next();) {
     list.add(memberAt(at));
     if (tree.isCostDue || answer.isPieceFull) yield tree.takeCost();
   }
@@ -75,7 +75,7 @@ function* sortMembers(members: readonly Uint8Array[]): Work<Uint8Array[]> {
   // Members may be long, so this is an insertion sort that can pause.
   for (const member of members) {
     let low = 0;
-    for (let high = sorted.length; low < high; ) {
+    for (let high = sorted.length; low < high;) {
       const middle = (low + high) >>> 1;
       if (compare(sorted[middle], member) < 0) low = middle + 1;
       else high = middle;

@@ -159,7 +159,7 @@ export function* popSome(
 
 function* fitsIntoAnswer(tree: Tree): Work<boolean> {
   const space = new AnswerSpace();
-  for (const at = tree.cursor(); at.next() && space.take(ITEM_BYTES + memberOf(at.key()).length); )
+  for (const at = tree.cursor(); at.next() && space.take(ITEM_BYTES + memberOf(at.key()).length);)
     yield tree.takeCost();
   return !space.isFull;
 }

@@ -105,7 +105,7 @@ function* inSortedOrder(
   const isNumeric = compare === 'numbers' && by.type !== 'nothing';
   const hasTexts = compare === 'bytes' && by.type === 'key';
   const table = new SortTable(hasTexts ? 'separate' : 'element');
-  for (const cursor = tree.cursor(); cursor.next(); ) {
+  for (const cursor = tree.cursor(); cursor.next();) {
     const element = elementAt(cursor);
     const weight = reader.read(by, element);
     // A missing text comes before an empty one.

@@ -56,7 +56,7 @@ export function* combine(
     for (const input of inputs) yield* unite(openInput(keys, input), input.weight, combination, builder);
     return;
   }
-  for (let rank = 0; rank < inputs[0].size; ) {
+  for (let rank = 0; rank < inputs[0].size;) {
     const batch = yield* readBatch(keys, inputs[0], combination.aggregate, rank, BATCH_MEMBERS.value);
     rank += batch.length;
     for (const { hashed, score } of yield* filter(keys, inputs, batch, combination))
@@ -74,7 +74,7 @@ export function* countIntersection(
   const inputs = yield* findInputs(keys, bucket, names, PLAIN_INTERSECTION);
   const wanted = limit || inputs[0].size;
   let count = 0;
-  for (let rank = 0; rank < inputs[0].size && count < wanted; ) {
+  for (let rank = 0; rank < inputs[0].size && count < wanted;) {
     // Batches grow with the members passed, so that a low limit costs little if it is reached early.
     const batch = yield* readBatch(
       keys,
@@ -125,7 +125,7 @@ function* unite(
   builder: SortedSetBuilder,
 ): Work<void> {
   yield recordCost(0, members.root.length);
-  for (const at = members.cursor(); at.next(); ) {
+  for (const at = members.cursor(); at.next();) {
     const hashed = at.key();
     const score = zeroIfNaN(weight * scoreIn(at.value(), aggregate));
     const before = builder.scoreOf(hashed);

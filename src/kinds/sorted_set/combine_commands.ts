@@ -122,7 +122,7 @@ function parseCombination(
   let shown: Shown = 'members';
   for (let at = 1 + keys.length; at < args.length; at++) {
     if (isWeighed && at + keys.length < args.length && isWord(args[at], 'WEIGHTS')) {
-      for (weights = []; weights.length < keys.length; ) {
+      for (weights = []; weights.length < keys.length;) {
         const weight = parseDouble(args[++at]);
         if (weight === null) return invalid('weight value is not a float');
         weights.push(weight);

@@ -251,7 +251,7 @@ function* store(keys: LiveKeys, write: RequestOf<'zset-store-range'>): Work<Resu
   const source = SortedSet.open(keys, { bucket, key });
   const [from, to] = yield* select(source, write);
   const builder = new SortedSetBuilder(keys, { bucket, key: destination });
-  for (const at = source.byScore.cursor(from); at.rank + 1 < to && at.next(); ) {
+  for (const at = source.byScore.cursor(from); at.rank + 1 < to && at.next();) {
     const found = at.key();
     yield builder.put(hashedKey(memberAfterScore(found)), readScore(found)) + source.takeCost();
   }

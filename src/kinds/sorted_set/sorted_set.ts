@@ -93,7 +93,7 @@ export class SortedSet {
     if (from === to) return;
     if (to - from === this.size) return this.#stored.remove();
     checkRemoved(to - from);
-    for (const at = this.byScore.cursor(from); at.rank + 1 < to && at.next(); ) {
+    for (const at = this.byScore.cursor(from); at.rank + 1 < to && at.next();) {
       this.byMember.delete(hashedKey(memberAfterScore(at.key())));
       yield this.takeCost();
     }
@@ -137,7 +137,7 @@ export class SortedSetBuilder {
 
   *finish(): Work<SortedSet> {
     const set = this.#set;
-    for (const at = set.byMember.cursor(); at.next(); ) {
+    for (const at = set.byMember.cursor(); at.next();) {
       set.byScore.set(scoreKey(readScore(at.value()), memberAt(at)));
       if (set.byScore.isCostDue) yield set.takeCost();
     }

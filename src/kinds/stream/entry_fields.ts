@@ -31,7 +31,7 @@ export function packFields(words: readonly Uint8Array[], first: number): Uint8Ar
 /** An entry as clients get it. The result keeps views of `packed`. */
 export function* entryResult(id: Id, packed: Uint8Array): Work<Result> {
   const words: Result[] = [];
-  for (const reader = new VarintReader(packed); reader.offset < packed.length; ) {
+  for (const reader = new VarintReader(packed); reader.offset < packed.length;) {
     const length = reader.read();
     const start = reader.offset;
     reader.offset += length;
@@ -52,7 +52,7 @@ export function* entriesResult(
   direction: 1 | -1 = 1,
   answer = new AnswerList(),
 ): Work<Result> {
-  for (const cursor = entries.cursor(rank, direction); answer.count < count && cursor.next(); ) {
+  for (const cursor = entries.cursor(rank, direction); answer.count < count && cursor.next();) {
     answer.add(yield* entryResult(cursor.key(), cursor.value()));
     yield entries.takeCost();
   }

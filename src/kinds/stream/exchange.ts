@@ -131,7 +131,7 @@ function* exportRetention(key: Uint8Array, info: Info, record: Make): Exporting 
 function* exportEntries(key: Uint8Array, lastId: string, record: Make): Exporting<number> {
   const pager = new Pager();
   let exported = 0;
-  for (let from = '-'; ; ) {
+  for (let from = '-'; ;) {
     const page = yield* pager.read((count) => ['XRANGE', key, from, lastId, 'COUNT', String(count)]);
     const entries = page
       .map(itemsOf)
@@ -173,7 +173,7 @@ function* exportGroup(key: Uint8Array, info: Info, lastId: string, record: Make)
 /** XCLAIM cannot restore the pending id of a deleted entry. Returns the number of those. */
 function* exportPending(key: Uint8Array, group: Uint8Array, lastId: string, record: Make): Exporting<number> {
   let dropped = 0;
-  for (let from = '-'; ; ) {
+  for (let from = '-'; ;) {
     const [page] = yield { send: [['XPENDING', key, group, from, lastId, String(PENDING_PAGE.value)]] };
     const pending = itemsUnlessGone(page)
       .map(itemsOf)

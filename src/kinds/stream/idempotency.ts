@@ -93,7 +93,7 @@ export function parseSender([, producer, idempotencyId]: readonly Uint8Array[]):
 /** IDMPAUTO's id is the sum of the hashes of the pairs, since their order does not count in Redis either. */
 export function* derivedId(fields: Uint8Array): Work<Uint8Array> {
   let sum = 0n;
-  for (const reader = new VarintReader(fields); reader.offset < fields.length; ) {
+  for (const reader = new VarintReader(fields); reader.offset < fields.length;) {
     const start = reader.offset;
     for (let words = 0; words < 2; words++) {
       const length = reader.read();

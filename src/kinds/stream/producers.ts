@@ -90,7 +90,7 @@ export class Producers {
   /** Counts those that have an id. */
   *countProducers(): Work<number> {
     let count = 0;
-    for (let [rank, end] = [this.#startOf(Section.ByProducer), this.#startOf(Section.ByAge)]; rank < end; ) {
+    for (let [rank, end] = [this.#startOf(Section.ByProducer), this.#startOf(Section.ByAge)]; rank < end;) {
       rank = this.#endOf(this.#byProducerAt(rank)[0].producer);
       if (!this.isExpired(this.#byProducerAt(rank - 1)[1])) count++;
       yield this.#tree.takeCost();

@@ -137,7 +137,7 @@ export function* read(
     const rank =
       fromLast?.[at] === true ? Math.max(0, entries.size - 1) : stream.rankAfter(after[at] ?? stream.lastId);
     streams.begin(key);
-    for (const cursor = entries.cursor(rank); streams.wantsMore(count) && cursor.next(); ) {
+    for (const cursor = entries.cursor(rank); streams.wantsMore(count) && cursor.next();) {
       streams.add(yield* entryResult(cursor.key(), cursor.value()));
       yield entries.takeCost();
     }
@@ -223,7 +223,7 @@ export function* deliverAgain(
   { after, count, nowMs }: { readonly after: Id; readonly count: number; readonly nowMs: number },
   answer: Streams,
 ): Work<void> {
-  for (let id = after; answer.wantsMore(count); ) {
+  for (let id = after; answer.wantsMore(count);) {
     const pending = group.firstPending(adjacentId(id, 1), consumer);
     if (pending === null) break;
     id = pending.id;

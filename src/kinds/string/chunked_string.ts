@@ -78,13 +78,13 @@ export class ChunkedString {
   /** For a few bytes. It extends the string as needed. @throws Refused */
   write(offset: number, bytes: Uint8Array): void {
     this.extend(offset + bytes.length);
-    for (let at = 0; at < bytes.length; ) at += this.#writeToChunk(offset + at, bytes.subarray(at));
+    for (let at = 0; at < bytes.length;) at += this.#writeToChunk(offset + at, bytes.subarray(at));
   }
 
   /** Like `write`, for any number of bytes. They must not be a view of the store's memory. */
   *writeInSlices(offset: number, bytes: Uint8Array): Work<void> {
     this.extend(offset + bytes.length);
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       at += this.#writeToChunk(offset + at, bytes.subarray(at));
       yield this.takeCost();
     }

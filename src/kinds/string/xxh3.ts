@@ -84,7 +84,7 @@ function* hashLong(input: DataView): Work<bigint> {
   const lanes = new DataView(new ArrayBuffer(STRIPE_BYTES));
   for (const [lane, start] of LANE_STARTS.entries()) lanes.setBigUint64(8 * lane, start, true);
   // The last stripe is the input's last 64 bytes, even if it overlaps the one before.
-  for (let at = 0; at + STRIPE_BYTES < length; ) {
+  for (let at = 0; at + STRIPE_BYTES < length;) {
     accumulate(lanes, input, at, (at % BLOCK_BYTES) / 8);
     at += STRIPE_BYTES;
     if (at % BLOCK_BYTES !== 0) continue;

@@ -125,7 +125,7 @@ function parse(args: readonly Uint8Array[], context: CommandContext, verb: strin
 function parseAccesses(args: readonly Uint8Array[]): Access[] | Invalid {
   const accesses: Access[] = [];
   let overflow: Overflow = 'wrap';
-  for (let at = 1; at < args.length; ) {
+  for (let at = 1; at < args.length;) {
     const has = (word: string, count: number): boolean => isWord(args[at], word) && at + count < args.length;
     if (has('OVERFLOW', 1)) {
       const named = OVERFLOWS.find((name) => isWord(args[at + 1], name.toUpperCase()));

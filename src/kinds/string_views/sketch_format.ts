@@ -154,7 +154,7 @@ function encodeSparse(registers: Uint8Array): Uint8Array | null {
   // The last run may pass the limit by two bytes.
   const sketch = blankSketch('sparse', SPARSE_BYTES_MAX + 2);
   let at = HEADER_BYTES;
-  for (let index = 0; index < REGISTERS; ) {
+  for (let index = 0; index < REGISTERS;) {
     const [first, value] = [index, registers[index]];
     const end = value === 0 ? REGISTERS : Math.min(REGISTERS, first + VALUES_MAX);
     while (index < end && registers[index] === value) index++;

@@ -139,7 +139,7 @@ function* mistakenSpans(dictionary: Dictionary, prefix: ByteText): Generator<Spa
       yield { start: prefix + AFTER_ALL, end: same + AFTER_ALL };
       return;
     }
-    for (let key = dictionary.keyFrom(`${same}\x01`); key < same + AFTER_ALL; ) {
+    for (let key = dictionary.keyFrom(`${same}\x01`); key < same + AFTER_ALL;) {
       const [other] = charactersIn(key.slice(same.length, same.length + 4));
       // The key has another character, one more, or one less.
       const tails =

@@ -91,7 +91,7 @@ export class Dictionary {
     const from = this.#rankOf(level, span.start);
     const count = Math.min(countMax, this.#rankOf(level, span.end) - from);
     const items: Item[] = [];
-    for (const at = tree.cursor(from); items.length < count && at.next(); ) {
+    for (const at = tree.cursor(from); items.length < count && at.next();) {
       const peaks = at.value();
       items.push({ start: byteTextOf(at.key(Math.sign(level))), peaks });
       tree.addCost(peaks.length / PEAK_BYTES_PER_COST);
@@ -122,7 +122,7 @@ export class Dictionary {
 
   /** Whether the trees agree, after a repair may have brought older nodes back. */
   isSound(): boolean {
-    for (const at = this.#payloads.cursor(); at.next(); ) if (!this.#entries.has(at.key())) return false;
+    for (const at = this.#payloads.cursor(); at.next();) if (!this.#entries.has(at.key())) return false;
     for (let level = this.height; level > 0; level--) {
       const blocks = this.itemsIn(level, WHOLE);
       const fits = ({ start, peaks }: Item, at: number): boolean => {

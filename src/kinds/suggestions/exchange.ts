@@ -34,7 +34,7 @@ export const SUGGESTIONS_EXCHANGE = collectionExchange(SUGGESTIONS_FORMAT);
 
 function* exportMembers(key: Uint8Array, record: MakeRecord<'suggestion'>): Exporting {
   const pager = new Pager();
-  for (let after: Uint8Array = new Uint8Array(0); ; ) {
+  for (let after: Uint8Array = new Uint8Array(0); ;) {
     const items = (yield* pager.read((count) => ['FT.SUGRANGE', key, after, String(count)])).map(
       bytesOfReply,
     );

@@ -31,7 +31,7 @@ export function* exportSet(key: Uint8Array): Exporting {
   const settings = { ...settingsOf(info), ...(links > LINKS_MAX && { m: String(LINKS_MAX) }) };
   if (links > LINKS_MAX) yield { warning: `the vector set '${printable(key)}': ${fewerLinks(links)}` };
   yield { records: [recordOf({ part: 'begin', key })] };
-  for (let from = utf8('-'); ; ) {
+  for (let from = utf8('-'); ;) {
     const [page, latest] = yield {
       ask: [
         ['VRANGE', key, from, '+', count],

@@ -109,7 +109,7 @@ export class FieldRows {
     const filter = this.#filter;
     const width = filter.paths.length;
     const atOnce = Math.ceil((ROWS_AT_ONCE.value * 32) / filter.work);
-    for (let row = 0; row < this.count && found.length <= countMax; ) {
+    for (let row = 0; row < this.count && found.length <= countMax;) {
       for (const end = Math.min(this.count, row + atOnce); row < end; row++)
         if (filter.matches(values, row * width)) found.push(sequences[row]);
       if (reading.spend(atOnce * filter.work)) yield;

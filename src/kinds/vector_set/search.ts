@@ -139,7 +139,7 @@ export class Search {
     if (hits.length === count && measured > hits[count - 1].distance) return measured;
     const { name } = candidate;
     let place = 0;
-    for (let end = hits.length; place < end; ) {
+    for (let end = hits.length; place < end;) {
       const middle = (place + end) >> 1;
       if ((hits[middle].distance - measured || compareBytes(hits[middle].name, name)) < 0) place = middle + 1;
       else end = middle;

@@ -94,7 +94,7 @@ function* eachElement(
   if (keys.cells.prepareIterator !== undefined) yield* keys.cells.prepareIterator();
   const iterator = keys.cells.iterator(liveRange(id, 0));
   try {
-    for (let next = stride; ; ) {
+    for (let next = stride; ;) {
       const state = iterator.nextWithin(STEP_RECORDS.value);
       if (state === 'end') return;
       let bytes = 0;

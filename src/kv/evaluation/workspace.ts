@@ -401,7 +401,7 @@ export class Workspace {
       const before = this.#records;
       while (this.#records < recordsMax) {
         this.#records += LOT_RECORDS * weight;
-        for (let left = LOT_RECORDS; left > 0; ) {
+        for (let left = LOT_RECORDS; left > 0;) {
           const records = Math.min(STEP_RECORDS, left);
           const result = walk.step(records);
           const unspent = result === null ? (walk.unspent ?? 0) : 0;

@@ -44,7 +44,7 @@ export function* unpackInSlices(bytes: Uint8Array): Work<unknown> {
   const array = bytes.length > CHUNK_BYTES.value ? arrayAt(bytes, 0) : null;
   if (array === null) return decoder.decode(bytes);
   const items: unknown[] = [];
-  for (let start = array.start; start < bytes.length; ) {
+  for (let start = array.start; start < bytes.length;) {
     let [last, end] = [start, start];
     while (end < bytes.length && end - start < CHUNK_BYTES.value) [last, end] = [end, endOfValue(bytes, end)];
     const before = items.length;

@@ -65,7 +65,7 @@ export class SpaceTally {
   }
 
   addEdits(edits: Uint8Array): void {
-    for (const edit = new BatchReader(edits); edit.next(); ) {
+    for (const edit = new BatchReader(edits); edit.next();) {
       if (edit.kind === EditKind.Delete) this.#freeing++;
       else this.#addGrowing(edit.key.length + edit.value.length);
     }

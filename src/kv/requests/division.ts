@@ -74,7 +74,7 @@ export function compareValues(a: Result, b: Result): number {
 /** Merges two sorted lists. */
 export function mergeSorted<T>(one: readonly T[], other: readonly T[], compare: (a: T, b: T) => number): T[] {
   const merged: T[] = [];
-  for (let [a, b] = [0, 0]; a < one.length || b < other.length; ) {
+  for (let [a, b] = [0, 0]; a < one.length || b < other.length;) {
     const isFirst = b === other.length || (a < one.length && compare(one[a], other[b]) <= 0);
     merged.push(isFirst ? one[a++] : other[b++]);
   }

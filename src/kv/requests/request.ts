@@ -34,8 +34,7 @@ export type Expiry = { readonly type: 'never' } | { readonly type: 'keep' } | Ex
 
 /** `after` counts from the time of the log entry. */
 export type ExpiryTime =
-  | { readonly type: 'after'; readonly ms: number }
-  | { readonly type: 'at'; readonly ms: number };
+  { readonly type: 'after'; readonly ms: number } | { readonly type: 'at'; readonly ms: number };
 
 /** The precondition of a write. A missing key has revision 0. */
 export type Condition =

@@ -62,13 +62,7 @@ export interface PiecesResult extends ListShape {
  * - `internal`: a defect or a failed disk.
  */
 export type ErrorCode =
-  | 'invalid'
-  | 'aborted'
-  | 'unavailable'
-  | 'overloaded'
-  | 'unknown'
-  | 'corruption'
-  | 'internal';
+  'invalid' | 'aborted' | 'unavailable' | 'overloaded' | 'unknown' | 'corruption' | 'internal';
 
 /** The command, key, bucket or channel that the access rules deny to a user. */
 export interface Denial {

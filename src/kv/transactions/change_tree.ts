@@ -24,7 +24,7 @@ interface TreeNode {
 }
 
 export function findIn(tree: ChangeTree, key: Uint8Array): Change | null {
-  for (let node = tree; node !== null; ) {
+  for (let node = tree; node !== null;) {
     const order = compareBytes(key, node.item.key);
     if (order === 0) return node.item;
     node = order < 0 ? node.left : node.right;
@@ -49,7 +49,7 @@ export function itemAbove(
   bound: 'inclusive' | 'exclusive',
 ): Change | null {
   let found: Change | null = null;
-  for (let node = tree; node !== null; ) {
+  for (let node = tree; node !== null;) {
     const order = compareBytes(node.item.key, key);
     if (order === 0 && bound === 'inclusive') return node.item;
     if (order > 0) found = node.item;
@@ -61,7 +61,7 @@ export function itemAbove(
 /** The item with the highest key below `key`; without a key, the last one. */
 export function itemBelow(tree: ChangeTree, key: Uint8Array | undefined): Change | null {
   let found: Change | null = null;
-  for (let node = tree; node !== null; ) {
+  for (let node = tree; node !== null;) {
     const isBelow = key === undefined || compareBytes(node.item.key, key) < 0;
     if (isBelow) found = node.item;
     node = isBelow ? node.right : node.left;

@@ -108,7 +108,7 @@ function commonEnds(one: Uint8Array, other: Uint8Array): [prefix: number, suffix
 export function* unpackWrites({ chunks }: PackedWrites): Generator<PointWrite> {
   for (const chunk of chunks) {
     const unpacked: Uint8Array[] = [];
-    for (const reader = new VarintReader(chunk); reader.offset < chunk.length; ) {
+    for (const reader = new VarintReader(chunk); reader.offset < chunk.length;) {
       const [distance, prefix, suffix, length] = [reader.read(), reader.read(), reader.read(), reader.read()];
       const earlier = distance === 0 ? EMPTY : unpacked[unpacked.length - distance];
       const isWhole = Math.min(prefix, suffix, length) >= 0 && reader.offset + length <= chunk.length;

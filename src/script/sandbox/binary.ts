@@ -165,7 +165,7 @@ class Reader {
   }
 
   skip(numbers: number): void {
-    for (let left = numbers; left > 0; ) if (this.#bytes[this.at++] < 0x80) left--;
+    for (let left = numbers; left > 0;) if (this.#bytes[this.at++] < 0x80) left--;
   }
 
   take(length: number): Uint8Array {

@@ -24,8 +24,7 @@ export interface RelayedMessage {
 
 /** An invalidation for a proxy that tracks: a key has changed, or any may have. */
 export type RelayedChange =
-  | { readonly scope: 'write'; readonly name: Uint8Array }
-  | { readonly scope: 'flush' };
+  { readonly scope: 'write'; readonly name: Uint8Array } | { readonly scope: 'flush' };
 
 /** Subscribers at the cluster port hear other keyspace events than those at the first. */
 export type Port = 'first' | 'cluster';

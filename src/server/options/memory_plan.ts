@@ -55,7 +55,7 @@ export function leastBudget(
   options: Planned & { readonly memoryBytes: number },
   aim: 'starts' | 'keeps',
 ): number {
-  for (let { memoryBytes } = options; ; ) {
+  for (let { memoryBytes } = options; ;) {
     const { taken, residentSet } = fixedShares({ ...options, memoryBytes });
     const needed = taken + residentSet + CLIENT_BYTES_MIN + (aim === 'keeps' ? RUNTIME_BYTES : 0);
     if (needed <= memoryBytes) return memoryBytes;

@@ -63,7 +63,7 @@ export class Importer<Item extends Write = Write> {
   async run(writes: AsyncIterable<Item | typeof PAUSE>): Promise<void> {
     const batches = inBatches(writes);
     try {
-      for (let next = await batches.next(); !next.done; ) {
+      for (let next = await batches.next(); !next.done;) {
         const batch = next.value;
         const applied = this.#hooks.inTurn?.(() => this.#apply(batch)) ?? this.#apply(batch);
         const parsed = batches.next();

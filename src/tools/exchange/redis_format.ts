@@ -92,7 +92,7 @@ async function readResp(input: Input): Promise<Buffer[]> {
   if (count < 1 || count > WORDS_MAX)
     throw new RecordError(line, `a command has 1 to ${WORDS_MAX} words, not ${count}`);
   const words: Buffer[] = [];
-  for (let bytes = 0; words.length < count; ) {
+  for (let bytes = 0; words.length < count;) {
     const headerLine = input.line;
     const { size, lineEnd } = await readHeader(input, '$');
     bytes += size;

@@ -174,7 +174,7 @@ export class SalvageCursor implements Cursor {
 
   /** O(records): callers are expected to scan from start to end. */
   seek(key: Uint8Array): void {
-    for (this.seekToFirst(); this.isValid && compareBytes(this.key, key) < 0; ) this.next();
+    for (this.seekToFirst(); this.isValid && compareBytes(this.key, key) < 0;) this.next();
   }
 
   close(): void {

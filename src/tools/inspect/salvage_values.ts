@@ -103,7 +103,7 @@ export class SalvagedValues {
   /** The position of the first table whose id is at most `valueId`. */
   #firstUpTo(valueId: number): number {
     let low = 0;
-    for (let high = this.#tables.length; low < high; ) {
+    for (let high = this.#tables.length; low < high;) {
       const middle = (low + high) >>> 1;
       if (this.#tables[middle].survey.valueId > valueId) low = middle + 1;
       else high = middle;

@@ -145,7 +145,7 @@ export class TableParts {
     const end = this.footer.ok ? this.footer.value.filterOffset : 0;
     const bytes = readDespiteBadSectors(this.#file, 0, end);
     let gapFrom: number | null = null;
-    for (let at = 0; at < end; ) {
+    for (let at = 0; at < end;) {
       const limit = gapFrom === null ? end : Math.min(end, at + SEARCHED_BYTES_MAX);
       const length = packedLengthAt(bytes, at, limit, this.number);
       if (length === null || !isReadable(this.#block(at, length, null))) {

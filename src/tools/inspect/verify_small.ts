@@ -29,8 +29,7 @@ const END_BODY_BYTES = 5;
 
 /** `unfinished` means that a crash interrupted the file's creation, and nothing uses it. */
 export type Finding =
-  | { readonly type: 'damage'; readonly error: CorruptionError }
-  | { readonly type: 'unfinished' };
+  { readonly type: 'damage'; readonly error: CorruptionError } | { readonly type: 'unfinished' };
 
 /**
  * Returns null if the file is intact.
@@ -90,7 +89,7 @@ function checkReadable(read: () => unknown): Finding | null {
 function checkFetched(file: ReadFile): Finding | null {
   const hasEnd = hasEndFrame(file);
   let checksum = 0;
-  for (let at = 0; at < file.size; ) {
+  for (let at = 0; at < file.size;) {
     const body = frameAt(file, at);
     const end = at + FRAME_HEADER_BYTES + (body?.length ?? 0);
     if (body === null) {

@@ -84,13 +84,16 @@ describe('a write', () => {
   it.each([
     ['DENIED', true],
     ['WRONG_TYPE', false],
-  ] as const)('that is repeated and answered %s has the mayHaveApplied of the node: %s', async (code, mayHaveApplied) => {
-    const { stage, bucket } = await withSession();
-    const put = bucket.put('k', 'v');
-    (await stage.request(1)).connection.destroy();
-    (await stage.request(2)).answer(refusal(ErrorCode[code], { mayHaveApplied }));
-    await expect(stage.until(put)).rejects.toMatchObject({ code, mayHaveApplied });
-  });
+  ] as const)(
+    'that is repeated and answered %s has the mayHaveApplied of the node: %s',
+    async (code, mayHaveApplied) => {
+      const { stage, bucket } = await withSession();
+      const put = bucket.put('k', 'v');
+      (await stage.request(1)).connection.destroy();
+      (await stage.request(2)).answer(refusal(ErrorCode[code], { mayHaveApplied }));
+      await expect(stage.until(put)).rejects.toMatchObject({ code, mayHaveApplied });
+    },
+  );
 
   it('may have applied after a timeout, unless every attempt was refused', async () => {
     const { stage, bucket } = await withSession();

@@ -72,7 +72,7 @@ function applyDisturbed(replica: Replica, index: number, random: SimRandom): Res
   const read = () => crc32(encode(encodeResult(machine.read(request as never, 0) as Result)));
   const before = read();
   const started = machine.begin(index, decodeWrite(LOG[index - 1]), 'wanted');
-  for (let mayFail = random.chance(20); ; ) {
+  for (let mayFail = random.chance(20); ;) {
     const next = isWork(started) ? started.next() : ({ done: true, value: started } as const);
     if (random.chance(300)) {
       machine.suspend();
@@ -146,41 +146,43 @@ describe('a log over all kinds', () => {
     expectSame(earlier, 'replies', 'records');
   });
 
-  it.each(
-    IS_LONG ? BUDGETS : BUDGETS.slice(1),
-  )('gives the same with %i resident bytes, amid reads, flushes and rollbacks', (residentBytes) => {
-    const random = new SimRandom(`disturbances ${residentBytes}`);
-    const replica = new Replica({ residentBytes });
-    const { store } = replica;
-    let pinned: ReturnType<Store['pin']> | null = null;
-    replica.applyAll((index) => {
-      const result = applyDisturbed(replica, index, random);
-      if (index % (5 * CHECKED_EVERY) === 0) pinned = store.pin();
-      else if (pinned !== null && index % CHECKED_EVERY === 0) {
-        expect(checksumOf(pinned)).toBe(expected.records[index - CHECKED_EVERY]);
-        pinned.release();
-        pinned = null;
-      }
-      if (random.chance(2)) store.flush(() => {});
-      return result;
-    });
-    expectSame(replica, 'replies', 'records', 'digests');
-  });
+  it.each(IS_LONG ? BUDGETS : BUDGETS.slice(1))(
+    'gives the same with %i resident bytes, amid reads, flushes and rollbacks',
+    (residentBytes) => {
+      const random = new SimRandom(`disturbances ${residentBytes}`);
+      const replica = new Replica({ residentBytes });
+      const { store } = replica;
+      let pinned: ReturnType<Store['pin']> | null = null;
+      replica.applyAll((index) => {
+        const result = applyDisturbed(replica, index, random);
+        if (index % (5 * CHECKED_EVERY) === 0) pinned = store.pin();
+        else if (pinned !== null && index % CHECKED_EVERY === 0) {
+          expect(checksumOf(pinned)).toBe(expected.records[index - CHECKED_EVERY]);
+          pinned.release();
+          pinned = null;
+        }
+        if (random.chance(2)) store.flush(() => {});
+        return result;
+      });
+      expectSame(replica, 'replies', 'records', 'digests');
+    },
+  );
 
-  it.each(
-    BUDGETS.slice(IS_LONG ? 1 : 2),
-  )('gives the same on a leader with %i resident bytes that adopts writes', (residentBytes) => {
-    const leader = new Replica({ residentBytes });
-    const predicted: EntryToApply[] = [];
-    let forecast = leader.machine;
-    leader.applyAll((index) => {
-      if (predicted.length < index) forecast = leader.machine.fork();
-      // The store catches up with each forecast in the end.
-      const last = Math.min(index + FORECAST_ENTRIES, 20 * Math.ceil(index / 20));
-      while (predicted.length < last) predicted.push(predict(forecast, predicted.length + 1));
-      return leader.machine.applyWrite(index, predicted[index - 1], 'wanted');
-    });
-    expect(predicted.filter(({ executed }) => executed).length).toBeGreaterThan(LOG.length / 10);
-    expectSame(leader, 'records', 'digests');
-  });
+  it.each(BUDGETS.slice(IS_LONG ? 1 : 2))(
+    'gives the same on a leader with %i resident bytes that adopts writes',
+    (residentBytes) => {
+      const leader = new Replica({ residentBytes });
+      const predicted: EntryToApply[] = [];
+      let forecast = leader.machine;
+      leader.applyAll((index) => {
+        if (predicted.length < index) forecast = leader.machine.fork();
+        // The store catches up with each forecast in the end.
+        const last = Math.min(index + FORECAST_ENTRIES, 20 * Math.ceil(index / 20));
+        while (predicted.length < last) predicted.push(predict(forecast, predicted.length + 1));
+        return leader.machine.applyWrite(index, predicted[index - 1], 'wanted');
+      });
+      expect(predicted.filter(({ executed }) => executed).length).toBeGreaterThan(LOG.length / 10);
+      expectSame(leader, 'records', 'digests');
+    },
+  );
 });

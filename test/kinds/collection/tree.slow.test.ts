@@ -17,7 +17,7 @@ afterEach(() => setTinySizes([]));
 
 function contents(tree: Tree, direction: 1 | -1 = 1): string[] {
   const all: string[] = [];
-  for (const at = tree.cursor(direction === 1 ? 0 : tree.size - 1, direction); at.next(); )
+  for (const at = tree.cursor(direction === 1 ? 0 : tree.size - 1, direction); at.next();)
     all.push(`${fromUtf8(at.key())}=${fromUtf8(at.value())}`);
   return all;
 }

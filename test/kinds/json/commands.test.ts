@@ -46,7 +46,8 @@ describe('a path', () => {
   ])('%s selects its parts', (path, parts) => expect(get(path)).toEqual(parts));
 
   it.each(['$.', '$[', '$[1', '$.a b', '$[?(@.a ==)]', "$[?(@ =~ '(')]"])('%s is refused', (path) =>
-    expect(client.ask(['JSON.GET', 'shop', path])).toMatch(/^-ERR .*(path|pattern)/i));
+    expect(client.ask(['JSON.GET', 'shop', path])).toMatch(/^-ERR .*(path|pattern)/i),
+  );
 
   it('takes a pattern from the document', () => {
     const rules = [

@@ -27,22 +27,22 @@ it('a power is what the exactly rounded operations give', () => {
   ]);
 });
 
-it.each([
-  'FP16',
-  'BF16',
-] as const)('%s rounds to the nearest value, ties to even, and prints it so that it comes back', (type) => {
-  for (let round = 0; round < 300; round++) {
-    const word = random.below(0x7bff);
-    const [low, high] = [decodeHalf(type, word), decodeHalf(type, word + 1)];
-    const near = [0.4, 0.5, 0.6].map((share) => low + share * (high - low));
-    expect([...near, Number(printFloat(low, type))].map((one) => roundTo(type, one))).toEqual([
-      low,
-      word % 2 ? high : low,
-      high,
-      low,
-    ]);
-  }
-});
+it.each(['FP16', 'BF16'] as const)(
+  '%s rounds to the nearest value, ties to even, and prints it so that it comes back',
+  (type) => {
+    for (let round = 0; round < 300; round++) {
+      const word = random.below(0x7bff);
+      const [low, high] = [decodeHalf(type, word), decodeHalf(type, word + 1)];
+      const near = [0.4, 0.5, 0.6].map((share) => low + share * (high - low));
+      expect([...near, Number(printFloat(low, type))].map((one) => roundTo(type, one))).toEqual([
+        low,
+        word % 2 ? high : low,
+        high,
+        low,
+      ]);
+    }
+  },
+);
 
 it('another spelling has the same value', () => {
   const items = Array.from(

@@ -68,13 +68,14 @@ const CORRECTIONS: Row[] = [
   ['[[1],[2]]', 'ARRPOP k .*', ['2', '[[],[]]'], ['1', '[[],[]]']],
 ];
 
-it.each(
-  CORRECTIONS,
-)('on %s, %s follows RedisJSON, but not in an entry of release 1.0', (json, command, before, after) => {
-  expect(outcome(json, command)).toEqual(after);
-  expect(oldOutcome('default', json, command)).toEqual(after);
-  expect(oldOutcome('first', json, command)).toEqual(before);
-});
+it.each(CORRECTIONS)(
+  'on %s, %s follows RedisJSON, but not in an entry of release 1.0',
+  (json, command, before, after) => {
+    expect(outcome(json, command)).toEqual(after);
+    expect(oldOutcome('default', json, command)).toEqual(after);
+    expect(oldOutcome('first', json, command)).toEqual(before);
+  },
+);
 
 const MEMBERS = '{"a":1,"b":2,"c":3,"d":4}';
 const SPELLED = '[1.50,1E2,1e+30,-0,"\\u00e9\\/\\n"]';
@@ -98,13 +99,14 @@ const SPELLINGS: Row[] = [
   ],
 ];
 
-it.each(
-  SPELLINGS,
-)('on %s, %s has the spelling of Redis, but not in an entry without `answers`', (json, command, before, after) => {
-  expect(outcome(json, command)).toEqual(after);
-  expect(oldOutcome('default', json, command)).toEqual(before);
-  expect(oldOutcome('first', json, command)).toEqual(before);
-});
+it.each(SPELLINGS)(
+  'on %s, %s has the spelling of Redis, but not in an entry without `answers`',
+  (json, command, before, after) => {
+    expect(outcome(json, command)).toEqual(after);
+    expect(oldOutcome('default', json, command)).toEqual(before);
+    expect(oldOutcome('first', json, command)).toEqual(before);
+  },
+);
 
 describe('arithmetic on integers of 64 bits without a sign', () => {
   const [json, command] = ['[18446744073709551614]', 'NUMINCRBY k [0] 1'];
@@ -131,7 +133,8 @@ it.each([
   ['{"format":[1],"b":2}', 'GET k format b', ['{"format":[1],"b":2}']],
   ['{"format":[1]}', 'ARRPOP k format 0', ['1', '{"format":[]}']],
 ])('on %s, %s does the same by all rules', (json, command, same) =>
-  expect([outcome(json, command), oldOutcome('first', json, command)]).toEqual([same, same]));
+  expect([outcome(json, command), oldOutcome('first', json, command)]).toEqual([same, same]),
+);
 
 describe('an option of RedisJSON', () => {
   it.each([
@@ -152,7 +155,8 @@ describe('an option of RedisJSON', () => {
     ['GET k FORMAT STRINGS', 'wrong reply format'],
     ['ARRPOP k FORMAT EXPAND .', 'only with FORMAT STRINGS'],
   ])('%s is refused', (command, why) =>
-    expect(outcome('[0]', command)).toEqual([expect.stringContaining(why)]));
+    expect(outcome('[0]', command)).toEqual([expect.stringContaining(why)]),
+  );
 
   it('FORMAT EXPAND1 answers a list of texts for each path', () =>
     expect(outcome('[[1],"a"]', 'GET k FORMAT EXPAND1 $.* .x')).toEqual([[['[1]', '"a"'], []]]));
@@ -161,7 +165,8 @@ describe('an option of RedisJSON', () => {
     ['GET k FORMAT EXPAND $[0]', [[[['a', [1, 2], 'b', ['c', []]]]]]],
     ['ARRPOP k FORMAT EXPAND $', [[['a', [1, 2], 'b', ['c', []]]], '[]']],
   ])("%s keeps an object's arrays nested in RESP2", (command, expected) =>
-    expect(outcome('[{"a":[1,2],"b":{"c":[]}}]', command)).toEqual(expected));
+    expect(outcome('[{"a":[1,2],"b":{"c":[]}}]', command)).toEqual(expected),
+  );
 
   it("FORMAT EXPAND answers in RESP3's types", () => {
     const client = rig.client();

@@ -162,4 +162,5 @@ it.each<[string, Use, Value]>([
   ['parsetime("29 Feb 2024 18:16:39 +0100", "%d %b %Y %T %z")', 'asked', 1_709_226_999],
   ['parsetime("2024-13-01", "%F")', 'asked', null],
 ])('%s, when %s, is %s', (text, use, value) =>
-  expect(parseExpression(text, use).evaluate(new Map())).toBe(value));
+  expect(parseExpression(text, use).evaluate(new Map())).toBe(value),
+);

@@ -85,7 +85,8 @@ describe('a query', () => {
     ['@place:[13.41 52.5 1 km]', 'cake'],
     ['@place:[13.41 52.5 500 m]', ''],
   ])('%s finds %s', (query, names) =>
-    expect(keys(query, 'SORTBY price DIALECT 2').replaceAll('p:', '')).toBe(names));
+    expect(keys(query, 'SORTBY price DIALECT 2').replaceAll('p:', '')).toBe(names),
+  );
 
   it('binds as its dialect says', () => {
     const query = '@tags:{hot} tea | cake';
@@ -128,7 +129,8 @@ describe('a query', () => {
     ['('.repeat(300), '', /max query depth/],
     ['a '.repeat(70_000), '', /max query tokens/],
   ])('%# is refused with its cause', (query, options, message) =>
-    expect(search(query, `DIALECT 2 ${options}`)).toMatch(message));
+    expect(search(query, `DIALECT 2 ${options}`)).toMatch(message),
+  );
 
   it('is refused past its time', () => {
     client.ask(['HSET', 'p:long', 'note', Array.from({ length: 9000 }, (_none, at) => `w${at}`).join(' ')]);
@@ -288,7 +290,8 @@ describe('an aggregation', () => {
     ['!exists(@place) || 0', '1'],
     ['contains("aabaabaaab", "aabaa")', '2'],
   ])('evaluates %s', (expression, value) =>
-    expect(aggregate('hills', `APPLY ${expression} AS x`)[0].x).toBe(value));
+    expect(aggregate('hills', `APPLY ${expression} AS x`)[0].x).toBe(value),
+  );
 
   it('refuses more powers than it can compute without a pause', () =>
     expect(aggregate('*', `APPLY 1${'^1'.repeat(129)} AS x`)).toMatch(/at most 128 powers/));

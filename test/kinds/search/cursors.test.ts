@@ -20,7 +20,7 @@ const CHANGED = expect.stringMatching(/they have changed since its first page/);
 /** The first value of each row, and then the error, if any. `between` gets those of a page, and returns the client that reads the next. */
 function readAll(client: ShardClient, command: string, between = (_keys: string[]) => client): string[] {
   const all: string[] = [];
-  for (let reply = client.ask(command); all.length < 1000; ) {
+  for (let reply = client.ask(command); all.length < 1000;) {
     if (typeof reply === 'string') return [...all, reply];
     const [[, ...rows], cursor] = reply;
     const keys = rows.map((row: string[]) => row[1]);
@@ -51,19 +51,17 @@ describe('a cursor', () => {
   rig.operate('SHARD SPLIT 0');
   beforeEach(() => fill(client, 70));
 
-  it.each([
-    deleting,
-    renewing,
-    recreating,
-  ])('sends each row once, at any node, while its reader is %o', (writes) =>
-    expect(readAll(client, OLDEST_50, writing(writes))).toEqual(keysUpTo(50)));
+  it.each([deleting, renewing, recreating])(
+    'sends each row once, at any node, while its reader is %o',
+    (writes) => expect(readAll(client, OLDEST_50, writing(writes))).toEqual(keysUpTo(50)),
+  );
 
-  it.each([
-    deleting,
-    recreating,
-  ])('keeps its limit without its held rows, while its reader is %o', (writes) => {
-    expect(readAll(client, `${OLDEST_50} MAXIDLE 1`, writing(writes, 5))).toEqual(keysUpTo(50));
-  });
+  it.each([deleting, recreating])(
+    'keeps its limit without its held rows, while its reader is %o',
+    (writes) => {
+      expect(readAll(client, `${OLDEST_50} MAXIDLE 1`, writing(writes, 5))).toEqual(keysUpTo(50));
+    },
+  );
 
   it.each([
     ['a row that it has sent moves ahead', 'HSET k3 n 20.5'],

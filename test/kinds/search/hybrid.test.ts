@@ -24,7 +24,8 @@ it.each([
   ['FILTER @__key=="k1"', 1],
   ['GROUPBY 1 @g', 2],
 ])('counts the rows after %s as %d', (steps, total) =>
-  expect(hybrid(`SEARCH red VSIM @v $v COMBINE RRF 0 ${steps}`).total_results).toBe(total));
+  expect(hybrid(`SEARCH red VSIM @v $v COMBINE RRF 0 ${steps}`).total_results).toBe(total),
+);
 
 it.each([
   ['KNN 2 RADIUS 1', /Unknown argument `RADIUS` in KNN/],

@@ -62,34 +62,34 @@ describe('a JSON array', () => {
   });
 });
 
-it.each([
-  'HNSW 6 TYPE FLOAT32',
-  'FLAT 6 TYPE FLOAT64',
-])('the nearest of several vectors counts in %s', (kind) => {
-  const name = kind.slice(0, 4);
-  const origin = kind.endsWith('32') ? blobOf(0) : blobOf(0, 0);
-  const nearest = (query: string) =>
-    client
-      .ask([
-        'FT.SEARCH',
-        name,
-        query,
-        'PARAMS',
-        '2',
-        'v',
-        origin,
-        ...'RETURN 1 d SORTBY d DIALECT 2'.split(' '),
-      ])
-      .flat();
-  client.pipeline(
-    `FT.CREATE ${name} ON JSON PREFIX 1 ${name} SCHEMA $.v[*] AS v VECTOR ${kind} DIM 1 DISTANCE_METRIC L2`,
-    `JSON.SET ${name}1 $ {"v":[[2]]}`,
-    `JSON.SET ${name}2 $ {"v":[[9],null,[1],[3]]}`,
-  );
-  expect(nearest('*=>[KNN 3 @v $v AS d]')).toEqual([2, `${name}2`, 'd', '1', `${name}1`, 'd', '4']);
-  client.pipeline(`JSON.SET ${name}1 $ {"v":[[7],[0]]}`, `JSON.SET ${name}2 $ {"v":[[3]]}`);
-  expect(nearest('@v:[VECTOR_RANGE 5 $v]=>{$yield_distance_as: d}')).toEqual([1, `${name}1`, 'd', '0']);
-});
+it.each(['HNSW 6 TYPE FLOAT32', 'FLAT 6 TYPE FLOAT64'])(
+  'the nearest of several vectors counts in %s',
+  (kind) => {
+    const name = kind.slice(0, 4);
+    const origin = kind.endsWith('32') ? blobOf(0) : blobOf(0, 0);
+    const nearest = (query: string) =>
+      client
+        .ask([
+          'FT.SEARCH',
+          name,
+          query,
+          'PARAMS',
+          '2',
+          'v',
+          origin,
+          ...'RETURN 1 d SORTBY d DIALECT 2'.split(' '),
+        ])
+        .flat();
+    client.pipeline(
+      `FT.CREATE ${name} ON JSON PREFIX 1 ${name} SCHEMA $.v[*] AS v VECTOR ${kind} DIM 1 DISTANCE_METRIC L2`,
+      `JSON.SET ${name}1 $ {"v":[[2]]}`,
+      `JSON.SET ${name}2 $ {"v":[[9],null,[1],[3]]}`,
+    );
+    expect(nearest('*=>[KNN 3 @v $v AS d]')).toEqual([2, `${name}2`, 'd', '1', `${name}1`, 'd', '4']);
+    client.pipeline(`JSON.SET ${name}1 $ {"v":[[7],[0]]}`, `JSON.SET ${name}2 $ {"v":[[3]]}`);
+    expect(nearest('@v:[VECTOR_RANGE 5 $v]=>{$yield_distance_as: d}')).toEqual([1, `${name}1`, 'd', '0']);
+  },
+);
 
 it('neighbours come by distance, also without SORTBY', () => {
   client.pipeline(
@@ -119,12 +119,15 @@ it.each([
     /Not supported data type/,
     'HNSW 10 TYPE INT8',
   ],
-])('the field %s is refused, and an older one is exported in a form that is not', (field, error, exported) => {
-  expect(client.ask(`FT.CREATE refused SCHEMA ${field}`)).toMatch(error);
-  expect(client.ask(`FT.ALTER i SCHEMA ADD ${field}`)).toMatch(error);
-  const words = wordsOfDefinition(
-    parseDefinition(new Words(`SCHEMA ${field}`.split(' ').map((word) => utf8(word)))),
-  );
-  checkNewFields(parseDefinition(new Words(words)).fields);
-  expect(words.map((word) => fromUtf8(word)).join(' ')).toContain(exported);
-});
+])(
+  'the field %s is refused, and an older one is exported in a form that is not',
+  (field, error, exported) => {
+    expect(client.ask(`FT.CREATE refused SCHEMA ${field}`)).toMatch(error);
+    expect(client.ask(`FT.ALTER i SCHEMA ADD ${field}`)).toMatch(error);
+    const words = wordsOfDefinition(
+      parseDefinition(new Words(`SCHEMA ${field}`.split(' ').map((word) => utf8(word)))),
+    );
+    checkNewFields(parseDefinition(new Words(words)).fields);
+    expect(words.map((word) => fromUtf8(word)).join(' ')).toContain(exported);
+  },
+);

@@ -20,32 +20,32 @@ function filled(options = {}) {
 
 const [packing, plain] = [filled(), filled({ peerRevision: OLDEST_PEER_REVISION })];
 
-it.each([
-  'whole',
-  'split',
-])('a long reply is the same in pieces, and keeps its place in a pipeline (%s)', (layout) => {
-  const [one, other] = [packing, plain].map(({ rig, client }) => {
-    if (layout === 'split') rig.operate('SHARD SPLIT 0');
-    const commands = [
-      'FT.SEARCH i * SORTBY n WITHSORTKEYS LIMIT 1 9999',
-      'GET none',
-      `FT.AGGREGATE i * ${LOADS} SORTBY 1 @n MAX 9999`,
-      'PING',
-    ];
-    const inResp3 = rig.connect(1);
-    inResp3.send('HELLO 3\r\n');
-    rig.run(10);
-    inResp3.take();
-    inResp3.send(`${commands.join('\r\n')}\r\n`);
-    rig.run(500);
-    const [page] = client.ask(`FT.AGGREGATE i * ${LOADS} SORTBY 1 @n MAX 9999 WITHCURSOR COUNT 1400`);
-    const [, revised] = client.ask(`READ STALE REV ${commands[0]}`);
-    return [client.pipeline(...commands), inResp3.take(), page, revised];
-  });
-  expect(one[0][0]).toHaveLength(1 + 3 * (DOCUMENTS - 1));
-  expect(one[1]).toMatch(/total_results/);
-  expect(one).toEqual(other);
-});
+it.each(['whole', 'split'])(
+  'a long reply is the same in pieces, and keeps its place in a pipeline (%s)',
+  (layout) => {
+    const [one, other] = [packing, plain].map(({ rig, client }) => {
+      if (layout === 'split') rig.operate('SHARD SPLIT 0');
+      const commands = [
+        'FT.SEARCH i * SORTBY n WITHSORTKEYS LIMIT 1 9999',
+        'GET none',
+        `FT.AGGREGATE i * ${LOADS} SORTBY 1 @n MAX 9999`,
+        'PING',
+      ];
+      const inResp3 = rig.connect(1);
+      inResp3.send('HELLO 3\r\n');
+      rig.run(10);
+      inResp3.take();
+      inResp3.send(`${commands.join('\r\n')}\r\n`);
+      rig.run(500);
+      const [page] = client.ask(`FT.AGGREGATE i * ${LOADS} SORTBY 1 @n MAX 9999 WITHCURSOR COUNT 1400`);
+      const [, revised] = client.ask(`READ STALE REV ${commands[0]}`);
+      return [client.pipeline(...commands), inResp3.take(), page, revised];
+    });
+    expect(one[0][0]).toHaveLength(1 + 3 * (DOCUMENTS - 1));
+    expect(one[1]).toMatch(/total_results/);
+    expect(one).toEqual(other);
+  },
+);
 
 it('a long reply takes many turns, but a script gets it whole', () => {
   const { client } = packing;

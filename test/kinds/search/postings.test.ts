@@ -24,7 +24,7 @@ function indexed(layout: 'migrated' | 'direct') {
   const run = (line: string) => {
     const request = requestOf(line);
     if (isWrite(request)) return apply(request as Write) ?? expect.fail();
-    for (const read = machine.walk(request as Exclude<LongRead, { type: 'feed' }>); ; ) {
+    for (const read = machine.walk(request as Exclude<LongRead, { type: 'feed' }>); ;) {
       const result = read.step(1000);
       if (result !== null) return result;
     }

@@ -29,7 +29,8 @@ it.each([
   ['(red shoes | blue hat)=>{$inorder:true}', 'near far'],
   ['(-(red shoes))=>{$slop:0}', 'far'],
 ])('the attributes of %s reach its words', (query, found) =>
-  expect(keys(query, 'SORTBY n DIALECT 2')).toBe(found));
+  expect(keys(query, 'SORTBY n DIALECT 2')).toBe(found),
+);
 
 it.each([
   ['@e:{$p}', 'a\\@b\\.com', 'near'],
@@ -39,7 +40,8 @@ it.each([
   ['@e:{"C:\\temp"}', '', 'far'],
   ['@u:$p', 'John\\ Doe', 'turned'],
 ])('a backslash escapes only punctuation and spaces in %s with %s', (query, value, found) =>
-  expect(ask('FT.SEARCH', query, 'NOCONTENT', 'PARAMS', '2', 'p', value)).toEqual([1, found]));
+  expect(ask('FT.SEARCH', query, 'NOCONTENT', 'PARAMS', '2', 'p', value)).toEqual([1, found]),
+);
 
 it('SORTBY leaves a whole document as it is stored', () =>
   expect(objectOf(ask('FT.SEARCH', '*', 'SORTBY', 'n')[2]).n).toBe('1.0'));
@@ -79,7 +81,8 @@ describe('refuses', () => {
   ])('the query %#', (query, options, message) =>
     expect(
       ask('FT.EXPLAIN', query, 'PARAMS', '2', 'b', blobOf(1), ...options.split(' ').filter(Boolean)),
-    ).toMatch(message));
+    ).toMatch(message),
+  );
 
   it.each([
     [`SCHEMA v VECTOR HNSW 8 ${VECTOR} M 1000`, /HNSW index `M`/],

@@ -52,12 +52,13 @@ it('stems are as they were pinned', () => {
   ).toMatchInlineSnapshot(`"3bd825e405c3e0f220a8356e17c277d0ceb9bfc3"`);
 });
 
-it.each([
-  ['yiddish', 'שרײַבן שרײַבט געזאָגט קינדער', 'שרייב שרייב זאג קינד'],
-] as const)('the stems of %s are as they were pinned', (language, words, stems) => {
-  const stemOf = (word: string) => decodedText(uncachedStemOf(byteTextOf(utf8(word)), language));
-  expect(words.split(' ').map(stemOf).join(' ')).toBe(stems);
-});
+it.each([['yiddish', 'שרײַבן שרײַבט געזאָגט קינדער', 'שרייב שרייב זאג קינד']] as const)(
+  'the stems of %s are as they were pinned',
+  (language, words, stems) => {
+    const stemOf = (word: string) => decodedText(uncachedStemOf(byteTextOf(utf8(word)), language));
+    expect(words.split(' ').map(stemOf).join(' ')).toBe(stems);
+  },
+);
 
 it('sounds are as they were pinned', () =>
   expect(digestOf(WORDS.map((word) => soundOf(folded(byteTextOf(utf8(word))))))).toMatchInlineSnapshot(

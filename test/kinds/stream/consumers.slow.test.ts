@@ -61,22 +61,21 @@ describe('approximate trimming', () => {
 });
 
 describe('a consumer', () => {
-  it.each([
-    poll('ann'),
-    poll('ann', 'BLOCK 100 '),
-    `XAUTOCLAIM ${a} g ann 99999 0`,
-  ])('looks alive while it repeats %s, which writes once a second', (command) => {
-    fill();
-    let writes = 0;
-    const endUs = rig.scheduler.nowUs + 2_500_000;
-    while (rig.scheduler.nowUs < endUs) {
-      if (client.pipeline(`WATCH ${a}`, command, 'MULTI', `XLEN ${a}`, 'EXEC').at(-1) === null) writes++;
-      expect(consumers()).toMatchObject([{ name: 'ann', inactive: -1 }]);
-      expect(consumers()[0].idle).toBeLessThan(1200);
-      rig.run(200);
-    }
-    expect(writes).toBe(3);
-  });
+  it.each([poll('ann'), poll('ann', 'BLOCK 100 '), `XAUTOCLAIM ${a} g ann 99999 0`])(
+    'looks alive while it repeats %s, which writes once a second',
+    (command) => {
+      fill();
+      let writes = 0;
+      const endUs = rig.scheduler.nowUs + 2_500_000;
+      while (rig.scheduler.nowUs < endUs) {
+        if (client.pipeline(`WATCH ${a}`, command, 'MULTI', `XLEN ${a}`, 'EXEC').at(-1) === null) writes++;
+        expect(consumers()).toMatchObject([{ name: 'ann', inactive: -1 }]);
+        expect(consumers()[0].idle).toBeLessThan(1200);
+        rig.run(200);
+      }
+      expect(writes).toBe(3);
+    },
+  );
 
   it('is inactive from its last delivery on', () => {
     fill(...added(1, 1), poll('ann'));

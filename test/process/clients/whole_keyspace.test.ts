@@ -63,22 +63,23 @@ describe.each(['plain', ...(IS_LONG ? ['TLS and a password'] : [])])('%s', (mode
     await Promise.allSettled(endings.reverse().map(async (end) => end()));
   });
 
-  it.each(
-    Object.keys(COUNTERS),
-  )('the cluster client of %s sees each key once, and flushes all', async (name) => {
-    expect(await plain.dbsize()).toBe(100);
-    // This client checks `cluster_enabled` at its seed.
-    const seed = name === 'redis-py 4' && {
-      port: Number(/^cluster_port:(\d+)/m.exec(await plain.info())?.[1]),
-    };
-    expect(await COUNTERS[name]({ ...target, ...seed })).toEqual({
-      size: 100,
-      scanned: 100,
-      listed: 100,
-      receivers: 3,
-    });
-    expect(await plain.dbsize()).toBe(0);
-  });
+  it.each(Object.keys(COUNTERS))(
+    'the cluster client of %s sees each key once, and flushes all',
+    async (name) => {
+      expect(await plain.dbsize()).toBe(100);
+      // This client checks `cluster_enabled` at its seed.
+      const seed = name === 'redis-py 4' && {
+        port: Number(/^cluster_port:(\d+)/m.exec(await plain.info())?.[1]),
+      };
+      expect(await COUNTERS[name]({ ...target, ...seed })).toEqual({
+        size: 100,
+        scanned: 100,
+        listed: 100,
+        receivers: 3,
+      });
+      expect(await plain.dbsize()).toBe(0);
+    },
+  );
 
   if (!isSecure)
     it("node-redis' pool scans through the balancer", async () => {

@@ -121,7 +121,7 @@ function sweep(first: Talk, state: State, depth: 'once' | 'thorough'): void {
     const random = world.random.fork(first.words.join());
     const trials = new Trials(mirror, state, random);
     for (let left = depth === 'thorough' ? THOROUGH_ROUNDS : 1; left > 0; left--)
-      for (const open = [...weighted]; open.length > 0; )
+      for (const open = [...weighted]; open.length > 0;)
         trials.try(open.splice(random.below(open.length), 1)[0]);
     for (const row of depth === 'thorough' ? rows : [])
       for (const [slot, valuesOf] of Object.entries(BOUNDARIES))

@@ -99,7 +99,7 @@ function scan(run: ClusterRun, machine: Machine, order: 'ascending' | 'descendin
   const limit = run.random.pick([500, 5000]);
   const all = { type: 'range', bucket: BUCKET, prefix: utf8(''), limit, answer: 'entries', order } as const;
   const pages: Answer[][] = [];
-  for (let from = utf8(''), to: Uint8Array | null = null; ; ) {
+  for (let from = utf8(''), to: Uint8Array | null = null; ;) {
     const [next, page] = ask(run, machine, { ...all, from, to }) as [string | null, Answer[]];
     pages.push(page);
     // A cursor that does not advance would never end the scan.

@@ -50,7 +50,7 @@ function hinder(d: Drill, fetch: Fetch): void {
     watched.add(replica);
     sources.length = 0;
     const hasGoneOn = (): boolean => sources.length >= CHUNKS_BETWEEN_SETBACKS;
-    for (const endMs = d.nowMs + PATIENCE_MS; !isRecovered && !hasGoneOn(); ) {
+    for (const endMs = d.nowMs + PATIENCE_MS; !isRecovered && !hasGoneOn();) {
       if (d.nowMs > endMs || world.failed) t.fail(`node ${victim} fetches nothing after ${done} setbacks`);
       // The read also makes the node notice its damage.
       const replies = send(d.connect(victim), read);

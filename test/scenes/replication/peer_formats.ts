@@ -212,7 +212,7 @@ function sendRecords(t: Talk, { numbers, bytes }: Sample): void {
     const found: typeof records = [];
     for (let left = records.length; left > 0 && cursor.isValid; left--) {
       const chunk = packRecords(cursor, chunkBytes);
-      for (const reader = new RecordUnpacker(chunk); reader.next(); )
+      for (const reader = new RecordUnpacker(chunk); reader.next();)
         found.push({ key: reader.key, sequence: reader.sequence, value: reader.value });
       expectSame(t, lastKeyIn(chunk), found.at(-1)?.key);
     }

@@ -27,7 +27,7 @@ export function isSoundDump(payload: string, stream: Stream): boolean {
 /** NaN if the node is damaged. */
 function countEntries(node: Buffer): number {
   const items: number[] = [];
-  for (let at = 6; node[at] !== 0xff; ) {
+  for (let at = 6; node[at] !== 0xff;) {
     const [length, value] = itemAt(node, at);
     const back = backLengthOf(length);
     at += length + back.length;

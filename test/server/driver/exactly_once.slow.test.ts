@@ -115,22 +115,21 @@ describe("a driver's write", () => {
     rig.expectNoFailure();
   });
 
-  it.each([
-    [[A]],
-    [[A, B]],
-    [[]],
-  ])('is executed once if it is a script that declares %j and leaves its shard', (keys) => {
-    const rig = new ShardRig(1);
-    rig.operate('SHARD SPLIT INTO 2');
-    const driver = new RawDriver(rig, 1);
-    const once = driver.open();
-    const words = ['EVAL', `return redis.call('INCR', '${B}')`, `${keys.length}`, ...keys].map(utf8);
-    const send = (number: number, repeated: boolean) =>
-      driver.call(ask('command', { words }, once(0, number, repeated)));
-    expect([send(1, false), send(1, true), send(2, false)].map(({ reply }) => reply.integer)).toEqual([
-      1, 1, 2,
-    ]);
-  });
+  it.each([[[A]], [[A, B]], [[]]])(
+    'is executed once if it is a script that declares %j and leaves its shard',
+    (keys) => {
+      const rig = new ShardRig(1);
+      rig.operate('SHARD SPLIT INTO 2');
+      const driver = new RawDriver(rig, 1);
+      const once = driver.open();
+      const words = ['EVAL', `return redis.call('INCR', '${B}')`, `${keys.length}`, ...keys].map(utf8);
+      const send = (number: number, repeated: boolean) =>
+        driver.call(ask('command', { words }, once(0, number, repeated)));
+      expect([send(1, false), send(1, true), send(2, false)].map(({ reply }) => reply.integer)).toEqual([
+        1, 1, 2,
+      ]);
+    },
+  );
 
   it('is not executed late if it is a script whose retry has found nothing to do', () => {
     const driver = new RawDriver(new ShardRig(1), 1);

@@ -36,17 +36,20 @@ describe('the manual', () => {
   it.each([
     ['lock.mjs', ['0|acquire', '0|release', '1|acquire'], '0|release'],
     ['queue.mjs', ['0|enqueue|1', '0|enqueue|2', '1|dequeue|nil|1'], '1|dequeue|nil|1'],
-  ])('has a model %s of at most twenty lines that tells a good history from a bad one', async (name, good, wrong) => {
-    expect(sourceOf(name).trimEnd().split('\n').length).toBeLessThanOrEqual(20);
-    const model = saved(name, sourceOf(name));
-    expect(await runCheck(events(...good), '--model', model)).toEqual({
-      code: 0,
-      output: `linearizable: ${good.length} operations\n`,
-    });
-    const bad = await runCheck(events(...good, wrong), '--model', model);
-    expect(bad.code).toBe(1);
-    expect(bad.output).toMatch(/<- cannot be placed\n$/);
-  });
+  ])(
+    'has a model %s of at most twenty lines that tells a good history from a bad one',
+    async (name, good, wrong) => {
+      expect(sourceOf(name).trimEnd().split('\n').length).toBeLessThanOrEqual(20);
+      const model = saved(name, sourceOf(name));
+      expect(await runCheck(events(...good), '--model', model)).toEqual({
+        code: 0,
+        output: `linearizable: ${good.length} operations\n`,
+      });
+      const bad = await runCheck(events(...good, wrong), '--model', model);
+      expect(bad.code).toBe(1);
+      expect(bad.output).toMatch(/<- cannot be placed\n$/);
+    },
+  );
 
   it('shows what the command prints for each history', async () => {
     const pattern = /```json\n([^`]*)```\n\n```\n\$ .*? check \S+(?: --model (\S+))?\n([^`]*)```/g;

@@ -13,19 +13,20 @@ import { runs } from '../../long.ts';
 
 const SAMPLE = runs(2);
 
-it.each(
-  [...RECOVERIES, ...REQUESTS].map((subject, at) => ({ ...subject, at })),
-)('$name happens, and survives faults', (subject) => {
-  const { pointNumbers, result } = survey({ subject, seed: '1' });
-  expect(result).toMatchObject({ failure: null, marks: expect.arrayContaining([SERVED_MARK]) });
-  const random = new SimRandom(subject.name);
-  for (let count = 0; count < ('request' in subject ? SAMPLE / 2 : SAMPLE); count++) {
-    const pointNumber = random.pick(pointNumbers);
-    const interruption = INTERRUPTIONS[(subject.at + count * RECOVERIES.length) % INTERRUPTIONS.length];
-    const { failure } = interrupt({ subject, seed: '1' }, [{ pointNumber, interruption }]).result;
-    expect(failure, `${interruption.name} at ${pointNumber}`).toBeNull();
-  }
-});
+it.each([...RECOVERIES, ...REQUESTS].map((subject, at) => ({ ...subject, at })))(
+  '$name happens, and survives faults',
+  (subject) => {
+    const { pointNumbers, result } = survey({ subject, seed: '1' });
+    expect(result).toMatchObject({ failure: null, marks: expect.arrayContaining([SERVED_MARK]) });
+    const random = new SimRandom(subject.name);
+    for (let count = 0; count < ('request' in subject ? SAMPLE / 2 : SAMPLE); count++) {
+      const pointNumber = random.pick(pointNumbers);
+      const interruption = INTERRUPTIONS[(subject.at + count * RECOVERIES.length) % INTERRUPTIONS.length];
+      const { failure } = interrupt({ subject, seed: '1' }, [{ pointNumber, interruption }]).result;
+      expect(failure, `${interruption.name} at ${pointNumber}`).toBeNull();
+    }
+  },
+);
 
 it('the file of an interrupted recovery replays the same run', () => {
   const { scenario, result } = interrupt({ subject: RECOVERIES[0], seed: 'file', conditions: CONDITIONS }, [

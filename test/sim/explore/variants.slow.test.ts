@@ -14,19 +14,16 @@ const WITH_KEYS = FAMILIES.filter(({ type }) => type !== null);
 const variantNamed = (name: string) => VARIANTS.filter((one) => one.name === name)[0];
 
 // Each family meets a few variants, and each variant a few families. In the long run, all meet.
-it.each(
-  WITH_KEYS.map((family, at) => ({ name: family.name, family, at })),
-)('commands of the family $name get the replies of a plain node in other variants', ({
-  name,
-  family,
-  at,
-}) => {
-  for (let seed = 0; seed < (IS_LONG ? TURNS : 1); seed++) {
-    const pipelines = drawSteadyPipelines(family, new SimRandom(`${name} ${seed}`), PIPELINES);
-    const variants = VARIANTS.filter((_one, place) => (place + at + seed) % TURNS === 0);
-    expectSameInVariants(pipelines, variants);
-  }
-});
+it.each(WITH_KEYS.map((family, at) => ({ name: family.name, family, at })))(
+  'commands of the family $name get the replies of a plain node in other variants',
+  ({ name, family, at }) => {
+    for (let seed = 0; seed < (IS_LONG ? TURNS : 1); seed++) {
+      const pipelines = drawSteadyPipelines(family, new SimRandom(`${name} ${seed}`), PIPELINES);
+      const variants = VARIANTS.filter((_one, place) => (place + at + seed) % TURNS === 0);
+      expectSameInVariants(pipelines, variants);
+    }
+  },
+);
 
 it.each([
   ['a raft snapshot', 'a snapshot is installed'],

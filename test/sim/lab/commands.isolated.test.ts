@@ -62,18 +62,21 @@ it('a loop that never waits ends the command, with its place', () => {
   expect(status).toBe(1);
 });
 
-it.each([
-  'commonjs',
-  'module',
-])('a failure in TypeScript has its line, in a project of the type %s', async (type) => {
-  mkdirSync(join(directory, type));
-  symlinkSync(resolve('node_modules'), join(directory, type, 'node_modules'));
-  saved(`${type}/package.json`, JSON.stringify({ type }));
-  saved(`${type}/app.ts`, 'type Id = number;\n\nexport function newId(): Id {\n  return Math.random();\n}\n');
-  const lab = '{ machines: 1, startMachine() {}, draw: () => 1, perform: () => newId(), check() {} }';
-  const file = saved(`${type}/app.lab.ts`, `import { newId } from './app';\nexport default ${lab};`);
-  await expect(runAsTest(file)).rejects.toThrow(/real randomness.*\n +at \S* ?\(?[^\s,]*app\.ts:4:/);
-});
+it.each(['commonjs', 'module'])(
+  'a failure in TypeScript has its line, in a project of the type %s',
+  async (type) => {
+    mkdirSync(join(directory, type));
+    symlinkSync(resolve('node_modules'), join(directory, type, 'node_modules'));
+    saved(`${type}/package.json`, JSON.stringify({ type }));
+    saved(
+      `${type}/app.ts`,
+      'type Id = number;\n\nexport function newId(): Id {\n  return Math.random();\n}\n',
+    );
+    const lab = '{ machines: 1, startMachine() {}, draw: () => 1, perform: () => newId(), check() {} }';
+    const file = saved(`${type}/app.lab.ts`, `import { newId } from './app';\nexport default ${lab};`);
+    await expect(runAsTest(file)).rejects.toThrow(/real randomness.*\n +at \S* ?\(?[^\s,]*app\.ts:4:/);
+  },
+);
 
 it('a file without a lab is named in the error', async () => {
   const file = saved('named.mjs', 'export const lab = {};');

@@ -89,14 +89,12 @@ describe('a syntax', () => {
     expect(args?.number('timeout')).toBe(5);
   });
 
-  it.each([
-    'UNION 2 a 5',
-    'UNION 1 a MIN MAX 5',
-    'UNION 1 a WEIGHTS 5',
-    'UNION 1 a',
-  ])('refuses %s', (text) => {
-    expect(syntax.parse(text.split(' '))).toBeNull();
-  });
+  it.each(['UNION 2 a 5', 'UNION 1 a MIN MAX 5', 'UNION 1 a WEIGHTS 5', 'UNION 1 a'])(
+    'refuses %s',
+    (text) => {
+      expect(syntax.parse(text.split(' '))).toBeNull();
+    },
+  );
 
   it('parses all that it draws', () => {
     const random = new SimRandom('1');

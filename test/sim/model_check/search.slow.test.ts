@@ -53,26 +53,29 @@ describe('the model checker', () => {
     ['old-term-commit', 'diverged', { timeouts: 2, lapses: 1 }, 'leader completeness'],
     ['read-before-own-commit', 'diverged', { timeouts: 1, reads: 1 }, 'reads'],
     ['unconfirmed-read', 'elected', { timeouts: 1, lapses: 1, reads: 1 }, 'reads'],
-  ] as const)('finds the planted bug %s, and a path that reproduces it', async (mutant, start, bounds, property) => {
-    const options = { bounds, rarePaths: ['short-append'] };
-    const model = await makeModel({ ...options, mutant });
-    const { outcome } = run(model, start);
-    if (outcome.type !== 'violated') throw new Error(`${mutant} was not found`);
-    expect(outcome.violation.property).toBe(property);
+  ] as const)(
+    'finds the planted bug %s, and a path that reproduces it',
+    async (mutant, start, bounds, property) => {
+      const options = { bounds, rarePaths: ['short-append'] };
+      const model = await makeModel({ ...options, mutant });
+      const { outcome } = run(model, start);
+      if (outcome.type !== 'violated') throw new Error(`${mutant} was not found`);
+      expect(outcome.violation.property).toBe(property);
 
-    const from = begin(model, start).state;
-    // Breadth-first search finds the shortest path to a violation first.
-    expect(shorten(model, from, outcome.steps, property)).toHaveLength(outcome.steps.length);
-    const lines = describePath(model, from, outcome.steps);
-    expect(lines.at(-1)).toContain(property);
+      const from = begin(model, start).state;
+      // Breadth-first search finds the shortest path to a violation first.
+      expect(shorten(model, from, outcome.steps, property)).toHaveLength(outcome.steps.length);
+      const lines = describePath(model, from, outcome.steps);
+      expect(lines.at(-1)).toContain(property);
 
-    // Save the steps as text and replay them on another build. They must fail with the bug and pass without it.
-    const saved = JSON.parse(JSON.stringify(outcome.steps.map(saveStep)));
-    const again = await makeModel({ ...options, mutant });
-    expect(play(again, begin(again, start).state, saved).violation?.property).toBe(property);
-    const sound = await makeModel(options);
-    expect(play(sound, begin(sound, start).state, saved).violation).toBeNull();
-  });
+      // Save the steps as text and replay them on another build. They must fail with the bug and pass without it.
+      const saved = JSON.parse(JSON.stringify(outcome.steps.map(saveStep)));
+      const again = await makeModel({ ...options, mutant });
+      expect(play(again, begin(again, start).state, saved).violation?.property).toBe(property);
+      const sound = await makeModel(options);
+      expect(play(sound, begin(sound, start).state, saved).violation).toBeNull();
+    },
+  );
 
   it('finds a second vote after a crash that lost the first', async () => {
     const model = await makeModel({

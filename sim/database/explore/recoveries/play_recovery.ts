@@ -101,7 +101,7 @@ export function survey(occasion: Occasion): Survey {
         if (point !== null && repeats.add(point) === 'new') pointNumbers.push(count);
       };
       yield* start;
-      for (const endUs = state.nowUs + 1000 * RECOVERY_MS; state.nowUs < endUs && !isOver(); )
+      for (const endUs = state.nowUs + 1000 * RECOVERY_MS; state.nowUs < endUs && !isOver();)
         yield { pass: 1 };
       // If it is merely unfinished, the step `serve` says so. A condition may lead the cluster another way.
       if (missingMark() !== undefined && conditions.length === 0)

@@ -165,7 +165,7 @@ export class RunState implements Audited {
 
   /** Lets the cluster lie quiet until nothing is left to wait for, and fails if that takes too long. */
   settle(limitMs: number, problemOf: () => Failure | null): void {
-    for (let waitedMs = 0; !this.world.failed; ) {
+    for (let waitedMs = 0; !this.world.failed;) {
       const problem = problemOf();
       if (problem === null) return;
       if (waitedMs >= limitMs)

@@ -214,7 +214,7 @@ function commonParts(one: string, other: string): Match[] {
     return row;
   });
   const matches: Match[] = [];
-  for (let [inOne, inOther] = [one.length - 1, other.length - 1]; inOne >= 0 && inOther >= 0; ) {
+  for (let [inOne, inOther] = [one.length - 1, other.length - 1]; inOne >= 0 && inOther >= 0;) {
     if (one[inOne] === other[inOther]) {
       const last = matches.at(-1);
       const joined = last?.inOne === inOne + 1 && last.inOther === inOther + 1 ? matches.pop() : undefined;

@@ -139,7 +139,7 @@ export class TestTree {
     const source = readFileSync(path, 'utf8');
     writeFileSync(path, plantIn(source, mutant));
     try {
-      for (let left = tests; left.length > 0; ) {
+      for (let left = tests; left.length > 0;) {
         const failure = await this.#failureOf(left);
         if (failure === null) return null;
         // A test may fail because the machine is busy, so the failure must repeat.

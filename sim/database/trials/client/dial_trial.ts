@@ -64,7 +64,7 @@ function checkSplitRepliesParse(random: SimRandom): void {
   const bytes = utf8(replies.map(writeReply).join(''));
   const reader = new ReplyReader();
   const found: ClientReply[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + random.between(1, random.pick([1, 20, bytes.length]));
     reader.push(bytes.slice(at, end));
     at = end;

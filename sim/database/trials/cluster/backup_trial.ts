@@ -173,7 +173,7 @@ class BackupTrial {
       process.restart();
       return disk.attach(process);
     };
-    for (let files = restart('process'), isMade = false; !isMade; ) {
+    for (let files = restart('process'), isMade = false; !isMade;) {
       const ends: (Outcome<unknown> | 'crashed')[] = [];
       process.onCrashInside = () => ends.push('crashed');
       if (this.#isFaultDue(500)) disk.crashInsideAfter(random.between(1, 70));

@@ -73,5 +73,5 @@ function loseDisk(run: ClusterRun): void {
     step(isRefused && losesOnlyVotes ? 60 : 1000);
   }
   step(1000);
-  for (const untilMs = run.nowMs + START_MS; run.nowMs < untilMs; ) step(0);
+  for (const untilMs = run.nowMs + START_MS; run.nowMs < untilMs;) step(0);
 }

@@ -87,7 +87,7 @@ export class VectorIndexes implements Actor {
   #await(problemOf: (machine: Machine) => string | null): void {
     const world = this.#world;
     for (const machine of world.inService()) {
-      for (let waitedMs = 0; !world.failed; ) {
+      for (let waitedMs = 0; !world.failed;) {
         const problem = problemOf(machine);
         if (problem === null) break;
         if (waitedMs > PATIENCE_MS) world.fail('vectors', `${machine.host} at rest: ${problem}`);

@@ -35,7 +35,7 @@ export function unfinishedWork(world: WorldState): string | null {
   if (machines.some(({ node }) => node?.internals.shards.settings.current.splits.length !== 0))
     return 'a split is pending';
   if (replicas.length === 0) return null;
-  for (let first = 0; first < SLOTS; ) {
+  for (let first = 0; first < SLOTS;) {
     const own = replicas.filter(({ shard }) => shard.first === first);
     const leader = own.find(({ hosted }) => hosted.replica.isLeader);
     const state = leader?.shard.state ?? null;

@@ -148,7 +148,7 @@ export class Pool {
     if (shards.length <= 1) return shards[0];
     const slot = slotOf(key);
     let low = 0;
-    for (let high = shards.length - 1; low < high; ) {
+    for (let high = shards.length - 1; low < high;) {
       const middle = (low + high + 1) >> 1;
       if (shards[middle].firstSlot <= slot) low = middle;
       else high = middle - 1;

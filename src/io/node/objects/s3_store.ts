@@ -174,7 +174,7 @@ export class S3Store implements RawStore {
       const request = { Bucket: bucket, Prefix: prefix + folder };
       const start = after > folder ? { StartAfter: prefix + after } : {};
       // S3 may send an empty page before the end, and a page may hold only foreign names.
-      for (let token: string | undefined; ; ) {
+      for (let token: string | undefined; ;) {
         const position = token === undefined ? start : { ContinuationToken: token };
         const page = await client.send(new ListObjectsV2Command({ ...request, ...position }));
         if (page.IsTruncated === undefined) throw notS3();

@@ -114,7 +114,7 @@ function* writeLines(
   const after = skipsSent ? progress?.after : undefined;
   if (after !== undefined && keys.length === 0) source.skipTo(numberIn(after[0]));
   const first = new FirstLines(offset + count, isDescending, held);
-  for (let left = keys.length > 0 && count > 0 ? Number.POSITIVE_INFINITY : offset + count; left > 0; ) {
+  for (let left = keys.length > 0 && count > 0 ? Number.POSITIVE_INFINITY : offset + count; left > 0;) {
     const line = yield* source.next();
     if (line === null) break;
     if (keys.length > 0) yield* reading.run(rankBy(keys, line, source.held));

@@ -93,7 +93,7 @@ function heldPage(open: OpenCursor, words: readonly Uint8Array[]): Reply | null 
   const reply = (cursor: bigint): Reply => pageReply(linesReply(lines, { 2: 0, 3: 0 }), cursor);
   let { after, passed, offset, rest } = state;
   let ahead = 0;
-  for (let bytes = 0; block !== undefined && lines.length < pageRows && bytes < PAGE_BYTES_MAX; ) {
+  for (let bytes = 0; block !== undefined && lines.length < pageRows && bytes < PAGE_BYTES_MAX;) {
     const head = new Unpacker(byteTextOf(block.subarray(offset, offset + LENGTH_BYTES_MAX)));
     const length = numberIn(head.next());
     offset += head.at + length;

@@ -264,7 +264,7 @@ export class Finish {
   /** Packs as many rows as fit, and sums the checksums of all. The cursor runs the command again for those that do not fit. */
   *#rest(flow: Flow, bytesMax: number): Work<[blocks: Uint8Array[], checksum: number]> {
     const blocks = new Blocks(this.#held);
-    for (let [checksum, hasRoom] = [0, true]; ; ) {
+    for (let [checksum, hasRoom] = [0, true]; ;) {
       const line = yield* flow();
       const row = line && [line.rank, shownPairsOf(line), this.#passed];
       if (hasRoom) {

@@ -95,7 +95,7 @@ export function* entriesIn(parts: readonly Value[], form: PartForm): Generator<V
     if (form === 'plain') yield* part;
     else
       for (const block of part.slice(HEAD_ITEMS))
-        for (const unpacker = new Unpacker(byteTextOf(bytesIn(block))); unpacker.hasMore; )
+        for (const unpacker = new Unpacker(byteTextOf(bytesIn(block))); unpacker.hasMore;)
           yield unpacker.next();
   }
 }

@@ -45,5 +45,5 @@ export function countOfRows(rows: Value): number {
 export function* rowsIn(rows: Value): Generator<Value, void, void> {
   if (!arePacked(rows)) return yield* listIn(rows);
   for (const block of listIn(rows).slice(1))
-    for (const unpacker = new Unpacker(byteTextOf(bytesIn(block))); unpacker.hasMore; ) yield unpacker.next();
+    for (const unpacker = new Unpacker(byteTextOf(bytesIn(block))); unpacker.hasMore;) yield unpacker.next();
 }

@@ -63,7 +63,7 @@ function measure(sizes: Sizes, key: Uint8Array, record: Uint8Array): void {
   const entries = record.subarray(header.offset);
   sizes.keyBytes += RECORD_BYTES + 1 + key.length + header.offset;
   sizes.documentBytes += entries.length;
-  for (const at = FragmentCursor.of(entries); at.advance(); ) {
+  for (const at = FragmentCursor.of(entries); at.advance();) {
     const part = String.fromCharCode(entries[at.nameStart]);
     const recordBytes = RECORD_BYTES + at.end - at.nameStart + ID_BYTES;
     if (part === Part.Head) sizes.postingBytes += POSTING_BYTES + at.end - at.start;

@@ -159,7 +159,7 @@ export class MarkedText {
     while (end > 0 && !this.#isEdge(end - 1)) end--;
     while (end > 0 && isSpace(text.charCodeAt(end - 1))) end--;
     // A text of one word, or in a script without spaces, is cut between two characters.
-    if (end === 0) for (end = most; end > 0 && (text.charCodeAt(end) & 0xc0) === 0x80; ) end--;
+    if (end === 0) for (end = most; end > 0 && (text.charCodeAt(end) & 0xc0) === 0x80;) end--;
     this.#joinsSpaces = true;
     yield* this.#copy(0, end);
   }

@@ -86,7 +86,7 @@ export class IdSet extends Filter {
 /** The first offset from `least` on, or -1. */
 function listedFrom(offsets: Uint16Array, least: number): number {
   let low = 0;
-  for (let high = offsets.length; low < high; ) {
+  for (let high = offsets.length; low < high;) {
     const middle = (low + high) >> 1;
     if (offsets[middle] < least) low = middle + 1;
     else high = middle;

@@ -115,7 +115,7 @@ export class IndexDraft {
   }
 
   *#updateRange({ gte, lt }: StaleRange): Steps<boolean> {
-    for (let from = gte; ; ) {
+    for (let from = gte; ;) {
       const keys = indexedKeysIn(this.#stored.cells, this.#index, { gte: from, lt });
       if (keys.length === 0) return true;
       for (const key of keys) if (!(yield* this.#update(keyInStoreKey(key)))) return false;

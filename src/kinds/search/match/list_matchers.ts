@@ -184,7 +184,7 @@ export class WordMatcher extends ListMatcher {
     const positions: number[] = [];
     payload.read();
     payload.read();
-    for (let position = 0; payload.offset < this.reader.end; ) {
+    for (let position = 0; payload.offset < this.reader.end;) {
       const field = payload.read();
       position += payload.read();
       if (this.#fields?.has(field) ?? true) positions.push(position);

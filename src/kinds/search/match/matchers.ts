@@ -180,7 +180,7 @@ export class Intersection implements Matcher {
 
   matches(id: number): Decision {
     const parts = this.#parts;
-    for (let at = this.#next; at < parts.length; ) {
+    for (let at = this.#next; at < parts.length;) {
       const decision = parts[at].matches(id);
       if (decision === false) {
         this.#next = 0;

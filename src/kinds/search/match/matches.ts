@@ -177,7 +177,7 @@ export class Matches {
   /** Among all matches of the clause, since which are nearest depends on the shard. */
   *#highestScore(): Steps<number> {
     yield* this.#rewind();
-    for (let highest = 0; ; ) {
+    for (let highest = 0; ;) {
       const { scores } = yield* this.#next(BATCH_IDS.value);
       if (scores.length === 0) return highest;
       highest = Math.max(highest, ...scores);

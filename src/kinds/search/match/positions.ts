@@ -117,7 +117,7 @@ function* areNear(reading: Reading, clauses: readonly Words[], slop: number): St
   for (const words of clauses) {
     const positions = alone(words) ?? (yield* merged(reading, words, ranges.length));
     const kept: number[] = [];
-    for (let range = 0, at = 0; range < ranges.length && at < positions.length; ) {
+    for (let range = 0, at = 0; range < ranges.length && at < positions.length;) {
       const first = Math.max(ranges[range], positions[at] - width);
       const last = Math.min(ranges[range + 1], positions[at]);
       if (first <= last && kept.length > 0 && first <= kept[kept.length - 1]) kept[kept.length - 1] = last;
@@ -164,7 +164,7 @@ function* merged(reading: Reading, words: Words, held: number): Steps<Positions>
   if (reading.spend(WORD_WORK * words.length)) yield* pause(reading, held + one.length);
   const other = alone(right) ?? (yield* merged(reading, right, held + one.length));
   const all: number[] = [];
-  for (let [a, b] = [0, 0]; a < one.length || b < other.length; ) {
+  for (let [a, b] = [0, 0]; a < one.length || b < other.length;) {
     const least = b === other.length || (a < one.length && one[a] <= other[b]) ? one[a++] : other[b++];
     if (all.length === 0 || all[all.length - 1] < least) all.push(least);
   }

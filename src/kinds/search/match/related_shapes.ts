@@ -45,7 +45,7 @@ export function* eachRelated(
   const cap = capOf(box);
   const askedPoints = asked.flat().length;
   const { lt, gte: first } = records.range(Part.Shape + fieldText);
-  for (let gte: Uint8Array | null = first; gte !== null; ) {
+  for (let gte: Uint8Array | null = first; gte !== null;) {
     const near: [id: number, own: Box, shape: Shape][] = [];
     yield* view.each({ gte, lt }, (at) => {
       const [id, own] = [lastIdIn(at.key()), decodeBox(at.value())];

@@ -83,7 +83,7 @@ export class StoredLists {
     const { runs, buffered, bufferedBytes } = this.#counts;
     if (runs > 0 || buffered > COUNTED_RECORDS_MAX || bufferedBytes > COUNTED_BYTES_MAX) return 0;
     let added = 0;
-    for (const lists = this.changedFrom(''); lists?.next() === true; ) {
+    for (const lists = this.changedFrom(''); lists?.next() === true;) {
       const { count } = decodeHead(this.#records.get(Part.Head + lists.name));
       added += Math.sign(count + new Changes(lists.changes()).added) - Math.sign(count);
       if (this.#reading.spend(RUN_WORK)) yield;

@@ -206,7 +206,7 @@ export class PipelineParser {
   /** A count, and then fields with their options. */
   #arguments(step: string): Uint8Array[] {
     const args = this.#counted(step).all((each) => each.bytes(step));
-    for (const words = new Words(args); this.#signed === 'all' && words.hasMore; ) {
+    for (const words = new Words(args); this.#signed === 'all' && words.hasMore;) {
       const isOption = /^(ASC|DESC|BY|[-+.\d].*)$/.test(words.peek());
       if (words.take('AS') || isOption) words.keyword();
       else {
@@ -247,7 +247,7 @@ interface Paging {
 }
 
 function parseCursorOptions(words: Words): Paging {
-  for (let [pageRows, idleMs] = [PAGE_ROWS, IDLE_MS_MAX]; ; ) {
+  for (let [pageRows, idleMs] = [PAGE_ROWS, IDLE_MS_MAX]; ;) {
     if (words.take('COUNT'))
       pageRows = /^\d*\./.test(words.peek())
         ? badArguments('COUNT', 'Could not convert argument to expected type')

@@ -57,7 +57,7 @@ export function tokensOf(query: ByteText, dialect: number): Token[] {
     const longer = number.length > word.length ? number : word;
     return longer === '' ? null : ['word', longer, longer.length];
   };
-  for (let at = 0; at < query.length; ) {
+  for (let at = 0; at < query.length;) {
     at += match(SEPARATORS, at).length;
     if (at === query.length) break;
     const wildcard = query[at] === 'w' && dialect > 1 ? quotedAt(at + 1) : '';

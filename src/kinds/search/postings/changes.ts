@@ -41,7 +41,7 @@ export class Changes {
     const ids: number[] = [];
     const marks: number[] = [];
     let isAscending = true;
-    for (const reader = new VarintReader(bytes); reader.offset < bytes.length; ) {
+    for (const reader = new VarintReader(bytes); reader.offset < bytes.length;) {
       const id = reader.read();
       isAscending &&= ids.length === 0 || id > ids[ids.length - 1];
       ids.push(id);

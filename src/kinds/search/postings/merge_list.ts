@@ -39,7 +39,7 @@ function* mergeBlocks(records: Records, list: ByteText, sealedId: number, change
   const keyOf = (id: number): Uint8Array => records.key(prefix + idText(id));
   const blocks = records.cells.iterator({ gte: keyOf(changes.ids[0]), lt: keyOf(sealedId + 1) });
   try {
-    for (let first = 0; changes.ids[first] <= sealedId; ) {
+    for (let first = 0; changes.ids[first] <= sealedId;) {
       const id = changes.ids[first];
       let hasBlock = blocks.next();
       for (let passed = 1; hasBlock && lastIdIn(blocks.key()) < id; passed++) {

@@ -105,7 +105,7 @@ export class Runs {
     const names = new ByteWriter(256);
     const ends: number[] = [];
     for (const part of parts)
-      for (const last = FragmentCursor.of(part); last.end < part.length; ) {
+      for (const last = FragmentCursor.of(part); last.end < part.length;) {
         const start = last.end;
         while (last.end - start < PAGE_BYTES.value && last.advance());
         names.range(part, last.nameStart, last.nameEnd);
@@ -214,7 +214,7 @@ function findChanges(
   list: ByteText,
   order: 'sorted' | 'unsorted',
 ): void {
-  for (const cursor = FragmentCursor.of(fragments); cursor.advance(); ) {
+  for (const cursor = FragmentCursor.of(fragments); cursor.advance();) {
     if (cursor.nameEnd - cursor.nameStart !== list.length || cursor.compareName(list) !== 0) continue;
     to.range(fragments, cursor.start, cursor.end);
     if (order === 'sorted') return;

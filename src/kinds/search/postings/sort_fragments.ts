@@ -18,7 +18,7 @@ export function sortFragments(bytes: Uint8Array, start: ByteText = ''): Uint8Arr
   const sort = new FragmentSort(bytes, offsetsOf(bytes, start));
   sort.run();
   const sorted = new ByteWriter(start === '' ? bytes.length + 16 : 256);
-  for (let first = 0; first < sort.order.length; ) first = sort.writeList(sorted, first);
+  for (let first = 0; first < sort.order.length;) first = sort.writeList(sorted, first);
   return sorted.view();
 }
 
@@ -26,7 +26,7 @@ export function sortFragments(bytes: Uint8Array, start: ByteText = ''): Uint8Arr
 function offsetsOf(bytes: Uint8Array, start: ByteText): number[] {
   const offsets: number[] = [];
   const above = `${start}\u0100`;
-  for (const at = FragmentCursor.of(bytes); at.advance(); )
+  for (const at = FragmentCursor.of(bytes); at.advance();)
     if (start === '' || (at.compareName(start) >= 0 && at.compareName(above) < 0))
       offsets.push(at.nameStart, at.nameEnd, at.start, at.end);
   return offsets;

@@ -231,7 +231,7 @@ class EntryBuilder {
   *#addTags(field: Field, text: ByteText): Work<void> {
     const separator = separatorOf(this.#schema, field);
     const letterCase = has(field, 'CASESENSITIVE') ? 'kept' : 'folded';
-    for (let start = 0; start <= text.length; ) {
+    for (let start = 0; start <= text.length;) {
       const next = separator === '' ? -1 : text.indexOf(separator, start);
       const end = next < 0 ? text.length : next;
       const tag = separator === '' ? text : trimmed(text.slice(start, end));

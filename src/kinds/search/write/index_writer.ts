@@ -174,18 +174,18 @@ export class IndexWriter {
     /** The old values whose names have not come again. */
     const left = new Map<ByteText, ByteText>();
     let steps = 0;
-    for (const at = FragmentCursor.of(old); isReplaced && at.advance(); ) {
+    for (const at = FragmentCursor.of(old); isReplaced && at.advance();) {
       left.set(oldText.slice(at.nameStart, at.nameEnd), oldText.slice(at.start, at.end));
       if (++steps % ENTRIES_PER_PAUSE === 0) yield ENTRIES_PER_PAUSE / 4;
     }
-    for (const at = FragmentCursor.of(named); at.advance(); ) {
+    for (const at = FragmentCursor.of(named); at.advance();) {
       const name = isReplaced ? text.slice(at.nameStart, at.nameEnd) : '';
       const value = isReplaced ? left.get(name) : undefined;
       if (value === undefined) this.#write(at, id, 1);
       else if (left.delete(name) && value !== text.slice(at.start, at.end)) this.#write(at, id, 0);
       if (++steps % ENTRIES_PER_PAUSE === 0) yield* this.#pause();
     }
-    for (const at = FragmentCursor.of(old); at.advance(); ) {
+    for (const at = FragmentCursor.of(old); at.advance();) {
       if (!isReplaced || left.has(oldText.slice(at.nameStart, at.nameEnd))) this.#write(at, id, -1);
       if (++steps % ENTRIES_PER_PAUSE === 0) yield* this.#pause();
     }

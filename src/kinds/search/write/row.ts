@@ -55,10 +55,7 @@ export class Row {
   cellsOf(field: number): (number | Uint8Array)[] {
     const bytes = this.#bytes;
     const cells: (number | Uint8Array)[] = [];
-    for (
-      const reader = new VarintReader(bytes, this.#scoreAt + SCORE_BYTES);
-      reader.offset < bytes.length;
-    ) {
+    for (const reader = new VarintReader(bytes, this.#scoreAt + SCORE_BYTES); reader.offset < bytes.length;) {
       const mark = reader.read();
       const length = mark % 2 === 0 ? SCORE_BYTES : reader.read();
       reader.offset += length;

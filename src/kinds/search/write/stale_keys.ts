@@ -107,7 +107,7 @@ export function* queueKeys(
   const queue = old ?? newQueue(cells);
   const records = new Records(cells, queue.id);
   let { end } = queue;
-  for (let at = 0; at < keys.length; ) {
+  for (let at = 0; at < keys.length;) {
     const batch = new ByteWriter(1024);
     batch.varint(lastIndex);
     for (

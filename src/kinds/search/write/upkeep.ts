@@ -253,7 +253,7 @@ export class SearchUpkeep implements Follower {
     yield* this.#backfill(index, Number.POSITIVE_INFINITY, updates);
     yield* this.#updateDue(updates, index, Number.POSITIVE_INFINITY);
     const records = this.#recordsOf(index);
-    for (let range = records.range(Part.Document); ; ) {
+    for (let range = records.range(Part.Document); ;) {
       const found = keysIn(records.cells, range, DELETED_AT_ONCE);
       if (found.length === 0) return;
       for (const record of found) {

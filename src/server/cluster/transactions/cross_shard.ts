@@ -351,7 +351,7 @@ export class CrossShard {
     });
     const all: Round = new Map();
     const parallel = answersValues ? READS_PARALLEL_MAX.value : calls.length;
-    for (let from = 0, bytes = 0; from < calls.length; ) {
+    for (let from = 0, bytes = 0; from < calls.length;) {
       // The answer may be shorter than the shards' results: COPY reads a value and answers a number.
       if (bytes > ANSWER_BYTES_MAX + VALUE_BYTES_MAX) return answerTooLong();
       const some = calls.slice(from, from + (from < awaited.length ? 1 : parallel));

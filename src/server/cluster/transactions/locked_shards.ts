@@ -187,7 +187,7 @@ export class LockedShards implements CommandTarget {
   /** A command that fails changes nothing, so the parts before a failed one are undone. */
   *#callParts(point: Point): Work<Result> {
     const written: Locked[] = [];
-    for (let division = divide(point, (key) => this.#of(key).shard); ; ) {
+    for (let division = divide(point, (key) => this.#of(key).shard); ;) {
       const results: Result[] = [];
       for (const part of division.parts) {
         const locked = this.#of(keysOf(part)[0].key);

@@ -67,7 +67,7 @@ function* tryToRead(
   const plan = new TransactionPlan(points, (key) => map.ofKey(key));
   const times: { first: number; nowMs: number }[] = [];
   const { terms } = request as Read;
-  for (let bytes = 0; !plan.isDone; ) {
+  for (let bytes = 0; !plan.isDone;) {
     // The commands of a transaction must see one time in each shard.
     if (times.length > 0 && points.length > 1) return null;
     const calls: (Call & { readonly target: Shard })[] = [];

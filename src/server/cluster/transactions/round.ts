@@ -174,7 +174,7 @@ export class Round {
   *#drive(work: Work<null>): Task<Result | null> {
     const startMs = this.#nowMs;
     try {
-      for (let slices = new Slices(work), lastMs = startMs; slices.next() === 'unfinished'; ) {
+      for (let slices = new Slices(work), lastMs = startMs; slices.next() === 'unfinished';) {
         if (this.#parts.calls.isStopped) return STOPPING;
         yield { pauseMs: slices.isWaiting ? WAIT_MS : 0, alarm: this.#answered };
         // The killed script may be within a command. The next round answers it without running it.

@@ -18,10 +18,7 @@ import type { LaneWrite } from '../../../kv/shard/lane_writes.ts';
 import { ROUNDS_MAX } from './cross_shard.ts';
 
 export type RoundRequest =
-  | Evaluated
-  | Point
-  | Transaction
-  | (LaneWrite & { readonly write: PointWrite | Transaction });
+  Evaluated | Point | Transaction | (LaneWrite & { readonly write: PointWrite | Transaction });
 
 /** Larger commands gain nothing from sharing, and would hold up the others. */
 export const COMMAND_BYTES_MAX = 64 * 1024;

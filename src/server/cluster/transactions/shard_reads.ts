@@ -234,7 +234,7 @@ export class ShardReads {
     requester: Requester,
     memory: JoinMemory,
   ): Task<Result> {
-    for (let read = asked; ; ) {
+    for (let read = asked; ;) {
       const results: Result[] = [];
       let bytes = 0;
       marks.length = 0;

@@ -125,7 +125,7 @@ export class KeyChecks {
 function nextWaiters(check: Check): Waiter[] {
   const { queue, waiters } = check;
   const next: Waiter[] = [];
-  for (let bytes = 0; check.next < (waiters?.length ?? 0); ) {
+  for (let bytes = 0; check.next < (waiters?.length ?? 0);) {
     if (next.length === CHECKED_WAITERS.value || bytes > CHECKED_BYTES) break;
     const waiter = waiters?.[check.next++];
     if (waiter === undefined || !queue.waiters.has(waiter)) continue;

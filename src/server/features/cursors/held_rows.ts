@@ -82,7 +82,7 @@ export class HeldRows implements MemoryHolder {
     if (held === undefined || !this.#isValid(held)) return null;
     this.#use(rows, held);
     const blocks: Uint8Array[] = [];
-    for (let next = held.blocks.get(block); next !== undefined && blocks.length < countMax; ) {
+    for (let next = held.blocks.get(block); next !== undefined && blocks.length < countMax;) {
       blocks.push(next);
       next = held.blocks.get(block + blocks.length);
     }

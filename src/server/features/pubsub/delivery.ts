@@ -214,7 +214,7 @@ export class Delivery {
   *#gather(pushes: Map<Subscriber, Push[]>): Work<readonly Outgoing[]> {
     const burst: Outgoing[] = [];
     const ids = new Set<string>();
-    for (let [deliveries, bytes] = [0, 0]; deliveries < BURST_DELIVERIES.value && bytes < BURST_BYTES; ) {
+    for (let [deliveries, bytes] = [0, 0]; deliveries < BURST_DELIVERIES.value && bytes < BURST_BYTES;) {
       const job = this.#jobs.at(burst.length);
       if (job?.question.type !== 'publish') break;
       const message = job.question;

@@ -105,7 +105,7 @@ export class Trackers<Client extends TrackingClient, Change extends KeyChange> i
 
   #tellSome(): void {
     const told = new Set<Tracker>();
-    for (let cost = 0; cost < SLICE_COST; ) {
+    for (let cost = 0; cost < SLICE_COST;) {
       const change = this.#changes.shift();
       if (change === null) break;
       this.marks.onChange(change.key);

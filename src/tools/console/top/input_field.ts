@@ -41,7 +41,7 @@ export class InputField {
     const part = (from: number, to: number): string => this.#characters.slice(from, to).join('');
     const cursor = this.#cursor;
     let start = cursor;
-    for (let used = 0; start > 0 && used < width * 0.75; ) used += widthOf(this.#characters[--start]);
+    for (let used = 0; start > 0 && used < width * 0.75;) used += widthOf(this.#characters[--start]);
     return [
       span(start > 0 ? '… ' : '> ', 'accent'),
       span(part(start, cursor)),

@@ -24,7 +24,7 @@ export async function* readAof(chunks: AsyncIterable<Buffer>): AsyncGenerator<Ao
   function* parts(): Reading<void, AofPart> {
     if (isRdb(head)) yield* input.parts();
     const queued: AofPart[] = [];
-    for (let [database, isInMulti] = [0, false]; ; ) {
+    for (let [database, isInMulti] = [0, false]; ;) {
       if (!isInMulti) {
         yield* queued.splice(0);
         wholeBytes = input.offset;

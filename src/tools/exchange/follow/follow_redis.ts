@@ -221,7 +221,7 @@ class Move {
   /** Compares all keys, and then those written meanwhile, until little is left for the pause. */
   async #converge(): Promise<void> {
     const { isPaused, note } = this.#options;
-    for (let [shortestMs, futile] = [Number.POSITIVE_INFINITY, 0]; ; ) {
+    for (let [shortestMs, futile] = [Number.POSITIVE_INFINITY, 0]; ;) {
       await this.#catchUp();
       const startMs = performance.now();
       if ((await this.#compare(() => this.#verifier.check('round'))) === null) continue;

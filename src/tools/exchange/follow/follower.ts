@@ -263,7 +263,7 @@ export class Follower {
     yield this.#only(start);
     const { buckets } = this.#options;
     const base = start.offset - link.input.offset;
-    for (let position = start; ; ) {
+    for (let position = start; ;) {
       const reading = readCommand(link.input);
       let next = reading.next();
       for (; next.done !== true; next = reading.next()) {

@@ -20,7 +20,7 @@ const SPARE_BYTES = 128 * 1024;
 
 /** Skips the empty lines with which Redis keeps the link alive while it makes a snapshot. */
 export function* readLine(input: RdbInput): Reading<string> {
-  for (let line = ''; line.length < LINE_BYTES_MAX; ) {
+  for (let line = ''; line.length < LINE_BYTES_MAX;) {
     const byte = yield* input.byte();
     if (byte === LF && line !== '') return line;
     if (byte !== LF && byte !== CR) line += String.fromCharCode(byte);

@@ -51,7 +51,7 @@ export async function setupOf(source: RedisSource, { access }: RedisPlace): Prom
 /** Runs the export of a key in Redis, and adds a warning if its records leave out a projection. */
 export function* withOmissions(key: Uint8Array, exporting: Exporting): Exporting {
   let isReduced = false;
-  for (let next = exporting.next([]); next.done !== true; ) {
+  for (let next = exporting.next([]); next.done !== true;) {
     const step = next.value;
     let replies: readonly ReadReply[];
     try {

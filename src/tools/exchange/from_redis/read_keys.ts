@@ -86,7 +86,7 @@ export async function* readKeys(
   const types = requireSuccess(replies.filter((_reply, at) => at % 2 === 0))
     .map((reply) => ('text' in reply ? reply.text : fromUtf8(bulkOf(reply) ?? Buffer.alloc(0))))
     .map((type) => (type === 'string' ? strings : type));
-  for (let start = 0; start < keys.length; ) {
+  for (let start = 0; start < keys.length;) {
     const runs: ExportRun[] = [];
     for (let at = start, bytes = 0; at < keys.length && bytes < TOGETHER_BYTES; at++) {
       const size = replies[2 * at + 1];

@@ -118,19 +118,19 @@ function* expandedPieces(input: RdbInput, packedBytes: number): Reading<void, Bu
   const newPlain = (): Buffer => Buffer.allocUnsafe(WINDOW_BYTES + PIECE_BYTES + MATCH_BYTES_MAX);
   let [packed, plain] = [Buffer.alloc(0), newPlain()];
   let [from, start, to] = [0, 0, 0];
-  for (let left = packedBytes; left > 0 || from < packed.length; ) {
+  for (let left = packedBytes; left > 0 || from < packed.length;) {
     if (left > 0 && packed.length - from < TOKEN_BYTES_MAX) {
       const more = yield* input.bytes(Math.min(left, PIECE_BYTES));
       [packed, from, left] = [Buffer.concat([packed.subarray(from), more]), 0, left - more.length];
     }
     const control = packed[from++];
     let count = control >> 5;
-    if (count === 0) for (const end = from + control + 1; from < end; ) plain[to++] = packed[from++];
+    if (count === 0) for (const end = from + control + 1; from < end;) plain[to++] = packed[from++];
     else {
       if (count === 7) count += packed[from++];
       let source = to - ((control & 0x1f) << 8) - packed[from++] - 1;
       if (source < 0) throw new RdbError(DAMAGED);
-      for (const end = to + count + 2; to < end; ) plain[to++] = plain[source++];
+      for (const end = to + count + 2; to < end;) plain[to++] = plain[source++];
     }
     if (from > packed.length) throw new RdbError(DAMAGED);
     if (to - start < PIECE_BYTES) continue;
