@@ -1,7 +1,7 @@
 /** Keys that are long, alike or many, as patterns, transactions, feeds and the sweep see them. */
 
 import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
-import { between, type Talk } from '../../../sim/database/explore/talks/talk.ts';
+import { between, fieldsOf, SCRATCH, type Talk } from '../../../sim/database/explore/talks/talk.ts';
 import {
   ErrorReply,
   type Expected,
@@ -14,7 +14,7 @@ import { expectLast, lastReply } from '../rigs/cases.ts';
 import { THREE_SHARDS } from '../rigs/cluster.ts';
 import { callsOf, scriptOf, transactionOf } from '../rigs/pipelines.ts';
 import { scene } from '../rigs/scene.ts';
-import { inOwnBucket } from '../rigs/scratch.ts';
+import { inOwnBucket, inScratchDatabase } from '../rigs/scratch.ts';
 
 /** In the bucket `collisions`, these have the same hash in a transaction's `KeyMap`. */
 const COLLIDING = ['{b}30809', '{b}80496'];
@@ -40,6 +40,11 @@ export const SCENES = [
     splits: THREE_SHARDS,
   }),
   scene('the feed of shards reports each expired key', inOwnBucket(expireMany), { splits: THREE_SHARDS }),
+  scene('the feed reports each way to empty its bucket', inOwnBucket(emptyUnderFeed)),
+  scene("the masters' counts of keys add up to those of the cluster", inScratchDatabase(countAtMasters), {
+    nodes: 3,
+    splits: THREE_SHARDS,
+  }),
 ];
 
 export function feedPosition(t: Talk): Reply {
@@ -144,6 +149,30 @@ function expireMany(t: Talk): void {
   world.advance(1400);
   t.compare(changesSince(t, position), inAnyOrder(['b', ...keys.slice(4)].map((key) => ['delete', key])));
   t.expect(keys.slice(0, 3), ['KEYS', '*']);
+}
+
+function emptyUnderFeed(t: Talk): void {
+  for (const words of [['FLUSHDB'], ['DROP', 'BUCKET', 'own'], ['FLUSHALL']]) {
+    t.expect('OK', ['SET', 'k', 'v']);
+    const position = feedPosition(t);
+    t.expect('OK', words);
+    t.compare(changesSince(t, position), ['drop', null], words);
+  }
+}
+
+/** Each node has a replica of every shard, and must count only those that it leads. */
+function countAtMasters(t: Talk): void {
+  const keys = times(30, (at) => `k${at}`);
+  t.expect('OK', ['MSET', ...keys.flatMap((key) => [key, 'v'])]);
+  const counts = [1, 2, 3].map((id) => {
+    const line = fieldsOf(t.as(`counter@${id}:cluster`).ask(['INFO', 'keyspace'])).get(`db${SCRATCH}`);
+    return Number(/^keys=(\d+)/.exec(`${line}`)?.[1] ?? 0);
+  });
+  t.compare(
+    counts.reduce((sum, count) => sum + count),
+    keys.length,
+  );
+  t.expect('OK', ['FLUSHDB']);
 }
 
 /** When old changes are forgotten, a feed is whole or refused, and WATCH still notices a key that came and went. */

@@ -4,6 +4,7 @@
  */
 
 import { commandsOf } from '../../../sim/database/explore/talks/helpers/commands.ts';
+import { times } from '../../../sim/database/explore/talks/helpers/lists.ts';
 import type { Talk } from '../../../sim/database/explore/talks/talk.ts';
 import { COMMON_SLOTS, type Draws } from '../../../sim/database/model/command.ts';
 import { TRANSFERS } from '../../../sim/database/model/commands/keys.ts';
@@ -60,8 +61,8 @@ const BOUNDARIES: Readonly<Record<string, (size: number) => readonly number[]>> 
     ]),
   ),
 };
-/** A slot, and which of its `BOUNDARIES` it gets. */
-type Pin = readonly [slot: string, at: number];
+/** A slot, and which of its `BOUNDARIES` it gets. Or the fullest of many draws, since options seldom meet by chance. */
+type Pin = readonly [slot: string, at: number] | 'all options';
 const PINNED_DRAWS = 20;
 const [MISSING, FOREIGN] = ['~missing', '~foreign'];
 const REDRAWS = 3;
@@ -123,6 +124,8 @@ function sweep(first: Talk, state: State, depth: 'once' | 'thorough'): void {
     for (let left = depth === 'thorough' ? THOROUGH_ROUNDS : 1; left > 0; left--)
       for (const open = [...weighted]; open.length > 0;)
         trials.try(open.splice(random.below(open.length), 1)[0]);
+    for (const row of depth === 'thorough' ? rows.filter(({ syntax }) => /\[.*\[/.test(syntax)) : [])
+      for (let left = THOROUGH_ROUNDS; left > 0; left--) trials.try(row, 'all options');
     for (const row of depth === 'thorough' ? rows : [])
       for (const [slot, valuesOf] of Object.entries(BOUNDARIES))
         if (new RegExp(`\\b${slot}\\b(?!:)`).test(row.syntax))
@@ -234,8 +237,10 @@ class Trials implements Draws {
     return null;
   }
 
-  #draw([pinned, at]: Pin = ['', 0]): Words {
-    const { random } = this;
+  #draw(pin: Pin = ['', 0]): Words {
+    if (pin === 'all options')
+      return times(PINNED_DRAWS, () => this.#draw()).reduce((a, b) => (b.length > a.length ? b : a));
+    const [{ random }, [pinned, at]] = [this, pin];
     let isDone = pinned === '';
     const word = (slot: string): string => {
       if (slot !== pinned) return this.#argument(slot);
@@ -278,7 +283,7 @@ class Trials implements Draws {
     return wire.with(0, wire[0].replace(/_RO$/, ''));
   }
 
-  /** A malformed number or id, and an option without its value, must be refused. */
+  /** A malformed number or id, a misspelled keyword, and an option without its value, must be refused. */
   #spoil(words: Words): void {
     const { list } = parse(words).args;
     const places = list.flatMap(({ slot, name }, at) =>
@@ -288,6 +293,11 @@ class Trials implements Draws {
     );
     if (places.length > 0)
       this.#mirror.expect(ANY_ERROR, words.with(this.random.pick(places), this.random.pick(SPOILED_WORDS)));
+    for (const [at, { slot, word }] of list.entries()) {
+      if (at === 0 || slot !== null || !/^[A-Z]{2}/.test(word)) continue;
+      const misspelled = words.with(at, this.random.pick([`${word}Q`, `${word.slice(0, -1)}Q`]));
+      if (tryToParse(misspelled) === null) this.#mirror.expect(ANY_ERROR, misspelled);
+    }
     const cut = words.slice(0, -1);
     if (places.includes(cut.length) && tryToParse(cut) === null) this.#mirror.expect(ANY_ERROR, cut);
   }

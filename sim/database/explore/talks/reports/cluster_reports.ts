@@ -341,7 +341,7 @@ function readinessOf({ harness, state, line }: Talk): string {
   return answers[0] ?? 'no answer';
 }
 
-/** As a cluster client does, sends the command to every master. Together their answers must show each key once. */
+/** As a cluster client does, sends the command to every master. Together their answers must show each key once, also with stale reads. */
 function askAllMasters(t: Talk): void {
   const verb = t.words[1];
   const database = verb === 'FLUSHDB' ? SCRATCH + 1 : DATABASES[0];
@@ -350,12 +350,13 @@ function askAllMasters(t: Talk): void {
     const [next, page] = master.ask(['SCAN', cursor, 'COUNT', '2']) as [string, string[]];
     return [...page, ...(next === '0' ? [] : scan(master, next))];
   };
-  const ask = (): Reply => {
+  const ask = (level: string): Reply => {
     if (verb === 'FLUSHDB') t.aside(database).expect('OK', ['MSET', ...'aabbccdd']);
     const answers = (isSplit(t) ? runningNodes(t) : [t.line.entrance.node]).flatMap((id) => {
       const master = t.as(`all@${id}:cluster`);
       master.expect('OK', ['SELECT', `${database}`]);
       master.line.database = database;
+      master.expect('OK', ['CONSISTENCY', level]);
       return verb === 'SCAN' ? scan(master, '0') : (master.ask(verb === 'KEYS' ? [verb, '*'] : [verb]) ?? []);
     });
     if (verb === 'FLUSHDB') return t.aside(database).ask(['KEYS', '*']);
@@ -371,5 +372,6 @@ function askAllMasters(t: Talk): void {
         reply.length >= Math.sign(keys().length) &&
         reply.every((key) => keys().includes(key)),
     );
-  t.expectSoon(() => (verb === 'DBSIZE' ? keys().length : verb === 'RANDOMKEY' ? someKeys() : keys()), ask);
+  const expected = () => (verb === 'DBSIZE' ? keys().length : verb === 'RANDOMKEY' ? someKeys() : keys());
+  for (const level of ['STALE', 'LINEARIZABLE']) t.expectSoon(expected, () => ask(level));
 }
