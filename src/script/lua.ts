@@ -59,6 +59,7 @@ const NO_WEB_ASSEMBLY =
 
 /** The sandbox for the next script. A paused script keeps its own, so another one may be needed meanwhile. */
 let idle: Sandbox | null = null;
+let droppedBytes = 0;
 /** Cached, because V8 runs several full collections before it refuses a WebAssembly memory. */
 let webAssembly: 'untried' | 'works' | 'lacking' = 'WebAssembly' in globalThis ? 'untried' : 'lacking';
 /** The latest sources, newest first, each with the arrays that are known to hold it. */
@@ -94,6 +95,11 @@ function newSandbox(): Sandbox {
     }
   }
   throw new LuaError(NO_WEB_ASSEMBLY);
+}
+
+/** The memory of the last sandbox that was dropped. It stays in use until a garbage collection. */
+export function lastDroppedBytes(): number {
+  return droppedBytes;
 }
 
 /** Runs a script to its end. Errors thrown by `call` propagate. */
@@ -150,6 +156,7 @@ class Attempt {
       ending = { end: 'failed', result: failureOf(error), steps: this.#script?.budget.steps ?? 0 };
     } finally {
       if (sandbox?.hasGrown === false) idle = sandbox;
+      else droppedBytes = sandbox?.memoryBytes ?? 0;
     }
     if (slicing !== null) yield sandbox?.budget.pause() ?? 0;
     return ending;

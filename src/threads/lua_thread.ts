@@ -2,7 +2,7 @@
 import { getHeapStatistics } from 'node:v8';
 import { parentPort } from 'node:worker_threads';
 import { assert } from '../base/assert.ts';
-import { runLua } from '../script/lua.ts';
+import { lastDroppedBytes, runLua } from '../script/lua.ts';
 import {
   type ChannelEnd,
   type JobMessage,
@@ -28,7 +28,8 @@ function runJob(channel: ChannelEnd): void {
     sendMessage(channel, { type: 'call', purpose, items: call.map(wordOf) });
     return receiveMessage(channel);
   });
-  const externalBytes = getHeapStatistics().external_memory;
+  // Node 26 leaves WebAssembly's memory out of this statistic.
+  const externalBytes = Math.max(getHeapStatistics().external_memory, lastDroppedBytes());
   sendMessage(channel, { type: 'end', end, steps, externalBytes, items: [result] });
 }
 

@@ -105,6 +105,10 @@ export class Sandbox {
     return this.#machine.hasGrown;
   }
 
+  get memoryBytes(): number {
+    return this.#machine.bytes.length;
+  }
+
   /** Charges the same whether or not the script is cached. Returns Lua's message if it does not compile. */
   compile(source: string): Compiled | string {
     const known = cache.get(source);
