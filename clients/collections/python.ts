@@ -57,7 +57,8 @@ function signatureOf({ name, parameters }: Call, options: readonly string[]): st
     (one) => `${VARIADIC.includes(one.type) ? '*' : ''}${snake(one.name)}: ${ARGUMENTS[one.type]}`,
   );
   const star = options.length === 0 || own.at(-1)?.startsWith('*') ? [] : ['*'];
-  return `${snake(name)}(${['self', ...own, ...star, ...options].join(', ')})`;
+  const generic = own.some((one) => one.includes('Mapping[D')) ? '[D: Data]' : '';
+  return `${snake(name)}${generic}(${['self', ...own, ...star, ...options].join(', ')})`;
 }
 
 function method(call: Call, options: readonly string[]): string {
@@ -124,14 +125,11 @@ export function asynchronous(): string {
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from typing import TypeVar
 
 from . import _replies as replies
 from ._collection_key import CollectionKey, KeyInTransaction
 from ._replies import Page, Scored, StreamEntry
 from ._values import Consistency, Data, Duration
-
-D = TypeVar("D", bound=Data)
 
 
 ${[...classes, ofBucket, ofTransaction].join('\n\n')}`;

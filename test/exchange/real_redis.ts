@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { onTestFinished } from 'vitest';
+import { onTestFinished, vi } from 'vitest';
 import type { ClientReply } from '../../src/client/reply_reader.ts';
 import type { Words } from '../../src/protocol/kind_exchange.ts';
 import { BucketLink } from '../../src/tools/exchange/bucket_link.ts';
@@ -130,7 +130,8 @@ export class RealRedis {
   }
 
   async save(): Promise<{ path: string; bytes: Buffer }> {
-    await this.text('SAVE');
+    // Redis refuses while it is still saving for a replica.
+    await vi.waitFor(() => this.text('SAVE'), { timeout: 10_000 });
     const path = join(this.directory, 'dump.rdb');
     return { path, bytes: readFileSync(path) };
   }

@@ -1,7 +1,9 @@
 /** Creates a certificate authority for one test and issues loopback certificates, in a temporary directory. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { generate } from 'selfsigned';
 
 const KIND = { keyType: 'ec', algorithm: 'sha256' } as const;
@@ -64,6 +66,19 @@ export async function makeAuthority(traits: Traits = {}) {
     issue,
     intermediate: async (more: Traits = {}) =>
       (await issue('intermediate', { extensions: AUTHORITY_EXTENSIONS, ...more })).tls,
+    remove: () => rmSync(directory, { recursive: true, force: true }),
+  };
+}
+
+/** Those of `deploy/certificates.sh`, which needs OpenSSL. Python requires key identifiers, and `selfsigned` writes none. */
+export function makeDeployedCertificates() {
+  const directory = mkdtempSync(join(tmpdir(), 'envelopedb-tls-'));
+  execFileSync('sh', [fileURLToPath(new URL('../../deploy/certificates.sh', import.meta.url)), directory]);
+  const [caFile, cert, key] = ['ca.crt', 'node.crt', 'node.key'].map((name) => join(directory, name));
+  return {
+    ca: readFileSync(caFile, 'utf8'),
+    caFile,
+    flags: ['--tls-cert', cert, '--tls-key', key, '--tls-ca', caFile],
     remove: () => rmSync(directory, { recursive: true, force: true }),
   };
 }

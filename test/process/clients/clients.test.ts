@@ -1,6 +1,6 @@
 /** Redis' clients, unmodified, against three real nodes. All talk to the leader or a proxy, and the leader is killed in the middle. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { makeAuthority } from '../certificates.ts';
+import { makeDeployedCertificates } from '../certificates.ts';
 import { ProcessCluster } from '../cluster.ts';
 import { ProxyProcess } from '../proxy_process.ts';
 import { NODE_CLIENTS } from './node_clients.mjs';
@@ -40,13 +40,13 @@ describe.each(MODES)('%s', (mode) => {
   };
 
   beforeAll(async () => {
-    const { ca, caFile, issue, remove } = await makeAuthority();
+    const { ca, caFile, flags, remove } = makeDeployedCertificates();
     const isSecure = mode === 'TLS and a password';
     // Cluster clients need the cluster ports of a split cluster.
     cluster =
       mode === 'four shards'
         ? await ProcessCluster.startWithClusterPorts()
-        : await ProcessCluster.start(isSecure ? (await issue()).flags : []);
+        : await ProcessCluster.start(isSecure ? flags : []);
     endings.push(remove, () => cluster.stop());
     if (isSecure) cluster.access = { tls: { ca } };
     await cluster.allAnswer();

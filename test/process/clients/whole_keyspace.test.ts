@@ -5,7 +5,7 @@ import { createClientPool } from 'redis';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { startBalancer } from '../../jobs/balancer.ts';
 import { IS_LONG } from '../../long.ts';
-import { makeAuthority } from '../certificates.ts';
+import { makeDeployedCertificates } from '../certificates.ts';
 import { ProcessCluster } from '../cluster.ts';
 import { NODE_COUNTERS } from './node_clients.mjs';
 import { buildOtherCounters, OTHER_COUNTERS } from './other_clients.mjs';
@@ -26,11 +26,8 @@ describe.each(['plain', ...(IS_LONG ? ['TLS and a password'] : [])])('%s', (mode
   let target: object;
 
   beforeAll(async () => {
-    const { ca, caFile, issue, remove } = await makeAuthority();
-    cluster = await ProcessCluster.startWithClusterPorts([
-      ...STEADY,
-      ...(isSecure ? (await issue()).flags : []),
-    ]);
+    const { ca, caFile, flags, remove } = makeDeployedCertificates();
+    cluster = await ProcessCluster.startWithClusterPorts([...STEADY, ...(isSecure ? flags : [])]);
     endings.push(remove, () => cluster.stop());
     if (isSecure) cluster.access = { tls: { ca } };
     await cluster.leader();
