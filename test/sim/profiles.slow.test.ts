@@ -31,11 +31,7 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
   ],
   drivers: ["a driver's wait gets an element", "a driver's subscription has a gap"],
   'driver-shards': ['a shard is forked from its parent', 'a request waits for a lock'],
-  collections: [
-    'a member tree has three levels',
-    'a blocked client has waited through the storm',
-    'a stale read waits for what it must see',
-  ],
+  collections: ['a member tree has three levels', 'a stale read waits for what it must see'],
   'collection-shards': ['a tick deletes keys of another shard', 'a request waits for a lock'],
 };
 const SEEDS_MAX = 80;

@@ -59,7 +59,7 @@ export class Leftovers {
     const { state, obstacles } = this.#harness;
     // A node keeps a long answer until it lapses, if the message that names or closes it was lost between nodes.
     // That takes minutes, which would cost more than twenty runs.
-    const mayLapse = obstacles.haveHitNodes || state.world.crashes > 0;
+    const mayLapse = obstacles.mayHaveLostMessages || state.world.crashes > 0;
     this.#await(RECOVERY_MS, ({ node }) => countsOf(node && heldBy(node, mayLapse ? answersOf(node) : 0)));
   }
 

@@ -32,6 +32,8 @@ interface Clients {
 }
 
 export class Obstacles {
+  /** A message between nodes may have been lost. A caller's blocked link may hold up nodes, but loses none. */
+  mayHaveLostMessages = false;
   readonly #harness: Clients;
   readonly #state: RunState;
   readonly #lastAtUs = new Map<Place, number>();
@@ -55,12 +57,10 @@ export class Obstacles {
     if (this.#areNodesHindered()) this.#note('nodes');
     for (const { client, channels } of world.network.links) {
       if (client.isClosed || channels.every(({ isFree }) => isFree)) continue;
+      if (client.localHost.startsWith('node')) this.#note('nodes');
       // A long answer that is not read holds up those who wait for what it has pinned.
-      if (
-        client.localHost.startsWith('node') ||
-        world.machines.some(({ node }) => node?.internals.pieces.answers.size)
-      )
-        this.#note('nodes');
+      else if (world.machines.some(({ node }) => node?.internals.pieces.answers.size))
+        this.#lastAtUs.set('nodes', this.#state.nowUs);
       else this.#note(client.localHost === CLIENTS_HOST ? client : 'engines');
     }
   }
@@ -90,6 +90,7 @@ export class Obstacles {
 
   #note(place: Place): void {
     this.#lastAtUs.set(place, this.#state.nowUs);
+    this.mayHaveLostMessages ||= place === 'nodes';
   }
 
   #areNodesHindered(): boolean {

@@ -15,7 +15,7 @@ export const NO_SOURCES: ScanSources = { ranges: [], isIntact: () => true, relea
 /** Each range costs a pass through the journal. More are checked as one, with the keys between them. */
 const RANGES_MAX = 4;
 
-/** The counts of FT.INFO need no instant, so a program that polls them holds up no writer of one shard. */
+/** The counts of FT.INFO need no instant, so they take the scans' lock only beside a transaction across shards. */
 export function sourcesOfSearch(reading: Reading, read: RequestOf<'search'>): ScanSources {
   const parsed = parsedIfValid(read);
   if (parsed === null || parsed.is === 'list' || parsed.is === 'explain') return NO_SOURCES;
