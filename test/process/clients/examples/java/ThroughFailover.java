@@ -26,6 +26,8 @@ public class ThroughFailover {
     count("redisson", redisson(sentinels, password));
   }
 
+  // Jedis 8 deprecates the pool, which most programs still use.
+  @SuppressWarnings("deprecation")
   private static LongSupplier jedis(List<String> sentinels, String password) {
     var pool = new JedisSentinelPool(MASTER, new LinkedHashSet<>(sentinels), password);
     return () -> {
