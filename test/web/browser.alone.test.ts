@@ -125,6 +125,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
     scratch = mkdtempSync(join(tmpdir(), 'envelopedb-console-'));
     if (canPreload)
       execFileSync('cc', [
+        '-std=c23',
         '-shared',
         '-fPIC',
         '-o',
@@ -188,7 +189,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
     expect(await region('Problems').textContent()).not.toContain('restorable');
     await cluster.run([['BACKUP', 'REPORT', '7200000']], 1);
     await open();
-    await see('Problems', /The newest restorable moment is 2h( \w+)? old/);
+    await see('Problems', /The newest restorable moment is 2h( [\w.]+)? old/);
     await look('stale-backup');
     await region('Problems').locator('li', { hasText: 'continuous backup' }).getByRole('link').click();
     await page.getByRole('heading', { name: 'A backup that falls behind' }).waitFor();
