@@ -105,6 +105,7 @@ export class WaitingCalls {
       (other) =>
         (this.#seen.get(other)?.firstUs ?? nowUs) + QUEUED_US < call.startUs &&
         !this.isDue(other) &&
+        !(this.#state.hasShortSessions && this.#harness.lineWith(other) === undefined) &&
         waitAlike(call, other),
     );
     if (earlier !== undefined) world.fail('waiting', `${call} has overtaken ${earlier}`);

@@ -36,6 +36,7 @@ export class DriverClient {
     });
     // Only the steps inject faults.
     this.#driver.isCalm = true;
+    harness.state.hasShortSessions ||= this.#driver.hasShortSession;
   }
 
   /** The result gives the oldest call that has no answer yet. */

@@ -102,6 +102,8 @@ export class RunState implements Audited {
     return this.faults > 0;
   }
 
+  /** A driver's session may expire while its pop waits. The pop is then repeated, and joins the line at the back. */
+  hasShortSessions = false;
   /** The flags of `notify-keyspace-events`. */
   get eventFlags(): string {
     return this.setup.events ?? '';

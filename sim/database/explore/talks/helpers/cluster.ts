@@ -33,9 +33,9 @@ export function shardsOf({ state }: Talk): LedShard[] {
   return sorted;
 }
 
-/** Undefined without shards. */
+/** Undefined without shards, or while the key's shard has no leader. */
 export function leaderOfKey(t: Talk, key: string): number | undefined {
-  return shardsOf(t).find(({ last }) => slotOfKey(key) <= last)?.leader;
+  return shardsOf(t).find(({ first, last }) => first <= slotOfKey(key) && slotOfKey(key) <= last)?.leader;
 }
 
 export function wallMsOf({ state }: Talk): number {

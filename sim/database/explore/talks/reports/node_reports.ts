@@ -157,19 +157,20 @@ function lastingRecords({ state }: Talk): Stored[] {
 function keyspace(t: Talk): void {
   const { way, node } = t.line.entrance;
   const countsOf = (database: number): string | undefined => {
+    const isShare = way === 'cluster' && t.state.world.machine(node).node?.internals.shards.map.isSplit;
     const own = lastingRecords(t).filter(
-      (stored) =>
-        stored.database === database && (way !== 'cluster' || (leaderOfKey(t, stored.key) ?? node) === node),
+      (stored) => stored.database === database && (!isShare || leaderOfKey(t, stored.key) === node),
     );
     return own.length === 0
       ? undefined
       : `keys=${own.length},expires=${own.filter(({ expiresAtMs }) => expiresAtMs).length},avg_ttl=0`;
   };
   const { timeline } = t.state.oracle;
-  const [{ records }, expected] = [timeline.latest, withFields({ db1: countsOf(1), db2: countsOf(2) })];
+  const [{ records }, db1, db2] = [timeline.latest, countsOf(1), countsOf(2)];
   const reply = t.ask();
-  // Another client's write may have taken effect meanwhile.
-  if (timeline.latest.records === records) t.compare(reply, expected);
+  // Another client's write may have taken effect meanwhile, or a shard may have changed its leader.
+  if (timeline.latest.records === records && db1 === countsOf(1) && db2 === countsOf(2))
+    t.compare(reply, withFields({ db1, db2 }));
 }
 
 function bigKeys(t: Talk): void {
