@@ -31,7 +31,7 @@ import {
   VALUE_BYTES_MAX,
 } from '../../../kv/requests/request.ts';
 import { errorResult, failure, hasReason, type Result } from '../../../kv/requests/result.ts';
-import { finishOf } from '../../../kv/shard/intents.ts';
+import { finishOf, finishOfAnswer } from '../../../kv/shard/intents.ts';
 import type { Once } from '../../../kv/shard/shard_sessions.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
 import type { NodeId } from '../../../raft/message.ts';
@@ -249,7 +249,10 @@ export class CrossShard {
       ...(once && { once }),
       ...(carried && { writes: carried, forgets: finished ?? [] }),
     });
-    if (isUnknown(decided)) return decided;
+    if (isUnknown(decided)) {
+      this.#calls.start(this.#resolve(txn, home, others));
+      return decided;
+    }
     const [flag, answer] = itemsOf(decided);
     const hasCommitted = flag?.type === 'flag' && flag.value;
     sometimes('a coordinator has the decision of the home');
@@ -264,6 +267,24 @@ export class CrossShard {
     );
     if (answer === undefined) return isError(decided) ? decided : AGAIN;
     return once === null ? (evaluated.result ?? answer) : answer;
+  }
+
+  /**
+   * Asks the home what became of a commit, and tells the other shards. They would ask only after the intent's patience, which
+   * takes seconds for a contended transaction, and hold up its own repeat meanwhile.
+   */
+  *#resolve(txn: string, home: Shard, others: readonly Shard[]): Task<void> {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + this.#electionTimeoutMs * 2 ** PATIENCE_DOUBLINGS_MAX;
+    while (others.length > 0 && !this.#calls.isStopped && clock.monotonicMs() < endMs) {
+      const answer = yield* call(home, { type: 'txn-inquire', txn, epoch: home.epoch });
+      const calls = others.flatMap((target) => {
+        const request = finishOfAnswer(txn, answer, target.first);
+        return request === null ? [] : { target, batch: [request] };
+      });
+      if (calls.length > 0 && (yield calls).every(([result]) => !isError(result))) return;
+      yield { pauseMs: this.#electionTimeoutMs >> 2 };
+    }
   }
 
   /** Locks the keys and executes the commands without effect. */
