@@ -185,7 +185,7 @@ export class CallExecutor implements QueueListener {
     this.#unconfirmed = [];
     this.#isConfirming = true;
     const what = calls.some(({ meaning }) => meaning.command.verb === 'fcall') ? 'functions' : 'users';
-    this.#conversation.confirm(what, (result) => {
+    const onConfirmed = (result: Result): void => {
       // Continue later, so that the calls do not re-enter the router or the replica.
       this.#parts.clock.later(() => {
         this.#isConfirming = false;
@@ -194,6 +194,11 @@ export class CallExecutor implements QueueListener {
           else this.#admit(call);
         this.wake();
       });
+    };
+    // Calls that have waited behind an earlier confirmation do not wait for a leader anew.
+    this.#conversation.confirm(what, onConfirmed, {
+      waitingSinceMs: calls[0].arrivedAtMs,
+      hasGivenUp: false,
     });
   }
 
