@@ -14,7 +14,7 @@ export function spaceOutCollections(): void {
 }
 
 /**
- * Node 24 and 26 also run a full collection for each 64 MB of new buffers, which is a fifth of the cost of large writes. A V8
+ * Node 24 and 26 also run full collections for new buffers alone. On Node 24 that is a fifth of the cost of large writes. A V8
  * that lacks the flag would print an error.
  */
 function letBuffersGrow(size: 'small' | 'fast'): void {
