@@ -31,12 +31,13 @@ const BUDGETS: Record<string, { leader: number[]; follower: number[] }> = {
   },
 };
 
-/** Those allocations hold on Node 20. The same code allocates more on Node 24, so it has its own budgets, by the same rule. */
+/** Those allocations hold on Node 20. The same code allocates more on Node 26, so it has its own budgets, by the same rule. */
 const LATER_ALLOCATIONS: Record<string, { leader: number; follower: number }> = {
-  SET: { leader: 35_500, follower: 18_700 },
+  SET: { leader: 35_500, follower: 14_000 },
   GET: { leader: 23_000, follower: 6750 },
-  'SET, pipeline of 16': { leader: 4200, follower: 1820 },
-  'SET and GET, pipeline of 16': { leader: 5450, follower: 1370 },
+  'SET, pipeline of 16': { leader: 3900, follower: 1800 },
+  'GET, pipeline of 16': { leader: 2920, follower: 385 },
+  'SET and GET, pipeline of 16': { leader: 5300, follower: 1210 },
 };
 if (!process.version.startsWith('v20.'))
   for (const [name, budgets] of Object.entries(LATER_ALLOCATIONS))
@@ -53,7 +54,7 @@ function excessesOf(row: CountedRow): string[] {
 }
 
 it.skipIf(!CAN_COUNT)('keeps each operation within its budgets', async () => {
-  const rows = await countOperations((row) => excessesOf(row).length === 0);
+  const rows = await countOperations();
   expect(rows.map(({ name }) => name)).toEqual(Object.keys(BUDGETS));
   expect(rows.flatMap(excessesOf)).toEqual([]);
 });

@@ -33,7 +33,10 @@ interface CountedWorkload {
 export const CAN_COUNT = existsSync('/proc/self/io');
 
 const HOOK = new URL('./counting_hook.mjs', import.meta.url);
-/** The lowest count is kept, since rare events such as the start of a thread can only add to a pass. */
+/**
+ * The lowest count is kept, since rare events such as the start of a thread can only add to a pass. No pass may be skipped:
+ * each also warms the compiler up for the next workload.
+ */
 const PASSES = 3;
 const WAIT_MS = 60_000;
 const SMALL = new DataSet({ keys: 1000, valueBytes: 100 });
@@ -54,11 +57,8 @@ export interface CountedRow {
   readonly follower: Counts;
 }
 
-/**
- * Returns the counts per operation of each workload, at the leader and at the busier follower.
- * @param isLowEnough Saves the further passes, which could only lower the counts.
- */
-export async function countOperations(isLowEnough = (_row: CountedRow) => false): Promise<CountedRow[]> {
+/** Returns the counts per operation of each workload, at the leader and at the busier follower. */
+export async function countOperations(): Promise<CountedRow[]> {
   // Timers and the scrubber work by the clock, not by the operation.
   const flags = ['--heartbeat-ms', '250', '--election-timeout-ms', '4000', '--scrub-bytes-per-second', '0'];
   const cluster = await ProcessCluster.prepare(flags);
@@ -75,20 +75,17 @@ export async function countOperations(isLowEnough = (_row: CountedRow) => false)
         withLoad([leader], 1, (load) => load.run((step) => (step < count ? script(step) : null)));
       await run(exchanges);
       const passes: Counts[][] = [];
-      const lowest = (): CountedRow => {
-        const [first, ...others] = ports.map((_port, at) =>
-          passes.map((counts) => counts[at]).reduce((a, b) => combine(a, b, Math.min)),
-        );
-        return { name, leader: first, follower: combine(others[0], others[1], Math.max) };
-      };
-      do {
+      while (passes.length < PASSES) {
         const before = await totals();
         const { operations } = await run(exchanges / 2);
         passes.push(
           (await totals()).map((after, at) => combine(after, before[at], (a, b) => (a - b) / operations)),
         );
-      } while (passes.length < PASSES && !isLowEnough(lowest()));
-      rows.push(lowest());
+      }
+      const [first, ...others] = ports.map((_port, at) =>
+        passes.map((counts) => counts[at]).reduce((a, b) => combine(a, b, Math.min)),
+      );
+      rows.push({ name, leader: first, follower: combine(others[0], others[1], Math.max) });
     }
     return rows;
   } finally {
