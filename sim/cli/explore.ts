@@ -23,7 +23,7 @@ import {
   reachOf,
   worthsOf,
 } from '../database/explore/search/reach.ts';
-import { HuntThread, ThreadFailure } from '../database/mutants/hunt_thread.ts';
+import { HANG_MS, HuntThread, ThreadFailure } from '../database/mutants/hunt_thread.ts';
 import { expectWritable, readBytes, readInput, UsageError } from './arguments.ts';
 import { commandLine, countOption, jobsOption } from './command_line.ts';
 import { bundle } from './compile.ts';
@@ -32,6 +32,8 @@ import { ProgressLine } from './progress_line.ts';
 
 const WORKER = `${SCENES_FOLDER}/workers/explore.ts`;
 const GATE_PERCENT = 85;
+/** The dearest scenarios, such as the longest value in tiny chunks, take about `HANG_MS` while their branches are counted. */
+const CONFIRMED_HANG_MS = 10 * HANG_MS;
 const SAVE_EVERY_MS = 60_000;
 /** Thousands of function calls. It bounds the time of a replay. */
 const CORPUS_COST_MAX = 400_000;
@@ -224,10 +226,10 @@ ${runs} scenarios: ${runs - this.failures.count} held, ${this.failures.count} fa
     return Promise.all(this.#threads.map((_thread, at) => work((order) => this.#play(at, order))));
   }
 
-  /** A thread that hangs cannot tell its steps. So its order runs again, and saves each step before it takes it. */
+  /** A thread that seems to hang may only be slow, and cannot tell its steps. So its order runs again with more time, and saves each step. */
   async #play(at: number, order: ExploreOrder): Promise<Explored> {
     try {
-      return await this.#threads[at].run(order);
+      return await this.#threads[at].run(order, order.stepsFile === undefined ? HANG_MS : CONFIRMED_HANG_MS);
     } catch (error) {
       if (!(error instanceof ThreadFailure)) throw error;
       this.#threads[at] = new HuntThread(this.#program);

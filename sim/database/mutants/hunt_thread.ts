@@ -5,7 +5,7 @@ import { THREAD_OPTIONS } from '../../cli/compile.ts';
 import type { HuntAnswer, HuntOrder } from './hunt_worker.ts';
 
 /** A part of a seed normally takes less than a second of processor time. After this much it counts as hung. */
-const HANG_MS = 30_000;
+export const HANG_MS = 30_000;
 const USUAL_STORM_MS = 20_000;
 /** A planted bug may also exhaust the memory. */
 export const MEMORY_BYTES_MAX = 4 * 2 ** 30;
@@ -39,11 +39,14 @@ export class HuntThread<Order = HuntOrder, Answer = HuntAnswer> {
   }
 
   /** @throws ThreadFailure */
-  run(order: Order & Partial<Pick<HuntOrder, 'seed' | 'stormMs' | 'shrinkSeconds'>>): Promise<Answer> {
+  run(
+    order: Order & Partial<Pick<HuntOrder, 'seed' | 'stormMs' | 'shrinkSeconds'>>,
+    hangMs = HANG_MS,
+  ): Promise<Answer> {
     let [lookedAtMs, runsMs] = [processorMs(), 0];
     busyThreads++;
     const patienceMs =
-      HANG_MS * Math.max(1, (order.stormMs ?? 0) / USUAL_STORM_MS) + (order.shrinkSeconds ?? 0) * 1000;
+      hangMs * Math.max(1, (order.stormMs ?? 0) / USUAL_STORM_MS) + (order.shrinkSeconds ?? 0) * 1000;
     return new Promise((resolve, reject) => {
       const look = setInterval(() => {
         runsMs += (processorMs() - lookedAtMs) / busyThreads;
