@@ -55,11 +55,8 @@ export function verifyBlock(block: Uint8Array, place: BlockPlace): void {
   }
 }
 
-/** A record's offset and full key. */
-interface GroupRecord {
-  readonly start: number;
-  readonly key: Uint8Array;
-}
+/** The numbers that `BlockReader` notes for each record of a group. */
+const [START, SHARED, SUFFIX_START, GROUP_FIELDS] = [0, 1, 2, 3];
 
 /** Positioned on one record of a block while `isValid` is true. */
 export class BlockReader {
@@ -82,9 +79,11 @@ export class BlockReader {
   #valueView: Uint8Array | null = null;
   /** Offset of the next record. */
   #next = 0;
-  /** For reverse iteration: the records between the last restart point and `#groupEnd`, in order. */
-  readonly #group: GroupRecord[] = [];
-  #groupEnd = -1;
+  /** How many bytes the current key shares with the one before it. */
+  #shared = 0;
+  /** For reverse iteration: the records from a restart point on, and the place among them of the one that `previous` went to last. */
+  readonly #group: number[] = [];
+  #groupAt = 0;
   isValid = false;
   sequence: Index = 0;
   kind: RecordKind = RecordKind.Put;
@@ -176,19 +175,13 @@ export class BlockReader {
     const end = this.#start;
     this.isValid = false;
     if (end === 0) return;
-    if (this.#groupEnd !== end || this.#group.length === 0) this.#gatherGroup(end);
-    const record = this.#group.pop();
-    if (record === undefined) return;
-    // The record's shared prefix is also a prefix of its own full key.
-    this.#setWholeKey(record.key);
-    this.#next = record.start;
-    this.#advance();
-    this.#groupEnd = record.start;
+    if (this.#groupAt > 0 && this.#group[this.#groupAt + START] === end) this.#stepBack();
+    else this.#enterGroup(end);
     this.#check();
   }
 
-  /** Collects the records from the last restart point before `end` up to `end`. */
-  #gatherGroup(end: number): void {
+  /** Moves to the record before `end`, and notes those from its restart point on. */
+  #enterGroup(end: number): void {
     let low = 0;
     let high = this.#restarts - 1;
     while (low < high) {
@@ -196,18 +189,40 @@ export class BlockReader {
       if (this.#restartAt(middle) < end) low = middle;
       else high = middle - 1;
     }
-    this.#group.length = 0;
+    const group = this.#group;
     this.#goTo(this.#restartAt(low));
-    while (this.isValid && this.#start < end) {
-      this.#group.push({ start: this.#start, key: this.key.slice() });
+    for (this.#groupAt = 0; this.isValid; this.#groupAt += GROUP_FIELDS) {
+      group[this.#groupAt + START] = this.#start;
+      group[this.#groupAt + SHARED] = this.#shared;
+      group[this.#groupAt + SUFFIX_START] = this.#crcAt + 4;
+      if (this.#next >= end) return;
       this.#advance();
     }
   }
 
-  #setWholeKey(key: Uint8Array): void {
-    if (key.length > this.#keyBytes.length) this.#growKey(key.length, 0);
-    this.#keyBytes.set(key);
-    this.#keyLength = key.length;
+  /**
+   * Moves to the group's previous record. Its key begins with what the current one shares, and ends with its own suffix. The bytes in
+   * between come from the suffixes of earlier records.
+   */
+  #stepBack(): void {
+    const group = this.#group;
+    const block = this.#block;
+    const key = this.#keyBytes;
+    const known = this.#shared;
+    this.#groupAt -= GROUP_FIELDS;
+    this.#keyLength = group[this.#groupAt + SHARED];
+    for (
+      let at = this.#groupAt - GROUP_FIELDS, missing = this.#keyLength;
+      missing > known;
+      at -= GROUP_FIELDS
+    ) {
+      const shared = group[at + SHARED];
+      const source = group[at + SUFFIX_START] - shared;
+      for (const first = Math.max(shared, known); missing > first; missing--)
+        key[missing - 1] = block[source + missing - 1];
+    }
+    this.#next = group[this.#groupAt + START];
+    this.#advance();
   }
 
   /** Compares the current key with `key`. Avoids `compareBytes`, because creating a view costs more than comparing. */
@@ -281,6 +296,7 @@ export class BlockReader {
       this.#corrupt(`unknown kind of record ${kind}`, start);
     }
     this.#setKey(shared, crcAt + 4, rest);
+    this.#shared = shared;
     this.sequence = sequence;
     this.kind = kind;
     this.#crcAt = crcAt;

@@ -457,6 +457,17 @@ export class Memtable implements NodeKeys {
     return this.#newestOf(this.#index.after);
   }
 
+  /** An estimate of how many keys are below `key`. It may be a fraction. */
+  rankOf(key: Uint8Array): number {
+    this.#locate(key);
+    return this.#index.share * this.#keys;
+  }
+
+  /** The inverse of `rankOf`. The memtable must have a key. */
+  keyOfRank(rank: number): Uint8Array {
+    return this.keyAt(this.#index.nodeAt(rank / this.#keys));
+  }
+
   /** Address of the next node. For 0, the address of the first node. */
   after(node: number): number {
     if (node === 0) return this.#newestOf(this.#words[HEAD + LINK]);

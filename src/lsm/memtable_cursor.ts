@@ -72,6 +72,10 @@ export class MemtableCursor implements TwoWayCursor {
     this.#skipLaterBackwards(this.#memtable.below(key));
   }
 
+  previous(): void {
+    this.seekBelow(this.key);
+  }
+
   #skipLater(from: number): void {
     let node = from;
     while (node >= this.#end) node = this.#memtable.after(node);

@@ -93,6 +93,21 @@ export class NodeIndex {
     return this.#at + 1 < this.#leafCount ? this.#nodes[this.#leaves[this.#at + 1] * LEAF_NODES] : 0;
   }
 
+  /** How far through the index the position lies, from 0 to 1. Each leaf counts alike, however full it is. */
+  get share(): number {
+    return (this.#at + this.#slot / Math.max(1, this.#counts[this.#leaves[this.#at]])) / this.#leafCount;
+  }
+
+  /** The node after the position with that `share`, or the last node. */
+  nodeAt(share: number): number {
+    const at = Math.min(Math.floor(share * this.#leafCount), this.#leafCount - 1);
+    const leaf = this.#leaves[at];
+    const count = this.#counts[leaf];
+    return this.#nodes[
+      leaf * LEAF_NODES + Math.min(Math.floor((share * this.#leafCount - at) * count), count - 1)
+    ];
+  }
+
   /** Inserts a node at the current position. Call `locate` again before using the position. */
   insert(abbrev: number, node: number): void {
     if (this.#counts[this.#leaves[this.#at]] === LEAF_NODES) this.#makeRoom();

@@ -45,4 +45,6 @@ export interface TwoWayCursor extends Cursor {
   seekToLast(): void;
   /** Moves to the newest version of the last key before `key`. Becomes invalid if there is none. */
   seekBelow(key: Uint8Array): void;
+  /** Like `seekBelow` of the current key, but cheaper. The cursor must be on that key's newest version. */
+  previous(): void;
 }

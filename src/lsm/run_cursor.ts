@@ -82,6 +82,11 @@ export class RunCursor implements TwoWayCursor {
     this.#skipExhaustedBackwards();
   }
 
+  previous(): void {
+    this.#cursor?.previous();
+    this.#skipExhaustedBackwards();
+  }
+
   /** Advances past exhausted tables, and past tables that hold only range tombstones. */
   #skipExhausted(): void {
     while (this.#cursor !== null && !this.#cursor.isValid) this.#open(this.#at + 1)?.seekToFirst();

@@ -5,6 +5,7 @@
  * is on the newest version of its last key before the iterator's position. The highest of these keys comes next, and the
  * newest source with a visible version of it decides.
  */
+import { assert } from '../base/assert.ts';
 import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import { slabBytes } from '../codec/slab.ts';
@@ -13,6 +14,7 @@ import type { DeadRun } from './dead_run.ts';
 import { boundsOf, higher, type IteratorRange, lower } from './iterator_range.ts';
 import { LargeValue, type ValueOrLarge, wholeOf } from './large_value.ts';
 import { MergeCursor } from './merge_cursor.ts';
+import { randomKey } from './random_key.ts';
 import { RecordKind, type TwoWayCursor } from './record.ts';
 import { type IteratorSources, readReferenced } from './store_reads.ts';
 import { keyAfter } from './table_format.ts';
@@ -60,6 +62,11 @@ export class StoreIterator {
   #keyLength = -1;
   /** The current value in reverse iteration, where the cursors have already moved on. */
   readonly #value = new ValuePlace();
+  /** In reverse iteration, each source's current key, or null at its end. Fetching a key costs more than comparing it. */
+  #reverseKeys: (Uint8Array | null)[] = [];
+  /** The first `#tieCount` are the sources that are on the highest of those keys, newest first. */
+  readonly #ties: number[] = [];
+  #tieCount = 0;
   #sequence: Index = 0;
   /** The current record is a reference to a large value. */
   #isReference = false;
@@ -198,6 +205,12 @@ export class StoreIterator {
     }
   }
 
+  /** See `random_key.ts`. It does not move the iterator. @throws CorruptionError, DiskError */
+  randomKey(random: number): Uint8Array | null {
+    assert(this.#low !== null && this.#end !== null, 'a key is drawn from a range with both bounds');
+    return randomKey(this.#sources, this.#low, this.#end, random);
+  }
+
   /** Releases the pinned tables. Idempotent. */
   close(): void {
     if (this.#state === 'closed') return;
@@ -252,7 +265,7 @@ export class StoreIterator {
       if (this.#effort >= effortMax) return 'more';
       this.records++;
       this.#remember(highest);
-      if (this.#decide(this.key())) return 'key';
+      if (this.#decide()) return 'key';
       this.#pass();
     }
     this.#dead?.endWith(this.key());
@@ -282,6 +295,7 @@ export class StoreIterator {
       else {
         for (const cursor of cursors.slice(olderFrom[at]))
           if (cursor.isValid && compareBytes(cursor.key, fragment.gte) >= 0) cursor.seekBelow(fragment.gte);
+        this.#noteReverseKeys();
       }
       return;
     }
@@ -292,25 +306,35 @@ export class StoreIterator {
     if (this.#state === 'on' && this.#dead?.isOpen) this.#dead.end(this.key());
   }
 
-  /** Reverse iteration: returns whether the key is live and saves its value. Moves all sources to before the key. */
-  #decide(key: Uint8Array): boolean {
+  /** Reverse iteration: returns whether the highest key is live and saves its value. Moves its sources to before that key. */
+  #decide(): boolean {
     const { cursors, visible } = this.#sources;
-    let decided = false;
+    let isDecided = false;
     let isLive = false;
-    for (const cursor of cursors) {
-      if (!cursor.isValid || compareBytes(cursor.key, key) !== 0) continue;
+    for (let tie = 0; tie < this.#tieCount; tie++) {
+      const at = this.#ties[tie];
+      const cursor = cursors[at];
+      const key = this.#reverseKeys[at] ?? EMPTY;
       this.#weigh(cursor, key);
-      while (!decided && cursor.isValid && compareBytes(cursor.key, key) === 0) {
-        if (cursor.sequence <= visible) {
-          decided = true;
-          isLive = this.#isLive(cursor, key);
-          cursor.placeValue(this.#value);
-          this.#sequence = cursor.sequence;
-        } else cursor.next();
+      const isOnNewest = isDecided || cursor.sequence <= visible;
+      if (!isDecided && (isOnNewest || this.#findVisible(cursor))) {
+        isDecided = true;
+        isLive = this.#isLive(cursor, isOnNewest ? key : cursor.key);
+        cursor.placeValue(this.#value);
+        this.#sequence = cursor.sequence;
       }
-      cursor.seekBelow(key);
+      if (isOnNewest) cursor.previous();
+      else cursor.seekBelow(this.key());
+      this.#reverseKeys[at] = cursor.isValid ? cursor.key : null;
     }
     return isLive;
+  }
+
+  /** Moves the cursor to the newest visible version of the current key. Returns false if it has none. */
+  #findVisible(cursor: TwoWayCursor): boolean {
+    for (; cursor.isValid && this.#isAt(cursor.key); cursor.next())
+      if (cursor.sequence <= this.#sources.visible) return true;
+    return false;
   }
 
   get #effort(): number {
@@ -324,12 +348,24 @@ export class StoreIterator {
     if (bytes > BYTES_PER_RECORD) this.bytes += bytes;
   }
 
+  /** Also notes the sources that are on that key. */
   #highest(): Uint8Array | null {
+    const keys = this.#reverseKeys;
     let highest: Uint8Array | null = null;
-    for (const cursor of this.#sources.cursors) {
-      if (cursor.isValid && (highest === null || compareBytes(cursor.key, highest) > 0)) highest = cursor.key;
+    for (let at = 0; at < keys.length; at++) {
+      const key = keys[at];
+      if (key === null) continue;
+      const order: number = highest === null ? 1 : compareBytes(key, highest);
+      if (order < 0) continue;
+      if (order > 0) this.#tieCount = 0;
+      this.#ties[this.#tieCount++] = at;
+      highest = key;
     }
     return highest;
+  }
+
+  #noteReverseKeys(): void {
+    this.#reverseKeys = this.#sources.cursors.map((cursor) => (cursor.isValid ? cursor.key : null));
   }
 
   #placeAt(low: Uint8Array): void {
@@ -338,11 +374,15 @@ export class StoreIterator {
 
   #placeBelow(end: Uint8Array | null): void {
     if (end !== null) this.#seekBelow(this.#dead?.begin(end) ?? end);
-    else for (const cursor of this.#sources.cursors) cursor.seekToLast();
+    else {
+      for (const cursor of this.#sources.cursors) cursor.seekToLast();
+      this.#noteReverseKeys();
+    }
   }
 
   #seekBelow(end: Uint8Array): void {
     for (const cursor of this.#sources.cursors) cursor.seekBelow(end);
+    this.#noteReverseKeys();
   }
 
   /** Decides on a key by its newest visible version, on which the cursor stands. */

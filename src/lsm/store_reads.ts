@@ -28,6 +28,7 @@ export interface IteratorSources {
   readonly olderFrom: readonly number[];
   /** Records above this sequence number are invisible. */
   readonly visible: Index;
+  readonly memtables: readonly Memtable[];
   readonly version: Version;
 }
 
@@ -184,5 +185,5 @@ export function iteratorSources(
     cursors.push(new RunCursor(tables, range.verify === true ? 'each' : 'none'));
     for (const { reader } of tables) addCover(reader.ranges);
   }
-  return { cursors, covers, olderFrom, visible, version };
+  return { cursors, covers, olderFrom, visible, memtables, version };
 }

@@ -84,22 +84,20 @@ export class TableCursor implements TwoWayCursor {
     this.#toNewest();
   }
 
-  /** Cheap if the cursor is already on some version of the key, as in reverse iteration. */
   seekBelow(key: Uint8Array): void {
     this.#isForward = false;
-    const reader = this.#reader;
-    if (reader?.isAt(key)) reader.previous();
-    else {
-      const block = this.#table.blockFor(key);
-      if (block === this.#table.blocks) {
-        this.seekToLast();
-        return;
-      }
-      this.#open(block).seekBelow(key);
+    const block = this.#table.blockFor(key);
+    if (block === this.#table.blocks) {
+      this.seekToLast();
+      return;
     }
+    this.#open(block).seekBelow(key);
     this.#leaveEmptyBlock();
-    // If the cursor was on an older version, skip the key's newer versions.
-    while (this.#reader?.isAt(key)) this.#previous();
+    this.#toNewest();
+  }
+
+  previous(): void {
+    this.#previousRecord();
     this.#toNewest();
   }
 
@@ -107,12 +105,12 @@ export class TableCursor implements TwoWayCursor {
   #toNewest(): void {
     if (this.#table.properties.superseded === 0 || !this.isValid) return;
     const key = this.key.slice();
-    while (this.#reader?.isAt(key)) this.#previous();
+    while (this.#reader?.isAt(key)) this.#previousRecord();
     if (!this.isValid) this.seekToFirst();
     else this.next();
   }
 
-  #previous(): void {
+  #previousRecord(): void {
     this.#reader?.previous();
     this.#leaveEmptyBlock();
   }

@@ -24,6 +24,7 @@ const NOTHING: KeyValueIterator = {
   value: () => expect.unreachable(),
   peek: () => new Uint8Array(0),
   seek: () => {},
+  randomKey: () => null,
   close: () => {},
 };
 const EMPTY_STORE = {

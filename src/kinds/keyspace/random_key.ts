@@ -1,52 +1,62 @@
 /**
- * RANDOMKEY without counting the keys. It splits the range at the first byte where its first and last key differ, and picks a
- * random half, until the rest fits into one page. Every key can be drawn, but not with equal probability.
+ * RANDOMKEY without counting the keys. The store names a random record (`lsm/random_key.ts`), which may be dead or hidden from the
+ * user. So the answer is a random number of live keys further on, going round at the bucket's end. That also evens out the store's
+ * estimates in a small bucket. Keys after many dead records are drawn more often than others.
  */
 
 import { fractions } from '../../base/fractions.ts';
 import { size } from '../../base/sizes.ts';
-import { commonPrefixLength } from '../../codec/bytes.ts';
-import type { LongRead } from '../../kv/requests/request.ts';
+import { Visibility } from '../../kv/reads/visibility.ts';
+import { keyInStoreKey, prefixRange } from '../../kv/records/key_space.ts';
+import type { StoreView } from '../../kv/records/key_value_store.ts';
+import { bytesOf, itemsOf } from '../../kv/requests/division.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 
-type Range = Extract<LongRead, { type: 'range' }>;
-
-const PAGE_KEYS = size('random-key-page-keys', 32, 2);
+const STEPS_MAX = size('random-key-page-keys', 16, 2);
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-/** Yields page requests, and is resumed with their results. */
-export function* drawKey({
-  seed,
-  ...read
-}: Extract<LongRead, { type: 'random-key' }>): Generator<Range, Result, Result> {
+/** Yields page requests, and is resumed with their results. @throws CorruptionError, DiskError */
+export function* drawKey(
+  store: StoreView,
+  { seed, ...read }: RequestOf<'random-key'>,
+): Generator<RequestOf<'range'>, Result, Result> {
   const random = fractions(seed);
-  const below = (bound: number): number => Math.floor(random() * bound);
-  let range: Range = {
+  const page = (from: Uint8Array, limit: number): RequestOf<'range'> => ({
     ...read,
     type: 'range',
-    from: EMPTY,
+    from,
     to: null,
     prefix: EMPTY,
-    limit: PAGE_KEYS.value,
+    limit,
     answer: 'keys',
     order: 'ascending',
-  };
-  // The last key drawn. It is the answer if all keys of the chosen half are deleted meanwhile.
-  let value: Uint8Array | null = null;
-  for (;;) {
-    const [next, ...keys] = valuesIn(yield range);
-    value = keys[below(keys.length)] ?? value;
-    const [first] = keys;
-    const [, last] = next === null ? [] : valuesIn(yield { ...range, limit: 1, order: 'descending' });
-    if (!first || !last) return { type: 'value', value };
-    const at = commonPrefixLength(first, last);
-    const middle = last.slice(0, at + 1);
-    middle[at] = Math.ceil(((first[at] ?? 0) + last[at]) / 2);
-    range = below(2) === 0 ? { ...range, to: middle } : { ...range, from: middle };
+  });
+  let steps = 1 + Math.floor(random() * STEPS_MAX.value);
+  let keys = keysIn(yield page(drawStart(store, read, random()), steps));
+  if (keys.length < steps) {
+    // This page may cover the whole bucket, so the answer is null only if the bucket was empty at one moment.
+    steps -= keys.length;
+    keys = keysIn(yield page(EMPTY, steps));
+  }
+  const key = keys[steps - 1] ?? keys[Math.floor(random() * keys.length)];
+  return { type: 'value', value: key === undefined ? null : bytesOf(key) };
+}
+
+function drawStart(
+  store: StoreView,
+  { bucket, visible }: Omit<RequestOf<'random-key'>, 'seed'>,
+  random: number,
+): Uint8Array {
+  const iterator = store.iterator(prefixRange(bucket, new Visibility(visible).narrow(EMPTY)));
+  try {
+    const key = iterator.randomKey(random);
+    return key === null ? EMPTY : keyInStoreKey(key);
+  } finally {
+    iterator.close();
   }
 }
 
-function valuesIn(result: Result): (Uint8Array | null)[] {
-  if (result.type === 'list') return result.items.flatMap(valuesIn);
-  return result.type === 'value' ? [result.value] : [];
+function keysIn(page: Result): readonly Result[] {
+  return itemsOf(itemsOf(page)[1]);
 }

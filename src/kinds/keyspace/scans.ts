@@ -138,7 +138,7 @@ export const SCANS = [
     is: 'key-scan',
     fields: { bucket: field.text, seed: field.number, visible: field.patterns, ...UNDER_LOCK },
     merge: mergeRandomKeys,
-    start: (scanning, read) => chainReads(drawKey(read), (page) => startPage(scanning, page)),
+    start: (scanning, read) => chainReads(drawKey(scanning.store, read), (page) => startPage(scanning, page)),
   }),
 ];
 

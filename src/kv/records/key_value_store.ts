@@ -71,5 +71,11 @@ export interface KeyValueIterator {
   peek(): AnyValue;
   /** The following `next` moves to the first key at or above `key`. */
   seek(key: Uint8Array): void;
+  /**
+   * The key of a random record in the range, dead or live, or null if the draw has missed. The range needs both bounds.
+   * Replicas draw different keys, so applying an entry must not use it.
+   * @param random In `[0, 1)`.
+   */
+  randomKey(random: number): Uint8Array | null;
   close(): void;
 }

@@ -69,6 +69,23 @@ export function itemBelow(tree: ChangeTree, key: Uint8Array | undefined): Change
   return found;
 }
 
+/** Any item in `[gte, lt)` may be drawn. It guesses the size of a subtree from its height. @param random In `[0, 1)`. */
+export function randomItem(
+  tree: ChangeTree,
+  gte: Uint8Array,
+  lt: Uint8Array | undefined,
+  random: number,
+): Change | null {
+  if (tree === null) return null;
+  const { left, item, right } = tree;
+  if (compareBytes(item.key, gte) < 0) return randomItem(right, gte, lt, random);
+  if (lt !== undefined && compareBytes(item.key, lt) >= 0) return randomItem(left, gte, lt, random);
+  const [before, after] = [2 ** heightOf(left) - 1, 2 ** heightOf(right) - 1];
+  const rank = random * (before + 1 + after);
+  if (rank < before) return randomItem(left, gte, lt, rank / before) ?? item;
+  return rank < before + 1 ? item : (randomItem(right, gte, lt, (rank - before - 1) / after) ?? item);
+}
+
 function heightOf(tree: ChangeTree): number {
   return tree === null ? 0 : tree.height;
 }

@@ -3,7 +3,7 @@
 import { compareBytes } from '../../codec/bytes.ts';
 import { type AnyValue, wholeOf } from '../../lsm/large_value.ts';
 import type { IteratorRange, KeyValueIterator } from '../records/key_value_store.ts';
-import { type Change, type ChangeTree, findIn, itemAbove, itemBelow } from './change_tree.ts';
+import { type Change, type ChangeTree, findIn, itemAbove, itemBelow, randomItem } from './change_tree.ts';
 import { type DeletedRanges, isHidden, rangeContaining } from './draft_ranges.ts';
 
 const FIRST_KEY = new Uint8Array(0);
@@ -91,6 +91,13 @@ export class DraftIterator implements KeyValueIterator {
     else if (lt !== undefined && compareBytes(key, lt) >= 0) next = itemBelow(changes, lt);
     else next = findIn(changes, key) ?? itemBelow(changes, key);
     this.#nextChange = this.#ifInRange(next);
+  }
+
+  /** Neither side knows its size, so the draft's changes get half of the draws if the base has a key too. */
+  randomKey(random: number): Uint8Array | null {
+    const share = (2 * random) % 1;
+    const own = randomItem(this.#changes, this.#gte, this.#lt, share)?.key ?? null;
+    return own !== null && random < 0.5 ? own : (this.#base.randomKey(share) ?? own);
   }
 
   close(): void {

@@ -51,6 +51,7 @@ const NO_RECORDS: Cells = {
     value: () => NO_BYTES,
     peek: () => NO_BYTES,
     seek() {},
+    randomKey: () => null,
     close() {},
   }),
 };
