@@ -2,6 +2,7 @@
 
 import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { copyRange, equalBytes } from '../../codec/bytes.ts';
+import { slabBytes } from '../../codec/slab.ts';
 import type { ScanContext } from '../../kv/operations/operation.ts';
 import { storeRange } from '../../kv/operations/scanned_keys.ts';
 import { GLOB_REST_BYTES_MAX, Glob, matchesAnything, splitGlob } from '../../kv/reads/glob.ts';
@@ -266,8 +267,7 @@ function parsePattern(match: Uint8Array, context: CommandContext): Pattern | Inv
 }
 
 /** For a short key, `slice` costs several times as much. */
-function copyOfRest(key: Uint8Array, start: number): Uint8Array {
-  const rest = new Uint8Array(key.length - start);
+function copyOfRest(key: Uint8Array, start: number, rest: Uint8Array = new Uint8Array(key.length - start)): Uint8Array {
   copyRange(rest, 0, key, start, key.length);
   return rest;
 }
@@ -336,9 +336,10 @@ class Page implements KeyCollector {
   }
 
   take(key: Uint8Array, found: StoredValue): 'more' | 'end' {
-    const name = copyOfRest(key, this.#prefixBytes);
+    const name = copyOfRest(key, this.#prefixBytes, slabBytes(key.length - this.#prefixBytes));
     if (this.#keys >= this.#read.limit || this.#bytes >= PAGE_BYTES) {
-      this.#next = this.#read.order === 'ascending' ? name : this.#last;
+      // A cursor keeps its key for long, and must not keep a slab.
+      this.#next = (this.#read.order === 'ascending' ? name : this.#last)?.slice() ?? null;
       return 'end';
     }
     this.#keys++;
