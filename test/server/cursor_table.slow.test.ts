@@ -8,13 +8,19 @@ describe('remembered cursors', () => {
     const table = new CursorTable(random);
     const key = new Uint8Array(9);
     const cursor = table.remember(key, 'ann');
-    expect(table.find(cursor, 'ann')).toBe(key);
+    expect(table.find(cursor, 'ann')).toEqual(key);
     expect(table.find(cursor + 1n, 'ann')).toBeNull();
     expect(table.remember(key, 'ann')).not.toBe(cursor);
     expect(table.find(cursor, 'bob')).toBeNull();
     const later = new CursorTable(random);
     later.remember(key, 'ann');
     expect(later.find(cursor, 'ann')).toBeNull();
+  });
+
+  it('keep no more memory than their keys', () => {
+    const table = new CursorTable(new SimRandom('cursors'));
+    const cursor = table.remember(new Uint8Array(1000).subarray(0, 9), 'ann');
+    expect(table.find(cursor, 'ann')?.buffer.byteLength).toBe(9);
   });
 
   it('outlast any number of pages of other scans, whose latest cursors can be retried', () => {

@@ -267,7 +267,11 @@ function parsePattern(match: Uint8Array, context: CommandContext): Pattern | Inv
 }
 
 /** For a short key, `slice` costs several times as much. */
-function copyOfRest(key: Uint8Array, start: number, rest: Uint8Array = new Uint8Array(key.length - start)): Uint8Array {
+function copyOfRest(
+  key: Uint8Array,
+  start: number,
+  rest: Uint8Array = new Uint8Array(key.length - start),
+): Uint8Array {
   copyRange(rest, 0, key, start, key.length);
   return rest;
 }
@@ -338,8 +342,7 @@ class Page implements KeyCollector {
   take(key: Uint8Array, found: StoredValue): 'more' | 'end' {
     const name = copyOfRest(key, this.#prefixBytes, slabBytes(key.length - this.#prefixBytes));
     if (this.#keys >= this.#read.limit || this.#bytes >= PAGE_BYTES) {
-      // A cursor keeps its key for long, and must not keep a slab.
-      this.#next = (this.#read.order === 'ascending' ? name : this.#last)?.slice() ?? null;
+      this.#next = this.#read.order === 'ascending' ? name : this.#last;
       return 'end';
     }
     this.#keys++;

@@ -130,8 +130,7 @@ export class CursorTable implements CursorMemory {
   learn(number: bigint, key: Uint8Array, user: string, share = ALL_SLOTS, held?: BlockPlace): void {
     // The rows are not idle while a client reads them at another node.
     if (held !== undefined) this.#rows?.piece(held, 0);
-    // Copy the key, since it may be a view that would keep a whole network frame alive.
-    if (this.get(number) === undefined) this.#add({ number, key: new Uint8Array(key), user, share, held });
+    if (this.get(number) === undefined) this.#add({ number, key, user, share, held });
   }
 
   get(number: bigint): Cursor | undefined {
@@ -173,7 +172,8 @@ export class CursorTable implements CursorMemory {
 
   #add(cursor: Cursor): void {
     const [unused, used] = [this.#unused, this.#used];
-    unused.set(cursor.number, cursor);
+    // The key may be a view that would keep a whole slab or network frame alive.
+    unused.set(cursor.number, { ...cursor, key: new Uint8Array(cursor.key) });
     this.#bytes += bytesOfCursor(cursor);
     while (this.#bytes > CURSOR_BYTES_MAX || unused.size + used.size > CURSORS_MAX) {
       const cursors = used.size * UNUSED_PER_USED >= unused.size ? used : unused;
