@@ -12,14 +12,13 @@ import type { Engine } from '../client/driver/engine/engine.ts';
 import type { Fields } from '../client/driver/engine/requests.ts';
 import { joinInSlab } from '../codec/slab.ts';
 import type { Clock } from '../io/clock.ts';
-import type { Connection, ConnectionHandler } from '../io/network.ts';
+import type { Connection } from '../io/network.ts';
 import type { Result } from '../kv/requests/result.ts';
 import { plainAnswer } from '../protocol/answer.ts';
 import { errorReply, type FailureCode, failureReply, type Reply } from '../protocol/reply.ts';
 import { styledReply } from '../protocol/styled_reply.ts';
-import { UNREAD_BYTES_MAX, WAITING_BYTES_MAX } from '../server/connection/back_pressure.ts';
 import { MEMORY_FULL } from '../server/connection/client_memory.ts';
-import { CommandLoop, type LoopedSession } from '../server/connection/command_loop.ts';
+import { ClientSession, WAITING_BYTES_MAX } from '../server/connection/client_session.ts';
 import { countError } from '../server/connection/command_statistics.ts';
 import { NO_AUTH } from '../server/connection/hello.ts';
 import { ALLOWANCE_BYTES } from '../server/connection/read_admission.ts';
@@ -41,15 +40,12 @@ const ARRAY = new Uint8Array([0x2a]);
 const SENT = new Uint8Array(0);
 const NO_MEMORY = failureReply('overloaded', MEMORY_FULL);
 
-export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner, OwnCommandsHost {
-  countedBytes = 0;
+export class ProxySession extends ClientSession implements PartOwner, OwnCommandsHost {
   readBytes = 0;
   lagging: PartOwner['lagging'] = null;
   readonly client: ProxyClient;
   readonly clock: Clock;
   readonly timeoutMs: number;
-  readonly #connection: Connection;
-  readonly #loop: CommandLoop;
   readonly #proxy: ProxyParts;
   readonly #input: CommandInput;
   readonly #own: OwnCommands;
@@ -71,27 +67,24 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
   #unblocked: Result | null = null;
   /** Null until a round has needed credit. */
   #releaseCredit: (() => void) | null = null;
-  #hasInputEnded = false;
-  #ending: 'no' | 'after-answers' | 'closed' = 'no';
-  /** The connection has released its buffers. */
-  #isDestroyed = false;
   #activeAtMs: number;
 
   constructor(connection: Connection, proxy: ProxyParts) {
-    this.#connection = connection;
+    super(connection, {
+      clock: proxy.options.clock,
+      memory: proxy.memory,
+      counts: proxy.counts,
+      turnBytes: TURN_BYTES,
+      waitingBytes: { value: WAITING_BYTES_MAX },
+      clientReads: 'after-sending',
+      onFailure: proxy.options.onFailure,
+    });
     this.#proxy = proxy;
     this.clock = proxy.options.clock;
     this.timeoutMs = proxy.timeoutMs;
     this.#activeAtMs = this.clock.monotonicMs();
     this.#input = new CommandInput(proxy.limits, proxy.commands);
     this.client = new ProxyClient(++proxy.counts.clients, connection, this.#input.parser, this.#activeAtMs);
-    this.#loop = new CommandLoop(this, this.client, {
-      clock: this.clock,
-      memory: proxy.memory,
-      turnBytes: TURN_BYTES,
-      waitingBytes: { value: WAITING_BYTES_MAX },
-      onFailure: proxy.options.onFailure,
-    });
     this.#own = new OwnCommands(this.client, proxy, this);
     this.#conversation = new ProxyConversation(this.client, proxy);
   }
@@ -109,27 +102,16 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
     return this.client.state;
   }
 
-  get isOpen(): boolean {
-    return this.#ending !== 'closed';
-  }
-
   get isBusy(): boolean {
     return this.#isBusy;
   }
 
-  get isBlocked(): boolean {
+  override get isBlocked(): boolean {
     return this.#isBusy && this.#part?.isBlocked === true;
   }
 
-  get heldBytes(): number {
-    if (this.#isDestroyed) return 0;
-    return (
-      this.#input.heldBytes +
-      this.#parsedBytes +
-      this.#pieceBytes +
-      (this.client.tracker?.bytes ?? 0) +
-      this.#connection.bufferedBytes
-    );
+  protected get ownBytes(): number {
+    return this.#input.heldBytes + this.#parsedBytes + this.#pieceBytes + (this.client.tracker?.bytes ?? 0);
   }
 
   get inputBytes(): number {
@@ -142,69 +124,35 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
     return this.#round.heldBytes + nextBytes + this.#conversation.heldBytes;
   }
 
-  wake(): void {
-    this.#loop.proceed();
+  protected isSilentSince(ms: number): boolean {
+    return !this.#isBusy && this.#activeAtMs < ms;
   }
 
-  isIdleSince(ms: number): boolean {
-    return !this.#isBusy && this.#activeAtMs < ms && !this.#proxy.memory.readers.isPaused(this);
-  }
-
-  evict(): void {
-    this.#isDestroyed = true;
-    this.#release();
-    this.#connection.destroy();
-  }
-
-  /** Takes no more commands, and closes the connection when the current round is answered. */
-  end(): void {
-    if (this.#ending !== 'no') return;
-    this.#ending = 'after-answers';
-    if (this.isBlocked) this.#part?.unblock();
-    this.clock.later(this.#loop.proceed);
-  }
-
-  unblock(answer: Result): boolean {
+  override unblock(answer: Result): boolean {
     if (!this.isBlocked || this.#unblocked !== null) return false;
     this.#unblocked = answer;
     this.#part?.unblock();
     return true;
   }
 
-  onData(bytes: Uint8Array): void {
-    if (this.#ending !== 'no') return;
-    this.#activeAtMs = this.client.heardAtMs = this.clock.monotonicMs();
-    this.#proxy.counts.bytesIn += bytes.length;
+  protected receive(bytes: Uint8Array): void {
+    this.#activeAtMs = this.client.heardAtMs;
     this.#input.push(bytes);
-    this.#loop.proceed();
   }
 
   onDrain(): void {
     this.#longReplyBytes = 0;
     this.#activeAtMs = this.clock.monotonicMs();
     this.#resumePart();
-    this.#loop.proceed();
-  }
-
-  /** The client may still read, so its commands are answered. But one that was killed looks the same, and must take no element. */
-  onEnd(): void {
-    this.#hasInputEnded = true;
-    if (this.isBlocked) this.#close();
-    else this.#loop.proceed();
-  }
-
-  onClose(): void {
-    this.#isDestroyed = true;
-    this.#release();
-    this.#proxy.onClosed(this.client);
+    this.proceed();
   }
 
   onMessage(push: Uint8Array): void {
-    if (this.#connection.bufferedBytes + push.length > UNREAD_MESSAGE_BYTES_MAX + this.#longReplyBytes) {
+    if (this.connection.bufferedBytes + push.length > UNREAD_MESSAGE_BYTES_MAX + this.#longReplyBytes) {
       this.#proxy.counts.closedSubscribers++;
       this.#proxy.options.logger.log('warn', 'subscriber-cut-off', {
         client: this.client.id,
-        remote: this.#connection.remote,
+        remote: this.connection.remote,
       });
       this.evict();
       return;
@@ -243,22 +191,22 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
 
   /** Sends the replies that are due, and lets the part go on if there is room for more. */
   #resumePart(): void {
-    if (!this.#isStalled || this.#ending === 'closed') return;
+    if (!this.#isStalled || !this.isOpen) return;
     this.#sendReplies(this.#round.takeAnswered());
-    this.#loop.applyBackPressure();
+    this.applyBackPressure();
     this.#proxy.memory.update(this);
-    if (!this.#isStalled || this.#connection.bufferedBytes >= UNREAD_BYTES_MAX) return;
+    if (!this.#isStalled || this.hasUnread) return;
     this.#isStalled = false;
     this.#part?.send();
   }
 
-  step(): boolean {
-    if (this.#ending === 'no') this.#collect();
+  protected step(): boolean {
+    if (this.isTaking) this.#collect();
     if (this.#round.units.length > 0) this.#execute();
-    else if (this.#next !== null && !(this.#next instanceof Unit) && this.#ending === 'no')
+    else if (this.#next !== null && !(this.#next instanceof Unit) && this.isTaking)
       this.#executeOwn(this.#next);
     else {
-      if (this.#hasInputEnded || this.#ending === 'after-answers') this.#close();
+      if (this.hasInputEnded || !this.isTaking) this.close();
       return false;
     }
     return true;
@@ -267,7 +215,7 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
   #collect(): void {
     const round = this.#round;
     this.#startedAtMs = this.#activeAtMs;
-    while (!round.isFull && this.#ending === 'no') {
+    while (!round.isFull && this.isTaking) {
       const next = this.#next ?? this.#read();
       this.#next = next;
       if (next === null || (!(next instanceof Unit) && this.#conversation.mustWait(next))) return;
@@ -282,15 +230,14 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
   }
 
   #read(): Parsed | null {
-    const parsed = this.#input.next(this.#hasInputEnded ? 'ended' : 'open');
+    const parsed = this.#input.next(this.hasInputEnded ? 'ended' : 'open');
     if (parsed !== null || this.#input.heldBytes <= ALLOWANCE_BYTES) return parsed;
     return this.#proxy.memory.readers.refuses(this) ? this.#input.refusePart() : null;
   }
 
   #take(parsed: Parsed): Unit | Reply {
     const { command, bytes } = parsed;
-    if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal))
-      this.#ending = 'after-answers';
+    if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal)) this.stopTaking();
     const { isQueueing, heldBytes } = this.#conversation;
     const keptBytes = bytes.length + (isQueueing && command.verb !== 'discard' ? heldBytes : 0);
     if (keptBytes > ALLOWANCE_BYTES && this.#proxy.memory.readers.refuses(this))
@@ -340,13 +287,13 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
 
   #sendPart(): void {
     this.#part?.send();
-    if (this.#hasInputEnded && this.isBlocked) this.#close();
+    if (this.hasInputEnded && this.isBlocked) this.close();
   }
 
   /** Executes a command that must wait for all earlier ones, or gets the login that the command needs. */
   #executeOwn(parsed: Parsed): void {
     const finish = (reply: Reply | Uint8Array | null): void => {
-      if (isUnavailable(reply) && this.#ending === 'no') this.#ending = 'after-answers';
+      if (isUnavailable(reply)) this.stopTaking();
       if (reply !== null) {
         this.#next = null;
         this.#round.addAnswered(this.#answered(parsed, reply));
@@ -374,7 +321,7 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
         : code === 'INVALID'
           ? errorReply(message)
           : why(code === 'OVERLOADED' ? 'overloaded' : 'unavailable');
-    if (mayHaveApplied || code !== 'INVALID') this.#ending = 'after-answers';
+    if (mayHaveApplied || code !== 'INVALID') this.stopTaking();
     for (const [at, unit] of units.entries()) {
       const isUnknown = mayHaveApplied && at < sent && (unit.mayWrite || unit.mayPublish);
       const reply = isUnknown ? why('unknown') : refusal;
@@ -394,13 +341,12 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
     this.#round = new Round();
     this.#part = null;
     this.#unblocked = null;
-    if (this.#ending === 'closed') return;
+    if (!this.isOpen) return;
     this.#sendReplies(units);
     this.client.tracker?.onAnswered();
-    // Continue later, so that the next round does not re-enter the engine.
     const hasWork =
-      this.#next !== null || !this.client.parser.isEmpty || this.#hasInputEnded || this.#ending !== 'no';
-    if (hasWork && !this.#loop.isRunning) this.clock.later(this.#loop.proceed);
+      this.#next !== null || !this.client.parser.isEmpty || this.hasInputEnded || !this.isTaking;
+    if (hasWork && !this.isRunning) this.proceedLater();
     else this.#proxy.memory.update(this);
   }
 
@@ -426,7 +372,7 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
   #write(parts: readonly Uint8Array[]): void {
     const bytes = joinInSlab(parts);
     this.#proxy.counts.bytesOut += bytes.length;
-    this.#connection.write(bytes);
+    this.connection.write(bytes);
   }
 
   #returnCredit(): void {
@@ -438,20 +384,22 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
     return styledReply(reply, this.client, 'unsafe');
   }
 
-  #close(): void {
-    if (this.#ending === 'closed') return;
-    this.#release();
-    this.#connection.close();
+  protected endWaits(): void {
+    if (!this.isBlocked) return;
+    if (this.hasInputEnded) this.close();
+    else this.#part?.unblock();
   }
 
-  #release(): void {
-    this.#ending = 'closed';
+  protected release(): void {
     this.#returnCredit();
-    this.#proxy.memory.readers.leave(this);
     this.#part?.cancel();
     this.#isStalled = false;
     this.#input.abandon();
     this.#own.close();
+  }
+
+  protected forget(): void {
+    this.#proxy.onClosed(this.client);
   }
 }
 

@@ -78,3 +78,14 @@ it("a node frees a long reply when the proxy's client is gone", () => {
   rig.network.resetConnections('client', 'proxy');
   expectNothingHeld(rig);
 });
+
+it('a proxy that stops answers the round of a client that is behind with reading', () => {
+  const rig = new ProxyRig();
+  const client = fill(rig.application());
+  client.raw.connection.pause();
+  client.send(...Array<string>(40).fill('GET value'), 'INCR n');
+  rig.run(1000);
+  rig.proxy.stop(() => {});
+  client.raw.connection.resume();
+  expect(named(Array.from({ length: 41 }, () => client.next()))).toEqual([...Array(40).fill('value'), 1]);
+});

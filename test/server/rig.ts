@@ -167,7 +167,7 @@ export class ServerRig {
 
 export class TestClient {
   readonly #rig: ServerRig;
-  readonly #connection: Connection;
+  readonly connection: Connection;
   #received: Uint8Array[] = [];
   /** The connection was accepted. */
   isOpened = false;
@@ -175,7 +175,7 @@ export class TestClient {
 
   constructor(rig: ServerRig, network: Network, address: { host: string; port: number }) {
     this.#rig = rig;
-    this.#connection = network.connect(address, {
+    this.connection = network.connect(address, {
       onOpen: () => {
         this.isOpened = true;
       },
@@ -192,7 +192,7 @@ export class TestClient {
   }
 
   send(bytes: string | Uint8Array): void {
-    this.#connection.write(typeof bytes === 'string' ? utf8(bytes) : bytes);
+    this.connection.write(typeof bytes === 'string' ? utf8(bytes) : bytes);
   }
 
   /** Sends, lets time pass, and returns the bytes received meanwhile. */
@@ -226,12 +226,12 @@ export class TestClient {
   }
 
   end(): void {
-    this.#connection.close();
+    this.connection.close();
   }
 
   /** Ends the client's output, and keeps reading. */
   endSending(): void {
-    assert(this.#connection instanceof Endpoint, 'the connection is simulated');
-    this.#connection.endSending();
+    assert(this.connection instanceof Endpoint, 'the connection is simulated');
+    this.connection.endSending();
   }
 }

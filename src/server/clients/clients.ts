@@ -3,7 +3,8 @@
 import { DEFAULT_USER } from '../../access/user.ts';
 import type { Connection } from '../../io/network.ts';
 import type { Shards } from '../cluster/shards.ts';
-import { ClientMemory, type MemoryHolder } from '../connection/client_memory.ts';
+import { ClientMemory } from '../connection/client_memory.ts';
+import type { ClientSession } from '../connection/client_session.ts';
 import { CommandStatistics } from '../connection/command_statistics.ts';
 import type { ParserState } from '../connection/connection_state.ts';
 import { CONNECTIONS_MAX, DEFAULT_TIMEOUTS } from '../options/node_options.ts';
@@ -11,13 +12,6 @@ import { clientRefusal, PROTECTED_MODE } from '../options/security.ts';
 import { ClientState, type KnownUsers } from './client_state.ts';
 import { ConnectionLimit } from './connection_limit.ts';
 import { SilentClients } from './silent_clients.ts';
-
-export interface ClientSession extends MemoryHolder {
-  /** Closes the connection after its pending replies. */
-  end(): void;
-  /** Writes between two replies, and returns the unread bytes. A driver's session cannot. */
-  push?(bytes: Uint8Array): number;
-}
 
 export interface ClientEvents {
   /** The node is closing the client's connection, which may take as long as its pending replies. */

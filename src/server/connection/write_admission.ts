@@ -1,6 +1,6 @@
 /**
  * Limits the bytes of writes in flight, for all clients of a node or a proxy together. A batch takes **credit** before it starts,
- * and returns it with its answer. Without credit it waits, and its connection soon stops reading (`command_loop.ts`).
+ * and returns it with its answer. Without credit it waits, and its connection soon stops reading (`client_session.ts`).
  *
  * So a burst neither overflows the link to a leader nor meets the leader's own limit, and a write that waits here cannot become
  * unknown. A leader admits what its peers forward in the same way, since each peer has credit of its own.

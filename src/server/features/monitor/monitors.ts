@@ -14,7 +14,7 @@ import type { Request } from '../../../kv/requests/request.ts';
 import type { ClientCommand, FoundCommand, ProtocolLimits, WordTap } from '../../../protocol/command.ts';
 import { codedReply, errorReply, OK, type Reply } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { ClientSession } from '../../clients/clients.ts';
+import type { ClientSession } from '../../connection/client_session.ts';
 import { monitorLine, quoteCommand, quoteOutline } from './monitor_line.ts';
 
 interface Monitor {

@@ -10,7 +10,7 @@ import { PendingMap } from '../../../base/pending_map.ts';
 import { size } from '../../../base/sizes.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
 import type { Clock } from '../../../io/clock.ts';
-import type { Connection, ConnectionHandler } from '../../../io/network.ts';
+import type { Connection } from '../../../io/network.ts';
 import { DEFAULT_BUCKET } from '../../../kv/requests/request.ts';
 import type { Commands, ProtocolLimits } from '../../../protocol/command.ts';
 import {
@@ -25,9 +25,9 @@ import { decodeRequest, encodeResponse } from '../../../wire/messages.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { Clients } from '../../clients/clients.ts';
 import type { Shards } from '../../cluster/shards.ts';
-import { BackPressure, UNREAD_BYTES_MAX, WAITING_BYTES_MAX } from '../../connection/back_pressure.ts';
-import { MEMORY_FULL, type MemoryHolder } from '../../connection/client_memory.ts';
-import { ALLOWANCE_BYTES, type Reader } from '../../connection/read_admission.ts';
+import { MEMORY_FULL } from '../../connection/client_memory.ts';
+import { ClientSession, UNREAD_BYTES_MAX, WAITING_BYTES_MAX } from '../../connection/client_session.ts';
+import { ALLOWANCE_BYTES } from '../../connection/read_admission.ts';
 import type { Dispatch } from '../../features/running_features.ts';
 import type { Users } from '../../features/users/users.ts';
 import { type Body, Call, errorBody } from '../calls/call.ts';
@@ -80,15 +80,13 @@ export interface DriverParts {
   readonly onFailure: (error: Error) => void;
 }
 
-export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, HubMember, StreamHost {
-  countedBytes = 0;
+export class DriverSession extends ClientSession implements HubMember, StreamHost {
+  readonly client: ClientState<DriverInput>;
   readonly translator: StreamHost['translator'];
   readonly progress: StreamHost['progress'];
   readonly locks: LockWaiters;
-  readonly #connection: Connection;
   readonly #parts: DriverParts;
   readonly #hub: DriverHub;
-  readonly #client: ClientState<DriverInput>;
   readonly #executor: CallExecutor;
   readonly #frames = new FrameReader();
   readonly #requestBytesMax: number;
@@ -106,13 +104,9 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
   #output: Uint8Array[] = [PREAMBLE];
   #outputBytes = 0;
   #wroteAtMs = 0;
-  /** `ending`: no more requests are read, and the connection closes when the calls are answered. */
-  #state: 'new' | 'greeting' | 'open' | 'ending' | 'closed' = 'new';
-  #hasInputEnded = false;
-  #isDestroyed = false;
-  readonly #backPressure: BackPressure;
-  /** The last turn left whole requests unread. */
-  #hasBacklog = false;
+  #greeting: 'awaited' | 'checking' | 'done' = 'awaited';
+  /** The requests read since the last `afterSteps`. */
+  #turnRequests = 0;
   #isTurnPlanned = false;
   #wantsMaps = false;
   /** Null unless the client is a proxy. */
@@ -121,9 +115,17 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
   #subscriptions: SubscriptionStreams | null = null;
 
   constructor(connection: Connection, parts: DriverParts, hub: DriverHub) {
-    const { limits, shards, clients } = parts;
+    const { clock, limits, shards, clients, onFailure } = parts;
+    super(connection, {
+      clock,
+      memory: clients.memory,
+      counts: clients.counts,
+      turnBytes: { value: CALL_BYTES_MAX },
+      waitingBytes: { value: WAITING_BYTES_MAX },
+      clientReads: 'always',
+      onFailure,
+    });
     const frames = this.#frames;
-    this.#connection = connection;
     this.#parts = parts;
     this.#hub = hub;
     this.translator = hub.translator;
@@ -137,90 +139,64 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
         return frames.unreadBytes;
       },
     };
-    this.#backPressure = new BackPressure(connection);
-    this.#client = clients.add<DriverInput>(connection, input, this);
-    this.#client.protocol = 3;
-    this.#client.review(parts.users);
-    this.#executor = parts.newExecutor(this.#client, this);
+    this.client = clients.add<DriverInput>(connection, input, this);
+    this.client.protocol = 3;
+    this.client.review(parts.users);
+    this.#executor = parts.newExecutor(this.client, this);
   }
 
   get isStranger(): boolean {
-    return this.#client.rights === null;
+    return this.client.rights === null;
   }
 
   get hasRoom(): boolean {
-    return this.#outputBytes + this.#connection.bufferedBytes < UNREAD_BYTES_MAX || this.#state === 'closed';
+    return this.#outputBytes + this.connection.bufferedBytes < UNREAD_BYTES_MAX || !this.isOpen;
   }
 
-  get heldBytes(): number {
-    if (this.#isDestroyed) return 0;
-    const output =
-      this.#outputBytes + this.#connection.bufferedBytes + (this.#relays?.pieces?.knownBytes ?? 0);
+  protected get ownBytes(): number {
+    const output = this.#outputBytes + (this.#relays?.pieces?.knownBytes ?? 0);
     const streams = this.#streamBytes + (this.#subscriptions?.heldBytes ?? 0);
     return this.#callBytes + this.#relayBytes + streams + this.#frames.unreadBytes + output;
   }
 
   get inputBytes(): number {
-    return this.#frames.unreadBytes + this.#longCallBytes + this.#relayBytes;
+    // Frames that it will not read yet must not take a permit.
+    const frameBytes = this.isTaking && this.#greeting === 'done' ? this.#frames.unreadBytes : 0;
+    return frameBytes + this.#longCallBytes + this.#relayBytes;
   }
 
   get isBusy(): boolean {
     return this.#longCallBytes > 0;
   }
 
-  isIdleSince(ms: number): boolean {
-    if (this.#parts.clients.memory.readers.isPaused(this)) return false;
-    return (this.#calls.size === 0 || !this.hasRoom) && this.#client.heardAtMs < ms;
+  protected override get isFull(): boolean {
+    if (!this.isTaking || this.#greeting === 'checking') return true;
+    const bytesMax = this.#parts.clients.memory.isFull ? ALLOWANCE_BYTES : CALL_BYTES_MAX;
+    return this.#calls.size >= CALLS_MAX.value || this.#callBytes >= bytesMax || !this.hasRoom;
   }
 
-  evict(): void {
-    this.#abandon();
-    this.#isDestroyed = true;
-    this.#connection.destroy();
-  }
-
-  /** Takes no more requests, and closes the connection when the calls in flight are answered. */
-  end(): void {
-    if (this.#state !== 'closed') this.#state = 'ending';
-    this.#endWaits();
+  protected isSilentSince(ms: number): boolean {
+    return (this.#calls.size === 0 || !this.hasRoom) && this.client.heardAtMs < ms;
   }
 
   /** Called at shutdown, after the routers have stopped. The driver repeats elsewhere what is left unanswered. */
   leave(): void {
-    this.#close();
+    this.close();
   }
 
-  onData(bytes: Uint8Array): void {
-    if (this.#state === 'ending' || this.#state === 'closed') return;
-    this.#client.heardAtMs = this.nowMs();
-    this.#parts.clients.counts.bytesIn += bytes.length;
+  protected receive(bytes: Uint8Array): void {
     this.#frames.push(bytes);
-    // Evict idle connections first, so that this client is refused only if memory is still full.
-    if (this.#parts.clients.memory.isFull) this.#parts.clients.memory.update(this);
-    this.#proceed();
   }
 
   onDrain(): void {
-    this.#client.heardAtMs = this.nowMs();
+    this.client.heardAtMs = this.nowMs();
     this.wake();
   }
 
-  onEnd(): void {
-    this.#hasInputEnded = true;
-    // The client's process may have ended, and must not be handed an element.
-    this.#endWaits();
-  }
-
-  onClose(): void {
-    this.#abandon();
-    this.#isDestroyed = true;
-    this.#parts.clients.remove(this.#client, this);
-  }
-
   onTick(nowMs: number, mapFrame: ((client: ClientState) => Uint8Array) | null): void {
-    if (mapFrame !== null && this.#wantsMaps && this.hasRoom) this.#queue(mapFrame(this.#client));
-    const isDeaf = this.#frames.unreadBytes > 0 || this.#state === 'ending';
-    if (isDeaf && nowMs >= this.#wroteAtMs + PONG_MS && this.#connection.bufferedBytes === 0)
+    if (mapFrame !== null && this.#wantsMaps && this.hasRoom) this.#queue(mapFrame(this.client));
+    const isDeaf = this.#frames.unreadBytes > 0 || !this.isTaking;
+    if (isDeaf && nowMs >= this.#wroteAtMs + PONG_MS && this.connection.bufferedBytes === 0)
       this.send(0, PONG);
   }
 
@@ -229,7 +205,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
   }
 
   /** Plans a turn. Results arrive inside the router or the replica, which the next requests must not re-enter. */
-  wake(): void {
+  override wake(): void {
     if (this.#isTurnPlanned) return;
     this.#isTurnPlanned = true;
     this.#parts.clock.later(this.#onTurn);
@@ -241,79 +217,49 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
   }
 
   send(id: number, body: Body): void {
-    if (this.#state !== 'closed') this.#queue(encodeResponse({ id, body }));
+    if (this.isOpen) this.#queue(encodeResponse({ id, body }));
   }
 
   onStreamEnd(stream: Stream): void {
     if (this.#streams.delete(stream.id)) this.#streamBytes -= stream.bytes + CALL_OVERHEAD_BYTES;
   }
 
-  #endWaits(): void {
+  protected endWaits(): void {
     for (const call of this.#calls.values()) if (call instanceof Relay) call.hurry();
     this.#executor.waits.close();
-    this.wake();
   }
 
   readonly #onTurn = (): void => {
     this.#isTurnPlanned = false;
     this.#flush();
-    this.#proceed();
+    this.proceed();
   };
 
-  #proceed(): void {
-    try {
-      this.#readRequests();
-      if (this.#streamReads.length > 0)
-        for (const call of this.#streamReads.splice(0)) this.#executor.submit(call);
-      this.#executor.pump();
-      this.#subscriptions?.pump();
-      if (this.#relays !== null && this.#outputBytes + this.#connection.bufferedBytes < PIECES_BYTES_MAX)
-        this.#relays.pieces?.pump();
-      const isDone = this.#state === 'ending' && (this.#calls.size === 0 || !this.hasRoom);
-      if (isDone) this.#close();
-      this.#applyBackPressure();
-      this.#parts.clients.memory.update(this);
-    } catch (error) {
-      this.#parts.onFailure(toError(error));
+  protected step(): boolean {
+    const bytesMax = this.#greeting === 'awaited' ? HELLO_BYTES_MAX : this.#requestBytesMax;
+    const frame = this.#frames.next(bytesMax);
+    if (frame instanceof Uint8Array) {
+      this.#onFrame(frame);
+      if (++this.#turnRequests === TURN_REQUESTS.value) this.yieldTurn();
+      return true;
     }
+    if (frame === 'too-long') this.#breakOff(`a frame is longer than ${bytesMax} bytes`);
+    else if (frame === 'bad-preamble') this.#breakOff('the first four bytes are not C1 45 44 0A');
+    else if (this.#frames.unreadBytes > ALLOWANCE_BYTES && this.#parts.clients.memory.readers.refuses(this))
+      this.#refuse(0, NO_MEMORY);
+    else if (this.hasInputEnded) this.stopTaking();
+    return false;
   }
 
-  #mayRead(): boolean {
-    if (this.#state !== 'open') return this.#state === 'new';
-    const { isFull, readers } = this.#parts.clients.memory;
-    const bytesMax = isFull ? ALLOWANCE_BYTES : CALL_BYTES_MAX;
-    return (
-      readers.admits(this) && this.#calls.size < CALLS_MAX.value && this.#callBytes < bytesMax && this.hasRoom
-    );
-  }
-
-  #applyBackPressure(): void {
-    if (this.#state === 'closed') return;
-    const mustWait = !this.#mayRead() || this.#hasBacklog;
-    const isFull = mustWait && this.#frames.unreadBytes > WAITING_BYTES_MAX;
-    this.#backPressure.set(isFull ? 'pause' : 'read');
-  }
-
-  #readRequests(): void {
-    this.#hasBacklog = false;
-    for (let count = 0; this.#mayRead(); count++) {
-      if (count === TURN_REQUESTS.value) {
-        this.#hasBacklog = true;
-        this.wake();
-        return;
-      }
-      const bytesMax = this.#state === 'new' ? HELLO_BYTES_MAX : this.#requestBytesMax;
-      const frame = this.#frames.next(bytesMax);
-      if (frame instanceof Uint8Array) this.#onFrame(frame);
-      else if (frame === 'too-long') this.#breakOff(`a frame is longer than ${bytesMax} bytes`);
-      else if (frame === 'bad-preamble') this.#breakOff('the first four bytes are not C1 45 44 0A');
-      else {
-        if (this.#frames.unreadBytes > ALLOWANCE_BYTES && this.#parts.clients.memory.readers.refuses(this))
-          this.#refuse(0, NO_MEMORY);
-        else if (this.#hasInputEnded) this.#state = 'ending';
-        return;
-      }
-    }
+  protected override afterSteps(): void {
+    this.#turnRequests = 0;
+    if (this.#streamReads.length > 0)
+      for (const call of this.#streamReads.splice(0)) this.#executor.submit(call);
+    this.#executor.pump();
+    this.#subscriptions?.pump();
+    if (this.#relays !== null && this.#outputBytes + this.connection.bufferedBytes < PIECES_BYTES_MAX)
+      this.#relays.pieces?.pump();
+    if (!this.isTaking && (this.#calls.size === 0 || !this.hasRoom)) this.close();
   }
 
   #onFrame(frame: Uint8Array): void {
@@ -334,7 +280,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
     }
     const { id, body } = request;
     if (id === 0) this.#breakOff('a request has the id 0');
-    else if ((this.#state === 'new') !== (body.case === 'hello'))
+    else if ((this.#greeting === 'awaited') !== (body.case === 'hello'))
       this.#breakOff('the first request, and only the first, must be a hello');
     else if (body.case === 'hello') this.#onHello(id, body.value);
     else if (body.case === 'credit') {
@@ -366,7 +312,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
       this.#onCallDone(terms, body);
     });
     this.#addCall(terms, relay);
-    if (this.#hasInputEnded) relay.hurry();
+    if (this.hasInputEnded) relay.hurry();
     relay.start();
     if (bytes > ALLOWANCE_BYTES && this.#calls.has(request.id)) heldBytes = relay.heldBytes;
     this.#relayBytes += heldBytes;
@@ -376,13 +322,13 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
     const { id, once, timeoutMs } = request;
     const plain =
       this.translator.translate(request) ??
-      sessionMeaning(request, this.#client, this.#parts.commands, this.#parts.shards.options.random);
+      sessionMeaning(request, this.client, this.#parts.commands, this.#parts.shards.options.random);
     if (plain === null) {
       this.#startStream(request, bytes);
       return;
     }
     const meaning = this.locks.inTurn(request, plain);
-    const arrivedAtMs = this.#client.heardAtMs;
+    const arrivedAtMs = this.client.heardAtMs;
     const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : arrivedAtMs + timeoutMs;
     const call = new Call({ id, once, arrivedAtMs, deadlineMs, bytes }, meaning, this.#onCallDone);
     this.#addCall(call, call);
@@ -408,7 +354,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
   #startStream(request: Request, bytes: number): void {
     const { id, body } = request;
     if (body.case === 'subscribe') {
-      this.#subscriptions ??= this.#parts.newSubscriptions(this.#client, this);
+      this.#subscriptions ??= this.#parts.newSubscriptions(this.client, this);
       this.#subscriptions.start(id, body.value);
       return;
     }
@@ -431,18 +377,18 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
   }
 
   #onHello(id: number, hello: Hello): void {
-    const client = this.#client;
-    this.#state = 'greeting';
+    const client = this.client;
+    this.#greeting = 'checking';
     client.isRelaying = hello.features.includes(Feature.Relay);
     client.review(this.#parts.users);
     greet(hello, client, this.#parts, (problem) => {
-      if (this.#state !== 'greeting') return;
+      if (!this.isTaking) return;
       if (problem !== null) {
         this.#refuse(id, problem);
         this.end();
         return;
       }
-      this.#state = 'open';
+      this.#greeting = 'done';
       this.#wantsMaps = hello.features.includes(Feature.ShardMap);
       const pieces = hello.features.includes(Feature.RelayPieces)
         ? new RelayPieces((to, body) => this.send(to, body))
@@ -465,7 +411,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
   #refuse(id: number, problem: Problem, request?: Request): void {
     this.#parts.clients.counts.errors++;
     this.send(id, errorBody({ ...refusal(problem), mayHaveApplied: request?.once?.repeated === true }));
-    if (id === 0) this.#close();
+    if (id === 0) this.close();
   }
 
   #breakOff(message: string): void {
@@ -479,27 +425,27 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, Reader, H
   }
 
   #flush(): void {
-    if (this.#outputBytes === 0 || this.#state === 'closed') return;
+    if (this.#outputBytes === 0 || !this.isOpen) return;
     this.#parts.clients.counts.bytesOut += this.#outputBytes;
-    this.#connection.write(joinInSlab(this.#output));
+    this.connection.write(joinInSlab(this.#output));
     this.#output = [];
     this.#outputBytes = 0;
     this.#wroteAtMs = this.nowMs();
   }
 
-  #close(): void {
-    if (this.#state === 'closed') return;
+  protected override close(): void {
     this.#flush();
-    this.#abandon();
-    this.#connection.close();
+    super.close();
+  }
+
+  protected forget(): void {
+    this.#parts.clients.remove(this.client, this);
   }
 
   /** Drops the input, the streams and the calls that have not started. */
-  #abandon(): void {
-    this.#state = 'closed';
+  protected release(): void {
     this.#frames.clear();
-    this.#parts.clients.memory.readers.leave(this);
-    this.#client.wait.onClosed();
+    this.client.wait.onClosed();
     this.#hub.leave(this);
     this.#relays?.stopListening();
     this.#subscriptions?.endAll();

@@ -1,11 +1,11 @@
 /**
- * One client connection: reads commands, executes them in order, and replies in order. The session controls order and flow;
+ * A node's session for text and RESP: reads commands, executes them in order, and replies in order. The session controls order and flow;
  * the parser and `styled_reply.ts` know the bytes, and `conversation.ts` knows what each command means.
  *
  * Commands execute in batches (`pending_batch.ts`). One batch is in flight at a time, and commands that arrive meanwhile form the
  * next one. So a client always reads its own earlier writes, and its writes take effect in the order sent.
  *
- * Memory is bounded by the size of a batch, by `command_loop.ts`, and across clients by `client_memory.ts`.
+ * Memory is bounded by the size of a batch, by `client_session.ts`, and across clients by `client_memory.ts`.
  */
 
 import type { Rights } from '../../../access/rights.ts';
@@ -13,7 +13,7 @@ import { sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { witness } from '../../../base/witness.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
-import type { Connection, ConnectionHandler } from '../../../io/network.ts';
+import type { Connection } from '../../../io/network.ts';
 import { isPoint, isWrite } from '../../../kv/operations/operation.ts';
 import { isUnavailable } from '../../../kv/operations/request_batch.ts';
 import { inPiecesIfLong } from '../../../kv/reads/long_answer.ts';
@@ -27,9 +27,8 @@ import type { RetryAdvice } from '../../../protocol/styled_reply.ts';
 import type { ClientState, Share } from '../../clients/client_state.ts';
 import { isFailure } from '../../clients/leader_wait.ts';
 import { isUnknown } from '../../cluster/routing/router_job.ts';
-import { WAITING_BYTES_MAX } from '../../connection/back_pressure.ts';
+import { ClientSession, WAITING_BYTES_MAX } from '../../connection/client_session.ts';
 import { bytesOfCommand, type CommandClass, isBlocking } from '../../connection/command_class.ts';
-import { CommandLoop, type LoopedSession } from '../../connection/command_loop.ts';
 import { ALLOWANCE_BYTES } from '../../connection/read_admission.ts';
 import type { Waits } from '../../features/blocking/index.ts';
 import type { Users } from '../../features/users/users.ts';
@@ -62,12 +61,9 @@ export interface SessionParts extends ResponderParts, SenderParts {
   readonly onFailure: (error: Error) => void;
 }
 
-export class Session implements ConnectionHandler, LoopedSession {
-  countedBytes = 0;
-  readonly #connection: Connection;
-  readonly #loop: CommandLoop;
+export class Session extends ClientSession {
+  readonly client: ClientState<ClientParser>;
   readonly #parts: SessionParts;
-  readonly #client: ClientState<ClientParser>;
   readonly #conversation: Conversation;
   readonly #reader: CommandReader;
   readonly #responder: Responder;
@@ -81,196 +77,148 @@ export class Session implements ConnectionHandler, LoopedSession {
   /** The result of fetching the users from the leader, if this batch required that. */
   #confirmation: Result | null = null;
   #inFlight: 'nothing' | 'request' | 'task' = 'nothing';
-  #ending: 'no' | 'after-answers' | 'closed' = 'no';
-  /** The connection has released its buffers. */
-  #isDestroyed = false;
   #drainedAtMs = 0;
   /** The earliest time at which the current batch could have started. Derived from other times, to save a clock read. */
   #startedAtMs = 0;
   #answeredAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(connection: Connection, parts: SessionParts, share: Share | null = null) {
-    this.#connection = connection;
-    this.#parts = parts;
     const { clock, clients, limits, commands, onFailure } = parts;
+    super(connection, {
+      clock,
+      memory: clients.memory,
+      counts: clients.counts,
+      turnBytes: TURN_BYTES,
+      waitingBytes: WAITING_BYTES,
+      clientReads: 'after-sending',
+      onFailure,
+    });
+    this.#parts = parts;
     const client = clients.add(connection, new ClientParser(limits, commands), this);
     client.share = share;
     client.review(parts.users);
-    this.#client = client;
-    this.#loop = new CommandLoop(this, client, {
-      clock,
-      memory: clients.memory,
-      turnBytes: TURN_BYTES,
-      waitingBytes: WAITING_BYTES,
-      onFailure,
-    });
+    this.client = client;
     this.#conversation = parts.openConversation(client);
     this.#reader = new CommandReader(client, this.#conversation);
-    this.#sender = new ReplySender(
-      client,
-      parts,
-      this,
-      this.#loop.proceed,
-      () => this.#loop.isPaused && !this.#loop.hasUnread,
-    );
+    this.#sender = new ReplySender(client, parts, this, this.proceed, () => this.isPaused && !this.hasUnread);
     this.#responder = new Responder(client, this.#conversation, parts, this.#sender);
     this.#preparation = new Preparation(client, this.#conversation, parts.features, this.#reader);
-  }
-
-  get isOpen(): boolean {
-    return this.#ending !== 'closed';
   }
 
   get isBusy(): boolean {
     return this.#sender.isBusy || this.#inFlight !== 'nothing';
   }
 
-  get isBlocked(): boolean {
-    return this.#parts.waits.blocked.isBlocked(this.#client);
+  override get isBlocked(): boolean {
+    return this.#parts.waits.blocked.isBlocked(this.client);
   }
 
-  unblock(answer: Result): void {
-    this.#parts.waits.blocked.unblock(this.#client, answer);
+  override unblock(answer: Result): void {
+    this.#parts.waits.blocked.unblock(this.client, answer);
   }
 
   get isStranger(): boolean {
-    return this.#client.rights === null;
+    return this.client.rights === null;
   }
 
-  get heldBytes(): number {
-    if (this.#isDestroyed) return 0;
+  protected get ownBytes(): number {
     const blocked = this.#blocked === null ? 0 : bytesOfCommand(this.#blocked);
     const commands = this.#batch.heldBytes + blocked + this.#conversation.heldBytes + this.#sender.heldBytes;
-    const { parser, subscriber } = this.#client;
-    return commands + parser.heldBytes + (subscriber?.bytes ?? 0) + this.#connection.bufferedBytes;
+    const { parser, subscriber } = this.client;
+    return commands + parser.heldBytes + (subscriber?.bytes ?? 0);
   }
 
   get inputBytes(): number {
     // A blocked client must not keep a permit. What it sends meanwhile has a limit of its own.
-    const unparsedBytes = this.isBusy ? 0 : this.#client.parser.heldBytes;
+    const unparsedBytes = this.isBusy ? 0 : this.client.parser.heldBytes;
     return unparsedBytes + this.#batch.heldBytes + this.#conversation.transactionBytes;
   }
 
-  wake(): void {
-    this.#loop.proceed();
-  }
-
-  isIdleSince(ms: number): boolean {
-    if (this.#parts.clients.memory.readers.isPaused(this)) return false;
-    const { parser, subscriber } = this.#client;
+  protected isSilentSince(ms: number): boolean {
+    const { parser, subscriber } = this.client;
     if (subscriber?.isListeningSince(ms) === true && parser.heldBytes <= ALLOWANCE_BYTES) return false;
     return this.#inFlight === 'nothing' && this.#activeAtMs() < ms;
   }
 
-  evict(): void {
-    this.#ending = 'closed';
-    this.#isDestroyed = true;
-    this.#client.wait.onClosed();
-    this.#parts.waits.blocked.release(this.#client, INPUT_ENDED);
-    this.#client.parser.abandon();
-    this.#release();
-    this.#connection.destroy();
-  }
-
-  push(bytes: Uint8Array): number {
+  override push(bytes: Uint8Array): number {
     return this.#sender.push(bytes);
   }
 
-  /** Takes no more commands, and closes the connection when the current batch is answered. */
-  end(): void {
+  /** A client that leaves its replies unread must not hold up the node. */
+  override end(): void {
+    const { isTaking } = this;
     this.#sender.hurry();
-    if (this.#ending !== 'no') return;
-    this.#ending = 'after-answers';
-    this.#parts.waits.blocked.release(this.#client, INPUT_ENDED);
-    if (this.#loop.hasUnread) this.#close();
-    else this.#parts.clock.later(this.#loop.proceed);
+    super.end();
+    if (isTaking && this.hasUnread) this.close();
   }
 
   /** Whether a request is likely soon: the client was active in the `busyMs` before `sinceMs`, and sent nothing since. */
   isExpected(sinceMs: number, busyMs: number): boolean {
-    if (this.#ending !== 'no' || this.#client.heardAtMs >= sinceMs) return false;
-    return Math.max(this.#client.heardAtMs, this.#answeredAtMs) >= sinceMs - busyMs;
+    if (!this.isTaking || this.client.heardAtMs >= sinceMs) return false;
+    return Math.max(this.client.heardAtMs, this.#answeredAtMs) >= sinceMs - busyMs;
   }
 
   /** Called at shutdown, after the routers have stopped. Answers or refuses every command received, then closes. */
   leave(): void {
     this.#reader.input = 'cut';
     // Refusing each command of a very long pipeline would hold up the stop.
-    if (this.#client.parser.unreadBytes > LEAVING_BYTES_MAX) this.#client.parser.abandon();
+    if (this.client.parser.unreadBytes > LEAVING_BYTES_MAX) this.client.parser.abandon();
     if (this.#inFlight === 'task') this.#onTaskDone(TASK_INTERRUPTED);
-    this.#loop.finish();
-    this.#close();
+    this.finish();
+    this.close();
   }
 
-  onData(bytes: Uint8Array): void {
-    if (this.#ending !== 'no') return;
-    this.#client.heardAtMs = this.#parts.clock.monotonicMs();
-    this.#parts.clients.counts.bytesIn += bytes.length;
+  protected receive(bytes: Uint8Array): void {
     this.#reader.push(bytes);
-    // Evict idle connections first, so that this client is refused only if memory is still full.
-    if (this.#parts.clients.memory.isFull) this.#parts.clients.memory.update(this);
-    this.#loop.proceed();
   }
 
   onDrain(): void {
     this.#drainedAtMs = this.#parts.clock.monotonicMs();
     if (this.#inFlight === 'nothing') this.#noteProgress(this.#drainedAtMs);
     this.#sender.onDrain();
-    this.#loop.proceed();
+    this.proceed();
   }
 
-  /** The client has finished sending but may still read, so its commands are executed and answered. */
-  onEnd(): void {
+  /** The client's commands are still executed and answered. */
+  override onEnd(): void {
     if (this.#reader.input === 'open') this.#reader.input = 'ended';
-    this.#client.wait.onInputEnded();
-    // A client that was killed looks the same, and must not take an element.
-    this.#parts.waits.blocked.release(this.#client, INPUT_ENDED);
-    this.#loop.proceed();
-  }
-
-  onClose(): void {
-    this.#ending = 'closed';
-    this.#isDestroyed = true;
-    this.#parts.waits.feedWaits.cancel(this.#client);
-    this.#parts.waits.blocked.release(this.#client, INPUT_ENDED);
-    this.#client.wait.onClosed();
-    this.#release();
-    this.#parts.clients.remove(this.#client, this);
+    this.client.wait.onInputEnded();
+    super.onEnd();
   }
 
   #activeAtMs(): number {
-    return Math.max(this.#client.heardAtMs, this.#answeredAtMs, this.#drainedAtMs, this.#sender.activeAtMs);
+    return Math.max(this.client.heardAtMs, this.#answeredAtMs, this.#drainedAtMs, this.#sender.activeAtMs);
   }
 
-  step(): boolean {
+  protected step(): boolean {
     if (this.#batch.slots.length === 0) this.#collect();
     if (this.#batch.slots.length > 0) this.#execute();
-    else if (this.#blocked !== null && this.#ending === 'no') this.#prepare(this.#blocked);
+    else if (this.#blocked !== null && this.isTaking) this.#prepare(this.#blocked);
     else {
       this.#conversation.publisher.refusal = null;
-      if (this.#reader.input !== 'open' || this.#ending === 'after-answers') this.#close();
+      if (this.#reader.input !== 'open' || !this.isTaking) this.close();
       return false;
     }
     return true;
   }
 
-  afterSteps(): void {
+  protected override afterSteps(): void {
     this.#sender.resume();
   }
 
-  onResume(): void {
-    this.#client.wait.onResume();
+  protected override onResume(): void {
+    this.client.wait.onResume();
   }
 
   #collect(): void {
     const batch = this.#batch;
-    while (!batch.isFull && this.#ending === 'no') {
+    while (!batch.isFull && this.isTaking) {
       const { isFull, readers } = this.#parts.clients.memory;
       if (isFull && batch.heldBytes > ALLOWANCE_BYTES) return;
       const command =
         this.#blocked ?? (readers.refuses(this) ? this.#reader.nextShort() : this.#reader.next());
       if (command === null) return;
-      if (batch.slots.length === 0) this.#client.wait.onBatch(this.#client.parser.unreadBytes);
+      if (batch.slots.length === 0) this.client.wait.onBatch(this.client.parser.unreadBytes);
       const kind = this.#conversation.classOf(command);
       const mayJoin = kind === 'local' || this.#mayJoin(command, kind);
       this.#blocked = mayJoin && !this.#preparation.isNeeded(command) ? null : command;
@@ -293,31 +241,30 @@ export class Session implements ConnectionHandler, LoopedSession {
   }
 
   #termsOf(command: ClientCommand): ReadTerms | undefined {
-    return command.verb === 'ask' && 'terms' in command.request ? command.request.terms : this.#client.terms;
+    return command.verb === 'ask' && 'terms' in command.request ? command.request.terms : this.client.terms;
   }
 
   #add(command: ClientCommand, kind: CommandClass): void {
     // Nothing was parsed after this command, so the parser's state still belongs to it.
-    const { protocol, usesCodes, rights, parser } = this.#client;
+    const { protocol, usesCodes, rights, parser } = this.client;
     const { dialect } = parser;
     const counts = this.#parts.clients.statistics.of(parser.used[0]);
     if (this.#batch.slots.length === 0) this.#startedAtMs = this.#activeAtMs();
     const taken = this.#conversation.take(command);
     const isForGroup = isRequest(taken);
     // A subscriber's messages would come between the pieces.
-    const request = !isForGroup ? null : this.#client.isSubscribed ? taken : inPiecesIfLong(taken);
+    const request = !isForGroup ? null : this.client.isSubscribed ? taken : inPiecesIfLong(taken);
     const reply = isForGroup ? null : taken;
-    witness?.onCommand(this.#client, request);
-    this.#client.tracker?.onCommand(command, request, this.#conversation.isQueueing);
+    witness?.onCommand(this.client, request);
+    this.client.tracker?.onCommand(command, request, this.#conversation.isQueueing);
     this.#batch.add(
       { command, dialect, protocol, usesCodes, counts, request, reply },
       kind,
       this.#termsOf(command),
     );
     if (isForGroup) this.#rights = rights;
-    else if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal))
-      this.#ending = 'after-answers';
-    else if ('wasCostly' in command) this.#loop.yieldTurn();
+    else if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal)) this.stopTaking();
+    else if ('wasCostly' in command) this.yieldTurn();
   }
 
   #prepare(command: ClientCommand): void {
@@ -326,7 +273,7 @@ export class Session implements ConnectionHandler, LoopedSession {
       this.#blocked = prepared;
       this.#inFlight = 'nothing';
       this.#confirmation = confirmation;
-      if (!this.#loop.isRunning) this.#parts.clock.later(this.#loop.proceed);
+      if (!this.isRunning) this.proceedLater();
     });
   }
 
@@ -342,7 +289,7 @@ export class Session implements ConnectionHandler, LoopedSession {
       return;
     }
     if (request === undefined || refusal !== null) {
-      if (this.#batch.hasMaxCommands) this.#loop.yieldTurn();
+      if (this.#batch.hasMaxCommands) this.yieldTurn();
       if (refusal !== null && !this.#parts.users.wasConfirmed)
         this.#conversation.publisher.refusal = plainAnswer(refusal);
       this.#answer(refusal === null ? [] : requests.map(() => refusal));
@@ -351,20 +298,20 @@ export class Session implements ConnectionHandler, LoopedSession {
     this.#inFlight = 'request';
     if (command.verb === 'ask' && command.waitMs > 0 && request.type === 'feed') {
       this.#parts.waits.feedWaits.start(request, {
-        client: this.#client,
+        client: this.client,
         deadlineMs: this.#parts.clock.monotonicMs() + command.waitMs,
-        isEnding: () => this.#ending !== 'no',
+        isEnding: () => !this.isTaking,
         done: this.#onResults,
       });
     } else if (command.verb === 'ask' && command.waitMs > 0 && reply === null && isPoint(request))
       this.#block(command, request);
-    else if (this.#batch.isBegun) this.#client.resume();
-    else this.#client.route(requests, this.#onResults, this.#client.wait, this.#batch.writtenBytes);
+    else if (this.#batch.isBegun) this.client.resume();
+    else this.client.route(requests, this.#onResults, this.client.wait, this.#batch.writtenBytes);
   }
 
   #block(command: Ask, request: Point): void {
-    const client = this.#client;
-    if (this.#reader.input === 'ended' || this.#ending !== 'no') {
+    const client = this.client;
+    if (this.#reader.input === 'ended' || !this.isTaking) {
       this.#onUnblocked(INPUT_ENDED);
       return;
     }
@@ -382,7 +329,7 @@ export class Session implements ConnectionHandler, LoopedSession {
 
   /** Redis does not answer a blocked client that leaves. BullMQ leaves that way, and would report an answer as an error. */
   #onUnblocked(result: Result): void {
-    if (result === INPUT_ENDED && this.#batch.slots[0].dialect === 'resp') this.#close();
+    if (result === INPUT_ENDED && this.#batch.slots[0].dialect === 'resp') this.close();
     this.#onResults([result]);
   }
 
@@ -392,7 +339,7 @@ export class Session implements ConnectionHandler, LoopedSession {
       return;
     }
     this.#inFlight = 'task';
-    this.#parts.features.runTask(name, args, this.#client, (reply) => {
+    this.#parts.features.runTask(name, args, this.client, (reply) => {
       // Drop the reply if `leave` has already answered this command at shutdown.
       if (this.#inFlight === 'task') this.#onTaskDone(reply);
     });
@@ -402,23 +349,21 @@ export class Session implements ConnectionHandler, LoopedSession {
     if (reply.type !== 'error') this.#noteProgress(this.#parts.clock.monotonicMs());
     const { slots } = this.#batch;
     // HELLO is answered in the protocol that it selects.
-    slots[slots.length - 1] = { ...slots[slots.length - 1], reply, protocol: this.#client.protocol };
+    slots[slots.length - 1] = { ...slots[slots.length - 1], reply, protocol: this.client.protocol };
     this.#onResults([]);
   }
 
   readonly #onResults = (results: readonly Result[]): void => {
     this.#inFlight = 'nothing';
-    const { rights, parser } = this.#client;
+    const { rights, parser } = this.client;
     const { requests } = this.#batch;
     this.#conversation.publisher.reviewRefusal(this.#batch.slots, results);
     // Stale reads and feeds may wait for a long time, so the user's rights may have changed meanwhile.
     if (rights !== this.#rights && requests.some(isStaleOrFeed))
       this.#answer(requests.map(() => RIGHTS_CHANGED));
-    else this.#answer(this.#parts.clients.memory.refuseLongReads(requests, results, this.#connection));
+    else this.#answer(this.#parts.clients.memory.refuseLongReads(requests, results, this.connection));
     const hasInput = this.#blocked !== null || parser.unreadBytes > 0 || this.#reader.input !== 'open';
-    // Continue later, so that the next batch does not re-enter the router or the replica.
-    if ((this.#batch.slots.length > 0 || hasInput) && !this.#loop.isRunning)
-      this.#parts.clock.later(this.#loop.proceed);
+    if ((this.#batch.slots.length > 0 || hasInput) && !this.isRunning) this.proceedLater();
   };
 
   /** Publishes the messages of the executed prefix of the batch, and then replies. */
@@ -434,7 +379,7 @@ export class Session implements ConnectionHandler, LoopedSession {
     publisher.publish(this.#batch.slots, results, executing, (plain) => {
       this.#inFlight = 'nothing';
       this.#reply(plain);
-      if (isLater) this.#parts.clock.later(this.#loop.proceed);
+      if (isLater) this.proceedLater();
     });
     isLater = true;
   }
@@ -443,45 +388,50 @@ export class Session implements ConnectionHandler, LoopedSession {
   #reply(results: readonly Result[]): void {
     this.#answeredAtMs = this.#parts.clock.monotonicMs();
     if (results.length > 0) {
-      if (isFailure(results[results.length - 1])) this.#client.wait.onFailure();
+      if (isFailure(results[results.length - 1])) this.client.wait.onFailure();
       else this.#noteProgress(this.#answeredAtMs);
     }
     const ms = this.#answeredAtMs - this.#startedAtMs;
     const answers = this.#responder.answer(this.#batch, results, this.#retryAdvice(results), ms);
     if (results.length > 0 || !this.#conversation.isQueueing) this.#parts.clients.memory.readers.leave(this);
-    if (this.#ending === 'closed') return;
-    this.#connection.write(joinInSlab(answers));
-    if (this.#batch.slots.length === 0) this.#client.tracker?.onAnswered();
+    if (!this.isOpen) return;
+    this.connection.write(joinInSlab(answers));
+    if (this.#batch.slots.length === 0) this.client.tracker?.onAnswered();
     this.#parts.clients.memory.update(this);
-    if (this.#ending === 'after-answers' && this.#batch.slots.length === 0 && !this.#sender.isBusy)
-      this.#close();
+    if (!this.isTaking && this.#batch.slots.length === 0 && !this.#sender.isBusy) this.close();
   }
 
   /** go-redis repeats a whole pipeline if the first reply invites a retry. That is safe only if none of it can take effect. */
   #retryAdvice(results: readonly Result[]): RetryAdvice {
     if (!results.every(isUnavailable) || results.length !== this.#batch.requests.length) return 'unsafe';
-    if (this.#blocked !== null || !this.#client.parser.isEmpty) return 'unsafe';
+    if (this.#blocked !== null || !this.client.parser.isEmpty) return 'unsafe';
     if (this.#batch.slots.some(({ command }) => command.verb === 'publish')) return 'unsafe';
     return this.#parts.shards.first.replica.leader === null ? 'after-election' : 'now';
   }
 
   /** A reply given without a leader, such as that of a stale read, does not restart the wait for a leader. */
   #noteProgress(nowMs: number): void {
-    if (this.#parts.shards.first.replica.leader !== null) this.#client.wait.onProgress(nowMs);
+    if (this.#parts.shards.first.replica.leader !== null) this.client.wait.onProgress(nowMs);
   }
 
-  #close(): void {
-    if (this.#ending === 'closed') return;
-    this.#ending = 'closed';
-    this.#release();
-    this.#connection.close();
+  protected endWaits(): void {
+    this.#parts.waits.blocked.release(this.client, INPUT_ENDED);
   }
 
-  #release(): void {
-    this.#parts.clients.memory.readers.leave(this);
+  protected release(): void {
+    if (this.isDestroyed) {
+      this.client.wait.onClosed();
+      this.#parts.waits.feedWaits.cancel(this.client);
+      this.endWaits();
+      this.client.parser.abandon();
+    }
     this.#conversation.onClosed();
     this.#sender.stop();
-    this.#parts.features.events.clientReset(this.#client);
+    this.#parts.features.events.clientReset(this.client);
+  }
+
+  protected forget(): void {
+    this.#parts.clients.remove(this.client, this);
   }
 }
 
