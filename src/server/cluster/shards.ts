@@ -129,6 +129,13 @@ export class Shards implements ShardContext {
     });
   }
 
+  /** No group has had a leader here for a while. This node may have been removed, or have lost its peers. */
+  get isCutOff(): boolean {
+    return (
+      this.first.router.hasMissedElection && this.map.all.every(({ router }) => router.hasMissedElection)
+    );
+  }
+
   /** Starts the replicas that the node found on its disk. */
   open(found: readonly GroupParts[]): void {
     const shards = found.map(({ group }) => this.map.learn(shardOfGroup(group) ?? 0));

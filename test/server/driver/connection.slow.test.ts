@@ -117,7 +117,7 @@ describe('a driver connection', () => {
   });
 
   it('drops late and cancelled writes that wait for a leader, and executes their neighbours', () => {
-    const rig = new ShardRig(3);
+    const rig = new ShardRig(3, { timeouts: { noLeaderMs: 5000, answerMs: 10_000 } });
     const leader = rig.leader();
     const driver = new RawDriver(rig, (leader % 3) + 1);
     driver.call(get('warm'));

@@ -151,12 +151,21 @@ export class Router {
 
   /** This node has known no leader for longer than a batch waits for one. */
   get isLongLeaderless(): boolean {
-    const { replica, clock, timeouts } = this.#options;
+    return this.#isLeaderlessFor(this.#options.timeouts.noLeaderMs);
+  }
+
+  /** This node has known no leader for two election timeouts or more, so the others may have one without it. */
+  get hasMissedElection(): boolean {
+    return this.#isLeaderlessFor(this.#options.timeouts.noLeaderMs / 2);
+  }
+
+  #isLeaderlessFor(ms: number): boolean {
+    const { replica, clock } = this.#options;
     if (replica.leader !== null) return false;
     const sinceMs = this.#leaderLostAtMs ?? this.#startedAtMs;
     // The leader was lost a moment ago, and `onLeaderChange` is still to come.
     if (sinceMs === null) return false;
-    return clock.monotonicMs() > Math.max(sinceMs + timeouts.noLeaderMs, replica.expectsLeaderUntilMs ?? 0);
+    return clock.monotonicMs() > Math.max(sinceMs + ms, replica.expectsLeaderUntilMs ?? 0);
   }
 
   /** This node has proposed writes and knows no leader that could commit them. */

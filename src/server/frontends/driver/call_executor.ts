@@ -28,6 +28,7 @@ import {
   problemOfResult,
 } from '../calls/errors.ts';
 import { hasLane, inLane, NO_SESSION, SessionClaims } from '../calls/session_claims.ts';
+import { UntilCutOff } from '../calls/until_cut_off.ts';
 import { type Conversation, isRequest, type OpenConversation } from '../conversation/conversation.ts';
 import { type MessageSink, NOT_A_MEMBER } from '../conversation/publisher.ts';
 import { CallQueues, type QueueListener, type Routed } from './call_queues.ts';
@@ -104,7 +105,7 @@ export class CallExecutor implements QueueListener {
     const { command, used } = call.meaning;
     this.#client.parser.used = used;
     if (command.verb !== 'fcall' && this.#conversation.hasFreshUsersFor(command)) this.#admit(call);
-    else if (this.#isCutOff()) this.#fail(call, CUT_OFF);
+    else if (this.#parts.shards.isCutOff) this.#fail(call, CUT_OFF);
     else this.#unconfirmed.push(call);
   }
 
@@ -174,12 +175,6 @@ export class CallExecutor implements QueueListener {
     if (--this.#backloggedMessages === 0) this.wake();
   };
 
-  /** A driver can ask another node. So a node that is removed or cut off does not make each of its calls wait for a leader. */
-  #isCutOff(): boolean {
-    const { first, map } = this.#parts.shards;
-    return first.router.isLongLeaderless && map.all.every(({ router }) => router.isLongLeaderless);
-  }
-
   #confirmUsers(): void {
     const calls = this.#unconfirmed;
     this.#unconfirmed = [];
@@ -196,10 +191,8 @@ export class CallExecutor implements QueueListener {
       });
     };
     // Calls that have waited behind an earlier confirmation do not wait for a leader anew.
-    this.#conversation.confirm(what, onConfirmed, {
-      waitingSinceMs: calls[0].arrivedAtMs,
-      hasGivenUp: false,
-    });
+    const requester = { waitingSinceMs: calls[0].arrivedAtMs, hasGivenUp: false };
+    this.#conversation.confirm(what, onConfirmed, new UntilCutOff(requester, this.#parts.shards));
   }
 
   #admit(call: Call): void {
@@ -214,7 +207,7 @@ export class CallExecutor implements QueueListener {
     const { once } = call;
     if (once !== undefined && taken !== null) witness?.onCall(client, Number(once.number), taken);
     if (taken !== null && !isRequest(taken)) this.#reply(call, taken);
-    else if (taken !== null && this.#isCutOff() && !isStaleRead(taken)) this.#fail(call, CUT_OFF);
+    else if (taken !== null && this.#parts.shards.isCutOff && !isStaleRead(taken)) this.#fail(call, CUT_OFF);
     else if (taken !== null && command.verb === 'ask' && command.waitMs > 0)
       this.#admitWait(call, command, taken);
     else if (taken !== null && once !== undefined && hasLane(taken)) this.#admitOnce(call, once, taken);

@@ -17,6 +17,7 @@ import type { Requester } from '../../cluster/routing/router_job.ts';
 import type { Target } from '../../cluster/shards/shard_calls.ts';
 import type { Shards } from '../../cluster/shards.ts';
 import type { Call } from '../calls/call.ts';
+import { UntilCutOff } from '../calls/until_cut_off.ts';
 
 const BATCH_CALLS = size('driver-run-calls', 1024, 3);
 const BATCH_BYTES = size('driver-run-bytes', 1024 * 1024, 256);
@@ -156,7 +157,8 @@ export class CallQueues {
   #route(batch: CallBatch): void {
     const requests = batch.calls.map(({ request }) => request);
     const writtenBytes = isWrite(requests[0]) ? batch.calls.reduce((sum, { bytes }) => sum + bytes, 0) : 0;
-    batch.pipeline.route(requests, (results) => this.#onResults(batch, results), batch, writtenBytes);
+    const requester = new UntilCutOff(batch, this.#shards);
+    batch.pipeline.route(requests, (results) => this.#onResults(batch, results), requester, writtenBytes);
   }
 
   #onResults(batch: CallBatch, results: readonly Result[]): void {

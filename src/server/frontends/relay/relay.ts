@@ -28,6 +28,7 @@ import type { Subscriber } from '../../connection/subscriber.ts';
 import { type Body, errorBody } from '../calls/call.ts';
 import { isRepeatable, NOT_REPEATABLE, type Problem, problemOfResult, refusal } from '../calls/errors.ts';
 import { hasLane, inLane, NO_SESSION } from '../calls/session_claims.ts';
+import { UntilCutOff } from '../calls/until_cut_off.ts';
 import { NO_FUNCTION } from '../conversation/binder.ts';
 import type { LongAnswerRest } from '../conversation/long_list.ts';
 import { SLOT_BYTES, type Slot } from '../conversation/pending_batch.ts';
@@ -67,6 +68,7 @@ export class Relay implements MessageSink {
   readonly #client: ClientState<ClientParser>;
   readonly #startedAtMs: number;
   readonly #commands: RelayCommands;
+  readonly #requester: UntilCutOff;
   #catchUp: CatchUp | null = null;
   #wait: RelayWait | null = null;
   /** The rest of the reply, if that comes in pieces. */
@@ -86,6 +88,7 @@ export class Relay implements MessageSink {
     this.#startedAtMs = client.heardAtMs;
     this.#client = new ClientState(client.id, client.connection, parser, parts.shards, client.connectedAtMs);
     this.#client.isRelaying = true;
+    this.#requester = new UntilCutOff(this.#client.wait, parts.shards);
     if (relay.tracks) this.#client.scriptKeys = new KeyCollector();
     this.#commands = new RelayCommands(host, request.id, relay, this.#client, this);
     this.#client.wait.onProgress(this.#startedAtMs);
@@ -194,7 +197,7 @@ export class Relay implements MessageSink {
   }
 
   #read(reads: readonly Request[]): void {
-    this.#client.route(reads, (results) => {
+    const onResults: Done = (results) => {
       const failed = results.findIndex(isFailure);
       if (failed === 0) this.#failWith(results[0]);
       else if (this.#host.pieces !== null && results.some((result, at) => needsPieces(reads[at], result)))
@@ -207,7 +210,8 @@ export class Relay implements MessageSink {
             this.#client.connection,
           ),
         );
-    });
+    };
+    this.#client.route(reads, onResults, this.#requester);
   }
 
   /** A reply in pieces needs a call of its own. Most replies fit into a frame, so that is tried first. */
@@ -259,7 +263,7 @@ export class Relay implements MessageSink {
         else if (this.#isFinal(result, request !== write)) done(result);
         else this.#failWith(result);
       };
-      this.#client.route([request], onResults, this.#client.wait, this.#commands.batch.writtenBytes);
+      this.#client.route([request], onResults, this.#requester, this.#commands.batch.writtenBytes);
     };
     if (once === undefined || !hasLane(write)) send(write);
     else this.#claim(once, (place) => send(inLane(write, place, once)));

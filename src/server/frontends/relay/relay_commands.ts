@@ -10,6 +10,7 @@ import { OK, QUEUED, type Reply } from '../../../protocol/reply.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { type Problem, problemOfResult } from '../calls/errors.ts';
+import { UntilCutOff } from '../calls/until_cut_off.ts';
 import { type Conversation, isRequest } from '../conversation/conversation.ts';
 import { PendingBatch } from '../conversation/pending_batch.ts';
 import type { MessageSink } from '../conversation/publisher.ts';
@@ -159,7 +160,7 @@ export class RelayCommands {
       this.conversation.confirm(
         command.verb === 'fcall' ? 'functions' : 'users',
         onConfirmed,
-        this.#client.wait,
+        new UntilCutOff(this.#client.wait, this.#host.parts.shards),
       );
   }
 }
