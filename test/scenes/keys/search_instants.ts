@@ -52,7 +52,28 @@ export const SCENES = [
     run(t, 'FT.CREATE i SCHEMA w TEXT', 'HSET a w ant');
     t.compare(searchAround(t, 'search-pinned', 'FT.SEARCH i ant NOCONTENT', 'RENAME a b'), [1, 'a']);
   }),
+  onShards('VINDEX INFO counts a transaction that is acknowledged, but not finished in all shards', (t) => {
+    run(t, 'VINDEX CREATE v PATH V DIM 2');
+    delay(t, 'txn-finish', 100);
+    t.expect('OK', ['MSET', ...KEYS.flatMap((key) => [key, '{"V":[1,2]}'])]);
+    const info = t.ask(wordsOf('VINDEX INFO v')) as Reply[];
+    t.compare(info[info.indexOf('size') + 1], KEYS.length);
+  }),
 ];
+
+/** From now on, requests of that type start late in every shard. */
+function delay(t: Talk, type: Request['type'], ms: number): void {
+  for (const { node } of t.state.world.machines) {
+    const { map, options } = node?.internals.shards ?? t.fail('has no node');
+    for (const { router } of map.all) {
+      const route = router.route.bind(router);
+      router.route = (batch, ...rest) =>
+        batch.some((request) => request.type === type)
+          ? void options.clock.after(ms, () => route(batch, ...rest))
+          : route(batch, ...rest);
+    }
+  }
+}
 
 function makeTwoIndexes(t: Talk): void {
   run(t, 'FT.CREATE i0 PREFIX 1 x SCHEMA n NUMERIC', 'FT.CREATE i1 PREFIX 1 y SCHEMA n NUMERIC');
