@@ -30,11 +30,10 @@ const STATES_SHOWN_MAX = 6;
 /** Small limits: an explanation must not take minutes. */
 const LIMITS: Limits = { statesMax: 20_000, cellsMax: 1_000_000, isOver: () => false };
 
-/** @param caller What to call the offender's process. */
-export function explain({ keys, calls, offender }: Refutation, order: Order, caller?: string): Explanation {
+export function explain({ keys, calls, offender }: Refutation, order: Order): Explanation {
   const name = keys.length === 1 ? `key ${keys[0]}` : `keys ${head(keys, KEYS_SHOWN_MAX).join(', ')}`;
   const shown = offender.written ?? offender;
-  const asked = `${describeOp(offender.op)} of ${caller ?? `process ${shown.process}`}`;
+  const asked = `${describeOp(offender.op)} of process ${shown.process}`;
   const when = `called at ${shown.call}, returned at ${shown.return}`;
   const reason = `${name}: ${asked} (${when}) ${whyNot(keys, calls, offender, order)}`;
   return { reason, table: table(keys, calls, offender, order) };

@@ -9,9 +9,7 @@
  */
 
 import { CHECK_DEFAULTS, checkPiece } from './check_calls.ts';
-import { alignColumns } from './describe.ts';
-import { explain } from './explain.ts';
-import type { Operation, OperationKind, Part } from './history.ts';
+import type { Operation, Part } from './history.ts';
 import type { Call, KeyOp, Op, Result } from './model.ts';
 import type { Limits } from './search.ts';
 
@@ -22,8 +20,6 @@ export type Verdict =
       readonly key: string;
       /** The shortest prefix of the key's history, by return time, that is not linearizable. */
       readonly operations: readonly Operation[];
-      /** Which operation cannot be placed, and what the key could have held. */
-      readonly explanation: string;
     }
   /** Gave up: neither proven nor refuted. */
   | { readonly ok: null; readonly key: string; readonly statesVisited: number };
@@ -43,9 +39,7 @@ export function checkLinearizability(history: readonly Operation[], limits: Part
         if (operation === undefined) return [];
         return returned === null ? { ...operation, returnedAt: null, result: null } : operation;
       });
-      const client = asked.get(verdict.offender.id)?.client ?? verdict.offender.process;
-      const { reason } = explain(verdict, 'program', `client ${client}`);
-      return { ok: false, key: verdict.keys.join(' '), operations, explanation: reason };
+      return { ok: false, key: verdict.keys.join(' '), operations };
     }
   }
 }
@@ -159,27 +153,4 @@ function resultOf({ kind, key, result, results = [], entries = [], parts = [] }:
     case 'exists':
       return { type: 'ok', value: result === '1' };
   }
-}
-
-/** Formats the operations as a table, one per line, ordered by invocation time. */
-export function formatOperations(operations: readonly Operation[]): string {
-  const rows = [...operations]
-    .sort((a, b) => a.invokedAt - b.invokedAt)
-    .map(({ client, kind, argument, expected, result, invokedAt, returnedAt }) => [
-      String(invokedAt),
-      returnedAt === null ? 'unknown' : String(returnedAt),
-      `client ${client}`,
-      argument === null
-        ? kind
-        : `${kind} ${shorten(argument)}${expected === null || expected === undefined ? '' : ` for ${shorten(expected)}`}`,
-      returnedAt === null || BLIND.has(kind) ? '' : `-> ${result === null ? 'none' : shorten(result)}`,
-    ]);
-  return alignColumns([['invoked', 'returned', 'client', 'operation', 'answer'], ...rows]);
-}
-
-const BLIND: ReadonlySet<OperationKind> = new Set(['set', 'delete', 'append', 'drop']);
-
-function shorten(value: string): string {
-  const first = value.split(/[ .]{2,}/)[0] ?? '';
-  return first.length > 24 ? `${first.slice(0, 24)}...` : first;
 }

@@ -112,6 +112,16 @@ export function describeWrongAnswer(
   return `${what}, but “${describeOperation(last)}” ${ended} at ${at(last)}, ${before}.`;
 }
 
+/** The sentence, and a table of the evidence. `node` has given the answer, if that is known. */
+export function explainWrongAnswer(
+  check: 'linearizability' | 'expiry',
+  evidence: readonly Operation[],
+  node: string | null,
+): string {
+  const client = `Client ${wrongAnswerIn(evidence)?.client}`;
+  return `${describeWrongAnswer(check, evidence, { client, node })}\n${formatEvidence(evidence)}`;
+}
+
 export function formatEvidence(evidence: readonly Operation[]): string {
   const rows = evidence.map((one) => [
     seconds(one.invokedAt, 6),

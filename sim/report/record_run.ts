@@ -12,7 +12,7 @@ import {
 import { runWorld } from '../database/world/run.ts';
 import type { Scenario } from '../database/world/scenario.ts';
 import { World } from '../database/world/world.ts';
-import { describeWrongAnswer, fewestOperations, formatEvidence, wrongAnswerIn } from './evidence.ts';
+import { explainWrongAnswer } from './evidence.ts';
 import type { RunRecord } from './record.ts';
 import { Recorder } from './recorder.ts';
 
@@ -64,7 +64,7 @@ export function recordRun(
   return { result, record, operations: world.history.operations() };
 }
 
-/** Leaves the recorder with the fewest operations that show a wrong answer, and describes those. */
+/** The recorder also knows which node has given a wrong answer. */
 function explain(failure: Failure, recorder: Recorder): string {
   const { check } = failure;
   if (recorder.offending.length === 0 || (check !== 'linearizability' && check !== 'expiry')) {
@@ -72,11 +72,9 @@ function explain(failure: Failure, recorder: Recorder): string {
     recorder.onOffending([]);
     return messageOf(failure);
   }
-  if (check === 'linearizability') recorder.onOffending(fewestOperations(recorder.offending));
   const { offending, answeringLane } = recorder;
-  const client = `Client ${wrongAnswerIn(offending)?.client}`;
   const node = answeringLane === null ? null : `node ${answeringLane}`;
-  return `${describeWrongAnswer(check, offending, { client, node })}\n${formatEvidence(offending)}`;
+  return explainWrongAnswer(check, offending, node);
 }
 
 /** The record shows only the cluster, so the message must say when the failure came from a trial. */

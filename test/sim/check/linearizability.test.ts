@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Operation } from '../../../sim/check/history.ts';
-import { checkLinearizability, formatOperations } from '../../../sim/check/linearizability.ts';
+import { checkLinearizability } from '../../../sim/check/linearizability.ts';
 import { runs } from '../../long.ts';
 
 /** `[client, kind, argument or result, invoked, returned]`. `returned` is null if the outcome is unknown. */
@@ -159,12 +159,6 @@ describe('linearizability', () => {
     const verdict = checkLinearizability(history(rows));
     if (verdict.ok !== false) throw new Error('it is not linearizable');
     expect(verdict.operations.map(({ id }) => id)).toEqual([0, 1, 2]);
-    expect(formatOperations(verdict.operations)).toMatchInlineSnapshot(`
-      "invoked  returned  client    operation  answer
-      0        1         client 1  set a
-      2        3         client 1  set b
-      4        5         client 2  get        -> a"
-    `);
   });
 
   it('says so when it gives up', () => {

@@ -7,9 +7,10 @@
  */
 
 import type { History, Operation } from '../../../check/history.ts';
-import { checkLinearizability, formatOperations } from '../../../check/linearizability.ts';
+import { checkLinearizability } from '../../../check/linearizability.ts';
 import { stepBudget } from '../../../check/step_budget.ts';
 import type { StreamVerdict } from '../../../check/stream.ts';
+import { explainWrongAnswer, fewestOperations, formatEvidence } from '../../../report/evidence.ts';
 import { findWrite, refusedButCommitted } from './acknowledgements.ts';
 import { findOverdue } from './expiry.ts';
 import { type HistoryWatch, SEARCH_STEPS_MAX } from './history_watch.ts';
@@ -59,7 +60,7 @@ export class FinalCheck {
     const overdue = historyWatch.overdue ?? findOverdue(history.operations());
     if (overdue !== null) {
       this.#world.onOffending(overdue);
-      this.#world.fail('expiry', `a value was read after it had expired\n${formatOperations(overdue)}`);
+      this.#world.fail('expiry', explainWrongAnswer('expiry', overdue, null));
     } else if (verdict.type !== 'linearizable') {
       if (history.isKept) this.#checkWhole(verdict);
       else this.#refuse(verdict);
@@ -71,8 +72,9 @@ export class FinalCheck {
     const limits = type === 'gave up' ? { isOver: stepBudget(SEARCH_STEPS_MAX) } : {};
     const verdict = checkLinearizability(this.#world.history.operations(), limits);
     if (verdict.ok === false) {
-      this.#world.onOffending(verdict.operations);
-      this.#world.fail('linearizability', `${verdict.explanation}\n${formatOperations(verdict.operations)}`);
+      const evidence = fewestOperations(verdict.operations);
+      this.#world.onOffending(evidence);
+      this.#world.fail('linearizability', explainWrongAnswer('linearizability', evidence, null));
     } else if (type === 'not linearizable') {
       const whole = verdict.ok === true ? 'linearizable' : 'too hard to check';
       this.#world.fail(
@@ -87,12 +89,14 @@ export class FinalCheck {
   /** Fails a run that discards its history, showing the operations that are still in memory. */
   #refuse({ type, keys, calls, before }: Refutation): void {
     const held = new Map(this.#world.history.operations().map((operation) => [operation.id, operation]));
-    const operations = calls.flatMap(({ id }) => held.get(id) ?? []);
+    const operations = calls
+      .flatMap(({ id }) => held.get(id) ?? [])
+      .sort((a, b) => a.invokedAt - b.invokedAt);
     const what = type === 'gave up' ? 'was too hard to check' : 'contradicts itself';
     this.#world.onOffending(operations);
     this.#world.fail(
       'linearizability',
-      `what was seen of ${keys.join(' ')} ${what}; it may have held ${before} before\n${formatOperations(operations)}`,
+      `what was seen of ${keys.join(' ')} ${what}; it may have held ${before} before\n${formatEvidence(operations)}`,
     );
   }
 
