@@ -154,7 +154,7 @@ export class Router {
     return this.#isLeaderlessFor(this.#options.timeouts.noLeaderMs);
   }
 
-  /** This node has known no leader for two election timeouts or more, so the others may have one without it. */
+  /** Half of the wait for a leader is two election timeouts by default. By then the others may have one without this node. */
   get hasMissedElection(): boolean {
     return this.#isLeaderlessFor(this.#options.timeouts.noLeaderMs / 2);
   }

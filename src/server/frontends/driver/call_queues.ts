@@ -36,13 +36,13 @@ export interface Routed extends Call {
 type Kind = 'write' | 'long-write' | 'read' | 'stale' | 'waiting' | 'scan';
 
 export interface QueueListener {
-  /** False while the client leaves too many responses unread. Call `RunQueues.pump` when that ends. */
+  /** False while the client leaves too many responses unread. Call `CallQueues.pump` when that ends. */
   readonly hasRoom: boolean;
   /** These are the results of the first calls. */
   onResults(calls: readonly Routed[], results: readonly Result[]): void;
   /** Returns false, having answered the call, if it must no longer start. */
   mayStart(call: Routed, nowMs: number): boolean;
-  /** `RunQueues.pump` has work. */
+  /** `CallQueues.pump` has work. */
   wake(): void;
 }
 
