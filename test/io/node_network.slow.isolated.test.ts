@@ -5,6 +5,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { EnvelopeError } from '../../src/base/errors.ts';
 import type { Connection, ConnectionHandler } from '../../src/io/network.ts';
 import { BareSocket } from '../../src/io/node/bare_socket.ts';
+import { NodeClock } from '../../src/io/node/clock.ts';
 import {
   DISCARDED_BYTES_PER_TURN,
   LINGER_MS,
@@ -228,6 +229,35 @@ describe('a TCP connection to a plain socket', () => {
     await settle(() => recorder.closes.length > 0);
     await settle(() => peer.closed);
     expect([received, failure, recorder.bytes]).toEqual([300_000, null, 0]);
+  });
+});
+
+describe('an accepted connection, which holds short input until the end of the turn,', () => {
+  /** `read` stands for one read of its socket. */
+  function accept(): { connection: Connection; recorder: Recorder; read: (byte: number) => void } {
+    const [socket, recorder] = [new Socket(), new Recorder()];
+    const connection = new NodeConnection(socket, 'peer', null);
+    connection.handler = recorder;
+    return { connection, recorder, read: (byte) => socket.emit('data', Buffer.of(byte)) };
+  }
+
+  it('delivers it before the tasks that were planned earlier in that turn', async () => {
+    const { recorder, read } = accept();
+    const seen = new Promise((resolve) => new NodeClock().later(() => resolve(recorder.bytes)));
+    read(1);
+    expect(await seen).toBe(1);
+  });
+
+  it('keeps it for the resume if the handler of another connection pauses it meanwhile', async () => {
+    const [one, other] = [accept(), accept()];
+    one.recorder.onData = () => other.connection.pause();
+    one.read(1);
+    other.read(2);
+    await new Promise<void>((resolve) => new NodeClock().later(resolve));
+    expect(other.recorder.pieces).toEqual([]);
+    other.connection.resume();
+    await settle(() => other.recorder.bytes > 0);
+    expect(other.recorder.pieces).toEqual([Uint8Array.of(2)]);
   });
 });
 

@@ -9,6 +9,8 @@
 import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
+import { copyWords } from '../../codec/bytes.ts';
+import { Slab } from '../../codec/slab.ts';
 
 interface Internals {
   _handle?: { readonly fd?: number; useUserBuffer?(buffer: Uint8Array): void } | null;
@@ -18,6 +20,11 @@ interface Internals {
 /** All sockets read into this buffer. Each chunk is copied out before the next read. */
 const INPUT_BUFFER = new ArrayBuffer(64 * 1024);
 const INPUT = new Uint8Array(INPUT_BUFFER);
+const INPUT_VIEW = new DataView(INPUT_BUFFER);
+
+/** Short chunks share a slab. It is small, since each idle connection may keep one alive with a part of a command. */
+const SLAB = new Slab(2048);
+const SHORT_BYTES_MAX = 512;
 
 /** Other runtimes imitate the names of Node's internals, but not all of their behaviour. */
 const IS_NODE = process.versions.bun === undefined && process.versions.deno === undefined;
@@ -54,7 +61,7 @@ export class BareSocket {
     const bare = new BareSocket(socket, fd);
     internals[bufferKey] = INPUT;
     internals[callbackKey] = (length: number): boolean => {
-      const bytes = new Uint8Array(new Uint8Array(INPUT_BUFFER, 0, length));
+      const bytes = copyInput(length);
       if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(bytes);
       onData(bytes);
       return true;
@@ -79,4 +86,11 @@ export class BareSocket {
       return 0;
     }
   }
+}
+
+function copyInput(length: number): Uint8Array {
+  if (length > SHORT_BYTES_MAX) return new Uint8Array(new Uint8Array(INPUT_BUFFER, 0, length));
+  const at = SLAB.reserve(length);
+  copyWords(SLAB.view, at, INPUT_VIEW, 0, length);
+  return new Uint8Array(SLAB.buffer, at, length);
 }

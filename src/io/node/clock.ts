@@ -1,13 +1,9 @@
-/**
- * The process's clock and timers.
- *
- * `later` collects tasks and runs them in one `setImmediate`. Node runs timers, then I/O, then immediates, so a task runs
- * after all events of the turn. Tasks added by other tasks wait for the next turn, so that they cannot starve I/O.
- */
+/** The process's clock and timers. `turn.ts` runs the tasks of `later`. */
 import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../clock.ts';
 import { monotonicClock } from './boot_clock.ts';
-import { clearTimeout, monotonicMs, setImmediate, setTimeout, wallMs } from './timers.ts';
+import { clearTimeout, monotonicMs, setTimeout, wallMs } from './timers.ts';
+import { runLater } from './turn.ts';
 
 /** Node's longest timer. A longer delay would fire at once. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
@@ -15,9 +11,6 @@ const DELAY_MS_MAX = 2 ** 31 - 1;
 const PADDED_FROM_MS = 5;
 
 export class NodeClock implements Clock {
-  /** Tasks added since the last drain began. A drain is scheduled whenever this is not empty. */
-  #tasks: (() => void)[] = [];
-
   /** Counts the time in which the machine sleeps. */
   readonly monotonicMs = monotonicClock();
 
@@ -33,25 +26,7 @@ export class NodeClock implements Clock {
   }
 
   later(task: () => void): void {
-    this.#tasks.push(task);
-    if (this.#tasks.length === 1) setImmediate(this.#drain);
-  }
-
-  readonly #drain = (): void => {
-    const tasks = this.#tasks;
-    this.#tasks = [];
-    let done = 0;
-    try {
-      while (done < tasks.length) tasks[done++]();
-    } finally {
-      // A task that throws usually ends the process. If it does not, the remaining tasks must still run.
-      if (done < tasks.length) this.#putBack(tasks.slice(done));
-    }
-  };
-
-  #putBack(tasks: (() => void)[]): void {
-    if (this.#tasks.length === 0) setImmediate(this.#drain);
-    this.#tasks = tasks.concat(this.#tasks);
+    runLater(task);
   }
 }
 

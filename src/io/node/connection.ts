@@ -2,7 +2,7 @@
  * One TCP connection, plain or with TLS.
  *
  * Each socket event has one listener, so a packet allocates no closure. Plain bytes that need not queue bypass Node's
- * stream (`bare_socket.ts`).
+ * stream (`bare_socket.ts`). An accepted connection holds one short input and one short output until their phase (`turn.ts`).
  *
  * A clean close first sends the buffered bytes, for as long as that makes progress. It then keeps reading until the peer
  * closes too, because closing with unread bytes resets the connection and could lose the last bytes sent. A peer is dropped
@@ -14,10 +14,12 @@ import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError } from '../../base/errors.ts';
+import { concatBytes } from '../../codec/bytes.ts';
 import type { Connection, ConnectionHandler, TlsIdentity } from '../network.ts';
 import { BareSocket } from './bare_socket.ts';
 import { clearTimeout, setImmediate, setTimeout } from './timers.ts';
 import type { NodeTls } from './tls.ts';
+import { deliverLater, sendLater } from './turn.ts';
 
 /** Bytes buffered in the process beyond which `write` returns false. */
 export const HIGH_WATER_BYTES = 64 * 1024;
@@ -36,6 +38,9 @@ export const STALL_MS = 30_000;
 /** For all closing connections together. One alone reads at most 2 MiB in a turn of the event loop. */
 export const DISCARDED_BYTES_PER_TURN = 16 * 1024 * 1024;
 
+/** Longer input or output is enough work to pay for its own system call. */
+const HELD_BYTES_MAX = 4096;
+
 let discardedBytes = 0;
 
 type State = 'open' | 'closing' | 'closed';
@@ -53,6 +58,12 @@ export class NodeConnection implements Connection {
   #timeout: NodeJS.Timeout | null = null;
   /** `bufferedBytes` when that timer was last started. */
   #bufferedBefore = 0;
+  /** A dialled connection holds nothing: a leader's appends must be on their way before it applies and answers. */
+  readonly #isAccepted: boolean;
+  /** Read, and not delivered yet. */
+  #input: Uint8Array | null = null;
+  /** Written, and not sent yet. Like the kernel's buffer, it does not count in `bufferedBytes`. */
+  #output: Uint8Array | null = null;
 
   /**
    * @param handler Null for an accepted connection, until `onConnection` has set it.
@@ -62,6 +73,7 @@ export class NodeConnection implements Connection {
     this.#socket = socket;
     this.remote = remote;
     this.#handler = handler;
+    this.#isAccepted = handler === null;
     // Listening on the TCP socket is enough: it also closes when the TLS socket around it does.
     socket.on('close', () => this.#onClose());
     if (tls === undefined) this.#attach(socket);
@@ -88,7 +100,10 @@ export class NodeConnection implements Connection {
     );
     socket.on('drain', () => this.#handlerIfOpen?.onDrain?.());
     // While closing, the socket closes by itself once both directions have ended.
-    socket.on('end', () => this.#handlerIfOpen?.onEnd?.());
+    socket.on('end', () => {
+      this.#deliverHeld();
+      this.#handlerIfOpen?.onEnd?.();
+    });
     socket.on('finish', () => this.#onFinish());
     socket.on('error', (error: Error) => this.#onError(error));
   }
@@ -123,6 +138,20 @@ export class NodeConnection implements Connection {
 
   write(bytes: Uint8Array): boolean {
     if (this.#state !== 'open' || bytes.length === 0) return true;
+    this.#sendHeld();
+    const mayHold = this.#isAccepted && bytes.length <= HELD_BYTES_MAX && this.bufferedBytes === 0;
+    if (!mayHold || !sendLater(this.#sendHeld)) return this.#send(bytes);
+    this.#output = bytes;
+    return true;
+  }
+
+  readonly #sendHeld = (): void => {
+    const bytes = this.#output;
+    this.#output = null;
+    if (bytes !== null) this.#send(bytes);
+  };
+
+  #send(bytes: Uint8Array): boolean {
     if (this.#bare !== null && bytes.length < HIGH_WATER_BYTES && this.bufferedBytes === 0) {
       const written = this.#bare.tryWrite(bytes);
       return written === bytes.length || this.#socket.write(bytes.subarray(written));
@@ -134,8 +163,11 @@ export class NodeConnection implements Connection {
   }
 
   pause(): void {
+    if (this.#state !== 'open') return;
     // A bare socket's own `pause` stops reading at once, and would not notice that the peer has left.
-    if (this.#state === 'open') Readable.prototype.pause.call(this.#socket);
+    Readable.prototype.pause.call(this.#socket);
+    if (this.#input !== null) this.#socket.unshift(this.#input);
+    this.#input = null;
   }
 
   resume(): void {
@@ -144,6 +176,7 @@ export class NodeConnection implements Connection {
 
   close(): void {
     if (this.#state !== 'open') return;
+    this.#sendHeld();
     this.#state = 'closing';
     this.#bufferedBefore = this.bufferedBytes;
     this.#timeout = setTimeout(dropIfStalled, STALL_MS, this);
@@ -153,6 +186,8 @@ export class NodeConnection implements Connection {
 
   destroy(): void {
     if (this.#state === 'closed') return;
+    // A short last word, such as a refusal, reaches the kernel as it would outside the phases.
+    this.#sendHeld();
     this.#state = 'closed';
     this.#socket.destroy();
   }
@@ -173,10 +208,28 @@ export class NodeConnection implements Connection {
   }
 
   readonly #onData = (bytes: Uint8Array): void => {
+    const held = this.#input;
+    if (held === null && this.#isAccepted && bytes.length <= HELD_BYTES_MAX) {
+      this.#input = bytes;
+      deliverLater(this.#deliverHeld);
+      return;
+    }
+    this.#input = null;
+    // One call, because the handler may pause after the first part.
+    this.#deliver(held === null ? bytes : concatBytes([held, bytes]));
+  };
+
+  readonly #deliverHeld = (): void => {
+    const bytes = this.#input;
+    this.#input = null;
+    if (bytes !== null) this.#deliver(bytes);
+  };
+
+  #deliver(bytes: Uint8Array): void {
     if (this.#state === 'open') this.handler.onData(bytes);
     else if (countDiscarded(bytes.length) > DISCARDED_BYTES_PER_TURN && this.bufferedBytes === 0)
       this.destroy();
-  };
+  }
 
   #onFinish(): void {
     if (this.#state !== 'closing') return;
@@ -191,6 +244,7 @@ export class NodeConnection implements Connection {
   }
 
   #onClose(): void {
+    this.#deliverHeld();
     const isOurs = this.#state === 'closed';
     this.#state = 'closed';
     if (this.#timeout !== null) clearTimeout(this.#timeout);
