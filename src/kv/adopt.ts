@@ -5,6 +5,7 @@ import type { LiveKeys, MachineState } from './records/live_keys.ts';
 import type { Write } from './requests/request.ts';
 import type { Result } from './requests/result.ts';
 import { writeInLane } from './shard/lane_writes.ts';
+import { type ResultOrWork, UNREPORTED_COST } from './slices.ts';
 import type { Draft } from './transactions/draft.ts';
 import type { Work } from './work.ts';
 
@@ -12,21 +13,27 @@ import type { Work } from './work.ts';
 export interface ForkWrites {
   readonly draft: Draft;
   readonly state: Pick<MachineState, 'nextDueMs'>;
+  /** Roughly what it has read, and what it holds. */
+  readonly bytes: number;
 }
 
 /** An entry to apply. It was `executed` on a fork that had all earlier entries. */
 export type EntryToApply = TimedWrite & { readonly executed?: ForkWrites };
 
-/** The script's client gets the evaluation's answer, so the result has none. */
-export function adopt(keys: LiveKeys, writes: ForkWrites, entry: Write): Work<Result> {
+/** The script's client gets the evaluation's answer, so this has none. */
+const ADOPTED: Result = { type: 'transaction', branch: 'success', results: [] };
+
+export function adopt(keys: LiveKeys, { draft, state }: ForkWrites, entry: Write): ResultOrWork {
+  keys.state.nextDueMs = Math.min(keys.state.nextDueMs, state.nextDueMs);
   // The lane's records are written here, in the order in which other replicas write them.
-  return entry.type === 'lane-write'
-    ? writeInLane(keys, entry, () => commit(keys, writes), entry.answer)
-    : commit(keys, writes);
+  if (entry.type === 'lane-write') return writeInLane(keys, entry, () => commit(keys, draft), entry.answer);
+  if (!draft.isShort || keys.unreportedCost >= UNREPORTED_COST.value) return commit(keys, draft);
+  keys.unreportedCost += draft.commitAtOnce(keys.cells);
+  return ADOPTED;
 }
 
-function* commit(keys: LiveKeys, { draft, state }: ForkWrites): Work<Result> {
-  keys.state.nextDueMs = Math.min(keys.state.nextDueMs, state.nextDueMs);
+function* commit(keys: LiveKeys, draft: Draft): Work<Result> {
+  yield keys.takeCost();
   yield* draft.commit(keys.cells);
-  return { type: 'transaction', branch: 'success', results: [] };
+  return ADOPTED;
 }

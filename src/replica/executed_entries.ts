@@ -4,13 +4,11 @@
  * any difference.
  */
 
-import { PendingMap } from '../base/pending_map.ts';
+import { Queue } from '../base/queue.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
-import type { EntryToApply } from '../kv/adopt.ts';
 import type { Attempt } from '../kv/evaluation/workspace.ts';
-import { withTimeOf } from '../kv/operations/write_codec.ts';
-import type { Write } from '../kv/requests/request.ts';
+import type { TimedWrite } from '../kv/operations/write_codec.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 
 /** Further entries are executed again. */
@@ -18,41 +16,56 @@ const HELD_BYTES = size('executed-entries-bytes', 32 * 1024 * 1024, 200 * 1024);
 /** Each entry counts this much more, because its records keep about one slab alive. */
 const ENTRY_BYTES = 64 * 1024;
 
-interface Executed {
+export interface Executed extends TimedWrite {
+  readonly index: Index;
   readonly term: Term;
-  readonly write: Write;
-  readonly attempt: Attempt;
+  readonly executed: Attempt;
 }
 
 export class ExecutedEntries {
-  /** Oldest first. */
-  readonly #entries = new PendingMap<Executed>();
+  /** In the order of their indexes. */
+  readonly #entries = new Queue<Executed>();
   #bytes = 0;
 
-  add(index: Index, executed: Executed): void {
-    if (this.#bytes > HELD_BYTES.value || this.#entries.has(index)) return;
-    this.#entries.set(index, executed);
-    this.#bytes += ENTRY_BYTES + executed.attempt.bytes;
+  /** It is ignored if an entry of an earlier term still has that index, or a later one. */
+  add(entry: Executed): void {
+    if (this.#bytes > HELD_BYTES.value || entry.index <= (this.#entries.last?.index ?? 0)) return;
+    this.#entries.push(entry);
+    this.#bytes += ENTRY_BYTES + entry.executed.bytes;
   }
 
   /** Null unless this node has executed that very entry. Another leader's entry may have taken its index. */
-  find({ index, term, payload }: Entry): (EntryToApply & { readonly executed: Attempt }) | null {
-    const found = this.#entries.size === 0 ? undefined : this.#entries.get(index);
+  find({ index, term }: Pick<Entry, 'index' | 'term'>): Executed | null {
+    const found = this.#at(index);
     if (found !== undefined && found.term !== term)
       rarely('another entry takes the index of an executed script');
     if (found?.term !== term) return null;
     sometimes('the writes of a script are adopted');
-    const { timeMs, write } = withTimeOf(payload, found.write);
-    return { timeMs, write, executed: found.attempt };
+    return found;
   }
 
   /** Drops the entries whose indexes are applied, whatever entries had them in the end. */
   onApplied(appliedIndex: Index): void {
-    if (this.#entries.size === 0) return;
-    for (const [index, executed] of this.#entries) {
-      if (index > appliedIndex) return;
-      this.#entries.delete(index);
-      this.#bytes -= ENTRY_BYTES + executed.attempt.bytes;
+    const entries = this.#entries;
+    for (
+      let oldest = entries.first;
+      oldest !== null && oldest.index <= appliedIndex;
+      oldest = entries.first
+    ) {
+      entries.shift();
+      this.#bytes -= ENTRY_BYTES + oldest.executed.bytes;
     }
+  }
+
+  /** A binary search. */
+  #at(index: Index): Executed | undefined {
+    for (let low = 0, high = this.#entries.size; low < high;) {
+      const middle = (low + high) >> 1;
+      const entry = this.#entries.at(middle) as Executed;
+      if (entry.index === index) return entry;
+      if (entry.index < index) low = middle + 1;
+      else high = middle;
+    }
+    return undefined;
   }
 }

@@ -11,8 +11,8 @@
 import { CorruptionError, DiskError } from '../base/errors.ts';
 import { maybe, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
+import type { EntryToApply } from '../kv/adopt.ts';
 import { type Effects, evaluate } from '../kv/evaluation/evaluation.ts';
-import type { Attempt } from '../kv/evaluation/workspace.ts';
 import { decodeWrite } from '../kv/operations/write_codec.ts';
 import type { Evaluated, PointRead, Write } from '../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../kv/requests/result.ts';
@@ -21,7 +21,7 @@ import type { StateMachine } from '../kv/state_machine.ts';
 import { DEFAULT_SCRIPT_LIMITS } from '../kv/transactions/script_limits.ts';
 import { cancel, type Work } from '../kv/work.ts';
 import { type Entry, EntryKind, type Index, type Term } from '../log/entry.ts';
-import { ExecutedEntries } from './executed_entries.ts';
+import { type Executed, ExecutedEntries } from './executed_entries.ts';
 import { LEADER_REFETCHING } from './refusal.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 
@@ -63,6 +63,11 @@ export interface Prediction {
   readonly needsTime: boolean;
 }
 
+export type Evaluating = Prediction | Result | Work<Prediction | Result>;
+
+/** The entry that the effects of an evaluation would be. */
+type EntryPlace = Pick<Executed, 'index' | 'term' | 'timeMs'> & Pick<Prediction, 'needsTime'>;
+
 interface Fork {
   readonly machine: StateMachine;
   readonly term: Term;
@@ -77,18 +82,13 @@ export class Forecast {
   readonly #options: ForecastOptions;
   #fork: Fork | null = null;
   /** The latest evaluation, until its entry is appended. */
-  #latest: {
-    readonly write: Write;
-    readonly attempt: Attempt;
-    readonly index: Index;
-    readonly term: Term;
-  } | null = null;
+  #latest: Executed | null = null;
   #steps = 0;
   /** The last entry that was too large or slow for a fork. */
   #leftToStore: Index = 0;
   /** When long work last made progress. Waiting for that work does not count as waiting for the store. */
   #busyAtMs = Number.NEGATIVE_INFINITY;
-  /** When the running evaluation got its fork. Null if none runs, or it still waits for the store. */
+  /** When the running evaluation first paused. Null if none runs, or it still waits for the store. */
   startedAtMs: number | null = null;
 
   constructor(options: ForecastOptions) {
@@ -97,38 +97,69 @@ export class Forecast {
 
   /**
    * Evaluates a request as if it were the next log entry. Returns its effects, or an error. The log must not change
-   * meanwhile.
+   * meanwhile. Work that it returns has begun, so the caller must take its first step at once.
    * @param arrivedAtMs The wait for the store counts from here.
    */
-  *evaluate(request: Evaluated, term: Term, timeMs: number, arrivedAtMs: number): Work<Prediction | Result> {
-    const { log, interpret, clock, scriptLimits: limits = DEFAULT_SCRIPT_LIMITS } = this.#options;
+  evaluate(request: Evaluated, term: Term, timeMs: number, arrivedAtMs: number): Evaluating {
+    const fork = this.isReady(term) ? this.#fork : null;
+    return fork === null
+      ? this.#evaluateLater(request, term, timeMs, arrivedAtMs)
+      : this.#evaluateOn(fork, request, timeMs);
+  }
+
+  *#evaluateLater(
+    request: Evaluated,
+    term: Term,
+    timeMs: number,
+    arrivedAtMs: number,
+  ): Work<Prediction | Result> {
+    let fork: Fork | Result;
     try {
-      const current = this.#currentFork(term);
-      const fork = current.index === log.lastIndex ? current : yield* this.#catchUp(term, arrivedAtMs);
-      if ('type' in fork) return fork;
-      this.startedAtMs = clock.monotonicMs();
-      const needsTime = fork.machine.mayMeetDue(timeMs);
-      const options = {
-        index: fork.index + 1,
-        timeMs,
-        interpret,
-        clock,
-        limits,
-      };
-      const { write, result, crossesSlots, attempt } = yield* evaluate(fork.machine, request, options);
-      this.#latest =
-        attempt === undefined || write === null ? null : { write, attempt, index: options.index, term };
-      if (crossesSlots === true) this.#options.onCrossSlot?.();
-      if (hasReason(result, 'wrong-shard') || hasReason(result, 'locked')) return result;
-      // An error ends the batch, so no later command overtakes the script while it runs across shards.
-      if (hasReason(result, 'leaves-shard')) return result;
-      return { result, write, needsTime };
+      fork = yield* this.#catchUp(term, arrivedAtMs);
+    } catch (error) {
+      return this.#failureOf(error);
+    }
+    const started = 'type' in fork ? fork : this.#evaluateOn(fork, request, timeMs);
+    return isWork(started) ? yield* started : started;
+  }
+
+  #evaluateOn(fork: Fork, request: Evaluated, timeMs: number): Evaluating {
+    const { interpret, clock, scriptLimits: limits = DEFAULT_SCRIPT_LIMITS } = this.#options;
+    const { machine, term } = fork;
+    const index = fork.index + 1;
+    const place: EntryPlace = { index, term, timeMs, needsTime: machine.mayMeetDue(timeMs) };
+    try {
+      const started = evaluate(machine, request, { index, timeMs, interpret, clock, limits });
+      if (isWork(started)) return this.#finish(started, place);
+      this.onBusy();
+      return this.#predictionOf(started, place);
+    } catch (error) {
+      return this.#failureOf(error);
+    }
+  }
+
+  *#finish(work: Work<Effects>, place: EntryPlace): Work<Prediction | Result> {
+    this.startedAtMs = this.#options.clock.monotonicMs();
+    try {
+      return this.#predictionOf(yield* work, place);
     } catch (error) {
       return this.#failureOf(error);
     } finally {
-      if (this.startedAtMs !== null) this.onBusy();
+      this.onBusy();
       this.startedAtMs = null;
     }
+  }
+
+  #predictionOf(effects: Effects, { index, term, timeMs, needsTime }: EntryPlace): Prediction | Result {
+    const { write, result, crossesSlots, attempt, cost = 0 } = effects;
+    this.#steps += cost;
+    this.#latest =
+      attempt === undefined || write === null ? null : { index, term, timeMs, write, executed: attempt };
+    if (crossesSlots === true) this.#options.onCrossSlot?.();
+    if (hasReason(result, 'wrong-shard') || hasReason(result, 'locked')) return result;
+    // An error ends the batch, so no later command overtakes the script while it runs across shards.
+    if (hasReason(result, 'leaves-shard')) return result;
+    return { result, write, needsTime };
   }
 
   /** A script has run, or a slice of a long entry was applied. */
@@ -140,7 +171,7 @@ export class Forecast {
   onAppended(write: Write, index: Index): void {
     const latest = this.#latest;
     this.#latest = null;
-    if (latest?.write === write && latest.index === index) this.executed.add(index, latest);
+    if (latest?.write === write && latest.index === index) this.executed.add(latest);
   }
 
   /** Evaluates a read after the whole log, without a pause. Returns null if that would take long, or meets damage. */
@@ -170,7 +201,7 @@ export class Forecast {
     }
   }
 
-  /** The cost of the calls of `read` and `isReady` since the last call of this method. */
+  /** The cost that no work has yielded, since the last call of this method. */
   takeSteps(): number {
     const steps = this.#steps;
     this.#steps = 0;
@@ -204,7 +235,6 @@ export class Forecast {
     for (;;) {
       const fork = this.#currentFork(term);
       if (fork.index === log.lastIndex) return fork;
-      sometimes('a script runs ahead of the applied entries');
       const steps = this.#advance(fork);
       if (steps === 'damaged') return LEADER_REFETCHING;
       if (steps !== 'left-to-store') yield steps;
@@ -221,10 +251,18 @@ export class Forecast {
   /** Applies the next entries of the log to the fork, and returns the cost. */
   #advance(fork: Fork): number | 'damaged' | 'left-to-store' {
     const { log } = this.#options;
-    const until = Math.min(log.lastIndex, fork.index + READ_ENTRIES.value);
-    const entries = log.entries(fork.index + 1, until + 1, READ_BYTES.value);
-    if (entries.length === 0) return 'damaged';
-    const steps = applyToFork(fork, entries, this.executed);
+    // A leader's log keeps the entries of its own term, so those that it has executed need not be read.
+    const known = this.executed.find({ index: fork.index + 1, term: fork.term });
+    let steps: number | 'left-to-store';
+    if (known?.write.type === 'transaction') {
+      sometimes('a script runs ahead of the applied entries');
+      steps = applyToFork(fork, known.index, known, 0);
+    } else {
+      const until = Math.min(log.lastIndex, fork.index + READ_ENTRIES.value);
+      const entries = log.entries(fork.index + 1, until + 1, READ_BYTES.value);
+      if (entries.length === 0) return 'damaged';
+      steps = applyEntries(fork, entries, this.executed);
+    }
     if (steps !== 'left-to-store') return steps;
     // The fork may hold a partly applied entry.
     this.#fork = null;
@@ -247,7 +285,7 @@ export class Forecast {
 }
 
 /** Applies entries to the fork and returns the cost, or `left-to-store` if one is too large or slow for a fork. */
-function applyToFork(
+function applyEntries(
   fork: Fork,
   entries: readonly Entry[],
   executed: ExecutedEntries,
@@ -255,25 +293,37 @@ function applyToFork(
   let steps = 0;
   for (const entry of entries) {
     const { kind, index, payload } = entry;
-    if (fork.bytes > FORK_BYTES.value || payload.length > ENTRY_BYTES_MAX.value) return 'left-to-store';
+    if (payload.length > ENTRY_BYTES_MAX.value) return 'left-to-store';
     const known = executed.find(entry);
-    const started =
-      kind === EntryKind.Command
-        ? fork.machine.begin(index, known ?? decodeWrite(payload), 'not-wanted')
-        : null;
-    if (isWork(started)) {
-      const slices = new Slices(started);
-      if (slices.next() === 'unfinished') {
-        cancel(started);
-        return 'left-to-store';
-      }
-      steps += slices.cost;
-    }
-    const bytes = known?.executed.bytes ?? payload.length + fork.machine.touchedBytes;
-    fork.index = index;
-    fork.bytes += bytes;
-    steps += ENTRY_STEPS + bytes / BYTES_PER_STEP;
+    const timed = kind === EntryKind.Command ? (known ?? decodeWrite(payload)) : null;
+    const cost = applyToFork(fork, index, timed, payload.length);
+    if (cost === 'left-to-store') return cost;
+    steps += cost;
     if (steps > SLICE_COST || maybe('slow-script')) break;
   }
   return steps;
+}
+
+/** @param timed Null for an entry without a command. */
+function applyToFork(
+  fork: Fork,
+  index: Index,
+  timed: EntryToApply | null,
+  payloadBytes: number,
+): number | 'left-to-store' {
+  if (fork.bytes > FORK_BYTES.value) return 'left-to-store';
+  const started = timed === null ? null : fork.machine.begin(index, timed, 'not-wanted');
+  let steps = ENTRY_STEPS;
+  if (isWork(started)) {
+    const slices = new Slices(started);
+    if (slices.next() === 'unfinished') {
+      cancel(started);
+      return 'left-to-store';
+    }
+    steps += slices.cost;
+  }
+  const bytes = timed?.executed?.bytes ?? payloadBytes + fork.machine.touchedBytes;
+  fork.index = index;
+  fork.bytes += bytes;
+  return steps + bytes / BYTES_PER_STEP;
 }

@@ -31,6 +31,7 @@ import { entryTimeOf } from '../kv/operations/write_codec.ts';
 import type { EntryOrigin } from '../kv/requests/origin.ts';
 import { type Evaluated, isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
+import { isWork } from '../kv/slices.ts';
 import { cancel, type Work } from '../kv/work.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { BatchAnswers, type HeldResult } from './batch_answers.ts';
@@ -299,16 +300,24 @@ export class MixedBatches {
     const running = this.#running;
     const job = (running === null ? this.#withoutScripts.first : null) ?? this.#withScripts.first;
     if (job === null || (running === null && this.#waitingWrites.size > 0)) this.#waitingWrites.shift()?.();
-    else if (running === null) this.#begin(job);
     else {
-      const next = running.work.next();
-      if (next.done === true) {
-        this.#running = null;
-        this.#conclude(job, next.value);
-        for (const done of running.kills) done({ type: 'flag', value: false });
-      } else if (next.value === 'wait') return 'wait';
-      else this.#sliceSteps += next.value;
+      if (running === null) this.#begin(job);
+      // The work of a new evaluation has begun, and could not be cancelled before its first step.
+      const next = this.#running === null ? 'go-on' : this.#resume(job, this.#running);
+      this.#sliceSteps += this.#forecast.takeSteps();
+      return next;
     }
+    return 'go-on';
+  }
+
+  #resume(job: Job, running: RunningEvaluation): 'go-on' | 'wait' {
+    const next = running.work.next();
+    if (next.done === true) {
+      this.#running = null;
+      this.#conclude(job, next.value);
+      for (const done of running.kills) done({ type: 'flag', value: false });
+    } else if (next.value === 'wait') return 'wait';
+    else this.#sliceSteps += next.value;
     return 'go-on';
   }
 
@@ -356,17 +365,17 @@ export class MixedBatches {
     // Waiting for the store would hold up all writers, perhaps for this batch's own large write.
     else if (job.count > 0 && !this.#forecast.isReady(job.term)) this.#endJob(job, null);
     else {
-      const work = this.#forecast.evaluate(request, job.term, job.timeMs, job.arrivedAtMs);
-      this.#running = { work, term: job.term, lastIndex: log.lastIndex, kills: [] };
+      const started = this.#forecast.evaluate(request, job.term, job.timeMs, job.arrivedAtMs);
+      if (isWork(started))
+        this.#running = { work: started, term: job.term, lastIndex: log.lastIndex, kills: [] };
+      else this.#conclude(job, started);
     }
-    this.#sliceSteps += this.#forecast.takeSteps();
   }
 
   #read(job: Job, read: Read): void {
     const hasRoom = this.#predictedBytes < PREDICTED_BYTES.value && !maybe('unpredicted-read');
     const mayPredict = hasRoom && isRider(read) && this.#options.refusal() === null;
     const predicted = mayPredict ? this.#forecast.read(read, job.term, job.timeMs) : null;
-    this.#sliceSteps += this.#forecast.takeSteps();
     if (predicted !== null) this.#addPrediction(job, predicted);
     else if (job.count > 0) this.#endJob(job, null);
     else {

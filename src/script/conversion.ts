@@ -73,6 +73,7 @@ export function resultOfValue(value: Value, protocol: 2 | 3 = 2, depth = 0): Res
   if (typeof value === 'number')
     return { type: 'integer', value: Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n) };
   if (!(value instanceof Map)) return NULL;
+  if (depth < ANSWER_DEPTH_MAX && isPlainList(value)) return resultOfList(value, protocol, depth);
   const [error, status, double] = [value.get('err'), value.get('ok'), value.get('double')];
   if (typeof error === 'string') return decodeScriptError(fromUtf8(bytesOf(error)));
   if (typeof status === 'string') return { type: 'word', word: fromUtf8(bytesOf(status)) };
@@ -84,8 +85,7 @@ export function resultOfValue(value: Value, protocol: 2 | 3 = 2, depth = 0): Res
 
 /** Like `resultOfValue`, with pauses in long lists. @throws LuaError */
 export function* resultInSlices(table: Table, protocol: 2 | 3, depth = 0): Work<Result> {
-  if (depth >= ANSWER_DEPTH_MAX || TAGS.some((tag) => table.has(tag)))
-    return resultOfValue(table, protocol, depth);
+  if (depth >= ANSWER_DEPTH_MAX || !isPlainList(table)) return resultOfValue(table, protocol, depth);
   const items: Result[] = [];
   for (let item = table.get(1); item !== undefined; item = table.get(items.length + 1)) {
     items.push(
@@ -96,10 +96,22 @@ export function* resultInSlices(table: Table, protocol: 2 | 3, depth = 0): Work<
   return { type: 'list', items };
 }
 
+function isPlainList(table: Table): boolean {
+  for (const tag of TAGS) if (table.has(tag)) return false;
+  return true;
+}
+
+function resultOfList(table: Table, protocol: 2 | 3, depth: number): Result {
+  const items: Result[] = [];
+  for (let item = table.get(1); item !== undefined; item = table.get(items.length + 1))
+    items.push(resultOfValue(item, protocol, depth + 1));
+  return { type: 'list', items };
+}
+
 function resultOfTable(table: Table, protocol: 2 | 3, depth: number): Result {
-  const list = (values: Value[], levels: number): Result => ({
+  const list = (values: Value[]): Result => ({
     type: 'list',
-    items: values.map((value) => resultOfValue(value, protocol, depth + levels)),
+    items: values.map((value) => resultOfValue(value, protocol, depth + 2)),
   });
   const [digits, verbatim, map, set] = ['big_number', 'verbatim_string', 'map', 'set'].map((tag) =>
     table.get(tag),
@@ -120,9 +132,7 @@ function resultOfTable(table: Table, protocol: 2 | 3, depth: number): Result {
         resultOfValue(text),
       );
   }
-  if (map instanceof Map) return inForm(['map'], list([...map].flat(), 2));
-  if (set instanceof Map) return inForm(['set'], list([...set.keys()], 2));
-  const items: Value[] = [];
-  while (table.has(items.length + 1)) items.push(table.get(items.length + 1) ?? null);
-  return list(items, 1);
+  if (map instanceof Map) return inForm(['map'], list([...map].flat()));
+  if (set instanceof Map) return inForm(['set'], list([...set.keys()]));
+  return resultOfList(table, protocol, depth);
 }

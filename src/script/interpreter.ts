@@ -5,12 +5,17 @@
  */
 
 import { maybe } from '../base/rare.ts';
-import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/evaluation/evaluation.ts';
+import {
+  type Interpreter,
+  type ScriptStore,
+  TooLongInPlace,
+  whenEnded,
+} from '../kv/evaluation/evaluation.ts';
 import { isWork } from '../kv/slices.ts';
 import { cancel, finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
 import type { Share } from './budget.ts';
-import { type LuaEnding, type LuaJob, loadLua, runLuaInSlices } from './lua.ts';
+import { type LuaEnding, type LuaJob, loadLua, runLuaInSlices, type Slicing, startLua } from './lua.ts';
 import { type LuaRunner, SAME_THREAD } from './lua_runner.ts';
 import type { Call, ReplyOrWork } from './running_script.ts';
 import { ScriptCalls, type ScriptEnvironment } from './script_calls.ts';
@@ -36,7 +41,12 @@ const READ_ONLY = /^#!lua\b.*no-writes/;
 export function luaInterpreter(options: InterpreterOptions): Interpreter {
   const { runner = SAME_THREAD, drawSeed } = options;
   let isLoaded = false;
-  return function* interpret(script, store, place) {
+  function* loadAndRun(job: LuaJob, slicing: Slicing): Work<LuaEnding> {
+    yield* loadLua();
+    isLoaded = true;
+    return yield* runLuaInSlices(job, slicing);
+  }
+  return function interpret(script, store, place) {
     const { source, keys, args } = script;
     const job: LuaJob = { action: 'run', source, keys, args, seed: drawSeed(), limits: store.limits };
     const mode = source[0] === 0x23 && READ_ONLY.test(textOf(source)) ? 'read' : script.mode;
@@ -47,20 +57,21 @@ export function luaInterpreter(options: InterpreterOptions): Interpreter {
       job.seed,
     );
     const call: Call<ReplyOrWork> = (words, purpose) => calls.call(words, purpose);
-    let ending: LuaEnding;
-    if (place === 'thread') ending = yield* runner.run(job, inSlices(call));
+    let started: LuaEnding | Work<LuaEnding>;
+    if (place === 'thread') started = runner.run(job, inSlices(call));
     else {
       if (!fitsInPlace(job) || maybe('slow-script')) throw new TooLongInPlace();
-      if (!isLoaded) yield* loadLua();
-      isLoaded = true;
-      ending = yield* runLuaInSlices(job, {
+      const slicing: Slicing = {
         share: IN_PLACE,
         call,
         callAtOnce: (words, purpose, onCost) => callInPlace(call(words, purpose), store, onCost),
-      });
+      };
+      started = isLoaded ? startLua(job, slicing) : loadAndRun(job, slicing);
     }
-    store.spend(ending.steps + source.length / 8);
-    return { end: ending.end, result: calls.cursors.attachTo(ending.result) };
+    return whenEnded(started, ({ end, result, steps, cost }) => {
+      store.spend(steps + source.length / 8);
+      return { end, result: calls.cursors.attachTo(result), cost };
+    });
   };
 }
 

@@ -6,9 +6,9 @@
 
 import { toError } from '../base/errors.ts';
 import { fractions } from '../base/fractions.ts';
-import { type ScriptEnding, TooLongInPlace } from '../kv/evaluation/evaluation.ts';
+import { type ScriptEnding, TooLongInPlace, withAllCost } from '../kv/evaluation/evaluation.ts';
 import { answerBytes } from '../kv/operations/request_batch.ts';
-import { answerTooLong } from '../kv/requests/answers.ts';
+import { answerTooLong, OK } from '../kv/requests/answers.ts';
 import { ANSWER_BYTES_MAX } from '../kv/requests/request.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
 import { isWork } from '../kv/slices.ts';
@@ -53,7 +53,6 @@ const RECENT_SOURCES = 8;
 /** Comparing a source of up to this length again costs less than remembering its array. */
 const COMPARED_SOURCE_BYTES = 2048;
 const SHEBANG = /^#!lua\b.*/;
-const COMPILED: LuaEnding = { end: 'returned', result: { type: 'ok' }, steps: 0 };
 const NO_WEB_ASSEMBLY =
   'scripts need WebAssembly, which this node cannot run: start Node without --jitless, and without a limit on its address space (ulimit -v)';
 
@@ -104,15 +103,22 @@ export function lastDroppedBytes(): number {
 
 /** Runs a script to its end. Errors thrown by `call` propagate. */
 export function runLua(job: LuaJob, call: Call<Reply>): LuaEnding {
-  return finish(new Attempt(job, call, null).run());
+  const started = new Attempt(job, call, null).start();
+  return isWork(started) ? finish(started) : started;
 }
 
 /**
- * Runs a script, pausing at its commands. Their errors propagate.
+ * Runs a script, pausing at its commands. Their errors propagate. Work that it returns has begun, so the caller must take its
+ * first step at once.
  * @throws TooLongInPlace if the script cannot pause in time.
  */
+export function startLua(job: LuaJob, slicing: Slicing): LuaEnding | Work<LuaEnding> {
+  return new Attempt(job, slicing.callAtOnce, slicing).start();
+}
+
+/** Like `startLua`, as work that yields all of its cost. */
 export function runLuaInSlices(job: LuaJob, slicing: Slicing): Work<LuaEnding> {
-  return new Attempt(job, slicing.callAtOnce, slicing).run();
+  return withAllCost(() => startLua(job, slicing));
 }
 
 /** One run of one job. */
@@ -120,6 +126,7 @@ class Attempt {
   readonly #job: LuaJob;
   readonly #callAtOnce: Slicing['callAtOnce'];
   readonly #slicing: Slicing | null;
+  #sandbox: Sandbox | null = null;
   /** Null until the script is compiled. */
   #script: RunningScript | null = null;
   /** Whether a command has begun and not returned. An error then, such as corruption, is not the script's fault. */
@@ -131,35 +138,71 @@ class Attempt {
     this.#slicing = slicing;
   }
 
-  *run(): Work<LuaEnding> {
+  start(): LuaEnding | Work<LuaEnding> {
     const slicing = this.#slicing;
-    let sandbox = idle;
-    let ending: LuaEnding;
-    idle = null;
     try {
-      sandbox ??= newSandbox();
+      const sandbox = idle ?? newSandbox();
+      idle = null;
+      this.#sandbox = sandbox;
       sandbox.budget.renew(slicing?.share, this.#job.limits, COMPILING_STEPS);
       const source = sourceText(this.#job.source);
       const compiled = sandbox.compile(source);
       if (typeof compiled === 'string') throw new LuaError(compileError(source, compiled, this.#job));
-      if (this.#job.action === 'compile') return COMPILED;
+      if (this.#job.action === 'compile') return this.#end('returned', OK);
       const script = this.#begin(sandbox.budget);
       const call = slicing && ((words: readonly Uint8Array[]) => this.#callInSlices(slicing, words));
-      const value = yield* sandbox.run(compiled, script, call);
+      if (sandbox.start(compiled, script, call) === 'unfinished') return this.#finish(sandbox, script);
+      return this.#onResult(resultOfValue(sandbox.takeResult(), script.protocol));
+    } catch (error) {
+      return this.#onError(error);
+    }
+  }
+
+  *#finish(sandbox: Sandbox, script: RunningScript): Work<LuaEnding> {
+    try {
+      const value = yield* sandbox.finish(script);
       const { protocol } = script;
-      ending = returned(
+      return this.#onResult(
         value instanceof Map ? yield* resultInSlices(value, protocol) : resultOfValue(value, protocol),
-        script,
       );
     } catch (error) {
-      if (error instanceof TooLongInPlace || (this.#isInCommand && !isStackOverflow(error))) throw error;
-      ending = { end: 'failed', result: failureOf(error), steps: this.#script?.budget.steps ?? 0 };
+      return this.#onError(error);
     } finally {
-      if (sandbox?.hasGrown === false) idle = sandbox;
-      else droppedBytes = sandbox?.memoryBytes ?? 0;
+      this.#release();
     }
-    if (slicing !== null) yield sandbox?.budget.pause() ?? 0;
+  }
+
+  #onResult(result: Result): LuaEnding {
+    return answerBytes(result) > ANSWER_BYTES_MAX
+      ? this.#end('failed', answerTooLong())
+      : this.#end('returned', result);
+  }
+
+  #onError(error: unknown): LuaEnding {
+    const isOwn = !(error instanceof TooLongInPlace) && (!this.#isInCommand || isStackOverflow(error));
+    if (isOwn) return this.#end('failed', failureOf(error));
+    this.#release();
+    throw error;
+  }
+
+  #end(end: LuaEnding['end'], result: Result): LuaEnding {
+    const ending = {
+      end,
+      result,
+      steps: this.#script?.budget.steps ?? 0,
+      cost: this.#sandbox?.budget.pause() ?? 0,
+    };
+    this.#release();
     return ending;
+  }
+
+  #release(): void {
+    const sandbox = this.#sandbox;
+    if (sandbox === null) return;
+    this.#sandbox = null;
+    sandbox.end();
+    if (sandbox.hasGrown) droppedBytes = sandbox.memoryBytes;
+    else idle = sandbox;
   }
 
   #begin(budget: Budget): RunningScript {
@@ -213,12 +256,6 @@ function compileError(source: string, message: string, { args }: LuaJob): string
   return args.length === 0
     ? error
     : `${error}. The library '${library}' is not valid Lua 5.1: correct it, and load it with FUNCTION LOAD REPLACE`;
-}
-
-function returned(result: Result, { budget: { steps } }: RunningScript): LuaEnding {
-  return answerBytes(result) > ANSWER_BYTES_MAX
-    ? { end: 'failed', result: answerTooLong(), steps }
-    : { end: 'returned', result, steps };
 }
 
 /**

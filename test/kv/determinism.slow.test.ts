@@ -3,9 +3,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import '../../src/kinds/index.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { evaluate } from '../../src/kv/evaluation/evaluation.ts';
+import { type Effects, evaluate } from '../../src/kv/evaluation/evaluation.ts';
 import { decodeWrite, encodeWrite, withTimeOf } from '../../src/kv/operations/write_codec.ts';
 import type { Point } from '../../src/kv/requests/request.ts';
+import { isWork } from '../../src/kv/slices.ts';
 import { StateDigest } from '../../src/kv/state_digest.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { DEFAULT_SCRIPT_LIMITS } from '../../src/kv/transactions/script_limits.ts';
@@ -134,7 +135,7 @@ it('a leader that adopts an evaluation gets the records and the digest of a foll
         const index = leader.machine.appliedIndex + 1;
         const timeMs = entries[0].timeMs + 7 * index;
         const block = { type: 'program', guards: [], steps } as const;
-        const { write, attempt } = finish(evaluate(leader.machine, block, { ...OPTIONS, index, timeMs }));
+        const { write, attempt } = effectsOf(leader.machine, block, { ...OPTIONS, index, timeMs });
         if (attempt === undefined || write === null) continue;
         const payload = encodeWrite(write, timeMs);
         leader.machine.applyWrite(index, { ...withTimeOf(payload, write), executed: attempt }, 'not-wanted');
@@ -160,6 +161,11 @@ it('the entry of an evaluation passes the limit of bytes that a transaction look
   const copies = [request('COPY', 'big', 'c'), request('COPY', 'big', 'd')];
   const steps = [...Array<Point>(10).fill(request('SETNX', 'big', 'x')), ...copies];
   const options = { ...OPTIONS, index: 2, timeMs: 0 };
-  const { write } = finish(evaluate(machine, { type: 'program', guards: [], steps }, options));
+  const { write } = effectsOf(machine, { type: 'program', guards: [], steps }, options);
   expect(write && machine.apply(2, encodeWrite(write, 0), 'wanted')).toMatchObject({ branch: 'success' });
 });
+
+function effectsOf(...args: Parameters<typeof evaluate>): Effects {
+  const started = evaluate(...args);
+  return isWork(started) ? finish(started) : started;
+}

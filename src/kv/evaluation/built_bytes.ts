@@ -48,14 +48,14 @@ export function builtBytes(write: Write | Point, machine: StateMachine): number 
     case 'packed-writes':
       return PACKED_TALLIES.get(write.chunks)?.growingBytes ?? 0;
     case 'transaction':
-      return write.success.reduce((sum, point) => sum + builtBytes(point, machine), 0);
+      return builtBytesOfAll(write.success, machine);
     case 'session-write':
     case 'shard-session-write':
     case 'lane-write':
       return builtBytes(write.write, machine);
     case 'txn-write':
     case 'write-sequence':
-      return write.writes.reduce((sum, one) => sum + builtBytes(one, machine), 0);
+      return builtBytesOfAll(write.writes, machine);
     case 'set-range':
       return paddingBytes(write, write.offset, machine);
     case 'bit-set':
@@ -67,6 +67,12 @@ export function builtBytes(write: Write | Point, machine: StateMachine): number 
     default:
       return BUILDING.has(write.type) ? bytesOfSources(write as Point, machine) : 0;
   }
+}
+
+function builtBytesOfAll(writes: readonly (Write | Point)[], machine: StateMachine): number {
+  let bytes = 0;
+  for (const write of writes) bytes += builtBytes(write, machine);
+  return bytes;
 }
 
 function lastChangedByte({ accesses }: Pick<RequestOf<'bit-fields-change'>, 'accesses'>): number {

@@ -3,7 +3,9 @@
  * effects enter the log: the writes that were made. So replicas need no interpreter, and end in the same state whatever version
  * they run.
  *
- * An evaluation is `Work`: it yields after some commands and within long ones. Scripts first run in place. If one cannot pause
+ * A short script ends at once, since each generator on its way would cost about as much as one of its commands. Any other
+ * evaluation returns `Work` that has begun, so the caller must take its first step at once. It yields after some commands and
+ * within long ones. Scripts first run in place. If one cannot pause
  * in time there, the evaluation begins again, with its scripts on a thread. That is safe because the first attempt only wrote to a draft.
  */
 
@@ -15,6 +17,7 @@ import {
   ANSWER_BYTES_MAX,
   type Evaluated,
   type Request,
+  type RequestOf,
   type Script,
   type Step,
 } from '../requests/request.ts';
@@ -57,13 +60,19 @@ export interface ScriptStore {
 export interface ScriptEnding {
   readonly end: 'returned' | 'failed';
   readonly result: Result;
+  /** The cost that it has not yielded. */
+  readonly cost?: number | undefined;
 }
 
 /** Where a script runs: `in-place`, on the event loop, or on a `thread`. */
 export type Place = 'in-place' | 'thread';
 
 /** @throws TooLongInPlace, and what the store has thrown. */
-export type Interpreter = (script: Script, store: ScriptStore, place: Place) => Work<ScriptEnding>;
+export type Interpreter = (
+  script: Script,
+  store: ScriptStore,
+  place: Place,
+) => ScriptEnding | Work<ScriptEnding>;
 
 /** The script would hold the event loop for too long. */
 export class TooLongInPlace {}
@@ -83,6 +92,8 @@ export interface Effects {
   /** It touched several slots, or one that it had not declared. A cluster with shards would run it more slowly. */
   readonly crossesSlots?: boolean;
   readonly attempt?: Attempt | undefined;
+  /** The cost that the evaluation has not yielded. */
+  readonly cost?: number;
 }
 
 /**
@@ -90,44 +101,119 @@ export interface Effects {
  * @param machine Holds all entries before `index`; it is not changed.
  * @throws CorruptionError, DiskError
  */
-export function* evaluate(
+export function evaluate(
   machine: StateMachine,
   request: Evaluated,
-  options: WorkspaceOptions & ScriptOptions,
-): Work<Effects> {
+  options: EvaluationOptions,
+): Effects | Work<Effects> {
   const { once } = request;
   const known = machine.shardRefusal(request) ?? (once && machine.answerInLane(once)) ?? null;
-  if (known !== null) return { write: null, result: known };
-  for (let place: Place = 'in-place'; ; place = 'thread') {
-    const workspace = new Workspace(machine, options);
-    workspace.keepTo(footprintOf(request));
-    try {
-      const failed = request.type === 'program' ? yield* workspace.compare(request.guards) : null;
-      if (failed !== null) return effectsOf(request, workspace, { end: 'failed', result: failed });
-      const ending = yield* new Evaluation(workspace, options, place).run(request);
-      yield workspace.takeSteps();
-      return effectsOf(request, workspace, ending);
-    } catch (error) {
-      if (error instanceof TooLarge)
-        return effectsOf(request, workspace, {
-          end: 'failed',
-          result: failedEvaluation(request, error.message),
-        });
-      if (error instanceof OutsideShard) return { write: null, result: error.result };
-      if (!(error instanceof TooLongInPlace)) throw error;
-      assert(place === 'in-place', 'a thread runs a script to its end');
-    }
-    yield 'wait';
+  return known === null ? evaluateAt('in-place', machine, request, options) : { write: null, result: known };
+}
+
+type EvaluationOptions = WorkspaceOptions & ScriptOptions;
+
+function evaluateAt(
+  place: Place,
+  machine: StateMachine,
+  request: Evaluated,
+  options: EvaluationOptions,
+): Effects | Work<Effects> {
+  const workspace = new Workspace(machine, options);
+  workspace.keepTo(footprintOf(request));
+  const onError = (error: unknown): Effects | Work<Effects> => {
+    if (error instanceof TooLarge)
+      return effectsOf(request, workspace, {
+        end: 'failed',
+        result: failedEvaluation(request, error.message),
+      });
+    if (error instanceof OutsideShard) return { write: null, result: error.result };
+    if (!(error instanceof TooLongInPlace)) throw error;
+    assert(place === 'in-place', 'a thread runs a script to its end');
+    return evaluateOnThread(machine, request, options);
+  };
+  try {
+    const evaluation = new Evaluation(workspace, options, place);
+    const started =
+      request.type === 'script' ? evaluation.start(request) : runProgram(request, workspace, evaluation);
+    return isWork(started)
+      ? finishEvaluation(started, request, workspace, onError)
+      : effectsOf(request, workspace, started);
+  } catch (error) {
+    return onError(error);
   }
 }
 
-function effectsOf({ once }: Evaluated, workspace: Workspace, { end, result }: ScriptEnding): Effects {
+function* runProgram(
+  program: RequestOf<'program'>,
+  workspace: Workspace,
+  evaluation: Evaluation,
+): Work<ScriptEnding> {
+  const failed = yield* workspace.compare(program.guards);
+  return failed === null ? yield* evaluation.run(program) : { end: 'failed', result: failed };
+}
+
+function* finishEvaluation(
+  work: Work<ScriptEnding>,
+  request: Evaluated,
+  workspace: Workspace,
+  onError: (error: unknown) => Effects | Work<Effects>,
+): Work<Effects> {
+  try {
+    return effectsOf(request, workspace, yield* work);
+  } catch (error) {
+    const started = onError(error);
+    return isWork(started) ? yield* started : started;
+  }
+}
+
+function* evaluateOnThread(
+  machine: StateMachine,
+  request: Evaluated,
+  options: EvaluationOptions,
+): Work<Effects> {
+  yield 'wait';
+  const started = evaluateAt('thread', machine, request, options);
+  return isWork(started) ? yield* started : started;
+}
+
+function effectsOf({ once }: Evaluated, workspace: Workspace, ending: ScriptEnding): Effects {
+  const { end, result } = ending;
   const { crossesSlots } = workspace;
+  const cost = (ending.cost ?? 0) + workspace.takeSteps();
   const write = end === 'failed' ? null : workspace.toEntry();
   const record = recordOfScript(once, result, write !== null);
-  if (record === null) return { write, result, crossesSlots, attempt: workspace.toAttempt() };
-  if (write === null) return { write: record, result, crossesSlots };
-  return { write: { ...record, write }, result, crossesSlots, attempt: workspace.toAttempt() };
+  if (write === null) return { write: record, result, crossesSlots, attempt: undefined, cost };
+  return {
+    write: record === null ? write : { ...record, write },
+    result,
+    crossesSlots,
+    attempt: workspace.toAttempt(),
+    cost,
+  };
+}
+
+/** Continues with `next` at once, or as work if the script has not ended yet. */
+export function whenEnded<Ending extends ScriptEnding>(
+  started: Ending | Work<Ending>,
+  next: (ending: Ending) => ScriptEnding,
+): ScriptEnding | Work<ScriptEnding> {
+  return isWork(started) ? finishAndContinue(started as Work<Ending>, next) : next(started as Ending);
+}
+
+function* finishAndContinue<Ending>(
+  work: Work<Ending>,
+  next: (ending: Ending) => ScriptEnding,
+): Work<ScriptEnding> {
+  return next(yield* work);
+}
+
+/** Work that starts a script at its first step, and yields the last of its cost too. */
+export function* withAllCost<Ending extends ScriptEnding>(start: () => Ending | Work<Ending>): Work<Ending> {
+  const started = start();
+  const ending = isWork(started) ? yield* started as Work<Ending> : (started as Ending);
+  yield ending.cost ?? 0;
+  return { ...ending, cost: 0 };
 }
 
 /** The client's reply once a script's writes have been applied: the script's result, or an error if they failed. */
@@ -185,16 +271,19 @@ export class Evaluation implements ScriptStore {
   }
 
   /** @throws TooLarge, TooLongInPlace, and what the target has thrown. */
-  run(request: Evaluated): Work<ScriptEnding> {
+  start(request: Evaluated): ScriptEnding | Work<ScriptEnding> {
     if (request.type === 'script' ? reportsKeys(request) : request.steps.some(reportsKeys))
       this.#touched = new KeyCollector();
-    return request.type === 'script' ? this.#runScript(request) : this.#runSteps(request.steps);
+    if (request.type !== 'script') return this.#runSteps(request.steps);
+    return whenEnded(this.#interpret(request, this, this.#place), ({ end, result: plain, cost }) => {
+      const result = this.#withKeys(request, plain);
+      return { end, result: end === 'failed' ? result : withMessages(result, this.#messages), cost };
+    });
   }
 
-  *#runScript(script: Script): Work<ScriptEnding> {
-    const { end, result: plain } = yield* this.#interpret(script, this, this.#place);
-    const result = this.#withKeys(script, plain);
-    return { end, result: end === 'failed' ? result : withMessages(result, this.#messages) };
+  /** Like `start`, as work that has not begun, and that yields all of its cost. */
+  run(request: Evaluated): Work<ScriptEnding> {
+    return withAllCost(() => this.start(request));
   }
 
   #withKeys(step: Step, result: Result): Result {
@@ -212,7 +301,7 @@ export class Evaluation implements ScriptStore {
         throw new TooLarge(overLimit('stepsMax', `the scripts take more than ${stepsMax} steps`));
       const started =
         step.type === 'script'
-          ? (yield* this.#interpret(step, this, this.#place)).result
+          ? (yield* withAllCost(() => this.#interpret(step, this, this.#place))).result
           : this.#target.call(step);
       const result = isWork(started) ? yield* started : started;
       if (result.type === 'error' || result.type === 'script-error')

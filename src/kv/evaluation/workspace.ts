@@ -77,10 +77,7 @@ export interface Indexing {
 }
 
 /** The records that an evaluation has written. Applying its entry would write the same. */
-export interface Attempt extends ForkWrites {
-  /** Roughly what it has read, and what it holds. */
-  readonly bytes: number;
-}
+export type Attempt = ForkWrites;
 
 /** Scans that cannot pause, such as vector searches, stop here whatever the setting says. */
 const SCANNED_WITHOUT_PAUSE_MAX = 200_000;

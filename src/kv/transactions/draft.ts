@@ -33,6 +33,11 @@ const DECODED_KEYS_MAX = size('draft-decoded-keys', 1024, 6);
 const SHORT_VALUE_BYTES = 256;
 /** What a change counts as, in addition to its key and value. */
 const CHANGE_BYTES = 128;
+/** Committing this much takes about as long as a short command may. */
+const SHORT_DRAFT_BYTES = size('short-draft-bytes', 16 * 1024, 200);
+
+const EMPTY = new Uint8Array(0);
+const NO_RANGES: DeletedRanges = [];
 
 class Write implements Change {
   /** Null if it came by its handle, and goes to the base that way. */
@@ -79,7 +84,7 @@ export class Draft implements KeyValueStore, ByHandle {
   /** The changes that `#sorted` lacks, oldest first. Sorting them can cost more than the writes, so it waits for an iterator. */
   #unsorted: Change[] = [];
   #unsortedMax = Number.POSITIVE_INFINITY;
-  #deleted: DeletedRanges = [];
+  #deleted = NO_RANGES;
   /** The keys whose put a delete has replaced. */
   #putAndDeleted: KeyMap<{ readonly key: Uint8Array }> | null = null;
   #events: Uint8Array[] | null = null;
@@ -224,22 +229,39 @@ export class Draft implements KeyValueStore, ByHandle {
       yield recordCost(gte.length, lt.length);
     }
     target.noteChange?.(this.#checksum);
-    const { byHandle } = target;
     let cost = 0;
     for (const change of this.#changes.items) {
-      const { givenKey, handle } = change;
-      const value = this.#valueOf(change);
-      if (value === null) target.delete(change.key, this.#putAndDeleted?.get(change.key) && 'after-put');
-      else if (givenKey === null && handle !== null && byHandle !== undefined)
-        byHandle.putAt(handle, value as DecodedRecord);
-      else target.put(change.key, value);
-      cost += recordCost(givenKey?.length ?? 0, change.bytes);
+      cost += this.#commitChange(change, target);
       if (cost < UNREPORTED_COST.value) continue;
       yield cost;
       cost = 0;
     }
     yield cost;
     if (this.#events !== null) yield* sendEvents(this.#events, target);
+  }
+
+  /** Whether `commitAtOnce` may take the place of `commit`. */
+  get isShort(): boolean {
+    return this.heldBytes <= SHORT_DRAFT_BYTES.value && this.#deleted.length === 0 && this.#events === null;
+  }
+
+  /** Returns the cost. */
+  commitAtOnce(target: Cells): number {
+    const { items } = this.#changes;
+    target.noteChange?.(this.#checksum);
+    let cost = 0;
+    for (let at = 0; at < items.length; at++) cost += this.#commitChange(items[at], target);
+    return cost;
+  }
+
+  #commitChange(change: Write, target: Cells): number {
+    const { givenKey, handle } = change;
+    const value = this.#valueOf(change);
+    if (value === null) target.delete(change.key, this.#putAndDeleted?.get(change.key) && 'after-put');
+    else if (givenKey === null && handle !== null && target.byHandle !== undefined)
+      target.byHandle.putAt(handle, value as DecodedRecord);
+    else target.put(change.key, value);
+    return recordCost(givenKey?.length ?? 0, change.bytes);
   }
 
   #valueOf(change: Change): AnyValue | null {
@@ -265,6 +287,7 @@ export class Draft implements KeyValueStore, ByHandle {
   }
 
   #copy(bytes: Uint8Array): Uint8Array {
+    if (bytes.length === 0) return EMPTY;
     return this.writtenBytes < SLAB_BYTES_MAX.value ? slabCopy(bytes) : new Uint8Array(bytes);
   }
 

@@ -22,7 +22,6 @@ const API_NAMES = [
   'lua_createtable',
   'lua_error',
   'lua_gc',
-  'lua_gettop',
   'lua_newthread',
   'lua_pcall',
   'lua_pushboolean',

@@ -70,8 +70,10 @@ export class Sandbox {
   #script: RunningScript | null = null;
   /** Set while a function of a library runs. */
   #watch: { readonly library: string; readonly variables: VariableWatch } | null = null;
-  /** The coroutine that may yield for commands, or 0. */
-  #pausable = 0;
+  /** The script's state, and what its last resume has returned. */
+  #coroutine = 0;
+  #status = 0;
+  /** Null if the script may not yield for commands. */
   #call: Call<ReplyOrWork> | null = null;
   /** Why the coroutine has yielded. Null if the script did so itself. */
   #pause: Pause | null = null;
@@ -121,7 +123,7 @@ export class Sandbox {
     const before = this.budget.steps;
     const coroutine = api.lua_newthread(main);
     if (!this.#load(coroutine, source, libraryOfScript(source) === null ? '@user_script' : '@user_function'))
-      return String(this.#stack.read(coroutine, api.lua_gettop(coroutine)));
+      return String(this.#stack.read(coroutine, this.#stack.count(coroutine)));
     // Otherwise every run would continue the collection that compiling has begun.
     api.lua_gc(main, COLLECT_GARBAGE, 0);
     this.#stack.reserve(coroutine, STACK_SLOTS);
@@ -130,38 +132,64 @@ export class Sandbox {
   }
 
   /**
+   * Runs the script until it pauses or ends. `takeResult` must follow if it has `ended`, otherwise `finish`, and then `end`.
    * @param call Executes commands with pauses. Without it the script never pauses.
-   * @throws LuaError if the script fails. Errors of the budget and of commands propagate.
+   * @throws the errors of the budget and of commands, as do the next two methods.
    */
-  *run({ image, coroutine }: Compiled, script: RunningScript, call: Call<ReplyOrWork> | null): Work<Value> {
-    const api = this.#api;
-    const stack = this.#stack;
+  start(
+    { image, coroutine }: Compiled,
+    script: RunningScript,
+    call: Call<ReplyOrWork> | null,
+  ): 'ended' | 'unfinished' {
     this.#machine.restore(image);
     this.#script = script;
-    this.#pausable = call === null ? 0 : coroutine;
+    this.#coroutine = coroutine;
     this.#call = call;
-    try {
-      this.#setList('KEYS', script.keys);
-      this.#setList('ARGV', script.args);
-      let status = api.lua_resume(coroutine, 0);
-      while (status === YIELDED)
-        status = api.lua_resume(coroutine, yield* this.#takePause(coroutine, script));
-      if (status === 0 && this.#watch !== null) {
-        const names = this.#watch.variables.changedNames();
-        if (names.length > 0) throw changedVariablesError(this.#watch.library, names);
-      }
-      this.budget.beginTransfer();
-      if (status !== 0) throw new LuaError(stack.read(coroutine, api.lua_gettop(coroutine)));
-      if (api.lua_gettop(coroutine) === 0) return null;
-      return stack.isList(coroutine, 1) ? yield* stack.readList(coroutine, 1) : stack.read(coroutine, 1);
-    } finally {
-      const unfinished = this.#pause?.command ?? null;
-      this.#script = null;
-      this.#watch = null;
-      this.#call = null;
-      this.#pause = null;
-      if (isWork(unfinished)) cancel(unfinished);
+    this.#setList('KEYS', script.keys);
+    this.#setList('ARGV', script.args);
+    this.#status = this.#api.lua_resume(coroutine, 0);
+    return this.#status === YIELDED || this.#hasLongResult() ? 'unfinished' : 'ended';
+  }
+
+  /** @throws LuaError if the script has failed. */
+  takeResult(): Value {
+    this.#checkEnding();
+    return this.#stack.count(this.#coroutine) === 0 ? null : this.#stack.read(this.#coroutine, 1);
+  }
+
+  /** Runs the rest of the script, and reads its result, both with pauses. @throws LuaError if the script fails. */
+  *finish(script: RunningScript): Work<Value> {
+    const coroutine = this.#coroutine;
+    while (this.#status === YIELDED)
+      this.#status = this.#api.lua_resume(coroutine, yield* this.#takePause(coroutine, script));
+    if (!this.#hasLongResult()) return this.takeResult();
+    this.#checkEnding();
+    return yield* this.#stack.readList(coroutine, 1);
+  }
+
+  /** Forgets the script, however far it has come. */
+  end(): void {
+    const unfinished = this.#pause?.command ?? null;
+    this.#script = null;
+    this.#watch = null;
+    this.#call = null;
+    this.#pause = null;
+    if (isWork(unfinished)) cancel(unfinished);
+  }
+
+  #hasLongResult(): boolean {
+    const coroutine = this.#coroutine;
+    return this.#status === 0 && this.#stack.count(coroutine) > 0 && this.#stack.isLongList(coroutine, 1);
+  }
+
+  #checkEnding(): void {
+    const stack = this.#stack;
+    if (this.#status === 0 && this.#watch !== null) {
+      const names = this.#watch.variables.changedNames();
+      if (names.length > 0) throw changedVariablesError(this.#watch.library, names);
     }
+    this.budget.beginTransfer();
+    if (this.#status !== 0) throw new LuaError(stack.read(this.#coroutine, stack.count(this.#coroutine)));
   }
 
   /** Returns the number of values that the coroutine resumes with. */
@@ -305,7 +333,7 @@ export class Sandbox {
   /** Lua can yield unless a C function lies between the last resume and the current function. */
   #mayYield(state: number): boolean {
     const counts = this.#machine.words[state / 4 + STATE_AT.cCalls];
-    return state === this.#pausable && (counts & 0xffff) === counts >>> 16;
+    return state === this.#coroutine && this.#call !== null && (counts & 0xffff) === counts >>> 16;
   }
 }
 

@@ -101,11 +101,8 @@ export class Stack {
   /** Like `readAll`, for the arguments of a command. A string becomes bytes, without being a JavaScript string first. */
   readWords(state: number): (Value | Uint8Array)[] {
     const { bytes, view, words } = this.#machine;
-    const first = this.#slotOf(state, 1);
-    const values = new Array<Value | Uint8Array>(
-      (this.#follow(state / 4 + STATE_AT.top) - first) / VALUE.words,
-    );
-    for (let at = 0, slot = first; at < values.length; at++, slot += VALUE.words) {
+    const values = new Array<Value | Uint8Array>(this.count(state));
+    for (let at = 0, slot = this.#slotOf(state, 1); at < values.length; at++, slot += VALUE.words) {
       if (words[slot + VALUE.type] !== STRING) {
         values[at] = this.#read(slot, 0);
         continue;
@@ -126,8 +123,15 @@ export class Stack {
     return this.#read(this.#slotOf(state, at), 0);
   }
 
-  isList(state: number, at: number): boolean {
-    return this.#isList(this.#slotOf(state, at));
+  /** The number of values on the stack. */
+  count(state: number): number {
+    return (this.#follow(state / 4 + STATE_AT.top) - this.#slotOf(state, 1)) / VALUE.words;
+  }
+
+  /** Whether `readList` might pause. */
+  isLongList(state: number, at: number): boolean {
+    const slot = this.#slotOf(state, at);
+    return this.#isList(slot) && this.#placesLeft(slot, ITEMS_PER_PAUSE) <= 0;
   }
 
   /** Like `read`, with pauses. */
@@ -196,6 +200,18 @@ export class Stack {
     return this.#machine.words[at + TABLE_AT.arrayLength] > 0 && this.#typeOf(this.#itemOf(at, 0)) !== NIL;
   }
 
+  /** Subtracts the places of a table, and of those in it, until none are left. */
+  #placesLeft(slot: number, before: number): number {
+    const at = this.#follow(slot);
+    const places = this.#placesOf(at);
+    let left = before - places;
+    for (let place = 0; place < places && left > 0; place++) {
+      const item = this.#itemOf(at, place);
+      if (this.#typeOf(item) === TABLE) left = this.#placesLeft(item, left);
+    }
+    return left;
+  }
+
   *#readList(slot: number, depth: number): Work<Table> {
     const at = this.#follow(slot);
     const table: Table = new Map();
@@ -223,10 +239,15 @@ export class Stack {
     return table;
   }
 
-  /** Returns the number of the table's places: those of its array, then its nodes. That is the order of `pairs`. */
-  #enterTable(at: number, depth: number): number {
+  /** A table's places are those of its array, then its nodes. That is the order of `pairs`. */
+  #placesOf(at: number): number {
     const { bytes, words } = this.#machine;
-    const places = words[at + TABLE_AT.arrayLength] + (1 << bytes[4 * at + COUNT_BYTE]);
+    return words[at + TABLE_AT.arrayLength] + (1 << bytes[4 * at + COUNT_BYTE]);
+  }
+
+  /** Returns the number of the table's places. */
+  #enterTable(at: number, depth: number): number {
+    const places = this.#placesOf(at);
     this.#budget.spend(2 * TABLE_STEPS + places / SLOTS_PER_STEP);
     if (depth > DEPTH_MAX) throw new LuaError('tables are nested too deeply');
     return places;
