@@ -1,10 +1,11 @@
 /** Decides for each command of a client whether the proxy answers it or a node does, and follows what changes the connection. */
 
 import type { ClientCommand } from '../protocol/command.ts';
-import { codedReply, errorReply, failureReply, OK, type Reply } from '../protocol/reply.ts';
+import { errorReply, failureReply, OK, type Reply } from '../protocol/reply.ts';
 import { breaksIfRefused, DISCARD_WITHOUT_MULTI } from '../server/connection/multi.ts';
 import { replyWhileSubscribed } from '../server/connection/subscribed_mode.ts';
 import { TRACKING_HANDLERS } from '../server/features/tracking/tracking_commands.ts';
+import { NO_SCRIPT } from '../server/frontends/conversation/binder.ts';
 import type { Relayed } from '../wire/envelopedb_pb.ts';
 import { CommandInput, type Parsed } from './command_input.ts';
 import { isOwn } from './own_commands.ts';
@@ -15,7 +16,6 @@ import { StandaloneDisguise } from './standalone_disguise.ts';
 import { TransactionBlock } from './transaction_block.ts';
 import { Unit } from './unit.ts';
 
-const NO_SCRIPT = codedReply('NOSCRIPT', 'No matching script. Please use EVAL.');
 const BEFORE_LOGIN = /^(auth|hello|quit|reset)$/;
 
 export class ProxyConversation {

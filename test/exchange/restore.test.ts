@@ -1,4 +1,5 @@
 /** RESTORE of payloads that no Redis would make, at a simulated node. `test/process/dump_restore` has those of real servers. */
+
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
@@ -7,9 +8,11 @@ import * as encode from '../../src/kinds/rdb/encode.ts';
 import { ValueType } from '../../src/kinds/rdb/layout.ts';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { makeCommand } from '../../src/protocol/command_table.ts';
+import { OK } from '../../src/protocol/reply.ts';
 import { classOf } from '../../src/server/connection/command_class.ts';
 import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
-import { PendingBatch, type Slot } from '../../src/server/frontends/conversation/pending_batch.ts';
+import type { Conversation } from '../../src/server/frontends/conversation/conversation.ts';
+import { type BatchOwner, PendingBatch } from '../../src/server/frontends/resp/pending_batch.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
 import { IS_LONG } from '../long.ts';
 import { ShardRig } from '../shards/rig.ts';
@@ -69,12 +72,9 @@ describe('RESTORE', () => {
 
   it('ends a batch after a short payload that was much work, whether it is parsed or packed', () => {
     expect([LIST, compressedList(20)].map((payload) => classOf(parse(payload)))).toEqual(['write', 'alone']);
-    const batch = new PendingBatch();
-    batch.add(
-      { command: parse(compressedList(400)), request: null, reply: null } as Slot,
-      'local',
-      undefined,
-    );
+    const conversation = { client: { parser: {} }, take: () => OK } as unknown as Conversation;
+    const batch = new PendingBatch(conversation, {} as BatchOwner);
+    batch.take(parse(compressedList(400)), 'local');
     expect(batch.isFull).toBe(true);
 
     const client = new ShardRig(1).client();

@@ -36,6 +36,7 @@ export interface Share {
 
 export class ClientState<Parser extends ParserState = ParserState> extends ConnectionState<Parser> {
   readonly wait: LeaderWait;
+  readonly #shards: Shards;
   readonly #pipeline: Pipeline;
   /** The default consistency of reads. Undefined means linearizable. */
   terms: ReadTerms | undefined;
@@ -60,6 +61,7 @@ export class ClientState<Parser extends ParserState = ParserState> extends Conne
     super(id, connection, parser, nowMs);
     const { clock, timeouts = DEFAULT_TIMEOUTS } = shards.options;
     this.wait = new LeaderWait(clock, timeouts.noLeaderMs);
+    this.#shards = shards;
     this.#pipeline = new Pipeline(shards);
   }
 
@@ -79,6 +81,13 @@ export class ClientState<Parser extends ParserState = ParserState> extends Conne
       this.rights?.checkChannels(channels) === null &&
       this.rights.checkPatterns([...pattern.values()]) === null
     );
+  }
+
+  /** The same client with an order of its own, for one of its calls that run side by side. */
+  fork<Own extends ParserState>(parser: Own): ClientState<Own> {
+    const fork = new ClientState(this.id, this.connection, parser, this.#shards, this.connectedAtMs);
+    fork.isRelaying = this.isRelaying;
+    return fork;
   }
 
   /** Like `Pipeline.route`. One batch at a time. */

@@ -11,7 +11,12 @@ export class SilentClient extends ConnectionState {
   readonly port: number;
 
   constructor(id: number, connection: Connection, port: number, connectedAtMs: number) {
-    super(id, connection, { bucket: DEFAULT_BUCKET, used: [], unreadBytes: 0 }, connectedAtMs);
+    super(
+      id,
+      connection,
+      { bucket: DEFAULT_BUCKET, used: [], dialect: 'resp', unreadBytes: 0 },
+      connectedAtMs,
+    );
     this.port = port;
   }
 }

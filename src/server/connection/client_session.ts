@@ -97,7 +97,7 @@ export abstract class ClientSession implements ConnectionHandler, MemoryHolder, 
   protected onResume(): void {}
 
   /** It still takes commands. */
-  protected get isTaking(): boolean {
+  get isTaking(): boolean {
     return this.#state === 'open';
   }
 

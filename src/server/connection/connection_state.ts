@@ -7,7 +7,7 @@ import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { Tracker } from './tracker.ts';
 
 /** What commands read of a connection's input, whatever its protocol. */
-export type ParserState = Pick<ClientParser, 'bucket' | 'used' | 'unreadBytes'>;
+export type ParserState = Pick<ClientParser, 'bucket' | 'used' | 'dialect' | 'unreadBytes'>;
 
 export class ConnectionState<Parser extends ParserState = ParserState> {
   readonly id: number;

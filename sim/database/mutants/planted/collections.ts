@@ -153,15 +153,15 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'aborted-transaction-publishes',
     what: 'a transaction that is rolled back still publishes its messages',
-    file: 'src/server/frontends/conversation/publisher.ts',
+    file: 'src/server/frontends/calls/publication.ts',
     find: "    if (result.type !== 'transaction' || result.branch === 'failure') return result;\n",
     replace:
-      "    if (result.type === 'error') for (const { command } of commands) if (command.verb === 'publish') this.#send(command.message);\n    if (result.type !== 'transaction' || result.branch === 'failure') return result;\n",
+      "    if (result.type === 'error') for (const { command } of queued) if (command.verb === 'publish') this.#send(command.message);\n    if (result.type !== 'transaction' || result.branch === 'failure') return result;\n",
   },
   {
     name: 'repeated-exec-publishes-again',
     what: "a session's retry of a transaction publishes its messages again",
-    file: 'src/server/frontends/conversation/publisher.ts',
+    file: 'src/server/frontends/calls/publication.ts',
     find: 'countOf(results.pop()) !== stamp.seed',
     replace: 'results.pop() === undefined',
   },
@@ -171,7 +171,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     file: 'src/server/frontends/conversation/conversation.ts',
     find: "    if (['say', 'use', 'unwatch', 'node', 'publish'].includes(",
     replace:
-      "    if (command.verb === 'publish') {\n      this.publisher.publish([{ command, request: null, reply: null }], [], [], () => {});\n      return queue.add({ verb: 'say', reply: { type: 'integer', value: 0 } }, used);\n    }\n    if (['say', 'use', 'unwatch', 'node', 'publish'].includes(",
+      "    if (command.verb === 'publish') {\n      this.parts.pubsub.publish(command.message, null);\n      return queue.add({ verb: 'say', reply: { type: 'integer', value: 0 } }, used);\n    }\n    if (['say', 'use', 'unwatch', 'node', 'publish'].includes(",
   },
   {
     name: 'messages-reversed',

@@ -80,8 +80,9 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'driver-wait-outside-its-lane',
     what: "a driver's waiting pop is executed outside its lane, so a repeat loses the element that was taken",
-    file: 'src/server/frontends/driver/call_waits.ts',
-    find: '      anchor: [],\n      place,\n',
-    replace: '      anchor: [],\n      place: null,\n',
+    file: 'src/server/frontends/calls/executor.ts',
+    find: 'call.requests = [inLane(request, place, once)];',
+    replace:
+      'if (call.waitMs === 0 || call.client.isRelaying) call.requests = [inLane(request, place, once)];',
   },
 ];

@@ -54,9 +54,10 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'relay-outside-its-lane',
     what: "a proxy's write is executed again when the proxy repeats it",
-    file: 'src/server/frontends/relay/relay.ts',
-    find: 'this.#claim(once, (place) => send(inLane(write, place, once)));',
-    replace: 'this.#claim(once, (place) => send(once.repeated ? write : inLane(write, place, once)));',
+    file: 'src/server/frontends/calls/executor.ts',
+    find: 'call.requests = [inLane(request, place, once)];',
+    replace:
+      'if (!once.repeated || !call.client.isRelaying || call.waitMs > 0) call.requests = [inLane(request, place, once)];',
   },
   {
     name: 'proxy-drops-watches',

@@ -376,7 +376,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'pipeline-pays-per-write',
     what: 'a read ends a run of writes',
-    file: 'src/server/frontends/conversation/pending_batch.ts',
+    file: 'src/server/frontends/resp/pending_batch.ts',
     find: 'return !this.#hasWrites || (terms',
     replace: 'return !this.#hasWrites || (terms === null && terms',
   },

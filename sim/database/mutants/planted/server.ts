@@ -75,21 +75,22 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'rest-of-a-run-lost',
     what: 'the rest of a partly answered run is dropped',
-    file: 'src/server/frontends/conversation/pending_batch.ts',
-    find: 'this.slots = slots === this.slots.length ? [] : this.slots.slice(slots);',
-    replace: 'this.slots = [];',
+    file: 'src/server/frontends/resp/pending_batch.ts',
+    find: 'this.slots = slots === this.slots.length ? NONE : this.slots.slice(slots);',
+    replace: 'this.slots = NONE;',
   },
   {
     name: 'runs-overtake-each-other',
     what: 'a session continues without waiting for its writes',
     file: 'src/server/frontends/resp/session.ts',
-    find: "    this.#inFlight = 'request';\n    if (command.verb",
-    replace: "    if (!requests.some(isWrite)) this.#inFlight = 'request';\n    if (command.verb",
+    find: '    this.#isInFlight = true;\n    if (batch.hasMaxCommands',
+    replace:
+      "    this.#isInFlight = !batch.requests.some(({ type }) => type === 'set');\n    if (batch.hasMaxCommands",
   },
   {
     name: 'answers-out-of-order',
     what: 'replies are sent in a different order than their commands',
-    file: 'src/server/frontends/conversation/responder.ts',
+    file: 'src/server/frontends/resp/responder.ts',
     find: 'output.push(bytes);',
     replace: 'output.unshift(bytes);',
   },
@@ -239,7 +240,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'unknown-outcome-invites-retry',
     what: 'A node answers TRYAGAIN for a write that may have taken effect',
-    file: 'src/server/frontends/conversation/responder.ts',
+    file: 'src/server/frontends/resp/responder.ts',
     find: 'styledReply(reply, slot, retry);',
     replace:
       "styledReply(reply.code === 'unknown' && !slot.usesCodes ? { ...reply, code: 'unavailable' } : reply, slot, 'now');",

@@ -1,72 +1,143 @@
-/** One request of a driver on its way through the node. A stream makes a call for each of its reads. */
+/**
+ * A **call** is what a frontend makes of its input: commands that take effect in their order, and are answered together. It is a
+ * RESP connection's commands that have gathered, a driver's request, or a proxy's relay. `executor.ts` runs all of them alike. A
+ * subclass says only how its protocol differs, above all how results become a response.
+ */
+
 import type { Rights } from '../../../access/rights.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
-import type { ClientCommand, FoundCommand } from '../../../protocol/command.ts';
+import type { Message } from '../../../kv/transactions/messages.ts';
+import type { Dialect } from '../../../protocol/answer.ts';
+import type { ClientCommand, FoundCommand, TaskCommand } from '../../../protocol/command.ts';
 import type { Reply } from '../../../protocol/reply.ts';
-import type { ErrorInit, ResponseInit } from '../../../wire/encoders.ts';
+import type { ReplyStyle } from '../../../protocol/styled_reply.ts';
 import type { Once } from '../../../wire/envelopedb_pb.ts';
+import type { ClientState } from '../../clients/client_state.ts';
+import type { Done, Requester } from '../../cluster/routing/router_job.ts';
+import { type Conversation, isRequest } from '../conversation/conversation.ts';
+import type { Problem } from './errors.ts';
 
-export type Body = NonNullable<ResponseInit['body']>;
+/** The memory that one command of a call takes, not counting its keys and values. */
+export const SLOT_BYTES = 400;
+/** Never changed. */
+export const NONE: never[] = [];
 
-/** What a request means in terms of the command table. */
-export interface Meaning {
+/** One command of a call. It has a request for the group, or its reply; a task or a PUBLISH has neither until it has run. */
+export interface Slot extends ReplyStyle {
   readonly command: ClientCommand;
-  /** The table entries whose rights it needs. The first names it in statistics. */
+  /** The rows of the command table whose rights it needs. The first names it in statistics. */
   readonly used: readonly FoundCommand[];
-  /** Makes the response from a result that is no error. Null for a generic command, which is answered as in RESP3. */
-  readonly respond: ((result: Result) => Body) | null;
-  /** Runs in place of the command's request, once the user's rights allow the command. */
-  readonly substitute?: Request | undefined;
-  /** Runs in place of the handler of a command that is a task. */
-  readonly task?: (args: readonly Uint8Array[], done: (reply: Reply) => void) => void;
+  readonly dialect: Dialect;
+  readonly request: Request | null;
+  reply: Reply | null;
 }
 
-export interface CallTerms {
-  readonly id: number;
+/** The sender of a call that it repeats until it has an answer. */
+export interface Retrier {
+  /** The call's identity, by which a repeat is recognized. A call that only reads has none. */
   readonly once: Once | undefined;
-  readonly arrivedAtMs: number;
+  /** The sender gives up at this time, and its `Cancel` may never arrive. */
   readonly deadlineMs: number;
-  readonly bytes: number;
+  /** Whether a repeat of a call without a lane does no harm. */
+  readonly isRepeatable: boolean;
+  /** Answers the whole call with an error. */
+  refuse(problem: Problem): void;
 }
 
-export type CallDone = (call: Call, body: Body) => void;
-
-export class Call {
-  readonly id: number;
-  readonly once: Once | undefined;
-  readonly arrivedAtMs: number;
-  /** The call must not start from this time on. Cancelling moves it into the past. */
-  deadlineMs: number;
-  /** The size of its frame. */
-  readonly bytes: number;
-  readonly meaning: Meaning;
-  readonly done: CallDone;
-  /** The request for the cluster, and the rights that allowed it. Null until it is admitted. */
-  request: Request | null = null;
+export abstract class Call {
+  readonly conversation: Conversation;
+  /** Routes the requests and stands in line for them, one call at a time. */
+  client: ClientState;
+  /** In the order of the replies. */
+  slots: Slot[] = NONE;
+  /** What is sent to the group, in order: the requests of the slots, or one that stands for them. */
+  requests: Request[] = NONE;
+  /** The position of its task among the slots, or -1. */
+  taskAt = -1;
+  /** How long its only request waits for an answer other than null. */
+  waitMs = 0;
+  /** It has a PUBLISH, an EXEC or a script. */
+  mayPublish = false;
+  /** The user's rights when the commands were checked. */
   rights: Rights | null = null;
+  /** Its latency counts from this time. */
+  startedAtMs = 0;
+  /** The leader was asked for the users, or has confirmed the functions, since its commands arrived. */
+  hasUsers = false;
+  hasFunctions = false;
+  /** The last command that has waited for a feature. None waits twice. */
+  fetchedFor: ClientCommand | null = null;
+  /** If set, PUBLISH gets this reply and publishes nothing. It lasts until a leader is reached, or the pipeline ends. */
+  withheld: Reply | null = null;
+  /** If set, a blocking command gets this result instead of waiting. */
+  ending: Result | null = null;
 
-  constructor(terms: CallTerms, meaning: Meaning, done: CallDone) {
-    this.id = terms.id;
-    this.once = terms.once;
-    this.arrivedAtMs = terms.arrivedAtMs;
-    this.deadlineMs = terms.deadlineMs;
-    this.bytes = terms.bytes;
-    this.meaning = meaning;
-    this.done = done;
+  constructor(conversation: Conversation) {
+    this.conversation = conversation;
+    this.client = conversation.client;
   }
 
-  get isCancelled(): boolean {
-    return this.deadlineMs === Number.NEGATIVE_INFINITY;
+  /** Null for a client that sends each command once. */
+  abstract readonly retrier: Retrier | null;
+  abstract readonly requester: Requester;
+
+  /** Sends the requests. `done` gets the results of a non-empty prefix. */
+  abstract route(done: Done): void;
+
+  /** Encodes and sends the replies to the commands before the first request that has no result. */
+  abstract answer(results: readonly Result[]): void;
+
+  /** Adds the command that was parsed last. @param taken What `Conversation.take` has made of it. */
+  add(command: ClientCommand, taken: Request | Reply | null): Slot {
+    const { protocol, usesCodes, parser, rights } = this.client;
+    const request = isRequest(taken) ? taken : null;
+    const reply = request === null ? (taken as Reply | null) : null;
+    const slot = { command, used: parser.used, dialect: parser.dialect, protocol, usesCodes, request, reply };
+    this.rights = rights;
+    this.slots = appended(this.slots, slot);
+    if (request !== null) {
+      this.requests = appended(this.requests, request);
+      this.mayPublish ||= command.verb === 'exec' || request.type === 'script';
+      if (command.verb === 'ask') this.waitMs ||= command.waitMs;
+    } else if (reply === null && command.verb === 'task') this.taskAt = this.slots.length - 1;
+    else this.mayPublish ||= reply === null;
+    return slot;
   }
 
-  cancel(): void {
-    this.deadlineMs = Number.NEGATIVE_INFINITY;
+  /** Sees the results before anything is published. Returns those of the slots, or null if it has dealt with them. */
+  review(results: readonly Result[]): readonly Result[] | null {
+    return results;
+  }
+
+  runTask({ name, args }: TaskCommand, client: ClientState, done: (reply: Reply) => void): void {
+    this.conversation.parts.features.runTask(name, args, client, done);
+  }
+
+  /** Whether a script's reply waits for its messages. It does if they pile up. */
+  get awaitsMessages(): boolean {
+    return this.conversation.parts.pubsub.isBacklogged;
+  }
+
+  publish(message: Message, done: ((reply: Reply) => void) | null): void {
+    this.conversation.parts.pubsub.publish(message, done);
+  }
+
+  /** Whether a feed answers now, although it has no change. */
+  get endsFeed(): boolean {
+    return this.ending !== null;
+  }
+
+  /** Ends the wait of a blocking command, also one that has not begun. */
+  endWait(ending: Result): void {
+    this.ending ??= ending;
+    if (this.waitMs > 0) this.conversation.parts.waits.blocked.release(this.client, ending);
   }
 }
 
-export type Failure = Extract<Reply, { type: 'error' }>;
-
-export function errorBody(value: ErrorInit): Body {
-  return { case: 'error', value };
+/** Most calls have one command, and a push to an empty array would make room for 17. */
+function appended<Item>(items: Item[], item: Item): Item[] {
+  if (items.length === 0) return [item];
+  items.push(item);
+  return items;
 }

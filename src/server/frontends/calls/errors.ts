@@ -8,10 +8,10 @@ import type { Result } from '../../../kv/requests/result.ts';
 import { isNotOpen } from '../../../kv/transactions/sessions.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
-import type { ErrorInit } from '../../../wire/encoders.ts';
-import { ErrorCode } from '../../../wire/envelopedb_pb.ts';
+import type { Reply } from '../../../protocol/reply.ts';
+import type { ErrorInit, ResponseInit } from '../../../wire/encoders.ts';
+import { ErrorCode, type Once } from '../../../wire/envelopedb_pb.ts';
 import { isUpgradeRefusal } from '../../cluster/routing/batch_frames.ts';
-import type { Call, Failure } from './call.ts';
 
 const FAILURE_CODES = {
   unavailable: ErrorCode.UNAVAILABLE,
@@ -29,6 +29,9 @@ const PREFIX_CODES = new Map<string, ErrorCode>([
   ['WRONGPASS', ErrorCode.UNAUTHENTICATED],
   ['NOPERM', ErrorCode.DENIED],
 ]);
+
+export type Body = NonNullable<ResponseInit['body']>;
+export type Failure = Extract<Reply, { type: 'error' }>;
 
 export interface Problem {
   readonly code: ErrorCode;
@@ -79,7 +82,17 @@ export function refusal({ code, message }: Problem): ErrorInit {
   return { code, message, retryable: code === ErrorCode.UNAVAILABLE || code === ErrorCode.OVERLOADED };
 }
 
-export function errorOfCall({ meaning: { command }, once, request }: Call, problem: Problem): ErrorInit {
+export function errorBody(value: ErrorInit): Body {
+  return { case: 'error', value };
+}
+
+/** @param request What the command has become, in its lane. Null if it has not got that far. */
+export function errorOfCall(
+  command: ClientCommand,
+  once: Once | undefined,
+  request: Request | null,
+  problem: Problem,
+): ErrorInit {
   const { code } = problem;
   const isInDoubt =
     code === ErrorCode.UNKNOWN_OUTCOME ||
@@ -108,7 +121,7 @@ function settlesEarlierAttempts(
   );
 }
 
-function isInLane(request: Request | null): boolean {
+export function isInLane(request: Request | null): boolean {
   return (
     request !== null &&
     (request.type === 'lane-write' || (isEvaluated(request) && request.once !== undefined))

@@ -3,7 +3,7 @@
 import { witness } from '../../../base/witness.ts';
 import { isOnceWrite } from '../../../kv/operations/operation.ts';
 import { type Evaluated, isEvaluated, type OnceWrite, type Request } from '../../../kv/requests/request.ts';
-import type { Result } from '../../../kv/requests/result.ts';
+import { hasReason, type Result } from '../../../kv/requests/result.ts';
 import type { InLane } from '../../../kv/shard/lane_writes.ts';
 import type { Once } from '../../../kv/shard/shard_sessions.ts';
 import { LANES_MAX } from '../../../kv/transactions/lanes.ts';
@@ -12,7 +12,6 @@ import type { ClientState } from '../../clients/client_state.ts';
 import type { Claim } from '../../cluster/shards/session_proofs.ts';
 import type { Shards } from '../../cluster/shards.ts';
 import { type Problem, problemOfResult } from './errors.ts';
-import { sessionOfHandle } from './session_handles.ts';
 
 export const NO_SESSION: Problem = { code: ErrorCode.NO_SESSION, message: 'a write needs an open session' };
 const BAD_ONCE: Problem = {
@@ -20,21 +19,29 @@ const BAD_ONCE: Problem = {
   message: `a lane is below ${LANES_MAX}, and a number is from 1 to 2^53 - 1`,
 };
 
+/** A handle is a session's id and so many random bits (`driver/session_handles.ts`). */
+export const SALT_BITS = 16;
+
+/** The session that a handle stands for, when this user presents it. A user's name has no space. */
+export function sessionOfHandle(handle: bigint, user: string): { session: number; owner: string } {
+  return {
+    session: Number(handle >> BigInt(SALT_BITS)),
+    owner: `${user} ${BigInt.asUintN(SALT_BITS, handle)}`,
+  };
+}
+
 export class SessionClaims {
   readonly #client: Pick<ClientState, 'userName'>;
   readonly #shards: Shards;
-  readonly #wake: () => void;
   /** That a session is open, as last found in this turn. */
   #proof: Once | null = null;
   #provenHandle = 0n;
   /** The calls that wait for the leader to confirm their session. */
   readonly #unproven = new Map<bigint, ((answer: Once | Result) => void)[]>();
 
-  /** @param wake Called after calls have got their lanes from the leader. */
-  constructor(client: Pick<ClientState, 'userName'>, shards: Shards, wake: () => void) {
+  constructor(client: Pick<ClientState, 'userName'>, shards: Shards) {
     this.#client = client;
     this.#shards = shards;
-    this.#wake = wake;
   }
 
   onTurnEnd(): void {
@@ -60,16 +67,16 @@ export class SessionClaims {
     }
   }
 
-  /** Call it with each error. A shard may need a later proof than this node has. */
-  onError(request: Request, result: Result): void {
+  /** A shard may need a later proof than this node has. */
+  onResult(request: Request, result: Result): void {
+    if (!hasReason(result, 'session-unproven')) return;
     const session =
       request.type === 'lane-write'
         ? request.session
         : isEvaluated(request)
           ? request.once?.session
           : undefined;
-    if (session !== undefined && result.type === 'error' && result.reason === 'session-unproven')
-      this.#shards.sessions.doubt(session);
+    if (session !== undefined) this.#shards.sessions.doubt(session);
   }
 
   #claimOf(handle: bigint): Claim {
@@ -89,7 +96,6 @@ export class SessionClaims {
     calls.start(sessions.prove(this.#claimOf(handle)), (answer) => {
       this.#unproven.delete(handle);
       for (const each of all) each(answer);
-      this.#wake();
     });
   }
 }

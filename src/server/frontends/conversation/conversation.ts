@@ -11,13 +11,7 @@ import { type Guard, isEvaluated, type Request } from '../../../kv/requests/requ
 import type { Result } from '../../../kv/requests/result.ts';
 import { renumbered } from '../../../kv/transactions/transaction.ts';
 import { answer, type Dialect } from '../../../protocol/answer.ts';
-import {
-  type ClientCommand,
-  type FoundCommand,
-  formOf,
-  nameOf,
-  type ProtocolLimits,
-} from '../../../protocol/command.ts';
+import { type ClientCommand, type FoundCommand, formOf, nameOf } from '../../../protocol/command.ts';
 import { formatTerms, withConsistency } from '../../../protocol/read_terms.ts';
 import {
   codedReply,
@@ -30,19 +24,14 @@ import {
 } from '../../../protocol/reply.ts';
 import type { FurtherRows } from '../../../protocol/scan_cursor.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { Requester } from '../../cluster/routing/router_job.ts';
-import type { Shards } from '../../cluster/shards.ts';
 import { type CommandClass, classOf, reportsRevision } from '../../connection/command_class.ts';
 import { NO_AUTH } from '../../connection/hello.ts';
 import { breaksIfRefused, DISCARD_WITHOUT_MULTI, EXEC_WITHOUT_MULTI } from '../../connection/multi.ts';
 import { replyWhileSubscribed } from '../../connection/subscribed_mode.ts';
-import type { Dispatch } from '../../features/running_features.ts';
-import type { Refusals } from '../../features/users/refusals.ts';
-import { mayNameKeys, type Users } from '../../features/users/users.ts';
-import type { Binder } from './binder.ts';
-import type { HttpRefusals } from './http_refusals.ts';
-import { type MessageSink, Publisher, withStamp } from './publisher.ts';
-import { TransactionQueue } from './transaction_queue.ts';
+import { mayNameKeys } from '../../features/users/users.ts';
+import { bind, resume, unwrap } from './binder.ts';
+import type { FrontendParts } from './frontend_parts.ts';
+import { TransactionQueue, withStamp } from './transaction_queue.ts';
 import { WatchRenewal } from './watch_renewal.ts';
 
 type Exec = Extract<ClientCommand, { verb: 'exec' }>;
@@ -52,25 +41,9 @@ export function isRequest(value: Request | Reply | null): value is Request {
   return value !== null && isRequestType(value.type);
 }
 
-export interface ConversationParts {
-  readonly shards: Shards;
-  readonly limits: ProtocolLimits;
-  readonly counts: Record<'hits' | 'misses', number>;
-  readonly features: Dispatch;
-  readonly binder: Binder;
-  readonly users: Users;
-  readonly refusals: Refusals;
-  readonly httpRefusals: HttpRefusals;
-  readonly movedReply: (request: Request, client: ClientState) => Reply | null;
-}
-
-/** @param sink Takes the client's messages. Default: the node's pub/sub. */
-export type OpenConversation = (client: ClientState, sink?: MessageSink) => Conversation;
-
 export class Conversation {
-  readonly publisher: Publisher;
-  readonly #client: ClientState;
-  readonly #parts: ConversationParts;
+  readonly client: ClientState;
+  readonly parts: FrontendParts;
   readonly #renewal: WatchRenewal;
   /** Null if nothing is watched or queued. */
   #transaction: TransactionQueue | null = null;
@@ -78,11 +51,10 @@ export class Conversation {
   readonly #executing: TransactionQueue[] = [];
   #executingBytes = 0;
 
-  constructor(client: ClientState, parts: ConversationParts, sink: MessageSink) {
-    this.#client = client;
-    this.#parts = parts;
+  constructor(client: ClientState, parts: FrontendParts) {
+    this.client = client;
+    this.parts = parts;
     this.#renewal = new WatchRenewal(parts.shards, () => this.#transaction);
-    this.publisher = new Publisher(sink);
   }
 
   onClosed(): void {
@@ -91,7 +63,7 @@ export class Conversation {
 
   /** Memory of the watched and tracked keys, and of queued commands. */
   get heldBytes(): number {
-    return this.transactionBytes + (this.#client.tracker?.bytes ?? 0);
+    return this.transactionBytes + (this.client.tracker?.bytes ?? 0);
   }
 
   get transactionBytes(): number {
@@ -130,7 +102,7 @@ export class Conversation {
     const isPlain = this.#queue().queued.every(
       ({ command: { verb } }) => verb === 'ask' || verb === 'say' || verb === 'publish',
     );
-    return isPlain && this.#client.rights !== null ? 'write' : 'alone';
+    return isPlain && this.client.rights !== null ? 'write' : 'alone';
   }
 
   /** The request of a command that is about to join a batch, as far as its size and type are concerned. */
@@ -141,7 +113,7 @@ export class Conversation {
 
   /** Interprets the command just parsed. Returns a request for the group, a reply, or null if a task or PUBLISH may start. */
   take(command: ClientCommand): Request | Reply | null {
-    const client = this.#client;
+    const client = this.client;
     const { used } = client.parser;
     client.lastCommand = used[0]?.name ?? client.lastCommand;
     const refusal = this.refusalOf(command, used);
@@ -153,7 +125,7 @@ export class Conversation {
     const inMode =
       client.isSubscribed && client.protocol === 2 ? replyWhileSubscribed(command, used[0].name) : null;
     if (inMode !== null) return inMode;
-    this.#parts.features.events.command(client, command);
+    this.parts.features.events.command(client, command);
     switch (command.verb) {
       case 'multi':
         return this.#queue().open(client.parser.bucket);
@@ -171,13 +143,12 @@ export class Conversation {
     if (this.isQueueing) return this.#enqueue(command, used);
     if (!('request' in command))
       return command.verb === 'task' || command.verb === 'publish' ? null : this.#answerLocal(command);
-    const { binder } = this.#parts;
-    const bound = binder.resume(client, command) ?? binder.bind(client, command);
+    const bound = resume(this.parts, client, command) ?? bind(this.parts, client, command);
     if (!isRequest(bound)) return bound;
     client.share?.select(command, used[0].name, client.userName);
     const moved =
       (client.followsMoved || client.share !== null) && this.#transaction === null && command.verb !== 'watch'
-        ? this.#parts.movedReply(bound, client)
+        ? this.parts.movedReply(bound, client)
         : null;
     if (moved !== null) return moved;
     const request = this.#rights().restrict(bound);
@@ -194,14 +165,14 @@ export class Conversation {
 
   /** Whether this node's copy of the users is recent enough to check the command's rights. */
   hasFreshUsersFor(command: ClientCommand): boolean {
-    const { users, shards } = this.#parts;
-    if (!users.areKnown && users.refusalOf(this.#client.parser.used[0]) !== null) return false;
+    const { users, shards } = this.parts;
+    if (!users.areKnown && users.refusalOf(this.client.parser.used[0]) !== null) return false;
     if (command.verb === 'publish' || (command.verb === 'task' && command.users === 'known')) {
       if (users.wasConfirmed) users.keepFresh();
       return users.wasConfirmed;
     }
     if ((command.verb === 'task' || command.verb === 'node') && command.showsKeys)
-      return mayNameKeys(this.#parts);
+      return mayNameKeys(this.parts);
     if (command.verb === 'task') return command.users !== 'current';
     // While no user exists, shards do not depend on the first group.
     if (
@@ -217,33 +188,15 @@ export class Conversation {
     // MEMBER LIST reveals no more than CLUSTER NODES, and operators need it when the users are unreadable.
     if (request.type === 'member-list') return true;
     const terms =
-      isWrite(request) || command.verb === 'watch' ? undefined : (request.terms ?? this.#client.terms);
+      isWrite(request) || command.verb === 'watch' ? undefined : (request.terms ?? this.client.terms);
     // A shard's data may be newer than this node's copy of the users.
     const isStale = terms?.consistency === 'stale' && !shards.map.isSplit;
     return users.isTrusted(isStale ? 'stale-read' : 'request');
   }
 
-  /** Confirms this node's copy of the users, or that of the functions and, if it is old, that of the users. */
-  confirm(
-    what: 'users' | 'functions',
-    done: (result: Result) => void,
-    requester: Requester | null = null,
-  ): void {
-    const { users, binder } = this.#parts;
-    if (what === 'users') users.confirm(done, requester);
-    else
-      binder.confirmFunctions(
-        (result) =>
-          result.type === 'error' || users.isTrusted('request')
-            ? done(result)
-            : users.confirm(done, requester),
-        requester,
-      );
-  }
-
   replyTo(dialect: Dialect, command: ClientCommand, request: Request, answered: Result): Reply {
-    const { counts, binder } = this.#parts;
-    const result = isEvaluated(request) ? binder.unwrap(this.#client, request, answered) : answered;
+    const { counts } = this.parts.clients;
+    const result = isEvaluated(request) ? unwrap(this.parts, this.client, request, answered) : answered;
     if (command.verb === 'exec') return this.#onExecuted(dialect, result);
     if (command.verb === 'watch') {
       if (result.type === 'list') {
@@ -256,14 +209,14 @@ export class Conversation {
       if (result.value === null) counts.misses++;
       else counts.hits++;
     } else if (result.type === 'script-error' && result.denial !== undefined)
-      this.#parts.refusals.onClient(this.#client, {
+      this.parts.refusals.onClient(this.client, {
         ...result.denial,
         context: 'lua',
-        username: this.#client.userName,
+        username: this.client.userName,
       });
     const form = formOf(command);
     // Rows that were found under earlier rights must not be held for later pages.
-    const isOutdated = request.type === 'search' && this.#client.rights?.isCurrentIn(request) !== true;
+    const isOutdated = request.type === 'search' && this.client.rights?.isCurrentIn(request) !== true;
     const remember = isOutdated ? (key: Uint8Array) => this.#remember(key) : this.#remember;
     if (result.type !== 'list' || isWrite(request) || !reportsRevision(request.terms))
       return answer(dialect, form, result, remember);
@@ -274,28 +227,34 @@ export class Conversation {
     };
   }
 
-  readonly #remember = (key: Uint8Array, rows?: FurtherRows): bigint =>
-    this.#parts.binder.remember(this.#client, key, rows);
+  /** Returns the cursor with which the client's scan continues at this key. */
+  readonly #remember = (key: Uint8Array, rows?: FurtherRows): bigint => {
+    const { cursors } = this.parts;
+    const { userName } = this.client;
+    return rows === undefined
+      ? cursors.remember(key, userName)
+      : cursors.rememberWithRows(key, userName, rows);
+  };
 
   #rights(): Rights {
-    assert(this.#client.rights !== null, 'a connection without a user was refused');
-    return this.#client.rights;
+    assert(this.client.rights !== null, 'a connection without a user was refused');
+    return this.client.rights;
   }
 
   refusalOf(command: ClientCommand, used: readonly FoundCommand[]): Reply | null {
-    const client = this.#client;
+    const client = this.client;
     if (command.verb === 'invalid') {
-      if (command.isHttp === true) this.#parts.httpRefusals.onRefused(client.connection);
+      if (command.isHttp === true) this.parts.httpRefusals.onRefused(client.connection);
       return command.code === undefined
         ? errorReply(command.message)
         : failureReply(command.code, command.message);
     }
-    const closed = this.#parts.users.areKnown ? null : this.#parts.users.refusalOf(used[0]);
+    const closed = this.parts.users.areKnown ? null : this.parts.users.refusalOf(used[0]);
     if (closed !== null) return failureReply('unavailable', closed);
     if (client.rights === null) return ['auth', 'hello', 'quit'].includes(used[0].name) ? null : NO_AUTH;
     const denial = client.rights.check(command, used);
     if (denial === null) return null;
-    this.#parts.refusals.onClient(client, {
+    this.parts.refusals.onClient(client, {
       ...denial,
       context: this.isQueueing ? 'multi' : 'toplevel',
       username: client.userName,
@@ -304,14 +263,14 @@ export class Conversation {
   }
 
   #queue(): TransactionQueue {
-    this.#transaction ??= new TransactionQueue(this.#parts.limits);
+    this.#transaction ??= new TransactionQueue(this.parts.limits);
     return this.#transaction;
   }
 
   #enqueue(command: ClientCommand, used: readonly FoundCommand[]): Reply {
     const queue = this.#queue();
     // The following commands are parsed for the new bucket.
-    if (command.verb === 'use') this.#client.parser.bucket = command.bucket;
+    if (command.verb === 'use') this.client.parser.bucket = command.bucket;
     if (command.verb === 'task' && command.name === 'script|load')
       return queue.add({ verb: 'node', name: command.name, args: command.args }, used);
     if (['say', 'use', 'unwatch', 'node', 'publish'].includes(command.verb)) return queue.add(command, used);
@@ -319,19 +278,19 @@ export class Conversation {
     const isHeld = command.verb === 'scan-on' && command.resume !== undefined;
     const request =
       'request' in command && command.verb !== 'watch' && !isHeld && !('terms' in command.request)
-        ? this.#parts.binder.bind(this.#client, command)
+        ? bind(this.parts, this.client, command)
         : null;
     if (
       isRequest(request) &&
       usesIndexes(request) &&
-      !mayUse(this.#parts.limits, PeerRevision.SearchChanges)
+      !mayUse(this.parts.limits, PeerRevision.SearchChanges)
     ) {
       queue.refuse();
       return errorReply('FT.* commands are not allowed in a transaction until the upgrade is finished');
     }
     if (isRequest(request) && isStep(request)) {
       const call = command.verb === 'fcall' ? command.request : null;
-      if (call !== null) queue.libraries ??= this.#parts.binder.libraries;
+      if (call !== null) queue.libraries ??= this.parts.functions.libraries;
       const form = usesIndexes(request) ? formOf(command) : nameOf(command) === 'scan' ? 'page' : 'plain';
       return queue.add(
         { verb: 'ask', request, form, waitMs: 0 },
@@ -348,10 +307,9 @@ export class Conversation {
   #exec({ once }: Exec): Request | Reply {
     const queue = this.#transaction;
     if (queue === null || !queue.isOpen) return EXEC_WITHOUT_MULTI;
-    const { binder } = this.#parts;
-    if (!queue.isBroken && queue.libraries !== null && queue.libraries !== binder.libraries)
+    if (!queue.isBroken && queue.libraries !== null && queue.libraries !== this.parts.functions.libraries)
       queue.rebind((call) => {
-        const request = binder.bind(this.#client, { verb: 'fcall', request: call });
+        const request = bind(this.parts, this.client, { verb: 'fcall', request: call });
         return isRequest(request) ? { verb: 'ask', request, form: 'plain', waitMs: 0 } : request;
       });
     let refusal = queue.isBroken ? queue.refusal : null;
@@ -367,7 +325,7 @@ export class Conversation {
     this.#executingBytes += queue.heldBytes;
     if (once === null || write.type !== 'transaction') return write;
     const publishes = queue.queued.some(({ command }) => command.verb === 'publish');
-    const stamped = publishes ? withStamp(write, this.#parts.shards.options.random.below(2 ** 32)) : write;
+    const stamped = publishes ? withStamp(write, this.parts.shards.options.random.below(2 ** 32)) : write;
     return this.#rights().restrict({ type: 'session-write', ...once, write: stamped });
   }
 
@@ -387,10 +345,10 @@ export class Conversation {
     if (results.length !== commands.filter(({ command }) => command.verb === 'ask').length)
       return answer(dialect, 'plain', { type: 'list', items: results }, null);
     let next = 0;
-    const items = commands.map(({ command }) =>
+    const items = commands.map(({ command, reply }) =>
       command.verb === 'ask'
         ? answer(dialect, command.form, results[next++], this.#remember)
-        : this.#answerLocal(command),
+        : (reply ?? this.#answerLocal(command)),
     );
     return { type: 'array', items };
   }
@@ -398,31 +356,32 @@ export class Conversation {
   /** Also undoes a queued SELECT. */
   #endTransaction(): void {
     const queue = this.#transaction;
-    const { parser } = this.#client;
+    const { parser } = this.client;
     this.#transaction = null;
     parser.bucket = queue?.bucketBefore ?? parser.bucket;
   }
 
   #reset(): Reply {
-    const client = this.#client;
+    const client = this.client;
     this.#endTransaction();
     client.reset();
     client.terms = undefined;
     client.followsMoved = false;
-    this.#parts.features.events.clientReset(client);
-    client.logIn(null, this.#parts.users);
+    this.parts.features.events.clientReset(client);
+    client.logIn(null, this.parts.users);
     return { type: 'simple', text: 'RESET' };
   }
 
   #answerLocal(command: ClientCommand): Reply {
-    const client = this.#client;
+    const client = this.client;
     switch (command.verb) {
       case 'say':
         return command.reply;
       case 'publish':
-        return this.publisher.takeReply(command);
+        // An earlier attempt of its transaction has published it.
+        return replyOf(0);
       case 'node':
-        return this.#parts.features.answer(command.name, command.args, client);
+        return this.parts.features.answer(command.name, command.args, client);
       case 'use':
         client.parser.bucket = command.bucket;
         return OK;

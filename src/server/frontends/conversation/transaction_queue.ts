@@ -9,11 +9,13 @@
 import type { Rights } from '../../../access/rights.ts';
 import { Packer } from '../../../codec/message_pack.ts';
 import { unpackAll } from '../../../codec/message_pack_reader.ts';
+import { footprintOf } from '../../../kv/operations/footprint.ts';
 import { isPoint, isStep } from '../../../kv/operations/operation.ts';
 import { decodeRequest, encodeRequest } from '../../../kv/operations/request_codec.ts';
 import {
   bytesOfFields,
   COMMAND_OVERHEAD_BYTES,
+  DEFAULT_BUCKET,
   type Evaluated,
   type Guard,
   type OfKeys,
@@ -39,6 +41,8 @@ export interface QueuedCommand {
   readonly used: readonly FoundCommand[];
   /** Set for a call of a function. */
   readonly called?: Called;
+  /** That of a PUBLISH, once it has run. */
+  reply?: Reply | null;
 }
 
 /** What FCALL has asked for, before the function was looked up. */
@@ -210,6 +214,15 @@ export function requestOfSteps(guards: readonly Guard[], steps: readonly Step[])
   return steps.every(isPoint)
     ? { type: 'transaction', guards, success: steps, failure: [] }
     : { type: 'program', guards, steps };
+}
+
+/** Ends a session's transaction with a stamp. Only the attempt that executes it gets its own seed back. */
+export function withStamp(write: Transaction, seed: number): Transaction {
+  const footprint = footprintOf(write);
+  const [first] = footprint === 'all' ? [] : footprint;
+  const keys = first === undefined ? [] : [first.key];
+  const stamp = { type: 'stamp', bucket: first?.bucket ?? DEFAULT_BUCKET, keys, seed } as const;
+  return { ...write, success: [...write.success, stamp] };
 }
 
 /** Makes a deep copy. A small command is a view of a network chunk, and must not keep the whole chunk alive while queued. */

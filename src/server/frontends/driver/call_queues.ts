@@ -1,23 +1,22 @@
 /**
  * Sends a driver connection's requests to the cluster. Its calls have no order, so each shard has a queue for each kind of
  * request, and none waits for another. A queue sends what has gathered as one batch, and has several batches in flight. The
- * requests that need several shards share one more set of queues.
+ * requests that need several shards share one more set of queues. Tasks run one at a time, as on other connections.
  */
 import { Queue } from '../../../base/queue.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
-import type { Clock } from '../../../io/clock.ts';
 import { answersValues, isPoint, isWrite } from '../../../kv/operations/operation.ts';
 import { answerBytes, isUnavailable } from '../../../kv/operations/request_batch.ts';
 import { type ReadTerms, type Request, sameTerms } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
+import type { Reply } from '../../../protocol/reply.ts';
 import { Pipeline } from '../../cluster/pipeline.ts';
 import { targetOf } from '../../cluster/request_target.ts';
-import type { Requester } from '../../cluster/routing/router_job.ts';
+import type { Done, Requester } from '../../cluster/routing/router_job.ts';
 import type { Target } from '../../cluster/shards/shard_calls.ts';
 import type { Shards } from '../../cluster/shards.ts';
-import type { Call } from '../calls/call.ts';
-import { UntilCutOff } from '../calls/until_cut_off.ts';
+import type { FramedCall } from '../calls/framed_call.ts';
 
 const BATCH_CALLS = size('driver-run-calls', 1024, 3);
 const BATCH_BYTES = size('driver-run-bytes', 1024 * 1024, 256);
@@ -28,22 +27,29 @@ const ANSWER_BYTES = 16 * 1024 * 1024;
 const FIRST_ANSWER_BYTES = ANSWER_BYTES / 4;
 const ANSWER_DECAY = 0.75;
 
-/** An admitted call. */
-export interface Routed extends Call {
-  readonly request: Request;
+/** A call of one request or task. */
+export interface QueuedCall extends FramedCall {
+  /** Returns false, having answered the call, if it must no longer start. */
+  mayStart(nowMs: number): boolean;
 }
+
+interface Routed {
+  readonly call: QueuedCall;
+  readonly request: Request;
+  readonly done: Done;
+}
+
 /** `waiting`: a stale read that may wait for a revision. `long-write`: one that may be slow or return values. */
 type Kind = 'write' | 'long-write' | 'read' | 'stale' | 'waiting' | 'scan';
 
-export interface QueueListener {
+/** The connection. */
+export interface Outlet {
   /** False while the client leaves too many responses unread. Call `CallQueues.pump` when that ends. */
   readonly hasRoom: boolean;
-  /** These are the results of the first calls. */
-  onResults(calls: readonly Routed[], results: readonly Result[]): void;
-  /** Returns false, having answered the call, if it must no longer start. */
-  mayStart(call: Routed, nowMs: number): boolean;
-  /** `CallQueues.pump` has work. */
+  /** Plans a turn, which calls `CallQueues.pump`. */
   wake(): void;
+  /** Like `wake`, unless the current turn will still call that. */
+  ensurePump(): void;
 }
 
 interface CallQueue {
@@ -62,44 +68,85 @@ class CallBatch implements Requester {
   readonly queue: CallQueue;
   readonly pipeline: Pipeline;
   waitingSinceMs: number;
-  readonly #clock: Clock;
+  readonly #shards: Shards;
 
   constructor(calls: readonly Routed[], queue: CallQueue, shards: Shards) {
     this.calls = calls;
     this.queue = queue;
     this.pipeline = new Pipeline(shards);
     this.pipeline.scope = 'shard';
-    this.waitingSinceMs = calls[0].arrivedAtMs;
-    this.#clock = shards.options.clock;
+    this.waitingSinceMs = calls[0].call.waitingSinceMs;
+    this.#shards = shards;
   }
 
   onProgress(nowMs: number): void {
     this.waitingSinceMs = nowMs;
   }
 
+  get isLate(): boolean {
+    const nowMs = this.#shards.options.clock.monotonicMs();
+    return this.calls.some(({ call }) => call.deadlineMs <= nowMs);
+  }
+
   get hasGivenUp(): boolean {
-    const nowMs = this.#clock.monotonicMs();
-    return this.calls.some(({ deadlineMs }) => deadlineMs <= nowMs);
+    return this.isLate || this.#shards.isCutOff;
   }
 }
 
 export class CallQueues {
   readonly #shards: Shards;
-  readonly #listener: QueueListener;
+  readonly #outlet: Outlet;
   /** Null stands for the requests that need several shards. */
   readonly #queues = new Map<Target | null, Partial<Record<Kind, CallQueue>>>();
   /** The queues that may be able to start a batch. */
   readonly #ready = new Set<CallQueue>();
   /** Batches of which only a prefix was executed. */
   readonly #unfinished = new Queue<CallBatch>();
+  readonly #tasks = new Queue<QueuedCall>();
+  #isTaskRunning = false;
+  /** While messages of scripts pile up, no more requests start. */
+  #backloggedMessages = 0;
 
-  constructor(shards: Shards, listener: QueueListener) {
+  constructor(shards: Shards, outlet: Outlet) {
     this.#shards = shards;
-    this.#listener = listener;
+    this.#outlet = outlet;
   }
 
-  /** The call starts at the next `pump`. */
-  add(call: Routed): void {
+  /** The call's request starts at the next `pump`. */
+  add(call: QueuedCall, done: Done): void {
+    this.#push({ call, request: call.requests[0], done });
+    this.#outlet.ensurePump();
+  }
+
+  addTask(call: QueuedCall): void {
+    this.#tasks.push(call);
+    this.#outlet.ensurePump();
+  }
+
+  /** No other task starts until the returned function has passed on a reply. */
+  untilTaskEnds(done: (reply: Reply) => void): (reply: Reply) => void {
+    this.#isTaskRunning = true;
+    return (reply) => {
+      this.#isTaskRunning = false;
+      this.#outlet.wake();
+      done(reply);
+    };
+  }
+
+  /** Nothing starts until the returned function has passed on a reply. */
+  pauseUntil(done: (reply: Reply) => void): (reply: Reply) => void {
+    this.#backloggedMessages++;
+    return (reply) => {
+      if (--this.#backloggedMessages === 0) this.#outlet.wake();
+      done(reply);
+    };
+  }
+
+  get #hasRoom(): boolean {
+    return this.#outlet.hasRoom && this.#backloggedMessages === 0;
+  }
+
+  #push(call: Routed): void {
     const shards = this.#shards;
     const target = shards.map.isSplit ? targetOf(shards, call.request) : shards.first;
     const kind = kindOf(call.request);
@@ -121,16 +168,19 @@ export class CallQueues {
   }
 
   pump(): void {
-    const listener = this.#listener;
+    const { clock } = this.#shards.options;
+    const task = this.#isTaskRunning || !this.#hasRoom ? null : this.#tasks.shift();
+    if (task?.mayStart(clock.monotonicMs())) task.run();
+    if (task !== null) this.#outlet.wake();
     // A batch that is answered at once may come back as unfinished. It continues in the next turn.
-    for (let left = this.#unfinished.size; left > 0 && listener.hasRoom; left--)
+    for (let left = this.#unfinished.size; left > 0 && this.#hasRoom; left--)
       this.#unfinished.shift()?.pipeline.resume();
     if (this.#ready.size === 0) return;
-    const nowMs = this.#shards.options.clock.monotonicMs();
+    const nowMs = clock.monotonicMs();
     for (const queue of [...this.#ready]) {
       // Batches that end at once do not free their places in this turn, which bounds its length.
       for (let free = batchesMaxOf(queue) - queue.batches; free > 0 && queue.calls.size > 0; free--) {
-        if (!listener.hasRoom) return;
+        if (!this.#hasRoom) return;
         const calls = this.#take(queue, nowMs);
         if (calls.length === 0) continue;
         queue.batches++;
@@ -144,26 +194,27 @@ export class CallQueues {
     const calls: Routed[] = [];
     const callsMax = isSingle ? 1 : BATCH_CALLS.value;
     let bytes = 0;
-    for (let call = waiting.first; call !== null && calls.length < callsMax; call = waiting.first) {
-      bytes += call.bytes;
+    for (let next = waiting.first; next !== null && calls.length < callsMax; next = waiting.first) {
+      bytes += next.call.bytes;
       if (calls.length > 0 && bytes > BATCH_BYTES.value) break;
-      if (calls.length > 0 && kind !== 'write' && !sameTerms(termsOf(calls[0]), termsOf(call))) break;
+      if (calls.length > 0 && kind !== 'write' && !sameTerms(termsOf(calls[0]), termsOf(next))) break;
       waiting.shift();
-      if (this.#listener.mayStart(call, nowMs)) calls.push(call);
+      if (next.call.mayStart(nowMs)) calls.push(next);
     }
     return calls;
   }
 
   #route(batch: CallBatch): void {
     const requests = batch.calls.map(({ request }) => request);
-    const writtenBytes = isWrite(requests[0]) ? batch.calls.reduce((sum, { bytes }) => sum + bytes, 0) : 0;
-    const requester = new UntilCutOff(batch, this.#shards);
-    batch.pipeline.route(requests, (results) => this.#onResults(batch, results), requester, writtenBytes);
+    const writtenBytes = isWrite(requests[0])
+      ? batch.calls.reduce((sum, { call }) => sum + call.bytes, 0)
+      : 0;
+    batch.pipeline.route(requests, (results) => this.#onResults(batch, results), batch, writtenBytes);
   }
 
   #onResults(batch: CallBatch, results: readonly Result[]): void {
     const { calls, queue } = batch;
-    const wasGivenUp = results.some(isUnavailable) && batch.hasGivenUp;
+    const wasGivenUp = results.some(isUnavailable) && batch.isLate;
     batch.calls = calls.slice(results.length);
     if (queue.kind === 'long-write')
       queue.answerBytes = Math.max(answerBytes(results[0]), ANSWER_DECAY * queue.answerBytes);
@@ -172,13 +223,11 @@ export class CallQueues {
       queue.batches--;
       if (queue.calls.size > 0) this.#ready.add(queue);
     }
-    if (wasGivenUp) {
-      sometimes('the calls beside a late one are queued again');
-      for (const [at, result] of results.entries())
-        if (isUnavailable(result)) this.add(calls[at]);
-        else this.#listener.onResults([calls[at]], [result]);
-    } else this.#listener.onResults(calls, results);
-    this.#listener.wake();
+    if (wasGivenUp) sometimes('the calls beside a late one are queued again');
+    for (let at = 0; at < results.length; at++)
+      if (wasGivenUp && isUnavailable(results[at])) this.#push(calls[at]);
+      else calls[at].done([results[at]]);
+    this.#outlet.wake();
   }
 }
 

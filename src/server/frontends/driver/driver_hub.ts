@@ -1,12 +1,10 @@
 /** What the driver connections of a node share: the translator, the watch for streams, and the map of shards. */
 
-import type { Clock, Timer } from '../../../io/clock.ts';
-import type { Commands, ProtocolLimits } from '../../../protocol/command.ts';
+import type { Timer } from '../../../io/clock.ts';
 import type { ResponseInit } from '../../../wire/encoders.ts';
 import { encodeResponse } from '../../../wire/messages.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { Shards } from '../../cluster/shards.ts';
-import type { ClusterNode } from '../../features/topology/cluster_nodes.ts';
+import type { FrontendParts } from '../conversation/frontend_parts.ts';
 import { ProgressWatch } from './progress_watch.ts';
 import { Translator } from './translator.ts';
 
@@ -19,24 +17,16 @@ export interface HubMember {
   onTick(nowMs: number, mapFrame: ((client: ClientState) => Uint8Array) | null): void;
 }
 
-export interface HubParts {
-  readonly clock: Clock;
-  readonly shards: Shards;
-  readonly limits: ProtocolLimits;
-  readonly commands: Commands;
-  readonly nodesFor: (client: ClientState) => readonly ClusterNode[];
-}
-
 export class DriverHub {
   readonly translator: Translator;
   readonly progress: ProgressWatch;
-  readonly #parts: HubParts;
+  readonly #parts: FrontendParts;
   readonly #members = new Set<HubMember>();
   #timer: Timer | null = null;
   /** The members and leaders that the connections were last sent. Empty if they may have been sent different ones. */
   #announced = '';
 
-  constructor(parts: HubParts) {
+  constructor(parts: FrontendParts) {
     this.#parts = parts;
     this.translator = new Translator(parts.limits, parts.commands);
     this.progress = new ProgressWatch(parts.shards);

@@ -9,10 +9,8 @@ import { toError } from '../../../base/errors.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { size } from '../../../base/sizes.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
-import type { Clock } from '../../../io/clock.ts';
 import type { Connection } from '../../../io/network.ts';
 import { DEFAULT_BUCKET } from '../../../kv/requests/request.ts';
-import type { Commands, ProtocolLimits } from '../../../protocol/command.ts';
 import {
   ErrorCode,
   type Hello,
@@ -23,26 +21,25 @@ import { FIELDS_MAX, idIfTooManyFields } from '../../../wire/field_count.ts';
 import { Feature, FrameReader, PREAMBLE, PROTOCOL_VERSION } from '../../../wire/frame_reader.ts';
 import { decodeRequest, encodeResponse } from '../../../wire/messages.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { Clients } from '../../clients/clients.ts';
-import type { Shards } from '../../cluster/shards.ts';
 import { MEMORY_FULL } from '../../connection/client_memory.ts';
 import { ClientSession, UNREAD_BYTES_MAX, WAITING_BYTES_MAX } from '../../connection/client_session.ts';
 import { ALLOWANCE_BYTES } from '../../connection/read_admission.ts';
-import type { Dispatch } from '../../features/running_features.ts';
-import type { Users } from '../../features/users/users.ts';
-import { type Body, Call, errorBody } from '../calls/call.ts';
-import { type Problem, refusal } from '../calls/errors.ts';
-import type { SessionClaims } from '../calls/session_claims.ts';
-import { sessionMeaning } from '../calls/session_handles.ts';
+import { type Body, errorBody, type Problem, refusal } from '../calls/errors.ts';
+import { Executor } from '../calls/executor.ts';
+import type { CallDone, FramedCall } from '../calls/framed_call.ts';
+import { Conversation } from '../conversation/conversation.ts';
+import type { FrontendParts } from '../conversation/frontend_parts.ts';
 import { Relay } from '../relay/relay.ts';
-import { RelayPieces } from '../relay/relay_pieces.ts';
-import type { Relays } from '../relay/relays.ts';
-import type { CallExecutor, DriverInput, Outlet } from './call_executor.ts';
+import { Relays } from '../relay/relays.ts';
+import { CallQueues } from './call_queues.ts';
+import { DriverCall, type DriverCallHost, type DriverInput } from './driver_call.ts';
 import type { DriverHub, HubMember } from './driver_hub.ts';
 import { greet } from './greeting.ts';
 import { LockWaiters } from './lock_waiters.ts';
+import type { Meaning } from './meaning.ts';
+import { sessionMeaning } from './session_handles.ts';
 import { readerOf, Stream, type StreamHost } from './streams.ts';
-import type { SubscriptionStreams } from './subscription_streams.ts';
+import { SubscriptionStreams } from './subscription_streams.ts';
 
 const MIB = 1024 * 1024;
 const HELLO_BYTES_MAX = 16 * 1024;
@@ -66,31 +63,19 @@ export function refusalBytes(problem: Problem): Uint8Array {
   return joinInSlab([PREAMBLE, encodeResponse({ body: errorBody(refusal(problem)) })]);
 }
 
-export interface DriverParts {
-  readonly clock: Clock;
-  readonly shards: Shards;
-  readonly limits: ProtocolLimits;
-  readonly commands: Commands;
-  readonly clients: Clients;
-  readonly users: Users;
-  readonly features: Dispatch;
-  readonly newExecutor: (client: ClientState<DriverInput>, outlet: Outlet) => CallExecutor;
-  readonly newRelays: (client: ClientState, claims: SessionClaims, pieces: RelayPieces | null) => Relays;
-  readonly newSubscriptions: (client: ClientState, host: StreamHost & Outlet) => SubscriptionStreams;
-  readonly onFailure: (error: Error) => void;
-}
-
-export class DriverSession extends ClientSession implements HubMember, StreamHost {
+export class DriverSession extends ClientSession implements HubMember, StreamHost, DriverCallHost {
   readonly client: ClientState<DriverInput>;
   readonly translator: StreamHost['translator'];
   readonly progress: StreamHost['progress'];
   readonly locks: LockWaiters;
-  readonly #parts: DriverParts;
+  readonly conversation: Conversation;
+  readonly executor: Executor;
+  readonly queues: CallQueues;
+  readonly #parts: FrontendParts;
   readonly #hub: DriverHub;
-  readonly #executor: CallExecutor;
   readonly #frames = new FrameReader();
   readonly #requestBytesMax: number;
-  readonly #calls = new PendingMap<Call | Relay>();
+  readonly #calls = new PendingMap<FramedCall>();
   #callBytes = 0;
   /** The frames of the calls that are longer than the allowance. */
   #longCallBytes = 0;
@@ -99,7 +84,7 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
   readonly #streams = new Map<number, Stream>();
   #streamBytes = 0;
   /** The reads that streams have asked for. They start in the next turn. */
-  readonly #streamReads: Call[] = [];
+  readonly #streamReads: DriverCall[] = [];
   /** The frames that the next flush writes. */
   #output: Uint8Array[] = [PREAMBLE];
   #outputBytes = 0;
@@ -114,7 +99,7 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
   /** Null until the client subscribes. */
   #subscriptions: SubscriptionStreams | null = null;
 
-  constructor(connection: Connection, parts: DriverParts, hub: DriverHub) {
+  constructor(connection: Connection, parts: FrontendParts, hub: DriverHub) {
     const { clock, limits, shards, clients, onFailure } = parts;
     super(connection, {
       clock,
@@ -135,6 +120,7 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
     const input = {
       bucket: DEFAULT_BUCKET,
       used: [],
+      dialect: 'resp' as const,
       get unreadBytes() {
         return frames.unreadBytes;
       },
@@ -142,7 +128,9 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
     this.client = clients.add<DriverInput>(connection, input, this);
     this.client.protocol = 3;
     this.client.review(parts.users);
-    this.#executor = parts.newExecutor(this.client, this);
+    this.conversation = new Conversation(this.client, parts);
+    this.executor = new Executor(this.client, parts);
+    this.queues = new CallQueues(shards, this);
   }
 
   get isStranger(): boolean {
@@ -154,7 +142,7 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
   }
 
   protected get ownBytes(): number {
-    const output = this.#outputBytes + (this.#relays?.pieces?.knownBytes ?? 0);
+    const output = this.#outputBytes + (this.#relays?.longReplyBytes ?? 0);
     const streams = this.#streamBytes + (this.#subscriptions?.heldBytes ?? 0);
     return this.#callBytes + this.#relayBytes + streams + this.#frames.unreadBytes + output;
   }
@@ -211,9 +199,22 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
     this.#parts.clock.later(this.#onTurn);
   }
 
-  submit(call: Call): void {
+  ensurePump(): void {
+    if (!this.isRunning) this.wake();
+  }
+
+  submit({ id, bytes }: Pick<Stream, 'id' | 'bytes'>, meaning: Meaning, done: CallDone): FramedCall {
+    const call = new DriverCall(
+      this,
+      { id, once: undefined, timeoutMs: 0 },
+      bytes,
+      this.nowMs(),
+      meaning,
+      done,
+    );
     this.#streamReads.push(call);
     this.wake();
+    return call;
   }
 
   send(id: number, body: Body): void {
@@ -225,8 +226,7 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
   }
 
   protected endWaits(): void {
-    for (const call of this.#calls.values()) if (call instanceof Relay) call.hurry();
-    this.#executor.waits.close();
+    for (const call of this.#calls.values()) call.hurry();
   }
 
   readonly #onTurn = (): void => {
@@ -253,12 +253,12 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
 
   protected override afterSteps(): void {
     this.#turnRequests = 0;
-    if (this.#streamReads.length > 0)
-      for (const call of this.#streamReads.splice(0)) this.#executor.submit(call);
-    this.#executor.pump();
+    if (this.#streamReads.length > 0) for (const call of this.#streamReads.splice(0)) call.start();
+    this.executor.onTurnEnd();
+    this.queues.pump();
     this.#subscriptions?.pump();
     if (this.#relays !== null && this.#outputBytes + this.connection.bufferedBytes < PIECES_BYTES_MAX)
-      this.#relays.pieces?.pump();
+      this.#relays.pump();
     if (!this.isTaking && (this.#calls.size === 0 || !this.hasRoom)) this.close();
   }
 
@@ -288,7 +288,6 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
       this.#subscriptions?.addCredit(id, body.value.responses);
     } else if (body.case === 'cancel') {
       this.#calls.get(id)?.cancel();
-      this.#executor.waits.cancel(id);
       this.#streams.get(id)?.end();
       this.#subscriptions?.end(id);
       this.#relays?.stopListening(id);
@@ -299,49 +298,42 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
       this.#refuse(id, NO_MEMORY, request);
     else if (body.case === 'relay' && this.#relays !== null)
       this.#startRelay(request, body.value, frame.length, this.#relays);
-    else if (body.case === 'listen' && this.#relays !== null)
-      this.#relays.listen(id, body.value, this, (one) => this.send(id, one));
+    else if (body.case === 'listen' && this.#relays !== null) this.#relays.listen(id, body.value, this);
     else this.#start(request, frame.length);
   }
 
   #startRelay(request: Request, value: RelayMessage, bytes: number, relays: Relays): void {
-    const terms = { id: request.id, bytes };
     let heldBytes = 0;
-    const relay = new Relay(relays, request, value, (body) => {
+    const relay = new Relay(relays, request, value, bytes, (call, body) => {
       this.#relayBytes -= heldBytes;
-      this.#onCallDone(terms, body);
+      this.#onCallDone(call, body);
     });
-    this.#addCall(terms, relay);
-    if (this.hasInputEnded) relay.hurry();
-    relay.start();
+    this.#startCall(relay);
     if (bytes > ALLOWANCE_BYTES && this.#calls.has(request.id)) heldBytes = relay.heldBytes;
     this.#relayBytes += heldBytes;
   }
 
   #start(request: Request, bytes: number): void {
-    const { id, once, timeoutMs } = request;
     const plain =
       this.translator.translate(request) ??
       sessionMeaning(request, this.client, this.#parts.commands, this.#parts.shards.options.random);
-    if (plain === null) {
-      this.#startStream(request, bytes);
-      return;
+    if (plain === null) this.#startStream(request, bytes);
+    else {
+      const meaning = this.locks.inTurn(request, plain);
+      this.#startCall(new DriverCall(this, request, bytes, this.client.heardAtMs, meaning, this.#onCallDone));
     }
-    const meaning = this.locks.inTurn(request, plain);
-    const arrivedAtMs = this.client.heardAtMs;
-    const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : arrivedAtMs + timeoutMs;
-    const call = new Call({ id, once, arrivedAtMs, deadlineMs, bytes }, meaning, this.#onCallDone);
-    this.#addCall(call, call);
-    this.#executor.submit(call);
   }
 
-  #addCall({ id, bytes }: Pick<Call, 'id' | 'bytes'>, call: Call | Relay): void {
+  #startCall(call: FramedCall): void {
+    const { id, bytes } = call;
     this.#calls.set(id, call);
     this.#callBytes += bytes + CALL_OVERHEAD_BYTES;
     if (bytes > ALLOWANCE_BYTES) this.#longCallBytes += bytes;
+    if (this.hasInputEnded) call.hurry();
+    call.start();
   }
 
-  readonly #onCallDone = ({ id, bytes }: Pick<Call, 'id' | 'bytes'>, body: Body): void => {
+  readonly #onCallDone: CallDone = ({ id, bytes }, body) => {
     this.#calls.delete(id);
     this.#callBytes -= bytes + CALL_OVERHEAD_BYTES;
     if (bytes > ALLOWANCE_BYTES) {
@@ -354,7 +346,7 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
   #startStream(request: Request, bytes: number): void {
     const { id, body } = request;
     if (body.case === 'subscribe') {
-      this.#subscriptions ??= this.#parts.newSubscriptions(this.client, this);
+      this.#subscriptions ??= new SubscriptionStreams(this.client, this.#parts, this);
       this.#subscriptions.start(id, body.value);
       return;
     }
@@ -390,10 +382,8 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
       }
       this.#greeting = 'done';
       this.#wantsMaps = hello.features.includes(Feature.ShardMap);
-      const pieces = hello.features.includes(Feature.RelayPieces)
-        ? new RelayPieces((to, body) => this.send(to, body))
-        : null;
-      if (client.isRelaying) this.#relays = this.#parts.newRelays(client, this.#executor.claims, pieces);
+      if (client.isRelaying)
+        this.#relays = new Relays(this.executor, hello, (to, body) => this.send(to, body));
       const value = {
         version: PROTOCOL_VERSION,
         features: Object.values(Feature).filter((feature) => hello.features.includes(feature)),
@@ -450,7 +440,6 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
     this.#relays?.stopListening();
     this.#subscriptions?.endAll();
     for (const call of this.#calls.values()) call.cancel();
-    this.#executor.waits.close();
     for (const stream of this.#streams.values()) stream.end();
   }
 }

@@ -2,20 +2,18 @@
 
 import { DEFAULT_USER } from '../../../access/user.ts';
 import { utf8 } from '../../../codec/bytes.ts';
-import type { Clock } from '../../../io/clock.ts';
 import { failureReply, type Reply } from '../../../protocol/reply.ts';
 import { ErrorCode, type Hello } from '../../../wire/envelopedb_pb.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { refuseName } from '../../connection/hello.ts';
-import type { Dispatch } from '../../features/running_features.ts';
-import type { Users } from '../../features/users/users.ts';
 import { type Problem, problemOfReply } from '../calls/errors.ts';
+import type { FrontendParts } from '../conversation/frontend_parts.ts';
 
 /** Logs the client in. Calls `done` once, possibly before returning, with null on success. */
 export function greet(
   hello: Hello,
   client: ClientState,
-  { clock, features, users }: { readonly clock: Clock; readonly features: Dispatch; readonly users: Users },
+  { clock, features, users }: FrontendParts,
   done: (problem: Problem | null) => void,
 ): void {
   const { version, user, password, clientName, libraryName, libraryVersion } = hello;

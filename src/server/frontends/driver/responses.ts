@@ -9,8 +9,7 @@ import type { Reply } from '../../../protocol/reply.ts';
 import { inResp3 } from '../../../protocol/reply.ts';
 import type { ResultInit, ValueInit } from '../../../wire/encoders.ts';
 import { ChangeType, type Operation } from '../../../wire/envelopedb_pb.ts';
-import type { Body } from '../calls/call.ts';
-import { problemOfReply } from '../calls/errors.ts';
+import { type Body, problemOfReply } from '../calls/errors.ts';
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const NO_KEY = -2n;

@@ -8,7 +8,9 @@ import type { ErrorInit } from '../../../wire/encoders.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { ErrorCode } from '../../../wire/envelopedb_pb.ts';
 import { NO_INSTANT } from '../../cluster/transactions/instant_scans.ts';
-import { type Body, Call, errorBody, type Meaning } from '../calls/call.ts';
+import { type Body, errorBody } from '../calls/errors.ts';
+import type { CallDone, FramedCall } from '../calls/framed_call.ts';
+import type { Meaning } from './meaning.ts';
 import type { ProgressWatch, Sleeper } from './progress_watch.ts';
 import { changesBody, getBody, pageBody } from './responses.ts';
 import type { Translator } from './translator.ts';
@@ -27,7 +29,8 @@ export interface StreamHost {
   readonly progress: ProgressWatch;
   readonly locks: { wait(request: wire.AwaitChange): Reader | null };
   nowMs(): number;
-  submit(call: Call): void;
+  /** Makes a call for the stream, which starts in the next turn. */
+  submit(stream: Pick<Stream, 'id' | 'bytes'>, meaning: Meaning, done: CallDone): FramedCall;
   send(id: number, body: Body): void;
   onStreamEnd(stream: Stream): void;
 }
@@ -64,7 +67,7 @@ export class Stream implements Sleeper {
   #credit = FIRST_CREDIT;
   #state: 'idle' | 'reading' | 'sleeping' | 'ended' = 'idle';
   /** The read in flight. */
-  #call: Call | null = null;
+  #call: FramedCall | null = null;
 
   constructor({ id, bytes }: { id: number; bytes: number }, reader: Reader, host: StreamHost) {
     this.id = id;
@@ -85,15 +88,7 @@ export class Stream implements Sleeper {
     if (this.#state === 'idle') return;
     this.progress = host.progress.of(this.key);
     this.readAtMs = host.nowMs();
-    const terms = {
-      id: this.id,
-      once: undefined,
-      arrivedAtMs: this.readAtMs,
-      deadlineMs: Infinity,
-      bytes: this.bytes,
-    };
-    this.#call = new Call(terms, this.#reader.read(), this.#onRead);
-    host.submit(this.#call);
+    this.#call = host.submit(this, this.#reader.read(), this.#onRead);
   }
 
   /** A stream whose read is still queued keeps its place and memory until that read is done. */
@@ -108,7 +103,7 @@ export class Stream implements Sleeper {
     this.#reader.onEnd?.(ending);
   }
 
-  readonly #onRead = (_call: Call, body: Body): void => {
+  readonly #onRead = (_call: FramedCall, body: Body): void => {
     this.#call = null;
     if (this.#state === 'ended') {
       this.end();

@@ -12,16 +12,21 @@ import { failureReply, OK, type Reply } from '../../../protocol/reply.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { ErrorCode } from '../../../wire/envelopedb_pb.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import { type ClientMemory, MEMORY_FULL } from '../../connection/client_memory.ts';
+import { MEMORY_FULL } from '../../connection/client_memory.ts';
 import { ALLOWANCE_BYTES } from '../../connection/read_admission.ts';
 import { Subscriber, UNREAD_MESSAGE_BYTES_MAX } from '../../connection/subscriber.ts';
-import type { Notifications } from '../../features/pubsub/notifications.ts';
-import type { PubSub } from '../../features/pubsub/pubsub.ts';
 import { SUBSCRIPTION_BYTES_MAX, TOO_MANY } from '../../features/pubsub/pubsub_tasks.ts';
 import { bytesOfSubscription } from '../../features/pubsub/subscriptions.ts';
-import { type Body, Call, errorBody, type Failure } from '../calls/call.ts';
-import { type Problem, problemOfReply, refusal } from '../calls/errors.ts';
-import type { Outlet } from './call_executor.ts';
+import {
+  type Body,
+  errorBody,
+  type Failure,
+  type Problem,
+  problemOfReply,
+  refusal,
+} from '../calls/errors.ts';
+import type { FrontendParts } from '../conversation/frontend_parts.ts';
+import type { Outlet } from './call_queues.ts';
 import { FIRST_CREDIT, type StreamHost } from './streams.ts';
 
 /** A response is full at this size. Each message counts as `MESSAGE_BYTES` beside its own. */
@@ -57,15 +62,9 @@ interface Subscription {
   rights: Rights | null;
 }
 
-export interface SubscriptionParts {
-  readonly memory: ClientMemory;
-  readonly pubsub: PubSub;
-  readonly notifications: Notifications;
-}
-
 export class SubscriptionStreams {
   readonly #client: ClientState;
-  readonly #parts: SubscriptionParts;
+  readonly #parts: FrontendParts;
   readonly #host: StreamHost & Outlet;
   readonly #all = new Map<number, Subscription>();
   /** Those that may have both messages and credit. */
@@ -74,7 +73,7 @@ export class SubscriptionStreams {
   #bytes = 0;
   #messageBytes = 0;
 
-  constructor(client: ClientState, parts: SubscriptionParts, host: StreamHost & Outlet) {
+  constructor(client: ClientState, parts: FrontendParts, host: StreamHost & Outlet) {
     this.#client = client;
     this.#parts = parts;
     this.#host = host;
@@ -127,9 +126,8 @@ export class SubscriptionStreams {
       this.#parts.notifications.prepare(scope, names, (failure) =>
         done(failure === null ? this.#add(one, names) : plainAnswer(failure)),
       );
-    const terms = { id, once: undefined, arrivedAtMs: this.#host.nowMs(), deadlineMs: Infinity, bytes };
     const meaning = { ...this.#host.translator.subscription(request), task };
-    this.#host.submit(new Call(terms, meaning, (_call, body) => this.#onStarted(one, body)));
+    this.#host.submit(one, meaning, (_call, body) => this.#onStarted(one, body));
   }
 
   addCredit(id: number, responses: number): void {
@@ -172,8 +170,9 @@ export class SubscriptionStreams {
   }
 
   #add(one: Subscription, names: readonly Uint8Array[]): Reply {
-    const { memory, pubsub } = this.#parts;
-    if (memory.isFull && this.#bytes > ALLOWANCE_BYTES) return failureReply('overloaded', MEMORY_FULL);
+    const { clients, pubsub } = this.#parts;
+    if (clients.memory.isFull && this.#bytes > ALLOWANCE_BYTES)
+      return failureReply('overloaded', MEMORY_FULL);
     if (this.#isLive(one))
       for (const name of names) pubsub.subscriptions.add(one.subscriber, one.scope, name);
     return OK;

@@ -5,7 +5,7 @@
 import { assert } from '../../../base/assert.ts';
 import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { utf8 } from '../../../codec/bytes.ts';
-import { isPoint, isPointWrite, isWrite } from '../../../kv/operations/operation.ts';
+import { isPoint, isPointWrite, isWrite, operationOf } from '../../../kv/operations/operation.ts';
 import { plainPut } from '../../../kv/requests/plain_put.ts';
 import {
   type Condition,
@@ -38,7 +38,8 @@ import { makeCommand, understand } from '../../../protocol/command_table.ts';
 import { withConsistency } from '../../../protocol/read_terms.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { Comparison, ReadLevel } from '../../../wire/envelopedb_pb.ts';
-import type { Body, Meaning } from '../calls/call.ts';
+import type { Body } from '../calls/errors.ts';
+import type { Meaning } from './meaning.ts';
 import { getBody, hitsBody, putBody, resultOf, valuesBody } from './responses.ts';
 
 const TRANSACTION_PARTS_MAX = 10_000;
@@ -307,6 +308,13 @@ export class Translator {
       return invalid(`${context.used[0].verb} needs a connection of its own: use the driver's subscribe`);
     if (command.verb !== 'ask' || command.waitMs === 0) return command;
     if (command.request.type === 'feed') return invalid("FEED cannot wait here: use the driver's feed");
+    // "Now" would be later at each repeat, so entries could be skipped.
+    if (
+      waitMs > 0 &&
+      isPoint(command.request) &&
+      operationOf(command.request).anchor(command.request) !== null
+    )
+      return invalid("a driver cannot wait after '$': give the id of the last entry");
     if (waitMs > 0) return { ...command, waitMs: Math.min(command.waitMs, waitMs) };
     return invalid(`${context.used[0].verb} cannot wait here: use a collection's method that waits`);
   }

@@ -1,45 +1,53 @@
 /**
- * Executes one `Relay`: commands of a proxy's client, on a connection that exists only for this call. It uses the parts of a
- * session, so the commands mean and answer what they do on a connection of their own.
+ * A `Relay` as a call: commands of a proxy's client, with a conversation that exists only for them. They mean and answer what they do
+ * on a connection of their own.
  *
  * The proxy repeats a call until it has an answer. So the call's writes go into its lane as one request (`relay_plan.ts`), its
  * messages carry an id, and a failure of the cluster is an error of the call, never a reply.
  */
 
 import { maybe, sometimes } from '../../../base/rare.ts';
+import { witness } from '../../../base/witness.ts';
 import { isPoint, isWrite, operationOf } from '../../../kv/operations/operation.ts';
 import { inPiecesIfLong, isInPieces } from '../../../kv/reads/long_answer.ts';
+import { bytesOf, itemsOf } from '../../../kv/requests/division.ts';
 import { DEFAULT_BUCKET, type Request } from '../../../kv/requests/request.ts';
-import type { Result } from '../../../kv/requests/result.ts';
-import type { InLane } from '../../../kv/shard/lane_writes.ts';
+import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
+import { isEmptyAnswer } from '../../../kv/transactions/readiness.ts';
 import { hasLostAnswer, isNotOpen } from '../../../kv/transactions/sessions.ts';
 import { KeyCollector } from '../../../kv/transactions/touched_keys.ts';
 import type { ClientParser } from '../../../protocol/client_parser.ts';
-import type { ClientCommand } from '../../../protocol/command.ts';
-import { errorReply, type Reply } from '../../../protocol/reply.ts';
+import type { ClientCommand, TaskCommand } from '../../../protocol/command.ts';
+import { say } from '../../../protocol/node_commands.ts';
+import { errorReply, OK, QUEUED, type Reply } from '../../../protocol/reply.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { ErrorCode, RelayStatus } from '../../../wire/envelopedb_pb.ts';
-import { ClientState } from '../../clients/client_state.ts';
+import type { ClientState } from '../../clients/client_state.ts';
 import { isFailure } from '../../clients/leader_wait.ts';
 import { type Done, isUnknown } from '../../cluster/routing/router_job.ts';
-import { isBlocking } from '../../connection/command_class.ts';
-import type { Subscriber } from '../../connection/subscriber.ts';
-import { type Body, errorBody } from '../calls/call.ts';
-import { isRepeatable, NOT_REPEATABLE, type Problem, problemOfResult, refusal } from '../calls/errors.ts';
-import { hasLane, inLane, NO_SESSION } from '../calls/session_claims.ts';
-import { UntilCutOff } from '../calls/until_cut_off.ts';
+import { bytesOfRequest } from '../../connection/command_class.ts';
+import { SLOT_BYTES, type Slot } from '../calls/call.ts';
+import {
+  type Body,
+  errorBody,
+  isInLane,
+  NOT_REPEATABLE,
+  type Problem,
+  problemOfResult,
+  refusal,
+} from '../calls/errors.ts';
+import { type CallDone, FramedCall } from '../calls/framed_call.ts';
+import { NO_SESSION } from '../calls/session_claims.ts';
 import { NO_FUNCTION } from '../conversation/binder.ts';
-import type { LongAnswerRest } from '../conversation/long_list.ts';
-import { SLOT_BYTES, type Slot } from '../conversation/pending_batch.ts';
-import type { MessageSink } from '../conversation/publisher.ts';
-import { Responder } from '../conversation/responder.ts';
-import { CatchUp } from './relay_catch_up.ts';
-import { RelayCommands } from './relay_commands.ts';
-import type { RelayHost } from './relay_host.ts';
-import { watchedOf } from './relay_input.ts';
+import { Conversation, isRequest } from '../conversation/conversation.ts';
+import type { LongAnswerRest } from '../resp/long_list.ts';
+import { type LongAnswerSender, respond } from '../resp/responder.ts';
+import { Arrival } from './arrival.ts';
+import { catchUp } from './relay_catch_up.ts';
+import { anchorResultOf, bucketOf, guardOf, learnScripts, watchedOf } from './relay_input.ts';
 import { areSimpleReads, divided, merged } from './relay_plan.ts';
-import { RelayWait } from './relay_wait.ts';
+import type { Relays } from './relays.ts';
 
 type Answer = Extract<Body, { case: 'relayed' }>['value'];
 
@@ -56,98 +64,120 @@ const CUT_OFF: Problem = { code: ErrorCode.UNAVAILABLE, message: 'most nodes hav
 /** A retry that is refused in these ways may have been allowed before. */
 const CHANGEABLE_REFUSAL = new RegExp(`^(NOPERM |NOAUTH |NOSCRIPT |ERR ${NO_FUNCTION})`);
 const ENDED_EARLY: Problem = { code: ErrorCode.UNAVAILABLE, message: 'a long answer has ended early' };
+const BAD_ANCHOR = errorResult('invalid', 'the anchor is not that of this command');
+/** A call has no more commands than a batch, or than one transaction. */
+const UNITS_MAX = 4096;
+const QUEUED_COMMAND = say('queued', QUEUED);
 
-export class Relay implements MessageSink {
-  /** The reply waits for the messages, so that the node's death cannot lose them afterwards. */
-  readonly isBacklogged = true;
-  readonly mayPublish = true;
-  readonly #host: RelayHost;
-  readonly #request: wire.Request;
+export class Relay extends FramedCall implements LongAnswerSender {
+  readonly #relays: Relays;
   readonly #relay: wire.Relay;
-  readonly #done: (body: Body) => void;
-  readonly #client: ClientState<ClientParser>;
-  readonly #startedAtMs: number;
-  readonly #commands: RelayCommands;
-  readonly #requester: UntilCutOff;
-  #catchUp: CatchUp | null = null;
-  #wait: RelayWait | null = null;
+  readonly #parser: ClientParser;
+  /** The command that has been prepared, and is taken next. */
+  #prepared: ClientCommand | null = null;
+  #units = 0;
+  /** The proxy has told its client that the commands up to EXEC are queued, so they must not run by themselves. */
+  #refusedMulti: Reply | null = null;
+  /** The parser's bucket after the commands. */
+  #bucket = '';
+  /** Null unless the call has a stale read. */
+  #arrival: Arrival | null = null;
+  /** The requests of the slots, while a merged one or the read of an anchor stands for them. */
+  #own: Request[] | null = null;
+  #writtenBytes = 0;
+  /** Ends the wait for messages, or the sending of a long reply. */
+  #interrupt: (() => void) | null = null;
   /** The rest of the reply, if that comes in pieces. */
-  #list: LongAnswerRest | null = null;
-  #isHurried = false;
+  #rest: LongAnswerRest | null = null;
   #messages = 0;
   /** The last of the call's messages that some node may lack. */
   #lagging: Uint8Array | null = null;
   #isUnconfirmed = false;
 
-  constructor(host: RelayHost, request: wire.Request, relay: wire.Relay, done: (body: Body) => void) {
-    const { parts, client, parser } = host;
-    this.#host = host;
-    this.#request = request;
+  constructor(relays: Relays, request: wire.Request, relay: wire.Relay, bytes: number, done: CallDone) {
+    const { executor, parser } = relays;
+    const client = executor.client.fork(parser);
+    super(
+      executor,
+      new Conversation(client, executor.parts),
+      request,
+      bytes,
+      executor.client.heardAtMs,
+      done,
+    );
+    this.#relays = relays;
     this.#relay = relay;
-    this.#done = done;
-    this.#startedAtMs = client.heardAtMs;
-    this.#client = new ClientState(client.id, client.connection, parser, parts.shards, client.connectedAtMs);
-    this.#client.isRelaying = true;
-    this.#requester = new UntilCutOff(this.#client.wait, parts.shards);
-    if (relay.tracks) this.#client.scriptKeys = new KeyCollector();
-    this.#commands = new RelayCommands(host, request.id, relay, this.#client, this);
-    this.#client.wait.onProgress(this.#startedAtMs);
+    this.#parser = parser;
+    client.protocol = relay.resp3 ? 3 : 2;
+    if (relay.tracks) client.scriptKeys = new KeyCollector();
   }
 
   /** The memory of its parsed commands. */
   get heldBytes(): number {
-    return this.#commands.conversation.heldBytes + SLOT_BYTES * this.#commands.batch.slots.length;
+    return this.conversation.heldBytes + SLOT_BYTES * this.slots.length;
   }
 
-  start(): void {
-    const { parts, client } = this.#host;
-    if (!parts.pubsub.mayPublish) this.#fail(STOPPING);
-    else if (this.#relay.input.length === 0 && client.subscriber !== null)
-      this.#startCatchUp(client.subscriber);
-    else {
-      const taken = this.#commands.take();
-      if (taken === 'taken') this.#execute();
-      else if (taken === 'malformed') this.#fail(MALFORMED);
-      else if (taken === 'needs-sources') this.#answer({ status: RelayStatus.NEEDS_SOURCES });
-      else
-        this.#commands.prepare(taken, (problem) => (problem === null ? this.start() : this.#fail(problem)));
-    }
-  }
-
-  /** The proxy no longer waits. A write that is not proposed yet is dropped. */
-  cancel(): void {
-    this.#client.wait.onClosed();
-    this.hurry();
-  }
-
-  /** Ends a wait, also one that has not begun, so that the proxy repeats the call elsewhere. */
-  hurry(): void {
-    this.#isHurried = true;
-    this.#wait?.end();
-    if (this.#list !== null) this.#host.pieces?.end(this.#list, null);
-    if (this.#catchUp?.interrupt() === true) this.#fail(STOPPING);
+  /** The reply waits for the messages, so that the node's death cannot lose them afterwards. */
+  override get awaitsMessages(): boolean {
+    return true;
   }
 
   /** A reply in pieces needs a call of its own. */
   get takesLongReply(): boolean {
-    return this.#commands.batch.slots.length === 1 && Boolean(this.#host.pieces);
+    return this.slots.length === 1 && this.#relays.takesPieces;
   }
 
-  /** Takes a long answer from the `Responder`. No reply follows it. */
-  add(rest: LongAnswerRest): Uint8Array[] {
-    this.#list = rest;
-    return [];
+  get #isRepeated(): boolean {
+    return this.once?.repeated === true;
   }
 
-  publish(message: Message, done: ((reply: Reply) => void) | null): void {
-    const { once } = this.#request;
-    const id = once && `${this.#client.userName} ${once.session} ${once.number} ${this.#messages++}`;
+  start(): void {
+    const { parts, client: proxy } = this.executor;
+    this.client.rights = proxy.rights;
+    if (!parts.pubsub.mayPublish) this.refuse(STOPPING);
+    else if (this.#relay.input.length === 0 && proxy.subscriber !== null) {
+      this.#interrupt = catchUp(parts, proxy.subscriber, this.#relay.anchor, this.startedAtMs, (outcome) =>
+        'type' in outcome ? this.#failWith(outcome) : this.#end(outcome),
+      );
+      if (this.ending !== null) this.hurry();
+    } else {
+      const outcome = this.#prepared !== null || this.#begin() ? this.#takeCommands() : 'malformed';
+      if (outcome !== 'taken') this.#relays.giveUpParser();
+      if (outcome === 'taken') this.#execute();
+      else if (outcome === 'malformed') this.refuse(MALFORMED);
+      else if (outcome === 'needs-sources') this.#end({ status: RelayStatus.NEEDS_SOURCES });
+    }
+  }
+
+  override hurry(): void {
+    super.hurry();
+    this.#interrupt?.();
+  }
+
+  route(done: Done): void {
+    this.client.route(this.requests, done, this, this.#writtenBytes);
+  }
+
+  override runTask(command: TaskCommand, proxy: ClientState, done: (reply: Reply) => void): void {
+    if (command.isDirect || (command.name.endsWith('subscribe') && !proxy.subscriber?.outlet))
+      done(errorReply(`'${command.name}' does not work through the proxy: connect to a node`));
+    else
+      super.runTask(command, proxy, (reply) =>
+        reply.type === 'error' && reply.code === 'unavailable'
+          ? this.refuse({ code: ErrorCode.UNAVAILABLE, message: reply.text.replace(/^ERR /, '') })
+          : done(reply),
+      );
+  }
+
+  override publish(message: Message, done: ((reply: Reply) => void) | null): void {
+    const { once } = this;
+    const id = once && `${this.client.userName} ${once.session} ${once.number} ${this.#messages++}`;
     const { anchor } = this.#relay;
     const onReply = (reply: Reply): void => {
       this.#isUnconfirmed ||= reply.type === 'error';
       done?.(reply);
     };
-    this.#host.parts.pubsub.publish(
+    this.executor.parts.pubsub.publish(
       { id, after: anchor.length > 0 ? anchor : undefined, ...message },
       onReply,
       (own) => {
@@ -156,230 +186,246 @@ export class Relay implements MessageSink {
     );
   }
 
-  #isRepeated(): boolean {
-    return this.#request.once?.repeated === true;
+  override review(results: readonly Result[]): readonly Result[] | null {
+    if (results.length === 0) return results;
+    const [[result], [sent]] = [results, this.requests];
+    if (!isWrite(sent) && this.waitMs === 0) return this.#reviewReads(results);
+    const isMerged = this.#own !== null;
+    const isLast = isUnknown(result) && !isMerged && !isInLane(sent) && !this.isRepeatable;
+    if (!isLast && !this.#isFinal(result, sent)) this.#failWith(result);
+    // The client takes a session's refusal as proof that nothing was executed, since it has sent the write only once.
+    else if (this.#isRepeated && sent.type === 'session-write' && hasLostAnswer(result))
+      this.refuse(NOT_REPEATABLE);
+    else return isMerged ? this.#divide(result) : results;
+    return null;
   }
 
-  #startCatchUp(subscriber: Subscriber): void {
-    this.#catchUp = new CatchUp(
-      this.#host.parts,
-      subscriber,
-      this.#relay.anchor,
-      this.#startedAtMs,
-      (outcome) => ('failure' in outcome ? this.#failWith(outcome.failure) : this.#answer(outcome)),
-    );
-    this.#catchUp.start();
-    if (this.#isHurried) this.hurry();
+  answer(results: readonly Result[]): void {
+    const { shards, pubsub } = this.executor.parts;
+    if (this.mayPublish && (shards.first.router.isStopped || !pubsub.mayPublish))
+      this.refuse(STOPPING, 'maybe');
+    else if (this.#isUnconfirmed) this.refuse(CUT_OFF, 'maybe');
+    else this.#sendReplies(results);
+  }
+
+  #sendReplies(results: readonly Result[]): void {
+    const { executor, conversation, client, slots } = this;
+    // Other calls have used the parser meanwhile. A SELECT in a transaction takes effect now.
+    this.#parser.bucket = this.#bucket;
+    const { replies } = respond(executor, this, results, this, 'unsafe', executor.parts.clock.monotonicMs());
+    const answer: Answer = { replies };
+    if (this.#parser.bucket !== (this.#relay.bucket || DEFAULT_BUCKET)) answer.bucket = this.#parser.bucket;
+    if (client.scriptKeys?.hasScripts) answer.touched = client.scriptKeys.take();
+    if (slots[0]?.command.verb === 'watch') answer.watched = conversation.watched.map(watchedOf);
+    if (this.#lagging !== null) answer.anchor = [this.#lagging];
+    if (this.waitMs > 0 && isEmptyAnswer(results[0])) answer.status = RelayStatus.TIMED_OUT;
+    conversation.onClosed();
+    if (this.#rest === null) this.#end(answer);
+    else this.#sendPieces(replies[0], this.#rest);
+  }
+
+  /** No reply follows it. */
+  addLongAnswer(rest: LongAnswerRest): Uint8Array[] {
+    this.#rest = rest;
+    return [];
+  }
+
+  refuse(problem: Problem, hasApplied: 'maybe' | 'no' = 'no'): void {
+    const isInDoubt = this.#isRepeated && this.once?.session !== 0n;
+    const mayHaveApplied = hasApplied === 'maybe' || isInDoubt || problem === NOT_REPEATABLE;
+    this.done(this, errorBody({ ...refusal(problem), mayHaveApplied }));
+  }
+
+  /** A message has an id. */
+  protected override mayRunAgain(slot: Slot): boolean {
+    return slot.command.verb === 'publish' || super.mayRunAgain(slot);
+  }
+
+  /** Gives the conversation the state of the proxy's client, and the parser the input. Returns false if that state is not valid. */
+  #begin(): boolean {
+    const { parts } = this.executor;
+    const { bucket, input, settings, watched, sources } = this.#relay;
+    const parser = this.#parser;
+    const name = bucket === parser.bucket ? bucket : bucketOf(bucket);
+    if (name === null) return false;
+    parser.bucket = name;
+    if (sources.length > 0) learnScripts(sources, this.client, parts);
+    for (const one of watched) {
+      const guard = guardOf(one, parts.limits);
+      if (guard === null) return false;
+      this.conversation.watched.push(guard);
+    }
+    parser.push(settings);
+    parser.push(input);
+    return true;
+  }
+
+  #takeCommands(): 'taken' | 'malformed' | 'needs-sources' | 'preparing' {
+    const { conversation } = this;
+    const { input, sources } = this.#relay;
+    const parser = this.#parser;
+    for (let command = this.#prepared ?? parser.next(); command !== null; command = parser.next()) {
+      const isSetting = parser.unreadBytes >= input.length;
+      if (
+        isSetting
+          ? command.verb !== 'errors' && command.verb !== 'consistency'
+          : command.verb === 'invalid' && command.fatal
+      )
+        return 'malformed';
+      this.#prepared = command;
+      if (!this.isPrepared(command)) return 'preparing';
+      if (
+        command.verb === 'evalsha' &&
+        sources.length === 0 &&
+        this.executor.parts.scripts.find(command.request.source) === null
+      )
+        return 'needs-sources';
+      if (isSetting) conversation.take(command);
+      else if (!conversation.isQueueing && ++this.#units > UNITS_MAX) return 'malformed';
+      else this.#take(command);
+    }
+    this.#prepared = null;
+    this.#bucket = parser.bucket;
+    return parser.isEmpty && !conversation.isQueueing ? 'taken' : 'malformed';
+  }
+
+  #take(command: ClientCommand): void {
+    const { conversation, client } = this;
+    const taken = this.#relay.checksOnly
+      ? (conversation.refusalOf(command, client.parser.used) ?? OK)
+      : (this.#refusedMulti ?? conversation.take(command));
+    // The transaction has its own copy of a queued request.
+    const kept = taken === QUEUED && command.verb === 'ask' ? QUEUED_COMMAND : command;
+    const { request, reply } = this.add(kept, isRequest(taken) ? this.#sinceArrival(taken) : taken);
+    if (command.verb === 'exec') this.#refusedMulti = null;
+    else if (command.verb === 'multi' && !conversation.isQueueing) this.#refusedMulti = reply;
+    witness?.onRelayed(client.connection, this.id, this.slots.length - 1, request);
+  }
+
+  #sinceArrival(request: Request): Request {
+    if (!('terms' in request) || request.terms?.consistency !== 'stale') return request;
+    const { runId, clock } = this.executor.parts;
+    this.#arrival ??= new Arrival(this.#relay.arrival, runId, clock.monotonicMs());
+    return { ...request, terms: this.#arrival.limit(request.terms) };
   }
 
   #execute(): void {
-    const { slots, requests } = this.#commands.batch;
-    const { once } = this.#request;
-    const own = slots.filter(
-      ({ command, request, reply }) => request !== null || (reply === null && command.verb === 'task'),
-    );
-    const [first] = own;
+    const { slots, requests } = this;
+    const hasSeveral = slots.length > 1 && slots.filter(isExecuted).length > 1;
+    if (requests.some(isWrite)) for (const request of requests) this.#writtenBytes += bytesOfRequest(request);
     if (
-      this.#isRepeated() &&
+      this.#isRepeated &&
       slots.some(({ reply }) => reply?.type === 'error' && CHANGEABLE_REFUSAL.test(reply.text))
     )
-      this.#fail(NOT_REPEATABLE);
-    else if (once?.session === 0n && slots.some(needsMessageId)) this.#fail(NO_SESSION);
-    else if (first === undefined) this.#reply([]);
-    else if (own.length === 1 && first.request === null) this.#runTask(first.command);
-    else if (own.length === 1 && first.command.verb === 'ask' && first.command.waitMs > 0)
-      this.#startWait(first.command, requests[0]);
-    else if (own.length === 1 && isWrite(requests[0])) this.#write(first.command, requests[0]);
-    else if (own.length > requests.length || own.some(({ command }) => isBlocking(command)))
-      this.#answer({ status: RelayStatus.SINGLY });
-    else if (own.length === 1 || areSimpleReads(requests)) this.#read(requests);
-    else this.#writeTogether();
+      this.refuse(NOT_REPEATABLE);
+    else if (this.once?.session === 0n && slots.some(needsMessageId)) this.refuse(NO_SESSION);
+    else if (hasSeveral && (this.taskAt >= 0 || this.waitMs > 0)) this.#end({ status: RelayStatus.SINGLY });
+    else if (hasSeveral && !areSimpleReads(requests)) this.#runMerged();
+    else if (this.waitMs > 0) this.#runWaiting(requests[0]);
+    else this.run();
   }
 
-  #read(reads: readonly Request[]): void {
-    const onResults: Done = (results) => {
-      const failed = results.findIndex(isFailure);
-      if (failed === 0) this.#failWith(results[0]);
-      else if (this.#host.pieces !== null && results.some((result, at) => needsPieces(reads[at], result)))
-        this.#readInPieces(reads[0]);
-      else
-        this.#reply(
-          this.#host.parts.clients.memory.refuseLongReads(
-            reads,
-            failed < 0 ? results : results.slice(0, failed),
-            this.#client.connection,
-          ),
-        );
-    };
-    this.#client.route(reads, onResults, this.#requester);
-  }
-
-  /** A reply in pieces needs a call of its own. Most replies fit into a frame, so that is tried first. */
-  #readInPieces(read: Request): void {
-    if (this.#commands.batch.slots.length > 1) this.#answer({ status: RelayStatus.SINGLY });
-    else this.#host.parts.clock.later(() => this.#read([inPiecesIfLong(read)]));
-  }
-
-  #write(command: ClientCommand, write: Request): void {
-    const isInLane = this.#request.once !== undefined && hasLane(write);
-    const mayRepeat = isInLane || write.type === 'session-write' || isRepeatable(command);
-    if (this.#isRepeated() && !mayRepeat) this.#fail(NOT_REPEATABLE);
-    else
-      this.#route(write, mayRepeat, (result) => {
-        // The client takes a session's refusal as proof that nothing was executed, since it has sent the write only once.
-        if (this.#isRepeated() && write.type === 'session-write' && hasLostAnswer(result))
-          this.#fail(NOT_REPEATABLE);
-        else this.#reply([result]);
-      });
-  }
-
-  #writeTogether(): void {
-    const { slots } = this.#commands.batch;
-    const write = merged(slots);
-    if (write === null) this.#answer({ status: RelayStatus.SINGLY });
+  #runMerged(): void {
+    const write = merged(this.slots);
+    if (write === null) this.#end({ status: RelayStatus.SINGLY });
     else {
       sometimes('relayed commands are executed as one request');
-      this.#route(write, true, (result) => {
-        const results = result.type === 'transaction' ? divided(slots, result.results) : null;
-        // An abort is the lane's answer. Any other failure does not show what an earlier attempt has done.
-        const isSettled =
-          (result.type === 'error' && result.code === 'aborted') ||
-          (!this.#isRepeated() && result.type !== 'transaction');
-        if (results !== null) this.#reply(results);
-        else if (isSettled) this.#answer({ status: RelayStatus.SINGLY });
-        else this.#fail(NOT_REPEATABLE);
-      });
+      this.#runInstead(write);
     }
   }
 
-  /** Routes the write in its lane, if it has one. `done` gets only a result that is final. */
-  #route(write: Request, mayRepeat: boolean, done: (result: Result) => void): void {
-    const { once } = this.#request;
-    const { claims } = this.#host;
-    const send = (request: Request): void => {
-      const onResults: Done = ([result]) => {
-        claims.onError(request, result);
-        if (isUnknown(result) && !mayRepeat) done(result);
-        else if (this.#isFinal(result, request !== write)) done(result);
-        else this.#failWith(result);
-      };
-      this.#client.route([request], onResults, this.#requester, this.#commands.batch.writtenBytes);
-    };
-    if (once === undefined || !hasLane(write)) send(write);
-    else this.#claim(once, (place) => send(inLane(write, place, once)));
+  #runInstead(request: Request): void {
+    this.#own = this.requests;
+    this.requests = [request];
+    this.run();
   }
 
-  #claim(once: wire.Once, done: (place: InLane) => void): void {
-    this.#host.claims.claim(once, (answer) => ('code' in answer ? this.#fail(answer) : done(answer)));
+  /** "Now" would be later at each repeat. So the proxy first gets the place that it stands for, and gives that to each attempt. */
+  #runWaiting(request: Request): void {
+    const { anchor: given, spareMs } = this.#relay;
+    this.waitMs = Math.min(this.waitMs, Math.max(1, this.deadlineMs - this.startedAtMs - spareMs));
+    const anchor = isPoint(request) ? operationOf(request).anchor(request) : null;
+    const known = anchor !== null && isPoint(request) ? anchorResultOf(given, request) : null;
+    if (anchor !== null && known !== null) this.requests = [anchor.bind(known)];
+    if (anchor === null || known !== null) this.run();
+    else if (given.length > 0) this.executor.finish(this, [BAD_ANCHOR]);
+    else {
+      this.waitMs = 0;
+      this.#runInstead(anchor.read);
+    }
   }
 
-  #isFinal(result: Result, isInLane: boolean): boolean {
+  #reviewReads(results: readonly Result[]): readonly Result[] | null {
+    const { requests } = this;
+    const failed = results.findIndex(isFailure);
+    if (failed === 0) this.#failWith(results[0]);
+    else if (this.#own !== null && results[0].type === 'list')
+      this.#end({
+        status: RelayStatus.ANCHORED,
+        anchor: itemsOf(results[0]).flatMap((item) => bytesOf(item) ?? []),
+      });
+    else if (!this.#relays.takesPieces || !results.some((result, at) => needsPieces(requests[at], result)))
+      return failed < 0 ? results : results.slice(0, failed);
+    else if (!this.takesLongReply) this.#end({ status: RelayStatus.SINGLY });
+    else {
+      // Most replies fit into a frame, so that was tried first.
+      this.requests = [inPiecesIfLong(requests[0])];
+      this.executor.parts.clock.later(() => this.run());
+    }
+    return null;
+  }
+
+  #isFinal(result: Result, sent: Request): boolean {
     if (result.type !== 'error') return true;
-    if (isFailure(result) || (isInLane && isNotOpen(result))) return false;
+    if (isFailure(result) || (isInLane(sent) && isNotOpen(result))) return false;
     // An earlier attempt may have got further.
-    return !this.#isRepeated() || result.code === 'invalid' || result.code === 'aborted';
+    return !this.#isRepeated || result.code === 'invalid' || result.code === 'aborted';
   }
 
-  #startWait(command: ClientCommand & { verb: 'ask' }, request: Request): void {
-    const { parts, client: proxy } = this.#host;
-    const { once, timeoutMs } = this.#request;
-    const { used } = this.#client.parser;
-    const leftMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : Math.max(1, timeoutMs - this.#relay.spareMs);
-    const start = (place: InLane | null): void => {
-      this.#wait = new RelayWait(parts, this.#client, {
-        request,
-        waitMs: Math.min(command.waitMs, leftMs),
-        deadlineMs: timeoutMs === 0 ? Number.POSITIVE_INFINITY : this.#startedAtMs + timeoutMs,
-        anchor: this.#relay.anchor,
-        place,
-        isRepeated: this.#isRepeated(),
-        isAllowed: () => proxy.rights?.check(command, used) === null,
-        onAnchor: (anchor) => this.#answer({ status: RelayStatus.ANCHORED, anchor }),
-        done: (result, isTimedOut) => {
-          if (place !== null && result.type === 'error' && result.reason === 'session-unproven')
-            parts.shards.sessions.doubt(place.session);
-          if (this.#isFinal(result, place !== null)) this.#reply([result], isTimedOut);
-          else this.#failWith(result);
-        },
-      });
-      if (this.#isHurried) this.#wait.end();
-      this.#wait.start();
+  #divide(result: Result): readonly Result[] | null {
+    const results = result.type === 'transaction' ? divided(this.slots, result.results) : null;
+    // An abort is the lane's answer. Any other failure does not show what an earlier attempt has done.
+    const isSettled =
+      (result.type === 'error' && result.code === 'aborted') ||
+      (!this.#isRepeated && result.type !== 'transaction');
+    if (results !== null) this.requests = this.#own ?? this.requests;
+    else if (isSettled) this.#end({ status: RelayStatus.SINGLY });
+    else this.refuse(NOT_REPEATABLE);
+    return results;
+  }
+
+  /**
+   * Sends a reply that is too long for one frame as several responses. The proxy always reads, so only the connection sets the pace.
+   * It gives its client nothing before the last piece, and so can repeat the call if the answer ends early.
+   */
+  #sendPieces(head: Uint8Array, rest: LongAnswerRest): void {
+    const { longReplies, send } = this.#relays;
+    const sendPiece = (bytes: Uint8Array): void =>
+      send(this.id, { case: 'relayed', value: { status: RelayStatus.PIECE, replies: [bytes] } });
+    const end = (last: Uint8Array | null): void => {
+      rest.close();
+      if (!longReplies.delete(rest)) return;
+      if (last === null) this.refuse(ENDED_EARLY);
+      else this.#end({ replies: [last] });
     };
-    if (once !== undefined && isWrite(request) && isPoint(request)) this.#claim(once, start);
-    else start(null);
+    let isFetching = false;
+    longReplies.set(rest, () => {
+      if (isFetching) return;
+      isFetching = true;
+      rest.next((bytes) => {
+        isFetching = false;
+        if (bytes === null || rest.isDone) end(bytes);
+        else if (longReplies.has(rest)) sendPiece(bytes);
+      }, 'while-linked');
+    });
+    this.#interrupt = () => end(null);
+    sendPiece(head);
+    if (this.ending !== null) end(null);
   }
 
-  #runTask(command: ClientCommand): void {
-    const { client, parts } = this.#host;
-    if (command.verb !== 'task') return;
-    const finish = (reply: Reply): void => {
-      if (reply.type === 'error' && reply.code === 'unavailable') {
-        this.#fail({ code: ErrorCode.UNAVAILABLE, message: reply.text.replace(/^ERR /, '') });
-        return;
-      }
-      const { slots } = this.#commands.batch;
-      const at = slots.findIndex((slot) => slot.command === command);
-      slots[at] = { ...slots[at], reply };
-      this.#reply([]);
-    };
-    const isSubscription = command.name.endsWith('subscribe');
-    if (command.isDirect || (isSubscription && !client.subscriber?.outlet))
-      finish(errorReply(`'${command.name}' does not work through the proxy: connect to a node`));
-    else if (this.#isRepeated() && !isRepeatable(command)) this.#fail(NOT_REPEATABLE);
-    else {
-      client.wait.onProgress(this.#startedAtMs);
-      parts.features.runTask(command.name, command.args, client, finish);
-    }
-  }
-
-  /** Publishes the messages of the executed prefix of the commands, and then replies. */
-  #reply(results: readonly Result[], isTimedOut = false): void {
-    const { publisher, executing } = this.#commands.conversation;
-    if (!this.#commands.batch.mayPublish) this.#sendReplies(results, isTimedOut);
-    else {
-      publisher.publish(this.#commands.batch.slots, results, executing, (plain) => {
-        if (this.#host.parts.shards.first.router.isStopped) this.#fail(STOPPING, 'maybe');
-        else if (this.#isUnconfirmed) this.#fail(CUT_OFF, 'maybe');
-        else this.#sendReplies(plain, isTimedOut);
-      });
-    }
-  }
-
-  #sendReplies(results: readonly Result[], isTimedOut: boolean): void {
-    const { parts } = this.#host;
-    const conversation = this.#commands.conversation;
-    const { parser } = this.#client;
-    const isWatch = this.#commands.batch.slots[0]?.command.verb === 'watch';
-    const ms = this.#wait === null ? parts.clock.monotonicMs() - this.#startedAtMs : 0;
-    // Other calls have used the parser meanwhile. A SELECT in a transaction takes effect now.
-    parser.bucket = this.#commands.bucket;
-    const responder = new Responder(this.#client, conversation, parts, this);
-    const replies =
-      this.#commands.batch.slots.length === 0
-        ? []
-        : responder.answer(this.#commands.batch, results, 'unsafe', ms);
-    const answer: Answer = { replies };
-    if (parser.bucket !== (this.#relay.bucket || DEFAULT_BUCKET)) answer.bucket = parser.bucket;
-    if (this.#client.scriptKeys?.hasScripts) answer.touched = this.#client.scriptKeys.take();
-    if (isWatch) answer.watched = conversation.watched.map(watchedOf);
-    if (this.#lagging !== null) answer.anchor = [this.#lagging];
-    if (isTimedOut) answer.status = RelayStatus.TIMED_OUT;
-    conversation.onClosed();
-    if (this.#list === null) this.#answer(answer);
-    else this.#sendPieces(replies[0], this.#list);
-  }
-
-  #sendPieces(head: Uint8Array, list: LongAnswerRest): void {
-    this.#host.pieces?.start(this.#request.id, head, list, (last) =>
-      last === null ? this.#fail(ENDED_EARLY) : this.#answer({ replies: [last] }),
-    );
-    if (this.#isHurried) this.hurry();
-  }
-
-  #answer(value: Answer): void {
-    const { arrival } = this.#commands;
-    if (arrival !== null) value.arrival = arrival.text;
-    this.#done({ case: 'relayed', value });
+  #end(value: Answer): void {
+    if (this.#arrival !== null) value.arrival = this.#arrival.text;
+    this.done(this, { case: 'relayed', value });
   }
 
   /** The proxy repeats the call, unless its session has ended. */
@@ -388,18 +434,13 @@ export class Relay implements MessageSink {
     const problem = isNotOpen(result)
       ? problemOfResult(result, null)
       : { code: ErrorCode.UNAVAILABLE, message: result.message };
-    this.#fail(problem, isUnknown(result) ? 'maybe' : 'no');
+    this.refuse(problem, isUnknown(result) ? 'maybe' : 'no');
   }
+}
 
-  #fail(problem: Problem, hasApplied: 'maybe' | 'no' = 'no'): void {
-    const isInDoubt = this.#isRepeated() && this.#request.once?.session !== 0n;
-    this.#done(
-      errorBody({
-        ...refusal(problem),
-        mayHaveApplied: hasApplied === 'maybe' || isInDoubt || problem === NOT_REPEATABLE,
-      }),
-    );
-  }
+/** Whether the command has a request, or is a task. */
+function isExecuted({ command, request, reply }: Slot): boolean {
+  return request !== null || (reply === null && command.verb === 'task');
 }
 
 /** Whether the read was refused for a length that it may have in pieces. */

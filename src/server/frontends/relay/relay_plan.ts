@@ -13,7 +13,7 @@ import {
   type Transaction,
 } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
-import type { Slot } from '../conversation/pending_batch.ts';
+import type { Slot } from '../calls/call.ts';
 import { requestOfSteps } from '../conversation/transaction_queue.ts';
 
 /** Whether the requests are reads that a replica takes as one batch. */

@@ -2,47 +2,73 @@
 
 import { ClientParser } from '../../../protocol/client_parser.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
-import type { ClientState } from '../../clients/client_state.ts';
+import { Feature } from '../../../wire/frame_reader.ts';
 import type { MemoryHolder } from '../../connection/client_memory.ts';
 import { Subscriber } from '../../connection/subscriber.ts';
-import type { Body } from '../calls/call.ts';
-import type { SessionClaims } from '../calls/session_claims.ts';
-import type { RelayHost, RelayParts } from './relay_host.ts';
-import type { RelayPieces } from './relay_pieces.ts';
+import type { Body } from '../calls/errors.ts';
+import type { Executor } from '../calls/executor.ts';
+import type { LongAnswerRest } from '../resp/long_list.ts';
 
-export class Relays implements RelayHost {
-  readonly parts: RelayParts;
-  readonly client: ClientState;
-  readonly claims: SessionClaims;
-  readonly parser: ClientParser;
-  readonly pieces: RelayPieces | null;
+export class Relays {
+  /** Its client is the proxy's connection, which has the user and the subscriptions. */
+  readonly executor: Executor;
+  /** False if the proxy takes only whole replies. */
+  readonly takesPieces: boolean;
+  /** The long replies that are being sent, each with the function that fetches its next piece. */
+  readonly longReplies = new Map<LongAnswerRest, () => void>();
+  /** It leads to a call of `pump`. */
+  readonly send: (id: number, body: Body) => void;
+  /** Empty between calls. */
+  #parser: ClientParser | null = null;
   /** The id of the `Listen` request, or 0. */
   #listeningId = 0;
 
-  constructor(client: ClientState, parts: RelayParts, claims: SessionClaims, pieces: RelayPieces | null) {
-    this.pieces = pieces;
-    this.parts = parts;
-    this.client = client;
-    this.claims = claims;
-    this.parser = new ClientParser(parts.limits, parts.commands);
+  constructor(executor: Executor, { features }: wire.Hello, send: Relays['send']) {
+    this.executor = executor;
+    this.takesPieces = features.includes(Feature.RelayPieces);
+    this.send = send;
+  }
+
+  get parser(): ClientParser {
+    const { limits, commands } = this.executor.parts;
+    this.#parser ??= new ClientParser(limits, commands);
+    return this.#parser;
+  }
+
+  /** The memory of the results that are still being sent. */
+  get longReplyBytes(): number {
+    let bytes = 0;
+    if (this.longReplies.size > 0) for (const { knownBytes } of this.longReplies.keys()) bytes += knownBytes;
+    return bytes;
+  }
+
+  /** Leaves the parser to a call that has not finished with it. */
+  giveUpParser(): void {
+    this.#parser = null;
+  }
+
+  /** Fetches the next piece of each long reply. Call it when the connection has room. */
+  pump(): void {
+    if (this.longReplies.size > 0) for (const fetch of this.longReplies.values()) fetch();
   }
 
   /** Replaces the connection's earlier stream, and ends its subscriptions and its tracking. */
-  listen(id: number, { standby }: wire.Listen, holder: MemoryHolder, send: (body: Body) => void): void {
+  listen(id: number, { standby }: wire.Listen, holder: MemoryHolder): void {
+    const { client } = this.executor;
     this.stopListening(this.#listeningId);
     this.#listeningId = id;
-    const subscriber = new Subscriber(this.client, holder);
-    subscriber.isStandby = standby;
-    subscriber.outlet = (value) => send({ case: 'published', value });
-    this.client.subscriber = subscriber;
-    send({ case: 'published', value: {} });
+    client.subscriber = new Subscriber(client, holder);
+    client.subscriber.isStandby = standby;
+    client.subscriber.outlet = (value) => this.send(id, { case: 'published', value });
+    this.send(id, { case: 'published', value: {} });
   }
 
   /** @param id That of a request which has ended. Default: whichever listens. */
   stopListening(id = this.#listeningId): void {
     if (id !== this.#listeningId) return;
+    const { client, parts } = this.executor;
     this.#listeningId = 0;
-    this.parts.features.events.clientReset(this.client);
-    this.client.subscriber = null;
+    parts.features.events.clientReset(client);
+    client.subscriber = null;
   }
 }

@@ -7,14 +7,13 @@
 
 import { sometimes } from '../../../base/rare.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
-import type { Clock, Timer } from '../../../io/clock.ts';
+import type { Timer } from '../../../io/clock.ts';
 import { PIECE_BYTES } from '../../../kv/reads/long_answer.ts';
 import { ANSWER_LAPSE_MS } from '../../../replica/open_answers.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { Clients } from '../../clients/clients.ts';
-import type { Shards } from '../../cluster/shards.ts';
 import type { MemoryHolder } from '../../connection/client_memory.ts';
-import type { LongAnswerRest } from '../conversation/long_list.ts';
+import type { FrontendParts } from '../conversation/frontend_parts.ts';
+import type { LongAnswerRest } from './long_list.ts';
 
 /** The memory of an answer besides its unsent bytes, in pieces: the items as objects, and the cached nodes of its tree. */
 const HELD_PIECES = 6;
@@ -28,18 +27,12 @@ interface QueuedAnswer {
   readonly following: Uint8Array[];
 }
 
-export interface SenderParts {
-  readonly clock: Clock;
-  readonly clients: Clients;
-  readonly shards: Pick<Shards, 'first'>;
-}
-
 export class ReplySender {
   /** When the latest piece was written. */
   activeAtMs = Number.NEGATIVE_INFINITY;
   readonly #replies: QueuedAnswer[] = [];
   readonly #client: ClientState;
-  readonly #parts: SenderParts;
+  readonly #parts: FrontendParts;
   readonly #session: MemoryHolder;
   readonly #proceed: () => void;
   readonly #holdsInputBack: () => boolean;
@@ -56,7 +49,7 @@ export class ReplySender {
    */
   constructor(
     client: ClientState,
-    parts: SenderParts,
+    parts: FrontendParts,
     session: MemoryHolder,
     proceed: () => void,
     holdsInputBack: () => boolean,
@@ -86,7 +79,7 @@ export class ReplySender {
   }
 
   /** Queues the items of a list, to be sent in a later turn. Returns the place for the replies after it. */
-  add(list: LongAnswerRest): Uint8Array[] {
+  addLongAnswer(list: LongAnswerRest): Uint8Array[] {
     const following: Uint8Array[] = [];
     this.#replies.push({ list, following });
     if (this.#isStopped) this.stop();

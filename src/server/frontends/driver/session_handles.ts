@@ -13,20 +13,13 @@ import { invalid } from '../../../protocol/arguments.ts';
 import { ask, type Commands } from '../../../protocol/command.ts';
 import type { Request } from '../../../wire/envelopedb_pb.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { Body, Meaning } from './call.ts';
+import type { Body } from '../calls/errors.ts';
+import { SALT_BITS, sessionOfHandle } from '../calls/session_claims.ts';
+import type { Meaning } from './meaning.ts';
 
 const IDLE_MS = 10 * 60 * 1000;
 const IDLE_MS_MIN = 1000;
-const SALT_BITS = 16;
 const CLOSED: Body = { case: 'result', value: { ok: true } };
-
-/** The session that a handle stands for, when this user presents it. A user's name has no space. */
-export function sessionOfHandle(handle: bigint, user: string): { session: number; owner: string } {
-  return {
-    session: Number(handle >> BigInt(SALT_BITS)),
-    owner: `${user} ${BigInt.asUintN(SALT_BITS, handle)}`,
-  };
-}
 
 /** Returns null for any other request. A user needs no right to SESSION, only to some command that writes or publishes. */
 export function sessionMeaning(

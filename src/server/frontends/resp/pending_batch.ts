@@ -1,10 +1,12 @@
 /**
- * The batch of commands that a connection is collecting or executing, and the rules for which commands may share a
- * batch (see `RequestBatch`). Local commands join any batch, to keep their place among the replies.
+ * The call of a RESP connection: the commands that it is collecting or executing. This has the rules for which commands may share
+ * it (see `RequestBatch`). Local commands join any, to keep their place among the replies.
  */
 
 import { size } from '../../../base/sizes.ts';
+import { witness } from '../../../base/witness.ts';
 import { answersValues, isLongRead, isWrite } from '../../../kv/operations/operation.ts';
+import { inPiecesIfLong } from '../../../kv/reads/long_answer.ts';
 import {
   bytesOfFields,
   isEvaluated,
@@ -12,17 +14,20 @@ import {
   type Request,
   sameTerms,
 } from '../../../kv/requests/request.ts';
-import type { Dialect } from '../../../protocol/answer.ts';
-import type { ClientCommand } from '../../../protocol/command.ts';
+import type { Result } from '../../../kv/requests/result.ts';
+import type { ClientCommand, TaskCommand } from '../../../protocol/command.ts';
 import type { Reply } from '../../../protocol/reply.ts';
-import type { ReplyStyle } from '../../../protocol/styled_reply.ts';
+import type { ClientState } from '../../clients/client_state.ts';
+import type { Done, Requester } from '../../cluster/routing/router_job.ts';
 import {
   bytesOfCommand,
   bytesOfRequest,
   type CommandClass,
+  isBlocking,
   reportsRevision,
 } from '../../connection/command_class.ts';
-import type { CommandCounts } from '../../connection/command_statistics.ts';
+import { Call, NONE, SLOT_BYTES } from '../calls/call.ts';
+import { type Conversation, isRequest } from '../conversation/conversation.ts';
 
 const MIB = 1024 * 1024;
 const BATCH_COMMANDS = size('run-commands', 1024, 3);
@@ -34,27 +39,20 @@ const BATCH_LONG_READS = size('run-long-reads', 16, 2);
 const WRITE_ANSWER_BYTES = 16 * MIB;
 /** The lowest size assumed for a value that a write returns, since long values may follow short ones. */
 const ANSWER_BYTES_MIN = WRITE_ANSWER_BYTES / 128;
-/** The memory that one command of the batch takes, not counting its keys and values. */
-export const SLOT_BYTES = 400;
 
-/** One command of the batch. It has a request for the group, or its reply already; a running task or a PUBLISH has neither. */
-export interface Slot extends ReplyStyle {
-  readonly command: ClientCommand;
-  readonly dialect: Dialect;
-  readonly counts: CommandCounts;
-  readonly request: Request | null;
-  readonly reply: Reply | null;
+/** The connection. */
+export interface BatchOwner {
+  readonly isTaking: boolean;
+  runTask(start: (done: (reply: Reply) => void) => void, done: (reply: Reply) => void): void;
+  answer(results: readonly Result[]): void;
 }
 
-export class PendingBatch {
-  /** In the order of the replies. */
-  slots: Slot[] = [];
-  /** The requests to send to the group, in order. Commands that are answered locally have none. */
-  requests: Request[] = [];
-  /** It has a PUBLISH, an EXEC or a script. */
-  mayPublish = false;
+export class PendingBatch extends Call {
+  readonly retrier = null;
+  readonly requester: Requester;
+  readonly #owner: BatchOwner;
   /** A prefix is answered, and the client's pipeline holds the other requests. */
-  isBegun = false;
+  #isBegun = false;
   #isAlone = false;
   #hasWrites = false;
   #hasReads = false;
@@ -70,13 +68,14 @@ export class PendingBatch {
   /** The estimated reply size of a write that returns a value, based on recent batches. */
   #answerBytes = 4 * MIB;
 
-  get heldBytes(): number {
-    return this.#bytes + SLOT_BYTES * this.slots.length;
+  constructor(conversation: Conversation, owner: BatchOwner) {
+    super(conversation);
+    this.requester = conversation.client.wait;
+    this.#owner = owner;
   }
 
-  /** Its size if it writes, otherwise 0. */
-  get writtenBytes(): number {
-    return this.#hasWrites ? this.#bytes : 0;
+  get heldBytes(): number {
+    return this.#bytes + SLOT_BYTES * this.slots.length;
   }
 
   get hasMaxCommands(): boolean {
@@ -87,9 +86,31 @@ export class PendingBatch {
     return this.#isAlone || this.hasMaxCommands || this.#bytes >= BATCH_BYTES.value;
   }
 
-  /** Whether a request may join a batch that already has one. @param terms The consistency of a read. */
-  accepts(request: Request, kind: CommandClass, terms: ReadTerms | undefined): boolean {
-    if (kind === 'alone') return false;
+  /** A client that has only ended its input still waits for a change. */
+  override get endsFeed(): boolean {
+    return !this.#owner.isTaking;
+  }
+
+  route(done: Done): void {
+    if (this.#isBegun) this.client.resume();
+    else this.client.route(this.requests, done, this.requester, this.#hasWrites ? this.#bytes : 0);
+  }
+
+  override runTask(command: TaskCommand, client: ClientState, done: (reply: Reply) => void): void {
+    this.#owner.runTask((end) => super.runTask(command, client, end), done);
+  }
+
+  answer(results: readonly Result[]): void {
+    this.#owner.answer(results);
+  }
+
+  accepts(command: ClientCommand, kind: CommandClass): boolean {
+    if (kind === 'local' || kind === 'publish' || this.slots.length === 0) return true;
+    // Earlier replies must wait neither with a blocking command, nor for a leader after a PUBLISH.
+    if (this.requests.length === 0) return !this.mayPublish && !isBlocking(command);
+    const request = kind === 'alone' ? null : this.conversation.preview(command);
+    if (request === null) return false;
+    const terms = this.#termsOf(command);
     this.#offered = request;
     this.#offeredBytes = bytesOfRequest(request);
     if (this.#bytes + this.#offeredBytes > BATCH_BYTES.value) return false;
@@ -103,40 +124,49 @@ export class PendingBatch {
     return !returnsValuesLate(request) || (this.#valueWrites + 1) * this.#answerBytes <= WRITE_ANSWER_BYTES;
   }
 
-  add(slot: Slot, kind: CommandClass, terms: ReadTerms | undefined): void {
-    const { request, reply } = slot;
-    this.slots.push(slot);
+  /** Interprets the command that was parsed last, and adds it. */
+  take(command: ClientCommand, kind: CommandClass): void {
+    const { client, conversation } = this;
+    const taken = conversation.take(command);
+    // A subscriber's messages would come between the pieces.
+    const { request, reply } = this.add(
+      command,
+      isRequest(taken) && !client.isSubscribed ? inPiecesIfLong(taken) : taken,
+    );
+    witness?.onCommand(client, request);
+    client.tracker?.onCommand(command, request, conversation.isQueueing);
     this.#isAlone ||= kind === 'alone';
     if (request === null) {
-      this.#isAlone ||= 'wasCostly' in slot.command;
-      this.mayPublish ||= kind === 'publish';
-      this.#bytes += kind === 'publish' ? bytesOfCommand(slot.command) : bytesOfFields(reply);
+      this.#isAlone ||= 'wasCostly' in command;
+      this.#bytes += kind === 'publish' ? bytesOfCommand(command) : bytesOfFields(reply);
       return;
     }
-    this.mayPublish ||= slot.command.verb === 'exec' || request.type === 'script';
     if (kind === 'alone') this.#hasWrites ||= isWrite(request);
     else if (kind === 'write') {
       this.#hasWrites = true;
       if (returnsValuesLate(request)) this.#valueWrites++;
     } else if (kind === 'read') {
       this.#hasReads = true;
-      this.#terms = terms;
+      this.#terms = this.#termsOf(command);
       if (request.type !== 'get' && isLongRead(request)) this.#longReads++;
     }
     this.#bytes += request === this.#offered ? this.#offeredBytes : bytesOfRequest(request);
-    this.requests.push(request);
   }
 
   /** Removes the answered prefix. The rest of the batch stays. */
   removeAnswered(slots: number, requests: number, longestReplyBytes: number): void {
     if (this.#valueWrites > 0)
       this.#answerBytes = Math.max(ANSWER_BYTES_MIN, longestReplyBytes, Math.floor(this.#answerBytes * 0.75));
-    this.slots = slots === this.slots.length ? [] : this.slots.slice(slots);
-    this.requests = this.slots.length === 0 ? [] : this.requests.slice(requests);
-    this.isBegun = this.slots.length > 0;
-    if (this.isBegun) return;
+    this.slots = slots === this.slots.length ? NONE : this.slots.slice(slots);
+    this.requests = this.slots.length === 0 ? NONE : this.requests.slice(requests);
+    this.#isBegun = this.slots.length > 0;
+    if (this.#isBegun) return;
     this.#offered = null;
+    this.taskAt = -1;
+    this.waitMs = 0;
     this.mayPublish = false;
+    this.hasUsers = false;
+    this.fetchedFor = null;
     this.#isAlone = false;
     this.#hasWrites = false;
     this.#hasReads = false;
@@ -144,6 +174,11 @@ export class PendingBatch {
     this.#bytes = 0;
     this.#valueWrites = 0;
     this.#longReads = 0;
+  }
+
+  /** The consistency of a read. */
+  #termsOf(command: ClientCommand): ReadTerms | undefined {
+    return command.verb === 'ask' && 'terms' in command.request ? command.request.terms : this.client.terms;
   }
 }
 

@@ -1,0 +1,92 @@
+/** Turns the results of a call into the bytes of its replies, in text or RESP. */
+
+import { byteTextOf } from '../../../codec/byte_text.ts';
+import { answerBytes } from '../../../kv/operations/request_batch.ts';
+import { errorResult, type PiecesResult, type Result } from '../../../kv/requests/result.ts';
+import { ValueList } from '../../../kv/requests/value_list.ts';
+import type { Reply } from '../../../protocol/reply.ts';
+import { isLongReply } from '../../../protocol/reply_writer.ts';
+import { type RetryAdvice, styledReply } from '../../../protocol/styled_reply.ts';
+import { MEMORY_FULL } from '../../connection/client_memory.ts';
+import type { Call } from '../calls/call.ts';
+import type { Executor } from '../calls/executor.ts';
+import { type LongAnswerRest, LongList } from './long_list.ts';
+import { LongReply } from './long_reply.ts';
+
+const ERROR_START_BYTES = 64;
+const NO_MEMORY = errorResult('overloaded', MEMORY_FULL);
+
+export interface LongAnswerSender {
+  /** False if it takes no further long answer. That of a search is then written at once. */
+  readonly takesLongReply: boolean;
+  /** Takes the rest of an answer whose header is written. Returns the place for the replies after it. */
+  addLongAnswer(rest: LongAnswerRest): Uint8Array[];
+}
+
+export interface Response {
+  /** One item for each command, up to the header of the first long answer. The sender has the rest. */
+  readonly replies: Uint8Array[];
+  /** How many commands are answered, and the length of the longest reply. */
+  readonly commands: number;
+  readonly longestBytes: number;
+}
+
+/** Answers the commands before the first request that has no result. */
+export function respond(
+  executor: Executor,
+  call: Call,
+  results: readonly Result[],
+  sender: LongAnswerSender,
+  retry: RetryAdvice,
+  nowMs: number,
+): Response {
+  const { clients, features, pieces: exchange } = executor.parts;
+  const ms = nowMs - call.startedAtMs;
+  const replies: Uint8Array[] = [];
+  let output = replies;
+  let next = 0;
+  let commands = 0;
+  let longestBytes = 0;
+  for (const slot of call.slots) {
+    const { command, dialect, request } = slot;
+    if (request !== null && next === results.length) break;
+    commands++;
+    const result = request === null ? null : results[next++];
+    let pieces = result && piecesIn(result);
+    const isRefused = pieces !== null && clients.memory.isFull;
+    if (isRefused) {
+      for (const source of pieces?.sources ?? []) exchange.close(source);
+      pieces = null;
+    }
+    // Tasks and messages have their replies by now.
+    const reply =
+      request === null || result === null
+        ? (slot.reply as Reply)
+        : call.conversation.replyTo(dialect, command, request, isRefused ? NO_MEMORY : result);
+    const long =
+      request?.type === 'search' && result !== null && isLongReply(reply) && sender.takesLongReply
+        ? new LongReply(reply, slot.protocol, answerBytes(result))
+        : null;
+    const bytes = long?.head() ?? styledReply(reply, slot, retry);
+    executor.count(slot, result, reply.type === 'error' ? (reply.code ?? 'rejected') : null, ms);
+    if (reply.type === 'error')
+      features.events.errorReply(
+        slot.used[0]?.name ?? 'unknown',
+        byteTextOf(bytes.subarray(1, ERROR_START_BYTES)),
+      );
+    clients.counts.bytesOut += bytes.length;
+    longestBytes = Math.max(longestBytes, long?.knownBytes ?? bytes.length);
+    output.push(bytes);
+    if (pieces !== null) output = sender.addLongAnswer(new LongList(pieces, slot.protocol, exchange));
+    else if (long?.isDone === false) output = sender.addLongAnswer(long);
+  }
+  executor.report(call, commands, ms);
+  return { replies, commands, longestBytes };
+}
+
+/** A stale read may put its revision before the list. */
+function piecesIn(result: Result): PiecesResult | null {
+  if (result instanceof ValueList) return null;
+  const last = result.type === 'list' && result.items.length === 2 ? result.items[1] : result;
+  return last.type === 'pieces' ? last : null;
+}
