@@ -5,6 +5,8 @@ import { Slab } from './slab.ts';
 const POOLED_BYTES_MAX = 2 * 1024;
 /** V8 allocates arrays up to this size on its heap, which is cheaper than a view of the slab. */
 const HEAP_BYTES_MAX = 64;
+/** For up to this many bytes, a loop is faster than `slice`. */
+const LOOP_BYTES_MAX = 24;
 
 /** Not the shared slab, because callers can reach a copy's `buffer`. Small, because a retained copy pins all of it. */
 const slab = new Slab(16 * 1024);
@@ -19,6 +21,11 @@ export function copyBytes(bytes: Uint8Array): Uint8Array {
 /** Copies `bytes[start, end)`. `bytes` must not be a `Buffer`, whose `slice` does not copy. */
 export function copyRange(bytes: Uint8Array, start: number, end: number): Uint8Array {
   const length = end - start;
+  if (length <= LOOP_BYTES_MAX) {
+    const copy = new Uint8Array(length);
+    for (let at = 0; at < length; at++) copy[at] = bytes[start + at];
+    return copy;
+  }
   if (length <= HEAP_BYTES_MAX || length > POOLED_BYTES_MAX) return bytes.slice(start, end);
   const at = place(bytes, start, end);
   return new Uint8Array(slab.buffer, at, length);

@@ -56,20 +56,26 @@ export function verifyBlock(block: Uint8Array, place: BlockPlace): void {
 }
 
 /** The numbers that `BlockReader` notes for each record of a group. */
-const [START, SHARED, SUFFIX_START, GROUP_FIELDS] = [0, 1, 2, 3];
+const [START, SHARED, CRC_AT, VALUE_START, SEQUENCE, KIND, GROUP_FIELDS] = [0, 1, 2, 3, 4, 5, 6];
+
+const KEY_VIEWS = 16;
+const NO_VARINTS = new VarintReader(new Uint8Array(0));
 
 /** Positioned on one record of a block while `isValid` is true. */
 export class BlockReader {
-  readonly #block: Uint8Array;
-  readonly #place: BlockPlace;
-  readonly #restarts: number;
-  readonly #hints: number;
+  /** The block is its first `#length` bytes. */
+  #block: Uint8Array;
+  #length = 0;
+  #place: BlockPlace;
+  #restarts = 0;
+  #hints = 0;
   /** The offset where the records end and the restart points begin. */
-  readonly #recordsEnd: number;
-  readonly #varints: VarintReader;
+  #recordsEnd = 0;
+  #varints = NO_VARINTS;
   readonly #checks: RecordChecks;
   #keyBytes = slabBytes(64);
-  #keyView: Uint8Array = this.#keyBytes;
+  /** Views of `#keyBytes`, by the last bits of their length. */
+  #keyViews: (Uint8Array | undefined)[] = new Array(KEY_VIEWS);
   #keyLength = 0;
   /** Offsets of the current record, its checksum and its value. */
   #start = 0;
@@ -79,36 +85,46 @@ export class BlockReader {
   #valueView: Uint8Array | null = null;
   /** Offset of the next record. */
   #next = 0;
-  /** How many bytes the current key shares with the one before it. */
-  #shared = 0;
   /** For reverse iteration: the records from a restart point on, and the place among them of the one that `previous` went to last. */
   readonly #group: number[] = [];
   #groupAt = 0;
   isValid = false;
   sequence: Index = 0;
   kind: RecordKind = RecordKind.Put;
+  /** How many bytes the current key shares with the one before it. It is 0 at a restart point. */
+  shared = 0;
 
   /** The block is not copied, and must not change while the reader is in use. */
   constructor(block: Uint8Array, place: BlockPlace, checks: RecordChecks = 'each') {
     this.#checks = checks;
     this.#block = block;
     this.#place = place;
-    const counts = readUint32(block, block.length - 8);
-    this.#restarts = restartsIn(counts);
-    this.#hints = hintsIn(counts);
-    this.#recordsEnd = block.length - 8 - HINT_BYTES * this.#hints - 4 * this.#restarts;
-    if (this.#restarts < 1 || this.#recordsEnd < 0) this.#corrupt('its restart points are missing', 0);
-    this.#varints = new VarintReader(block, 0, this.#recordsEnd);
+    this.load(block, block.length, place);
   }
 
-  /**
-   * Valid until the reader moves. Called several times per record, so the view is reused while the length stays the same.
-   */
+  /** Continues with another block, the first `length` bytes of `bytes`. The reader is invalid until its next seek. */
+  load(bytes: Uint8Array, length: number, place: BlockPlace): void {
+    this.#block = bytes;
+    this.#length = length;
+    this.#place = place;
+    this.#groupAt = 0;
+    this.isValid = false;
+    const counts = readUint32(bytes, length - 8);
+    this.#restarts = restartsIn(counts);
+    this.#hints = hintsIn(counts);
+    this.#recordsEnd = length - 8 - HINT_BYTES * this.#hints - 4 * this.#restarts;
+    if (this.#restarts < 1 || this.#recordsEnd < 0) this.#corrupt('its restart points are missing', 0);
+    this.#varints = new VarintReader(bytes, 0, this.#recordsEnd);
+  }
+
+  /** Valid until the reader moves. Views are reused, because creating one costs more than reading a record. */
   get key(): Uint8Array {
-    if (this.#keyView.length !== this.#keyLength) {
-      this.#keyView = this.#keyBytes.subarray(0, this.#keyLength);
-    }
-    return this.#keyView;
+    const length = this.#keyLength;
+    const known = this.#keyViews[length % KEY_VIEWS];
+    if (known !== undefined && known.length === length) return known;
+    const view = this.#keyBytes.subarray(0, length);
+    this.#keyViews[length % KEY_VIEWS] = view;
+    return view;
   }
 
   get offset(): number {
@@ -129,8 +145,9 @@ export class BlockReader {
     place.set(this.#block, this.#valueStart, this.#valueStart + this.#valueLength);
   }
 
-  isAt(key: Uint8Array): boolean {
-    return this.isValid && this.#compare(key) === 0;
+  /** Whether the record before this one certainly has another key. At a restart point that is unknown. */
+  get followsOtherKey(): boolean {
+    return this.shared > 0 && this.shared < this.#keyLength;
   }
 
   /** @throws CorruptionError, like every method that moves the reader. */
@@ -193,36 +210,44 @@ export class BlockReader {
     this.#goTo(this.#restartAt(low));
     for (this.#groupAt = 0; this.isValid; this.#groupAt += GROUP_FIELDS) {
       group[this.#groupAt + START] = this.#start;
-      group[this.#groupAt + SHARED] = this.#shared;
-      group[this.#groupAt + SUFFIX_START] = this.#crcAt + 4;
+      group[this.#groupAt + SHARED] = this.shared;
+      group[this.#groupAt + CRC_AT] = this.#crcAt;
+      group[this.#groupAt + VALUE_START] = this.#valueStart;
+      group[this.#groupAt + SEQUENCE] = this.sequence;
+      group[this.#groupAt + KIND] = this.kind;
       if (this.#next >= end) return;
       this.#advance();
     }
   }
 
   /**
-   * Moves to the group's previous record. Its key begins with what the current one shares, and ends with its own suffix. The bytes in
-   * between come from the suffixes of earlier records.
+   * Moves to the group's previous record without decoding it again. Its key begins with what the current one shares. The other
+   * bytes come from its own suffix and from those of earlier records.
    */
   #stepBack(): void {
     const group = this.#group;
     const block = this.#block;
     const key = this.#keyBytes;
-    const known = this.#shared;
-    this.#groupAt -= GROUP_FIELDS;
-    this.#keyLength = group[this.#groupAt + SHARED];
-    for (
-      let at = this.#groupAt - GROUP_FIELDS, missing = this.#keyLength;
-      missing > known;
-      at -= GROUP_FIELDS
-    ) {
+    const known = this.shared;
+    const record = this.#groupAt - GROUP_FIELDS;
+    this.#groupAt = record;
+    this.#next = this.#start;
+    this.#start = group[record + START];
+    this.shared = group[record + SHARED];
+    this.#crcAt = group[record + CRC_AT];
+    this.#valueStart = group[record + VALUE_START];
+    this.sequence = group[record + SEQUENCE];
+    this.kind = group[record + KIND] as RecordKind;
+    this.#valueLength = this.#next - this.#valueStart;
+    this.#valueView = null;
+    this.#keyLength = this.shared + this.#valueStart - (this.#crcAt + 4);
+    for (let at = record, missing = this.#keyLength; missing > known; at -= GROUP_FIELDS) {
       const shared = group[at + SHARED];
-      const source = group[at + SUFFIX_START] - shared;
+      const source = group[at + CRC_AT] + 4 - shared;
       for (const first = Math.max(shared, known); missing > first; missing--)
         key[missing - 1] = block[source + missing - 1];
     }
-    this.#next = group[this.#groupAt + START];
-    this.#advance();
+    this.isValid = true;
   }
 
   /** Compares the current key with `key`. Avoids `compareBytes`, because creating a view costs more than comparing. */
@@ -296,7 +321,7 @@ export class BlockReader {
       this.#corrupt(`unknown kind of record ${kind}`, start);
     }
     this.#setKey(shared, crcAt + 4, rest);
-    this.#shared = shared;
+    this.shared = shared;
     this.sequence = sequence;
     this.kind = kind;
     this.#crcAt = crcAt;
@@ -320,8 +345,7 @@ export class BlockReader {
     const larger = new Uint8Array(2 * length);
     larger.set(this.#keyBytes.subarray(0, kept));
     this.#keyBytes = larger;
-    // Invalidate the cached view. No key is as long as this array, so the `key` getter will create a new view.
-    this.#keyView = larger;
+    this.#keyViews = new Array(KEY_VIEWS);
   }
 
   #check(): void {
@@ -353,7 +377,7 @@ export class BlockReader {
   verifyAll(): void {
     const block = this.#block;
     const hints = this.#hints;
-    const hintsAt = block.length - 8 - HINT_BYTES * hints;
+    const hintsAt = this.#length - 8 - HINT_BYTES * hints;
     let records = 0;
     this.seekToFirst();
     for (; this.isValid; this.next()) {

@@ -17,6 +17,7 @@ export class MemtableCursor implements TwoWayCursor {
   #node = 0;
   #key: Uint8Array | null = null;
   #value: Uint8Array | null = null;
+  readonly shared = 0;
 
   /** @param versions With `newest`, `next` skips the older versions of a key. */
   constructor(memtable: Memtable, versions: 'all' | 'newest' = 'all') {

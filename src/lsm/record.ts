@@ -36,15 +36,20 @@ export interface Cursor {
   seek(key: Uint8Array): void;
 }
 
+/** 1 for ascending keys, and -1 for descending ones. */
+export type Direction = 1 | -1;
+
 /**
  * A cursor that can also step backwards, one key at a time. It always lands on a key's newest version, and `next` then
  * yields the older ones.
  */
 export interface TwoWayCursor extends Cursor {
+  /** After `next` or `previous`, at least this many leading bytes of the key are unchanged. */
+  readonly shared: number;
   placeValue(place: ValuePlace): void;
   seekToLast(): void;
   /** Moves to the newest version of the last key before `key`. Becomes invalid if there is none. */
   seekBelow(key: Uint8Array): void;
-  /** Like `seekBelow` of the current key, but cheaper. The cursor must be on that key's newest version. */
+  /** Like `seekBelow` of the current key, but cheaper. */
   previous(): void;
 }

@@ -1,8 +1,12 @@
+/**
+ * Iterates over the records of a run's tables. It works on verified copies of the blocks, so it can be kept across turns.
+ * A step into a neighbouring block reuses the reader and one buffer, which ends the views of the block before.
+ */
+import { slabBytes } from '../codec/slab.ts';
 import type { Index } from '../log/entry.ts';
-import type { RecordChecks } from './block_reader.ts';
-import { RecordKind, type TwoWayCursor } from './record.ts';
+import type { BlockReader, RecordChecks } from './block_reader.ts';
+import { type Direction, RecordKind, type TwoWayCursor } from './record.ts';
 import { firstEndingAfter } from './table.ts';
-import { TableCursor } from './table_cursor.ts';
 import type { TableReader } from './table_reader.ts';
 import type { ValuePlace } from './value_place.ts';
 
@@ -16,8 +20,15 @@ export interface ReadableTable {
 export class RunCursor implements TwoWayCursor {
   readonly #tables: readonly ReadableTable[];
   readonly #checks: RecordChecks;
+  /** The current table, and the block in it. */
   #at = 0;
-  #cursor: TableCursor | null = null;
+  #block = 0;
+  /** Null beyond either end of the run. */
+  #reader: BlockReader | null = null;
+  /** Whether the current table has several versions of some key. */
+  #hasVersions = false;
+  #buffer: Uint8Array = EMPTY;
+  shared = 0;
 
   constructor(tables: readonly ReadableTable[], checks: RecordChecks) {
     this.#tables = tables;
@@ -25,82 +36,130 @@ export class RunCursor implements TwoWayCursor {
   }
 
   get isValid(): boolean {
-    return this.#cursor?.isValid ?? false;
+    return this.#reader !== null;
   }
 
   get key(): Uint8Array {
-    return this.#cursor?.key ?? EMPTY;
+    return this.#reader?.key ?? EMPTY;
   }
 
   get sequence(): Index {
-    return this.#cursor?.sequence ?? 0;
+    return this.#reader?.sequence ?? 0;
   }
 
   get kind(): RecordKind {
-    return this.#cursor?.kind ?? RecordKind.Put;
+    return this.#reader?.kind ?? RecordKind.Put;
   }
 
   get value(): Uint8Array {
-    return this.#cursor?.value ?? EMPTY;
+    return this.#reader?.value ?? EMPTY;
   }
 
   get crc(): number {
-    return this.#cursor?.crc ?? 0;
+    return this.#reader?.crc ?? 0;
   }
 
   verify(): void {
-    this.#cursor?.verify();
+    this.#reader?.verify();
   }
 
   placeValue(place: ValuePlace): void {
-    this.#cursor?.placeValue(place);
+    this.#reader?.placeValue(place);
   }
 
   next(): void {
-    this.#cursor?.next();
-    this.#skipExhausted();
+    const reader = this.#reader;
+    if (reader === null) return;
+    reader.next();
+    this.shared = reader.isValid ? reader.shared : 0;
+    if (!reader.isValid) this.#leaveBlock(1);
+  }
+
+  previous(): void {
+    if (this.#hasVersions) this.#toNewest();
+    const reader = this.#reader;
+    if (reader === null) return;
+    this.shared = reader.shared;
+    reader.previous();
+    if (!reader.isValid) this.#leaveBlock(-1);
+    if (this.#hasVersions) this.#toNewest();
   }
 
   seekToFirst(): void {
-    this.#open(0)?.seekToFirst();
-    this.#skipExhausted();
+    this.#open(0, 0, 1)?.seekToFirst();
+    this.#leaveBlock(1);
   }
 
   seek(key: Uint8Array): void {
-    this.#open(firstEndingAfter(this.#tables, key))?.seek(key);
-    this.#skipExhausted();
+    const at = firstEndingAfter(this.#tables, key);
+    this.#open(at, this.#tables[at]?.reader.blockFor(key) ?? 0, 1)?.seek(key);
+    this.#leaveBlock(1);
   }
 
   seekToLast(): void {
-    this.#open(this.#tables.length - 1)?.seekToLast();
-    this.#skipExhaustedBackwards();
+    const at = this.#tables.length - 1;
+    this.#open(at, this.#lastBlockOf(at), -1)?.seekToLast();
+    this.#leaveBlock(-1);
+    if (this.#hasVersions) this.#toNewest();
   }
 
   seekBelow(key: Uint8Array): void {
     const at = Math.min(firstEndingAfter(this.#tables, key), this.#tables.length - 1);
-    this.#open(at)?.seekBelow(key);
-    this.#skipExhaustedBackwards();
+    const block = Math.min(this.#tables[at]?.reader.blockFor(key) ?? 0, this.#lastBlockOf(at));
+    this.#open(at, block, -1)?.seekBelow(key);
+    this.#leaveBlock(-1);
+    if (this.#hasVersions) this.#toNewest();
   }
 
-  previous(): void {
-    this.#cursor?.previous();
-    this.#skipExhaustedBackwards();
+  /** Moves to the newest version of the current key. */
+  #toNewest(): void {
+    if (this.#reader !== null && !this.#reader.followsOtherKey) this.seek(this.key.slice());
   }
 
-  /** Advances past exhausted tables, and past tables that hold only range tombstones. */
-  #skipExhausted(): void {
-    while (this.#cursor !== null && !this.#cursor.isValid) this.#open(this.#at + 1)?.seekToFirst();
+  /** If the reader has passed the end of its block, moves to the nearest record in that direction. */
+  #leaveBlock(direction: Direction): void {
+    while (this.#reader !== null && !this.#reader.isValid) {
+      const reader = this.#open(this.#at, this.#block + direction, direction, this.#reader);
+      if (direction > 0) reader?.seekToFirst();
+      else reader?.seekToLast();
+    }
   }
 
-  #skipExhaustedBackwards(): void {
-    while (this.#cursor !== null && !this.#cursor.isValid) this.#open(this.#at - 1)?.seekToLast();
-  }
-
-  #open(at: number): TableCursor | null {
-    if (at === this.#at && this.#cursor !== null) return this.#cursor;
-    const table = this.#tables[at];
+  /**
+   * Opens the block, or the nearest one in that direction if its table ends before it. A table that holds only range
+   * tombstones has no blocks.
+   * @param spare The reader to reuse.
+   */
+  #open(
+    table: number,
+    first: number,
+    direction: Direction,
+    spare: BlockReader | null = null,
+  ): BlockReader | null {
+    if (this.#reader !== null && this.#at === table && this.#block === first) return this.#reader;
+    this.#reader = null;
+    let at = table;
+    let block = first;
+    while (block < 0 || block > this.#lastBlockOf(at)) {
+      at += direction;
+      if (at < 0 || at >= this.#tables.length) return null;
+      block = direction > 0 ? 0 : this.#lastBlockOf(at);
+    }
+    const { reader } = this.#tables[at];
+    const bytes = reader.bytesOf(block);
+    if (spare !== null) {
+      if (this.#buffer.length < bytes) this.#buffer = slabBytes(bytes + (bytes >>> 3));
+      reader.loadBlock(block, spare, this.#buffer);
+    }
+    this.#reader = spare ?? reader.copyBlock(block, this.#checks, slabBytes(bytes));
     this.#at = at;
-    this.#cursor = table === undefined ? null : new TableCursor(table.reader, this.#checks);
-    return this.#cursor;
+    this.#block = block;
+    this.#hasVersions = reader.properties.superseded > 0;
+    return this.#reader;
+  }
+
+  /** -1 if the table has no blocks, or if there is no such table. */
+  #lastBlockOf(at: number): number {
+    return (this.#tables[at]?.reader.blocks ?? 0) - 1;
   }
 }

@@ -1,9 +1,7 @@
 /**
  * Iterates over live keys in either direction, as of one moment. Later writes, flushes and compactions do not affect it.
  *
- * Forwards, it merges the sources version by version, and each key's first visible version decides. Backwards, each source
- * is on the newest version of its last key before the iterator's position. The highest of these keys comes next, and the
- * newest source with a visible version of it decides.
+ * It merges the sources version by version (`merge_cursor.ts`), and each key's first visible version decides.
  */
 import { assert } from '../base/assert.ts';
 import { size } from '../base/sizes.ts';
@@ -15,7 +13,7 @@ import { boundsOf, higher, type IteratorRange, lower } from './iterator_range.ts
 import { LargeValue, type ValueOrLarge, wholeOf } from './large_value.ts';
 import { MergeCursor } from './merge_cursor.ts';
 import { randomKey } from './random_key.ts';
-import { RecordKind, type TwoWayCursor } from './record.ts';
+import { RecordKind } from './record.ts';
 import { type IteratorSources, readReferenced } from './store_reads.ts';
 import { keyAfter } from './table_format.ts';
 import { ValuePlace } from './value_place.ts';
@@ -30,7 +28,6 @@ import { decodeReference } from './value_reference.ts';
 type State = 'before' | 'on' | 'end' | 'failed' | 'closed';
 
 const EMPTY = new Uint8Array(0);
-const weighed = new ValuePlace();
 /** After skipping this many versions of one key, the iterator seeks past the rest. */
 const VERSIONS_SKIPPED_MAX = size('iterator-versions-before-seek', 8, 2);
 /** For up to this many bytes, copying in a loop is faster than calling `set`. */
@@ -60,14 +57,10 @@ export class StoreIterator {
   #key = slabBytes(64);
   /** -1 if there is no key yet. */
   #keyLength = -1;
-  /** The current value in reverse iteration, where the cursors have already moved on. */
+  /** At least this many bytes of it equal those of the merged cursor's key. */
+  #sharedBytes = 0;
+  /** The value of the last record examined. */
   readonly #value = new ValuePlace();
-  /** In reverse iteration, each source's current key, or null at its end. Fetching a key costs more than comparing it. */
-  #reverseKeys: (Uint8Array | null)[] = [];
-  /** The first `#tieCount` are the sources that are on the highest of those keys, newest first. */
-  readonly #ties: number[] = [];
-  #tieCount = 0;
-  #sequence: Index = 0;
   /** The current record is a reference to a large value. */
   #isReference = false;
 
@@ -79,10 +72,10 @@ export class StoreIterator {
   ) {
     const { low, end } = boundsOf(range);
     this.#sources = sources;
-    this.#merged = new MergeCursor(sources.cursors);
     this.#low = low;
     this.#end = end;
     this.#isReverse = range.reverse ?? false;
+    this.#merged = new MergeCursor(sources.cursors, this.#isReverse ? -1 : 1);
     this.#left = range.limit ?? Number.POSITIVE_INFINITY;
     this.#onClose = onClose;
     this.#dead = dead;
@@ -105,8 +98,7 @@ export class StoreIterator {
     if (this.#state === 'closed' || this.#state === 'end') return 'end';
     if (this.#state === 'failed') throw this.#failure;
     try {
-      let found: 'key' | 'end' | 'more' = 'end';
-      if (this.#left > 0) found = this.#isReverse ? this.#previousKey(records) : this.#nextKey(records);
+      const found = this.#left > 0 ? this.#nextKey(records) : 'end';
       if (found === 'key') {
         this.#state = 'on';
         this.#left--;
@@ -131,7 +123,7 @@ export class StoreIterator {
 
   /** Like `value`, but does not read a large value. That can be read until the iterator is closed. */
   peek(): ValueOrLarge {
-    const record = this.#isReverse ? this.#value.record : this.#merged.value;
+    const { record } = this.#value;
     return this.#isReference ? this.#largeValue(record) : record;
   }
 
@@ -155,13 +147,12 @@ export class StoreIterator {
   }
 
   placeValue(place: ValuePlace): void {
-    if (!this.#isReverse) this.#merged.placeValue(place);
-    else place.set(this.#value.bytes, this.#value.start, this.#value.end);
+    place.set(this.#value.bytes, this.#value.start, this.#value.end);
     if (this.#isReference) place.large = this.#largeValue(place.record);
   }
 
   sequence(): Index {
-    return this.#isReverse ? this.#sequence : this.#merged.sequence;
+    return this.#merged.sequence;
   }
 
   /**
@@ -174,17 +165,17 @@ export class StoreIterator {
     if (this.#state === 'failed') throw this.#failure;
     this.#leave();
     try {
-      if (this.#isReverse) this.#placeBelow(lower(keyAfter(key), this.#end));
-      else this.#placeAt(higher(key, this.#low) ?? EMPTY);
+      this.#placeAt(this.#isReverse ? lower(keyAfter(key), this.#end) : higher(key, this.#low));
       // Count one block read for each source.
       for (const cursor of this.#sources.cursors) {
         this.bytes += BYTES_PER_RECORD;
-        if (cursor.isValid) this.#weigh(cursor, EMPTY);
+        if (!cursor.isValid) continue;
+        cursor.placeValue(this.#value);
+        this.#weigh(EMPTY);
       }
     } catch (error) {
       throw this.#fail(error);
     }
-    this.#isPlaced = true;
     this.#keyLength = -1;
     this.#state = 'before';
   }
@@ -222,30 +213,30 @@ export class StoreIterator {
   #nextKey(records: number): 'key' | 'end' | 'more' {
     const cursor = this.#merged;
     const { visible } = this.#sources;
-    const end = this.#end;
-    if (!this.#isPlaced) {
-      this.#isPlaced = true;
-      this.#placeAt(this.#low ?? EMPTY);
-    } else if (this.#state === 'on') {
+    if (!this.#isPlaced) this.#placeAt(this.#isReverse ? this.#end : this.#low);
+    else if (this.#state === 'on') {
       this.#leave();
       cursor.next();
     }
-    const effortMax = this.#effort + records;
+    let effort = 0;
     let versions = 0;
     while (cursor.isValid) {
       const { key } = cursor;
-      if (end !== null && compareBytes(key, end) >= 0) break;
-      if (this.#effort >= effortMax) return 'more';
+      this.#sharedBytes = Math.min(this.#sharedBytes, cursor.shared);
+      if (this.#isBeyond(key)) break;
+      if (effort >= records) return 'more';
       this.records++;
-      this.#weigh(cursor, key);
-      if (cursor.sequence > visible) cursor.next();
-      else if (this.#isAt(key)) {
-        if (++versions < VERSIONS_SKIPPED_MAX.value) cursor.next();
+      cursor.placeValue(this.#value);
+      effort += this.#weigh(key);
+      if (this.#isAt(key)) {
+        // Backwards, each source has only one version to skip.
+        if (this.#isReverse || ++versions < VERSIONS_SKIPPED_MAX.value) cursor.next();
         else cursor.seek(keyAfter(this.key()));
-      } else {
+      } else if (cursor.sequence > visible) cursor.older();
+      else {
         versions = 0;
         this.#remember(key);
-        if (this.#isLive(cursor, key)) return 'key';
+        if (this.#isLive(key)) return 'key';
         this.#pass();
       }
     }
@@ -253,50 +244,31 @@ export class StoreIterator {
     return 'end';
   }
 
-  #previousKey(records: number): 'key' | 'end' | 'more' {
-    if (!this.#isPlaced) {
-      this.#isPlaced = true;
-      this.#placeBelow(this.#end);
-    } else if (this.#state === 'on') this.#leave();
-    const effortMax = this.#effort + records;
-    for (;;) {
-      const highest = this.#highest();
-      if (highest === null || (this.#low !== null && compareBytes(highest, this.#low) < 0)) break;
-      if (this.#effort >= effortMax) return 'more';
-      this.records++;
-      this.#remember(highest);
-      if (this.#decide()) return 'key';
-      this.#pass();
-    }
-    this.#dead?.endWith(this.key());
-    return 'end';
+  /** Whether the key is past the bound towards which the iterator moves. */
+  #isBeyond(key: Uint8Array): boolean {
+    const bound = this.#isReverse ? this.#low : this.#end;
+    if (bound === null) return false;
+    const order = compareBytes(key, bound);
+    return this.#isReverse ? order < 0 : order >= 0;
   }
 
   /** Skips a dead key, and jumps over any range known to be empty. */
   #pass(): void {
     const dead = this.#dead;
     const target = dead?.add() ? dead.pass(this.key()) : null;
-    if (this.#isReverse) {
-      // In reverse, the cursors have already moved past the key, so only a jump needs a seek.
-      if (target !== null) this.#seekBelow(target);
-    } else if (target === null) this.#merged.next();
+    if (target === null) this.#merged.next();
     else this.#merged.seek(target);
     if (this.#sources.covers.length > 0) this.#skipCovered();
   }
 
   /** If a range tombstone covers the last key, the older sources jump past its whole range. */
   #skipCovered(): void {
-    const { cursors, covers, olderFrom, visible } = this.#sources;
+    const { covers, olderFrom, visible } = this.#sources;
     const key = this.key();
     for (let at = 0; at < covers.length; at++) {
       const fragment = covers[at].fragmentAt(key);
       if (fragment === null || covers[at].coverAt(key, visible) === 0) continue;
-      if (!this.#isReverse) this.#merged.skipOlder(olderFrom[at], fragment.lt);
-      else {
-        for (const cursor of cursors.slice(olderFrom[at]))
-          if (cursor.isValid && compareBytes(cursor.key, fragment.gte) >= 0) cursor.seekBelow(fragment.gte);
-        this.#noteReverseKeys();
-      }
+      this.#merged.skipOlder(olderFrom[at], this.#isReverse ? fragment.gte : fragment.lt);
       return;
     }
   }
@@ -306,90 +278,27 @@ export class StoreIterator {
     if (this.#state === 'on' && this.#dead?.isOpen) this.#dead.end(this.key());
   }
 
-  /** Reverse iteration: returns whether the highest key is live and saves its value. Moves its sources to before that key. */
-  #decide(): boolean {
-    const { cursors, visible } = this.#sources;
-    let isDecided = false;
-    let isLive = false;
-    for (let tie = 0; tie < this.#tieCount; tie++) {
-      const at = this.#ties[tie];
-      const cursor = cursors[at];
-      const key = this.#reverseKeys[at] ?? EMPTY;
-      this.#weigh(cursor, key);
-      const isOnNewest = isDecided || cursor.sequence <= visible;
-      if (!isDecided && (isOnNewest || this.#findVisible(cursor))) {
-        isDecided = true;
-        isLive = this.#isLive(cursor, isOnNewest ? key : cursor.key);
-        cursor.placeValue(this.#value);
-        this.#sequence = cursor.sequence;
-      }
-      if (isOnNewest) cursor.previous();
-      else cursor.seekBelow(this.key());
-      this.#reverseKeys[at] = cursor.isValid ? cursor.key : null;
-    }
-    return isLive;
+  /** Counts the bytes of a long record, whose value is in `#value`. Returns how many short records cost as much. */
+  #weigh(key: Uint8Array): number {
+    const bytes = key.length + this.#value.end - this.#value.start;
+    if (bytes <= BYTES_PER_RECORD) return 1;
+    this.bytes += bytes;
+    return 1 + Math.floor(bytes / BYTES_PER_RECORD);
   }
 
-  /** Moves the cursor to the newest visible version of the current key. Returns false if it has none. */
-  #findVisible(cursor: TwoWayCursor): boolean {
-    for (; cursor.isValid && this.#isAt(cursor.key); cursor.next())
-      if (cursor.sequence <= this.#sources.visible) return true;
-    return false;
+  /** @param bound The inclusive lower bound or, in reverse, the exclusive upper one. Null is open. */
+  #placeAt(bound: Uint8Array | null): void {
+    this.#isPlaced = true;
+    const edge = this.#isReverse ? bound : (bound ?? EMPTY);
+    if (edge === null) this.#merged.seekToFirst();
+    else this.#merged.seek(this.#dead?.begin(edge) ?? edge);
   }
 
-  get #effort(): number {
-    return this.records + Math.floor(this.bytes / BYTES_PER_RECORD);
-  }
-
-  #weigh(cursor: Pick<TwoWayCursor, 'placeValue'>, key: Uint8Array): void {
-    cursor.placeValue(weighed);
-    const bytes = key.length + weighed.end - weighed.start;
-    weighed.bytes = EMPTY;
-    if (bytes > BYTES_PER_RECORD) this.bytes += bytes;
-  }
-
-  /** Also notes the sources that are on that key. */
-  #highest(): Uint8Array | null {
-    const keys = this.#reverseKeys;
-    let highest: Uint8Array | null = null;
-    for (let at = 0; at < keys.length; at++) {
-      const key = keys[at];
-      if (key === null) continue;
-      const order: number = highest === null ? 1 : compareBytes(key, highest);
-      if (order < 0) continue;
-      if (order > 0) this.#tieCount = 0;
-      this.#ties[this.#tieCount++] = at;
-      highest = key;
-    }
-    return highest;
-  }
-
-  #noteReverseKeys(): void {
-    this.#reverseKeys = this.#sources.cursors.map((cursor) => (cursor.isValid ? cursor.key : null));
-  }
-
-  #placeAt(low: Uint8Array): void {
-    this.#merged.seek(this.#dead?.begin(low) ?? low);
-  }
-
-  #placeBelow(end: Uint8Array | null): void {
-    if (end !== null) this.#seekBelow(this.#dead?.begin(end) ?? end);
-    else {
-      for (const cursor of this.#sources.cursors) cursor.seekToLast();
-      this.#noteReverseKeys();
-    }
-  }
-
-  #seekBelow(end: Uint8Array): void {
-    for (const cursor of this.#sources.cursors) cursor.seekBelow(end);
-    this.#noteReverseKeys();
-  }
-
-  /** Decides on a key by its newest visible version, on which the cursor stands. */
-  #isLive(cursor: Pick<TwoWayCursor, 'kind' | 'sequence'>, key: Uint8Array): boolean {
-    const { kind } = cursor;
+  /** Decides on a key by its newest visible version, on which the merged cursor stands. */
+  #isLive(key: Uint8Array): boolean {
+    const { kind, sequence } = this.#merged;
     this.#isReference = kind === RecordKind.Reference;
-    return kind !== RecordKind.Tombstone && !this.#isCovered(key, cursor.sequence);
+    return kind !== RecordKind.Tombstone && !this.#isCovered(key, sequence);
   }
 
   #isCovered(key: Uint8Array, sequence: Index): boolean {
@@ -402,17 +311,21 @@ export class StoreIterator {
     const length = this.#keyLength;
     if (key.length !== length) return false;
     // Compare from the end, where adjacent keys usually differ.
-    for (let at = length - 1; at >= 0; at--) if (key[at] !== this.#key[at]) return false;
+    for (let at = length - 1; at >= this.#sharedBytes; at--) if (key[at] !== this.#key[at]) return false;
     return true;
   }
 
   #remember(key: Uint8Array): void {
     const { length } = key;
-    if (length > this.#key.length) this.#key = new Uint8Array(2 * length);
+    if (length > this.#key.length) {
+      this.#key = new Uint8Array(2 * length);
+      this.#sharedBytes = 0;
+    }
     const own = this.#key;
-    if (length > LOOP_BYTES_MAX) own.set(key);
-    else for (let at = 0; at < length; at++) own[at] = key[at];
+    if (length - this.#sharedBytes > LOOP_BYTES_MAX) own.set(key);
+    else for (let at = this.#sharedBytes; at < length; at++) own[at] = key[at];
     this.#keyLength = length;
+    this.#sharedBytes = length;
   }
 
   #fail(error: unknown): unknown {

@@ -225,6 +225,13 @@ export class TableReader {
     return new BlockReader(bytes, place, checks);
   }
 
+  /** Like `copyBlock`, for a reader that is done with its block. */
+  loadBlock(block: number, reader: BlockReader, into: Uint8Array): void {
+    const { bytes, place } = this.#checkedCopy(block, into);
+    // A long scan then keeps no pointer to a young object, which would cost a write barrier for each record.
+    reader.load(this.#isPacked ? bytes : into, bytes.length, place);
+  }
+
   bytesOf(block: number): number {
     return this.#index.startOf(block + 1) - this.#index.startOf(block);
   }

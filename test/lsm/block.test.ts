@@ -60,7 +60,6 @@ describe('a block', () => {
           reader.seek(key);
           const expected = list.find((one) => compareBytes(one.key, key) >= 0);
           expect(reader.isValid ? reader.key.slice() : undefined).toEqual(expected?.key);
-          expect(reader.isAt(key)).toBe(expected !== undefined && compareBytes(expected.key, key) === 0);
         }
       }),
       { numRuns: 100 },
@@ -89,7 +88,8 @@ describe('a block', () => {
           const reader = new BlockReader(block, PLACE);
           reader.seek(key);
           // "Not found" is allowed here, because the block's checksum would catch it.
-          if (reader.isAt(key) && compareBytes(reader.value, value) !== 0) expect.fail(`bit ${bit} shows`);
+          const isFound = reader.isValid && compareBytes(reader.key, key) === 0;
+          if (isFound && compareBytes(reader.value, value) !== 0) expect.fail(`bit ${bit} shows`);
         } catch (error) {
           const isRight = error instanceof CorruptionError && error.offset >= PLACE.offset;
           if (!isRight) throw error;

@@ -11,7 +11,6 @@ import { writerOf } from '../../src/lsm/run_writer.ts';
 import { StoreIterator } from '../../src/lsm/store_iterator.ts';
 import { iteratorSources } from '../../src/lsm/store_reads.ts';
 import { Table } from '../../src/lsm/table.ts';
-import { TableCursor } from '../../src/lsm/table_cursor.ts';
 import { openTable, type TableReader } from '../../src/lsm/table_reader.ts';
 import { TableWriter } from '../../src/lsm/table_writer.ts';
 import { Version } from '../../src/lsm/version.ts';
@@ -83,7 +82,7 @@ describe('a merge', () => {
   it('keeps record checksums, so a read detects earlier corruption in memory', () => {
     const tables = new Tables();
     const sound = tables.write(1, [['b', 1, 'right']]);
-    const first = new TableCursor(sound, 'none');
+    const first = new RunCursor([{ reader: sound, end: BEHIND_ALL }], 'none');
     first.seekToFirst();
     // The block's checksum covers the wrong bytes, as when a bit flips before the block is finished.
     const changed = tables.write(2, [
@@ -92,7 +91,7 @@ describe('a merge', () => {
     ]);
     const merged = tables.merge(4, [changed, tables.write(3, [['c', 3, 'sound too']])]);
 
-    const cursor = new TableCursor(merged, 'each');
+    const cursor = new RunCursor([{ reader: merged, end: BEHIND_ALL }], 'each');
     cursor.seekToFirst();
     expect(fromUtf8(cursor.value)).toBe('sound');
     expect(() => cursor.next()).toThrow('the checksum of a record does not match');

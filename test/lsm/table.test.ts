@@ -9,7 +9,7 @@ import { hashKey } from '../../src/lsm/bloom_filter.ts';
 import { writeUint32 } from '../../src/lsm/bytes.ts';
 import type { RangeTombstone } from '../../src/lsm/range_tombstones.ts';
 import { ALL_VISIBLE, RecordKind } from '../../src/lsm/record.ts';
-import { TableCursor } from '../../src/lsm/table_cursor.ts';
+import { RunCursor } from '../../src/lsm/run_cursor.ts';
 import { placeSeed } from '../../src/lsm/table_format.ts';
 import { openTable } from '../../src/lsm/table_reader.ts';
 import { TableWriter, type TableWriterOptions } from '../../src/lsm/table_writer.ts';
@@ -121,7 +121,7 @@ describe('a sorted table', () => {
         if (!list.some(([key]) => key === other)) {
           expect(table.find(utf8(other), hashKey(utf8(other)), ALL_VISIBLE)).toBe(null);
         }
-        const cursor = new TableCursor(table, 'each');
+        const cursor = new RunCursor([{ reader: table, end: table.end }], 'each');
         const keys: Uint8Array[] = [];
         for (cursor.seekToFirst(); cursor.isValid; cursor.next()) keys.push(cursor.key.slice());
         expect(keys).toEqual(list.map(([key]) => utf8(key)));

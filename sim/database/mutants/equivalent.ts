@@ -25,7 +25,7 @@ export const EQUIVALENT: readonly Equivalent[] = [
     why: 'it is set before every read of it',
   },
   {
-    file: 'src/lsm/table_cursor.ts',
+    file: 'src/lsm/run_cursor.ts',
     before: '#block = 0;',
     after: '#block = 1;',
     why: 'it is read only while there is a reader, and set with each',

@@ -90,15 +90,15 @@ export const FINDERS: Readonly<Record<string, string>> = {
     heartbeat-for-a-proof minimum-revision-ignored proof-dated-by-its-answer proof-not-applied
     read-before-applied reads-of-a-run-without-those-before`,
   'repair trial': `
-    block-border-skipped bloom-false-negative copy-overwritten-backwards current-before-manifest
+    block-border-skipped bloom-false-negative current-before-manifest
     current-not-synced deepest-level-first file-left-open half-covered-table-deleted hint-too-new
     iterator-old-memtable-first jump-over-later-writes manifest-edit-not-synced memtable-clue-ties mended-away
     mended-range-keeps-the-past mended-run-too-new merge-keeps-old node-cache-keeps-abandoned-write
     old-memtable-first old-table-first overlap-forgotten range-tombstone-dropped-early
     reference-copied-during-repair reference-read-as-value refused-iterator-holds-tables
-    snapshot-ignored-by-compaction snapshot-too-new suspended-entry-is-read table-name-not-synced
-    table-not-synced tombstone-dropped-early value-keeps-old-head value-table-removed-by-narrow-repair
-    value-table-unsynced versions-torn-apart`,
+    snapshot-ignored-by-compaction snapshot-too-new stale-prefix-backwards suspended-entry-is-read
+    table-name-not-synced table-not-synced tombstone-dropped-early value-keeps-old-head
+    value-table-removed-by-narrow-repair value-table-unsynced versions-torn-apart`,
   'scenes of clients/changing_rights': `
     rule-unchecked-at-exec rule-unchecked-in-multi session-of-another-user`,
   'scenes of clients/limits': `

@@ -120,8 +120,8 @@ export const LSM_MUTANTS: readonly Mutant[] = [
     name: 'merge-keeps-old',
     what: 'a merge keeps the older of two versions of a key',
     file: 'src/lsm/merge_cursor.ts',
-    find: 'compareBytes(key, secondKey) >= 0) continue;',
-    replace: 'compareBytes(key, secondKey) > 0) continue;',
+    find: 'order === 0 ? head.age < after.age :',
+    replace: 'order === 0 ? head.age > after.age :',
   },
   {
     name: 'bloom-false-negative',
@@ -140,10 +140,10 @@ export const LSM_MUTANTS: readonly Mutant[] = [
   {
     name: 'iterator-ends-with-block',
     what: 'an iterator skips one record at each block boundary',
-    file: 'src/lsm/table_cursor.ts',
-    find: '    if (!this.#reader.isValid && this.#block + 1 < this.#table.blocks)\n      this.#openNext(this.#block + 1).seekToFirst();',
+    file: 'src/lsm/run_cursor.ts',
+    find: '      if (direction > 0) reader?.seekToFirst();\n      else',
     replace:
-      '    if (!this.#reader.isValid && this.#block + 1 < this.#table.blocks) {\n      const next = this.#open(this.#block + 1);\n      next.seekToFirst();\n      next.next();\n    }',
+      '      if (direction > 0) {\n        reader?.seekToFirst();\n        reader?.next();\n      } else',
   },
   {
     name: 'range-tombstone-lost-at-border',
@@ -290,9 +290,9 @@ export const LSM_MUTANTS: readonly Mutant[] = [
   {
     name: 'backwards-to-an-older-version',
     what: 'going backwards, a table shows the oldest version of a key',
-    file: 'src/lsm/table_cursor.ts',
-    find: '    if (this.#table.properties.superseded === 0 || !this.isValid) return;',
-    replace: '    if (this.#table.properties.superseded >= 0 || !this.isValid) return;',
+    file: 'src/lsm/run_cursor.ts',
+    find: 'this.#hasVersions = reader.properties.superseded > 0;',
+    replace: 'this.#hasVersions = false;',
   },
   {
     name: 'mixed-up-waiters',
@@ -359,18 +359,18 @@ export const LSM_MUTANTS: readonly Mutant[] = [
     replace: '      tombstones: [],\n',
   },
   {
-    name: 'copy-overwritten-backwards',
-    what: 'a reverse cursor overwrites a block whose value is still in use',
-    file: 'src/lsm/table_cursor.ts',
-    find: '    if (!this.#isForward) return this.#open(block);\n',
-    replace: '',
+    name: 'stale-prefix-backwards',
+    what: 'going backwards, a cursor reports the prefix that a key shares with the wrong neighbour',
+    file: 'src/lsm/run_cursor.ts',
+    find: '    this.shared = reader.shared;\n    reader.previous();\n',
+    replace: '    reader.previous();\n    this.shared = reader.shared;\n',
   },
   {
     name: 'seek-leaves-the-range',
     what: 'a seek takes a reverse iterator out of its range',
     file: 'src/lsm/store_iterator.ts',
-    find: 'this.#placeBelow(lower(keyAfter(key), this.#end));',
-    replace: 'this.#placeBelow(keyAfter(key));',
+    find: 'this.#isReverse ? lower(keyAfter(key), this.#end) :',
+    replace: 'this.#isReverse ? keyAfter(key) :',
   },
   {
     name: 'suspended-entry-is-read',
