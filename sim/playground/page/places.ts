@@ -39,16 +39,16 @@ const PENTAGON = [
 
 export function nodeBox(id: number, nodes: number, card: Size, stage: Size): Box {
   const [across, down] = (nodes > FOUNDERS ? PENTAGON : TRIANGLE)[id - 1];
-  const isNarrow = stage.width < NARROW_WIDTH;
-  const side = isNarrow ? NARROW_MARGIN : MARGIN;
-  const share = isNarrow ? Math.round(2 * across) / 2 : across;
-  const height = stage.height - (isNarrow ? CLIENT.height + MARGIN : 0);
+  const hasSingularPaths = stage.width < NARROW_WIDTH;
+  const side = hasSingularPaths ? NARROW_MARGIN : MARGIN;
+  const share = hasSingularPaths ? Math.round(2 * across) / 2 : across;
+  const height = stage.height - (hasSingularPaths ? CLIENT.height + MARGIN : 0);
   return {
     x: side + card.width / 2 + share * (stage.width - card.width - 2 * side),
     y:
       MARGIN +
       card.height / 2 +
-      (isNarrow && id > FOUNDERS ? 0.5 : down) * (height - card.height - 2 * MARGIN),
+      (hasSingularPaths && id > FOUNDERS ? 0.5 : down) * (height - card.height - 2 * MARGIN),
     ...card,
   };
 }

@@ -9,7 +9,7 @@ import type { Result } from '../../kv/requests/result.ts';
 import { checkKeys, checkValue, type Invalid, invalid, isInvalid } from '../../protocol/arguments.ts';
 import { ask, type Description, type ProtocolLimits } from '../../protocol/command.ts';
 import { readsKey, writesKey } from '../../protocol/definition.ts';
-import { areNarrow } from './accounting.ts';
+import { areSingular } from './accounting.ts';
 
 export const READS = { ...readsKey('json', 'json'), text: { phrases: [1, 2] } } as const;
 export const WRITES = { ...writesKey('json', 'json'), text: { phrases: [1, 2, 3] } } as const;
@@ -46,7 +46,9 @@ export function keyAndTexts(
     const made = request({ bucket: context.bucket, key, answers: 'redis' }, texts, context);
     if (isInvalid(made)) return made;
     const paths = 'paths' in made ? made.paths : 'path' in made ? [made.path] : [];
-    return checkPaths(paths) ?? ask(areNarrow(paths) ? ({ ...made, isNarrow: true } as Point) : made);
+    return (
+      checkPaths(paths) ?? ask(areSingular(paths) ? ({ ...made, hasSingularPaths: true } as Point) : made)
+    );
   };
 }
 

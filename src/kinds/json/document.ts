@@ -22,7 +22,7 @@ import type { Work } from '../../kv/work.ts';
 import { DocumentRecord } from './document_record.ts';
 import type { FloatType } from './floats.ts';
 import { compact, DEPTH_MAX, scanJson } from './json_scan.ts';
-import { COMPACT, Effort, type Json, openJson, printJson } from './json_tree.ts';
+import { COMPACT, type Json, openJson, printJson, StepCounter } from './json_tree.ts';
 import { closeLazily, openLazily } from './lazy_containers.ts';
 import { levelsOf, Place } from './query.ts';
 import type { Query, Segment } from './query_parser.ts';
@@ -52,13 +52,13 @@ export type Contents = Uint8Array | LongContainer;
 
 export class Document {
   readonly root: Place;
-  readonly effort: Effort;
+  readonly counter: StepCounter;
   readonly rules: Rules;
 
-  constructor(value: Json, effort = new Effort(), rules = RULES) {
+  constructor(value: Json, counter = new StepCounter(), rules = RULES) {
     this.rules = rules;
     this.root = new Place([value], 0, null);
-    this.effort = effort;
+    this.counter = counter;
   }
 
   /**
@@ -71,17 +71,17 @@ export class Document {
     key: OfKey,
     queries: readonly Query[],
     below: number,
-    effort: Effort,
+    counter: StepCounter,
     rules: Rules,
   ): Work<Document | null> {
     const found = keys.findValue(key.bucket, key.key);
     if (found === null) return null;
-    const parsed = parsedRootOf(found, effort);
-    if (parsed !== null) return yield* Document.of(parsed, queries, below, effort, rules);
+    const parsed = parsedRootOf(found, counter);
+    if (parsed !== null) return yield* Document.of(parsed, queries, below, counter, rules);
     const bytes = found.copy();
     const text = yield* checkedText(bytes);
     const root = maySplit(keys, found) ? yield* splitAndOffer(keys, key, bytes, text) : null;
-    return yield* Document.#ofValid(root ?? text, queries, below, effort, rules);
+    return yield* Document.#ofValid(root ?? text, queries, below, counter, rules);
   }
 
   /** @throws as `open` */
@@ -89,35 +89,35 @@ export class Document {
     contents: Contents,
     queries: readonly Query[],
     below: number,
-    effort = new Effort(),
+    counter = new StepCounter(),
     rules = RULES,
   ): Work<Document> {
     const json = contents instanceof LongContainer ? contents : yield* checkedText(contents);
-    return yield* Document.#ofValid(json, queries, below, effort, rules);
+    return yield* Document.#ofValid(json, queries, below, counter, rules);
   }
 
   static *#ofValid(
     json: string | LongContainer,
     queries: readonly Query[],
     below: number,
-    effort: Effort,
+    counter: StepCounter,
     rules: Rules,
   ): Work<Document> {
-    effort.release();
+    counter.release();
     const levels = queries.reduce((most, { segments }) => Math.max(most, levelsOf(segments)), 0) + below;
-    if (typeof json !== 'string' && effort.mayEstimate && Math.min(levels, LEVELS_MAX) <= json.stableLevels)
-      return new Document(openLazily(json, levels, effort), effort, rules);
+    if (typeof json !== 'string' && counter.mayEstimate && Math.min(levels, LEVELS_MAX) <= json.stableLevels)
+      return new Document(openLazily(json, levels, counter), counter, rules);
     const text = typeof json === 'string' ? yield* compact(json) : textOf(json);
-    return new Document(yield* openJson(text, levels, effort), effort, rules);
+    return new Document(yield* openJson(text, levels, counter), counter, rules);
   }
 
   select(segments: readonly Segment[]): Work<Place[]> {
-    return new this.rules.Selection(this.root, this.effort).select(segments);
+    return new this.rules.Selection(this.root, this.counter).select(segments);
   }
 
   /** @throws Refused if it is longer than an answer may be. */
   *answer(value: Json, layout = COMPACT): Work<Result> {
-    const text = yield* printJson(value, ANSWER_BYTES_MAX, this.effort, layout);
+    const text = yield* printJson(value, ANSWER_BYTES_MAX, this.counter, layout);
     const bytes = text === null ? null : utf8(text);
     if (bytes === null || bytes.length > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());
     return { type: 'value', value: bytes };
@@ -125,7 +125,7 @@ export class Document {
 
   /** @throws Refused if it is longer than a value may be. */
   *encode(): Work<Uint8Array> {
-    const text = yield* printJson(this.root.value, VALUE_BYTES_MAX, this.effort);
+    const text = yield* printJson(this.root.value, VALUE_BYTES_MAX, this.counter);
     const bytes = text === null ? null : utf8(text);
     if (bytes === null || bytes.length > VALUE_BYTES_MAX) throw new Refused(TOO_LONG);
     return bytes;
@@ -133,18 +133,18 @@ export class Document {
 
   /** @throws as `encode` */
   *close(): Work<Contents> {
-    return (yield* closeLazily(this.root.value, this.effort)) ?? (yield* this.encode());
+    return (yield* closeLazily(this.root.value, this.counter)) ?? (yield* this.encode());
   }
 
   *save(keys: LiveKeys, key: OfKey): Work<void> {
-    putDocument(keys, key, yield* this.close(), this.rules.headAfter, this.effort.cost);
+    putDocument(keys, key, yield* this.close(), this.rules.headAfter, this.counter.cost);
   }
 }
 
 /** Null unless this replica has the value parsed. */
-export function parsedRootOf({ decoded, length }: StoredValue, effort: Effort): LongContainer | null {
+export function parsedRootOf({ decoded, length }: StoredValue, counter: StepCounter): LongContainer | null {
   if (!(decoded instanceof DocumentRecord)) return null;
-  effort.parsedBytes += length;
+  counter.parsedBytes += length;
   return decoded.root;
 }
 

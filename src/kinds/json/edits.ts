@@ -13,7 +13,7 @@ import type { Help } from '../../protocol/command.ts';
 import { ANY, type Documented, define } from '../../protocol/definition.ts';
 import { byProtocol } from '../../protocol/script_forms.ts';
 import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
-import { type MaybeNarrow, NARROW_FIELD, writesDocument } from './accounting.ts';
+import { type MaybeSingular, SINGULAR_FIELD, writesDocument } from './accounting.ts';
 import {
   ANSWERS_FIELD,
   integersOf,
@@ -25,7 +25,7 @@ import {
   withoutAnswers,
 } from './command_parts.ts';
 import { Document, NO_DOCUMENT, noSuchPath, type Operand, operandOf, WHOLE } from './document.ts';
-import { type Effort, openJson } from './json_tree.ts';
+import { openJson, type StepCounter } from './json_tree.ts';
 import { CHANGES, type Change, clearAll, deleteAll } from './part_changes.ts';
 import { positionsByDepth } from './query.ts';
 import type { Query } from './query_parser.ts';
@@ -40,7 +40,7 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-interface Edit extends OfKey, WithAnswers, WithFormat, MaybeNarrow {
+interface Edit extends OfKey, WithAnswers, WithFormat, MaybeSingular {
   readonly path: string;
   readonly indexes: readonly number[];
   readonly values: readonly string[];
@@ -92,7 +92,7 @@ export const JSON_EDITS = [
       action: field.oneOf(...GROWING),
       ...ANSWERS_FIELD,
       ...FORMAT_FIELD,
-      ...NARROW_FIELD,
+      ...SINGULAR_FIELD,
     },
     answersValues: true,
     ...writesDocument(edit),
@@ -126,7 +126,7 @@ export const JSON_EDITS = [
       action: field.oneOf(...REMOVING),
       ...ANSWERS_FIELD,
       ...FORMAT_FIELD,
-      ...NARROW_FIELD,
+      ...SINGULAR_FIELD,
     },
     answersValues: true,
     ...writesDocument(edit),
@@ -159,7 +159,7 @@ export function isArithmetic({ action }: Write): boolean {
   return action.startsWith('num');
 }
 
-export function* edit(keys: LiveKeys, write: Write, effort: Effort, rules: Rules): Work<Result> {
+export function* edit(keys: LiveKeys, write: Write, counter: StepCounter, rules: Rules): Work<Result> {
   const { action } = write;
   const query = rules.parse(write.path);
   if (write.format !== undefined && query.isLegacy)
@@ -171,7 +171,7 @@ export function* edit(keys: LiveKeys, write: Write, effort: Effort, rules: Rules
     write,
     [query],
     action === 'clear' || action.startsWith('arr') ? 1 : 0,
-    effort,
+    counter,
     rules,
   );
   if (document === null && action === 'del') return ZERO;
@@ -196,12 +196,12 @@ export function* edit(keys: LiveKeys, write: Write, effort: Effort, rules: Rules
       outcomes[at] = change.fits(places[at].value)
         ? yield* change.apply(places[at], operands, write.indexes, document)
         : undefined;
-      yield 1 + document.effort.take();
+      yield 1 + document.counter.take();
     }
   }
   const isSorted = query.isLegacy && SORTING.includes(action);
   const answered =
-    isSorted && rules.answeredOutcomes ? yield* rules.answeredOutcomes(places, outcomes, effort) : outcomes;
+    isSorted && rules.answeredOutcomes ? yield* rules.answeredOutcomes(places, outcomes, counter) : outcomes;
   const result = yield* write.format === undefined
     ? resultOf(change, query, answered, rules)
     : expandAll(outcomes, document, write);
@@ -215,7 +215,7 @@ type Outcomes = (string | number | null | undefined)[];
 function* expandAll(popped: Outcomes, document: Document, { format }: WithFormat): Work<Result> {
   const list = new AnswerList();
   for (const json of popped)
-    list.add(yield* expanded(yield* openJson(`${json ?? null}`, WHOLE, document.effort), document, format));
+    list.add(yield* expanded(yield* openJson(`${json ?? null}`, WHOLE, document.counter), document, format));
   return list.result();
 }
 

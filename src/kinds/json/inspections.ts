@@ -12,7 +12,7 @@ import { NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { type Documented, define, family, oneKey } from '../../protocol/definition.ts';
 import { byProtocol } from '../../protocol/script_forms.ts';
 import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
-import { type MaybeNarrow, NARROW_FIELD, readsDocument } from './accounting.ts';
+import { type MaybeSingular, readsDocument, SINGULAR_FIELD } from './accounting.ts';
 import {
   ANSWERS_FIELD,
   integersOf,
@@ -26,7 +26,6 @@ import {
 import { Document, NO_DOCUMENT, noSuchPath, operandOf, WHOLE, wrongPathType } from './document.ts';
 import {
   areEqual,
-  type Effort,
   isJsonNumber,
   isJsonString,
   isObject,
@@ -34,6 +33,7 @@ import {
   type JsonArray,
   type JsonObject,
   openJson,
+  type StepCounter,
   typeOfJson,
 } from './json_tree.ts';
 import type { Query } from './query_parser.ts';
@@ -45,7 +45,7 @@ declare module '../../kv/requests/request.ts' {
     /** Only `index` has a value and a range. */
     'json-inspect': OfKey &
       WithAnswers &
-      MaybeNarrow & {
+      MaybeSingular & {
         readonly about: About;
         readonly path: string;
         readonly json: string;
@@ -151,7 +151,7 @@ export const JSON_INSPECTIONS = define('json-inspect', {
     json: field.text,
     range: field.list(field.number),
     ...ANSWERS_FIELD,
-    ...NARROW_FIELD,
+    ...SINGULAR_FIELD,
   },
   ...readsDocument(inspect),
 });
@@ -168,19 +168,19 @@ function inspects(about: About, summary: string): Documented {
   return { ...READS, help: ['key [path]', summary], args: [1, 2], parse };
 }
 
-export function* inspect(keys: LiveKeys, read: Read, effort: Effort, rules: Rules): Work<Result> {
-  const result = yield* describeAll(keys, read, effort, rules);
+export function* inspect(keys: LiveKeys, read: Read, counter: StepCounter, rules: Rules): Work<Result> {
+  const result = yield* describeAll(keys, read, counter, rules);
   return read.about === 'type' ? byProtocol(result, listResult([result])) : result;
 }
 
-function* describeAll(keys: LiveKeys, read: Read, effort: Effort, rules: Rules): Work<Result> {
+function* describeAll(keys: LiveKeys, read: Read, counter: StepCounter, rules: Rules): Work<Result> {
   const { about } = read;
   const { levels, needs, ifNothing, describe } = INSPECTIONS[about];
   const query = rules.parse(read.path);
   const { text } = yield* operandOf(read.json, rules);
-  const document = yield* Document.open(keys, read, [query], levels, effort, rules);
+  const document = yield* Document.open(keys, read, [query], levels, counter, rules);
   if (document === null) return ofMissingKey(about, query, rules);
-  const operand = yield* openJson(text, WHOLE, document.effort);
+  const operand = yield* openJson(text, WHOLE, document.counter);
   const answer = new AnswerList();
   for (const { value } of yield* document.select(query.segments)) {
     const type = typeOfJson(value);
@@ -191,12 +191,12 @@ function* describeAll(keys: LiveKeys, read: Read, effort: Effort, rules: Rules):
           : wrongPathType(rules, needs, value);
       answer.add(null);
     } else {
-      if (typeof value === 'string' && about !== 'type') document.effort.spendOnText(value);
+      if (typeof value === 'string' && about !== 'type') document.counter.spendOnText(value);
       const described = describe(value, document, read, operand);
       answer.add('next' in described ? yield* described : described);
     }
     if (query.isLegacy) return answer.items[0];
-    yield 0.5 + document.effort.take();
+    yield 0.5 + document.counter.take();
   }
   if (!query.isLegacy) return answer.result();
   if (ifNothing === undefined) throw noSuchPath(rules, query);
@@ -224,7 +224,7 @@ function* namesOf(object: Json): Work<Result> {
 /** The range excludes its end, and an end of 0 means none. */
 function* indexOf(
   value: Json,
-  { effort }: Document,
+  { counter }: Document,
   { range: [start = 0, stop = 0] }: Read,
   wanted: Json,
 ): Work<Result> {
@@ -232,9 +232,9 @@ function* indexOf(
   const { length } = array;
   const end = stop === 0 ? length : stop < 0 ? length + stop : Math.min(stop, length);
   for (let at = Math.max(0, start < 0 ? length + start : Math.min(start, length - 1)); at < end; at++) {
-    if (yield* areEqual(array.at(at) as Json, wanted, 'by-type', effort)) return countResult(at);
-    effort.spend(2);
-    if (effort.isDue) yield effort.take();
+    if (yield* areEqual(array.at(at) as Json, wanted, 'by-type', counter)) return countResult(at);
+    counter.spend(2);
+    if (counter.isDue) yield counter.take();
   }
   return countResult(-1);
 }
@@ -249,8 +249,8 @@ function* respOf(value: Json, document: Document, depth: number): Work<Result> {
   for (const [name, item] of value.entries()) {
     if (typeof name === 'string') answer.add(utf8(name));
     answer.add(yield* respOf(item, document, depth + 1));
-    document.effort.spend(8 + depth);
-    if (document.effort.isDue) yield document.effort.take();
+    document.counter.spend(8 + depth);
+    if (document.counter.isDue) yield document.counter.take();
   }
   return answer.result();
 }

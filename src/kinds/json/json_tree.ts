@@ -62,7 +62,7 @@ const CHARACTERS_PER_STEP = 16;
 const JOINED_PIECES = 4096;
 const SCALAR = /[^,\]}]*/y;
 
-/** A text by its length, and by what `Effort` holds when all of it is opened. */
+/** A text by its length, and by what `StepCounter` holds when all of it is opened. */
 interface Extent {
   readonly bytes: number;
   readonly weight: number;
@@ -72,9 +72,9 @@ interface Extent {
  * Bounds the time and the memory of one command, and tells when it should pause.
  *
  * The limits count what the command does on the document's text. On a parsed document it does less, and counts an upper bound of
- * that. If the bound passes a limit, the command starts again on the text (`withEffort`), so every replica refuses the same commands.
+ * that. If the bound passes a limit, the command starts again on the text (`withStepCounter`), so every replica refuses the same commands.
  */
-export class Effort {
+export class StepCounter {
   /** The command may use parsed documents. */
   mayEstimate = false;
   /** The length of the documents that it has found parsed. */
@@ -168,7 +168,7 @@ export class Effort {
 }
 
 /** @param text Valid and compact. @param levels How many levels of containers are opened. */
-export function* openJson(text: string, levels: number, effort: Effort): Work<Json> {
+export function* openJson(text: string, levels: number, counter: StepCounter): Work<Json> {
   if (levels === 0) return text;
   const root: Json[] = [];
   const open: (Json[] | Map<string, Json>)[] = [root];
@@ -186,23 +186,23 @@ export function* openJson(text: string, levels: number, effort: Effort): Work<Js
       if (isOpening(text[start]) && open.length <= levels) {
         value = text[start] === '[' ? [] : new Map();
         open.push(value);
-        effort.hold(CONTAINER_WEIGHT);
+        counter.hold(CONTAINER_WEIGHT);
         at = start + 1;
       } else {
-        at = isOpening(text[start]) ? yield* endOfContainer(text, start, effort) : endOfScalar(text, start);
+        at = isOpening(text[start]) ? yield* endOfContainer(text, start, counter) : endOfScalar(text, start);
         value = text.slice(start, at);
-        effort.hold(1);
-        effort.spendOnText(value);
+        counter.hold(1);
+        counter.spendOnText(value);
       }
       if (parent instanceof Map) parent.set(name, value);
       else parent.push(value);
     }
-    if (effort.isDue) yield effort.take();
+    if (counter.isDue) yield counter.take();
   }
   return root[0];
 }
 
-function* endOfContainer(text: string, start: number, effort: Effort): Work<number> {
+function* endOfContainer(text: string, start: number, counter: StepCounter): Work<number> {
   let [at, depth, reported] = [start, 0, start];
   do {
     const character = text[at];
@@ -210,9 +210,9 @@ function* endOfContainer(text: string, start: number, effort: Effort): Work<numb
     else if (isClosing(character)) depth--;
     at = character === '"' ? endOfString(text, at) : at + 1;
     if (at - reported < JOINED_PIECES) continue;
-    effort.spend(Math.floor((at - reported) / CHARACTERS_PER_STEP));
+    counter.spend(Math.floor((at - reported) / CHARACTERS_PER_STEP));
     reported = at;
-    yield effort.take();
+    yield counter.take();
   } while (depth > 0);
   return at;
 }
@@ -228,7 +228,7 @@ function endOfScalar(text: string, start: number): number {
 export function* printJson(
   value: Json,
   lengthMax: number,
-  effort: Effort,
+  counter: StepCounter,
   layout = COMPACT,
 ): Work<string | null> {
   const chunks: string[] = [];
@@ -240,7 +240,7 @@ export function* printJson(
   let [pieces, length] = [[] as string[], 0];
   const add = (piece: string): void => {
     length += piece.length;
-    effort.spend(1);
+    counter.spend(1);
     if (pieces.push(piece) < JOINED_PIECES || length > lengthMax) return;
     chunks.push(pieces.join(''));
     pieces = [];
@@ -269,7 +269,7 @@ export function* printJson(
     addLine(open.length);
     if (typeof name === 'string') add(`${JSON.stringify(name)}:${layout.space}`);
     begin(item);
-    if (effort.isDue) yield effort.take();
+    if (counter.isDue) yield counter.take();
   }
   return length > lengthMax ? null : chunks.join('') + pieces.join('');
 }
@@ -297,10 +297,10 @@ export function isJsonString(value: Json): value is string {
 }
 
 /** Below, at or above zero. NaN unless both are numbers, or both are strings. */
-export function compareScalars(one: Json, other: Json, effort: Effort): number {
+export function compareScalars(one: Json, other: Json, counter: StepCounter): number {
   if (typeof one !== 'string' || typeof other !== 'string') return Number.NaN;
-  effort.spendOnText(one);
-  effort.spendOnText(other);
+  counter.spendOnText(one);
+  counter.spendOnText(other);
   const order = <T>(a: T, b: T): number => Number(a > b) - Number(a < b);
   if (isJsonString(one) && isJsonString(other)) return order(decodeString(one), decodeString(other));
   if (!isJsonNumber(one) || !isJsonNumber(other)) return Number.NaN;
@@ -313,23 +313,23 @@ export function* areEqual(
   first: Json,
   second: Json,
   numbers: 'by-value' | 'by-type',
-  effort: Effort,
+  counter: StepCounter,
 ): Work<boolean> {
   const pairs: [Json, Json | undefined][] = [[first, second]];
   for (let pair = pairs.pop(); pair !== undefined; pair = pairs.pop()) {
     const [one, other] = pair;
     if (other === undefined) return false;
     if (typeof one === 'string' || typeof other === 'string') {
-      if (compareScalars(one, other, effort) !== 0 && one !== other) return false;
+      if (compareScalars(one, other, counter) !== 0 && one !== other) return false;
       if (numbers === 'by-type' && typeOfJson(one) !== typeOfJson(other)) return false;
-      if (effort.isDue) yield effort.take();
+      if (counter.isDue) yield counter.take();
       continue;
     }
     if (typeOfJson(one) !== typeOfJson(other) || sizeOf(one) !== sizeOf(other)) return false;
     for (const [step, item] of one.entries()) {
       pairs.push([item, itemOf(other, step)]);
-      effort.spend(1);
-      if (effort.isDue) yield effort.take();
+      counter.spend(1);
+      if (counter.isDue) yield counter.take();
     }
   }
   return true;
@@ -371,14 +371,14 @@ export function cutElements(array: JsonArray, start: number, end: number): void 
 export function* removeElements(
   array: JsonArray,
   indexes: ReadonlySet<string | number>,
-  effort: Effort,
+  counter: StepCounter,
 ): Work<void> {
   if (!Array.isArray(array)) return yield* array.remove(indexes);
   let kept = 0;
   for (let at = 0; at < array.length; at++) {
     if (!indexes.has(at)) array[kept++] = array[at];
-    effort.spend(1);
-    if (effort.isDue) yield effort.take();
+    counter.spend(1);
+    if (counter.isDue) yield counter.take();
   }
   array.length = kept;
 }

@@ -7,13 +7,13 @@ import { assert } from '../../base/assert.ts';
 import { decodeString } from '../../codec/json_tokens.ts';
 import type { Work } from '../../kv/work.ts';
 import {
-  type Effort,
   type Json,
   type LazyArray,
   type LazyObject,
   openJson,
   printJson,
   removeElements,
+  type StepCounter,
   sizeOf,
 } from './json_tree.ts';
 import { hashOfName, LEVELS_MAX, LongContainer, Span, textOf } from './spans.ts';
@@ -26,7 +26,7 @@ type Members = Map<string, Json>;
 
 /** What the containers of one opened document share. */
 interface Opening {
-  readonly effort: Effort;
+  readonly counter: StepCounter;
   /** How many levels of the document the command may enter. */
   readonly levels: number;
   /** How much more text `close` may print. */
@@ -34,16 +34,16 @@ interface Opening {
 }
 
 /** Like `openJson` of its text, except that a long container below `levels` is no text either. */
-export function openLazily(root: LongContainer, levels: number, effort: Effort): Json {
-  effort.estimateOpening(root);
-  return viewOf(root, 0, { effort, levels, charactersLeft: PARSED_BYTES_MAX });
+export function openLazily(root: LongContainer, levels: number, counter: StepCounter): Json {
+  counter.estimateOpening(root);
+  return viewOf(root, 0, { counter, levels, charactersLeft: PARSED_BYTES_MAX });
 }
 
 /** The next version of a document. Null if it was not opened lazily, or cannot stay parsed. */
-export function* closeLazily(root: Json, effort: Effort): Work<LongContainer | null> {
+export function* closeLazily(root: Json, counter: StepCounter): Work<LongContainer | null> {
   const closed = isFilledView(root) ? yield* root.close() : null;
   if (closed === null || !isWorthKeeping(closed)) return null;
-  effort.estimatePrinting(closed);
+  counter.estimatePrinting(closed);
   return closed;
 }
 
@@ -57,7 +57,7 @@ function isFilledView(value: Json): value is ObjectView | ArrayView {
 
 abstract class View<Part extends Members | Json[]> {
   protected readonly source: LongContainer;
-  protected readonly effort: Effort;
+  protected readonly counter: StepCounter;
   /** The opened spans, by their positions. Each may grow to any length, or become empty. */
   protected readonly parts = new Map<number, Part>();
   readonly #depth: number;
@@ -65,7 +65,7 @@ abstract class View<Part extends Members | Json[]> {
 
   constructor(source: LongContainer, depth: number, opening: Opening) {
     this.source = source;
-    this.effort = opening.effort;
+    this.counter = opening.counter;
     this.#depth = depth;
     this.#opening = opening;
   }
@@ -75,8 +75,8 @@ abstract class View<Part extends Members | Json[]> {
       const part = this.parts.get(at);
       if (part !== undefined) yield* part.entries();
       else {
-        this.effort.estimatePrinting(span);
-        this.effort.spend(Math.ceil(span.bytes / JOINED_BYTES_PER_STEP));
+        this.counter.estimatePrinting(span);
+        this.counter.spend(Math.ceil(span.bytes / JOINED_BYTES_PER_STEP));
         yield [at, textOf(span)];
       }
     }
@@ -109,13 +109,13 @@ abstract class View<Part extends Members | Json[]> {
   }
 
   protected spendOnSpans(): void {
-    this.effort.spend(Math.ceil(this.source.spans.length / SPANS_PER_STEP));
+    this.counter.spend(Math.ceil(this.source.spans.length / SPANS_PER_STEP));
   }
 
   #open({ text, child }: Span): Json {
     const levels = this.#opening.levels - this.#depth;
     assert(levels > 0, 'a command enters only the levels that it has asked for');
-    if (child === null) return this.effort.withoutPause(openJson(text, levels, this.effort));
+    if (child === null) return this.counter.withoutPause(openJson(text, levels, this.counter));
     const view = viewOf(child, this.#depth + 1, this.#opening);
     return this.source.isObject ? new Map([[decodeString(text.slice(1, -2)), view]]) : [view];
   }
@@ -133,8 +133,8 @@ abstract class View<Part extends Members | Json[]> {
         plain = isObject ? new Map() : [];
       } else if (plain instanceof Map) plain.set(`${step}`, item);
       else plain.push(item);
-      this.effort.spend(1);
-      if (this.effort.isDue) yield this.effort.take();
+      this.counter.spend(1);
+      if (this.counter.isDue) yield this.counter.take();
     }
     return (yield* this.#split(plain, spans)) ? spans : null;
   }
@@ -142,7 +142,7 @@ abstract class View<Part extends Members | Json[]> {
   /** Adds the spans of these items. Returns false if they are too long. */
   *#split(items: Members | Json[], spans: Span[]): Work<boolean> {
     if (sizeOf(items) === 0) return true;
-    const text = yield* printJson(items, this.#opening.charactersLeft, this.effort);
+    const text = yield* printJson(items, this.#opening.charactersLeft, this.counter);
     if (text === null) return false;
     this.#opening.charactersLeft -= text.length;
     const split = yield* splitJson(text, this.#depth);
@@ -190,7 +190,7 @@ class ObjectView extends View<Members> implements LazyObject {
     for (const member of members) home.set(...member);
     this.#homes.set(last[0], home).set(name, null);
     this.size--;
-    this.effort.spend(home.size + tail.size);
+    this.counter.spend(home.size + tail.size);
   }
 
   *keys(): IterableIterator<string> {
@@ -224,7 +224,7 @@ class ObjectView extends View<Members> implements LazyObject {
     this.spendOnSpans();
     for (let at = source.nextWith(hash, 0); at >= 0; at = source.nextWith(hash, at + 1)) {
       const { text } = source.spans[at];
-      this.effort.spendOnText(text);
+      this.counter.spendOnText(text);
       if (text.includes(spelled) && this.partAt(at).has(name)) return this.partAt(at);
     }
     return null;
@@ -252,7 +252,7 @@ class ArrayView extends View<Json[]> implements LazyArray {
     const [at, offset] = this.#locate(index);
     const part = this.partAt(at);
     this.parts.set(at, part.slice(0, offset).concat(values, part.slice(offset)));
-    this.effort.spend(part.length >> 4);
+    this.counter.spend(part.length >> 4);
     this.#resize(values.length);
   }
 
@@ -265,21 +265,21 @@ class ArrayView extends View<Json[]> implements LazyArray {
       this.partAt(first).length = from;
       this.partAt(last).splice(0, to + 1);
     }
-    this.effort.spend(last - first);
+    this.counter.spend(last - first);
     this.#resize(start - end);
   }
 
   *remove(indexes: ReadonlySet<string | number>): Work<void> {
-    const { effort } = this;
+    const { counter } = this;
     const bySpan = new Map<number, Set<number>>();
     for (const index of indexes) {
       const [at, offset] = this.#locate(Number(index));
       bySpan.set(at, (bySpan.get(at) ?? new Set<number>()).add(offset));
-      effort.spend(2);
-      if (effort.isDue) yield effort.take();
+      counter.spend(2);
+      if (counter.isDue) yield counter.take();
     }
-    for (const [at, offsets] of bySpan) yield* removeElements(this.partAt(at), offsets, effort);
-    effort.count(this.length);
+    for (const [at, offsets] of bySpan) yield* removeElements(this.partAt(at), offsets, counter);
+    counter.count(this.length);
     this.#resize(-indexes.size);
   }
 

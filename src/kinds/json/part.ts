@@ -13,10 +13,10 @@ import { compact, DEPTH_MAX, type Scan, type Step, scanJson } from './json_scan.
 import {
   type Container,
   cutElements,
-  type Effort,
   isObject,
   itemOf,
   printJson,
+  type StepCounter,
   sizeOf,
   withElements,
 } from './json_tree.ts';
@@ -49,27 +49,27 @@ export function* findPart(
   value: Value,
   steps: readonly Step[],
   depthMax: number,
-  effort: Effort,
+  counter: StepCounter,
 ): Work<Part> {
   const isRegular = ({ stableLevels }: LongContainer): boolean =>
-    effort.mayEstimate && steps.length <= stableLevels;
-  if (value instanceof LongContainer && isRegular(value)) return yield* parsedPart(value, steps, effort);
+    counter.mayEstimate && steps.length <= stableLevels;
+  if (value instanceof LongContainer && isRegular(value)) return yield* parsedPart(value, steps, counter);
   const { text, bytes } = value instanceof LongContainer ? { text: textOf(value), bytes: null } : value;
   const scan = yield* scanJson(text, steps);
   if (scan === null || scan.depth > depthMax) throw new Refused('invalid JSON');
   const root = bytes === null || scan.depth > DEPTH_MAX ? null : yield* splitAndOffer(keys, key, bytes, text);
   return root !== null && isRegular(root)
-    ? yield* parsedPart(root, steps, effort)
+    ? yield* parsedPart(root, steps, counter)
     : textPart(text, steps, scan);
 }
 
-function* parsedPart(root: LongContainer, steps: readonly Step[], effort: Effort): Work<Part> {
-  const document = new Document(openLazily(root, steps.length, effort), effort);
+function* parsedPart(root: LongContainer, steps: readonly Step[], counter: StepCounter): Work<Part> {
+  const document = new Document(openLazily(root, steps.length, counter), counter);
   let place: Place | null = document.root;
   for (const step of steps) {
     const above: Place | null = place;
     place = above === null || typeof above.value === 'string' ? null : new Place(above.value, step, above);
-    if (effort.isDue) yield effort.take();
+    if (counter.isDue) yield counter.take();
   }
   // Only a part that has a parent is written or removed.
   const { parent, step, above } = place ?? document.root;
@@ -78,7 +78,7 @@ function* parsedPart(root: LongContainer, steps: readonly Step[], effort: Effort
     exists: found !== undefined,
     parent: above && { isObject: isObject(parent), size: sizeOf(parent) },
     *read() {
-      return (yield* printJson(found as Container, Number.POSITIVE_INFINITY, effort)) as string;
+      return (yield* printJson(found as Container, Number.POSITIVE_INFINITY, counter)) as string;
     },
     write(json) {
       if (found !== undefined || isObject(parent)) (place as Place).value = json;

@@ -10,7 +10,6 @@ import { checkDepth, type Document, type Operand, TOO_LONG, wrongPathType } from
 import {
   type Container,
   cutElements,
-  type Effort,
   isArray,
   isJsonNumber,
   isJsonString,
@@ -19,6 +18,7 @@ import {
   type JsonArray,
   type JsonObject,
   removeElements,
+  type StepCounter,
   sizeOf,
   typeOfJson,
   withElements,
@@ -71,23 +71,23 @@ export const CHANGES = {
     fits: isJsonString,
     otherwise: 'not a string',
     answers: 'length',
-    *apply(place, [{ text }], _indexes, { effort, rules }) {
+    *apply(place, [{ text }], _indexes, { counter, rules }) {
       if (!isJsonString(text)) throw wrongPathType(rules, 'string', text);
       const joined = (place.value as string).slice(0, -1) + text.slice(1);
       if (joined.length > VALUE_BYTES_MAX) throw new Refused(TOO_LONG);
-      effort.hold(Math.ceil(joined.length / 32));
+      counter.hold(Math.ceil(joined.length / 32));
       place.value = joined;
-      yield effort.take();
+      yield counter.take();
       return utf8(decodeString(joined)).length;
     },
   },
   arrappend: {
     ...OF_ARRAY,
-    apply: (place, operands, _indexes, { effort }) => insert(place, operands, null, effort),
+    apply: (place, operands, _indexes, { counter }) => insert(place, operands, null, counter),
   },
   arrinsert: {
     ...OF_ARRAY,
-    apply: (place, operands, [index], { effort }) => insert(place, operands, index, effort),
+    apply: (place, operands, [index], { counter }) => insert(place, operands, index, counter),
   },
   arrpop: {
     ...OF_ARRAY,
@@ -95,7 +95,7 @@ export const CHANGES = {
     *apply({ value }, _operands, [index = -1], document) {
       const array = value as JsonArray;
       if (array.length === 0) return null;
-      spendOnMoving(array, document.effort);
+      spendOnMoving(array, document.counter);
       const at = nearestIndex(index, array);
       const taken = array.at(at) as Json;
       cutElements(array, at, at + 1);
@@ -104,13 +104,13 @@ export const CHANGES = {
   },
   arrtrim: {
     ...OF_ARRAY,
-    *apply(place, _operands, [start, stop], { effort }) {
+    *apply(place, _operands, [start, stop], { counter }) {
       const array = place.value as JsonArray;
-      spendOnMoving(array, effort);
+      spendOnMoving(array, counter);
       const first = nearestIndex(start, array);
       cutElements(array, start >= array.length ? 0 : nearestIndex(stop, array) + 1, array.length);
       cutElements(array, 0, Math.min(first, array.length));
-      yield effort.take();
+      yield counter.take();
       return array.length;
     },
   },
@@ -126,18 +126,18 @@ function arithmetic(
     fits: isJsonNumber,
     otherwise: 'does not contains a number',
     answers: 'number',
-    *apply(place, [{ text }], _indexes, { effort, rules }) {
+    *apply(place, [{ text }], _indexes, { counter, rules }) {
       const before = place.value as string;
       if (!isJsonNumber(text)) throw rules.refusal('bad input number', { in: 'operand' });
-      effort.spendOnText(before + text);
-      effort.spend(steps);
+      counter.spendOnText(before + text);
+      counter.spend(steps);
       const isExact = rules.isExact(before) && rules.isExact(text);
       const after =
         (isExact ? exactly(BigInt(before), BigInt(text)) : null) ?? roughly(Number(before), Number(text));
       if (!Number.isFinite(Number(after))) throw new Refused('result is not a number');
       const written = typeof after === 'bigint' ? `${after}` : rules.printFloat(after);
       place.value = written;
-      yield effort.take();
+      yield counter.take();
       return written;
     },
   };
@@ -147,27 +147,27 @@ function* insert(
   place: Place,
   operands: readonly Operand[],
   index: number | null,
-  effort: Effort,
+  counter: StepCounter,
 ): Work<number> {
   const array = place.value as JsonArray;
   const at = index === null ? array.length : index < 0 ? array.length + index : index;
   if (at < 0 || at > array.length) throw new Refused('index out of bounds');
   for (const { depth } of operands) checkDepth(place.depth + 1 + depth);
-  effort.hold(operands.length);
-  spendOnMoving(array, effort);
+  counter.hold(operands.length);
+  spendOnMoving(array, counter);
   const longer = withElements(
     array,
     at,
     operands.map(({ text }) => text),
   );
   place.value = longer;
-  yield effort.take();
+  yield counter.take();
   return longer.length;
 }
 
-function spendOnMoving(array: JsonArray, effort: Effort): void {
-  if (Array.isArray(array)) effort.spend(array.length >> 4);
-  else effort.count(array.length >> 4);
+function spendOnMoving(array: JsonArray, counter: StepCounter): void {
+  if (Array.isArray(array)) counter.spend(array.length >> 4);
+  else counter.count(array.length >> 4);
 }
 
 function nearestIndex(index: number, { length }: JsonArray): number {
@@ -176,7 +176,7 @@ function nearestIndex(index: number, { length }: JsonArray): number {
 
 /** Returns how many values it has deleted. One inside another does not count. */
 export function* deleteAll(places: readonly Place[], document: Document): Work<number> {
-  const { effort } = document;
+  const { counter } = document;
   const doomed = new Map<Container, Set<string | number>>();
   const isDoomed = ({ parent, step }: Place): boolean => doomed.get(parent)?.has(step) === true;
   let count = 0;
@@ -187,48 +187,48 @@ export function* deleteAll(places: readonly Place[], document: Document): Work<n
       doomed.set(place.parent, (doomed.get(place.parent) ?? new Set()).add(place.step));
       count++;
     }
-    effort.spend(2 + place.depth);
-    if (effort.isDue) yield effort.take();
+    counter.spend(2 + place.depth);
+    if (counter.isDue) yield counter.take();
   }
   for (const [parent, steps] of doomed)
-    yield* isObject(parent) ? removeMembers(parent, steps, document) : removeElements(parent, steps, effort);
+    yield* isObject(parent) ? removeMembers(parent, steps, document) : removeElements(parent, steps, counter);
   return count;
 }
 
 function* removeMembers(
   object: JsonObject,
   names: ReadonlySet<string | number>,
-  { effort, rules }: Document,
+  { counter, rules }: Document,
 ): Work<void> {
-  effort.count(object.size - names.size);
+  counter.count(object.size - names.size);
   if (rules.followOrder !== null)
-    yield* fillGaps(yield* rules.followOrder(object, effort), [...names], effort);
+    yield* fillGaps(yield* rules.followOrder(object, counter), [...names], counter);
   for (const name of names) {
     object.delete(String(name));
-    effort.spend(1);
-    if (effort.isDue) yield effort.take();
+    counter.spend(1);
+    if (counter.isDue) yield counter.take();
   }
 }
 
 /** Gives the members that stay the order that they would have in RedisJSON. */
-function* fillGaps(order: MemberOrder, deleted: (string | number)[], effort: Effort): Work<void> {
+function* fillGaps(order: MemberOrder, deleted: (string | number)[], counter: StepCounter): Work<void> {
   for (const name of deleted.length > SORTED_MEMBERS_MAX ? deleted : deleted.sort(compareSteps)) {
     order.delete(`${name}`);
-    yield 2 + effort.take();
+    yield 2 + counter.take();
   }
   yield* order.arrange();
 }
 
 /** Returns how many values it has changed. */
-export function* clearAll(places: readonly Place[], { effort }: Document): Work<number> {
+export function* clearAll(places: readonly Place[], { counter }: Document): Work<number> {
   let count = 0;
   for (const place of placesAt(places, (yield* positionsByDepth(places)).reverse())) {
     const { value } = place;
     const isFull = typeof value === 'string' ? isJsonNumber(value) && Number(value) !== 0 : sizeOf(value) > 0;
     if (isFull) place.value = typeof value === 'string' ? '0' : isObject(value) ? new Map() : [];
     count += Number(isFull);
-    effort.spend(2);
-    if (effort.isDue) yield effort.take();
+    counter.spend(2);
+    if (counter.isDue) yield counter.take();
   }
   return count;
 }

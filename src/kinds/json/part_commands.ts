@@ -14,11 +14,11 @@ import { checkKeys, checkValue, type Invalid, invalid } from '../../protocol/arg
 import { ask, type ClientCommand, type CommandContext, type Description } from '../../protocol/command.ts';
 import { define, readsKey, valueLength, writesKey } from '../../protocol/definition.ts';
 import { valueResult } from '../collection/answer_list.ts';
-import { withEffort } from './accounting.ts';
+import { withStepCounter } from './accounting.ts';
 import { type Contents, keptHead, lengthOf, maySplit, parsedRootOf, putDocument, WHOLE } from './document.ts';
 import { parsePath } from './json_path.ts';
 import { compact, DEPTH_MAX, type Step, scanJson } from './json_scan.ts';
-import type { Effort } from './json_tree.ts';
+import type { StepCounter } from './json_tree.ts';
 import { findPart, type Value } from './part.ts';
 import { PARSED_BYTES_MAX } from './split_json.ts';
 
@@ -59,7 +59,7 @@ export const PART_COMMANDS = [
     answersValues: true,
     parsesValue: true,
     wholeValueBytes: valueLength,
-    run: (keys, read) => withEffort(keys, read, get),
+    run: (keys, read) => withStepCounter(keys, read, get),
   }),
   define('json-set', {
     commands: {
@@ -74,7 +74,7 @@ export const PART_COMMANDS = [
     is: 'point-write',
     fields: { ...ofPath, json: field.text },
     wholeValueBytes: valueLength,
-    run: (keys, write) => withEffort(keys, write, set),
+    run: (keys, write) => withStepCounter(keys, write, set),
   }),
   define('json-delete', {
     commands: {
@@ -88,7 +88,7 @@ export const PART_COMMANDS = [
     is: 'point-write',
     fields: ofPath,
     wholeValueBytes: valueLength,
-    run: (keys, write) => withEffort(keys, write, remove),
+    run: (keys, write) => withStepCounter(keys, write, remove),
   }),
   define('json-add', {
     commands: {
@@ -102,7 +102,7 @@ export const PART_COMMANDS = [
     is: 'point-write',
     fields: { ...ofPath, by: field.text },
     wholeValueBytes: valueLength,
-    run: (keys, write) => withEffort(keys, write, add),
+    run: (keys, write) => withStepCounter(keys, write, add),
   }),
 ];
 
@@ -133,55 +133,55 @@ function badPath(): Invalid {
   return invalid('invalid path: not UTF-8');
 }
 
-function* get(keys: LiveKeys, read: RequestOf<'json-get'>, effort: Effort): Work<Result> {
-  const value = load(keys, read, effort);
+function* get(keys: LiveKeys, read: RequestOf<'json-get'>, counter: StepCounter): Work<Result> {
+  const value = load(keys, read, counter);
   if (value === null) return NO_VALUE;
-  const part = yield* findPart(keys, read, value, yield* stepsOf(read), WHOLE, effort);
+  const part = yield* findPart(keys, read, value, yield* stepsOf(read), WHOLE, counter);
   if (!part.exists) throw NOT_FOUND;
   const json = yield* part.read();
   return valueResult(utf8(json[0] === '"' && read.keepsQuotes !== true ? JSON.parse(json) : json));
 }
 
-function* set(keys: LiveKeys, write: RequestOf<'json-set'>, effort: Effort): Work<Result> {
-  const value = load(keys, write, effort);
+function* set(keys: LiveKeys, write: RequestOf<'json-set'>, counter: StepCounter): Work<Result> {
+  const value = load(keys, write, counter);
   const scan = yield* scanJson(write.json, []);
   if (scan === null || scan.depth > DEPTH_MAX) throw new Refused('invalid JSON value');
   const json = yield* compact(write.json);
   const steps = yield* stepsOf(write);
   const last = steps.at(-1);
-  if (last === undefined) return save(keys, write, utf8(json), effort, OK);
+  if (last === undefined) return save(keys, write, utf8(json), counter, OK);
   if (value === null) throw new Refused("there is no such key: set all of it first, with the path '$'");
   // Such a result cannot stay parsed.
   if (steps.length + scan.depth > DEPTH_MAX || json.length + write.path.length > PARSED_BYTES_MAX)
-    effort.mayEstimate = false;
-  const part = yield* findPart(keys, write, value, steps, DEPTH_MAX, effort);
+    counter.mayEstimate = false;
+  const part = yield* findPart(keys, write, value, steps, DEPTH_MAX, counter);
   const { parent } = part;
   if (parent === null || parent.isObject !== (typeof last === 'string')) throw NOT_FOUND;
   if (typeof last === 'number' && last > parent.size)
     throw new Refused(`index ${last} is behind the end of an array of ${parent.size}`);
-  return save(keys, write, yield* part.write(json), effort, OK);
+  return save(keys, write, yield* part.write(json), counter, OK);
 }
 
-function* remove(keys: LiveKeys, write: RequestOf<'json-delete'>, effort: Effort): Work<Result> {
-  const value = load(keys, write, effort);
+function* remove(keys: LiveKeys, write: RequestOf<'json-delete'>, counter: StepCounter): Work<Result> {
+  const value = load(keys, write, counter);
   if (value === null) return ZERO;
   const steps = yield* stepsOf(write);
   if (steps.length === 0) throw new Refused('a whole value is deleted with DEL');
-  const part = yield* findPart(keys, write, value, steps, DEPTH_MAX, effort);
-  return part.exists ? save(keys, write, yield* part.remove(), effort, ONE) : ZERO;
+  const part = yield* findPart(keys, write, value, steps, DEPTH_MAX, counter);
+  return part.exists ? save(keys, write, yield* part.remove(), counter, ONE) : ZERO;
 }
 
-function* add(keys: LiveKeys, write: RequestOf<'json-add'>, effort: Effort): Work<Result> {
-  const value = load(keys, write, effort);
+function* add(keys: LiveKeys, write: RequestOf<'json-add'>, counter: StepCounter): Work<Result> {
+  const value = load(keys, write, counter);
   if (value === null) return NO_VALUE;
   const steps = yield* stepsOf(write);
   if (!isNumber(write.by)) throw new Refused('increment is not a number');
-  const part = yield* findPart(keys, write, value, steps, DEPTH_MAX, effort);
+  const part = yield* findPart(keys, write, value, steps, DEPTH_MAX, counter);
   if (!part.exists) throw NOT_FOUND;
   const before = yield* part.read();
   if (!isNumber(before)) throw new Refused('value is not a number');
   const sum = sumOf(before, write.by);
-  return save(keys, write, yield* part.write(sum), effort, valueResult(utf8(sum)));
+  return save(keys, write, yield* part.write(sum), counter, valueResult(utf8(sum)));
 }
 
 /** Exact if both are written as integers. @throws Refused */
@@ -204,18 +204,18 @@ function* stepsOf({ path }: KeyAndPath): Work<Step[]> {
 }
 
 /** Null if the key is missing. @throws WrongType; Refused if the value is not UTF-8, because decoding would change its bytes. */
-function load(keys: LiveKeys, { bucket, key }: OfKey, effort: Effort): Value | null {
+function load(keys: LiveKeys, { bucket, key }: OfKey, counter: StepCounter): Value | null {
   const found = keys.findValue(bucket, key);
   if (found === null) return null;
-  const root = parsedRootOf(found, effort);
+  const root = parsedRootOf(found, counter);
   if (root !== null) return root;
   const text = strictUtf8(found.value);
   if (text === null) throw new Refused('invalid JSON: not UTF-8');
   return { text, bytes: maySplit(keys, found) ? found.copy() : null };
 }
 
-function save(keys: LiveKeys, key: OfKey, contents: Contents, effort: Effort, answer: Result): Result {
+function save(keys: LiveKeys, key: OfKey, contents: Contents, counter: StepCounter, answer: Result): Result {
   if (lengthOf(contents) > VALUE_BYTES_MAX) return valueWouldBeTooLong(lengthOf(contents));
-  putDocument(keys, key, contents, keptHead, effort.cost);
+  putDocument(keys, key, contents, keptHead, counter.cost);
   return answer;
 }

@@ -18,7 +18,7 @@ import { checkKeys, type Invalid, invalid, isInvalid, wrongCount } from '../../p
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define, valueLength } from '../../protocol/definition.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { type MaybeNarrow, NARROW_FIELD, withEffort, writesDocument } from './accounting.ts';
+import { type MaybeSingular, SINGULAR_FIELD, withStepCounter, writesDocument } from './accounting.ts';
 import {
   ANSWERS_FIELD,
   checkPaths,
@@ -38,7 +38,7 @@ import {
   WHOLE,
 } from './document.ts';
 import { FLOAT_TYPES, type FloatType } from './floats.ts';
-import { CONTAINER_WEIGHT, Effort, isObject, itemOf, type Json, openJson } from './json_tree.ts';
+import { CONTAINER_WEIGHT, isObject, itemOf, type Json, openJson, StepCounter } from './json_tree.ts';
 import { Place } from './query.ts';
 import type { Query } from './query_parser.ts';
 import type { MemberOrder } from './redis_order.ts';
@@ -46,7 +46,7 @@ import type { Rules } from './rules.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
-    'json-put': OfKey & WithAnswers & Put & MaybeNarrow & { readonly path: string };
+    'json-put': OfKey & WithAnswers & Put & MaybeSingular & { readonly path: string };
     /** One path and one value for each key. */
     'json-put-many': OfKeys &
       WithAnswers & { readonly paths: readonly string[]; readonly values: readonly string[] };
@@ -99,7 +99,7 @@ export const JSON_PUTS = [
       mode: field.oneOf(...MODES),
       ...ANSWERS_FIELD,
       floats: field.optional(field.oneOf(...FLOAT_TYPES)),
-      ...NARROW_FIELD,
+      ...SINGULAR_FIELD,
     },
     ...writesDocument(putOne),
   }),
@@ -130,7 +130,7 @@ export const JSON_PUTS = [
       })),
       join: () => OK,
     }),
-    run: (keys, write) => withEffort(keys, write, putMany),
+    run: (keys, write) => withStepCounter(keys, write, putMany),
   }),
 ];
 
@@ -176,11 +176,11 @@ function parsePutMany(args: readonly Uint8Array[], context: CommandContext, verb
 export function* putOne(
   keys: LiveKeys,
   write: RequestOf<'json-put'>,
-  effort: Effort,
+  counter: StepCounter,
   rules: Rules,
   putting?: Putting,
 ): Work<Result> {
-  const document = yield* put(keys, write, null, rules.parse(write.path), write, effort, rules, putting);
+  const document = yield* put(keys, write, null, rules.parse(write.path), write, counter, rules, putting);
   if (document === null) return NO_VALUE;
   yield* document.save(keys, write);
   return OK;
@@ -189,7 +189,7 @@ export function* putOne(
 export function* putMany(
   keys: LiveKeys,
   write: RequestOf<'json-put-many'>,
-  effort: Effort,
+  counter: StepCounter,
   rules: Rules,
   putting?: Putting,
 ): Work<Result> {
@@ -207,7 +207,7 @@ export function* putMany(
       earlier,
       query,
       { json: values[at], mode: 'any' },
-      effort,
+      counter,
       rules,
       putting,
     );
@@ -218,7 +218,7 @@ export function* putMany(
     yield 4 + query.cost;
   }
   for (const { key, contents } of changed.values()) {
-    putDocument(keys, { bucket, key }, contents, rules.headAfter, effort.cost / changed.size);
+    putDocument(keys, { bucket, key }, contents, rules.headAfter, counter.cost / changed.size);
     yield 4 + lengthOf(contents) / 512;
   }
   return OK;
@@ -231,7 +231,7 @@ function* put(
   earlier: Contents | null,
   query: Query,
   { json, mode, floats }: Put,
-  effort: Effort,
+  counter: StepCounter,
   rules: Rules,
   putting?: Putting,
 ): Work<Document | null> {
@@ -239,16 +239,16 @@ function* put(
   const exists = earlier !== null || keys.findValue(key.bucket, key.key) !== null;
   if (!exists && mode === 'present') return null;
   if (query.segments.length === 0 && (mode !== 'merge' || !exists))
-    return exists && mode === 'absent' ? null : new Document(operand.text, new Effort(), rules);
-  if (mode === 'merge' && operand.text.length > LAZY_PATCH_CHARACTERS_MAX) effort.mayEstimate = false;
+    return exists && mode === 'absent' ? null : new Document(operand.text, new StepCounter(), rules);
+  if (mode === 'merge' && operand.text.length > LAZY_PATCH_CHARACTERS_MAX) counter.mayEstimate = false;
   const below = mode === 'merge' ? operand.depth : 0;
   const document = yield* earlier === null
-    ? Document.open(keys, key, [query], below, effort, rules)
-    : Document.of(earlier, [query], below, effort, rules);
+    ? Document.open(keys, key, [query], below, counter, rules)
+    : Document.of(earlier, [query], below, counter, rules);
   if (document === null) throw new Refused('new objects must be created at the root');
   if (putting !== undefined) return (yield* putting(document, query, operand, mode)) ? document : null;
   // RedisJSON finds the places of all parts of a JSON.MSET before it changes any.
-  const before = earlier === null ? null : yield* Document.open(keys, key, [query], 0, effort, rules);
+  const before = earlier === null ? null : yield* Document.open(keys, key, [query], 0, counter, rules);
   if (mode === 'absent') staticSteps(query);
   const places = yield* (before ?? document).select(query.segments);
   const isNew = places.length === 0;
@@ -261,7 +261,7 @@ function* put(
 }
 
 /** Finds the places of an earlier state of the document again. It drops those that have gone, and those that were free and are taken. */
-function* samePlaces({ root, effort }: Document, earlier: readonly Place[]): Work<Place[]> {
+function* samePlaces({ root, counter }: Document, earlier: readonly Place[]): Work<Place[]> {
   const exists = ({ parent, step }: Place): boolean => itemOf(parent, step) !== undefined;
   const places: Place[] = [];
   for (const old of earlier) {
@@ -272,20 +272,20 @@ function* samePlaces({ root, effort }: Document, earlier: readonly Place[]): Wor
     );
     if (place !== null && (exists(old) ? exists(place) : !exists(place) && isObject(place.parent)))
       places.push(place);
-    effort.hold(old.depth);
-    if (effort.isDue) yield effort.take();
+    counter.hold(old.depth);
+    if (counter.isDue) yield counter.take();
   }
   return places;
 }
 
 function* write(document: Document, places: readonly Place[], operand: Operand, mode: Mode): Work<void> {
-  const { effort } = document;
-  const patch = mode === 'merge' ? yield* openJson(operand.text, WHOLE, effort) : null;
+  const { counter } = document;
+  const patch = mode === 'merge' ? yield* openJson(operand.text, WHOLE, counter) : null;
   for (const place of places) {
     checkDepth(place.depth + operand.depth);
     place.value = patch === null ? operand.text : yield* merged(place.value, patch, document);
-    effort.spend(1);
-    if (effort.isDue) yield effort.take();
+    counter.spend(1);
+    if (counter.isDue) yield counter.take();
   }
 }
 
@@ -307,21 +307,21 @@ export function* newMember(document: Document, query: Query): Work<Place[]> {
 
 /** RFC 7396. The target must be open as deep as the patch is. The patch's objects are never shared, since later places change theirs. */
 export function* merged(target: Json | undefined, patch: Json, document: Document): Work<Json> {
-  const { effort, rules } = document;
+  const { counter, rules } = document;
   if (!(patch instanceof Map)) return patch;
   const object = isObject(target) ? target : new Map<string, Json>();
-  effort.hold(CONTAINER_WEIGHT + patch.size);
+  counter.hold(CONTAINER_WEIGHT + patch.size);
   let order: MemberOrder | null = null;
   for (const [name, value] of patch) {
     if (value === 'null') {
-      if (rules.followOrder !== null) order ??= yield* rules.followOrder(object, effort);
+      if (rules.followOrder !== null) order ??= yield* rules.followOrder(object, counter);
       order?.delete(name);
       object.delete(name);
     } else {
       object.set(name, yield* merged(object.get(name), value, document));
       order?.add(name);
     }
-    if (effort.isDue) yield effort.take();
+    if (counter.isDue) yield counter.take();
   }
   if (order !== null) yield* order.arrange();
   return object;

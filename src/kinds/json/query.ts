@@ -10,13 +10,13 @@ import {
   areEqual,
   type Container,
   compareScalars,
-  type Effort,
   isArray,
   isJsonString,
   isObject,
   itemOf,
   type Json,
   STEPS_PER_COST,
+  type StepCounter,
 } from './json_tree.ts';
 import {
   COST_PER_PATTERN_SIZE,
@@ -93,31 +93,31 @@ export function levelsOf(segments: readonly Segment[]): number {
 
 export class Selection {
   readonly #root: Place;
-  protected readonly effort: Effort;
+  protected readonly counter: StepCounter;
   /** The last pattern that the document has given, as JSON text and compiled. */
   #stored: { readonly json: string; readonly pattern: RE2JS | null } | null = null;
 
-  constructor(root: Place, effort: Effort) {
+  constructor(root: Place, counter: StepCounter) {
     this.#root = root;
-    this.effort = effort;
+    this.counter = counter;
   }
 
   /** @param from The value that a filter tests. What a filter finds is dropped at once, so it counts as time only. @throws Refused */
   *select(segments: readonly Segment[], from: Place | null = null): Work<Place[]> {
-    const effort = this.effort;
+    const counter = this.counter;
     let places = [from ?? this.#root];
     for (const { isDeep, selectors } of segments) {
       const found: Place[] = [];
       for (const place of isDeep ? withDescendants(places) : places) {
         for (const selector of selectors) {
           for (const item of this.candidates(place, selector, isDeep)) {
-            if (from === null) effort.hold(1);
-            else effort.spend(FILTERED_PLACE_STEPS);
+            if (from === null) counter.hold(1);
+            else counter.spend(FILTERED_PLACE_STEPS);
             if (selector.is !== 'filter' || (yield* this.#holds(selector.test, item))) found.push(item);
-            if (effort.isDue) yield effort.take();
+            if (counter.isDue) yield counter.take();
           }
-          effort.spend(2);
-          if (effort.isDue) yield effort.take();
+          counter.spend(2);
+          if (counter.isDue) yield counter.take();
         }
       }
       places = found;
@@ -127,8 +127,8 @@ export class Selection {
   }
 
   *#holds(test: Test, place: Place): Work<boolean> {
-    this.effort.spend(2);
-    if (this.effort.isDue) yield this.effort.take();
+    this.counter.spend(2);
+    if (this.counter.isDue) yield this.counter.take();
     switch (test.is) {
       case '||':
       case '&&':
@@ -161,8 +161,8 @@ export class Selection {
   }
 
   protected *compare(is: Comparison, left: Values, right: Values): Work<boolean> {
-    if (is === '!=') return !(yield* holdsForAny('==', left, right, this.effort));
-    return yield* holdsForAny(is, left, right, this.effort);
+    if (is === '!=') return !(yield* holdsForAny('==', left, right, this.counter));
+    return yield* holdsForAny(is, left, right, this.counter);
   }
 
   protected candidates(place: Place, selector: Selector, _isDeep: boolean): Iterable<Place> {
@@ -175,7 +175,7 @@ export class Selection {
       for (const one of 'from' in source ? yield* this.operands(source, place) : [source]) {
         const pattern = 'value' in one ? this.#patternOf(one.value) : one;
         if (pattern !== null && this.#matches(pattern, value)) return true;
-        if (this.effort.isDue) yield this.effort.take();
+        if (this.counter.isDue) yield this.counter.take();
       }
     }
     return false;
@@ -184,7 +184,7 @@ export class Selection {
   /** Null unless the value is a string that is a valid pattern. @throws Refused if that is too large. */
   #patternOf(json: Json): RE2JS | null {
     if (!isJsonString(json)) return null;
-    this.effort.spendOnText(json);
+    this.counter.spendOnText(json);
     if (this.#stored?.json === json) return this.#stored.pattern;
     const source = decodeString(json);
     const size = source.length > PATTERN_CHARACTERS_MAX ? Number.POSITIVE_INFINITY : sizeOfPattern(source);
@@ -192,7 +192,7 @@ export class Selection {
       throw new Refused(
         `a regular expression has at most ${PATTERN_CHARACTERS_MAX} characters, and expands to at most ${PATTERN_SIZE_MAX}`,
       );
-    this.effort.spend((source.length + size) * COST_PER_PATTERN_SIZE * STEPS_PER_COST);
+    this.counter.spend((source.length + size) * COST_PER_PATTERN_SIZE * STEPS_PER_COST);
     this.#stored = { json, pattern: compilePattern(source) };
     return this.#stored.pattern;
   }
@@ -203,7 +203,7 @@ export class Selection {
       throw new Refused(
         `the sizes of the regular expression and of a string have a product above ${MATCHED_PRODUCT_MAX}`,
       );
-    this.effort.spend(Math.ceil(product / 4));
+    this.counter.spend(Math.ceil(product / 4));
     return pattern.test(decodeString(json));
   }
 }
@@ -213,18 +213,18 @@ function* holdsForAny(
   is: Exclude<Comparison, '!='>,
   left: Values,
   right: Values,
-  effort: Effort,
+  counter: StepCounter,
 ): Work<boolean> {
   for (const { value: one } of left) {
     for (const { value: other } of right) {
       if (
         is === '=='
-          ? yield* areEqual(one, other, 'by-value', effort)
-          : isInOrder(is, orderOf(one, other, effort))
+          ? yield* areEqual(one, other, 'by-value', counter)
+          : isInOrder(is, orderOf(one, other, counter))
       )
         return true;
-      effort.spend(2);
-      if (effort.isDue) yield effort.take();
+      counter.spend(2);
+      if (counter.isDue) yield counter.take();
     }
   }
   return false;
@@ -235,8 +235,8 @@ function isInOrder(is: Comparison, order: number): boolean {
 }
 
 /** NaN unless both are scalars of one type. */
-function orderOf(one: Json, other: Json, effort: Effort): number {
-  const order = compareScalars(one, other, effort);
+function orderOf(one: Json, other: Json, counter: StepCounter): number {
+  const order = compareScalars(one, other, counter);
   if (one === 'null' && other === 'null') return 0;
   if (BOOLEANS.includes(one) && BOOLEANS.includes(other))
     return BOOLEANS.indexOf(one) - BOOLEANS.indexOf(other);

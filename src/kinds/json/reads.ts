@@ -12,7 +12,7 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { ANY, define } from '../../protocol/definition.ts';
 import { AnswerList } from '../collection/answer_list.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { type MaybeNarrow, NARROW_FIELD, readsDocument, withEffort } from './accounting.ts';
+import { type MaybeSingular, readsDocument, SINGULAR_FIELD, withStepCounter } from './accounting.ts';
 import {
   ANSWERS_FIELD,
   checkPaths,
@@ -24,7 +24,7 @@ import {
   type WithAnswers,
 } from './command_parts.ts';
 import { Document, noSuchPath, WHOLE } from './document.ts';
-import { COMPACT, type Effort, type Json, type Layout } from './json_tree.ts';
+import { COMPACT, type Json, type Layout, type StepCounter } from './json_tree.ts';
 import type { Query } from './query_parser.ts';
 import { expanded, FORMAT_FIELD, parseFormat, type WithFormat } from './reply_formats.ts';
 import type { Rules } from './rules.ts';
@@ -35,7 +35,7 @@ declare module '../../kv/requests/request.ts' {
       Layout &
       WithAnswers &
       WithFormat &
-      MaybeNarrow & { readonly paths: readonly string[] };
+      MaybeSingular & { readonly paths: readonly string[] };
     'json-select-many': OfKeys & WithAnswers & { readonly path: string };
   }
 }
@@ -63,7 +63,7 @@ export const JSON_READS = [
       space: field.text,
       ...ANSWERS_FIELD,
       ...FORMAT_FIELD,
-      ...NARROW_FIELD,
+      ...SINGULAR_FIELD,
     },
     ...readsDocument(get),
   }),
@@ -81,7 +81,7 @@ export const JSON_READS = [
     ...READ,
     fields: { ...field.ofKeys, path: field.text, ...ANSWERS_FIELD },
     divide: divideAndList,
-    run: (keys, read) => withEffort(keys, read, getMany),
+    run: (keys, read) => withStepCounter(keys, read, getMany),
   }),
 ];
 
@@ -113,7 +113,7 @@ function requestOfGet(key: OfKey, words: readonly string[]): Point | Invalid {
 export function* get(
   keys: LiveKeys,
   read: RequestOf<'json-select'>,
-  effort: Effort,
+  counter: StepCounter,
   rules: Rules,
 ): Work<Result> {
   const queries: Query[] = [];
@@ -128,7 +128,7 @@ export function* get(
     read,
     queries,
     layout === COMPACT && read.format === undefined ? 0 : WHOLE,
-    effort,
+    counter,
     rules,
   );
   if (document === null) return NO_VALUE;
@@ -187,14 +187,14 @@ function parseGetMany(args: readonly Uint8Array[], context: CommandContext): Cli
 export function* getMany(
   keys: LiveKeys,
   read: RequestOf<'json-select-many'>,
-  effort: Effort,
+  counter: StepCounter,
   rules: Rules,
 ): Work<Result> {
   const { bucket, keys: names, path } = read;
   const query = rules.parse(path);
   const answer = new AnswerList();
   for (const key of names) {
-    const document = yield* openIfJson(keys, { bucket, key }, query, effort, rules);
+    const document = yield* openIfJson(keys, { bucket, key }, query, counter, rules);
     const selected =
       document === null ? undefined : yield* selectedBy(document, query, query.isLegacy ? 'first' : 'all');
     answer.add(document === null || selected === undefined ? null : yield* document.answer(selected));
@@ -208,11 +208,11 @@ function* openIfJson(
   keys: LiveKeys,
   key: OfKey,
   query: Query,
-  effort: Effort,
+  counter: StepCounter,
   rules: Rules,
 ): Work<Document | null> {
   try {
-    return yield* Document.open(keys, key, [query], 0, effort, rules);
+    return yield* Document.open(keys, key, [query], 0, counter, rules);
   } catch (error) {
     if (error instanceof WrongType) return null;
     throw error;

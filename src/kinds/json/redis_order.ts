@@ -3,7 +3,7 @@
 import { compareCodePoints } from '../../codec/compare_code_points.ts';
 import type { Work } from '../../kv/work.ts';
 import type { Step } from './json_scan.ts';
-import type { Effort, Json, JsonObject } from './json_tree.ts';
+import type { Json, JsonObject, StepCounter } from './json_tree.ts';
 
 /** Names come first, ascending. Indexes and names that look like one follow, descending. */
 export function compareSteps(one: Step, other: Step): number {
@@ -16,13 +16,13 @@ export function compareSteps(one: Step, other: Step): number {
 export function* lastInRedis<Outcome>(
   places: readonly { readonly path: readonly Step[] }[],
   outcomes: Outcome[],
-  effort: Effort,
+  counter: StepCounter,
 ): Work<Outcome[]> {
   let last = outcomes.findIndex((one) => one !== undefined);
   for (const [at, { path }] of places.entries()) {
     if (outcomes[at] !== undefined && comparePaths(path, places[last].path) >= 0) last = at;
-    effort.spend(8 + path.length);
-    if (effort.isDue) yield effort.take();
+    counter.spend(8 + path.length);
+    if (counter.isDue) yield counter.take();
   }
   return [outcomes[last]];
 }
@@ -43,21 +43,21 @@ export interface MemberOrder {
   arrange(): Work<void>;
 }
 
-export function* followOrder(object: JsonObject, effort: Effort): Work<MemberOrder> {
-  if (object instanceof Map) return yield* followMap(object, effort);
-  effort.count(2 * object.size);
+export function* followOrder(object: JsonObject, counter: StepCounter): Work<MemberOrder> {
+  if (object instanceof Map) return yield* followMap(object, counter);
+  counter.count(2 * object.size);
   return {
     add() {},
     delete: (name) => object.replaceByLast(name),
     *arrange() {
-      effort.count(2 * object.size);
-      yield effort.take();
+      counter.count(2 * object.size);
+      yield counter.take();
     },
   };
 }
 
 /** A map can only move a member to its end, so it is arranged once, after all changes. */
-function* followMap(object: Map<string, Json>, effort: Effort): Work<MemberOrder> {
+function* followMap(object: Map<string, Json>, counter: StepCounter): Work<MemberOrder> {
   const names: string[] = [];
   const positions = new Map<string, number>();
   const add = (name: string): void => {
@@ -65,8 +65,8 @@ function* followMap(object: Map<string, Json>, effort: Effort): Work<MemberOrder
   };
   for (const name of object.keys()) {
     add(name);
-    effort.spend(2);
-    if (effort.isDue) yield effort.take();
+    counter.spend(2);
+    if (counter.isDue) yield counter.take();
   }
   return {
     add,
@@ -82,8 +82,8 @@ function* followMap(object: Map<string, Json>, effort: Effort): Work<MemberOrder
         const value = object.get(name) as Json;
         object.delete(name);
         object.set(name, value);
-        effort.spend(2);
-        if (effort.isDue) yield effort.take();
+        counter.spend(2);
+        if (counter.isDue) yield counter.take();
       }
     },
   };

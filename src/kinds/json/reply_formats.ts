@@ -43,10 +43,10 @@ export function* expanded(
   layout = COMPACT,
   depth = 1,
 ): Work<Result> {
-  const { effort } = document;
-  effort.spend(8 + depth);
-  if (typeof value === 'string') effort.spendOnText(value);
-  if (effort.isDue) yield effort.take();
+  const { counter } = document;
+  counter.spend(8 + depth);
+  if (typeof value === 'string') counter.spendOnText(value);
+  if (counter.isDue) yield counter.take();
   const type = typeOfJson(value);
   if (type === 'null') return NO_VALUE;
   if (type === 'boolean') return { type: 'flag', value: value === 'true' };

@@ -12,7 +12,7 @@ import { TextSum } from './text_sum.ts';
 
 /** What a span or a container holds, with everything below it. */
 export class Totals extends TextSum {
-  /** What `Effort` would hold if all of it were opened. */
+  /** What `StepCounter` would hold if all of it were opened. */
   weight = 0;
   spanCount = 0;
   /** Opening more levels of the document may change this text, since it drops repeated names and respells escaped ones. */

@@ -5,7 +5,7 @@ import { Refused } from '../../kv/records/live_keys.ts';
 import { finish } from '../../kv/work.ts';
 import { operandOf, WHOLE } from './document.ts';
 import { scanJson } from './json_scan.ts';
-import { Effort, type Json, openJson } from './json_tree.ts';
+import { type Json, openJson, StepCounter } from './json_tree.ts';
 import { RULES } from './rules.ts';
 import { isNumberToken, tokenAt } from './spelling.ts';
 
@@ -39,7 +39,7 @@ export function faultInRedis(text: string): string | null {
 /** The same for documents that differ only in spelling and in the order of members. One beyond the limits stays as it is. */
 export function comparableText(json: string): string {
   try {
-    return sorted(finish(openJson(finish(operandOf(json, RULES)).text, WHOLE, new Effort())));
+    return sorted(finish(openJson(finish(operandOf(json, RULES)).text, WHOLE, new StepCounter())));
   } catch (error) {
     if (error instanceof Refused) return json;
     throw error;

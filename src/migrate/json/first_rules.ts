@@ -33,9 +33,9 @@ class FirstSelection extends Selection {
 
   protected override *compare(is: Comparison, [left]: Values, [right]: Values): Work<boolean> {
     if (left === undefined || right === undefined) return is === '!=';
-    if (is.endsWith('=') && (yield* areEqual(left.value, right.value, 'by-value', this.effort)))
+    if (is.endsWith('=') && (yield* areEqual(left.value, right.value, 'by-value', this.counter)))
       return is !== '!=';
-    const order = compareScalars(left.value, right.value, this.effort);
+    const order = compareScalars(left.value, right.value, this.counter);
     return is === '!=' || (is[0] === '<' && order < 0) || (is[0] === '>' && order > 0);
   }
 
@@ -59,17 +59,17 @@ export const FIRST_RULES: Rules = {
 
 /** Each part of a JSON.MSET sees the parts before it, NX takes any path, and a patch that is `null` deletes a member. */
 export const firstPut: Putting = function* (document, query, operand, mode) {
-  const { effort } = document;
+  const { counter } = document;
   const selected = yield* document.select(query.segments);
   if (mode === (selected.length === 0 ? 'present' : 'absent')) return false;
   const places = selected.length === 0 ? yield* newMember(document, query) : selected;
-  const patch = mode === 'merge' ? yield* openJson(operand.text, WHOLE, effort) : null;
+  const patch = mode === 'merge' ? yield* openJson(operand.text, WHOLE, counter) : null;
   for (const place of places) {
     checkDepth(place.depth + operand.depth);
     if (patch === 'null' && isObject(place.parent)) place.parent.delete(String(place.step));
     else place.value = patch === null ? operand.text : yield* merged(place.value, patch, document);
-    effort.spend(1);
-    if (effort.isDue) yield effort.take();
+    counter.spend(1);
+    if (counter.isDue) yield counter.take();
   }
   return places.length > 0;
 };

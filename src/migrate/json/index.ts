@@ -1,6 +1,6 @@
 /** The old forms of the `JSON.*` requests. They run today's commands by other rules. */
 
-import { readsDocument, withEffort, writesDocument } from '../../kinds/json/accounting.ts';
+import { readsDocument, withStepCounter, writesDocument } from '../../kinds/json/accounting.ts';
 import { numberResult } from '../../kinds/json/command_parts.ts';
 import { edit, isArithmetic } from '../../kinds/json/edits.ts';
 import { inspect } from '../../kinds/json/inspections.ts';
@@ -21,19 +21,19 @@ function when({ answers }: { readonly answers?: string }): boolean {
 installOldForm('json-select', { when, ...readsDocument(get, DEFAULT_RULES) });
 installOldForm('json-select-many', {
   when,
-  run: (keys, read) => withEffort(keys, read, getMany, DEFAULT_RULES),
+  run: (keys, read) => withStepCounter(keys, read, getMany, DEFAULT_RULES),
 });
 installOldForm('json-inspect', { when, ...readsDocument(inspect, DEFAULT_RULES) });
 installOldForm('json-put', { when, ...writesDocument(putOne, DEFAULT_RULES) });
 installOldForm('json-put-many', {
   when,
-  run: (keys, write) => withEffort(keys, write, putMany, DEFAULT_RULES),
+  run: (keys, write) => withStepCounter(keys, write, putMany, DEFAULT_RULES),
 });
 installOldForm('json-remove', { when, ...writesDocument(edit, DEFAULT_RULES) });
 installOldForm('json-change', {
   when: (write) => when(write) || (write.answers === 'redis' && isArithmetic(write)),
-  ...writesDocument((keys, write, effort) =>
-    edit(keys, write, effort, when(write) ? DEFAULT_RULES : ROUNDING_RULES),
+  ...writesDocument((keys, write, counter) =>
+    edit(keys, write, counter, when(write) ? DEFAULT_RULES : ROUNDING_RULES),
   ),
 });
 
@@ -41,16 +41,16 @@ installOldForm('json-change', {
 installOldForm('json-select', { tag: 'json-select', ...readsDocument(get, FIRST_RULES) });
 installOldForm('json-select-many', {
   tag: 'json-select-many',
-  run: (keys, read) => withEffort(keys, read, getMany, FIRST_RULES),
+  run: (keys, read) => withStepCounter(keys, read, getMany, FIRST_RULES),
 });
 installOldForm('json-inspect', { tag: 'json-inspect', ...readsDocument(inspect, FIRST_RULES) });
 installOldForm('json-put', {
   tag: 'json-put',
-  ...writesDocument((keys, write, effort) => putOne(keys, write, effort, FIRST_RULES, firstPut)),
+  ...writesDocument((keys, write, counter) => putOne(keys, write, counter, FIRST_RULES, firstPut)),
 });
 installOldForm('json-put-many', {
   tag: 'json-put-many',
-  run: (keys, write) => withEffort(keys, write, (...run) => putMany(...run, firstPut), FIRST_RULES),
+  run: (keys, write) => withStepCounter(keys, write, (...run) => putMany(...run, firstPut), FIRST_RULES),
 });
 installOldForm('json-remove', { tag: 'json-remove', ...writesDocument(edit, FIRST_RULES) });
 installOldForm('json-change', { tag: 'json-change', ...writesDocument(edit, FIRST_RULES) });

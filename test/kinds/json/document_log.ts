@@ -32,12 +32,12 @@ export function request(words: Words, revision = PEER_REVISION): Point {
 }
 
 /** The request as an earlier release has logged it. */
-export function oldRequest(words: Words, rules: OldRules, paths: 'narrow' | 'whole' = 'whole'): Point {
+export function oldRequest(words: Words, rules: OldRules, paths: 'singular' | 'whole' = 'whole'): Point {
   const today = request(words, `${words[0]}`.startsWith('JSON.') ? PEER_REVISION : 20);
   const [tag, ...fields] = encodeRequest({
     ...today,
     answers: rules === 'redis' ? rules : undefined,
-    ...((rules === 'first' || paths === 'whole') && { isNarrow: undefined }),
+    ...((rules === 'first' || paths === 'whole') && { hasSingularPaths: undefined }),
   } as Point);
   const isPlain = today.type === 'kind' ? rules !== 'redis' : rules === 'first' && 'answers' in today;
   return decodeRequest([isPlain ? today.type : tag, ...fields]) as Point;
@@ -65,7 +65,7 @@ export function applyLog(
   node: ReturnType<typeof openNode>,
   seed: 'documents' | 'parts',
   entries: number,
-  paths: 'narrow' | 'whole',
+  paths: 'singular' | 'whole',
 ) {
   const { rig, store, machine, apply } = node;
   const random = new SimRandom(seed);

@@ -51,8 +51,8 @@ describe('a log of documents', () => {
     );
   }, 60_000);
 
-  it('only counts less with narrow requests', () => {
-    const { counted, ...rest } = applyLog(openNode(), 'documents', 2000, 'narrow');
+  it('only counts less with singular paths', () => {
+    const { counted, ...rest } = applyLog(openNode(), 'documents', 2000, 'singular');
     expect(earlier).toMatchObject(rest);
     expect(counted).toBeLessThan(earlier.counted);
   }, 60_000);
@@ -169,8 +169,10 @@ describe('100 appends to a document of 500 kB', () => {
   });
 });
 
-it('a request is narrow if its path names one place', () => {
-  const isNarrow = (path: string) => 'isNarrow' in request(['JSON.DEL', 'k', path]);
-  const narrow = ['$', '.a.b', '$.a:b[-1]', '$["a,*"]'];
-  expect([...narrow, '$..a', '$.*', '$[0,1]', '$[1:]', '$[?(@)]'].filter(isNarrow)).toEqual(narrow);
+it('a path is singular if it names one place', () => {
+  const hasSingularPaths = (path: string) => 'hasSingularPaths' in request(['JSON.DEL', 'k', path]);
+  const singular = ['$', '.a.b', '$.a:b[-1]', '$["a,*"]'];
+  expect([...singular, '$..a', '$.*', '$[0,1]', '$[1:]', '$[?(@)]'].filter(hasSingularPaths)).toEqual(
+    singular,
+  );
 });

@@ -5,7 +5,7 @@ import { decodeString } from '../../../codec/json_tokens.ts';
 import { finish } from '../../../kv/work.ts';
 import { bulkReply, errorReply, type Reply } from '../../../protocol/reply.ts';
 import { numberResult } from '../../json/command_parts.ts';
-import { Effort, isObject, type Json, openJson, typeOfJson } from '../../json/json_tree.ts';
+import { isObject, type Json, openJson, StepCounter, typeOfJson } from '../../json/json_tree.ts';
 import { KEY_COLUMN, type Stage } from '../parse/pipeline.ts';
 import { bytesIn, isList, listIn, textIn, type Value } from '../values.ts';
 
@@ -99,7 +99,7 @@ function typed(value: Value): Reply {
 function selected(value: Value): Reply {
   if (typeof value === 'number') return { type: 'array', items: [replyOfJson(`${value}`)] };
   if (!(value instanceof Uint8Array) || value[0] !== BRACKET) return typed(value);
-  return replyOfJson(finish(openJson(fromUtf8(value), Number.POSITIVE_INFINITY, new Effort())));
+  return replyOfJson(finish(openJson(fromUtf8(value), Number.POSITIVE_INFINITY, new StepCounter())));
 }
 
 function replyOfJson(json: Json): Reply {

@@ -95,7 +95,7 @@ class JsonFields implements Document {
     const found: string[] = [];
     let room = VALUE_BYTES_MAX;
     for (const { value } of yield* opened.select(path.segments)) {
-      const text = typeof value === 'string' ? value : yield* printJson(value, room, opened.effort);
+      const text = typeof value === 'string' ? value : yield* printJson(value, room, opened.counter);
       if (text === null || text.length > room)
         throw new Refused(`a path selects more than ${VALUE_BYTES_MAX} bytes`);
       room -= text.length;

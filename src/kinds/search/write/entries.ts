@@ -14,7 +14,7 @@ import { varintSize } from '../../../codec/varint.ts';
 import { Refused } from '../../../kv/records/live_keys.ts';
 import type { Work } from '../../../kv/work.ts';
 import { LATITUDE_MAX, LONGITUDE_MAX, scoreOf } from '../../geo/geohash.ts';
-import { Effort, openJson } from '../../json/json_tree.ts';
+import { openJson, StepCounter } from '../../json/json_tree.ts';
 import type { CoordinateSystem, VectorDefinition } from '../define/definition.ts';
 import { type Field, has, languageOf, type Schema } from '../define/schema.ts';
 import { encodeShape, parseShape, SHAPE_BYTES_MAX } from '../define/shape.ts';
@@ -285,7 +285,7 @@ function separatorOf({ definition }: Schema, { separator }: Field): ByteText {
 /** The elements of a JSON array, or else the value itself. No field takes an object or an inner array, so in a long text one stands for all. */
 export function* itemsIn(text: string): Work<unknown[]> {
   if (text.length <= PARSED_CHARACTERS_MAX) return [JSON.parse(text)].flat();
-  const texts = text[0] === '[' ? ((yield* openJson(text, 1, new Effort())) as string[]) : [text];
+  const texts = text[0] === '[' ? ((yield* openJson(text, 1, new StepCounter())) as string[]) : [text];
   const items: unknown[] = [];
   for (const one of texts) {
     if (one[0] === '{' || one[0] === '[') return [one[0] === '{' ? {} : []];
