@@ -25,6 +25,10 @@ export const PeerRevision = {
   VectorFronts: 21,
   /** Search shows one instant on shards and runs in transactions, and indexes log the changes of their posting lists. */
   SearchChanges: 21,
+  /** The requests that go to another coordinator together share one lane. */
+  MemberLanes: 21,
+  /** Unions, intersections and differences of sets are built in order, into full leaves. */
+  LoadedTrees: 21,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];

@@ -19,7 +19,7 @@ import { joinInSlab } from '../codec/slab.ts';
 import type { Clock } from '../io/clock.ts';
 import { indexWaitMsOf, isWrite } from '../kv/operations/operation.ts';
 import { decodedError, hasReason } from '../kv/requests/result.ts';
-import { RUNS_MIN } from '../server/cluster/batch_merger.ts';
+import { RUNS_MIN } from '../server/cluster/member_window.ts';
 import { isBlocking } from '../server/connection/command_class.ts';
 import { isRepeatable } from '../server/frontends/calls/errors.ts';
 import { type Relayed, RelayedSchema, RelayStatus } from '../wire/envelopedb_pb.ts';

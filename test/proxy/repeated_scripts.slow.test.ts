@@ -77,7 +77,9 @@ describe('the lane of a script across shards', () => {
       const requester = { waitingSinceMs: Number.POSITIVE_INFINITY, hasGivenUp: false };
       rig
         .shardsOf(id)
-        .coordinators.rounds.execute([{ ...request, once }], requester, (own) => results.push(...own));
+        .coordinators.rounds.execute({ requests: [{ ...request, once }], requester }, (own) =>
+          results.push(...own),
+        );
     };
     const home = rig.shardsOf(1).map.all[1];
     const forgetOthers = (): void =>

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { DEFAULT_TIMING } from '../../src/raft/core.ts';
-import { finish } from '../../src/server/cluster/transactions/cross_shard.ts';
+import { finish } from '../../src/server/cluster/transactions/two_phase_commit.ts';
 import { DEFAULT_TIMEOUTS } from '../../src/server/options/node_options.ts';
 import { keyIn, ShardRig } from './rig.ts';
 

@@ -179,6 +179,20 @@ describe('a transfer whose coordinator is frozen', () => {
     expect(client.ask(`MGET ${A} ${B}`)).toEqual(['201', '201']);
   });
 
+  it.each([1, 3])('%i ms after a pipeline was sent leaves each of its commands its own result', (ms) => {
+    const rig = start();
+    rig.client().ask(`SET ${C} text`);
+    const client = meet(rig, 40);
+    const keys = [A, B, C, A, B];
+    client.raw.send(keys.map((key) => `INCR ${key}\r\n`).join(''));
+    rig.run(ms);
+    rig.machine(1).process.pause();
+    expect(keys.map(() => client.next())).toEqual([81, 81, expect.stringMatching(/not an integer/), 82, 82]);
+    rig.machine(1).process.resume();
+    rig.run(2000);
+    expect(client.ask(`MGET ${A} ${B}`)).toEqual(['82', '82']);
+  });
+
   it('counts once if a shard wants a later proof of its session', () => {
     const rig = start();
     const client = meet(rig, 20);
@@ -210,7 +224,7 @@ describe('a transfer whose coordinator is frozen', () => {
   });
 });
 
-it('a command that the coordinator does not know yet is refused, and is not sent to it', () => {
+it('a coordinator of the last release gets no requests, since it would run them outside their lane', () => {
   const rig = new ShardRig(3, { peerRevision: OLDEST_PEER_REVISION });
   rig.operate('SHARD SPLIT INTO 3');
   rig.kill(3);
@@ -222,5 +236,6 @@ it('a command that the coordinator does not know yet is refused, and is not sent
   const membersSent = () => sent.mock.calls.filter(([, [type]]) => type === 36).length;
   expect(client.ask(`MSET ${A} 1 ${B} 2`)).toBe('OK');
   expect(client.ask(`ZUNIONSTORE ${A} 1 ${B} AGGREGATE COUNT`)).toMatch(/upgrade all nodes first/);
-  expect(membersSent()).toBe(1);
+  expect(membersSent()).toBe(0);
+  expect(client.ask(`GET ${B}`)).toBe('2');
 });

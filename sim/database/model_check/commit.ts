@@ -22,7 +22,15 @@ import { inquire } from '../../../src/server/cluster/placement/shard_upkeep.ts';
 import type { Shard } from '../../../src/server/cluster/shards/shard.ts';
 import { ShardCalls, type Task } from '../../../src/server/cluster/shards/shard_calls.ts';
 import { ShardMap } from '../../../src/server/cluster/shards/shard_map.ts';
-import { CrossShard, repeatDecision } from '../../../src/server/cluster/transactions/cross_shard.ts';
+import { LockSet } from '../../../src/server/cluster/transactions/lock_set.ts';
+import { Round, type RoundHost } from '../../../src/server/cluster/transactions/round.ts';
+import { RoundMember } from '../../../src/server/cluster/transactions/round_member.ts';
+import type { RoundParts } from '../../../src/server/cluster/transactions/round_parts.ts';
+import {
+  AGAIN,
+  repeatDecision,
+  TwoPhaseCommit,
+} from '../../../src/server/cluster/transactions/two_phase_commit.ts';
 import type { NodeOptions } from '../../../src/server/options/node_options.ts';
 import { type AppendTransaction, checkAppends, WORD_END } from '../../check/append_history.ts';
 
@@ -202,18 +210,20 @@ class CommitModel {
       ...places.map((place): Point => ({ type: 'get', ...place })),
       ...places.map((place): Point => ({ type: 'append', ...place, value: utf8(word) })),
     ];
-    let readings = 0;
-    // The coordinator reads the clock once at its start and once after each failed attempt.
-    const clock = { monotonicMs: () => (readings++ < ATTEMPTS ? 0 : Number.POSITIVE_INFINITY) };
-    const options = { id, clock, random: { below: () => 0 } } as unknown as NodeOptions;
+    const options = {
+      id,
+      clock: { monotonicMs: () => 0 },
+      random: { below: () => 0 },
+    } as unknown as NodeOptions;
     const calls = this.#callsOf(name);
-    const task = new CrossShard(options, this.#map, calls, () => 0).execute(
-      { type: 'transaction', guards: [], success, failure: [] },
-      null,
-      { waitingSinceMs: 0, hasGivenUp: false },
-    );
-    this.#alive.add(name);
-    calls.start(task, (result) => {
+    const parts = {
+      options,
+      map: this.#map,
+      commits: new TwoPhaseCommit(options, calls, () => 0),
+    } as RoundParts;
+    const requests = [{ type: 'transaction', guards: [], success, failure: [] }] as const;
+    const requester = { waitingSinceMs: 0, hasGivenUp: false };
+    const member = new RoundMember({ requests, requester }, new LockSet(this.#map), 0, ([result]) => {
       if (result.type === 'error' && result.code !== 'unknown') recorded.outcome = 'refused';
       if (result.type !== 'transaction') return;
       recorded.outcome = 'done';
@@ -222,6 +232,10 @@ class CommitModel {
         recorded.appends[at].length = countOf(result.results[KEYS.length + at]);
       }
     });
+    member.needsShards = true;
+    member.locks.addKeys(places);
+    this.#alive.add(name);
+    calls.start(runRounds(parts, member));
   }
 
   #callsOf(sender: string): ShardCalls {
@@ -309,6 +323,14 @@ class CommitModel {
 
   #machineOf(shard: Shard): StateMachine {
     return this.#machines.get(shard) as StateMachine;
+  }
+}
+
+/** Stands in for the queue of rounds, which needs timers. */
+function* runRounds(parts: RoundParts, member: RoundMember): Task<void> {
+  while (!member.isAnswered) {
+    const failure = yield* new Round(parts, {} as RoundHost, [member]).run();
+    if (failure !== null && (failure !== AGAIN || ++member.failures === ATTEMPTS)) member.answer([failure]);
   }
 }
 

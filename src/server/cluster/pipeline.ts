@@ -1,10 +1,9 @@
 /**
  * The way from a client's requests to the routers, for all protocols. It holds a batch until every request has its result.
  *
- * The requests take effect in their order. A **run** of requests for one shard goes there as one batch, and the next run waits for
- * its results. Many short runs become one transaction instead (`batch_merger.ts`), or share a round if they have scripts. Cluster
- * clients and stale reads are promised no order among shards, so their shards work in parallel. A request over several shards waits
- * for those before it, and those after it wait for it.
+ * The requests take effect in their order, so the first ones go next, in one of two ways. A **run** of requests for one shard goes
+ * there as one batch. Requests over several shards, and many short runs, go to a round (`transactions/round.ts`). Cluster clients
+ * and stale reads are promised no order among shards, so their runs go in parallel.
  *
  * A replica may answer only a prefix, which bounds the memory of replies. The caller gets that prefix, and calls `resume` when it
  * has room for more. Results that other shards have given beyond it are kept for then. `write_order.ts` keeps the order after a
@@ -15,20 +14,21 @@ import { addTo } from '../../base/add_to.ts';
 import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { footprintOf } from '../../kv/operations/footprint.ts';
-import { indexWaitMsOf, isWrite } from '../../kv/operations/operation.ts';
+import { indexWaitMsOf, isOnceWrite, isPoint, isWrite } from '../../kv/operations/operation.ts';
 import { answerBytes, type RequestBatch, valueBytes } from '../../kv/operations/request_batch.ts';
-import { type Evaluated, isEvaluated, type Request } from '../../kv/requests/request.ts';
+import { type Evaluated, isEvaluated, type Request, type RequestOf } from '../../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../../kv/requests/result.ts';
 import { reportsRevision } from '../connection/command_class.ts';
 import { needsCredit } from '../connection/write_admission.ts';
 import { DEFAULT_TIMEOUTS } from '../options/node_options.ts';
-import { BatchMerger, MERGED_ANSWER_BYTES, type Merged, RUNS_MIN } from './batch_merger.ts';
 import { deleteLots, dropAfter, isLongDrop, type Lots, resultAfter } from './long_drops.ts';
+import { MEMBER_ANSWER_BYTES, MemberWindow } from './member_window.ts';
 import { targetOf } from './request_target.ts';
 import type { Router } from './routing/router.ts';
 import {
   type Done,
   hasUnknown,
+  isClusterFailure,
   isStaleRead,
   isUnknown,
   NO_LEADER,
@@ -37,15 +37,11 @@ import {
 } from './routing/router_job.ts';
 import { WriteOrder } from './routing/write_order.ts';
 import { Shard } from './shards/shard.ts';
-import { isError, type Target, type Task, withShardName } from './shards/shard_calls.ts';
+import { call, isError, type Target, type Task, withShardName } from './shards/shard_calls.ts';
 import type { Shards } from './shards.ts';
-import { executeSpanning, needsOneMoment } from './spanning_request.ts';
 import { firstKeyPop } from './transactions/first_key_pop.ts';
-import { readsOf, readWithoutLocks } from './transactions/read_without_locks.ts';
-import { ROUND_REQUESTS } from './transactions/round.ts';
 import type { RoundDone } from './transactions/round_member.ts';
-import type { RoundRequest } from './transactions/round_request.ts';
-import { isRoundRequest } from './transactions/round_request.ts';
+import { commandOf } from './transactions/round_request.ts';
 import { onReadAnswered, readFor } from './transactions/shard_reads.ts';
 
 /** The pause before a request is sent again whose shard this node does not know yet. */
@@ -71,10 +67,7 @@ export class Pipeline {
   /** False for a proxy, which must hear of the wait, and sends the read again itself. */
   waitsForIndexes = true;
   #batch = NO_BATCH;
-  /** What follows `#batch`. A drop of documents is a batch of its own. */
-  #later = NO_BATCH;
   #done: Done = () => {};
-  #callerDone: Done = () => {};
   /** Where the batch has gone, if it went whole. */
   #target: Target;
   #requester: Requester = { waitingSinceMs: 0, hasGivenUp: false };
@@ -84,10 +77,11 @@ export class Pipeline {
   #refusedAtMs: number | null = null;
   /** The batch's scripts that have turned out to need other shards than those of their keys. Null until there is one. */
   #leaving: Set<Request> | null = null;
-
+  /** What has been deleted for the first request, if that drops documents. */
+  #lots: Lots | null = null;
   /** Null until a batch has needed several shards. */
-  #merger: BatchMerger | null = null;
-  /** The results of merged requests that have left the batch. They go to the caller with the next ones. */
+  #window: MemberWindow | null = null;
+  /** The results of a round that have left the batch. They go to the caller with the next ones. */
   #earlier = NO_RESULTS;
   /** Since when the batch has waited for a leader, once it has done so in vain. Runs that succeed do not restart that wait. */
   #leaderlessSinceMs: number | null = null;
@@ -110,42 +104,16 @@ export class Pipeline {
     if (this.#results.length > 0) this.#results = [];
     this.#leaving = null;
     this.#leaderlessSinceMs = null;
-    this.#callerDone = done;
+    this.#lots = null;
+    this.#batch = batch;
+    this.#done = done;
     this.#requester = requester;
-    this.#begin(batch);
-  }
-
-  #begin(batch: RequestBatch): void {
-    const { peers } = this.#shards;
-    const dropAt = batch.findIndex(isLongDrop);
-    const end = dropAt < 0 || !mayUse(peers, PeerRevision.SearchChanges) ? 0 : Math.max(1, dropAt);
-    this.#batch = end === 0 ? batch : batch.slice(0, end);
-    this.#later = end === 0 ? NO_BATCH : batch.slice(end);
-    this.#done = this.#callerDone;
-    if (end === 0 || dropAt > 0) this.resume();
-    else this.#dropInLots(batch[0]);
-  }
-
-  #dropInLots(drop: Request): void {
-    const [done, requester] = [this.#done, this.#requester];
-    this.#perform(drop, deleteLots(this.#shards, drop, requester), requester, (outcome) => {
-      const lots: Lots = 'type' in outcome ? { hasDeleted: false, failure: outcome } : outcome;
-      this.#done = ([result]) => done([resultAfter(lots, result)]);
-      this.#batch = [dropAfter(lots, drop)];
-      if (lots.failure === null) return this.resume();
-      if (isUnknown(lots.failure)) this.onUnknown(drop);
-      this.#results = [lots.failure];
-      this.#answer();
-    });
+    this.resume();
   }
 
   /** Continues after a prefix, and calls the batch's `done` again. */
   resume(): void {
-    if (this.#batch.length === 0 && this.#later.length > 0) {
-      this.#begin(this.#later);
-      return;
-    }
-    const target = this.#shards.map.isSplit ? this.#onlyTarget() : this.#shards.first;
+    const target = this.#onlyTarget();
     if (target === null) this.#advance();
     else {
       this.#target = target;
@@ -183,7 +151,7 @@ export class Pipeline {
     const { clock, timeouts = DEFAULT_TIMEOUTS } = options;
     writes.add({
       bytes,
-      target: this.#shards.map.isSplit ? targetOf(this.#shards, batch[0]) : first,
+      target: targetOf(this.#shards, batch[0]),
       deadlineMs: requester.waitingSinceMs + timeouts.answerMs,
       start: (release, hasWaited) => {
         const finish: Done = (results) => {
@@ -220,9 +188,11 @@ export class Pipeline {
 
   /** The target that can take the whole batch as it is, as with cluster clients. Such a batch is not copied. */
   #onlyTarget(): Target | null {
+    if (this.#batch.some(isLongDrop)) return null;
     const shard = targetOf(this.#shards, this.#batch[0]);
+    if (!this.#shards.map.isSplit) return shard;
     if (this.#results.length > 0 || this.#leaving !== null || !(shard instanceof Shard)) return null;
-    if (this.#leaderlessSinceMs !== null || this.#mustFence()) return null;
+    if (this.#earlier.length > 0 || this.#leaderlessSinceMs !== null || this.#mustFence()) return null;
     for (const request of this.#batch)
       if (targetOf(this.#shards, request) !== shard || this.#requestFor(shard, request) !== request)
         return null;
@@ -232,7 +202,7 @@ export class Pipeline {
   readonly #onWhole: Done = (results) => {
     if (results.some(isError)) {
       for (const [at, result] of results.entries()) this.#take(at, withShardName(this.#target, result));
-      this.#afterRound(results[0]);
+      this.#afterAttempt(results[0]);
       return;
     }
     this.#refusedAtMs = null;
@@ -252,59 +222,24 @@ export class Pipeline {
       });
       return;
     }
-    const parts = this.#divide();
-    if (parts.size === 0) this.#runAcross();
-    else if (!this.#runTogether()) this.#runParts(parts);
+    const count = this.#countForRound();
+    const parts = count > 1 ? null : this.#divide();
+    if (parts === null) this.#runInRound(this.#batch.slice(0, count));
+    else if (parts.size > 0) this.#runParts(parts);
+    else this.#runAcross(this.#batch[0]);
   }
 
-  /** Starts the first runs together. Returns false if that does not pay. */
-  #runTogether(): boolean {
-    if (this.#batch.length === 1 || this.#results.length > 0 || this.#mayOvertake()) return false;
-    return isEvaluated(this.#batch[0]) ? this.#runScripts() : this.#runMerged();
-  }
-
-  /** Scripts are not merged, since one that fails or is killed must not run again. */
-  #runScripts(): boolean {
-    const requests: RoundRequest[] = [];
-    let runs = 0;
-    let last: Target | null = null;
-    for (const request of this.#batch.slice(0, ROUND_REQUESTS.value)) {
-      const target = this.#targetOf(request);
-      if (!(target instanceof Shard) || target.leader === null || !isWrite(request)) break;
-      if (isEvaluated(request) && hasScriptWithoutKeys(request)) break;
-      if (!this.#mayJoinRound(request) || !this.#shards.coordinators.isCheap(request)) break;
-      requests.push(request);
-      runs += Number(target !== last);
-      last = target;
-    }
-    if (runs >= RUNS_MIN.value) this.#runInRound(requests);
-    return runs >= RUNS_MIN.value;
-  }
-
-  #runMerged(): boolean {
-    this.#merger ??= new BatchMerger(this.#shards.map);
-    const merger = this.#merger;
-    const merged = merger.merge(this.#batch);
-    if (merged === null) return false;
-    const done: Done = ([result]) => this.#onMerged(merged, merger.divide(merged, result));
-    new Pipeline(this.#shards, this.#order).route([merged.transaction], done, this.#requester);
-    return true;
-  }
-
-  #onMerged({ requests }: Merged, results: readonly Result[] | null): void {
-    const { calls, options } = this.#shards;
-    if (results !== null) {
-      this.#earlier = this.#earlier.concat(results);
-      this.#batch = this.#batch.slice(requests.length);
-      const hasRoom = answerBytes({ type: 'list', items: this.#earlier }) < MERGED_ANSWER_BYTES.value;
-      // The proxy would send the rest of its call again, so a short answer is not worth a reply of its own.
-      if (this.#batch.length === 0 || !hasRoom || hasUnknown(results)) {
-        this.#answer();
-        return;
-      }
-      this.#requester.onProgress?.(options.clock.monotonicMs());
-    }
-    calls.pause(0, () => this.#advance());
+  /** How many of the first requests are worth a round together. */
+  #countForRound(): number {
+    const batch = this.#batch;
+    if (batch.length === 1 || !this.#shards.map.isSplit) return 0;
+    const isFree = this.#mayOvertake() || this.#results.length > 0;
+    const end = isFree
+      ? batch.findIndex((request, at) => this.#results[at] !== undefined || this.#targetOf(request) !== null)
+      : -1;
+    if (end === 0) return 0;
+    this.#window ??= new MemberWindow(this.#shards);
+    return this.#window.count(end < 0 ? batch : batch.slice(0, end), (request) => this.#targetOf(request));
   }
 
   #runParts(parts: Parts): void {
@@ -321,7 +256,7 @@ export class Pipeline {
         if (target instanceof Shard && results.length > 0)
           onReadAnswered(target, this.#batch[part[0].at], part[0].request, results[0]);
         if (part[0].at === 0) [first] = results;
-        if (--left === 0) this.#afterRound(first);
+        if (--left === 0) this.#afterAttempt(first);
       };
       const batch = part.map(({ request }) => request);
       this.#order.route(target.router, batch, onResults, requester);
@@ -329,36 +264,47 @@ export class Pipeline {
   }
 
   /** Runs the first request, which needs several shards or work of this node. */
-  #runAcross(): void {
-    const {
-      map,
-      coordinators: { rounds },
-    } = this.#shards;
-    const [first] = this.#batch;
+  #runAcross(request: Request): void {
+    const { map, sessions, scans } = this.#shards;
+    const perform = <T>(task: Task<T>, end: (outcome: T | Result) => void): void =>
+      this.#perform(request, task, this.#requester, end);
     const onResult = (result: Result): void => {
       this.#take(0, result);
-      this.#afterRound(result);
+      this.#afterAttempt(result);
     };
-    const withLocks = (): void => {
-      if (this.#mayJoinRound(first)) this.#joinRound(first);
-      else
-        this.#perform(
-          first,
-          executeSpanning(this.#shards, first, this.#requester),
-          this.#requester,
-          onResult,
-        );
-    };
-    const read = first.type === 'lane-write' ? first.write : first;
-    const short = this.#order.isSettled ? firstKeyPop(map, first) : null;
-    if (short !== null) this.#popFirstKey(short.shard, short.pop, withLocks);
-    else if (readsOf(read) === null || !needsOneMoment(read) || rounds.isContended(read)) withLocks();
-    else
-      this.#perform(first, readWithoutLocks(map, read, this.#requester), this.#requester, (result) => {
-        if (result !== null) return onResult(result);
-        rounds.onConflict(read);
-        withLocks();
+    const short = this.#order.isSettled ? firstKeyPop(map, request) : null;
+    if (this.#needsLots(request))
+      perform(deleteLots(this.#shards, request, this.#requester), (lots) => this.#onLots(request, lots));
+    else if (request.type === 'session-close' || request.type === 'member-remove')
+      perform(writeInFirstGroup(this.#shards, request), onResult);
+    else if (request.type === 'session-write')
+      perform(sessions.prove(request), (proof) => {
+        if ('type' in proof) return onResult(proof);
+        const proven = { type: 'shard-session-write', ...proof, write: request.write } as const;
+        const target = targetOf(this.#shards, request);
+        if (target === null) this.#runInRound([proven]);
+        else this.#runParts(new Map([[target, [{ at: 0, request: proven }]]]));
       });
+    else if (!isWrite(request) && !readsKeysAtOnce(request))
+      perform(scans.execute(request, this.#requester), onResult);
+    else if (isWrite(request) && !isEvaluated(request) && !isOnceWrite(commandOf(request)))
+      onResult(errorResult('invalid', `'${request.type}' cannot write several shards`));
+    else if (short !== null) this.#popFirstKey(short.shard, short.pop, () => this.#runInRound([request]));
+    else this.#runInRound([request]);
+  }
+
+  #needsLots(request: Request): boolean {
+    if (!isLongDrop(request) || (this.#lots !== null && request === this.#batch[0])) return false;
+    return mayUse(this.#shards.peers, PeerRevision.SearchChanges);
+  }
+
+  #onLots(drop: Request, outcome: Lots | Result): void {
+    const lots = 'type' in outcome ? { hasDeleted: false, failure: outcome } : outcome;
+    this.#lots = lots;
+    this.#batch = this.#batch.with(0, dropAfter(lots, drop));
+    if (lots.failure !== null) this.#results[0] = lots.failure;
+    if (lots.failure !== null && isUnknown(lots.failure)) this.onUnknown(drop);
+    this.#advance();
   }
 
   #popFirstKey(shard: Shard, pop: Request, onEmpty: () => void): void {
@@ -366,52 +312,54 @@ export class Pipeline {
       if (result.type === 'nothing') return onEmpty();
       this.#take(0, withShardName(shard, result));
       if (isUnknown(result)) this.#order.onUnknown([...this.#routersOf(this.#batch[0]), shard.router]);
-      this.#afterRound(result);
+      this.#afterAttempt(result);
     };
     this.#order.route(shard.router, [pop], done, this.#requester);
   }
 
-  #mayJoinRound(request: Request): request is RoundRequest {
-    if (isEvaluated(request)) return true;
-    // A blocked client's transaction may pass the gate that holds back all others, and must not start once that client has left.
-    if (this.#requester.isCalledWaiter !== undefined || !needsOneMoment(request)) return false;
-    return isRoundRequest(request);
-  }
-
-  /** Gives a round the first request, and the writes after it that need one too. */
-  #joinRound(first: RoundRequest): void {
-    const requests = [first];
-    for (const request of isWrite(first) ? this.#batch.slice(1, ROUND_REQUESTS.value) : NO_BATCH) {
-      const isOpen = this.#results[requests.length] === undefined && this.#targetOf(request) === null;
-      if (!isOpen || !isWrite(request) || !this.#mayJoinRound(request)) break;
-      requests.push(request);
-    }
-    this.#runInRound(requests);
-  }
-
-  #runInRound(requests: readonly RoundRequest[]): void {
-    const { coordinators, map } = this.#shards;
+  /** @param requests They stand for the first ones of the batch. */
+  #runInRound(requests: RequestBatch): void {
+    const { coordinators, map, options, calls } = this.#shards;
+    const startMs = options.clock.monotonicMs();
     // A script may touch any key.
     const routers = (): Router[] =>
       requests.some(isEvaluated)
         ? map.all.map(({ router }) => router)
         : requests.flatMap((request) => this.#routersOf(request));
-    const done: RoundDone = (results, fence) => {
+    const done: RoundDone = (answered, fence) => {
+      const nowMs = options.clock.monotonicMs();
+      const results = this.#window?.take(requests, answered, nowMs - startMs) ?? answered;
       for (const [at, result] of results.entries()) {
-        if (this.#targetOf(requests[at]) === null) coordinators.onSpanned(requests[at], result);
+        if (isEvaluated(requests[at]) && this.#targetOf(requests[at]) === null)
+          coordinators.seen.add(requests[at], result);
         this.#take(at, result);
       }
       if (fence !== undefined && hasUnknown(results))
         this.#order.onUnknownInRound(fence, (router) => routers().includes(router));
-      this.#afterRound(results[0]);
+      if (requests.length === 1 || results.some(isClusterFailure)) return this.#afterAttempt(results[0]);
+      if (results.length > 0 && !this.#keepAnswers()) return this.#answer();
+      if (results.length > 0) this.#requester.onProgress?.(nowMs);
+      calls.pause(0, () => this.#advance());
     };
     this.#order.fence(this.#order.isSettled ? [] : routers(), this.#requester, (refusal) =>
       refusal === null ? coordinators.execute(requests, this.#requester, done) : done([refusal]),
     );
   }
 
+  /** The proxy would send the rest of its call again, so a round's short answer is not worth a reply of its own. */
+  #keepAnswers(): boolean {
+    if (this.#mayOvertake()) return false;
+    this.#earlier = this.#answered();
+    return (
+      this.#batch.length > 0 &&
+      answerBytes({ type: 'list', items: this.#earlier }) < MEMBER_ANSWER_BYTES.value
+    );
+  }
+
   #targetOf(request: Request): Target | null {
-    return this.#leaving?.has(request) === true ? null : targetOf(this.#shards, request);
+    return this.#leaving?.has(request) === true || this.#needsLots(request)
+      ? null
+      : targetOf(this.#shards, request);
   }
 
   /** Starts the task that answers a request over several shards, after the fences that they need. */
@@ -473,7 +421,7 @@ export class Pipeline {
   }
 
   /** @param first What the first request was answered, which may be a refusal that calls for another attempt. */
-  #afterRound(first: Result | undefined): void {
+  #afterAttempt(first: Result | undefined): void {
     const { options, calls } = this.#shards;
     if (hasReason(first, 'leaves-shard')) {
       this.#advance();
@@ -501,13 +449,20 @@ export class Pipeline {
   }
 
   #answer(): void {
-    let count = 0;
-    while (this.#results[count] !== undefined) count++;
-    this.#batch = this.#batch.slice(count);
-    this.#refusedAtMs = null;
-    const results = this.#earlier.concat(this.#results.splice(0, count) as Result[]);
+    const results = this.#answered();
     this.#earlier = NO_RESULTS;
     this.#done(results);
+  }
+
+  /** Takes the answered prefix out of the batch, and returns all results that the caller lacks. */
+  #answered(): Result[] {
+    let count = 0;
+    while (this.#results[count] !== undefined) count++;
+    const results = this.#results.splice(0, count) as Result[];
+    if (this.#lots !== null && this.#lots.failure === null) results[0] = resultAfter(this.#lots, results[0]);
+    this.#batch = this.#batch.slice(count);
+    this.#refusedAtMs = this.#lots = null;
+    return this.#earlier.concat(results);
   }
 }
 
@@ -517,6 +472,20 @@ export function routeAside(shards: Shards, request: Request, done: (result: Resu
     waitingSinceMs: shards.options.clock.monotonicMs(),
     hasGivenUp: false,
   });
+}
+
+function* writeInFirstGroup(
+  shards: Shards,
+  write: RequestOf<'session-close' | 'member-remove'>,
+): Task<Result> {
+  if (write.type === 'session-close') shards.sessions.doubt(write.session);
+  const refusal = write.type === 'member-remove' ? shards.refusalToRemove(write.id) : null;
+  return refusal === null ? yield* call(shards.first, write) : errorResult('invalid', refusal);
+}
+
+/** WATCH need not, since EXEC checks all its revisions under locks. */
+function readsKeysAtOnce(read: Request): boolean {
+  return isPoint(read) && !isStaleRead(read) && read.type !== 'revisions' && read.type !== 'watch';
 }
 
 /**

@@ -5,6 +5,7 @@ import type { Shards } from './shards.ts';
 
 /** Null if the request needs several shards, or work of this node. */
 export function targetOf({ map, first }: Shards, request: Request): Target | null {
+  if (!map.isSplit) return first;
   if (request.type === 'session-close' || request.type === 'member-remove') return null;
   const footprint = footprintOf(request);
   if (footprint === 'all') return isEvaluated(request) && map.all.length === 1 ? map.all[0] : null;

@@ -31,9 +31,9 @@ import { ShardReplicas } from './shards/shard_replicas.ts';
 import { membersIn } from './shards/shard_report.ts';
 import { ShardSettings } from './shards/shard_settings.ts';
 import { Coordinators } from './transactions/coordinators.ts';
-import { CrossShard } from './transactions/cross_shard.ts';
 import { type InstantScanParts, InstantScans } from './transactions/instant_scans.ts';
 import { ShardReads } from './transactions/shard_reads.ts';
+import { TwoPhaseCommit } from './transactions/two_phase_commit.ts';
 
 export interface ShardsOptions extends Pick<InstantScanParts, 'closeAnswer'> {
   readonly shared: SharedParts;
@@ -52,7 +52,6 @@ export class Shards implements ShardContext {
   readonly calls: ShardCalls;
   readonly settings: ShardSettings;
   readonly sessions: SessionProofs;
-  readonly transactions: CrossShard;
   readonly coordinators: Coordinators;
   readonly reads: ShardReads;
   readonly scans: InstantScans;
@@ -91,8 +90,8 @@ export class Shards implements ShardContext {
     this.calls = new ShardCalls(options.clock, shared.onFailure);
     this.settings = new ShardSettings(this.first);
     this.sessions = new SessionProofs(this.first, options.clock);
-    this.transactions = new CrossShard(options, this.map, this.calls, () => this.gossip.process);
-    const { map, calls, transactions, peers, first, sessions } = this;
+    const commits = new TwoPhaseCommit(options, this.calls, () => this.gossip.process);
+    const { map, calls, peers, first, sessions } = this;
     const { diskMonitor } = shared;
     this.coordinators = new Coordinators({
       options,
@@ -101,7 +100,7 @@ export class Shards implements ShardContext {
       map,
       calls,
       sessions,
-      transactions,
+      commits,
       interpret: interpreterOf(shared),
       joins: shared.queryMemory.joins,
       hasSpace: () => diskMonitor.status.space.isAmple,
@@ -113,7 +112,8 @@ export class Shards implements ShardContext {
       options,
       map,
       calls,
-      transactions,
+      peers,
+      commits,
       reads: this.reads,
       closeAnswer: parts.closeAnswer,
     });

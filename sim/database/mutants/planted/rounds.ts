@@ -40,7 +40,7 @@ export const ROUND_MUTANTS: readonly Mutant[] = [
   {
     name: 'carried-writes-not-repeated',
     what: 'a home that repeats its decision leaves out the writes',
-    file: 'src/server/cluster/transactions/cross_shard.ts',
+    file: 'src/server/cluster/transactions/two_phase_commit.ts',
     find: 'yield* finish(txn, shards, decision)',
     replace: 'yield* finish(txn, shards, { ...decision, writes: [] })',
   },
@@ -54,16 +54,17 @@ export const ROUND_MUTANTS: readonly Mutant[] = [
   {
     name: 'unconfirmed-decision-forgotten',
     what: 'the next commit forgets a decision that a shard has not confirmed',
-    file: 'src/server/cluster/transactions/cross_shard.ts',
+    file: 'src/server/cluster/transactions/two_phase_commit.ts',
     find: '!hasCommitted || !isConfirmed ||',
     replace: '!hasCommitted ||',
   },
   {
     name: 'repeat-without-its-lane',
-    what: "a node repeats a lost coordinator's writes outside their lanes",
+    what: "a node repeats a lost coordinator's writes under another number",
     file: 'src/server/cluster/transactions/coordinators.ts',
-    find: 'sent.map(asRepeat)',
-    replace: 'requests.slice(0, sent.length)',
+    find: 'const repeat = { requests, requester, lane };',
+    replace:
+      'const repeat = { requests, requester, lane: { ...lane, once: { ...once, number: once.number + 1 } } };',
   },
   {
     name: 'own-lane-shared',

@@ -57,7 +57,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'decision-forgotten-early',
     what: 'a home forgets its decision although a shard has not confirmed it',
-    file: 'src/server/cluster/transactions/cross_shard.ts',
+    file: 'src/server/cluster/transactions/two_phase_commit.ts',
     find: "=== 'ok').length === shards.length",
     replace: "=== 'ok').length >= 0",
   },
@@ -128,7 +128,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'session-commits-again',
     what: "a session's retry of a transaction over shards is executed again",
-    file: 'src/server/cluster/transactions/cross_shard.ts',
+    file: 'src/server/cluster/transactions/two_phase_commit.ts',
     find: '      ...(once && { once }),\n',
     replace: '',
   },

@@ -6,7 +6,7 @@
  * each transfer counts once.
  */
 import { setRareProbe, sometimes } from '../../../../src/base/rare.ts';
-import { coordinatorOf } from '../../../../src/server/cluster/transactions/cross_shard.ts';
+import { coordinatorOf } from '../../../../src/server/cluster/transactions/two_phase_commit.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import { ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
 import { encode } from '../audit/wire.ts';

@@ -17,7 +17,7 @@ import type { HostedGroup } from '../groups/hosted_group.ts';
 import type { Shard } from '../shards/shard.ts';
 import { call, type Task } from '../shards/shard_calls.ts';
 import type { ShardContext } from '../shards/shard_context.ts';
-import { coordinatorOf, processOf, repeatDecision } from '../transactions/cross_shard.ts';
+import { coordinatorOf, processOf, repeatDecision } from '../transactions/two_phase_commit.ts';
 
 /** Each pulse checks at most this many sessions, of one shard. */
 const SESSIONS_MAX = size('shard-checked-sessions', 256, 2);

@@ -2,7 +2,7 @@
  * Holds the batches that a shard's leader cannot execute because a key is locked, in order of arrival. A waiting batch also keeps
  * later transactions from locking its keys until it is done, so nothing starves.
  *
- * No deadlock arises: a transaction waits here only while it holds locks in lower shards alone (`cross_shard.ts`). A prepare
+ * No deadlock arises: a transaction waits here only while it holds locks in lower shards alone (`two_phase_commit.ts`). A prepare
  * that does not `wait` may hold any, so it waits only briefly, and only behind plain requests.
  */
 

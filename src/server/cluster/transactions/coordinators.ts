@@ -1,29 +1,27 @@
 /**
- * Chooses the node that coordinates a client's requests across shards, so that as many as possible share a round.
+ * The way into a round. It chooses the node that coordinates a member, so that as many as possible share a round.
  *
  * A node offers its rounds while its own clients keep it busy, so a lone client's requests never travel. Among this node and those
  * that offer, the one with the lowest id coordinates, if it has replicas of all the shards. That spreads a large cluster's work.
  * Contended keys go to the lowest id in any case. Safety rests on the locks, and not on this choice.
  *
- * A write travels in a lane. If its coordinator is lost, this node repeats it at the next, and at last in a round of its own.
+ * A member that writes travels in a lane. If its coordinator is lost, the lane's owner repeats it: a driver or the proxy, or else
+ * this node, at the next coordinator and at last in a round of its own.
  */
 
 import { sometimes } from '../../../base/rare.ts';
-import { footprintOf } from '../../../kv/operations/footprint.ts';
 import { isWrite } from '../../../kv/operations/operation.ts';
-import { answerBytes, isUnavailable } from '../../../kv/operations/request_batch.ts';
-import { ANSWER_BYTES_MAX, bytesOfFields, isEvaluated } from '../../../kv/requests/request.ts';
-import type { Result } from '../../../kv/requests/result.ts';
-import { hasReason } from '../../../kv/requests/result.ts';
+import { isUnavailable, type RequestBatch } from '../../../kv/operations/request_batch.ts';
+import { bytesOfFields, isEvaluated, type ScriptLane } from '../../../kv/requests/request.ts';
+import { hasReason, type Result } from '../../../kv/requests/result.ts';
 import type { NodeId } from '../../../raft/message.ts';
-import type { Done, Requester } from '../routing/router_job.ts';
-import { hasUnknown, LOST } from '../routing/router_job.ts';
-import { asRepeat, OwnLanes } from './own_lanes.ts';
+import { hasUnknown, LOST, type Requester } from '../routing/router_job.ts';
+import { OwnLanes } from './own_lanes.ts';
+import { onlyReads, readWithoutLocks } from './read_without_locks.ts';
 import { RoundExchange } from './round_exchange.ts';
-import type { RoundDone } from './round_member.ts';
+import { type Application, asUnknown, memberLaneOf, type RoundDone } from './round_member.ts';
 import type { RoundParts } from './round_parts.ts';
-import type { RoundRequest } from './round_request.ts';
-import { declaredKeysOf } from './round_request.ts';
+import { keysIn, laneOf, mayRunInShards, mayShare } from './round_request.ts';
 import { Rounds } from './rounds.ts';
 import { SpanningScripts } from './spanning_scripts.ts';
 
@@ -47,38 +45,17 @@ export class Coordinators {
     this.#lanes = new OwnLanes(parts);
   }
 
-  /** Runs the requests in order. A read must come alone. */
-  execute(pipelined: readonly RoundRequest[], requester: Requester, answer: RoundDone): void {
-    const [first] = pipelined;
-    const coordinator = this.#choose(first);
-    // In a round, each command for a shard on another node costs a round trip. Only a script has no choice.
-    const end = pipelined.findIndex(
-      (request, at) =>
-        at > 0 && !isEvaluated(request) && (coordinator === null || this.#choose(request) !== coordinator),
-    );
-    const requests = end < 0 ? pipelined : pipelined.slice(0, end);
-    this.#inFlight++;
-    const done: RoundDone = (results, fence) => {
-      this.#inFlight--;
-      answer(results, fence);
-    };
-
-    const isOther = coordinator !== null && coordinator !== this.#parts.options.id;
-    if (isOther && this.#forward(coordinator, requests, requester, done)) return;
-
-    if (coordinator === null && !isEvaluated(first))
-      this.#parts.calls.start(this.rounds.executeAlone(first, requester), (result) => done([result]));
-    else this.rounds.execute(requests, requester, done);
-  }
-
-  /** Whether a round would run the request on its coordinator's own replicas, and lock only the keys that it names. */
-  isCheap(request: RoundRequest): boolean {
-    return this.#choose(request) !== null && !this.rounds.planner.touchesOtherKeys(request);
-  }
-
-  /** A request that needs several shards has got its result. */
-  onSpanned(request: RoundRequest, result: Result): void {
-    if (isEvaluated(request) && !isUndecided(result)) this.seen.add(request);
+  /** Runs the requests in order. Only several reads may get no result at all. */
+  execute(requests: RequestBatch, requester: Requester, done: RoundDone): void {
+    const { map, calls } = this.#parts;
+    const application = { requests, requester };
+    if (!requests.every(onlyReads) || this.rounds.isContended(requests)) this.#apply(application, done);
+    else
+      calls.start(readWithoutLocks(map, requests, requester), (results) => {
+        if (results !== null) return done(results);
+        this.rounds.onConflict(requests);
+        this.#apply(application, done);
+      });
   }
 
   pulse(nowMs: number): void {
@@ -93,6 +70,22 @@ export class Coordinators {
     this.#exchange.stop();
   }
 
+  #apply(application: Application, answer: RoundDone): void {
+    const { requests, requester } = application;
+    // A blocked client's pop may pass the gate that holds back all others, and must not start once that client has left.
+    const isShared =
+      mayShare(requests[0]) && (requester.isCalledWaiter === undefined || isEvaluated(requests[0]));
+    const coordinator = isShared ? this.#choose(requests) : null;
+    this.#inFlight += Number(isShared);
+    const done: RoundDone = (results, fence) => {
+      this.#inFlight -= Number(isShared);
+      answer(results, fence);
+    };
+    if (coordinator === null && mayRunInShards(requests)) this.rounds.executeAside(application, done);
+    else if (coordinator === null || !this.#forward(coordinator, application, done))
+      this.rounds.execute(application, done);
+  }
+
   /** The nodes that may coordinate, lowest first. There is at least one. */
   get #candidates(): NodeId[] {
     const nodes = [...this.#exchange.offers.keys()];
@@ -101,89 +94,73 @@ export class Coordinators {
   }
 
   /** Null if no node has all the shards. */
-  #choose(request: RoundRequest): NodeId | null {
+  #choose(requests: RequestBatch): NodeId | null {
     const { options, map } = this.#parts;
-    const keys = declaredKeysOf(request);
-    if (keys === 'all') return options.id;
+    const keys = keysIn(requests);
+    // Closing a lane needs a key to wait for, so a transaction with a scan stays here.
+    if (keys === 'all' || bytesOfFields(requests) > FORWARDED_BYTES_MAX) return options.id;
     const nodes = this.#candidates;
-    if (this.rounds.isContended(request)) return nodes[0];
+    if (this.rounds.isContended(requests)) return nodes[0];
     return (
       nodes.find((node) => keys.every(({ key }) => map.ofKey(key).report?.voters.includes(node))) ?? null
     );
   }
 
   /** Returns false if nothing was sent. */
-  #forward(peer: NodeId, requests: readonly RoundRequest[], requester: Requester, done: RoundDone): boolean {
-    const sent = requester.hasGivenUp ? null : this.#lanes.wrap(forwardedPrefix(requests));
-    if (sent === null || sent.length === 0) return false;
-    const own = sent.filter((request, at) => request !== requests[at]);
-    const isSent = this.#exchange.send(peer, sent, requester, (results) => {
-      if (results === null || hasUnknown(results)) {
+  #forward(peer: NodeId, application: Application, done: RoundDone): boolean {
+    const { requests, requester } = application;
+    if (peer === this.#parts.options.id || requester.hasGivenUp) return false;
+    const writes = requests.filter(isWrite);
+    const once = writes.some((write) => laneOf(write) === undefined) ? this.#lanes.take() : undefined;
+    if (once === null) return false;
+    const release = (): void => once && this.#lanes.release(once);
+    const lane = once && memberLaneOf(requests, once);
+    const isSent = this.#exchange.send(peer, { requests, requester, lane }, (results) => {
+      const isLost = results === null || hasUnknown(results);
+      if (isLost && once !== undefined) {
         sometimes('a node repeats what a lost coordinator had');
-        this.#repeatAtNext(sent.map(asRepeat), requester, (all) => {
-          this.#lanes.release(own);
-          done(all, this.#lanes.fenceOf(own));
-        });
-        return;
+        return this.#repeat(application, { ...once, isRepeated: true }, this.#candidates[0], done);
       }
-      this.#lanes.release(own);
-      if (hasReason(results[0], 'session-unproven')) this.#lanes.doubt();
+      release();
+      if (isLost && writes.length > 0) return done(asUnknown(requests, LOST));
+      if (once && hasReason(results?.[0], 'session-unproven')) this.#parts.sessions.doubt(once.session);
       // The cause may lie with that node alone. A request that has used up its time for locks gets no more.
-      if (isUnavailable(results[0]) && !hasReason(results[0], 'locks-late'))
-        this.rounds.execute(requests, requester, done);
-      else done(results);
+      if (isLost || (isUnavailable(results[0]) && !hasReason(results[0], 'locks-late')))
+        this.rounds.execute(application, done);
+      else done(once && results[0].type === 'list' ? results[0].items : results);
     });
     if (isSent) sometimes('a request goes to another coordinator');
-    else this.#lanes.release(own);
+    else release();
     return isSent;
   }
 
-  /** All nodes have lost the coordinator together. In rounds of their own, their repeats would meet each other's locks. */
-  #repeatAtNext(requests: readonly RoundRequest[], requester: Requester, done: Done): void {
-    const [next] = this.#candidates;
-    const onResults = (results: readonly Result[] | null): void => {
-      const known = results === null || isUndecided(results[0]) ? [] : results;
-      if (known.length === requests.length) done(known);
-      else this.#repeat(requests.slice(known.length), known, requester, done);
+  /**
+   * The lost coordinator may have run any of the requests, or may still do so. So only the lane's list tells their outcome.
+   * @param at All nodes have lost the coordinator together. In rounds of their own, their repeats would meet each other's locks.
+   */
+  #repeat(application: Application, once: ScriptLane, at: NodeId, done: RoundDone): void {
+    const { options, calls } = this.#parts;
+    const { requests, requester } = application;
+    const lane = memberLaneOf(requests, once);
+    const end: RoundDone = (results, fence) => {
+      this.#lanes.release(once);
+      done(results, fence);
     };
-    const isHere = next === this.#parts.options.id || requester.hasGivenUp;
-    if (isHere || !this.#exchange.send(next, requests, requester, onResults)) onResults(null);
-  }
-
-  /** The lost coordinator may have run any of the requests, or may still do so. So all get a result, and none goes back to the caller. */
-  #repeat(rest: readonly RoundRequest[], earlier: readonly Result[], requester: Requester, done: Done): void {
-    const giveUp = (): void => done([...earlier, ...rest.map(() => LOST)]);
-    if (answerBytes({ type: 'list', items: earlier }) > ANSWER_BYTES_MAX) {
-      giveUp();
-      return;
-    }
-    this.rounds.execute(rest, requester, (results) => {
-      if (hasReason(results[0], 'session-unproven'))
-        this.#parts.calls.start(this.#lanes.withLaterProof(rest), (proven) =>
-          proven === null ? giveUp() : this.#repeat(proven, earlier, requester, done),
+    const giveUp = (): void =>
+      end(asUnknown(requests, LOST), (waiting, closed) =>
+        calls.start(this.#lanes.close(lane, waiting), closed),
+      );
+    const onResults = (results: readonly Result[] | null): void => {
+      if (results?.[0].type === 'list') end(results[0].items);
+      else if (at !== options.id) this.#repeat(application, once, options.id, done);
+      else if (!hasReason(results?.[0], 'session-unproven')) giveUp();
+      else
+        calls.start(this.#lanes.withLaterProof(once), (proven) =>
+          proven === null ? giveUp() : this.#repeat(application, proven, at, done),
         );
-      else if (isUndecided(results[0]) && isWrite(rest[0])) giveUp();
-      else if (results.length === rest.length) done([...earlier, ...results]);
-      else this.#repeat(rest.slice(results.length), [...earlier, ...results], requester, done);
-    });
+    };
+    const repeat = { requests, requester, lane };
+    if (at === options.id) this.rounds.execute(repeat, onResults);
+    else if (requester.hasGivenUp || !this.#exchange.send(at, repeat, onResults)) onResults(null);
   }
-}
-
-/** A fence needs a key to wait for, so a transaction with a scan stays here. A script that only reads would have its answer logged. */
-function forwardedPrefix(requests: readonly RoundRequest[]): readonly RoundRequest[] {
-  let bytes = 0;
-  const end = requests.findIndex((request) => {
-    bytes += bytesOfFields(request);
-    return (
-      bytes > FORWARDED_BYTES_MAX ||
-      footprintOf(request) === 'all' ||
-      (requests.length > 1 && request.type === 'script' && request.mode === 'read')
-    );
-  });
-  return end < 0 ? requests : requests.slice(0, end);
-}
-
-/** Whether the result is a failure of the attempt, which no lane keeps. */
-function isUndecided(result: Result): boolean {
-  return result.type === 'error' && result.code !== 'invalid' && result.code !== 'aborted';
 }

@@ -15,6 +15,7 @@
 // The package's types need these declarations of the scans.
 import '../../../kinds/keyspace/buckets.ts';
 import '../../../kinds/keyspace/scans.ts';
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { witness } from '../../../base/witness.ts';
 import { WRONG_SHARD } from '../../../kv/operations/footprint.ts';
@@ -25,12 +26,13 @@ import { bytesOf, countOf } from '../../../kv/requests/division.ts';
 import { type CollectionScan, DEFAULT_BUCKET, type Read } from '../../../kv/requests/request.ts';
 import { hasReason, type PieceSource, type Result } from '../../../kv/requests/result.ts';
 import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
+import type { Peers } from '../../peers/peers.ts';
 import { isStaleRead, type Requester, waitingSince } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';
 import { type Call, isError, type Task } from '../shards/shard_calls.ts';
-import { AGAIN } from './cross_shard.ts';
 import { HOLD_MS, type ScanLockParts, ScanLocks } from './scan_locks.ts';
 import type { ShardPin, ShardReads } from './shard_reads.ts';
+import { AGAIN } from './two_phase_commit.ts';
 
 export type InstantScan = KeyScan & Read;
 
@@ -41,6 +43,7 @@ const ATTEMPTS_MIN = 4;
 const RETRY_MS = 50;
 
 export interface InstantScanParts extends ScanLockParts {
+  readonly peers: Peers;
   readonly reads: ShardReads;
   /** Frees a pin, or a long answer that nobody will fetch. */
   readonly closeAnswer: (source: PieceSource) => void;
@@ -50,13 +53,13 @@ export interface InstantScanParts extends ScanLockParts {
 export const NO_INSTANT = { needsNoInstant: true };
 
 /** A page of SCAN promises no instant, since the whole scan cannot. */
-export function isInstantScan(read: Read): read is InstantScan {
+function isInstantScan(read: Read): read is InstantScan {
   if (isStaleRead(read)) return false;
   if (read.type === 'range') return read.answer === 'entries' && !('needsNoInstant' in read);
   return isKeyScan(read);
 }
 
-export function isInstantSearch(read: Read): read is Search {
+function isInstantSearch(read: Read): read is Search {
   return !isStaleRead(read) && operationOf(read).sources !== null;
 }
 
@@ -69,8 +72,17 @@ export class InstantScans {
     this.#locks = new ScanLocks(parts);
   }
 
-  /** A `wrong-shard` result means that the map was outdated. */
-  *execute(read: InstantScan, requester: Requester): Task<Result> {
+  /** Takes any read that needs no round. A `wrong-shard` result means that the map was outdated. */
+  execute(read: Read, requester: Requester): Task<Result> {
+    const { peers, reads } = this.#parts;
+    if (isInstantScan(read) && mayUse(peers, PeerRevision.InstantScans))
+      return this.#scanInstant(read, requester);
+    if (isInstantSearch(read) && mayUse(peers, PeerRevision.SearchChanges))
+      return this.#search(read, requester);
+    return reads.execute(read, requester);
+  }
+
+  *#scanInstant(read: InstantScan, requester: Requester): Task<Result> {
     const unlocked = yield* this.#scan(read, requester, (result, checks) =>
       isUnchanged(read, result, checks),
     );
@@ -83,8 +95,7 @@ export class InstantScans {
     });
   }
 
-  /** A `wrong-shard` result means that the map was outdated. */
-  *search(read: Search, requester: Requester): Task<Result> {
+  *#search(read: Search, requester: Requester): Task<Result> {
     const { options, calls, reads } = this.#parts;
     const { clock, timeouts = DEFAULT_TIMEOUTS } = options;
     let [waiting, deadlineMs] = [requester, Number.POSITIVE_INFINITY];

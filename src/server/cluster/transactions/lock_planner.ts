@@ -20,10 +20,10 @@ import { SLICE_COST, Slices } from '../../../kv/slices.ts';
 import { DEFAULT_SCRIPT_LIMITS, TooLarge } from '../../../kv/transactions/script_limits.ts';
 import { cancel } from '../../../kv/work.ts';
 import { accessWithoutLock } from '../shards/lock_access.ts';
+import { LockSet } from './lock_set.ts';
 import { LockedShards, NotLocked } from './locked_shards.ts';
 import type { RoundMember } from './round_member.ts';
 import type { RoundParts } from './round_parts.ts';
-import type { RoundRequest } from './round_request.ts';
 import { declaredKeysOf } from './round_request.ts';
 
 /** After so many misses a member gets whole shards, and then all of them, so that it finishes. */
@@ -49,7 +49,7 @@ export class LockPlanner {
   /** The caches of scripts hand out one object for each source. */
   readonly #habits = new WeakMap<Uint8Array, Habit>();
   /** The requests that have had a dry run. */
-  readonly #tried = new WeakSet<RoundRequest>();
+  readonly #tried = new WeakSet<Request>();
   /** The dry runs of one turn share a slice. Further scripts do without. */
   #turnCost = 0;
 
@@ -57,20 +57,25 @@ export class LockPlanner {
     this.#parts = parts;
   }
 
-  /** It leaves the rest of a long pipeline to a later round. */
-  plan(member: RoundMember): void {
+  /** Plans for so many of the member's first requests, or for fewer if they have many keys. The rest go back to their connection. */
+  plan(member: RoundMember, count = member.requests.length): void {
     const { options, map } = this.#parts;
+    member.requests = member.requests.slice(0, count);
+    member.locks = new LockSet(map);
+    if (member.lane !== undefined) member.locks.addKeys([member.lane.key]);
     for (const [at, request] of member.requests.entries()) {
       if (at > 0 && member.locks.bytes > KEY_BYTES_MAX.value / 2) {
         member.requests = member.requests.slice(0, at);
         return;
       }
-      const keys = declaredKeysOf(request);
+      const keys =
+        isEvaluated(request) && member.misses >= ALL_SHARDS_MISSES ? 'all' : declaredKeysOf(request);
       const habits = sourcesOf(request).flatMap((source) => this.#habits.get(source) ?? []);
       const isWide = habits.some(
         ({ wholeShardsUntilMs }) => options.clock.monotonicMs() < wholeShardsUntilMs,
       );
-      if (isWide || keys === 'all') {
+      // A member that runs in its shards locks just its keys there, so only those shards count here.
+      if (isWide || keys === 'all' || member.needsShards) {
         member.locks.widen(keys);
         continue;
       }
@@ -86,12 +91,12 @@ export class LockPlanner {
   }
 
   /** Whether one of its scripts is known to touch keys that it does not declare. */
-  touchesOtherKeys(request: RoundRequest): boolean {
+  touchesOtherKeys(request: Request): boolean {
     return sourcesOf(request).some((source) => this.#habits.has(source));
   }
 
   /** The request has touched these keys without their locks. */
-  onMiss(member: RoundMember, request: RoundRequest, keys: Footprint): void {
+  onMiss(member: RoundMember, request: Request, keys: Footprint): void {
     const { options } = this.#parts;
     const nowMs = options.clock.monotonicMs();
     let isWide = ++member.misses >= WHOLE_SHARDS_MISSES;
@@ -162,7 +167,7 @@ function addKeys({ locks }: RoundMember, keys: Footprint): void {
   else locks.addKeys(keys);
 }
 
-function sourcesOf(request: RoundRequest): Uint8Array[] {
+function sourcesOf(request: Request): Uint8Array[] {
   const steps: readonly Request[] = request.type === 'program' ? request.steps : [request];
   return steps.flatMap((step) => (step.type === 'script' ? [step.source] : []));
 }

@@ -1,29 +1,20 @@
 /**
- * Lanes in a session of the node itself. A client's write gets one before it goes to another coordinator, so that this node can
+ * Lanes in a session of the node itself. A member that writes gets one before it goes to another coordinator, so that this node can
  * repeat it if that one is lost (`kv/transactions/lanes.ts`).
  */
 
-import { assert } from '../../../base/assert.ts';
-import { witness } from '../../../base/witness.ts';
-import { slotOf } from '../../../codec/slots.ts';
-import { isWrite } from '../../../kv/operations/operation.ts';
 import { OK } from '../../../kv/requests/answers.ts';
 import { countOf } from '../../../kv/requests/division.ts';
-import type { PointWrite, ScriptLane, Transaction } from '../../../kv/requests/request.ts';
-import { isEvaluated } from '../../../kv/requests/request.ts';
-import type { Result } from '../../../kv/requests/result.ts';
-import { hasReason } from '../../../kv/requests/result.ts';
+import type { ScriptLane } from '../../../kv/requests/request.ts';
+import { hasReason, type Result } from '../../../kv/requests/result.ts';
 import { isGivenUp } from '../../../kv/transactions/lanes.ts';
 import { NO_EFFECTS } from '../../../kv/transactions/script_effects.ts';
 import { isNotOpen } from '../../../kv/transactions/sessions.ts';
 import type { Requester } from '../routing/router_job.ts';
-import type { Fence } from '../routing/write_order.ts';
 import type { Claim } from '../shards/session_proofs.ts';
-import type { Task } from '../shards/shard_calls.ts';
-import { call } from '../shards/shard_calls.ts';
+import { call, type Task } from '../shards/shard_calls.ts';
+import type { MemberLane } from './round_member.ts';
 import type { RoundParts } from './round_parts.ts';
-import type { RoundRequest } from './round_request.ts';
-import { declaredKeysOf, laneOf, laneSlotOf } from './round_request.ts';
 
 /** No user can have this name. */
 const OWNER = ' node';
@@ -42,84 +33,58 @@ export class OwnLanes {
     this.#parts = parts;
   }
 
-  /** Puts each write that has no lane into one. Returns null if the session is not ready. Call `release` in the end. */
-  wrap(requests: readonly RoundRequest[]): readonly RoundRequest[] | null {
-    if (!requests.some(needsLane)) return requests;
+  /** Null if the session is not ready. Call `release` in the end. */
+  take(): ScriptLane | null {
     const proof = this.#session === 0 ? null : this.#parts.sessions.proveLocally(claimOf(this.#session));
     if (proof === null) {
       if (!this.#isAsking) this.#parts.calls.start(this.#renew());
       return null;
     }
-    const { session, openIndex } = proof;
-    return requests.map((request) => {
-      if (!needsLane(request)) return request;
-      // The number in between is for the fence.
-      this.#lastNumber += 2;
-      const lane = this.#free.pop() ?? this.#count++;
-      // A script that only reads must keep its answer too if others follow it, or its repeat would see their writes.
-      return inLane(request, {
-        session,
-        number: this.#lastNumber,
-        openIndex,
-        lane,
-        isRepeated: requests.length > 1,
-      });
-    });
+    // The number in between is for the fence.
+    this.#lastNumber += 2;
+    const lane = this.#free.pop() ?? this.#count++;
+    return {
+      session: proof.session,
+      number: this.#lastNumber,
+      openIndex: proof.openIndex,
+      lane,
+      isRepeated: false,
+    };
   }
 
-  /** @param own Those of the results of `wrap` that it has changed. */
-  release(own: readonly RoundRequest[]): void {
-    for (const request of own) this.#free.push(laneOf(request)?.lane ?? 0);
+  release({ lane }: ScriptLane): void {
+    this.#free.push(lane);
   }
 
-  /** A shard needs a later proof that the session is open. */
-  doubt(): void {
-    if (this.#session !== 0) this.#parts.sessions.doubt(this.#session);
+  /** The lane with a later proof that its session is open, which a shard has asked for. Null if there is none. */
+  *withLaterProof(refused: ScriptLane): Task<ScriptLane | null> {
+    const { sessions } = this.#parts;
+    sessions.doubt(refused.session);
+    const proof = yield* sessions.prove(claimOf(refused.session));
+    return 'type' in proof || proof.openIndex <= refused.openIndex
+      ? null
+      : { ...refused, openIndex: proof.openIndex };
   }
 
-  /** The requests with a later proof that the session is open. Null if the first cannot get one. */
-  *withLaterProof(requests: readonly RoundRequest[]): Task<readonly RoundRequest[] | null> {
-    const refused = laneOf(requests[0]);
-    if (refused?.session !== this.#session) return null;
-    this.doubt();
-    const proof = yield* this.#parts.sessions.prove(claimOf(refused.session));
-    if ('type' in proof || proof.openIndex <= refused.openIndex) return null;
-    return requests.map((request) => {
-      const once = laneOf(request);
-      if (once?.session !== refused.session) return request;
-      return inLane(request.type === 'lane-write' ? request.write : request, {
-        ...once,
-        openIndex: proof.openIndex,
-      });
-    });
-  }
-
-  /** Once the fence has passed, each of these writes has taken effect or never will. */
-  fenceOf(own: readonly RoundRequest[]): Fence {
-    return (requester, done) => this.#parts.calls.start(this.#close(own, requester), done);
-  }
-
-  /** Moves each lane on. The guard makes that wait for a round that holds the write's locks, and has already looked at the lane. */
-  *#close(own: readonly RoundRequest[], requester: Requester | null): Task<Result> {
+  /**
+   * Moves the lane on, so that its member has taken effect or never will. The guard makes that wait for a round that holds the
+   * member's locks, and has already looked at the lane.
+   */
+  *close({ once, key: { bucket, key } }: MemberLane, requester: Requester | null): Task<Result> {
     const { map, sessions } = this.#parts;
-
-    for (const request of own) {
-      const [once, keys, slot] = [laneOf(request), declaredKeysOf(request), laneSlotOf(request)];
-      const lock = keys === 'all' ? undefined : keys.find(({ key }) => slotOf(key) === slot);
-      assert(once !== undefined && lock !== undefined, 'a forwarded write has a lane and a key');
-      const proof = yield* sessions.prove(claimOf(once.session));
-      if ('type' in proof && !isNotOpen(proof)) return proof;
-      const guards = [
-        { type: 'revision', bucket: lock.bucket, key: lock.key, is: '=', revision: 0 },
-      ] as const;
-      const { openIndex } = 'type' in proof ? once : proof;
-      const next = inLane({ ...NO_EFFECTS, guards }, { ...once, number: once.number + 1, openIndex });
-      const [[result]] = yield [{ target: map.ofSlot(slot), batch: [next], requester }];
-      // A shard that has forgotten an ended session refuses the write too.
-      if (hasReason(result, 'session-unproven') && 'type' in proof) continue;
-      if (result.type === 'error' && !isGivenUp(result)) return result;
-    }
-    return OK;
+    const { session, number, lane } = once;
+    const proof = yield* sessions.prove(claimOf(session));
+    if ('type' in proof && !isNotOpen(proof)) return proof;
+    const write = {
+      ...NO_EFFECTS,
+      guards: [{ type: 'revision', bucket, key, is: '=', revision: 0 }],
+    } as const;
+    const { openIndex } = 'type' in proof ? once : proof;
+    const next = { type: 'lane-write', session, number: number + 1, write, lane, openIndex } as const;
+    const [[result]] = yield [{ target: map.ofKey(key), batch: [next], requester }];
+    // A shard that has forgotten an ended session refuses the member too.
+    const isClosed = isGivenUp(result) || (hasReason(result, 'session-unproven') && 'type' in proof);
+    return result.type === 'error' && !isClosed ? result : OK;
   }
 
   *#renew(): Task<void> {
@@ -133,27 +98,6 @@ export class OwnLanes {
     }
     this.#isAsking = false;
   }
-}
-
-/** The request as it is sent while an earlier attempt may still be on its way. */
-export function asRepeat(request: RoundRequest): RoundRequest {
-  return isEvaluated(request) && request.once !== undefined
-    ? inLane(request, { ...request.once, isRepeated: true })
-    : request;
-}
-
-function needsLane(request: RoundRequest): boolean {
-  return isWrite(request) && laneOf(request) === undefined;
-}
-
-function inLane(request: RoundRequest, once: ScriptLane): RoundRequest {
-  if (isEvaluated(request)) {
-    const script = { ...request, once };
-    witness?.onDerived(script, request);
-    return script;
-  }
-  const { session, number, lane, openIndex } = once;
-  return { type: 'lane-write', session, number, write: request as PointWrite | Transaction, lane, openIndex };
 }
 
 function claimOf(session: number): Claim {

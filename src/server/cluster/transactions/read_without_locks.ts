@@ -1,5 +1,5 @@
 /**
- * Reads keys of several shards at one moment, with no lock and no log entry.
+ * Spares a member that only reads its round: reads keys of several shards at one moment, with no lock and no log entry.
  *
  * The node first notes for each shard an index that it knows to be committed. That is the read's moment. It then sends each shard
  * a linearizable read, which fails if one of its keys has changed after that index (`kv/shard/checked_read.ts`). So each value was
@@ -9,10 +9,10 @@
 
 import { sometimes } from '../../../base/rare.ts';
 import { witness } from '../../../base/witness.ts';
-import { isPoint, isWrite, keysOf } from '../../../kv/operations/operation.ts';
+import { isWrite, keysOf } from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { countOf } from '../../../kv/requests/division.ts';
-import type { Point, Read, Request } from '../../../kv/requests/request.ts';
+import type { Read, Request } from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX, bytesOfFields } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { hasReason } from '../../../kv/requests/result.ts';
@@ -21,8 +21,9 @@ import type { Requester } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';
 import type { Call, Task } from '../shards/shard_calls.ts';
 import type { ShardMap } from '../shards/shard_map.ts';
-import { READS_PARALLEL_MAX } from './cross_shard.ts';
+import { commandOf } from './round_request.ts';
 import { TransactionPlan } from './transaction_plan.ts';
+import { READS_PARALLEL_MAX } from './two_phase_commit.ts';
 
 /** The first attempt may fail only because this node's indices are old. */
 const ATTEMPTS = 2;
@@ -30,23 +31,25 @@ const ATTEMPTS = 2;
 const REQUEST_BYTES_MAX = 1024 * 1024;
 const NO_KEYS: readonly Uint8Array[] = [];
 
-/** The commands of a request that only reads named keys, or null for any other. */
-export function readsOf(request: Request): readonly Point[] | null {
-  if (request.type !== 'transaction') return isPoint(request) && !isWrite(request) ? [request] : null;
-  return request.guards.length === 0 && !request.success.some(isWrite) ? request.success : null;
+/** Whether the request only reads keys that it names. */
+export function onlyReads(request: Request): boolean {
+  const command = commandOf(request);
+  if (command.type !== 'transaction') return !isWrite(command);
+  return (
+    request.type !== 'shard-session-write' && command.guards.length === 0 && !command.success.some(isWrite)
+  );
 }
 
-/** Returns null if the request must take locks after all. */
+/** Returns the results of a prefix, or null if the requests must take locks after all. */
 export function* readWithoutLocks(
   map: ShardMap,
-  request: Request,
+  requests: readonly Request[],
   requester: Requester,
-): Task<Result | null> {
-  const points = readsOf(request);
-  if (points === null || bytesOfFields(request) > REQUEST_BYTES_MAX) return null;
+): Task<readonly Result[] | null> {
+  if (bytesOfFields(requests) > REQUEST_BYTES_MAX) return null;
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    const result = yield* tryToRead(map, request, points, attempt === 0 ? requester : null);
-    if (result !== 'changed') return result;
+    const outcome = yield* tryToRead(map, requests.map(commandOf), attempt === 0 ? requester : null);
+    if (outcome !== 'changed') return outcome;
     sometimes('a read across shards meets a change');
   }
   return null;
@@ -54,24 +57,24 @@ export function* readWithoutLocks(
 
 function* tryToRead(
   map: ShardMap,
-  request: Request,
-  points: readonly Point[],
+  reads: readonly Request[],
   requester: Requester | null,
-): Task<Result | 'changed' | null> {
+): Task<readonly Result[] | 'changed' | null> {
+  const plan = new TransactionPlan(reads, (key) => map.ofKey(key));
+  const { points } = plan;
   const indices = new Map<Shard, Index>();
   for (const point of points)
     for (const { key } of keysOf(point)) {
       const shard = map.ofKey(key);
       if (!indices.has(shard)) indices.set(shard, shard.committedIndex);
     }
-  const plan = new TransactionPlan(points, (key) => map.ofKey(key));
   const times: { first: number; nowMs: number }[] = [];
-  const { terms } = request as Read;
+  const terms = reads.length === 1 ? (reads[0] as Read).terms : undefined;
   for (let bytes = 0; !plan.isDone;) {
     // The commands of a transaction must see one time in each shard.
     if (times.length > 0 && points.length > 1) return null;
     const calls: (Call & { readonly target: Shard })[] = [];
-    for (const [target, own] of plan.nextRound()) {
+    for (const [target, own] of plan.nextStep()) {
       const read = {
         type: 'txn-read',
         bucket: own[0].bucket,
@@ -81,14 +84,16 @@ function* tryToRead(
       } as const;
       calls.push({ target, batch: [terms === undefined ? read : { terms, ...read }], requester });
     }
-    const results = new Map<Shard, readonly Result[]>();
+    const results = new Map<Shard, { readonly results: readonly Result[] }>();
     for (let from = 0; from < calls.length; from += READS_PARALLEL_MAX.value) {
       for (const [at, [result]] of (yield calls.slice(from, from + READS_PARALLEL_MAX.value)).entries()) {
-        if (result.type !== 'transaction') return hasReason(result, 'locked') ? null : result;
+        if (hasReason(result, 'locked')) return null;
+        // The first of several reads may not need the shard that has failed.
+        if (result.type !== 'transaction') return reads.length === 1 ? [result] : [];
         const { target } = calls[from + at];
         target.onCommitted(countOf(result.results[0]));
         times.push({ first: target.first, nowMs: countOf(result.results[1]) });
-        if (result.branch === 'success') results.set(target, result.results.slice(2));
+        if (result.branch === 'success') results.set(target, { results: result.results.slice(2) });
         bytes += answerBytes(result);
       }
       if (bytes > ANSWER_BYTES_MAX) return null;
@@ -96,6 +101,6 @@ function* tryToRead(
     if (results.size < calls.length) return 'changed';
     plan.take(results);
   }
-  witness?.onReadAcross(request, times);
-  return plan.resultFor(request, 'success');
+  for (const read of reads) witness?.onReadAcross(read, times);
+  return plan.answers();
 }

@@ -1,57 +1,64 @@
 /**
- * One **round**: a transaction across shards (`cross_shard.ts`) that several clients' commands, transactions and scripts share.
+ * One **round**: a transaction across shards (`two_phase_commit.ts`) that several clients' commands, transactions and scripts share.
+ * Nothing else writes several shards.
  *
  * 1. Lock what its members are known to need.
- * 2. Run their requests here, one after the other, on forks of the shards (`locked_shards.ts`).
+ * 2. Run their requests here, one after the other, on forks of the shards (`locked_shards.ts`). Each fails by itself.
  * 3. Commit their writes.
+ *
+ * With one member and no script there is nothing to share, and the shards run the requests as they lock (`run_in_shards.ts`).
  *
  * A script that touches a key without its lock is undone, and waits for another round.
  */
 
-import { addTo } from '../../../base/add_to.ts';
-import { sometimes } from '../../../base/rare.ts';
+import { maybe, sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { witness } from '../../../base/witness.ts';
+import { slotOf } from '../../../codec/slots.ts';
 import { mayBuild } from '../../../kv/evaluation/built_bytes.ts';
 import type { Place, ScriptEnding } from '../../../kv/evaluation/evaluation.ts';
 import { Evaluation, failedEvaluation, TooLongInPlace } from '../../../kv/evaluation/evaluation.ts';
 import { LockLost } from '../../../kv/evaluation/locked_shard.ts';
-import { isPoint, isWrite } from '../../../kv/operations/operation.ts';
+import { isPoint } from '../../../kv/operations/operation.ts';
 import { answerBytes, isUnavailable } from '../../../kv/operations/request_batch.ts';
+import { inOnePiece } from '../../../kv/reads/long_answer.ts';
 import { toWallMs } from '../../../kv/records/wall_time.ts';
 import { answerTooLong, OK } from '../../../kv/requests/answers.ts';
-import type { Evaluated, Point, Transaction } from '../../../kv/requests/request.ts';
+import { countOf } from '../../../kv/requests/division.ts';
+import type { Request } from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX, isEvaluated } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { encodeIntentWrites } from '../../../kv/shard/intents.ts';
 import { Slices } from '../../../kv/slices.ts';
 import { isGivenUp } from '../../../kv/transactions/lanes.ts';
+import { hasMessages } from '../../../kv/transactions/messages.ts';
 import { DEFAULT_SCRIPT_LIMITS, TooLarge } from '../../../kv/transactions/script_limits.ts';
 import type { Work } from '../../../kv/work.ts';
 import { cancel } from '../../../kv/work.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
 import { KILLED } from '../../../replica/mixed_batches.ts';
+import { CALLER_GONE } from '../../../replica/refusal.ts';
 import type { Requester } from '../routing/router_job.ts';
-import { isUnknown, NO_LEADER, STOPPING, waitingSince } from '../routing/router_job.ts';
+import { isUnknown, STOPPING, waitingSince } from '../routing/router_job.ts';
 import { fenceOf } from '../routing/write_order.ts';
 import { takesFilled } from '../shards/key_effects.ts';
 import { remoteAccess } from '../shards/lock_access.ts';
 import type { Shard } from '../shards/shard.ts';
 import type { Task } from '../shards/shard_calls.ts';
 import { Alarm, isError } from '../shards/shard_calls.ts';
-import type { Attempt } from './cross_shard.ts';
-import { AGAIN } from './cross_shard.ts';
 import type { LockPlanner } from './lock_planner.ts';
 import { LockSet } from './lock_set.ts';
 import type { Locked } from './locked_shards.ts';
 import { LockedShards, NotLocked } from './locked_shards.ts';
-import type { RoundMember } from './round_member.ts';
+import { asUnknown, type RoundMember } from './round_member.ts';
 import type { RoundParts } from './round_parts.ts';
-import type { RoundRequest } from './round_request.ts';
-import { guardsOf, laneOf, laneSlotOf, withoutLane } from './round_request.ts';
+import { commandOf, guardsOf, laneOf, laneSlotOf, mayRunInShards, onceOf } from './round_request.ts';
+import { runInShards } from './run_in_shards.ts';
+import { pointsOf } from './transaction_plan.ts';
+import { AGAIN, type Attempt, branchOf, type Commit } from './two_phase_commit.ts';
 
 /** A round starts no further request after this many, or this time, or these bytes of writes and answers. Others wait for its locks. */
-export const ROUND_REQUESTS = size('round-scripts', 256, 2);
+export const ROUND_REQUESTS = size('round-scripts', 1024, 2);
 const ROUND_MS = 50;
 export const ROUND_BYTES = size('round-bytes', 1024 * 1024, 256);
 /** Up to this size the commit carries the writes. More would make the home store much that is not its own. */
@@ -75,6 +82,7 @@ export class Round {
   readonly members: readonly RoundMember[];
   readonly locks: LockSet;
   readonly startedAtMs: number;
+  readonly isInShards: boolean;
   /** How many requests it had run when it was full. Null if it never was. */
   capacity: number | null = null;
   /** Ring it when a replica has had a turn. */
@@ -83,7 +91,7 @@ export class Round {
   readonly #parts: RoundParts;
   readonly #host: RoundHost;
   /** Those of each member's first requests. They hold once the round commits. */
-  readonly #results = new Map<RoundMember, Result[]>();
+  readonly #results = new Map<RoundMember, readonly Result[]>();
 
   constructor(parts: RoundParts, host: RoundHost, members: readonly RoundMember[]) {
     this.#parts = parts;
@@ -91,61 +99,89 @@ export class Round {
     this.members = members;
     this.locks = new LockSet(parts.map);
     this.startedAtMs = this.#nowMs;
+    const [{ requests, needsShards }] = members;
+    this.isInShards =
+      members.length === 1 && (needsShards || (mayRunInShards(requests) && !maybe('lone-round')));
     for (const { locks } of members) this.locks.add(locks);
   }
 
   /** Answers the members that it has run. Returns why it has failed without effect, or null. */
   *run(): Task<Result | null> {
-    const { map, transactions } = this.#parts;
-    const { members, locks } = this;
-    const [{ failures, requests, busy }] = members;
+    const { commits } = this.#parts;
+    const { members } = this;
+    const [first] = members;
     // The first client's leaving must not fail the others.
-    const all: Requester = { waitingSinceMs: this.startedAtMs, hasGivenUp: false };
-    const attempt = transactions.begin(
-      [...locks.shards],
-      failures,
-      members.length === 1 ? waitingSince(members[0].requester, this.startedAtMs) : all,
-      busy,
-    );
-    const whole = locks.wholeShards;
-    const locked = attempt.shards.map((shard) => ({
-      shard,
-      end: shard.end,
-      keys: whole.has(shard) ? null : locks.keys,
-    }));
-    const keys = [...locks.keys.values()].filter(({ key }) => !whole.has(map.ofKey(key)));
-    const branch = yield* transactions.lock(
-      attempt,
-      keys,
-      guardsOf(requests[0]),
-      Math.max(...members.map(({ patienceMs }) => patienceMs)),
-    );
-    let failure = typeof branch === 'string' ? null : branch;
-    if (typeof branch === 'string') {
-      const store = yield* this.#open(attempt, locked);
-
-      failure =
-        (yield* this.#drive(this.#runMembers(store, branch))) ?? (yield* this.#commit(attempt, store));
-    }
-    if (failure !== null && !isUnknown(failure)) {
-      transactions.abort(attempt);
+    const requester: Requester =
+      members.length === 1
+        ? waitingSince(first.requester, this.startedAtMs)
+        : { waitingSinceMs: this.startedAtMs, hasGivenUp: false };
+    const attempt = commits.begin([...this.locks.shards], first.failures, requester, first.busy);
+    const commit = yield* this.isInShards ? this.#runInShards(attempt, first) : this.#runOnForks(attempt);
+    const outcome = 'hasWrites' in commit ? yield* commits.commit(attempt, commit) : commit;
+    if (!('type' in outcome)) {
+      if (this.#results.size > 1) sometimes('clients share a round');
+      // Only the home knows a lane's answer, and the result of a write of whole shards.
+      const isFromHome = 'hasWrites' in commit && (commit.once !== undefined || commit.result === null);
+      for (const [member, results] of this.#results) member.answer(isFromHome ? [outcome.answer] : results);
+    } else if (isUnknown(outcome)) {
+      const fence = fenceOf(attempt.shards[attempt.shards.length - 1].router);
+      for (const [member, { length }] of this.#results)
+        member.answer(member.lane ? [outcome] : asUnknown(member.requests.slice(0, length), outcome), fence);
+    } else {
+      commits.abort(attempt);
       for (const member of members) member.busy = attempt.busy;
-      return failure;
-    }
-    const home = attempt.shards[attempt.shards.length - 1];
-    for (const [member, results] of this.#results) {
-      if (failure === null) member.answer(results);
-      else
-        member.answer(
-          results.map((_result, at) => (isWrite(member.requests[at]) ? failure : NO_LEADER)),
-          fenceOf(home.router),
-        );
+      return outcome;
     }
     return null;
   }
 
   get #nowMs(): number {
     return this.#parts.options.clock.monotonicMs();
+  }
+
+  /** Returns what is to be committed, or why the round has failed. */
+  *#runInShards(attempt: Attempt, member: RoundMember): Task<Commit | Result> {
+    const { requests, requester, lane } = member;
+    const run = yield* runInShards(this.#parts.commits, attempt, member);
+    if ('type' in run) return run;
+    if (requester.hasGivenUp) return CALLER_GONE;
+    const { results, hasWrites } = run;
+    if (hasWrites && results !== null && results.length < requests.length) {
+      // The shards have kept the writes of the later requests too.
+      this.#host.planner.plan(member, results.length);
+      return AGAIN;
+    }
+    for (const [at, result] of (results ?? [null]).entries())
+      witness?.onCommitting(attempt.txn, requests[at], result);
+    const answers = lane ? [listOf(results ?? [])] : (results ?? [OK]);
+    this.#results.set(member, answers);
+    const once = lane?.once ?? onceOf(requests[0]);
+    return { result: results && answers[0], hasWrites, ...(once && { once }) };
+  }
+
+  /** Returns what is to be committed, or why the round has failed. */
+  *#runOnForks(attempt: Attempt): Task<Commit | Result> {
+    const { map, commits } = this.#parts;
+    const { members, locks } = this;
+    const whole = locks.wholeShards;
+    const locked = attempt.shards.map((shard) => ({
+      shard,
+      end: shard.end,
+      keys: whole.has(shard) ? null : locks.keys,
+    }));
+    const prepared = yield* commits.lock(attempt, {
+      keys: [...locks.keys.values()].filter(({ key }) => !whole.has(map.ofKey(key))),
+      guards: guardsOf(members[0].requests[0]),
+      patienceMs: Math.max(...members.map(({ patienceMs }) => patienceMs)),
+    });
+    if (!(prepared instanceof Map)) return prepared;
+    for (const [{ hosted }, { results }] of prepared)
+      hosted?.replica.learnCommit(countOf(results[0]), countOf(results[1]));
+    const store = yield* this.#open(attempt, locked);
+    return (
+      (yield* this.#drive(this.#runMembers(store, branchOf(prepared)))) ??
+      (yield* this.#write(attempt, store))
+    );
   }
 
   *#open({ txn, shards }: Attempt, locked: readonly Omit<Locked, 'access'>[]): Task<LockedShards> {
@@ -210,23 +246,38 @@ export class Round {
     const untilMs = this.#nowMs + ROUND_MS;
     let [count, bytes] = [0, 0];
     for (const member of this.members) {
+      const { lane } = member;
+      const slot = lane === undefined ? 0 : slotOf(lane.key.key);
+      const known = lane === undefined ? null : yield* store.answerInLane(lane.once, slot);
+      if (known !== null) {
+        this.#results.set(member, [known]);
+        continue;
+      }
+      const [results, bytesBefore]: [Result[], number] = [[], store.bytes];
       for (const request of member.requests) {
         const isFull =
           count >= ROUND_REQUESTS.value || store.bytes + bytes >= ROUND_BYTES.value || this.#nowMs >= untilMs;
         // A killed script that went back to its connection would run again.
-        if (isFull && count > 0 && member.killed === null) {
-          this.capacity = count;
-          return null;
-        }
-        if (member.requester.hasGivenUp || takesFilled(request, store.filled)) break;
+        if (isFull && count > 0 && member.killed === null) this.capacity = count;
+        if (this.capacity !== null || member.requester.hasGivenUp || takesFilled(request, store.filled))
+          break;
         count++;
         const result = yield* this.#runOnce(member, request, store, branch);
         // A lane's refusal is a member's only result, so that no later request overtakes the refused one.
-        if (result === null || (isUnavailable(result) && this.#results.has(member))) break;
-        addTo(this.#results, member, result);
+        if (result === null || (isUnavailable(result) && results.length > 0)) break;
+        results.push(result);
         if (isUnavailable(result) || isGivenUp(result) || request === member.killed) break;
         bytes += answerBytes(result);
       }
+      if (results.length > 0) {
+        const [result, hasWritten] = [
+          listOf(results),
+          store.bytes > bytesBefore || results.some(hasMessages),
+        ];
+        if (lane !== undefined) store.record(lane.once, slot, { result, hasWritten });
+        this.#results.set(member, lane === undefined ? results : [result]);
+      }
+      if (this.capacity !== null) break;
     }
     return null;
   }
@@ -234,7 +285,7 @@ export class Round {
   /** Runs the request, unless its lane has the answer. Returns null if it needs another round. */
   *#runOnce(
     member: RoundMember,
-    request: RoundRequest,
+    request: Request,
     store: LockedShards,
     branch: 'success' | 'failure',
   ): Work<Result | null> {
@@ -259,11 +310,11 @@ export class Round {
     return ending.result;
   }
 
-  *#evaluate(member: RoundMember, request: RoundRequest, store: LockedShards): Work<ScriptEnding | null> {
+  *#evaluate(member: RoundMember, request: Request, store: LockedShards): Work<ScriptEnding | null> {
     if (isEvaluated(request)) member.running ??= { request, sinceMs: this.#nowMs };
     for (let place: Place = 'in-place'; ; place = 'thread') {
       try {
-        return yield* this.#execute(withoutLane(request), store, place);
+        return yield* this.#execute(commandOf(request), store, place);
       } catch (error) {
         if (error instanceof NotLocked) {
           sometimes('a script needs a key that its round has not locked');
@@ -273,7 +324,9 @@ export class Round {
         if (error instanceof TooLarge) {
           if (isEvaluated(request))
             return { end: 'failed', result: failedEvaluation(request, error.message) };
-          if (request === member.requests[0]) member.isSolitary = member.isTooLarge = true;
+          if (request !== member.requests[0]) return null;
+          member.isSolitary = member.needsShards = true;
+          this.#host.planner.plan(member, 1);
           return null;
         }
         if (!(error instanceof TooLongInPlace) || place === 'thread') throw error;
@@ -282,9 +335,9 @@ export class Round {
     }
   }
 
-  *#execute(request: Evaluated | Point | Transaction, store: LockedShards, place: Place): Work<ScriptEnding> {
+  *#execute(request: Request, store: LockedShards, place: Place): Work<ScriptEnding> {
     if (isPoint(request)) {
-      const result = yield* store.call(request);
+      const result = yield* store.call(inOnePiece(request));
       if (answerBytes(result) > ANSWER_BYTES_MAX) return { end: 'failed', result: answerTooLong() };
       return { end: isError(result) ? 'failed' : 'returned', result };
     }
@@ -292,12 +345,12 @@ export class Round {
     const { clock, scriptLimits: limits = DEFAULT_SCRIPT_LIMITS } = options;
     const evaluation = new Evaluation(store, { interpret, clock, limits }, place);
     return yield* evaluation.run(
-      isEvaluated(request) ? request : { type: 'program', guards: [], steps: request.success },
+      isEvaluated(request) ? request : { type: 'program', guards: [], steps: pointsOf(request) },
     );
   }
 
-  /** Returns why the round has failed, or null. */
-  *#commit(attempt: Attempt, store: LockedShards): Task<Result | null> {
+  /** Sends the shards the writes that the commit cannot carry. Returns what is to be committed, or why the round has failed. */
+  *#write(attempt: Attempt, store: LockedShards): Task<Commit | Result> {
     const { txn, shards } = attempt;
     const carried = this.#mayCarry(store)
       ? shards.map((shard) => encodeIntentWrites(store.writes.get(shard) ?? []))
@@ -313,14 +366,7 @@ export class Round {
       }
     }
     for (const [request, result] of store.executed) witness?.onCommitting(txn, request, result);
-    const decided = yield* this.#parts.transactions.commit(
-      attempt,
-      { result: OK, writes: store.writes.size > 0, ...(carried && { carried }) },
-      null,
-    );
-    if (isError(decided)) return decided;
-    if (this.#results.size > 1) sometimes('clients share a round');
-    return null;
+    return { result: OK, hasWrites: store.writes.size > 0, ...(carried && { carried }) };
   }
 
   /** A shard cannot refuse carried writes, so they must not endanger the reserve of a disk. */
@@ -329,4 +375,8 @@ export class Round {
     if (writes.size === 0 || bytes > CARRIED_BYTES_MAX.value) return false;
     return hasSpace() && ![...writes.values()].some((own) => own.some(mayBuild));
   }
+}
+
+function listOf(items: readonly Result[]): Result {
+  return { type: 'list', items };
 }

@@ -7,6 +7,7 @@
  */
 
 import { addTo } from '../../../base/add_to.ts';
+import { PeerRevision } from '../../../base/peer_revision.ts';
 import { maybe } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { witness } from '../../../base/witness.ts';
@@ -16,6 +17,7 @@ import { isUnavailable } from '../../../kv/operations/request_batch.ts';
 import { decodeRequest, encodeRequest } from '../../../kv/operations/request_codec.ts';
 import { mapScripts } from '../../../kv/operations/shared_sources.ts';
 import { decodeList, decodeNumber, malformed } from '../../../kv/requests/field_codecs.ts';
+import type { ScriptLane } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { errorResult } from '../../../kv/requests/result.ts';
 import { decodeResult, encodeResult } from '../../../kv/requests/result_codec.ts';
@@ -25,11 +27,11 @@ import { digestOf } from '../../../script/libraries/redis.ts';
 import { ScriptCache } from '../../../script/script_cache.ts';
 import type { NodeMessage } from '../../peers/node_messages.ts';
 import { messageTypes } from '../../peers/node_messages.ts';
-import type { Done, Requester } from '../routing/router_job.ts';
+import type { Done } from '../routing/router_job.ts';
 import { STOPPING } from '../routing/router_job.ts';
+import { type Application, memberLaneOf } from './round_member.ts';
 import type { RoundParts } from './round_parts.ts';
-import type { RoundRequest } from './round_request.ts';
-import { isRoundRequest } from './round_request.ts';
+import { keysIn, laneOf, mayShare } from './round_request.ts';
 import type { Rounds } from './rounds.ts';
 
 const MessageType = messageTypes({ RoundOffer: 35, RoundMember: 36, RoundResults: 37 });
@@ -39,10 +41,8 @@ const UNKNOWN_SOURCE = errorResult('unavailable', 'the coordinator does not have
 /** Null if the member is lost. It may then be executed now or later. */
 type ForwardDone = (results: readonly Result[] | null) => void;
 
-interface Sent {
+interface Sent extends Application {
   readonly peer: NodeId;
-  readonly first: RoundRequest;
-  readonly requester: Requester;
   readonly done: ForwardDone;
   heardAtMs: number;
 }
@@ -70,7 +70,7 @@ export class RoundExchange {
   }
 
   /** Returns false if nothing was sent. */
-  send(peer: NodeId, requests: readonly RoundRequest[], requester: Requester, done: ForwardDone): boolean {
+  send(peer: NodeId, { requests, requester, lane }: Application, done: ForwardDone): boolean {
     const { peers, options } = this.#parts;
     // An earlier version would end the link at a request that it cannot decode.
     if (highestPeerRevision(requests) > peers.peerRevisionOf(peer)) return false;
@@ -87,9 +87,14 @@ export class RoundExchange {
     });
     witness?.onSent(id, requests);
     const waitedMs = Math.floor(Math.min(nowMs - requester.waitingSinceMs, 2 ** 30));
-    if (!peers.bus.send(peer, [MessageType.RoundMember, id, waitedMs, shortened.map(encodeRequest)]))
-      return false;
-    this.#sent.set(id, { peer, first: requests[0], requester, done, heardAtMs: nowMs });
+    const fields = [
+      id,
+      waitedMs,
+      shortened.map(encodeRequest),
+      lane === undefined ? null : encodeLane(lane.once),
+    ];
+    if (!peers.bus.send(peer, [MessageType.RoundMember, ...fields])) return false;
+    this.#sent.set(id, { peer, requests, requester, done, heardAtMs: nowMs });
     return true;
   }
 
@@ -134,7 +139,9 @@ export class RoundExchange {
       const requester = this.#received.get(from)?.get(decodeNumber(id));
       if (requester !== undefined) requester.hasGivenUp = true;
     }
-    if (offers === true) this.offers.set(from, this.#nowMs);
+    // The last release would run a member outside its lane.
+    if (offers === true && this.#parts.peers.bus.knows(from, PeerRevision.MemberLanes))
+      this.offers.set(from, this.#nowMs);
     else this.offers.delete(from);
     for (const id of decodeList(ids)) {
       const sent = this.#sent.get(decodeNumber(id));
@@ -142,7 +149,7 @@ export class RoundExchange {
     }
   }
 
-  #onMember(from: NodeId, [, rawId, waitedMs, encoded]: NodeMessage): void {
+  #onMember(from: NodeId, [, rawId, waitedMs, encoded, rawLane]: NodeMessage): void {
     const { peers, map, isFit } = this.#parts;
     const id = decodeNumber(rawId);
     const requester = { waitingSinceMs: this.#nowMs - decodeNumber(waitedMs), hasGivenUp: false };
@@ -158,8 +165,10 @@ export class RoundExchange {
       },
     );
     if (requests.length === 0) throw malformed('a member of a round has no requests');
-    if (!requests.every(isRoundRequest))
-      throw malformed('a member of a round has a request that cannot share one');
+    if (!requests.every(mayShare)) throw malformed('a member of a round has a request that cannot share one');
+    const once = rawLane === undefined || rawLane === null ? undefined : decodeLane(rawLane);
+    if (once !== undefined && (keysIn(requests) === 'all' || requests.some(laneOf)))
+      throw malformed('a member of a round cannot have a lane');
     witness?.onReceived(id, requests);
     const ids = this.#received.get(from) ?? new Map();
     this.#received.set(from, ids.set(id, requester));
@@ -169,12 +178,12 @@ export class RoundExchange {
         MessageType.RoundResults,
         id,
         results.map(encodeResult),
-        this.#rounds.isContended(requests[0]),
+        this.#rounds.isContended(requests),
       ]);
     };
     if (!hasSources) answer([UNKNOWN_SOURCE]);
     else if (!map.isSplit || !isFit()) answer([STOPPING]);
-    else this.#rounds.execute(requests, requester, answer);
+    else this.#rounds.execute({ requests, requester, lane: once && memberLaneOf(requests, once) }, answer);
   }
 
   #onResults(from: NodeId, [, rawId, encoded, isContended]: NodeMessage): void {
@@ -183,8 +192,18 @@ export class RoundExchange {
     const sent = this.#sent.get(id);
     if (sent?.peer !== from) return;
     this.#sent.delete(id);
-    if (isContended === true) this.#rounds.onContended(sent.first);
+    if (isContended === true) this.#rounds.onContended(sent.requests);
     if (isUnavailable(results[0])) this.#sentDigests.delete(from);
     sent.done(results);
   }
+}
+
+function encodeLane({ session, number, openIndex, lane, isRepeated }: ScriptLane): number[] {
+  return [session, number, openIndex, lane, Number(isRepeated)];
+}
+
+function decodeLane(raw: unknown): ScriptLane {
+  const fields = decodeList(raw);
+  const [session, number, openIndex, lane, repeated] = [0, 1, 2, 3, 4].map((at) => decodeNumber(fields[at]));
+  return { session, number, openIndex, lane, isRepeated: repeated === 1 };
 }

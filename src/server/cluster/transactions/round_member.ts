@@ -1,26 +1,54 @@
 /** The requests of one connection that wait for a round, in order, and the locks that they are known to need. */
 
 import { assert } from '../../../base/assert.ts';
+import { isWrite } from '../../../kv/operations/operation.ts';
+import type { OfKey, Request, ScriptLane } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
-import type { Requester } from '../routing/router_job.ts';
+import { NO_LEADER, type Requester } from '../routing/router_job.ts';
 import type { Fence } from '../routing/write_order.ts';
 import type { Shard } from '../shards/shard.ts';
 import type { LockSet } from './lock_set.ts';
-import type { RoundRequest } from './round_request.ts';
-import { guardsOf } from './round_request.ts';
+import { guardsOf, highestOf, keysIn } from './round_request.ts';
 
-/** Takes the results of a non-empty prefix. After an unknown outcome, later commands must wait for the fence. */
+/** Takes the results of a prefix. After an unknown outcome, later commands must wait for the fence. */
 export type RoundDone = (results: readonly Result[], fence?: Fence) => void;
+
+/** The results of requests whose round has an unknown outcome. */
+export function asUnknown(requests: readonly Request[], why: Result): Result[] {
+  return requests.map((request) => (isWrite(request) ? why : NO_LEADER));
+}
+
+/** What a node asks of a round. */
+export interface Application {
+  readonly requests: readonly Request[];
+  readonly requester: Requester;
+  readonly lane?: MemberLane | undefined;
+}
+
+/** The lane of a whole member, which keeps the list of its results. That list, or an error, is the member's one result. */
+export interface MemberLane {
+  readonly once: ScriptLane;
+  /** Every attempt locks this key, and its shard has the lane. */
+  readonly key: OfKey;
+}
+
+/** The highest key lies in the home, however few of the requests an attempt runs. */
+export function memberLaneOf(requests: readonly Request[], once: ScriptLane): MemberLane {
+  const keys = keysIn(requests);
+  assert(keys !== 'all', 'a member in a lane names its keys');
+  return { once, key: highestOf(keys) };
+}
 
 export class RoundMember {
   /** A request with guards stands alone, since they are compared as the locks are taken. */
-  requests: readonly RoundRequest[];
+  requests: readonly Request[];
   readonly requester: Requester;
+  readonly lane: MemberLane | undefined;
   locks: LockSet;
   /** It gets a round of its own. */
   isSolitary: boolean;
-  /** Its first request is no script, and is beyond the limits of one. */
-  isTooLarge = false;
+  /** It cannot run on forks. */
+  needsShards = false;
   /** How often its rounds have failed, and how often its first script has touched a key that was not locked. */
   failures = 0;
   misses = 0;
@@ -33,15 +61,14 @@ export class RoundMember {
   /** How long the locks must last, if a round has shown that. */
   patienceMs = 0;
   /** The script that has begun and not ended. A long one stays so while a round that has lost its locks is repeated. */
-  running: { readonly request: RoundRequest; readonly sinceMs: number } | null = null;
-  killed: RoundRequest | null = null;
+  running: { readonly request: Request; readonly sinceMs: number } | null = null;
+  killed: Request | null = null;
   isAnswered = false;
   readonly #done: RoundDone;
 
   constructor(
-    requests: readonly RoundRequest[],
+    { requests, requester, lane }: Application,
     locks: LockSet,
-    requester: Requester,
     deadlineMs: number,
     done: RoundDone,
   ) {
@@ -50,6 +77,7 @@ export class RoundMember {
     this.isSolitary = guarded === 0;
     this.locks = locks;
     this.requester = requester;
+    this.lane = lane;
     this.deadlineMs = deadlineMs;
     this.#done = done;
   }

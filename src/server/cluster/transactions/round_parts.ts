@@ -3,11 +3,11 @@
 import type { Interpreter } from '../../../kv/evaluation/evaluation.ts';
 import type { ReadMemory } from '../../../kv/records/read_memory.ts';
 import type { ShardContext } from '../shards/shard_context.ts';
-import type { CrossShard } from './cross_shard.ts';
+import type { TwoPhaseCommit } from './two_phase_commit.ts';
 
 export interface RoundParts
   extends Pick<ShardContext, 'options' | 'peers' | 'first' | 'map' | 'calls' | 'sessions'> {
-  readonly transactions: CrossShard;
+  readonly commits: TwoPhaseCommit;
   readonly interpret: Interpreter;
   readonly joins: ReadMemory;
   /** No node is known to be short of disk space. */

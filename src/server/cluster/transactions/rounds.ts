@@ -3,14 +3,11 @@
  * request falls as the load rises, and requests on the same keys never meet each other's locks.
  *
  * A slow round holds up only the members that need its keys. A member whose shard has no leader waits here, and holds no lock.
+ * A member that can share no round has nothing to gain from the queue, and starts its own at once.
  */
 
-import { assert } from '../../../base/assert.ts';
-import { maybe } from '../../../base/rare.ts';
 import { slotOf } from '../../../codec/slots.ts';
-import { footprintOf } from '../../../kv/operations/footprint.ts';
 import type { Request } from '../../../kv/requests/request.ts';
-import { isEvaluated } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { errorResult, hasReason } from '../../../kv/requests/result.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
@@ -18,21 +15,19 @@ import { KILL_AFTER_MS } from '../../../replica/mixed_batches.ts';
 import { CALLER_GONE } from '../../../replica/refusal.ts';
 import type { RouterTimeouts } from '../../options/node_options.ts';
 import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
-import type { Requester } from '../routing/router_job.ts';
-import { NO_LEADER, STOPPING, waitingSince } from '../routing/router_job.ts';
+import { NO_LEADER, STOPPING } from '../routing/router_job.ts';
 import type { Task } from '../shards/shard_calls.ts';
 import { Alarm, withShardName } from '../shards/shard_calls.ts';
-import { AGAIN } from './cross_shard.ts';
 import { LockPlanner } from './lock_planner.ts';
 import { LockSet } from './lock_set.ts';
-import { readsOf } from './read_without_locks.ts';
+import { onlyReads } from './read_without_locks.ts';
 import type { RoundHost } from './round.ts';
 import { ROUND_BYTES, ROUND_REQUESTS, Round } from './round.ts';
-import type { RoundDone } from './round_member.ts';
+import type { Application, RoundDone } from './round_member.ts';
 import { RoundMember } from './round_member.ts';
 import type { RoundParts } from './round_parts.ts';
-import type { RoundRequest } from './round_request.ts';
-import { declaredKeysOf, laneOf, withoutLane } from './round_request.ts';
+import { keysIn, mayShare } from './round_request.ts';
+import { AGAIN } from './two_phase_commit.ts';
 
 /** How often the members that cannot start are looked at. After a failed round, the map may learn of a split in this time. */
 const REVIEW_MS = 5;
@@ -72,43 +67,47 @@ export class Rounds implements RoundHost {
     this.planner = new LockPlanner(parts);
   }
 
-  /** Runs the requests in order. */
-  execute(requests: readonly RoundRequest[], requester: Requester, done: RoundDone): void {
+  /** Runs the requests in order, in the next round that has room. */
+  execute(application: Application, done: RoundDone): void {
     const { isStopped } = this.#parts.calls;
     if (isStopped || this.#waiting.length >= WAITING_MAX) {
-      done(requests.map(() => (isStopped ? STOPPING : OVERLOADED)));
+      done(application.requests.map(() => (isStopped ? STOPPING : OVERLOADED)));
       return;
     }
-    const member = new RoundMember(
-      requests,
-      new LockSet(this.#parts.map),
-      requester,
-      this.#nowMs + this.#timeouts.answerMs,
-      done,
-    );
+    const member = this.#memberOf(application, done);
     this.planner.plan(member);
     if (this.#waiting.push(member) === this.#expected) this.#gathered.ring();
     this.#planReview(0);
   }
 
-  /** Runs a request that is no script in a transaction of its own. The shards execute it, so this node needs no replicas. */
-  *executeAlone(request: RoundRequest, requester: Requester): Task<Result> {
-    const commands = withoutLane(request);
-    assert(!isEvaluated(commands), 'only a round runs scripts');
-    return yield* this.#parts.transactions.execute(commands, laneOf(request) ?? null, requester, () =>
-      this.onConflict(request),
-    );
+  /** Like `execute`, in the shards and beside the queue. */
+  executeAside(application: Application, done: RoundDone): void {
+    const member = this.#memberOf(application, done);
+    member.needsShards = true;
+    this.planner.plan(member);
+    this.#parts.calls.start(this.#runAside(member));
   }
 
-  /** Another coordinator has found the request's keys contended. */
-  onContended(request: RoundRequest): void {
-    for (const slot of slotsOf(request)) this.#contendedUntilMs.set(slot, this.#nowMs + CONTENDED_MS);
+  /** The requests have met others' locks or writes. */
+  onConflict(requests: readonly Request[]): void {
+    const nowMs = this.#nowMs;
+    for (const slot of new Set(slotsOf(requests))) {
+      if (nowMs - (this.#conflictAtMs.get(slot) ?? Number.NEGATIVE_INFINITY) < CONFLICTS_APART_MS)
+        this.#contendedUntilMs.set(slot, nowMs + CONTENDED_MS);
+      this.#conflictAtMs.set(slot, nowMs);
+    }
   }
 
-  isContended(request: Request): boolean {
+  /** Another coordinator has found the requests' keys contended. */
+  onContended(requests: readonly Request[]): void {
+    const untilMs = this.#nowMs + CONTENDED_MS;
+    for (const slot of slotsOf(requests)) this.#contendedUntilMs.set(slot, untilMs);
+  }
+
+  isContended(requests: readonly Request[]): boolean {
     if (this.#contendedUntilMs.size === 0) return false;
     const nowMs = this.#nowMs;
-    return slotsOf(request).some((slot) => nowMs < (this.#contendedUntilMs.get(slot) ?? nowMs));
+    return slotsOf(requests).some((slot) => nowMs < (this.#contendedUntilMs.get(slot) ?? nowMs));
   }
 
   /** Ends the scripts that run now, unless they end soon by themselves. Returns whether it has ended one. */
@@ -152,6 +151,15 @@ export class Rounds implements RoundHost {
     return this.#parts.options.timeouts ?? DEFAULT_TIMEOUTS;
   }
 
+  #memberOf(application: Application, done: RoundDone): RoundMember {
+    return new RoundMember(
+      application,
+      new LockSet(this.#parts.map),
+      this.#nowMs + this.#timeouts.answerMs,
+      done,
+    );
+  }
+
   #planReview(ms: number): void {
     if (this.#planned.has(ms)) return;
     this.#planned.add(ms);
@@ -178,22 +186,21 @@ export class Rounds implements RoundHost {
     const refused = new Map<RoundMember, Result>();
     let requests = 0;
     this.#waiting = this.#waiting.filter((member) => {
-      const { locks } = member;
       if (requests >= this.#requestsMax || shared.bytes >= ROUND_BYTES.value) return true;
       const obstacle = this.#obstacleOf(member, nowMs);
       if (obstacle === 'no-leader') return true;
       if (obstacle !== null) {
-        if (obstacle !== STOPPING && obstacle !== CALLER_GONE && this.#cutToFirst(member)) return true;
+        if (this.#cutToFirst(member, obstacle)) return true;
         refused.set(member, obstacle);
         return false;
       }
+      const { locks } = member;
       const meetsOthers = locks.overlaps(shared);
       const mustWait = locks.overlaps(taken) || (member.isSolitary && meetsOthers);
       (mustWait || member.isSolitary ? taken : shared).add(locks);
       if (mustWait) return true;
       // At different coordinators these would meet each other's locks.
-      if (meetsOthers && readsOf(withoutLane(member.requests[0])) === null)
-        this.onConflict(member.requests[0]);
+      if (meetsOthers && !member.requests.every(onlyReads)) this.onConflict(member.requests);
       requests += member.requests.length;
       if (member.isSolitary) groups.push([member]);
       else groups[0].push(member);
@@ -214,6 +221,7 @@ export class Rounds implements RoundHost {
     const { calls } = this.#parts;
     if (calls.isStopped) return STOPPING;
     if (member.requester.hasGivenUp) return CALLER_GONE;
+    if (member.locks.isOutdated) this.planner.plan(member);
     const shard = [...member.locks.shards].find(({ leader }) => leader === null);
     if (shard === undefined) {
       member.leaderlessSinceMs = null;
@@ -232,32 +240,23 @@ export class Rounds implements RoundHost {
   }
 
   /** A request must not fail for the shards or the writes of those after it. Returns false if none follow. */
-  #cutToFirst(member: RoundMember): boolean {
+  #cutToFirst(member: RoundMember, failure: Result): boolean {
+    if (failure === STOPPING || failure === CALLER_GONE) return false;
     if (member.requests.length === 1 || member.running !== null || member.killed !== null) return false;
-    member.requests = member.requests.slice(0, 1);
-    member.locks = new LockSet(this.#parts.map);
-    this.planner.plan(member);
+    member.deadlineMs = Math.max(member.deadlineMs, this.#nowMs + this.#timeouts.noLeaderMs);
+    this.planner.plan(member, 1);
     return true;
   }
 
   #onEnded(round: Round): void {
     this.#running.delete(round);
     this.#waiting.unshift(...round.members.filter(({ isAnswered }) => !isAnswered));
-
     this.#review();
   }
 
   *#run(round: Round): Task<void> {
     const { members } = round;
-    const [{ requests, isTooLarge }] = members;
-    const isLone =
-      members.length === 1 && requests.length === 1 && !isEvaluated(requests[0]) && !maybe('lone-round');
-    const failure = yield* isLone || isTooLarge ? this.#runAlone(members[0]) : round.run();
-    if (failure !== null) {
-      this.#onFailure(round, failure);
-      yield { pauseMs: REVIEW_MS };
-      return;
-    }
+    if (!(yield* this.#attempt(round))) return;
     // Those that are left over must not make the next round lock its shards one by one.
     for (const member of members) member.failures = Math.min(member.failures, 1);
     this.#usualMs +=
@@ -280,27 +279,29 @@ export class Rounds implements RoundHost {
       };
   }
 
-  /** Like `Round.run`. With nothing to share, the shards execute the commands as they lock, which is quicker. */
-  *#runAlone(member: RoundMember): Task<Result | null> {
-    const result = yield* this.executeAlone(member.requests[0], waitingSince(member.requester, this.#nowMs));
-    if (hasReason(result, 'wrong-shard')) return result;
-    member.answer([result]);
-    return null;
+  *#runAside(member: RoundMember): Task<void> {
+    while (!member.isAnswered) {
+      const obstacle = this.#obstacleOf(member, this.#nowMs);
+      if (obstacle === null) yield* this.#attempt(new Round(this.#parts, this, [member]));
+      else if (obstacle === 'no-leader')
+        yield { pauseMs: (this.#parts.options.timing ?? DEFAULT_TIMING).heartbeatMs };
+      else if (!this.#cutToFirst(member, obstacle)) member.answer([obstacle]);
+    }
   }
 
-  /** The requests have met others' locks or writes. */
-  onConflict(...requests: readonly Request[]): void {
-    const nowMs = this.#nowMs;
-    for (const slot of new Set(requests.flatMap(slotsOf))) {
-      if (nowMs - (this.#conflictAtMs.get(slot) ?? Number.NEGATIVE_INFINITY) < CONFLICTS_APART_MS)
-        this.#contendedUntilMs.set(slot, nowMs + CONTENDED_MS);
-      this.#conflictAtMs.set(slot, nowMs);
-    }
+  /** Returns false if the round has failed without effect. */
+  *#attempt(round: Round): Task<boolean> {
+    const failure = yield* round.run();
+    if (failure === null) return true;
+    this.#onFailure(round, failure);
+    // Only a lone member is sure to wait in the busy shard next.
+    if (failure !== AGAIN || !round.isInShards) yield { pauseMs: REVIEW_MS };
+    return false;
   }
 
   #onFailure({ members, startedAtMs }: Round, failure: Result): void {
     if (failure === AGAIN && members[0].busy !== null)
-      this.onConflict(...members.map(({ requests }) => requests[0]));
+      this.onConflict(members.flatMap(({ requests }) => requests).filter(mayShare));
     const { electionTimeoutMs } = this.#parts.options.timing ?? DEFAULT_TIMING;
     const isPassing = failure === AGAIN || hasReason(failure, 'wrong-shard');
     // A full disk, or a lock that stays, must fail only the members that it concerns.
@@ -310,13 +311,13 @@ export class Rounds implements RoundHost {
       // The first attempt waits for no lock, so its time does not count. It may have waited for a long script.
       if (member.failures++ === 0) member.deadlineMs = this.#nowMs + this.#timeouts.answerMs;
       member.isSolitary ||= mustPart;
-      const wasCut = mustPart && this.#cutToFirst(member);
+      const wasCut = mustPart && this.#cutToFirst(member, failure);
       if (!isPassing && members.length === 1 && !wasCut) member.answer([failure]);
     }
   }
 }
 
-function slotsOf(request: Request): number[] {
-  const keys = isEvaluated(request) ? declaredKeysOf(request) : footprintOf(request);
+function slotsOf(requests: readonly Request[]): number[] {
+  const keys = keysIn(requests);
   return keys === 'all' ? [] : keys.map(({ key }) => slotOf(key));
 }

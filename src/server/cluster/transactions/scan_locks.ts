@@ -13,7 +13,7 @@ import { DEFAULT_TIMING } from '../../../raft/core.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from '../../options/node_options.ts';
 import { Alarm, type ShardCalls, type Task } from '../shards/shard_calls.ts';
 import type { ShardMap } from '../shards/shard_map.ts';
-import { AGAIN, type Attempt, type CrossShard } from './cross_shard.ts';
+import { AGAIN, type Attempt, type TwoPhaseCommit } from './two_phase_commit.ts';
 
 /** How long a lock waits for a shard, and then for the scans to begin, unless the cluster has shown itself to be slower. */
 export const HOLD_MS = size('scan-hold-ms', 50, 2);
@@ -26,7 +26,7 @@ export interface ScanLockParts {
   readonly options: NodeOptions;
   readonly map: ShardMap;
   readonly calls: ShardCalls;
-  readonly transactions: CrossShard;
+  readonly commits: TwoPhaseCommit;
 }
 
 export interface ScanLock {
@@ -97,19 +97,19 @@ export class ScanLocks {
 
   /** `at once` waits for no other lock. `in order` queues in one shard after the other, so it gets its turn. */
   *#lock(how: 'at once' | 'in order'): Task<Attempt | Result> {
-    const { options, map, transactions } = this.#parts;
+    const { options, map, commits } = this.#parts;
     const { clock } = options;
     const requester = { waitingSinceMs: clock.monotonicMs(), hasGivenUp: false };
-    const begun = transactions.begin(map.all, 0, requester, null);
+    const begun = commits.begin(map.all, 0, requester, null);
     const { shards, asked } = begun;
     const attempt = { ...begun, txn: begun.txn + SCAN_LOCK_MARK, awaited: how === 'in order' ? shards : [] };
     const stepMs = this.#stepMs;
     const patienceMs = this.#holdMs + stepMs * Math.max(1, attempt.awaited.length);
-    const locking = transactions.lock(attempt, [], [], patienceMs);
+    const locking = commits.lock(attempt, { keys: [], guards: [], patienceMs });
     let [step, longestMs, isLate] = [locking.next(), 0, false];
     const giveWay = (): void => {
       isLate = true;
-      transactions.abort({ ...attempt, asked: new Set(asked) });
+      commits.abort({ ...attempt, asked: new Set(asked) });
     };
     // While it waits for its first shard, it holds no lock.
     for (let holdsLocks = how === 'at once'; step.done !== true && !isLate; holdsLocks = true) {
@@ -121,9 +121,9 @@ export class ScanLocks {
     }
     this.#stepMs = Math.max(HOLD_MS.value, Math.min(Math.ceil(STEP_FACTOR * longestMs), this.#answerMs));
     const outcome = step.done === true ? step.value : AGAIN;
-    if (typeof outcome === 'string') return attempt;
+    if (outcome instanceof Map) return attempt;
     // Also after `giveWay`, whose abort may have overtaken a lock that was on its way.
-    transactions.abort(attempt);
+    commits.abort(attempt);
     return outcome;
   }
 
@@ -140,7 +140,7 @@ export class ScanLocks {
     };
     this.#wake({ txn: attempt.txn, leave });
     yield { pauseMs, alarm };
-    this.#parts.transactions.abort(attempt);
+    this.#parts.commits.abort(attempt);
   }
 
   #wake(outcome: ScanLock | Result): void {

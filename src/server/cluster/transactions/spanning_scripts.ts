@@ -1,6 +1,7 @@
 /** Counts the scripts that this node has run across shards, so that an operator can find them and give their keys a tag. */
 
-import type { Evaluated, Request } from '../../../kv/requests/request.ts';
+import { isEvaluated, type Request } from '../../../kv/requests/request.ts';
+import type { Result } from '../../../kv/requests/result.ts';
 import { digestOf } from '../../../script/libraries/redis.ts';
 
 /** An application that builds its scripts from data has ever new ones. The least recently run are dropped. */
@@ -14,7 +15,10 @@ export class SpanningScripts {
   readonly #digests = new WeakMap<Uint8Array, string>();
   readonly #requests = new WeakSet<Request>();
 
-  add(request: Evaluated): void {
+  /** A request that needs several shards has got its result. */
+  add(request: Request, result: Result): void {
+    const hasRun = result.type !== 'error' || result.code === 'invalid' || result.code === 'aborted';
+    if (!isEvaluated(request) || !hasRun) return;
     this.#requests.add(request);
     const scripts =
       request.type === 'script' ? [request] : request.steps.filter((step) => step.type === 'script');

@@ -1,10 +1,10 @@
 /**
- * Divides the commands of a transaction among its shards, in rounds. Most transactions need one. A command whose writes
- * depend on what it reads in another shard, such as RENAME, ends a round, and its writes open the next.
+ * Divides the commands of some requests among their shards, in steps. Most need one step. A command whose writes depend on what
+ * it reads in another shard, such as RENAME, ends a step, and its writes open the next.
  */
 import { addTo } from '../../../base/add_to.ts';
 import { assert } from '../../../base/assert.ts';
-import { keysOf, operationOf } from '../../../kv/operations/operation.ts';
+import { isPoint, keysOf, operationOf } from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { inOnePiece } from '../../../kv/reads/long_answer.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
@@ -17,88 +17,112 @@ import type { Shard } from '../shards/shard.ts';
 import { isError } from '../shards/shard_calls.ts';
 
 export type ShardOf = (key: Uint8Array) => Shard;
+type Branch = 'success' | 'failure';
 
-/** A command of the current round, and where the results of its parts will be. */
+/** A command of the current step, and where the results of its parts will be. */
 interface Placed {
   readonly division: Division;
   readonly places: readonly (readonly [Shard, number])[];
 }
 
-export function divide(point: Point, shardOf: ShardOf): Division {
-  if (new Set(keysOf(point).map(({ key }) => shardOf(key))).size <= 1)
+export function divide(whole: Point, shardOf: ShardOf): Division {
+  const point = inOnePiece(whole);
+  const keys = keysOf(point);
+  if (keys.every(({ key }, at) => at === 0 || shardOf(key) === shardOf(keys[0].key)))
     return { parts: [point], join: ([result]) => result };
   const group: Grouping = (keys) => {
     const groups = new Map<Shard, number[]>();
     for (const [at, key] of keys.entries()) addTo(groups, shardOf(key), at);
     return [...groups.values()];
   };
-  const division = operationOf(point).divide?.(inOnePiece(point), group);
+  const division = operationOf(point).divide?.(point, group);
   assert(division !== undefined, 'a command of several keys can be divided', { type: point.type });
   return division;
 }
 
+/** The commands of a request that name their keys. */
+export function pointsOf(request: Request, branch: Branch = 'success'): readonly Point[] {
+  return request.type === 'transaction' ? request[branch] : isPoint(request) ? [request] : [];
+}
+
 export class TransactionPlan {
-  /** The results of the commands so far. Only the last can be an error. */
-  readonly results: Result[] = [];
-  readonly #points: readonly Point[];
+  readonly points: readonly Point[];
+  readonly #requests: readonly Request[];
+  readonly #branch: Branch;
   readonly #shardOf: ShardOf;
-  #round: Placed[] = [];
-  /** The rest of the command that ended the last round. */
+  /** The results of the commands so far. Only the last can be an error. */
+  readonly #results: Result[] = [];
+  #step: Placed[] = [];
+  /** The rest of the command that ended the last step. */
   #continued: Division | null = null;
 
-  constructor(points: readonly Point[], shardOf: ShardOf) {
-    this.#points = points;
+  constructor(requests: readonly Request[], shardOf: ShardOf, branch: Branch = 'success') {
+    this.points = requests.flatMap((request) => pointsOf(request, branch));
+    this.#requests = requests;
+    this.#branch = branch;
     this.#shardOf = shardOf;
   }
 
-  get hasFailed(): boolean {
-    return this.results.length > 0 && isError(this.results[this.results.length - 1]);
-  }
-
   get isDone(): boolean {
-    return this.hasFailed || this.results.length === this.#points.length;
+    const last = this.#results.at(-1);
+    return (last !== undefined && isError(last)) || this.#results.length === this.points.length;
   }
 
-  /** The client's result, once the plan is done. */
-  resultFor({ type }: Request, branch: 'success' | 'failure'): Result {
-    const { results } = this;
-    const last = results[results.length - 1];
-    if (type === 'transaction' && this.hasFailed && 'message' in last)
-      return aborted(results.length - 1, last.message);
-    const result: Result = type === 'transaction' ? { type, branch, results } : last;
-    return answerBytes(result) > ANSWER_BYTES_MAX ? answerTooLong() : result;
+  /**
+   * The results of the requests before the first that has failed, or else the error of the very first. A later one may have failed
+   * only because the shards count the commands before it against its limits.
+   */
+  answers(): Result[] {
+    const answers: Result[] = [];
+    let [next, bytes] = [0, 0];
+    for (const request of this.#requests) {
+      const results = this.#results.slice(next, next + pointsOf(request, this.#branch).length);
+      next += results.length;
+      const last = results[results.length - 1];
+      let answer = last;
+      if (request.type === 'transaction')
+        answer =
+          last !== undefined && 'message' in last
+            ? aborted(results.length - 1, last.message)
+            : { type: 'transaction', branch: this.#branch, results };
+      bytes += answerBytes(answer);
+      if (bytes > ANSWER_BYTES_MAX) answer = answerTooLong();
+      if (isError(answer)) return answers.length === 0 ? [answer] : answers;
+      answers.push(answer);
+    }
+    return answers;
   }
 
   /** What each shard executes next. */
-  nextRound(): Map<Shard, Point[]> {
+  nextStep(): Map<Shard, Point[]> {
     const parts = new Map<Shard, Point[]>();
-    this.#round = [];
-    for (let at = this.results.length; at < this.#points.length; at++) {
-      const division = this.#continued ?? divide(this.#points[at], this.#shardOf);
+    this.#step = [];
+    for (let at = this.#results.length; at < this.points.length; at++) {
+      const division = this.#continued ?? divide(this.points[at], this.#shardOf);
       this.#continued = null;
       const places = division.parts.map((part) => {
         const shard = this.#shardOf(keysOf(part)[0].key);
         return [shard, addTo(parts, shard, part)] as const;
       });
-      this.#round.push({ division, places });
+      this.#step.push({ division, places });
       if ('next' in division) break;
     }
     return parts;
   }
 
-  /** Takes each shard's results of the round. They end at the shard's first error. */
-  take(results: ReadonlyMap<Shard, readonly Result[]>): void {
-    for (const { division, places } of this.#round) {
-      const own = places.flatMap(([shard, at]) => results.get(shard)?.[at] ?? []);
+  /** Takes each shard's results of the step. They end at the shard's first error. */
+  take(answered: ReadonlyMap<Shard, { readonly results: readonly Result[] }>): void {
+    for (const { division, places } of this.#step) {
+      const own = places.flatMap(([shard, at]) => answered.get(shard)?.results[at] ?? []);
       const error = own.find(isError);
       assert(
         error !== undefined || own.length === places.length,
         'a shard answers each part before its first error',
       );
-      if (error !== undefined) this.results.push(error);
-      else if ('join' in division) this.results.push(division.join(own));
+      if (error !== undefined) this.#results.push(error);
+      else if ('join' in division) this.#results.push(division.join(own));
       else this.#continued = division.next(own);
-      if (this.hasFailed) return;
+      if (this.isDone) return;
     }
   }
 }
