@@ -100,8 +100,11 @@ interface RunningEvaluation {
   readonly kills: Done[];
 }
 
-/** Batches yield to the event loop after this time or a fixed amount of work. In the simulator only the work counts. */
-const SLICE_MS = 10;
+/**
+ * A slice ends after this time or a fixed amount of work, since the answers to earlier batches wait for it. In the simulator only
+ * the work counts.
+ */
+const SLICE_MS = 4;
 const SLICE_STEPS = size('mixed-slice-steps', 20_000, 30);
 /** The cost of a read or a write, not counting its bytes. */
 const REQUEST_STEPS = 10;
@@ -132,7 +135,7 @@ export class MixedBatches {
   #running: RunningEvaluation | null = null;
   /** The latest entries in a row of one batch, until that batch ends. */
   #unawaited: { readonly job: Job; readonly first: Index; last: Index } | null = null;
-  #isPlanned = false;
+  /** Set while the running evaluation waits for something. */
   #pause: Timer | null = null;
   #sliceStartMs = 0;
   #sliceSteps = 0;
@@ -144,6 +147,11 @@ export class MixedBatches {
 
   get isIdle(): boolean {
     return this.#withScripts.size + this.#withoutScripts.size + this.#waitingWrites.size === 0;
+  }
+
+  /** Whether `runSlice` has something to do. */
+  get needsTurn(): boolean {
+    return !this.isIdle && this.#pause === null;
   }
 
   /** An evaluation is in progress, so other writes must go through `hold`. */
@@ -195,8 +203,7 @@ export class MixedBatches {
       lastEntry: null,
     };
     job.queue.push(job);
-    if (!this.#isPlanned) clock.later(this.#slice);
-    this.#isPlanned = true;
+    if (this.needsTurn) this.#options.planTurn();
   }
 
   /** Calls `propose` when the running evaluation has ended. */
@@ -230,29 +237,37 @@ export class MixedBatches {
   /** Refuses all runs and held writes. The replica must already be stopped. */
   stop(): void {
     this.#pause?.cancel();
-    this.#isPlanned = false;
     this.#abandon();
     for (const jobs of [this.#withScripts, this.#withoutScripts])
       while (jobs.first !== null) this.#endJob(jobs.first, NOT_LEADER);
     while (this.#waitingWrites.size > 0) this.#waitingWrites.shift()?.();
   }
 
-  readonly #slice = (): void => {
-    const { clock, onFailure } = this.#options;
+  /** Call it at the start of each turn, so that the same turn replicates the new entries. */
+  runSlice(): void {
+    if (!this.needsTurn) return;
+    const { clock } = this.#options;
     this.#sliceStartMs = clock.monotonicMs();
     this.#sliceSteps = 0;
-    try {
-      this.#killIfDue();
-      this.#abandonIfOutdated();
-      let next: 'go-on' | 'wait' = 'go-on';
-      while (!this.isIdle && next === 'go-on') {
-        next = this.#advance();
-        if (this.#isSliceOver()) break;
+    this.#killIfDue();
+    this.#abandonIfOutdated();
+    while (!this.isIdle) {
+      if (this.#advance() === 'wait') {
+        this.#pause = clock.after(WAIT_MS, this.#onPauseOver);
+        return;
       }
-      this.#isPlanned = !this.isIdle;
-      if (this.#isPlanned) this.#pause = clock.after(next === 'wait' ? WAIT_MS : 0, this.#slice);
+      if (this.#isSliceOver()) return;
+    }
+  }
+
+  /** The evaluation mostly waits on, which needs no turn. */
+  readonly #onPauseOver = (): void => {
+    this.#pause = null;
+    try {
+      this.runSlice();
+      if (this.needsTurn) this.#options.planTurn();
     } catch (error) {
-      onFailure(toError(error));
+      this.#options.onFailure(toError(error));
     }
   };
 

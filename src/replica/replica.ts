@@ -486,8 +486,10 @@ export class Replica {
   }
 
   #beforeFlush(): Flush {
+    this.#writes.queue.runSlice();
     this.#turnIsPlanned = false;
     if (this.#stopped) return 'messages-and-log';
+    if (this.#writes.queue.needsTurn) this.#planTurn();
     this.#sleep?.wake();
     const nowMs = this.#options.clock.monotonicMs();
     this.#turnAtMs = nowMs;
