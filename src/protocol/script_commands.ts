@@ -60,6 +60,8 @@ function parseScript(words: readonly Uint8Array[], context: CommandContext, verb
     mode,
     knowsForms: true,
     takesMessages: true,
+    // The client's node fills it in. V8 copies an object much faster if that adds no field.
+    user: undefined,
   } as const;
   return (
     checkScript(source) ??

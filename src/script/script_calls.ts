@@ -14,7 +14,7 @@ import type { Result } from '../kv/requests/result.ts';
 import { isWork } from '../kv/slices.ts';
 import type { Message } from '../kv/transactions/messages.ts';
 import type { Work } from '../kv/work.ts';
-import { answer, pageForScript } from '../protocol/answer.ts';
+import { answer, pageForScript, plainAnswer } from '../protocol/answer.ts';
 import { inRedisWords } from '../protocol/arguments.ts';
 import type {
   AnswerForm,
@@ -47,8 +47,9 @@ const COSTLY_STEPS = 30_000;
 
 export class ScriptCalls {
   readonly cursors: ScriptCursors;
-  /** The source of randomness for commands such as RANDOMKEY. */
-  readonly #random: () => number;
+  readonly #seed: number;
+  /** The source of randomness for commands such as RANDOMKEY, from the first one on. */
+  #random: (() => number) | null = null;
   readonly #setting: ScriptEnvironment;
   readonly #store: ScriptStore;
   readonly #mode: Script['mode'];
@@ -58,8 +59,7 @@ export class ScriptCalls {
   constructor(script: Script, store: ScriptStore, setting: ScriptEnvironment, seed: number) {
     const { bucket, mode, rules } = script;
     this.cursors = new ScriptCursors(script, setting.cursors);
-    // A different seed keeps this independent of `math.random`.
-    this.#random = fractions(~seed);
+    this.#seed = seed;
     this.#setting = setting;
     this.#store = store;
     this.#mode = mode;
@@ -81,7 +81,7 @@ export class ScriptCalls {
     const { used } = this.#context;
     while (used.length > 0) used.pop();
     const command = makeCommand(words[0], words.slice(1), this.#context);
-    return 'wasCostly' in command
+    return (command as { wasCostly?: true }).wasCostly === true
       ? this.#executeAfterPause(command, purpose)
       : this.#execute(command, purpose);
   }
@@ -120,10 +120,16 @@ export class ScriptCalls {
     const { terms, seed } = request as { terms?: unknown; seed?: unknown };
     if (terms !== undefined) return NOT_ALLOWED;
     if (this.#mode === 'read' && isWrite(request)) return READ_ONLY;
-    if (seed !== undefined && 'seed' in request) request = { ...request, seed: this.#random() * 2 ** 32 };
+    if (seed !== undefined && 'seed' in request) request = { ...request, seed: this.#drawSeed() };
     const form = command.verb === 'scan-on' ? 'page' : command.form;
     const started = this.#store.call(this.#rights?.restrict(request) ?? request);
     return isWork(started) ? this.#replyLater(started, form) : this.#reply(started, form);
+  }
+
+  #drawSeed(): number {
+    // A different seed keeps this independent of `math.random`.
+    this.#random ??= fractions(~this.#seed);
+    return this.#random() * 2 ** 32;
   }
 
   *#replyLater(work: Work<Result>, form: AnswerForm): Work<Reply> {
@@ -131,6 +137,7 @@ export class ScriptCalls {
   }
 
   #reply(result: Result, form: AnswerForm): Reply {
+    if (form === 'plain') return plainAnswer(result);
     return form === 'page'
       ? pageForScript(result, this.cursors.remember)
       : answer('resp', form, result, this.cursors.remember);

@@ -33,7 +33,7 @@ const [ZERO, NINE] = [0x30, 0x39];
 
 /** On the client's node: adds the user and any mentioned cursors to a script before it goes to the leader. */
 export function withCursors(script: Script, user: string, memory: CursorMemory): Script {
-  if (memory.isEmpty) return { user, ...script };
+  if (memory.isEmpty) return { ...script, user };
   const carried = new RecentCursors();
   let bytes = 0;
   for (const word of [script.source].concat(script.keys, script.args)) {
@@ -45,7 +45,7 @@ export function withCursors(script: Script, user: string, memory: CursorMemory):
       if (key !== null) carried.add(cursor, key);
     }
   }
-  return { user, ...script, cursors: carried.all };
+  return { ...script, user, cursors: carried.all };
 }
 
 /** On the client's node: records the cursors attached to script results, and returns the result without them. */

@@ -232,9 +232,10 @@ export class Workspace {
     const { shard } = this.#keys.state;
     if (shard !== null) this.#checkShard(step, shard);
     else if (!this.crossesSlots) this.#noteSlots(footprintOf(step));
-    if (!isPoint(step) && usesIndexes(step)) return this.#useIndexes(step);
-    if (!isPoint(step)) return isLongRead(step) ? this.#scan(step) : this.#empty(step.bucket);
-    return this.#effects.isLarge && step.type === 'delete' ? this.#deleteExisting(step) : this.#run(step);
+    if (isPoint(step))
+      return this.#effects.isLarge && step.type === 'delete' ? this.#deleteExisting(step) : this.#run(step);
+    if (usesIndexes(step)) return this.#useIndexes(step);
+    return isLongRead(step) ? this.#scan(step) : this.#empty(step.bucket);
   }
 
   #run(point: Point): ResultOrWork {

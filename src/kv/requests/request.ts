@@ -221,7 +221,7 @@ export interface Script extends OfKeys {
   /** The user's access rules, which the script's commands obey. Without them it may do anything. */
   readonly rules?: readonly string[];
   /** The user who owns its scan cursors. See `script/script_cursors.ts`. */
-  readonly user?: string;
+  readonly user?: string | undefined;
   /** The SCAN cursors found among the script's keys and arguments, each with the key at which its scan continues. */
   readonly cursors?: readonly { readonly cursor: number; readonly key: Uint8Array }[];
   /** Always true, as is the next. Only a leader of 1.2.0 reads them. */

@@ -1,5 +1,6 @@
 /** The `redis` library. `redis.call` and `redis.pcall` are written in Lua (`sandbox/prelude.ts`), around `command`. */
 import { createHash } from 'node:crypto';
+import { bytesOfText } from '../../codec/byte_text.ts';
 import { isWord } from '../../protocol/arguments.ts';
 import { formatDouble } from '../../protocol/double_text.ts';
 import { REDIS_VERSION } from '../../protocol/redis_version.ts';
@@ -39,8 +40,8 @@ export function wordsOf({ budget }: RunningScript, args: (Value | Uint8Array)[])
 }
 
 function wordOf(value: Value): Uint8Array | null {
-  if (typeof value === 'number') return bytesOf(formatDouble(value));
-  return typeof value === 'string' ? bytesOf(value) : null;
+  if (typeof value === 'number') return bytesOfText(formatDouble(value));
+  return typeof value === 'string' ? bytesOfText(value) : null;
 }
 
 /** Executes a command. Returns its reply, and whether that is an error. */
