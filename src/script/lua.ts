@@ -186,14 +186,11 @@ class Attempt {
   }
 
   #end(end: LuaEnding['end'], result: Result): LuaEnding {
-    const ending = {
-      end,
-      result,
-      steps: this.#script?.budget.steps ?? 0,
-      cost: this.#sandbox?.budget.pause() ?? 0,
-    };
+    const steps = this.#script?.budget.steps ?? 0;
+    // A script on a thread costs the event loop nothing.
+    const cost = this.#slicing === null ? 0 : this.#sandbox?.budget.pause();
     this.#release();
-    return ending;
+    return { end, result, steps, cost };
   }
 
   #release(): void {
