@@ -65,6 +65,25 @@ describe('vector sets', () => {
     expect(say('VADD one VALUES 1 1 a\nVINFO one RECALL')).toMatch(/\+recall \$1 1$/);
   });
 
+  it('show each change at once, also after many searches of a small set', () => {
+    const { say } = start();
+    const ask = (lines: string) =>
+      say(lines)
+        .match(/\b[a-c]\b/g)
+        ?.join(' ');
+    const expectOrder = (nearest: string, links: string): void => {
+      for (let again = 0; again < 3; again++)
+        expect([ask('VSIM v VALUES 2 1 0'), ask('VLINKS v a')]).toEqual([nearest, links]);
+    };
+    say('VADD v VALUES 2 1 0 a\nVADD v VALUES 2 1 1 b\nVADD v VALUES 2 0 1 c');
+    expectOrder('a b c', 'b c');
+    say('VADD v VALUES 2 -1 0 b');
+    expectOrder('a c b', 'c b');
+    expect(ask('MULTI\nVREM v c\nVSIM v VALUES 2 1 0\nEXEC')).toBe('a b');
+    expectOrder('a b', 'b');
+    expect(ask('VRANDMEMBER v 5')?.split(' ').sort()).toEqual(['a', 'b']);
+  });
+
   it('keep their settings when VADD names none', () => {
     const { say } = start();
     expect(say('VADD s VALUES 2 0 0 a METRIC l2 NOQUANT\nVADD s VALUES 2 3 4 b')).toBe(':1 :1');

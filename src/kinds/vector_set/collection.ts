@@ -89,7 +89,7 @@ export class Collection {
   /** The caller must `save` the new collection. */
   static create(cells: Cells, spec: VectorSpec): Collection {
     const collection = new Collection(newCollectionId(cells), spec);
-    collection.chain = crc32(collection.#header());
+    collection.chain = crc32(collection.header());
     return collection;
   }
 
@@ -184,7 +184,7 @@ export class Collection {
   }
 
   save(cells: Cells): void {
-    cells.put(headerKey(this.id), this.#header());
+    cells.put(headerKey(this.id), this.header());
   }
 
   /** Begins a new generation, which rebuilds the index, if the collection has grown or lost enough vectors. */
@@ -234,7 +234,8 @@ export class Collection {
     cells.delete(liveKey(this.id, sequence));
   }
 
-  #header(): Uint8Array {
+  /** The record under `headerKey`. */
+  header(): Uint8Array {
     const { dimensions, metric, quantization, links, buildEffort } = this.spec;
     const settings = [
       dimensions,

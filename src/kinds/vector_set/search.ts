@@ -24,6 +24,7 @@ import type { Generation } from './generation.ts';
 import { VectorIndexes } from './indexes.ts';
 import { lastNumberOf, liveRange, StoredChange } from './records.ts';
 import type { SearchTerms } from './requests.ts';
+import { smallElementsOf } from './small_set.ts';
 
 export interface Hit {
   readonly name: Uint8Array;
@@ -105,7 +106,7 @@ export class Search {
     if (generation && filter !== null && this.#reading.mayWait)
       this.#rows = generation.fields.open(new RowFilter(filter), sequence);
     const covered = indexes && generation ? yield* this.#searchIndex(indexes, generation) : 0;
-    if (covered >= sequence) return this.hits;
+    if (covered >= sequence || (!generation && (yield* this.#searchCopy()))) return this.hits;
     const filled = this.#rows !== null && covered <= this.#rows.covered ? this.#rows : null;
     yield* this.#reading.each(liveRange(id, covered), (at) => {
       const number = lastNumberOf(at.key());
@@ -122,6 +123,14 @@ export class Search {
     // The next step of the index reports the table's memory.
     if (filled !== null) indexes?.wake(id);
     return this.hits;
+  }
+
+  /** Compares all elements of a small set. Returns false if the set is large, or the search needs attributes. */
+  *#searchCopy(): Steps<boolean> {
+    if (this.#accepts !== null || this.#keepsAttributes) return false;
+    const elements = yield* smallElementsOf(this.#reading, this.#collection);
+    for (const { name, vector } of elements ?? []) this.offer({ name, vector, attributes: NO_ATTRIBUTES });
+    return elements !== null;
   }
 
   /** Gives back its memory before the read ends. Its hits must not be kept. */

@@ -2,6 +2,7 @@
 
 import { size } from '../../base/sizes.ts';
 import { equalBytes } from '../../codec/bytes.ts';
+import { slabCopy } from '../../codec/slab.ts';
 import { keysIn } from '../../kv/records/collections.ts';
 import type { Reading } from '../../kv/records/reading.ts';
 import { NO_VALUE } from '../../kv/requests/answers.ts';
@@ -9,7 +10,7 @@ import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { compileFilter, selectorsOf } from '../../vector/filter.ts';
 import {
-  distance,
+  distanceFrom,
   FLOAT_BYTES,
   floatsOf,
   lendFloats,
@@ -26,6 +27,7 @@ import { lastNumberOf, liveRange, nameIn, nameRange } from './records.ts';
 import type { SetScan } from './requests.ts';
 import { type Accepts, type Hit, LOOKUP_WORK, Search, vectorIndexesOf } from './search.ts';
 import { attributesResult, findSet, vectorProblem } from './set_points.ts';
+import { keptElementsOf, smallElementsOf } from './small_set.ts';
 
 type Of<Type extends SetScan['type']> = Extract<SetScan, { readonly type: Type }>;
 
@@ -171,31 +173,35 @@ function* links(reading: Reading, set: Collection, { name, answer }: Of<'vector-
   const element = set.liveAt(view, sequence);
   if (element === null) return NO_VALUE;
   const query = floatsOf(element.vector);
+  const distanceTo = distanceFrom(metric, query);
   const hitsAt = (other: number): Hit[] => {
     const live = set.liveAt(view, other);
     if (live === null) return [];
-    return [
-      {
-        name: new Uint8Array(live.name),
-        attributes: EMPTY,
-        distance: distance(metric, query, lendFloats(live.vector)),
-      },
-    ];
+    return [{ name: slabCopy(live.name), attributes: EMPTY, distance: distanceTo(lendFloats(live.vector)) }];
   };
+  const levels = vectorIndexesOf(reading)
+    ?.best(set)
+    ?.structure?.linksOf(sequence)
+    ?.map((level) => level.flatMap(hitsAt)) ?? [yield* nearestOthers(reading, set, name, query)];
+  return { type: 'list', items: levels.map((hits) => hitsResult(metric, hits, answer)) };
+}
+
+function* nearestOthers(
+  reading: Reading,
+  set: Collection,
+  name: Uint8Array,
+  query: Float32Array,
+): Steps<Hit[]> {
+  const { links } = set.spec;
   const terms = {
-    count: set.spec.links,
+    count: links + 1,
     effort: DEFAULT_EFFORT,
     method: 'index',
     filter: null,
     filterEffort: 0,
   } as const;
-  const levels = vectorIndexesOf(reading)
-    ?.best(set)
-    ?.structure?.linksOf(sequence)
-    ?.map((level) => level.flatMap(hitsAt)) ?? [
-    yield* new Search(reading, set, query, terms, (other) => !equalBytes(other.name, name)).run(),
-  ];
-  return { type: 'list', items: levels.map((hits) => hitsResult(metric, hits, answer)) };
+  const hits = yield* new Search(reading, set, query, terms, null).run();
+  return hits.filter((hit) => !equalBytes(hit.name, name)).slice(0, links);
 }
 
 /** Ends early when the answer has become too long. */
@@ -219,15 +225,10 @@ function* names(
 /** Samples uniformly. Tries random sequence numbers if enough of them are live, and otherwise lists the live ones first. */
 function* draw(reading: Reading, set: Collection, count: number, seed: number): Steps<Result[]> {
   const wanted = count < 0 ? -count : Math.min(count, set.size);
-  const first = lastNumberOf(keysIn(reading.view, liveRange(set.id, 0), 1)[0]);
+  const kept = keptElementsOf(reading, set);
+  const first = kept?.[0].sequence ?? lastNumberOf(keysIn(reading.view, liveRange(set.id, 0), 1)[0]);
   const span = set.sequence - first + 1;
-  const listed: number[] = [];
-  if ((4 * wanted * span) / set.size > set.size) {
-    yield* reading.each(liveRange(set.id, 0), (at) => {
-      listed.push(lastNumberOf(at.key()));
-      return 'more';
-    });
-  }
+  const listed = (4 * wanted * span) / set.size > set.size ? yield* liveSequences(reading, set) : [];
   const items: Result[] = [];
   const taken = new Set<number>();
   for (let draws = scramble(seed), bytes = 0; items.length < wanted && bytes <= ANSWER_BYTES_MAX; draws++) {
@@ -243,4 +244,15 @@ function* draw(reading: Reading, set: Collection, count: number, seed: number): 
     listed.copyWithin(place, -1).pop();
   }
   return items;
+}
+
+function* liveSequences(reading: Reading, set: Collection): Steps<number[]> {
+  const elements = yield* smallElementsOf(reading, set);
+  if (elements !== null) return elements.map(({ sequence }) => sequence);
+  const sequences: number[] = [];
+  yield* reading.each(liveRange(set.id, 0), (at) => {
+    sequences.push(lastNumberOf(at.key()));
+    return 'more';
+  });
+  return sequences;
 }
