@@ -92,7 +92,7 @@ function counts(t: Talk): void {
   const after = fieldsOf(
     query(
       t,
-      'INFO default',
+      'INFO all',
       withFields({
         ...grown('total_commands_processed', commands),
         ...grown('total_connections_received', 1),
@@ -162,6 +162,7 @@ function sections(t: Talk): void {
       'INFO',
       withFields({ total_system_memory_human: '1.00G', maxmemory_human: '0B', aof_last_write_status: 'ok' }),
     ],
+    ['INFO default', withFields({ connected_clients: 1, cmdstat_info: undefined })],
     ['INFO replication', textLike(/^# Replication\r\nrole:master\r[^#]*$/)],
     ['INFO replication envelopedb', withFields({ role: 'leader', raft_role: undefined })],
     ['INFO replication all', withFields({ role: 'master', raft_role: 'leader' })],

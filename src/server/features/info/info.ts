@@ -44,7 +44,10 @@ export const info: Handler<InfoParts> = (args, client, parts) => {
   client.hasAskedInfo = true;
   // Our section and the Replication section both define `role`. A reply contains only one of the two.
   const hasRedisRole = !asked.has('envelopedb') && (isAll || asked.has('replication'));
-  const sections = redisSections(client, parts, (name) => isAll || asked.has(name.toLowerCase()));
+  // Libraries send a plain INFO whenever they connect. As in Redis, it leaves out the line for each command.
+  const isImplied = (name: string): boolean =>
+    name === 'Commandstats' ? asked.has('all') || asked.has('everything') : isAll;
+  const sections = redisSections(client, parts, (name) => isImplied(name) || asked.has(name.toLowerCase()));
   if (counts instanceof Map && asking !== 'not') sections.set('Keyspace', keyspace(counts, parts));
   if (hasRedisRole) sections.set('Replication', { role: ROLE, ...sections.get('Replication') });
   const all: [string, Layout][] = [...sections];
