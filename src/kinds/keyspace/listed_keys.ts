@@ -33,7 +33,7 @@ export function* listKeys(
     {
       bucketAt: () => bucket,
       take(key) {
-        if (glob?.matches(key.subarray(nameAt)) !== false) answer.add(key.slice(nameAt));
+        if (glob?.matches(key, nameAt) !== false) answer.add(key.slice(nameAt));
         return 'more';
       },
       result: () => OK,

@@ -294,7 +294,7 @@ class KeyNames implements KeyCollector {
   }
 
   take(key: Uint8Array): 'more' | 'end' {
-    if (this.#match?.matches(key.subarray(this.#prefixBytes)) === false) return 'more';
+    if (this.#match?.matches(key, this.#prefixBytes) === false) return 'more';
     this.#items.push({ type: 'value', value: copyOfRest(key, this.#prefixBytes) });
     this.#bytes += ITEM_BYTES + key.length;
     return this.#bytes > ANSWER_BYTES_MAX ? 'end' : 'more';
@@ -312,7 +312,7 @@ class Page implements KeyCollector {
   readonly #items: Result[] = [];
   #keys = 0;
   #bytes = 0;
-  /** The last key of the page so far. */
+  /** The last key of a descending page so far. */
   #last: Uint8Array | null = null;
   #next: Uint8Array | null = null;
   /** Reads the chunks of strings, which must be those that the walk's iterator would see. */
@@ -340,23 +340,27 @@ class Page implements KeyCollector {
   }
 
   take(key: Uint8Array, found: StoredValue): 'more' | 'end' {
-    const name = copyOfRest(key, this.#prefixBytes, slabBytes(key.length - this.#prefixBytes));
     if (this.#keys >= this.#read.limit || this.#bytes >= PAGE_BYTES) {
+      const name = this.#nameIn(key);
       this.#next = this.#read.order === 'ascending' ? name : this.#last;
       return 'end';
     }
     this.#keys++;
-    this.#last = name;
-    this.#bytes += name.length;
-    if (this.#match?.matches(name) === false) return 'more';
+    if (this.#read.order === 'descending') this.#last = this.#nameIn(key);
+    this.#bytes += key.length - this.#prefixBytes;
+    if (this.#match?.matches(key, this.#prefixBytes) === false) return 'more';
     if (this.#read.kind !== undefined && !this.#isOfKind(found, this.#read.kind)) return 'more';
-    this.#items.push({ type: 'value', value: name });
+    this.#items.push({ type: 'value', value: this.#last ?? this.#nameIn(key) });
     if (this.#read.answer === 'entries') {
       const string = readableString(this.#live, found);
       this.#bytes += (string ?? found).length;
       this.#items.push({ type: 'value', value: string?.copy() ?? null });
     }
     return 'more';
+  }
+
+  #nameIn(key: Uint8Array): Uint8Array {
+    return copyOfRest(key, this.#prefixBytes, slabBytes(key.length - this.#prefixBytes));
   }
 
   #isOfKind(stored: StoredValue, kind: string): boolean {

@@ -4,7 +4,6 @@
  * The literal prefix is compared as it is. The rest runs as a bit-parallel automaton (Shift-And: Navarro and Raffinot, "Flexible
  * Pattern Matching in Strings", chapter 4), so nothing backtracks: a key costs one step a byte for each 32 places of the pattern.
  */
-import { commonPrefixLength } from '../../codec/bytes.ts';
 
 const [STAR, ANY, OPEN, CLOSE, NOT, TO, ESCAPE] = [...'*?[]^-\\'].map((sign) => sign.charCodeAt(0));
 const BYTES = 256;
@@ -40,9 +39,11 @@ export class Glob {
     this.#rest = matchesAnything(rest) ? null : new Automaton(rest);
   }
 
-  matches(key: Uint8Array): boolean {
-    const { length } = this.prefix;
-    return commonPrefixLength(this.prefix, key) === length && (this.#rest?.accepts(key, length) ?? true);
+  /** Whether the key matches from `start` on. */
+  matches(key: Uint8Array, start = 0): boolean {
+    const { prefix } = this;
+    for (let at = 0; at < prefix.length; at++) if (key[start + at] !== prefix[at]) return false;
+    return this.#rest?.accepts(key, start + prefix.length) ?? true;
   }
 }
 
@@ -75,8 +76,9 @@ class Automaton {
   }
 
   accepts(key: Uint8Array, start: number): boolean {
-    const state = this.#state.fill(0);
-    state[0] = 1;
+    const state = this.#state;
+    // A call of `fill` would cost more than a short key.
+    for (let word = 0; word < this.#words; word++) state[word] = word === 0 ? 1 : 0;
     for (let at = start; at < key.length; at++) {
       const row = key[at] * this.#words;
       let carry = 0;
