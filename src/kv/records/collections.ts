@@ -146,8 +146,11 @@ export function* eraseRecords(
 }
 
 /** Deletes a range whose size is not known. */
-export function eraseUncounted(store: KeyValueStore, range: Required<KeyRange>): Work<void> {
-  return eraseRecords(store, range, keysIn(store, range, RANGE_RECORDS.value).length);
+export function* eraseUncounted(store: KeyValueStore, range: Required<KeyRange>): Work<void> {
+  const keys = keysIn(store, range, RANGE_RECORDS.value);
+  if (keys.length === RANGE_RECORDS.value) store.deleteRange(range.gte, range.lt);
+  else for (const key of keys) store.delete(key);
+  yield 2 * keys.length * recordCost(range.gte.length, 0);
 }
 
 /** Copies of the first keys of a range. */
