@@ -14,10 +14,11 @@ import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { type Invalid, invalid, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { AnswerList, listResult, valueResult } from './answer_list.ts';
+import { readWord, WORD_BYTES, writeWord } from './key_words.ts';
 import { parseIndex, SYNTAX_ERROR } from './member_arguments.ts';
 import type { Cursor, Tree } from './tree.ts';
 
-const HASH_BYTES = 4;
+const HASH_BYTES = WORD_BYTES;
 const HASH_END = 2 ** 32;
 const SCAN_COUNT = 10;
 const SCAN_COUNT_MAX = 100_000;
@@ -34,7 +35,7 @@ const SHORT_BYTES_MAX = 4096;
 
 export function hashedKey(member: Uint8Array): Uint8Array {
   const key = slabBytes(HASH_BYTES + member.length);
-  writeHash(key, hashOf(member));
+  writeWord(key, 0, hashOf(member));
   copyRange(key, HASH_BYTES, member, 0, member.length);
   return key;
 }
@@ -71,12 +72,8 @@ function mix(value: number): number {
   return (mixed ^ (mixed >>> 16)) >>> 0;
 }
 
-function writeHash(key: Uint8Array, hash: number): void {
-  for (let at = 0; at < HASH_BYTES; at++) key[at] = hash >>> (24 - 8 * at);
-}
-
 function readHash(key: Uint8Array): number {
-  return ((key[0] << 24) | (key[1] << 16) | (key[2] << 8) | key[3]) >>> 0;
+  return readWord(key, 0) >>> 0;
 }
 
 /** The fields of HSCAN, SSCAN and ZSCAN. */
@@ -138,7 +135,7 @@ export function* scanMembers(
   live?: { readonly size: number; isExpired(key: Uint8Array): boolean },
 ): Work<Result> {
   const start = new Uint8Array(HASH_BYTES);
-  writeHash(start, cursor);
+  writeWord(start, 0, cursor);
   const at = tree.cursor(cursor === HASH_END ? tree.size : tree.rankOf(start));
   const glob = match && new Glob(match);
   const wildBytes = match === null ? 0 : splitGlob(match).rest.length;

@@ -15,28 +15,26 @@ import {
   lendTextBytes,
   writeText,
 } from '../../codec/byte_text.ts';
-import { copyRange } from '../../codec/bytes.ts';
 import type { ValueRun } from '../../codec/value_run.ts';
-import { varintSize, writeVarint } from '../../codec/varint.ts';
 import { DecodedRecord, type Handle } from '../../lsm/decoded_record.ts';
 import {
   damagedNode,
   entryEnd,
+  entryLength,
   HEADER_BYTES,
   NUMBER_BYTES,
   type ParsedEntry,
   parseEntry,
   readNumber,
   skipEntries,
+  type ValueForm,
+  writeEntry,
 } from './node_format.ts';
 
 const OBJECT_BYTES = 112;
 /** A walk backwards parses the leaf from its start once in so many steps. */
 const STEPS_BACK = 7;
 const EMPTY_TEXT = '\0\0';
-
-/** The `isReference` of an entry, as it is stored. */
-export type ValueForm = 0 | 1;
 
 export class Leaf extends DecodedRecord {
   handle: Handle | null = null;
@@ -186,13 +184,11 @@ export class Leaf extends DecodedRecord {
 
   /** Puts a new entry at `index`, in place of `removed` entries. */
   put(index: number, removed: 0 | 1, key: Uint8Array, value: Uint8Array, form: ValueForm): void {
-    const mark = 2 * value.length + form;
     const start = this.#offsetOf(index);
     const end = skipEntries(this.#text, start, removed);
-    const gap = varintSize(key.length) + varintSize(mark) + key.length + value.length;
+    const gap = entryLength(key, value, form);
     const bytes = this.#lendWithGap(start, end, gap);
-    const keyStart = writeVarint(bytes, writeVarint(bytes, end, key.length), mark);
-    copyRange(bytes, copyRange(bytes, keyStart, key, 0, key.length), value, 0, value.length);
+    writeEntry(bytes, end, key, value, form);
     this.#take(bytes, end - start, gap, 1 - removed);
   }
 

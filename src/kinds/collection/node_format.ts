@@ -9,16 +9,37 @@
  */
 import { CorruptionError } from '../../base/errors.ts';
 import type { ByteText } from '../../codec/byte_text.ts';
+import { copyRange } from '../../codec/bytes.ts';
+import { varintSize, writeVarint } from '../../codec/varint.ts';
 
 export const HEADER_BYTES = 2;
 export const NUMBER_BYTES = 6;
 export const REFERENCE_BYTES = 2 * NUMBER_BYTES;
 export const REFERENCE_MARK = 2 * REFERENCE_BYTES + 1;
 
+/** The `isReference` of an entry, as it is stored. */
+export type ValueForm = 0 | 1;
+
 /** The parts of the entry that was parsed last. One object serves all nodes, so parsing allocates nothing. */
 const entry = { keyStart: 0, valueStart: 0, end: 0, mark: 0 };
 
 export type ParsedEntry = Readonly<typeof entry>;
+
+export function entryLength(key: Uint8Array, value: Uint8Array, form: ValueForm): number {
+  return varintSize(key.length) + varintSize(2 * value.length + form) + key.length + value.length;
+}
+
+/** Returns the end offset. */
+export function writeEntry(
+  bytes: Uint8Array,
+  at: number,
+  key: Uint8Array,
+  value: Uint8Array,
+  form: ValueForm,
+): number {
+  const keyStart = writeVarint(bytes, writeVarint(bytes, at, key.length), 2 * value.length + form);
+  return copyRange(bytes, copyRange(bytes, keyStart, key, 0, key.length), value, 0, value.length);
+}
 
 /** @throws CorruptionError */
 export function parseEntry(text: ByteText, start: number): ParsedEntry {

@@ -117,8 +117,7 @@ export class StoredCollection {
 
   /** For commands that build a collection from others. @throws Refused once they have added too much. */
   checkBuiltBytes(): void {
-    if (this.#records.addedBytes <= BUILT_BYTES_MAX * this.#layout.trees) return;
-    throw new Refused(`the result has more than ${BUILT_BYTES_MAX} bytes (max built collection bytes)`);
+    if (this.#records.addedBytes > BUILT_BYTES_MAX * this.#layout.trees) throw resultTooLarge();
   }
 
   /** Deletes the key instead of saving it. This takes constant time. */
@@ -156,6 +155,10 @@ export class StoredCollection {
     this.#keys.putDecoded(this.#key.bucket, this.#key.key, head);
     this.#keys.unreportedCost += records.takeCost();
   }
+}
+
+export function resultTooLarge(): Refused {
+  return new Refused(`the result has more than ${BUILT_BYTES_MAX} bytes (max built collection bytes)`);
 }
 
 function rootOf({ root }: Tree): TreeNode {

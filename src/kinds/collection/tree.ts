@@ -14,6 +14,7 @@ import { size } from '../../base/sizes.ts';
 import { type ByteText, byteTextOf } from '../../codec/byte_text.ts';
 import { commonPrefixLength, equalBytes } from '../../codec/bytes.ts';
 import { mixBytes, mixChecksum } from '../../codec/checksum.ts';
+import { crc32 } from '../../codec/crc32.ts';
 import { runOfOne, type ValueRun } from '../../codec/value_run.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
@@ -24,10 +25,10 @@ import { EMPTY_ROOT, type TreeNode } from './tree_node.ts';
 import { Held, type HeldNode, type TreeRecords } from './tree_records.ts';
 
 // The next three decide what a log entry writes, so their normal values must never change.
-const NODE_BYTES = size('tree-node-bytes', 1024, 48);
-const NODE_ENTRIES = 128;
+export const NODE_BYTES = size('tree-node-bytes', 1024, 48);
+export const NODE_ENTRIES = 128;
 /** A longer value gets its own record, so that changing its neighbours does not rewrite it. */
-const INLINE_VALUE_BYTES = size('tree-inline-value-bytes', 512, 6);
+export const INLINE_VALUE_BYTES = size('tree-inline-value-bytes', 512, 6);
 
 /** An entry's tombstones must fit into memory, and other writes wait for it. */
 export const REMOVED_MEMBERS_MAX = 5_000_000;
@@ -53,6 +54,8 @@ interface Path {
   /** The entry at the place has the key. */
   readonly isFound: boolean;
 }
+
+type Edge = 'first' | 'last' | null;
 
 export class Tree {
   size: number;
@@ -143,6 +146,24 @@ export class Tree {
   removeAt(rank: number): void {
     if (rank >= this.size) this.#refuseRank(rank);
     this.#remove(this.pathToRank(rank), 1);
+  }
+
+  /** Only for `TreeLoader`. The leaf's keys must be above all others. */
+  appendLeaf(leaf: Leaf): void {
+    const records = this.#records;
+    const last = this.pathToRank(this.size);
+    if (this.size === 0) this.#root = new Held(leaf);
+    else {
+      const parent = last.held.parent ?? this.#addRoot();
+      const separator = shortestSeparator(last.leaf, leaf);
+      records.edit(parent).insert(parent.content.count, separator, records.add(new Held(leaf)), leaf.count);
+      this.#countAbove(parent, leaf.count);
+    }
+    this.size += leaf.count;
+    this.#lastPath = null;
+    this.#splitUpwards(last.held.parent ?? this.#root, 'last');
+    records.checksum = mixChecksum(records.checksum, crc32(leaf.lendBytes()));
+    records.cost += 4 * NODE_COST;
   }
 
   /** Removes the ranks `[from, to)`, a leaf at a time. @throws Refused if they are too many. */
@@ -245,9 +266,11 @@ export class Tree {
     records.checksum = mixBytes(mixBytes(records.checksum, key), stored);
     records.cost += NODE_COST + value.length / BYTES_PER_COST;
     records.addedBytes += MEMBER_OVERHEAD_BYTES + key.length + value.length;
-    if (!isOverfull(changed)) return;
-    const edge = edgeOf(path, added);
-    for (let node: HeldNode | null = held; node !== null && isOverfull(node.content); node = node.parent)
+    if (isOverfull(changed)) this.#splitUpwards(held, edgeOf(path, added));
+  }
+
+  #splitUpwards(first: HeldNode, edge: Edge): void {
+    for (let node: HeldNode | null = first; node !== null && isOverfull(node.content); node = node.parent)
       this.#split(node.parent ?? this.#addRoot(), node.index, node, edge);
   }
 
@@ -258,9 +281,14 @@ export class Tree {
     this.size += added;
     records.checksum = mixChecksum(mixChecksum(records.checksum, index), this.size);
     this.#lastPath = null;
-    for (let node: HeldNode = held; added !== 0 && node.parent !== null; node = node.parent)
-      records.edit(node.parent).addMembers(node.index, added);
+    if (added !== 0) this.#countAbove(held, added);
     return leaf;
+  }
+
+  #countAbove(held: HeldNode, added: number): void {
+    const records = this.#records;
+    for (let node = held; node.parent !== null; node = node.parent)
+      records.edit(node.parent).addMembers(node.index, added);
   }
 
   #addRoot(): Held<InnerNode> {
@@ -272,7 +300,7 @@ export class Tree {
   }
 
   /** A tree that grows at one edge, as a queue does, is split there. That leaves its nodes full. */
-  #split(parent: Held<InnerNode>, index: number, child: HeldNode, edge: 'first' | 'last' | null): void {
+  #split(parent: Held<InnerNode>, index: number, child: HeldNode, edge: Edge): void {
     const records = this.#records;
     const left = records.edit(child);
     const least = leastEntries(left);
@@ -429,7 +457,7 @@ function referenceTo(record: number, length: number): Uint8Array {
 }
 
 /** The edge of the tree at which the path's member lies. A replaced member never counts as the last. */
-function edgeOf({ held, index }: Path, added: 0 | 1): 'first' | 'last' | null {
+function edgeOf({ held, index }: Path, added: 0 | 1): Edge {
   let isFirst = index === 0;
   let isLast = added === 1 && index === held.content.count - 1;
   for (let node: HeldNode = held; node.parent !== null; node = node.parent) {

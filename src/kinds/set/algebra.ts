@@ -4,11 +4,11 @@
  */
 
 import { size } from '../../base/sizes.ts';
-import { compareBytes, equalBytes } from '../../codec/bytes.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import type { OfKeys } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
+import { MERGED_TREES_MAX, mergeTrees } from '../collection/merged_trees.ts';
 import type { Cursor, Tree } from '../collection/tree.ts';
 import { openSet } from './stored_set.ts';
 
@@ -20,7 +20,6 @@ export type Take = (key: Uint8Array) => number;
 /** An intersection checks candidates in batches, which spreads the cost of opening the other sets. */
 const BATCH_MEMBERS = size('combined-members', 256, 2);
 const BATCH_BYTES = size('combined-bytes', 1024 * 1024, 20);
-const MERGED_SETS_MAX = 16;
 
 /** @throws WrongType if any key holds no set, even if the result does not depend on it. */
 export function combine(keys: LiveKeys, sets: OfKeys, combination: Combination, take: Take): Work<unknown> {
@@ -31,7 +30,7 @@ export function combine(keys: LiveKeys, sets: OfKeys, combination: Combination, 
 
 /** Whether `combineInOrder` takes the command. A union keeps all its sets open. */
 export function canCombineInOrder(sets: OfKeys, combination: Combination): boolean {
-  return combination !== 'union' || sets.keys.length <= MERGED_SETS_MAX;
+  return combination !== 'union' || sets.keys.length <= MERGED_TREES_MAX;
 }
 
 /** Like `combine`, but gives each member once, in the order of a set. */
@@ -45,23 +44,9 @@ export function combineInOrder(
 }
 
 function* merge(keys: LiveKeys, { bucket, keys: names }: OfKeys, take: Take): Work<void> {
-  let heads: { readonly tree: Tree; readonly at: Cursor; key: Uint8Array }[] = [];
-  for (const name of names) {
-    const tree = yield* openTree(keys, bucket, name);
-    const at = tree.cursor();
-    if (at.next()) heads.push({ tree, at, key: at.key() });
-  }
-  while (heads.length > 0) {
-    const least = heads.reduce((one, other) => (compareBytes(other.key, one.key) < 0 ? other : one)).key;
-    let cost = take(least);
-    for (const head of heads) {
-      if (!equalBytes(head.key, least)) continue;
-      if (head.at.next()) head.key = head.at.key();
-      else heads = heads.filter((other) => other !== head);
-      cost += head.tree.takeCost();
-    }
-    yield cost;
-  }
+  const trees: Tree[] = [];
+  for (const name of names) trees.push(yield* openTree(keys, bucket, name));
+  yield* mergeTrees(trees, take);
 }
 
 function* unite(keys: LiveKeys, { bucket, keys: names }: OfKeys, take: Take): Work<void> {

@@ -14,7 +14,20 @@ import { divideByCopying } from '../collection/across_shards.ts';
 import { AnswerList, countResult, listResult } from '../collection/answer_list.ts';
 import { memberOf } from '../collection/hashed_members.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
+import {
+  BUILT_BYTES_MAX,
+  LAYOUTS,
+  resultTooLarge,
+  StoredCollection,
+} from '../collection/stored_collection.ts';
+import { MEMBER_OVERHEAD_BYTES } from '../collection/tree.ts';
+import {
+  BUILDING,
+  type Building,
+  buildingIn,
+  peerRevisionOfBuilding,
+  TreeLoader,
+} from '../collection/tree_loader.ts';
 import { type Combination, canCombineInOrder, combine, combineInOrder, intersect } from './algebra.ts';
 import { listMembers, MemberList, READS, WRITES } from './stored_set.ts';
 
@@ -26,7 +39,7 @@ declare module '../../kv/requests/request.ts' {
   }
   interface PointWrites {
     /** The first key is the destination. */
-    'set-store': OfKeys & { readonly combination: Combination };
+    'set-store': OfKeys & Building & { readonly combination: Combination };
   }
 }
 
@@ -58,7 +71,8 @@ export const SET_COMBINATIONS = [
     },
     is: 'point-write',
     ...SEVERAL_KEYS,
-    fields: COMBINATION,
+    peerRevision: peerRevisionOfBuilding,
+    fields: { ...COMBINATION, ...BUILDING },
     onlyWritesFirstKey: true,
     run: store,
   }),
@@ -87,7 +101,9 @@ function answers(combination: Combination, summary: string): Documented {
 }
 
 function stores(combination: Combination, summary: string): Documented {
-  const parse = onlyKeys((keys, bucket) => ask({ type: 'set-store', bucket, keys, combination }));
+  const parse: Documented['parse'] = (keys, context) =>
+    checkKeys(keys, context) ??
+    ask({ type: 'set-store', bucket: context.bucket, keys, combination, ...buildingIn(context) });
   return { ...WRITES, help: ['destination key...', summary], keys: 'all', args: [2, ANY], parse };
 }
 
@@ -126,8 +142,31 @@ function* build(
   return built;
 }
 
-function* store(keys: LiveKeys, { bucket, keys: names, combination }: RequestOf<'set-store'>): Work<Result> {
-  const built = yield* build(keys, names[0], { bucket, keys: names.slice(1) }, combination);
+/** Like `build`, for sets that can be combined in order. */
+function* load(
+  keys: LiveKeys,
+  key: Uint8Array,
+  sets: OfKeys,
+  combination: Combination,
+): Work<StoredCollection> {
+  const built = StoredCollection.create(keys, { bucket: sets.bucket, key }, LAYOUTS.set);
+  const loader = new TreeLoader(built.members);
+  let bytes = 0;
+  yield* combineInOrder(keys, sets, combination, (member) => {
+    bytes += MEMBER_OVERHEAD_BYTES + member.length;
+    if (bytes > BUILT_BYTES_MAX) throw resultTooLarge();
+    loader.add(member);
+    return built.members.takeCost();
+  });
+  loader.flush();
+  return built;
+}
+
+function* store(keys: LiveKeys, write: RequestOf<'set-store'>): Work<Result> {
+  const { bucket, keys: names, combination } = write;
+  const sets = { bucket, keys: names.slice(1) };
+  const make = write.isLoaded === true && canCombineInOrder(sets, combination) ? load : build;
+  const built = yield* make(keys, names[0], sets, combination);
   const { size } = built.members;
   if (size > 0 || keys.find(bucket, names[0]) !== null) yield* built.save();
   return countResult(size);

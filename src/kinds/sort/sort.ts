@@ -12,11 +12,11 @@ import type { Work } from '../../kv/work.ts';
 import { AnswerList, countResult } from '../collection/answer_list.ts';
 import { memberOf } from '../collection/hashed_members.ts';
 import { parseDouble } from '../collection/member_arguments.ts';
+import { SortTable } from '../collection/sort_table.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import type { Cursor, Tree } from '../collection/tree.ts';
 import { memberAfterScore } from '../sorted_set/score.ts';
 import { ELEMENT, PatternReader } from './pattern.ts';
-import { SortTable } from './sort_table.ts';
 import { readsOtherKeys, type Sorting } from './sorting.ts';
 
 /** The elements of a collection. */

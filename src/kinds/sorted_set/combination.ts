@@ -2,8 +2,8 @@
  * The union, intersection and difference of sorted sets and plain sets. Both kinds have a first tree of hashed keys, and a plain
  * set's members count with the score 1.
  *
- * An open collection caches nodes, and a command may name 100,000 keys. So inputs are opened one at a time. An intersection or a
- * difference takes a batch of members from the first input, and passes it through each of the others.
+ * An open collection caches nodes, and a command may name 100,000 keys. So a union merges only a few inputs, and opens
+ * more one at a time. An intersection or a difference takes a batch of members from the first input, and passes it through each of the others.
  */
 
 import { size } from '../../base/sizes.ts';
@@ -11,6 +11,7 @@ import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
+import { MERGED_TREES_MAX, mergeTrees } from '../collection/merged_trees.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import type { Tree } from '../collection/tree.ts';
 import { readScore } from './score.ts';
@@ -34,6 +35,9 @@ interface Input extends OfKey {
   readonly size: number;
 }
 
+/** Receives a member of the result, and returns the cost of that. */
+type Take = (hashed: Uint8Array, score: number) => number;
+
 interface Candidate {
   readonly hashed: Uint8Array;
   score: number;
@@ -52,15 +56,50 @@ export function* combine(
   builder: SortedSetBuilder,
 ): Work<void> {
   const inputs = yield* findInputs(keys, bucket, names, combination);
-  if (combination.operator === 'union') {
+  if (combination.operator === 'union')
     for (const input of inputs) yield* unite(openInput(keys, input), input.weight, combination, builder);
-    return;
-  }
+  else yield* select(keys, inputs, combination, (hashed, score) => builder.put(hashed, score));
+}
+
+/** Whether `combineInOrder` takes so many inputs. */
+export function canCombineInOrder(inputs: number, { operator }: Combination): boolean {
+  return operator !== 'union' || inputs <= MERGED_TREES_MAX;
+}
+
+/** Like `combine`, but gives each member once, in the order of the hashed keys. */
+export function* combineInOrder(
+  keys: LiveKeys,
+  bucket: string,
+  names: readonly Uint8Array[],
+  combination: Combination,
+  take: Take,
+): Work<void> {
+  const inputs = yield* findInputs(keys, bucket, names, combination);
+  if (combination.operator !== 'union') return yield* select(keys, inputs, combination, take);
+  const { aggregate } = combination;
+  const trees = inputs.map((input) => openInput(keys, input));
+  yield* mergeTrees(trees, (hashed, cursors) => {
+    let merged: number | null = null;
+    for (let place = 0; place < cursors.length; place++) {
+      const at = cursors[place];
+      if (at === null) continue;
+      const score = zeroIfNaN(inputs[place].weight * scoreIn(at.value(), aggregate));
+      merged = merged === null ? score : merge(aggregate, merged, score);
+    }
+    return take(hashed, merged ?? 0);
+  });
+}
+
+/** The members of the first input that stay in an intersection or a difference. */
+function* select(keys: LiveKeys, inputs: readonly Input[], combination: Combination, take: Take): Work<void> {
   for (let rank = 0; rank < inputs[0].size;) {
     const batch = yield* readBatch(keys, inputs[0], combination.aggregate, rank, BATCH_MEMBERS.value);
     rank += batch.length;
+    let cost = 0;
+    // A batch is short enough to need no pause.
     for (const { hashed, score } of yield* filter(keys, inputs, batch, combination))
-      yield builder.put(hashed, score);
+      cost += take(hashed, score);
+    yield cost;
   }
 }
 
@@ -151,8 +190,9 @@ function* readBatch(
     const hashed = at.key();
     batch.push({ hashed, score: zeroIfNaN(input.weight * scoreIn(at.value(), aggregate)) });
     bytes += hashed.length;
-    yield members.takeCost();
+    if (members.isCostDue) yield members.takeCost();
   }
+  yield members.takeCost();
   return batch;
 }
 
@@ -174,8 +214,9 @@ function* filter(
       if ((value === null) === (operator === 'difference')) kept.push(candidate);
       if (value !== null)
         candidate.score = merge(aggregate, candidate.score, weight * scoreIn(value, aggregate));
-      yield members.takeCost();
+      if (members.isCostDue) yield members.takeCost();
     }
+    yield members.takeCost();
     left = kept;
   }
   return left;

@@ -17,22 +17,40 @@ import {
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define } from '../../protocol/definition.ts';
 import { divideByCopying } from '../collection/across_shards.ts';
-import { countResult } from '../collection/answer_list.ts';
+import { AnswerList, countResult, doubleResult } from '../collection/answer_list.ts';
 import { parseDouble, parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { parseChoice } from '../collection/pop_first.ts';
+import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
+import {
+  BUILDING,
+  type Building,
+  buildingIn,
+  peerRevisionOfBuilding,
+  TreeLoader,
+} from '../collection/tree_loader.ts';
 import { POINT_READ, POINT_WRITE, READS, WRITES } from './categories.ts';
-import { AGGREGATES, type Combination, combine, countIntersection, OPERATORS } from './combination.ts';
-import { membersResult, SHOWN, type Shown, SortedSetBuilder } from './sorted_set.ts';
+import {
+  AGGREGATES,
+  type Combination,
+  canCombineInOrder,
+  combine,
+  combineInOrder,
+  countIntersection,
+  OPERATORS,
+} from './combination.ts';
+import { scoreKey } from './score.ts';
+import { ScoredMembers } from './scored_members.ts';
+import { membersResult, SHOWN, type Shown, SortedSet, SortedSetBuilder, storeBuilt } from './sorted_set.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
-    'zset-combine': OfKeys & Combination & { readonly shown: Shown };
+    'zset-combine': OfKeys & Combination & Building & { readonly shown: Shown };
     /** The limit 0 is none. */
     'zset-count-common': OfKeys & { readonly limit: number };
   }
   interface PointWrites {
     /** The first key is the destination. */
-    'zset-store-combined': OfKeys & Combination;
+    'zset-store-combined': OfKeys & Combination & Building;
   }
 }
 
@@ -58,7 +76,7 @@ export const COMBINE_COMMANDS = [
     },
     ...POINT_READ,
     peerRevision: revisionOf,
-    fields: { ...combinationFields, shown: field.oneOf(...SHOWN) },
+    fields: { ...combinationFields, shown: field.oneOf(...SHOWN), ...BUILDING },
     answersValues: true,
     divide: divideByCopying,
     run: answer,
@@ -71,7 +89,7 @@ export const COMBINE_COMMANDS = [
     },
     ...POINT_WRITE,
     peerRevision: revisionOf,
-    fields: combinationFields,
+    fields: { ...combinationFields, ...BUILDING },
     onlyWritesFirstKey: true,
     divide: divideByCopying,
     run: store,
@@ -93,8 +111,11 @@ export const COMBINE_COMMANDS = [
   }),
 ];
 
-function revisionOf({ aggregate }: Combination): number {
-  return aggregate === 'count' ? PeerRevision.CountingAggregate : 0;
+function revisionOf(request: Combination & Building): number {
+  return Math.max(
+    request.aggregate === 'count' ? PeerRevision.CountingAggregate : 0,
+    peerRevisionOfBuilding(request),
+  );
 }
 
 /** Parses `numkeys key ...`, and leaves the options. */
@@ -140,7 +161,10 @@ function parseCombination(
 function parseCombine(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
   const parsed = parseCombination(args, verb);
   if (isInvalid(parsed)) return parsed;
-  return checkKeys(parsed.keys, context) ?? ask({ type: 'zset-combine', bucket: context.bucket, ...parsed });
+  return (
+    checkKeys(parsed.keys, context) ??
+    ask({ type: 'zset-combine', bucket: context.bucket, ...parsed, ...buildingIn(context) })
+  );
 }
 
 function parseStore(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
@@ -151,7 +175,7 @@ function parseStore(args: readonly Uint8Array[], context: CommandContext, verb: 
   const { bucket } = context;
   return (
     checkKeys(keys, context) ??
-    ask({ type: 'zset-store-combined', bucket, keys, operator, weights, aggregate })
+    ask({ type: 'zset-store-combined', bucket, keys, operator, weights, aggregate, ...buildingIn(context) })
   );
 }
 
@@ -169,15 +193,45 @@ function parseCount(args: readonly Uint8Array[], context: CommandContext, verb: 
 
 function* answer(keys: LiveKeys, read: RequestOf<'zset-combine'>): Work<Result> {
   const { bucket, shown } = read;
+  if (read.isLoaded === true && canCombineInOrder(read.keys.length, read))
+    return yield* answerInOrder(keys, read);
   const builder = new SortedSetBuilder(keys, { bucket, key: read.keys[0] });
   yield* combine(keys, bucket, read.keys, read, builder);
   const set = yield* builder.finish();
   return membersResult(yield* set.read([0, set.size], 'ascending', shown), shown);
 }
 
+function* answerInOrder(keys: LiveKeys, read: RequestOf<'zset-combine'>): Work<Result> {
+  const members = new ScoredMembers();
+  yield* combineInOrder(keys, read.bucket, read.keys, read, (hashed, score) => members.add(hashed, score));
+  const list = new AnswerList();
+  yield* members.eachInOrder((member, score) => {
+    list.add(member);
+    if (read.shown === 'with-scores') list.add(doubleResult(score));
+  });
+  return membersResult(list, read.shown);
+}
+
 function* store(keys: LiveKeys, write: RequestOf<'zset-store-combined'>): Work<Result> {
+  if (write.isLoaded === true && canCombineInOrder(write.keys.length - 1, write))
+    return yield* storeInOrder(keys, write);
   const { bucket } = write;
   const builder = new SortedSetBuilder(keys, { bucket, key: write.keys[0] });
   yield* combine(keys, bucket, write.keys.slice(1), write, builder);
   return countResult(yield* builder.store());
+}
+
+function* storeInOrder(keys: LiveKeys, write: RequestOf<'zset-store-combined'>): Work<Result> {
+  const destination = { bucket: write.bucket, key: write.keys[0] };
+  const set = new SortedSet(StoredCollection.create(keys, destination, LAYOUTS.zset));
+  const [byMember, byScore] = [new TreeLoader(set.byMember), new TreeLoader(set.byScore)];
+  const members = new ScoredMembers();
+  yield* combineInOrder(keys, write.bucket, write.keys.slice(1), write, (hashed, score) => {
+    byMember.add(hashed, scoreKey(score));
+    return members.add(hashed, score) + set.takeCost();
+  });
+  byMember.flush();
+  yield* members.eachInOrder((member, score) => byScore.add(scoreKey(score, member)));
+  byScore.flush();
+  return countResult(yield* storeBuilt(keys, destination, set));
 }

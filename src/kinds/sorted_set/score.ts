@@ -6,21 +6,21 @@
 import { assert } from '../../base/assert.ts';
 import { copyRange } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
+import { readWord, WORD_BYTES, writeWord } from '../collection/key_words.ts';
 
 export const SCORE_BYTES = 8;
-const SIGN = 0x80;
+const SIGN = 1 << 31;
 const NO_MEMBER = new Uint8Array(0);
-const scratch = new Uint8Array(SCORE_BYTES);
-const scratchView = new DataView(scratch.buffer);
+const scratch = new DataView(new ArrayBuffer(SCORE_BYTES));
 
 /** The score's bytes, followed by the member. */
 export function scoreKey(score: number, member: Uint8Array = NO_MEMBER): Uint8Array {
   assert(!Number.isNaN(score), 'a score is a number');
-  scratchView.setFloat64(0, score === 0 ? 0 : score);
+  scratch.setFloat64(0, score === 0 ? 0 : score);
+  const flipped = score < 0 ? -1 : 0;
   const key = slabBytes(SCORE_BYTES + member.length);
-  const flipped = score < 0 ? 0xff : 0;
-  for (let at = 0; at < SCORE_BYTES; at++) key[at] = scratch[at] ^ flipped;
-  key[0] ^= SIGN & ~flipped;
+  writeWord(key, 0, scratch.getInt32(0) ^ (flipped | SIGN));
+  writeWord(key, WORD_BYTES, scratch.getInt32(WORD_BYTES) ^ flipped);
   copyRange(key, SCORE_BYTES, member, 0, member.length);
   return key;
 }
@@ -37,10 +37,11 @@ export function keyAfterScore(score: number): Uint8Array {
 
 /** The score with which the bytes begin. */
 export function readScore(bytes: Uint8Array): number {
-  const flipped = bytes[0] < SIGN ? 0xff : 0;
-  for (let at = 0; at < SCORE_BYTES; at++) scratch[at] = bytes[at] ^ flipped;
-  scratch[0] ^= SIGN & ~flipped;
-  return scratchView.getFloat64(0);
+  const high = readWord(bytes, 0);
+  const flipped = high < 0 ? 0 : -1;
+  scratch.setInt32(0, high ^ (flipped | SIGN));
+  scratch.setInt32(WORD_BYTES, readWord(bytes, WORD_BYTES) ^ flipped);
+  return scratch.getFloat64(0);
 }
 
 export function memberAfterScore(key: Uint8Array): Uint8Array {

@@ -3,13 +3,18 @@
  * as its key (`score.ts`), so its ranks are those of the sorted set.
  */
 
-import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { AnswerList, doubleResult } from '../collection/answer_list.ts';
 import { hashedKey, memberAt, memberOf } from '../collection/hashed_members.ts';
-import { BUILT_BYTES_MAX, LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
+import {
+  BUILT_BYTES_MAX,
+  LAYOUTS,
+  resultTooLarge,
+  StoredCollection,
+} from '../collection/stored_collection.ts';
 import { type Cursor, checkRemoved, MEMBER_OVERHEAD_BYTES, type Tree } from '../collection/tree.ts';
 import { memberAfterScore, readScore, SCORE_BYTES, scoreKey } from './score.ts';
 
@@ -130,8 +135,7 @@ export class SortedSetBuilder {
   put(hashed: Uint8Array, score: number): number {
     if (this.#set.byMember.set(hashed, scoreKey(score)))
       this.#bytes += MEMBER_OVERHEAD_BYTES + memberOf(hashed).length;
-    if (this.#bytes > BUILT_BYTES_MAX)
-      throw new Refused(`the result has more than ${BUILT_BYTES_MAX} bytes (max built collection bytes)`);
+    if (this.#bytes > BUILT_BYTES_MAX) throw resultTooLarge();
     return this.#set.takeCost();
   }
 
@@ -148,9 +152,14 @@ export class SortedSetBuilder {
   /** Replaces whatever the key holds, or deletes it if the set is empty. Returns the number of members. */
   *store(): Work<number> {
     const set = yield* this.finish();
-    if (set.size > 0 || this.#keys.find(this.#key.bucket, this.#key.key) !== null) yield* set.save();
-    return set.size;
+    return yield* storeBuilt(this.#keys, this.#key, set);
   }
+}
+
+/** Saves a new set under its key, or deletes that if the set is empty. Returns the number of members. */
+export function* storeBuilt(keys: LiveKeys, { bucket, key }: OfKey, set: SortedSet): Work<number> {
+  if (set.size > 0 || keys.find(bucket, key) !== null) yield* set.save();
+  return set.size;
 }
 
 /** @param key A key of `byScore`. */

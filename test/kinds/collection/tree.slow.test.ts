@@ -6,6 +6,7 @@ import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import { drawRanks } from '../../../src/kinds/collection/hashed_members.ts';
 import { LAYOUTS, StoredCollection, storedBytes } from '../../../src/kinds/collection/stored_collection.ts';
 import type { Tree } from '../../../src/kinds/collection/tree.ts';
+import { TreeLoader } from '../../../src/kinds/collection/tree_loader.ts';
 import { dumpValue, restoreValue } from '../../../src/kinds/collection/whole_value.ts';
 import { finish } from '../../../src/kv/work.ts';
 import { memoryKeys } from './memory_keys.ts';
@@ -58,6 +59,29 @@ function drawValue(random: SimRandom): string {
 }
 
 describe('a member tree', () => {
+  it('can be loaded in order, with long keys and values among the others, and then changed', () => {
+    for (let seed = 0; seed < 24; seed++) {
+      const random = new SimRandom(`loaded ${seed}`);
+      setTinySizes(TINY.filter(() => random.chance(500)));
+      const { keys, recordBytes } = memoryKeys();
+      const model = Array.from({ length: random.pick([0, 1, 40, 3000]) }, (_none, at) => [
+        `${10_000 + at}${'k'.repeat(random.chance(10) ? 1100 : 0)}`,
+        seed % 2 === 0 ? drawValue(random) : '',
+      ]);
+      const built = StoredCollection.create(keys, KEY, LAYOUTS.stream);
+      const loader = new TreeLoader(built.members);
+      for (const [key, value] of model) loader.add(utf8(key), utf8(value));
+      loader.flush();
+      finish(built.save());
+      const saved = StoredCollection.open(keys, KEY, LAYOUTS.stream);
+      expect(contents(saved.members)).toEqual(model.map((pair) => pair.join('=')));
+      expect(model.map(([key]) => saved.members.rankOf(utf8(key)))).toEqual([...model.keys()]);
+      expect(model.filter(([key]) => !saved.members.delete(utf8(key)))).toEqual([]);
+      finish(saved.save());
+      expect(recordBytes()).toBe(0);
+    }
+  });
+
   it('writes the same records as peer revision 11, since replicas of different versions compare them', () => {
     const random = new SimRandom('shapes');
     const { keys, records } = memoryKeys();

@@ -1,13 +1,14 @@
 /**
- * The elements of a SORT with their weights, and a merge sort of them that runs in slices. All bytes lie in one buffer, because an
+ * Elements with their weights or scores, and a merge sort of them that runs in slices. All bytes lie in one buffer, because an
  * object for each of two million elements would take many times their size.
  */
 
 import { copyRange } from '../../codec/bytes.ts';
+import { slabBytes } from '../../codec/slab.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
-import { BUILT_BYTES_MAX } from '../collection/stored_collection.ts';
-import { MEMBER_OVERHEAD_BYTES } from '../collection/tree.ts';
+import { BUILT_BYTES_MAX } from './stored_collection.ts';
+import { MEMBER_OVERHEAD_BYTES } from './tree.ts';
 
 /** The sort counts its work in compared bytes. Placing one row is worth `ROW_BYTES` of them. */
 const ROW_BYTES = 32;
@@ -21,7 +22,7 @@ export class SortTable {
   readonly #bounds = [0];
   /** 0 if the elements serve as the texts. */
   readonly #textPart: 0 | 1;
-  #bytes = new Uint8Array(256);
+  #bytes = slabBytes(4096);
   #comparedBytes = 0;
 
   constructor(text: 'element' | 'separate') {
@@ -46,6 +47,10 @@ export class SortTable {
 
   element(row: number): Uint8Array {
     return this.#bytes.subarray(this.#bounds[2 * row], this.#bounds[2 * row + 1]);
+  }
+
+  number(row: number): number {
+    return this.#numbers[row];
   }
 
   /** Returns the rows in order. */
