@@ -13,7 +13,7 @@ import type { Result } from '../../../kv/requests/result.ts';
 import type { Reply } from '../../../protocol/reply.ts';
 import { Pipeline } from '../../cluster/pipeline.ts';
 import { targetOf } from '../../cluster/request_target.ts';
-import type { Done, Requester } from '../../cluster/routing/router_job.ts';
+import type { Requester } from '../../cluster/routing/router_job.ts';
 import type { Target } from '../../cluster/shards/shard_calls.ts';
 import type { Shards } from '../../cluster/shards.ts';
 import type { FramedCall } from '../calls/framed_call.ts';
@@ -31,12 +31,8 @@ const ANSWER_DECAY = 0.75;
 export interface QueuedCall extends FramedCall {
   /** Returns false, having answered the call, if it must no longer start. */
   mayStart(nowMs: number): boolean;
-}
-
-interface Routed {
-  readonly call: QueuedCall;
-  readonly request: Request;
-  readonly done: Done;
+  /** Takes the result of its request, which has arrived at this time. */
+  onResult(result: Result, nowMs: number): void;
 }
 
 /** `waiting`: a stale read that may wait for a revision. `long-write`: one that may be slow or return values. */
@@ -56,7 +52,7 @@ interface CallQueue {
   readonly kind: Kind;
   /** Each call forms a batch of its own. */
   readonly isSingle: boolean;
-  readonly calls: Queue<Routed>;
+  readonly calls: Queue<QueuedCall>;
   batches: number;
   /** The expected size of one answer. 0 unless these are long writes. */
   answerBytes: number;
@@ -64,18 +60,18 @@ interface CallQueue {
 
 /** The unanswered calls of a batch. It is given up as a whole when one of them is late, and the others are queued again. */
 class CallBatch implements Requester {
-  calls: readonly Routed[];
+  calls: readonly QueuedCall[];
   readonly queue: CallQueue;
   readonly pipeline: Pipeline;
   waitingSinceMs: number;
   readonly #shards: Shards;
 
-  constructor(calls: readonly Routed[], queue: CallQueue, shards: Shards) {
+  constructor(calls: readonly QueuedCall[], queue: CallQueue, shards: Shards) {
     this.calls = calls;
     this.queue = queue;
     this.pipeline = new Pipeline(shards);
     this.pipeline.scope = 'shard';
-    this.waitingSinceMs = calls[0].call.waitingSinceMs;
+    this.waitingSinceMs = calls[0].waitingSinceMs;
     this.#shards = shards;
   }
 
@@ -85,7 +81,7 @@ class CallBatch implements Requester {
 
   get isLate(): boolean {
     const nowMs = this.#shards.options.clock.monotonicMs();
-    return this.calls.some(({ call }) => call.deadlineMs <= nowMs);
+    return this.calls.some(({ deadlineMs }) => deadlineMs <= nowMs);
   }
 
   get hasGivenUp(): boolean {
@@ -113,8 +109,8 @@ export class CallQueues {
   }
 
   /** The call's request starts at the next `pump`. */
-  add(call: QueuedCall, done: Done): void {
-    this.#push({ call, request: call.requests[0], done });
+  add(call: QueuedCall): void {
+    this.#push(call);
     this.#outlet.ensurePump();
   }
 
@@ -146,10 +142,11 @@ export class CallQueues {
     return this.#outlet.hasRoom && this.#backloggedMessages === 0;
   }
 
-  #push(call: Routed): void {
+  #push(call: QueuedCall): void {
     const shards = this.#shards;
-    const target = shards.map.isSplit ? targetOf(shards, call.request) : shards.first;
-    const kind = kindOf(call.request);
+    const request = call.requests[0];
+    const target = shards.map.isSplit ? targetOf(shards, request) : shards.first;
+    const kind = kindOf(request);
     let queues = this.#queues.get(target);
     if (queues === undefined) {
       queues = {};
@@ -190,25 +187,23 @@ export class CallQueues {
     }
   }
 
-  #take({ kind, isSingle, calls: waiting }: CallQueue, nowMs: number): Routed[] {
-    const calls: Routed[] = [];
+  #take({ kind, isSingle, calls: waiting }: CallQueue, nowMs: number): QueuedCall[] {
+    const calls: QueuedCall[] = [];
     const callsMax = isSingle ? 1 : BATCH_CALLS.value;
     let bytes = 0;
     for (let next = waiting.first; next !== null && calls.length < callsMax; next = waiting.first) {
-      bytes += next.call.bytes;
+      bytes += next.bytes;
       if (calls.length > 0 && bytes > BATCH_BYTES.value) break;
       if (calls.length > 0 && kind !== 'write' && !sameTerms(termsOf(calls[0]), termsOf(next))) break;
       waiting.shift();
-      if (next.call.mayStart(nowMs)) calls.push(next);
+      if (next.mayStart(nowMs)) calls.push(next);
     }
     return calls;
   }
 
   #route(batch: CallBatch): void {
-    const requests = batch.calls.map(({ request }) => request);
-    const writtenBytes = isWrite(requests[0])
-      ? batch.calls.reduce((sum, { call }) => sum + call.bytes, 0)
-      : 0;
+    const requests = batch.calls.map((call) => call.requests[0]);
+    const writtenBytes = isWrite(requests[0]) ? batch.calls.reduce((sum, { bytes }) => sum + bytes, 0) : 0;
     batch.pipeline.route(requests, (results) => this.#onResults(batch, results), batch, writtenBytes);
   }
 
@@ -223,10 +218,11 @@ export class CallQueues {
       queue.batches--;
       if (queue.calls.size > 0) this.#ready.add(queue);
     }
+    const nowMs = this.#shards.options.clock.monotonicMs();
     if (wasGivenUp) sometimes('the calls beside a late one are queued again');
     for (let at = 0; at < results.length; at++)
       if (wasGivenUp && isUnavailable(results[at])) this.#push(calls[at]);
-      else calls[at].done([results[at]]);
+      else calls[at].onResult(results[at], nowMs);
     this.#outlet.wake();
   }
 }
@@ -235,7 +231,8 @@ function batchesMaxOf({ answerBytes: expected }: CallQueue): number {
   return Math.max(1, Math.min(BATCHES_MAX.value, Math.floor(ANSWER_BYTES / expected)));
 }
 
-function termsOf({ request }: Routed): ReadTerms | undefined {
+function termsOf({ requests }: QueuedCall): ReadTerms | undefined {
+  const request = requests[0];
   return 'terms' in request ? request.terms : undefined;
 }
 

@@ -56,6 +56,8 @@ export class DriverCall extends FramedCall {
   readonly #host: DriverCallHost;
   readonly #meaning: Meaning;
   #messages = 0;
+  /** Saves a clock read for each call of a batch. */
+  #answeredAtMs: number | null = null;
 
   constructor(
     host: DriverCallHost,
@@ -95,7 +97,12 @@ export class DriverCall extends FramedCall {
 
   route(done: Done): void {
     if (this.waitMs > 0) this.client.route(this.requests, done, this);
-    else this.#host.queues.add(this, done);
+    else this.#host.queues.add(this);
+  }
+
+  onResult(result: Result, nowMs: number): void {
+    this.#answeredAtMs = nowMs;
+    this.executor.finish(this, [result]);
   }
 
   /** Returns false, having answered the call, if it has waited in a queue and must no longer start. */
@@ -155,7 +162,7 @@ export class DriverCall extends FramedCall {
 
   #end(body: Body, result: Result | null, error: FailureCode | 'rejected' | null): void {
     const { executor, slots } = this;
-    const ms = executor.parts.clock.monotonicMs() - this.startedAtMs;
+    const ms = (this.#answeredAtMs ?? executor.parts.clock.monotonicMs()) - this.startedAtMs;
     executor.count(slots[0] ?? { used: this.#meaning.used, request: null }, result, error, ms);
     executor.report(this, slots.length, ms);
     this.done(this, body);

@@ -74,28 +74,31 @@ export class Translator {
 
   /** Returns null for a body that is no single call. */
   translate({ body, consistency }: wire.Request): Meaning | null {
-    return this.#guarded(consistency, () => {
+    this.#context.used = [];
+    try {
       switch (body.case) {
         case 'operation': {
           const { kind } = body.value;
-          const respond = kind.case === 'get' ? getBody : kind.case === 'put' ? putBody : null;
-          const command = ask(this.#withNextExpiry(this.#operation(body.value)));
-          return [command, respond ?? ((result) => ({ case: 'result', value: resultOf(kind.case, result) }))];
+          const respond =
+            kind.case === 'get' ? getBody : kind.case === 'put' ? putBody : bodyOfResult(kind.case);
+          return this.#meaning(ask(this.#withNextExpiry(this.#operation(body.value))), respond, consistency);
         }
         case 'transaction':
           return this.#transaction(body.value);
         case 'getMany':
           this.#useBucket(body.value.bucket);
           if (body.value.keys.length >= WORDS_MAX) refuse(tooManyWords(String(body.value.keys.length + 1)));
-          return [this.#parse('MGET', body.value.keys), valuesBody];
+          return this.#meaning(this.#parse('MGET', body.value.keys), valuesBody, consistency);
         case 'vectorSearch':
-          return [this.#search(body.value), hitsBody];
+          return this.#meaning(this.#search(body.value), hitsBody, consistency);
         case 'command':
-          return [this.#command(body.value), null];
+          return this.#meaning(this.#command(body.value), null, consistency);
         default:
           return null;
       }
-    });
+    } catch (error) {
+      return this.#refusal(error);
+    }
   }
 
   /**
@@ -108,40 +111,37 @@ export class Translator {
     make: (bucket: string, parse: (...words: Word[]) => ClientCommand) => ClientCommand,
     respond: (result: Result) => Body,
   ): Meaning {
-    const meaning = this.#guarded(consistency, () => {
+    this.#context.used = [];
+    try {
       const name = this.#useBucket(bucket);
       refuseIf(checkKeys(keys, this.#context));
       const command = make(name, (...words) => this.#parse(verb, words));
       this.#context.used = [this.#row(verb)];
-      return [command, respond];
-    });
-    assert(meaning !== null, 'a read has a meaning');
-    return meaning;
+      return this.#meaning(command, respond, consistency);
+    } catch (error) {
+      return this.#refusal(error);
+    }
   }
 
   subscription({ channels, patterns }: wire.Subscribe): Meaning {
-    const meaning = this.#guarded(undefined, () => [
-      this.#parseWords([utf8(patterns ? 'PSUBSCRIBE' : 'SUBSCRIBE'), ...channels]),
-      null,
-    ]);
-    assert(meaning !== null, 'a subscription has a meaning');
-    return meaning;
+    this.#context.used = [];
+    try {
+      return this.#meaning(
+        this.#parseWords([utf8(patterns ? 'PSUBSCRIBE' : 'SUBSCRIBE'), ...channels]),
+        null,
+      );
+    } catch (error) {
+      return this.#refusal(error);
+    }
   }
 
-  #guarded(
-    consistency: wire.Consistency | undefined,
-    translate: () => readonly [ClientCommand, Meaning['respond']] | null,
-  ): Meaning | null {
-    const context = this.#context;
-    context.used = [];
-    try {
-      const translated = translate();
-      if (translated === null) return null;
-      return { command: atLevel(translated[0], consistency), used: context.used, respond: translated[1] };
-    } catch (error) {
-      if (!(error instanceof Refused)) throw error;
-      return { command: error.command, used: context.used, respond: null };
-    }
+  #meaning(command: ClientCommand, respond: Meaning['respond'], consistency?: wire.Consistency): Meaning {
+    return { command: atLevel(command, consistency), used: this.#context.used, respond };
+  }
+
+  #refusal(error: unknown): Meaning {
+    if (!(error instanceof Refused)) throw error;
+    return this.#meaning(error.command, null);
   }
 
   #operation({ bucket: name, key, kind }: wire.Operation): Point {
@@ -224,7 +224,7 @@ export class Translator {
     }
   }
 
-  #transaction(asked: wire.Transaction): [ClientCommand, Meaning['respond']] {
+  #transaction(asked: wire.Transaction): Meaning {
     const context = this.#context;
     context.used.push(this.#row('TXN'));
     const parts = asked.guards.length + asked.success.length + asked.failure.length;
@@ -244,7 +244,7 @@ export class Translator {
       const values = results.map((one, at) => resultOf(asked[branch][at]?.kind.case, one));
       return { case: 'transaction', value: { succeeded: branch === 'success', results: values } };
     };
-    return [ask({ type: 'transaction', guards, success, failure }), respond];
+    return this.#meaning(ask({ type: 'transaction', guards, success, failure }), respond);
   }
 
   #guard({ bucket: name, key, comparison, operand, untilMs }: wire.Guard): Guard {
@@ -332,7 +332,10 @@ export class Translator {
   }
 
   #useKey(verb: string, key: Uint8Array): void {
-    this.#context.used.push(this.#row(verb));
+    const { used } = this.#context;
+    // A push to an empty array would make room for 17.
+    if (used.length === 0) this.#context.used = [this.#row(verb)];
+    else used.push(this.#row(verb));
     if (key.length > this.#context.keyBytes) refuseIf(checkKeys([key], this.#context));
   }
 
@@ -353,6 +356,10 @@ export class Translator {
     }
     return found;
   }
+}
+
+function bodyOfResult(kind: wire.Operation['kind']['case']): (result: Result) => Body {
+  return (result) => ({ case: 'result', value: resultOf(kind, result) });
 }
 
 function refuse(command: Invalid): never {
