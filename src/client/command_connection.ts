@@ -21,6 +21,8 @@ interface Waiting {
 }
 
 export class CommandConnection {
+  /** Called once, after the unanswered commands have failed. */
+  onEnded: ((why: string) => void) | null = null;
   readonly #connection: Connection;
   readonly #reader = new ReplyReader();
   readonly #waiting = new Queue<Waiting>();
@@ -121,6 +123,7 @@ export class CommandConnection {
     for (let next = this.#waiting.shift(); next !== null; next = this.#waiting.shift()) {
       next.done({ ok: false, error });
     }
+    this.onEnded?.(why);
   }
 }
 

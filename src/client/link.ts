@@ -1,6 +1,6 @@
 /**
  * A self-reconnecting connection: it dials a list of addresses in turn, logs in, selects a bucket, times out and retries.
- * `OnceClient`, import and export, `top` and live backups each add their own retry policy.
+ * It is for the tools, which send pipelines of RESP, also to Redis. Each adds its own retry policy.
  *
  * It uses callbacks and an injected network and clock, so the simulator can run it. Callers make one attempt at a time.
  */

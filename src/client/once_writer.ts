@@ -1,21 +1,19 @@
 /**
- * Exactly-once writes, using callbacks and an injected network and clock. Each write gets a number in a cluster session. It
- * is retried under that number, on one node after another, until a reply arrives. One write is in flight at a time; the
- * others wait in order.
- *
- * An idle session expires. The writer then opens a new one, and resends a write only if it was certainly not executed. A
- * write that was sent but never answered is reported as an unknown outcome.
+ * `OnceClient` without promises, so that the simulator can run it. The driver's engine makes each write take effect once. Its calls
+ * have no order, so this gives it one write at a time.
  */
 
-import type { Address } from '../base/address.ts';
+import { type Address, isSameAddress } from '../base/address.ts';
 import type { Outcome } from '../base/errors.ts';
 import { Queue } from '../base/queue.ts';
 import { ClientError } from './client_error.ts';
 import type { CommandParts } from './command_connection.ts';
-import { isDenied } from './error_reason.ts';
-import { firstError, isInDoubt, Link } from './link.ts';
+import { DriverError } from './driver/driver_error.ts';
+import type { Dial } from './driver/engine/channel.ts';
+import { Engine } from './driver/engine/engine.ts';
 import type { ClientReply } from './reply_reader.ts';
 import type { ClientSeams } from './seams.ts';
+import { SessionChannel } from './session_channel.ts';
 
 export interface OnceWriterOptions {
   readonly addresses: readonly Address[];
@@ -25,177 +23,88 @@ export interface OnceWriterOptions {
 
 /** A session is replaced once it has been idle for this share of its lifetime, so that it cannot expire during a write. */
 const IDLE_PART_MAX = 0.5;
-const POLICY = { dialMs: 5000, replyMs: 5000, errorCodes: 'optional' } as const;
-
-interface Job {
-  readonly parts: CommandParts;
-  readonly done: (outcome: Outcome<ClientReply>) => void;
-}
-
-interface Answer {
-  readonly reply: ClientReply;
-  /** The error of an earlier attempt that may have been executed, or null if there was none. */
-  readonly doubt: string | null;
-}
+/** Without a map of leaders the engine draws a node. With this it stays at its oldest connection. */
+const FIRST = { below: () => 0 };
 
 export class OnceWriter {
   readonly #options: OnceWriterOptions;
   readonly #seams: ClientSeams;
-  readonly #link: Link;
-  readonly #jobs = new Queue<Job>();
-  #isBusy = false;
-  #session: number | null = null;
-  /** The number of the session's last write. */
-  #number = 0;
+  /** The first is running. Each calls its argument when it has ended. */
+  readonly #jobs = new Queue<(next: () => void) => void>();
+  /** Null before the first write, and after one that has failed: its timer must not keep the process alive. */
+  #engine: Engine | null = null;
   /** When the session was last known to be used. */
   #usedAtMs = 0;
-  /** Callbacks that wait for `close` to finish. Null until `close` is called. */
-  #onClosed: (() => void)[] | null = null;
   #isClosed = false;
 
   constructor(options: OnceWriterOptions, seams: ClientSeams) {
     this.#options = options;
     this.#seams = seams;
-    this.#link = new Link({ ...POLICY, addresses: options.addresses }, seams);
   }
 
   /** @param done Receives the reply, which may be an error reply, or a ClientError as described at `OnceClient.write`. */
-  write(parts: CommandParts, done: Job['done']): void {
-    if (this.#onClosed !== null) {
+  write(parts: CommandParts, done: (outcome: Outcome<ClientReply>) => void): void {
+    if (this.#isClosed) {
       done({ ok: false, error: new ClientError('CLOSED', 'not sent: the client was closed') });
       return;
     }
-    this.#jobs.push({ parts, done });
-    this.#next();
+    this.#add((next) => {
+      const { timeoutMs, idleMs } = this.#options;
+      const sentAtMs = this.#seams.clock.monotonicMs();
+      this.#engine ??= this.#newEngine();
+      if (sentAtMs - this.#usedAtMs >= idleMs * IDLE_PART_MAX) this.#engine.dropSession();
+      this.#engine.call({ case: 'resp', value: parts }, { timeoutMs }, (outcome) => {
+        this.#usedAtMs = sentAtMs;
+        done(outcome.ok ? outcome : { ok: false, error: clientErrorOf(outcome.error) });
+        if (outcome.ok) next();
+        else this.#closeEngine(next);
+      });
+    });
   }
 
-  /** Waits for pending writes, tries to close the session, and closes the connection. */
+  /** Waits for pending writes, tries to close the session, and closes the connections. */
   close(done: () => void): void {
-    if (this.#isClosed) {
-      done();
-      return;
-    }
-    if (this.#onClosed !== null) {
-      this.#onClosed.push(done);
-      return;
-    }
-    this.#onClosed = [done];
-    this.#next();
+    this.#isClosed = true;
+    this.#add((next) =>
+      this.#closeEngine(() => {
+        done();
+        next();
+      }),
+    );
   }
 
-  #next(): void {
-    if (this.#isBusy) return;
-    const job = this.#jobs.shift();
-    if (job !== null) {
-      this.#isBusy = true;
-      this.#write(job, this.#nowMs() + this.#options.timeoutMs);
-    } else if (this.#onClosed !== null) {
-      this.#isBusy = true;
-      this.#endSession(() => {
-        this.#link.close();
-        this.#isClosed = true;
-        for (const done of this.#onClosed ?? []) done();
-      });
-    }
+  #add(job: (next: () => void) => void): void {
+    const next = (): void => {
+      this.#jobs.shift();
+      this.#jobs.first?.(next);
+    };
+    this.#jobs.push(job);
+    if (this.#jobs.size === 1) job(next);
   }
 
-  #end({ done }: Job, outcome: Outcome<ClientReply>): void {
-    this.#isBusy = false;
-    done(outcome);
-    this.#next();
+  #newEngine(): Engine {
+    const { addresses, idleMs } = this.#options;
+    const { network, clock } = this.#seams;
+    const dial: Dial = (address, owner) =>
+      new SessionChannel(
+        address,
+        1 + addresses.findIndex((one) => isSameAddress(one, address)),
+        this.#seams,
+        owner,
+      );
+    return new Engine({ addresses, login: dial, sessionIdleMs: idleMs }, { network, clock, random: FIRST });
   }
 
-  #write(job: Job, deadlineMs: number): void {
-    this.#useSession(deadlineMs, (opened) => {
-      if (!opened.ok) {
-        this.#end(job, opened);
-        return;
-      }
-      const session = opened.value;
-      const sentAtMs = this.#nowMs();
-      const command = ['SESSION', 'DO', String(session), String(++this.#number), ...job.parts];
-      this.#ask(command, deadlineMs, (outcome) => {
-        if (!outcome.ok) {
-          this.#end(job, outcome);
-          return;
-        }
-        const { reply, doubt } = outcome.value;
-        if (reply.type !== 'error' || !reply.text.startsWith(`ERR session ${session} is not open`)) {
-          this.#usedAtMs = sentAtMs;
-          this.#end(job, { ok: true, value: reply });
-          return;
-        }
-        this.#session = null;
-        if (doubt !== null) {
-          const what = `session ${session} has expired before the write was answered`;
-          const error = new ClientError('CONNECTION', `unknown outcome: ${what}: ${doubt}`);
-          this.#end(job, { ok: false, error });
-        } else if (this.#nowMs() >= deadlineMs) this.#end(job, this.#late(reply.text));
-        else this.#write(job, deadlineMs);
-      });
-    });
+  #closeEngine(done: () => void): void {
+    const engine = this.#engine;
+    this.#engine = null;
+    if (engine === null) done();
+    else engine.close(done);
   }
+}
 
-  /** Opens a session if needed. If the reply to SESSION OPEN is lost, the unused session expires. */
-  #useSession(deadlineMs: number, done: (outcome: Outcome<number>) => void): void {
-    const { idleMs } = this.#options;
-    const sentAtMs = this.#nowMs();
-    if (this.#session !== null && sentAtMs - this.#usedAtMs < idleMs * IDLE_PART_MAX) {
-      done({ ok: true, value: this.#session });
-      return;
-    }
-    this.#ask(['SESSION', 'OPEN', 'PX', String(idleMs)], deadlineMs, (outcome) => {
-      if (!outcome.ok) {
-        done(outcome);
-        return;
-      }
-      const { reply } = outcome.value;
-      if (reply.type !== 'integer') {
-        const why = reply.type === 'error' ? reply.text : 'SESSION OPEN was not answered with a number';
-        done({ ok: false, error: new ClientError('REPLY', why) });
-        return;
-      }
-      this.#session = reply.value;
-      this.#number = 0;
-      this.#usedAtMs = sentAtMs;
-      done({ ok: true, value: reply.value });
-    });
-  }
-
-  /** Retries a command on one node after another until it gets a final reply. */
-  #ask(parts: CommandParts, deadlineMs: number, done: (outcome: Outcome<Answer>) => void): void {
-    let doubt: string | null = null;
-    const pipeline = { commands: [parts] };
-    this.#link.retry(pipeline, {
-      deadlineMs,
-      isFinal: (attempt) => {
-        if (isInDoubt(attempt)) doubt = attempt.error.message;
-        const error = attempt.ok ? firstError(attempt.replies) : attempt.error.message;
-        // A denial is final only if no earlier attempt may have been executed.
-        return isDenied(error ?? '') ? doubt === null : attempt.ok;
-      },
-      done: (attempt) => {
-        const reply: ClientReply = attempt.ok
-          ? attempt.replies[0]
-          : { type: 'error', text: attempt.error.message };
-        done({ ok: true, value: { reply, doubt } });
-      },
-      onDeadline: (why) => done(this.#late(why)),
-    });
-  }
-
-  /** Sends SESSION CLOSE without retrying, since an unclosed session expires anyway. */
-  #endSession(done: () => void): void {
-    if (this.#session === null || !this.#link.isConnected) done();
-    else this.#link.attempt({ commands: [['SESSION', 'CLOSE', String(this.#session)]] }, done);
-  }
-
-  #nowMs(): number {
-    return this.#seams.clock.monotonicMs();
-  }
-
-  #late(why: string): Outcome<never> {
-    const what = `not answered within ${this.#options.timeoutMs} ms: ${why}`;
-    return { ok: false, error: new ClientError('CONNECTION', what) };
-  }
+function clientErrorOf(error: Error): ClientError {
+  if (!(error instanceof DriverError) || error.mayHaveApplied)
+    return new ClientError('CONNECTION', `unknown outcome: ${error.message}`);
+  return new ClientError(error.code === 'TIMEOUT' ? 'CONNECTION' : 'REPLY', error.message);
 }

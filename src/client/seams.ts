@@ -7,7 +7,7 @@ import { NodeNetwork } from '../io/node/network.ts';
 
 export interface ClientSeams {
   readonly network: Pick<Network, 'connect'>;
-  readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
+  readonly clock: Pick<Clock, 'after' | 'later' | 'monotonicMs'>;
   /** Each connection sends AUTH with these before it counts as open. */
   readonly login?: readonly [user: string, password: string];
 }

@@ -124,6 +124,7 @@ describe('the exactly-once client, after its session has expired,', () => {
     const { network, clock } = NODE_SEAMS;
     const later = {
       after: (ms: number, task: () => void) => clock.after(ms, task),
+      later: (task: () => void) => clock.later(task),
       monotonicMs: () => clock.monotonicMs() + idleMs,
     };
     const addresses = [{ host: HOST, port: door.port }];

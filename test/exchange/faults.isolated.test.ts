@@ -48,7 +48,7 @@ async function scripted(steps: (string | number)[]): Promise<{ link: BucketLink;
   const addresses = [{ host: '127.0.0.1', port: (server.address() as AddressInfo).port }];
   const link = new BucketLink(
     { addresses, bucket: 'b', access: {}, timeoutMs: TIMEOUT_MS },
-    { ...NODE_SEAMS, clock },
+    { ...NODE_SEAMS, clock: { ...clock, later: (task) => void clock.after(0, task) } },
   );
   onTestFinished(() => {
     vi.useRealTimers();

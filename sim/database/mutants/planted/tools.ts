@@ -5,17 +5,16 @@ export const TOOLS_MUTANTS: readonly Mutant[] = [
   {
     name: 'repeated-under-another-number',
     what: 'a client retries an unanswered write under a new number',
-    file: 'src/client/once_writer.ts',
-    find: '        if (isInDoubt(attempt)) doubt = attempt.error.message;\n',
-    replace:
-      "        if (isInDoubt(attempt)) doubt = attempt.error.message;\n        if (doubt !== null && parts[1] === 'DO') pipeline.commands = [parts.with(3, String(++this.#number))];\n",
+    file: 'src/client/session_channel.ts',
+    find: 'String(once?.number)',
+    replace: 'String((once?.number ?? 0n) + (once?.repeated ? 1n : 0n))',
   },
   {
     name: 'repeated-in-another-session',
     what: 'a client retries a write of unknown outcome in a new session after the old one expired',
-    file: 'src/client/once_writer.ts',
-    find: '        if (doubt !== null) {\n',
-    replace: '        if (doubt !== null && session < 0) {\n',
+    file: 'src/client/session_channel.ts',
+    find: '{ mayHaveApplied: isInDoubt }',
+    replace: '{ mayHaveApplied: false }',
   },
   {
     name: 'backup-table-unsynced',

@@ -5,13 +5,14 @@
  */
 import type { Outcome } from '../../../base/errors.ts';
 import type { Timer } from '../../../io/clock.ts';
-import type { Response, Error as WireError } from '../../../wire/envelopedb_pb.ts';
+import type { Error as WireError } from '../../../wire/envelopedb_pb.ts';
 import { DriverError, type Failure, failureOf, hasCode } from '../driver_error.ts';
 import type { Channel, Receiver } from './channel.ts';
 import type { Pool, Waiter } from './pool.ts';
 import {
   ANSWERS,
   type Answer,
+  type AnswerBody,
   type Body,
   type ConsistencyInit,
   canWrite,
@@ -204,7 +205,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
     this.#retry(failure);
   }
 
-  onResponse(body: Response['body']): void {
+  onResponse(body: AnswerBody): void {
     if (body.case === 'error') {
       this.#endAttempt();
       this.#onError(body.value);

@@ -22,6 +22,7 @@ import {
 } from '../../../wire/frame_reader.ts';
 import { decodeResponse, encodeRequest, type RequestInit } from '../../../wire/messages.ts';
 import { type Failure, failureOf } from '../driver_error.ts';
+import type { AnswerBody, SentRequest } from './requests.ts';
 import { type DriverSeams, TICK_MS } from './seams.ts';
 
 export const LIBRARY = { libraryName: 'envelopedb-js', libraryVersion: '2.0.0' };
@@ -51,7 +52,7 @@ export interface Login {
 
 /** Receives the responses with one id. */
 export interface Receiver {
-  onResponse(body: Response['body']): void;
+  onResponse(body: AnswerBody): void;
   onConnectionLost(failure: Failure): void;
 }
 
@@ -61,13 +62,17 @@ export interface ChannelFailure extends Failure {
 }
 
 export interface ChannelOwner {
-  onWelcome(welcome: Welcome): void;
+  onWelcome(welcome: Pick<Welcome, 'nodeId' | 'identity' | 'shardMap'>): void;
   onShardMap(map: ShardMap): void;
   /** Called once, before the receivers learn of it. */
   onClosed(failure: ChannelFailure): void;
 }
 
-export class Channel {
+/** What the engine needs of a connection. `session_channel.ts` has one that speaks RESP. */
+export type Channel = Pick<FrameChannel, keyof FrameChannel>;
+export type Dial = (address: Address, owner: ChannelOwner) => Channel;
+
+export class FrameChannel {
   /** 0 until the node has sent `Welcome`. */
   nodeId = 0;
   readonly #name: string;
@@ -118,10 +123,10 @@ export class Channel {
   }
 
   /** The receiver keeps the id until `release` or `cancel`. @returns why the request cannot be sent, or null. */
-  send(request: RequestInit & { readonly id: number }, receiver: Receiver): Failure | null {
+  send(request: SentRequest, receiver: Receiver): Failure | null {
     let frame: Uint8Array;
     try {
-      frame = encodeRequest(request);
+      frame = encodeRequest(request as RequestInit);
     } catch (error) {
       return { code: 'INVALID', message: toError(error).message };
     }
@@ -131,7 +136,7 @@ export class Channel {
       return { code: 'INVALID', message };
     }
     this.#receivers.set(request.id, receiver);
-    witness?.onCallSent(this.#connection, request.id, request.body?.value ?? request);
+    witness?.onCallSent(this.#connection, request.id, request.body.value);
     this.#write(frame);
     return null;
   }

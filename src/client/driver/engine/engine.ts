@@ -7,7 +7,7 @@ import type { Outcome } from '../../../base/errors.ts';
 import type { Timer } from '../../../io/clock.ts';
 import { CLOSED, errorOf } from '../driver_error.ts';
 import { Call, type CallContext, type CallTerms, type Done } from './call.ts';
-import type { Login } from './channel.ts';
+import { type Dial, FrameChannel, type Login } from './channel.ts';
 import { Pool } from './pool.ts';
 import type { Body, Kind } from './requests.ts';
 import { type DriverSeams, TICK_MS } from './seams.ts';
@@ -18,7 +18,8 @@ const CLOSE_SESSION = { timeoutMs: 1000 };
 
 export interface EngineOptions {
   readonly addresses: readonly Address[];
-  readonly login: Login;
+  /** A function makes the connections itself, in another protocol. */
+  readonly login: Login | Dial;
   /** 0 for the cluster's default. */
   readonly sessionIdleMs: number;
   /** Stays connected to all nodes, so that it hears of a new leader while the old one is silent. */
@@ -34,7 +35,10 @@ export class Engine {
   /** Call `connect` next, and `close` in the end even if that fails. */
   constructor({ addresses, login, sessionIdleMs, isEager }: EngineOptions, seams: DriverSeams) {
     this.#isEager = isEager === true;
-    const pool = new Pool(addresses, login, seams);
+    const isOwn = typeof login === 'function';
+    const dial: Dial = isOwn ? login : (address, owner) => new FrameChannel(address, login, seams, owner);
+    // A proxy may start before the nodes, and `OnceClient` has no step that connects.
+    const pool = new Pool({ addresses, dial, isPatient: isOwn || login.relays === true }, seams);
     const session = new Session((done) => this.#openSession(sessionIdleMs, done));
     this.#context = { seams, pool, session, running: new Set() };
     this.#tick = seams.clock.after(TICK_MS, this.#onTick);
@@ -67,6 +71,11 @@ export class Engine {
     if (this.#isClosed) call.fail(CLOSED);
     else call.start();
     return call;
+  }
+
+  /** The next write opens a new session. Call it only while none runs. */
+  dropSession(): void {
+    this.#context.session.id = 0n;
   }
 
   /** Fails the running calls, closes the session if a node answers within a second, and drops the connections. Call it once. */

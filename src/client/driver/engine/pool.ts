@@ -6,9 +6,9 @@
 import { type Address, formatAddress } from '../../../base/address.ts';
 import { slotOf } from '../../../codec/slots.ts';
 import type { Timer } from '../../../io/clock.ts';
-import type { Shard, ShardMap, Welcome } from '../../../wire/envelopedb_pb.ts';
+import type { Shard, ShardMap } from '../../../wire/envelopedb_pb.ts';
 import { CLOSED, type Failure } from '../driver_error.ts';
-import { Channel, type ChannelFailure, type Login } from './channel.ts';
+import type { Channel, ChannelFailure, ChannelOwner, Dial } from './channel.ts';
 import { type Backoff, type DriverSeams, pauseMsOf } from './seams.ts';
 
 const REDIAL: Backoff = { firstMs: 50, lastMs: 1000 };
@@ -40,12 +40,19 @@ interface Endpoint {
   failure: ChannelFailure | null;
 }
 
+export interface PoolOptions {
+  readonly addresses: readonly Address[];
+  readonly dial: Dial;
+  /** Calls wait for nodes that were never reached, as in a failover. */
+  readonly isPatient: boolean;
+}
+
 export class Pool {
   /** Why the latest connection failed. */
   lastFailure: Failure | null = null;
   /** The nodes of the latest map. */
   nodeIds: readonly number[] = [];
-  readonly #login: Login;
+  readonly #options: PoolOptions;
   readonly #seams: DriverSeams;
   /** By formatted address. */
   readonly #endpoints = new Map<string, Endpoint>();
@@ -55,10 +62,11 @@ export class Pool {
   #shards: readonly Shard[] = [];
   #state: 'new' | 'running' | 'closed' = 'new';
 
-  constructor(addresses: readonly Address[], login: Login, seams: DriverSeams) {
-    this.#login = login;
+  constructor(options: PoolOptions, seams: DriverSeams) {
+    this.#options = options;
     this.#seams = seams;
-    for (const address of addresses) this.#endpoints.set(formatAddress(address), endpointOf(address, 'url'));
+    for (const address of options.addresses)
+      this.#endpoints.set(formatAddress(address), endpointOf(address, 'url'));
   }
 
   /**
@@ -163,7 +171,7 @@ export class Pool {
 
   #dial(endpoint: Endpoint): void {
     if (endpoint.channel !== null || endpoint.pause !== null || this.#state === 'closed') return;
-    const channel: Channel = new Channel(endpoint.address, this.#login, this.#seams, {
+    const channel: Channel = this.#options.dial(endpoint.address, {
       onWelcome: (welcome) => this.#onWelcome(endpoint, channel, welcome),
       onShardMap: (map) => this.#onShardMap(map),
       onClosed: (failure) => this.#onClosed(endpoint, channel, failure),
@@ -171,7 +179,11 @@ export class Pool {
     endpoint.channel = channel;
   }
 
-  #onWelcome(endpoint: Endpoint, channel: Channel, { nodeId, shardMap, identity }: Welcome): void {
+  #onWelcome(
+    endpoint: Endpoint,
+    channel: Channel,
+    { nodeId, shardMap, identity }: Parameters<ChannelOwner['onWelcome']>[0],
+  ): void {
     // Behind a forwarded port, an address from the map may reach another cluster, so check the node's identity.
     // Addresses from the URL are not checked, because the user chose them.
     if (!endpoint.isInUrl && endpoint.identity !== 0n && endpoint.identity !== identity) {
@@ -242,8 +254,7 @@ export class Pool {
       failures.push(failure);
     }
     const refused = failures.find(({ isRefusal }) => isRefusal);
-    // A proxy may start before the nodes, and its clients wait for them as in a failover.
-    if (refused === undefined && this.#login.relays) return null;
+    if (refused === undefined && this.#options.isPatient) return null;
     const { code } = refused ?? failures[0];
     return { code, message: `cannot connect: ${failures.map(({ message }) => message).join('; ')}` };
   }

@@ -1,6 +1,9 @@
 /** The requests that callers send through the engine, and the response that answers each. */
+
 import type { Response } from '../../../wire/envelopedb_pb.ts';
 import type { RequestInit } from '../../../wire/messages.ts';
+import type { CommandParts } from '../../command_connection.ts';
+import type { ClientReply } from '../../reply_reader.ts';
 
 export const UINT32_MAX = 2 ** 32 - 1;
 
@@ -18,11 +21,18 @@ export const ANSWERS = {
   relay: 'relayed',
   listen: 'published',
   subscribe: 'messages',
+  /** A write in the words of RESP, for `session_channel.ts`. */
+  resp: 'respReply',
 } as const;
 
 export type Kind = keyof typeof ANSWERS;
-type AnyBody = Extract<RequestInit['body'], { case: Kind }>;
-type Answers = { [K in Kind]: Extract<Response['body'], { case: (typeof ANSWERS)[K] }>['value'] };
+type AnyBody = Extract<RequestInit['body'], { case: Kind }> | { case: 'resp'; value: CommandParts };
+export type AnswerBody = Response['body'] | { case: 'respReply'; value: ClientReply };
+export type SentRequest = Pick<RequestInit, 'timeoutMs' | 'once' | 'consistency'> & {
+  id: number;
+  body: AnyBody;
+};
+type Answers = { [K in Kind]: Extract<AnswerBody, { case: (typeof ANSWERS)[K] }>['value'] };
 
 export type Body<K extends Kind> = AnyBody & { readonly case: K };
 export type Answer<K extends Kind> = Answers[K];
@@ -52,7 +62,9 @@ export function keyOf(body: AnyBody): Uint8Array | null {
 
 export function canWrite(body: AnyBody): boolean {
   if (body.case !== 'operation')
-    return body.case === 'transaction' || body.case === 'command' || body.case === 'relay';
+    return (
+      body.case === 'transaction' || body.case === 'command' || body.case === 'relay' || body.case === 'resp'
+    );
   const kind = body.value.kind?.case;
   return (
     kind !== 'get' && kind !== 'exists' && kind !== 'timeToLive' && kind !== 'jsonGet' && kind !== 'revision'
