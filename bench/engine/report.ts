@@ -63,13 +63,21 @@ function describeMachine(): string {
 function formatRates({ measured, workloads, keys, rounds }: Report): string {
   const stores = [...measured.keys()];
   const rivals = RIVALS.filter((name) => stores.includes(name));
-  const rate = (name: ContenderName, workload: WorkloadName): number =>
-    median((measured.get(name)?.outcomes.get(workload) ?? []).map(perSecond));
   const title = `${keys} keys, ${KEY_BYTES} + ${VALUE_BYTES} bytes, ${rounds} rounds; operations/s`;
-  const rows = workloads.map((workload) => [
-    workload,
-    ...stores.map((name) => number(rate(name, workload), 0)),
-    ...rivals.map((rival) => ratio(rate('envelopedb', workload), rate(rival, workload))),
+  const row = (label: string, workload: WorkloadName, rateOf: (outcome: Outcome) => number): string[] => {
+    const rate = (name: ContenderName): number =>
+      median((measured.get(name)?.outcomes.get(workload) ?? []).map(rateOf));
+    return [
+      label,
+      ...stores.map((name) => number(rate(name), 0)),
+      ...rivals.map((rival) => ratio(rate('envelopedb'), rate(rival))),
+    ];
+  };
+  const hasWriter = (workload: WorkloadName): boolean =>
+    [...measured.values()].some(({ outcomes }) => outcomes.get(workload)?.[0].writes !== undefined);
+  const rows = workloads.flatMap((workload) => [
+    row(workload, workload, perSecond),
+    ...(hasWriter(workload) ? [row(`${workload}, its writes`, workload, writesPerSecond)] : []),
   ]);
   return formatTable([[title, ...stores, ...rivals.map((rival) => `of ${rival}`)], ...rows]);
 }
@@ -159,6 +167,10 @@ function formatSizes({ measured, keys, reopenMib, fullIndexBytes }: Report): str
 
 export function perSecond({ operations, ms }: Outcome): number {
   return (1000 * operations) / ms;
+}
+
+function writesPerSecond({ writes = 0, ms }: Outcome): number {
+  return (1000 * writes) / ms;
 }
 
 function ratio(own: number, other: number): string {

@@ -1,5 +1,6 @@
 /** The engine benchmark's workloads, named as in LevelDB's `db_bench`. They run in the store's process. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { median, percentile } from '../../sim/percentile.ts';
 import type { Contender, Direction } from './contender.ts';
 import {
@@ -27,6 +28,8 @@ const READS_PER_TURN = 50;
 const WARM_READS = 50_000;
 const TIMED_MS = 3000;
 const DURABLE_MS = 3000;
+/** Keys a second. Every store keeps up with that, so all do the same work beside their reads. */
+const PACED_WRITES = 5000;
 const LARGE_VALUE_BYTES = 1000;
 
 export interface Outcome {
@@ -36,6 +39,8 @@ export interface Outcome {
   readonly cpuUs?: number;
   /** Latencies of single reads, and stalls of the event loop between them. */
   readonly latencies?: Latencies;
+  /** The keys that a writer wrote beside the reads. */
+  readonly writes?: number;
 }
 
 export interface Latencies {
@@ -67,16 +72,8 @@ export const WORKLOADS = {
   readreverse: (store, keys) => scan(store, keys, 'backward'),
   seekrandom: seekRandomly,
   readidle: (store, keys, draw) => readTimed(store, keys, draw, null),
-  readwhilewriting: async (store, keys, draw) => {
-    let stopped = false;
-    const writing = (async () => {
-      while (!stopped) await writeBatch(store, BATCH_KEYS, () => draw(keys));
-    })();
-    const outcome = await readTimed(store, keys, draw, null);
-    stopped = true;
-    await writing;
-    return outcome;
-  },
+  readwhilewriting: (store, keys, draw) => readBesideWriter(store, keys, draw, Number.POSITIVE_INFINITY),
+  readwhilepaced: (store, keys, draw) => readBesideWriter(store, keys, draw, PACED_WRITES),
   compact: async (store, keys) => {
     const { compact } = store;
     return compact === null ? null : await timed(keys, compact);
@@ -222,6 +219,30 @@ function seekRandomly(store: Contender, keys: number, draw: Draw): Promise<Outco
       if (found !== SEEK_ENTRIES) throw new Error(`a seek found ${found} entries`);
     }
   });
+}
+
+/** The writer has one batch in flight, and writes at most `writesPerSecond` keys. */
+async function readBesideWriter(
+  store: Contender,
+  keys: number,
+  draw: Draw,
+  writesPerSecond: number,
+): Promise<Outcome> {
+  let stopped = false;
+  let writes = 0;
+  const start = performance.now();
+  const writing = (async () => {
+    while (!stopped) {
+      await writeBatch(store, BATCH_KEYS, () => draw(keys));
+      writes += BATCH_KEYS;
+      const aheadMs = (1000 * writes) / writesPerSecond - (performance.now() - start);
+      if (aheadMs > 0) await sleep(aheadMs);
+    }
+  })();
+  const outcome = await readTimed(store, keys, draw, null);
+  stopped = true;
+  await writing;
+  return { ...outcome, writes };
 }
 
 const runQueue = RunQueue.open();
