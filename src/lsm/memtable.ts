@@ -447,6 +447,12 @@ export class Memtable implements NodeKeys {
     return this.#newestOf(this.#index.before);
   }
 
+  /** Like `below` of the node's key. A reverse scan needs no search, unless a write or another read has moved the index. */
+  before(node: number): number {
+    if (!this.#index.stepOver(this.anchorOf(node))) this.#locate(this.keyAt(node));
+    return this.#newestOf(this.#index.before);
+  }
+
   last(): number {
     return this.#tail === HEAD ? 0 : this.#newestOf(this.#tail);
   }

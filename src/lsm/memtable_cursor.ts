@@ -2,7 +2,6 @@
  * Iterates over the records that a memtable held when the cursor was created, the newest version of each key first. Later
  * writes have higher addresses and are skipped, even those of the same log entry.
  */
-import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import type { Memtable } from './memtable.ts';
 import { RecordKind, type TwoWayCursor } from './record.ts';
@@ -74,7 +73,7 @@ export class MemtableCursor implements TwoWayCursor {
   }
 
   previous(): void {
-    this.seekBelow(this.key);
+    this.#skipLaterBackwards(this.#memtable.before(this.#node));
   }
 
   #skipLater(from: number): void {
@@ -86,17 +85,9 @@ export class MemtableCursor implements TwoWayCursor {
   /** Moves backwards from node `from` to the first key that has a version written before the cursor was created. */
   #skipLaterBackwards(from: number): void {
     let newest = from;
-    while (newest !== 0) {
-      const key = this.#memtable.keyAt(newest);
-      let node = newest;
-      while (node >= this.#end) node = this.#memtable.after(node);
-      if (node === newest || (node !== 0 && compareBytes(this.#memtable.keyAt(node), key) === 0)) {
-        this.#moveTo(node);
-        return;
-      }
-      newest = this.#memtable.below(key);
-    }
-    this.#moveTo(0);
+    while (newest !== 0 && this.#memtable.anchorOf(newest) >= this.#end)
+      newest = this.#memtable.before(newest);
+    this.#skipLater(newest);
   }
 
   #moveTo(node: number): void {

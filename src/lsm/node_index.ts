@@ -80,6 +80,13 @@ export class NodeIndex {
     this.#slot = this.#counts[this.#leaves[this.#at]];
   }
 
+  /** Moves the position back over `node`, as `locate` of its key would. Returns false unless that node is just before it. */
+  stepOver(node: number): boolean {
+    if (this.before !== node) return false;
+    if (--this.#slot === 0 && this.#at > 0) this.#slot = this.#counts[this.#leaves[--this.#at]];
+    return true;
+  }
+
   /** The node just before the position that `locate` found, or 0 if there is none. */
   get before(): number {
     // `locate` stops at slot 0 only in the first leaf, so no node precedes that slot.

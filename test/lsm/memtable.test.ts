@@ -104,6 +104,22 @@ describe('a memtable', () => {
     }
   });
 
+  it('steps backwards through the keys that it had, while writes move its index', () => {
+    const random = new SimRandom('backwards');
+    const memtable = new Memtable(16 * 1024);
+    const keys = Array.from({ length: 500 }, () => String(random.below(1000)));
+    for (const key of keys) add(memtable, 1, key, 'old');
+    const cursor = new MemtableCursor(memtable);
+    const met: string[] = [];
+    for (cursor.seekToLast(); cursor.isValid; cursor.previous()) {
+      const key = fromUtf8(cursor.key.slice());
+      met.push(`${key} ${fromUtf8(cursor.value.slice())}`);
+      if (random.below(3) === 0)
+        add(memtable, 2, random.pick([`${key}!`, String(random.below(1000))]), 'new');
+    }
+    expect(met.reverse()).toEqual([...new Set(keys)].sort().map((key) => `${key} old`));
+  });
+
   it('finds exactly what a sorted map finds, with keys that share long prefixes', () => {
     const key = fc
       .tuple(fc.constantFrom('', 'bucket/', 'bucket/user:', 'bucket/user:0'), fc.string({ maxLength: 3 }))
