@@ -6,6 +6,7 @@
  * verified copy the record CRCs can be skipped, which saves a fifth of a scan.
  */
 import { CorruptionError } from '../base/errors.ts';
+import { settleLayout } from '../base/object_layout.ts';
 import { crc32 } from '../codec/crc32.ts';
 import { slabBytes } from '../codec/slab.ts';
 import { VarintReader } from '../codec/varint.ts';
@@ -399,3 +400,7 @@ export class BlockReader {
     throw damagedRecord(path, offset, form, at, what);
   }
 }
+
+/** One restart point, the counts and a checksum. */
+const EMPTY_BLOCK = Uint8Array.of(0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0);
+settleLayout(() => new BlockReader(EMPTY_BLOCK, { path: '', offset: 0, seed: 0, form: 'plain' }));

@@ -20,6 +20,7 @@
  */
 
 import { assert } from '../base/assert.ts';
+import { settleLayout } from '../base/object_layout.ts';
 import { size } from '../base/sizes.ts';
 import { compareBytes, copyRange, FILL_BYTES_MIN } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
@@ -603,6 +604,8 @@ export class Memtable implements NodeKeys {
     this.#words = new Int32Array(buffer);
   }
 }
+
+settleLayout(() => new Memtable(0));
 
 function nodeWords(keyBytes: number, valueBytes: number): number {
   const bytes = keyBytes + valueBytes + (valueBytes < ALIGNED_BYTES_MIN ? 0 : ALIGNMENT);

@@ -4,6 +4,7 @@
  * It merges the sources version by version (`merge_cursor.ts`), and each key's first visible version decides.
  */
 import { assert } from '../base/assert.ts';
+import { settleLayout } from '../base/object_layout.ts';
 import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import { slabBytes } from '../codec/slab.ts';
@@ -14,10 +15,11 @@ import { LargeValue, type ValueOrLarge, wholeOf } from './large_value.ts';
 import { MergeCursor } from './merge_cursor.ts';
 import { randomKey } from './random_key.ts';
 import { RecordKind } from './record.ts';
-import { type IteratorSources, readReferenced } from './store_reads.ts';
+import { type IteratorSources, iteratorSources, readReferenced } from './store_reads.ts';
 import { keyAfter } from './table_format.ts';
 import { ValuePlace } from './value_place.ts';
 import { decodeReference } from './value_reference.ts';
+import { Version } from './version.ts';
 
 /**
  * - `before`: the cursors are at the next candidate, or are not positioned yet.
@@ -334,3 +336,5 @@ export class StoreIterator {
     return error;
   }
 }
+
+settleLayout(() => new StoreIterator(iteratorSources([], new Version([]), {}, 0), {}, () => {}));

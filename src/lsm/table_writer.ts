@@ -4,6 +4,7 @@
  */
 
 import { assert } from '../base/assert.ts';
+import { settleLayout } from '../base/object_layout.ts';
 import { size } from '../base/sizes.ts';
 import { equalBytes } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
@@ -268,3 +269,6 @@ export class TableWriter {
     this.#pendingEnd = 0;
   }
 }
+
+const ANY_OPTIONS = { blockBytes: 1, restartInterval: 1, filterBitsPerKey: 0, compression: null };
+settleLayout(() => new TableWriter({} as AppendFile, 0, ANY_OPTIONS));
