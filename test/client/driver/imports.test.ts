@@ -14,7 +14,7 @@ it('envelopedb/client loads no server or storage code', async () => {
   });
   const files = Object.keys(metafile.inputs);
   const allowed =
-    /^src\/(client|wire|base|codec|io\/node\/(bare_socket|network|connection|listener|clock|boot_clock|timers|random))\b/;
+    /^src\/(client|wire|base|codec|io\/node\/(bare_socket|network|connection|listener|clock|boot_clock|timers|turn|random))\b/;
   expect(files).toContain('src/client/once_client.ts');
   expect(files.filter((file) => !allowed.test(file))).toEqual([]);
   const imports = Object.values(metafile.inputs).flatMap((input) => input.imports.map(({ path }) => path));
