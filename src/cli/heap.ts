@@ -1,7 +1,10 @@
-/** Tunes V8's garbage collector for a server. The heap's sizes are fixed when Node starts, but V8 reads these flags anew. */
+/** Tunes V8's heap for a server. The heap's sizes are fixed when Node starts, but V8 reads these flags anew. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { HEAP_GROWTH } from '../server/options/memory_plan.ts';
+
+/** Node 24 and 26. A V8 that lacks a flag would print an error. */
+const HAS_RECENT_FLAGS = ['13.6.', '14.6.'].some((release) => process.versions.v8.startsWith(release));
 
 /**
  * V8 counts buffers as heap growth when it schedules full collections. A node's heap starts at about 12 MB, and its sockets
@@ -13,12 +16,14 @@ export function spaceOutCollections(): void {
   letBuffersGrow('fast');
 }
 
-/**
- * Node 24 and 26 also run full collections for new buffers alone. On Node 24 that is a fifth of the cost of large writes. A V8
- * that lacks the flag would print an error.
- */
+/** A few health checks and a full collection could otherwise make every later session a dictionary: see `base/object_layout.ts`. */
+export function keepObjectsFast(): void {
+  if (HAS_RECENT_FLAGS) setFlagsFromString('--fast-properties-soft-limit=128');
+}
+
+/** Node 24 and 26 also run full collections for new buffers alone. On Node 24 that is a fifth of the cost of large writes. */
 function letBuffersGrow(size: 'small' | 'fast'): void {
-  if (['13.6.', '14.6.'].some((release) => process.versions.v8.startsWith(release)))
+  if (HAS_RECENT_FLAGS)
     setFlagsFromString(`--${size === 'small' ? 'no-' : ''}external-memory-accounted-in-global-limit`);
 }
 

@@ -39,7 +39,7 @@ import { noteDefect, takeDefectNote } from './defect_note.ts';
 import { foundingBackupOf, retiredClustersOf } from './discovery_settings.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given } from './given.ts';
-import { spaceOutCollections } from './heap.ts';
+import { keepObjectsFast, spaceOutCollections } from './heap.ts';
 import {
   assertFitsCharter,
   founderCharter,
@@ -115,6 +115,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
   // Honour a pending stop signal before anything is written or cleared.
   await receiveSignals();
   spaceOutCollections();
+  keepObjectsFast();
   const security = securityOf(flags);
   const network = networkOf(flags, logger);
   await checkHandshake(flags);

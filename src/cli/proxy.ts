@@ -15,7 +15,7 @@ import { budgetWithin, clientShareOf, PROXY_BYTES_MIN } from '../server/options/
 import { type Subcommand, UsageError, type Values } from './args.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given, givenPath } from './given.ts';
-import { spaceOutCollections } from './heap.ts';
+import { keepObjectsFast, spaceOutCollections } from './heap.ts';
 import { guardMemory } from './memory_guard.ts';
 import { bytes, ms, port, textOption } from './options.ts';
 import { accessOf, TLS_FLAGS } from './security_flags.ts';
@@ -107,6 +107,7 @@ async function runProxy(values: Values): Promise<void> {
   logger.log('info', 'starting', { version: version(), nodejs: process.version });
   setStopper({ stop: () => process.exit(0) });
   spaceOutCollections();
+  keepObjectsFast();
   if (socket !== undefined) await removeIfAbandoned(socket);
   const limitBytes = containerLimitBytes();
   const budgetBytes =
