@@ -1,8 +1,8 @@
 /** Sends one command on a connection of its own, after the login of the seams. */
 import type { Address } from '../base/address.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
-import { CommandConnection } from './command_connection.ts';
 import { isTransient } from './error_reason.ts';
+import { Link } from './link.ts';
 import type { ClientSeams } from './seams.ts';
 
 export interface OnlyReply {
@@ -11,8 +11,7 @@ export interface OnlyReply {
   readonly text: string;
 }
 
-const CONNECT_MS = 3000;
-const REPLY_MS = 10_000;
+const POLICY = { dialMs: 3000, replyMs: 10_000, errorCodes: 'off' } as const;
 
 /** Calls `done` once, and never before it returns. */
 export function askOnce(
@@ -22,21 +21,15 @@ export function askOnce(
   done: (reply: OnlyReply) => void,
 ): void {
   const onError = (text: string): void => done({ type: isTransient(text) ? 'failed' : 'denied', text });
-  const connection = new CommandConnection(seams, address, CONNECT_MS, (error) => {
-    if (error?.code === 'REPLY') onError(error.message);
-    else if (error !== null) done({ type: 'failed', text: error.message });
-    else ask();
+  const link = new Link({ ...POLICY, addresses: [address] }, seams);
+  link.attempt({ commands: [words] }, (attempt) => {
+    link.close();
+    if (!attempt.ok && attempt.error.code === 'REPLY') return onError(attempt.error.message);
+    if (!attempt.ok) return done({ type: 'failed', text: attempt.error.message });
+    const [reply] = attempt.replies;
+    if (reply.type === 'error') onError(reply.text);
+    else if (reply.type === 'bulk' && reply.value !== null)
+      done({ type: 'answered', text: fromUtf8(reply.value) });
+    else done({ type: 'denied', text: `the reply is of type ${reply.type}` });
   });
-  const ask = (): void => {
-    const timer = seams.clock.after(REPLY_MS, () => connection.close('the time was up'));
-    connection.ask(words, (outcome) => {
-      timer.cancel();
-      connection.close();
-      if (!outcome.ok) done({ type: 'failed', text: outcome.error.message });
-      else if (outcome.value.type === 'error') onError(outcome.value.text);
-      else if (outcome.value.type === 'bulk' && outcome.value.value !== null)
-        done({ type: 'answered', text: fromUtf8(outcome.value.value) });
-      else done({ type: 'denied', text: `the reply is of type ${outcome.value.type}` });
-    });
-  };
 }

@@ -67,20 +67,12 @@ export class CommandConnection {
     });
   }
 
-  /**
-   * Sends one command as a RESP array, so that keys and values may hold any bytes.
-   * @param arrayBytesMax See `ReplyReader`.
-   */
-  ask(parts: CommandParts, done: Done, arrayBytesMax = Number.POSITIVE_INFINITY): void {
-    if (this.#ended !== null) {
-      done({ ok: false, error: new ClientError('CLOSED', `not sent: ${this.#ended}`) });
-      return;
-    }
-    this.#waiting.push({ done, arrayBytesMax });
-    this.#connection.write(encodeCommand(parts));
+  /** Sends one command as a RESP array, so that keys and values may hold any bytes. */
+  ask(parts: CommandParts, done: Done): void {
+    this.askAll([parts], done);
   }
 
-  /** Like `ask` for each command, but with one write. @param onItem See `ReplyReader`. */
+  /** Sends the commands with one write, and calls `done` for each. `ReplyReader` explains the last two parameters. */
   askAll(
     commands: readonly CommandParts[],
     done: Done,
@@ -88,7 +80,8 @@ export class CommandConnection {
     onItem?: OnItem,
   ): void {
     if (this.#ended !== null) {
-      for (const parts of commands) this.ask(parts, done);
+      const error = new ClientError('CLOSED', `not sent: ${this.#ended}`);
+      for (const _parts of commands) done({ ok: false, error });
       return;
     }
     for (const parts of commands)

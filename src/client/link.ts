@@ -23,8 +23,6 @@ export interface LinkOptions {
   readonly errorCodes: 'required' | 'optional' | 'off';
   /** Bounds the memory that a command's reply takes; see `ReplyReader`. */
   readonly arrayBytesMax?: (command: CommandParts) => number;
-  /** Writes each pipeline with one system call. */
-  readonly writes?: 'joined';
 }
 
 export interface Pipeline {
@@ -32,7 +30,7 @@ export interface Pipeline {
   readonly commands: readonly CommandParts[];
   /** Omit it for commands that work in any bucket. */
   readonly bucket?: string | undefined;
-  /** For a link with joined writes: see `ReplyReader`. Each attempt begins at index 0, and times out only while no item comes. */
+  /** See `ReplyReader`. Each attempt begins at index 0, and times out only while no item comes. */
   readonly onItem?: OnItem | undefined;
 }
 
@@ -206,9 +204,7 @@ export class Link {
       } else if (this.#rejection === null) end({ ok: false, stage, error: outcome.error as ClientError });
       else end({ ok: false, stage: 'setup', error: new ClientError('CONNECTION', this.#rejection) });
     };
-    if (this.#options.writes === 'joined')
-      connection.askAll(commands, onReply, arrayBytesMax, onItem && takeItem);
-    else for (const parts of commands) connection.ask(parts, onReply, arrayBytesMax?.(parts));
+    connection.askAll(commands, onReply, arrayBytesMax, onItem && takeItem);
   }
 }
 

@@ -1,7 +1,9 @@
 /** Checks of command arguments, and their error messages. */
+
 import { fromUtf8 } from '../codec/bytes.ts';
 import { BUCKET_BYTES_MAX } from '../kv/requests/request.ts';
 import type { ClientCommand, ProtocolLimits } from './command.ts';
+import { errorReply, failureReply, type Reply } from './reply.ts';
 
 const UNKNOWN_BYTES_SHOWN = 64;
 /** The most words in one command, including the verb. Each word costs an object, however short it is. */
@@ -11,6 +13,10 @@ const FIRST_LETTER = 0x41;
 const MINUS = 0x2d;
 const ZERO = 0x30;
 const QUESTION_MARK = 0x3f;
+
+export function replyToInvalid({ code, message }: Invalid): Reply {
+  return code === undefined ? errorReply(message) : failureReply(code, message);
+}
 
 export function invalid(message: string): Invalid {
   return { verb: 'invalid', message, fatal: false };

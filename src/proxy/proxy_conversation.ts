@@ -1,7 +1,8 @@
 /** Decides for each command of a client whether the proxy answers it or a node does, and follows what changes the connection. */
 
+import { replyToInvalid } from '../protocol/arguments.ts';
 import type { ClientCommand } from '../protocol/command.ts';
-import { errorReply, failureReply, OK, type Reply } from '../protocol/reply.ts';
+import { errorReply, OK, type Reply } from '../protocol/reply.ts';
 import { breaksIfRefused, DISCARD_WITHOUT_MULTI } from '../server/connection/multi.ts';
 import { replyWhileSubscribed } from '../server/connection/subscribed_mode.ts';
 import { TRACKING_HANDLERS } from '../server/features/tracking/tracking_commands.ts';
@@ -59,13 +60,7 @@ export class ProxyConversation {
     const { command, found } = parsed;
     const block = this.#block;
     this.#client.lastCommand = found?.name ?? this.#client.lastCommand;
-    if (command.verb === 'invalid')
-      return this.refuse(
-        parsed,
-        command.code === undefined
-          ? errorReply(command.message)
-          : failureReply(command.code, command.message),
-      );
+    if (command.verb === 'invalid') return this.refuse(parsed, replyToInvalid(command));
     const inMode = this.#replyInMode(parsed);
     if (inMode !== null) return inMode;
     switch (command.verb) {

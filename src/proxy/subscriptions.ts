@@ -18,6 +18,7 @@ import type { Random } from '../io/random.ts';
 import { nameOf } from '../kv/records/key_name.ts';
 import type { Scope } from '../server/connection/subscriber.ts';
 import { interestOf, isEventId } from '../server/features/pubsub/event_names.ts';
+import { VERB_PREFIXES } from '../server/features/pubsub/subscriptions.ts';
 import { type Published, RelayStatus } from '../wire/envelopedb_pb.ts';
 import { isError } from './part.ts';
 import type { SeenMessages } from './seen_messages.ts';
@@ -32,7 +33,6 @@ const HOLD_MS = 500;
 const COPY_WITHIN_MS = 10_000;
 const COPIES_MAX = 250_000;
 const NAMES_PER_COMMAND = size('proxy-subscribed-names', 1000, 2);
-const PREFIXES: Readonly<Record<Scope, string>> = { channel: '', pattern: 'p', shard: 's' };
 const SCOPES = ['channel', 'pattern', 'shard'] as const;
 
 export interface SubscriptionsOptions {
@@ -170,7 +170,7 @@ export class Subscriptions {
       const names = [...this.names[scope].values()];
       for (let at = 0; at < names.length; at += NAMES_PER_COMMAND.value) {
         const input = encodeCommand([
-          `${PREFIXES[scope]}subscribe`,
+          `${VERB_PREFIXES[scope]}subscribe`,
           ...names.slice(at, at + NAMES_PER_COMMAND.value),
         ]);
         line.add({ input }, (reply) => isError(reply) && onGap('a node has refused a subscription'));

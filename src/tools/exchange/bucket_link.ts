@@ -42,7 +42,7 @@ export class BucketLink {
     this.#options = options;
     this.#clock = seams.clock;
     this.#link = new Link(
-      { addresses, dialMs: attemptMs, replyMs: attemptMs, errorCodes, arrayBytesMax, writes: 'joined' },
+      { addresses, dialMs: attemptMs, replyMs: attemptMs, errorCodes, arrayBytesMax },
       seams,
     );
     this.#dialsLeft = addresses.length;

@@ -31,7 +31,6 @@ export const TOO_MANY = errorReply(
 );
 /** A peer's answer is decoded in one turn, so many channels are counted by several questions. */
 const COUNTED_AT_ONCE = 4096;
-const PREFIXES = { channel: '', pattern: 'p', shard: 's' };
 
 function subscribe(scope: Scope): TaskHandler<PubSubParts> {
   const add = addSubscriptions(scope);
@@ -57,7 +56,6 @@ function subscribe(scope: Scope): TaskHandler<PubSubParts> {
 
 /** Subscribes to all names or to none. The reply is written in the same turn, so no message precedes it. */
 function addSubscriptions(scope: Scope): TaskHandler<PubSubParts> {
-  const word = replyOf(`${PREFIXES[scope]}subscribe`);
   return (names, client, { clients: { sessions, memory }, pubsub }, done) => {
     const session = sessions.get(client);
     if (session === undefined) return done(errorReply('the connection is closed'));
@@ -67,11 +65,7 @@ function addSubscriptions(scope: Scope): TaskHandler<PubSubParts> {
     if (bytes > SUBSCRIPTION_BYTES_MAX) return done(TOO_MANY);
     if (memory.isFull && bytes > Math.max(ALLOWANCE_BYTES, subscriber.bytes))
       return done(failureReply('overloaded', MEMORY_FULL));
-    const pushes = names.map((name) => {
-      pubsub.subscriptions.add(subscriber, scope, name);
-      return [word, replyOf(name), replyOf(subscriber.countFor(scope))];
-    });
-    done({ type: 'pushes', pushes });
+    done(pubsub.subscriptions.subscribe(subscriber, scope, names));
   };
 }
 
@@ -87,15 +81,8 @@ function bytesWith(subscriber: Subscriber | null, scope: Scope, names: readonly 
 }
 
 function unsubscribe(scope: Scope): TaskHandler<PubSubParts> {
-  const word = replyOf(`${PREFIXES[scope]}unsubscribe`);
-  return (given, { subscriber }, { pubsub }, done) => {
-    const names = given.length > 0 ? given : [...(subscriber?.names[scope].values() ?? [])];
-    const pushes = (names.length > 0 ? names : [null]).map((name) => {
-      if (subscriber !== null && name !== null) pubsub.subscriptions.remove(subscriber, scope, nameOf(name));
-      return [word, replyOf(name), replyOf(subscriber?.countFor(scope) ?? 0)];
-    });
-    done({ type: 'pushes', pushes });
-  };
+  return (names, { subscriber }, { pubsub }, done) =>
+    done(pubsub.subscriptions.unsubscribe(subscriber, scope, names));
 }
 
 /** At the cluster port only this node answers, since cluster clients ask every node and add up. */

@@ -2,11 +2,13 @@
  * The subscriptions at this node, by channel, pattern and shard channel. Lookups that may pass over many of them are `Work`,
  * and subscriptions may change while such a lookup pauses.
  */
+
 import { Glob, splitGlob } from '../../../kv/reads/glob.ts';
 import { nameOf } from '../../../kv/records/key_name.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
 import type { Work } from '../../../kv/work.ts';
+import { type Reply, replyOf } from '../../../protocol/reply.ts';
 import type { Scope, Subscriber } from '../../connection/subscriber.ts';
 
 /** A channel or a pattern that has subscribers. */
@@ -38,6 +40,8 @@ export function bytesOfSubscription(scope: Scope, name: Uint8Array): number {
   const automaton = scope === 'pattern' ? AUTOMATON_BYTES * (1 + (splitGlob(name).rest.length >> 5)) : 0;
   return SUBSCRIPTION_BYTES + 2 * name.length + automaton;
 }
+
+export const VERB_PREFIXES: Readonly<Record<Scope, string>> = { channel: '', pattern: 'p', shard: 's' };
 
 export class Subscriptions {
   /** Grows with each subscription. */
@@ -95,6 +99,27 @@ export class Subscriptions {
     if (subscriber.isSubscribed) return;
     this.all.delete(subscriber);
     if (this.all.size === 0) this.onNoSubscriber();
+  }
+
+  /** Returns the reply to SUBSCRIBE or its variant. */
+  subscribe(subscriber: Subscriber, scope: Scope, names: readonly Uint8Array[]): Reply {
+    const word = replyOf(`${VERB_PREFIXES[scope]}subscribe`);
+    const pushes = names.map((name) => {
+      this.add(subscriber, scope, name);
+      return [word, replyOf(name), replyOf(subscriber.countFor(scope))];
+    });
+    return { type: 'pushes', pushes };
+  }
+
+  /** Returns the reply to UNSUBSCRIBE or its variant. Without names it ends all subscriptions of the scope. */
+  unsubscribe(subscriber: Subscriber | null, scope: Scope, given: readonly Uint8Array[]): Reply {
+    const word = replyOf(`${VERB_PREFIXES[scope]}unsubscribe`);
+    const names = given.length > 0 ? given : [...(subscriber?.names[scope].values() ?? [])];
+    const pushes = (names.length > 0 ? names : [null]).map((name) => {
+      if (subscriber !== null && name !== null) this.remove(subscriber, scope, nameOf(name));
+      return [word, replyOf(name), replyOf(subscriber?.countFor(scope) ?? 0)];
+    });
+    return { type: 'pushes', pushes };
   }
 
   removeAll(subscriber: Subscriber | null): void {

@@ -5,7 +5,6 @@
 
 import { toError } from '../../../base/errors.ts';
 import type { Connection, ConnectionHandler } from '../../../io/network.ts';
-import { nameOf } from '../../../kv/records/key_name.ts';
 import { fatal } from '../../../protocol/arguments.ts';
 import { ClientParser } from '../../../protocol/client_parser.ts';
 import { type ClientCommand, DEFAULT_LIMITS } from '../../../protocol/command.ts';
@@ -144,7 +143,11 @@ export class SentinelSession implements ConnectionHandler {
         return this.#subscribe(name, args);
       case 'unsubscribe':
       case 'punsubscribe':
-        return this.#unsubscribe(name, args);
+        return sentinel.subscriptions.unsubscribe(
+          this.#subscriber,
+          name === 'unsubscribe' ? 'channel' : 'pattern',
+          args,
+        );
       case 'hello':
         return this.#hello(args);
       case 'role':
@@ -176,21 +179,8 @@ export class SentinelSession implements ConnectionHandler {
     const scope = verb === 'subscribe' ? 'channel' : 'pattern';
     const bytes = names.reduce((sum, name) => sum + bytesOfSubscription(scope, name), this.#heldBytes);
     if (bytes > HELD_BYTES_MAX) return errorReply(TOO_MUCH);
-    const pushes = names.map((name) => {
-      sentinel.subscriptions.add(this.#subscriber, scope, name);
-      return [verb, name, this.#subscriber.countFor(scope)].map(replyOf);
-    });
+    const reply = sentinel.subscriptions.subscribe(this.#subscriber, scope, names);
     sentinel.onSubscribed(this.connection);
-    return { type: 'pushes', pushes };
-  }
-
-  #unsubscribe(verb: 'unsubscribe' | 'punsubscribe', given: readonly Uint8Array[]): Reply {
-    const scope = verb === 'unsubscribe' ? 'channel' : 'pattern';
-    const names = given.length > 0 ? given : [...this.#subscriber.names[scope].values()];
-    const pushes = (names.length > 0 ? names : [null]).map((name) => {
-      if (name !== null) this.#parts.sentinel.subscriptions.remove(this.#subscriber, scope, nameOf(name));
-      return [verb, name, this.#subscriber.countFor(scope)].map(replyOf);
-    });
-    return { type: 'pushes', pushes };
+    return reply;
   }
 }

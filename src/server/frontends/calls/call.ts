@@ -114,6 +114,11 @@ export abstract class Call {
     this.conversation.parts.features.runTask(name, args, client, done);
   }
 
+  /** False at a node that is no member of the cluster. */
+  get reachesSubscribers(): boolean {
+    return this.conversation.parts.pubsub.mayPublish;
+  }
+
   /** Whether a script's reply waits for its messages. It does if they pile up. */
   get awaitsMessages(): boolean {
     return this.conversation.parts.pubsub.isBacklogged;

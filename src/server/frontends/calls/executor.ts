@@ -60,10 +60,10 @@ export class Executor {
       if (fetch !== null) return fetch;
     }
     // The check of a call's first request holds for those that join it.
-    const joins = call.requests.length > 0 && (kind === 'read' || kind === 'write');
-    return kind === 'local' || joins || call.hasUsers || conversation.hasFreshUsersFor(command)
-      ? null
-      : 'users';
+    if (call.hasUsers || (call.requests.length > 0 && (kind === 'read' || kind === 'write'))) return null;
+    // A connection's local commands need no leader. A repeat must not be refused by an older copy than its first attempt.
+    if (kind === 'local' && call.retrier === null) return null;
+    return conversation.hasFreshUsersFor(command) ? null : 'users';
   }
 
   /** Calls `done` once, possibly before returning, and possibly inside the router or the replica. */

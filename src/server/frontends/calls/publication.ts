@@ -93,7 +93,7 @@ class Publication {
 
   /** @param command Gets the count of the receivers as its reply. */
   #sendCounted(message: Message, command: { reply?: Reply | null }): void {
-    if (!this.#call.conversation.parts.pubsub.mayPublish) {
+    if (!this.#call.reachesSubscribers) {
       command.reply = NOT_A_MEMBER;
       return;
     }

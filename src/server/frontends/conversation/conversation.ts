@@ -11,6 +11,7 @@ import { type Guard, isEvaluated, type Request } from '../../../kv/requests/requ
 import type { Result } from '../../../kv/requests/result.ts';
 import { renumbered } from '../../../kv/transactions/transaction.ts';
 import { answer, type Dialect } from '../../../protocol/answer.ts';
+import { replyToInvalid } from '../../../protocol/arguments.ts';
 import { type ClientCommand, type FoundCommand, formOf, nameOf } from '../../../protocol/command.ts';
 import { formatTerms, withConsistency } from '../../../protocol/read_terms.ts';
 import {
@@ -245,9 +246,7 @@ export class Conversation {
     const client = this.client;
     if (command.verb === 'invalid') {
       if (command.isHttp === true) this.parts.httpRefusals.onRefused(client.connection);
-      return command.code === undefined
-        ? errorReply(command.message)
-        : failureReply(command.code, command.message);
+      return replyToInvalid(command);
     }
     const closed = this.parts.users.areKnown ? null : this.parts.users.refusalOf(used[0]);
     if (closed !== null) return failureReply('unavailable', closed);

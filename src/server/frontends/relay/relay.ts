@@ -117,6 +117,11 @@ export class Relay extends FramedCall implements LongAnswerSender {
     return this.conversation.heldBytes + SLOT_BYTES * this.slots.length;
   }
 
+  /** `start` has checked it. A message that was left out would give its id to the next one. */
+  override get reachesSubscribers(): boolean {
+    return true;
+  }
+
   /** The reply waits for the messages, so that the node's death cannot lose them afterwards. */
   override get awaitsMessages(): boolean {
     return true;
@@ -201,9 +206,7 @@ export class Relay extends FramedCall implements LongAnswerSender {
   }
 
   answer(results: readonly Result[]): void {
-    const { shards, pubsub } = this.executor.parts;
-    if (this.mayPublish && (shards.first.router.isStopped || !pubsub.mayPublish))
-      this.refuse(STOPPING, 'maybe');
+    if (this.mayPublish && this.executor.parts.shards.first.router.isStopped) this.refuse(STOPPING, 'maybe');
     else if (this.#isUnconfirmed) this.refuse(CUT_OFF, 'maybe');
     else this.#sendReplies(results);
   }
