@@ -23,11 +23,11 @@ const EMPTY: Uint8Array = new Uint8Array(0);
 export const BUILDING = { isLoaded: field.optional(field.flag) };
 
 export function buildingIn(context: CommandContext): Building {
-  return mayUse(context, PeerRevision.CountingAggregate) ? { isLoaded: true } : {};
+  return mayUse(context, PeerRevision.LoadedTrees) ? { isLoaded: true } : {};
 }
 
 export function peerRevisionOfBuilding({ isLoaded }: Building): number {
-  return isLoaded === undefined ? 0 : PeerRevision.CountingAggregate;
+  return isLoaded === undefined ? 0 : PeerRevision.LoadedTrees;
 }
 
 export class TreeLoader {
