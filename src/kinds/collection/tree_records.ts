@@ -5,6 +5,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { CorruptionError } from '../../base/errors.ts';
+import { settleLayout } from '../../base/object_layout.ts';
 import { size } from '../../base/sizes.ts';
 import { mixChecksum } from '../../codec/checksum.ts';
 import { crc32 } from '../../codec/crc32.ts';
@@ -261,6 +262,8 @@ export class TreeRecords {
     return lentRecordKey(this.id, number);
   }
 }
+
+settleLayout(() => new TreeRecords({ cells: {} } as LiveKeys, 0, 0, 0));
 
 function isNode(record: AnyValue | null): record is TreeNode {
   return record instanceof Leaf || record instanceof InnerNode;

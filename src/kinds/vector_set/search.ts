@@ -9,16 +9,17 @@
  */
 
 import { EnvelopeError } from '../../base/errors.ts';
+import { settleLayout } from '../../base/object_layout.ts';
 import { compareBytes } from '../../codec/bytes.ts';
 import type { Holder } from '../../kv/records/read_memory.ts';
 import type { Reading } from '../../kv/records/reading.ts';
 import { RowFilter } from '../../vector/filter.ts';
 import { clamped, distanceFrom, lendFloats } from '../../vector/floats.ts';
-import { CANDIDATES_MAX, DEFAULT_COUNT } from '../../vector/spec.ts';
+import { CANDIDATES_MAX, DEFAULT_COUNT, DEFAULT_SPEC } from '../../vector/spec.ts';
 import type { Numbers, Steps, Structure } from '../../vector/structure.ts';
 import { perform, type Task } from '../../vector/tasks.ts';
 import { STEP_WORK } from '../../vector/workspace.ts';
-import type { Collection } from './collection.ts';
+import { Collection } from './collection.ts';
 import type { FieldRows } from './field_tables.ts';
 import type { Generation } from './generation.ts';
 import { VectorIndexes } from './indexes.ts';
@@ -340,6 +341,9 @@ export class Search {
     return ERROR_MARGIN * this.#error > candidates[2 * length - 1] - candidates[2 * firstSpare + 1];
   }
 }
+
+const ANY_SET = new Collection(0, { ...DEFAULT_SPEC, dimensions: 1 });
+settleLayout(() => new Search({} as Reading, ANY_SET, new Float32Array(1), {} as Terms, null));
 
 function bytesOf(hit: Hit | undefined): number {
   return hit === undefined ? 0 : HIT_BYTES + hit.name.length + hit.attributes.length;
