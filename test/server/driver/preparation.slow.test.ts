@@ -10,11 +10,21 @@ describe("a driver's call", () => {
   const rig = new ShardRig(3);
   const client = rig.client(1);
 
-  it('continues a cursor that another node has opened', () => {
-    client.pipeline('FT.CREATE i SCHEMA n NUMERIC', 'HSET a n 1', 'HSET b n 2');
-    const [, cursor] = client.ask('FT.AGGREGATE i * LOAD 1 @__key SORTBY 1 @n WITHCURSOR COUNT 1');
-    const answer = new RawDriver(rig, 2).call(command(`FT.CURSOR READ i ${cursor}`));
-    expect(JSON.stringify(answer)).toContain('{"data":"__key"},{"data":"b"}');
+  it('reads on in the rows that another node holds for a cursor', () => {
+    // Only the first block of rows goes to all nodes by itself.
+    const keys = Array.from({ length: 12 }, (_none, n) => `k${n}`);
+    const writes = keys.map((key, n) => `HSET ${key} n ${n} p ${'x'.repeat(40_000)}`);
+    client.pipeline('FT.CREATE i SCHEMA n NUMERIC', ...writes);
+    let [, cursor] = client.ask('FT.AGGREGATE i * LOAD 1 @p SORTBY 1 @n MAX 12 WITHCURSOR COUNT 1');
+    client.ask(['DEL', ...keys]);
+    const driver = new RawDriver(rig, 2);
+    let pages = 1;
+    for (; cursor !== 0; pages++) {
+      const { error, reply } = driver.call(command(`FT.CURSOR READ i ${cursor}`));
+      expect(error).toBeUndefined();
+      cursor = Number(reply.list.items[1].integer);
+    }
+    expect(pages).toBeGreaterThanOrEqual(keys.length);
   });
 
   it('repeats a function that cannot write', () => {
