@@ -5,6 +5,7 @@
  * An entry updates indexes when it ends. So before a command that uses one, the workspace does that in its draft.
  */
 
+import { settleLayout } from '../../base/object_layout.ts';
 import { maybe } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { SLOTS, slotOf } from '../../codec/slots.ts';
@@ -25,6 +26,7 @@ import {
 } from '../operations/operation.ts';
 import { answerBytes } from '../operations/request_batch.ts';
 import { storeKey } from '../records/key_space.ts';
+import type { Cells } from '../records/key_value_store.ts';
 import { KEY_FOLLOWERS } from '../records/kind.ts';
 import { type Catalogue, LiveKeys, wrongTypeResult } from '../records/live_keys.ts';
 import type { ShardState } from '../records/shard_state.ts';
@@ -47,14 +49,19 @@ import {
 import { failure, hasReason, type Result } from '../requests/result.ts';
 import { finished, isWork, type ResultOrWork, recordCost } from '../slices.ts';
 import type { StateMachine } from '../state_machine.ts';
-import type { Draft } from '../transactions/draft.ts';
+import { Draft } from '../transactions/draft.ts';
 import {
   checkEntryBytes,
   type EffectsEntry,
   NO_EFFECTS,
   ScriptEffects,
 } from '../transactions/script_effects.ts';
-import { overLimit, type ScriptLimits, TooLarge } from '../transactions/script_limits.ts';
+import {
+  DEFAULT_SCRIPT_LIMITS,
+  overLimit,
+  type ScriptLimits,
+  TooLarge,
+} from '../transactions/script_limits.ts';
 import { runTransaction, TOO_MUCH } from '../transactions/transaction.ts';
 import type { SequencePart } from '../transactions/write_sequence.ts';
 import type { Work } from '../work.ts';
@@ -430,3 +437,9 @@ export class Workspace {
     return { type: 'ok' };
   }
 }
+
+const ANY_BASE = {
+  state: { nowMs: 0, wallOffsetMs: 0, nextDueMs: 0, drops: new Map() },
+  draft: () => new Draft({} as Cells),
+} as StateMachine;
+settleLayout(() => new Workspace(ANY_BASE, { index: 0, timeMs: 0, limits: DEFAULT_SCRIPT_LIMITS }));

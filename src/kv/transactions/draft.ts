@@ -5,6 +5,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { settleLayout } from '../../base/object_layout.ts';
 import { size } from '../../base/sizes.ts';
 import { bytesOfText } from '../../codec/byte_text.ts';
 import { compareBytes } from '../../codec/bytes.ts';
@@ -300,6 +301,8 @@ export class Draft implements KeyValueStore, ByHandle {
     return this.#sorted === undefined ? this.#changes.items : this.#unsorted;
   }
 }
+
+settleLayout(() => new Draft({} as Cells));
 
 function* sendEvents(events: readonly Uint8Array[], target: Cells): Work<void> {
   for (const event of events) {
