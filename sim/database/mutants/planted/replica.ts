@@ -306,7 +306,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'forecast-adopts-nothing',
     what: 'the leader lacks the writes of a script',
     file: 'src/kv/adopt.ts',
-    find: '  yield* draft.commit(keys.cells);\n',
+    find: '  keys.unreportedCost += draft.commitAtOnce(keys.cells);\n',
     replace: '',
   },
   {
