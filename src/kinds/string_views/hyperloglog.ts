@@ -3,7 +3,6 @@
  * The register keeps the highest rank that it has seen: one more than the number of trailing zeros in the rest of the hash.
  */
 
-import { equalBytes } from '../../codec/bytes.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
 import { OK, ONE, tooManyBytesRead, ZERO } from '../../kv/requests/answers.ts';
@@ -18,16 +17,16 @@ import { ANY, define, fast, onlyKeys, readsKey, writesKey } from '../../protocol
 import { divideByCopying } from '../collection/across_shards.ts';
 import { BYTES_PER_COST, inSlices } from './in_slices.ts';
 import { Murmur64 } from './murmur64.ts';
-import { estimate, estimateOfHistogram, RANK_BITS } from './sketch_estimate.ts';
+import { estimateOfHistogram, RANK_BITS } from './sketch_estimate.ts';
 import {
   cachedCount,
   denseRegister,
-  type Encoding,
   encodeSketch,
   encodingOf,
   histogramOf,
   INDEX_BITS,
-  mergeInto,
+  mergeDense,
+  mergeSparse,
   REGISTERS,
   setDenseRegister,
 } from './sketch_format.ts';
@@ -149,7 +148,7 @@ function raiseDense(before: Uint8Array, ranks: ReadonlyMap<number, number>): Uin
 /** Like `raiseDense`. `before` is null if the key is missing. */
 function raiseSparse(before: Uint8Array | null, ranks: ReadonlyMap<number, number>): Uint8Array | null {
   const registers = new Uint8Array(REGISTERS);
-  if (before !== null) mergeInto(registers, before);
+  if (before !== null) mergeSparse(registers, before);
   let isChanged = before === null;
   for (const [index, rank] of ranks) {
     if (registers[index] >= rank) continue;
@@ -172,37 +171,35 @@ function* count(keys: LiveKeys, read: RequestOf<'sketch-count'>): Work<Result> {
     yield PASS_COST;
     return { type: 'integer', value };
   }
-  const { registers } = yield* unionOf(keys, read);
-  return { type: 'integer', value: estimate(registers) };
+  return { type: 'integer', value: estimateOfHistogram(histogramOf(yield* unionOf(keys, read))) };
 }
 
 function* merge(keys: LiveKeys, write: RequestOf<'sketch-merge'>): Work<Result> {
-  const { registers, encoding } = yield* unionOf(keys, write);
-  const sketch = encodeSketch(registers, encoding);
+  const sketch = yield* unionOf(keys, write);
   const found = keys.findValue(write.bucket, write.keys[0]);
-  if (found === null || !equalBytes(found.value, sketch))
+  if (found === null || Buffer.compare(found.value, sketch) !== 0)
     keys.put(write.bucket, write.keys[0], sketch, found?.expiresAtMs ?? NEVER);
   return OK;
 }
 
-/** The union is dense if any of the sketches is. @throws Refused, WrongType */
-function* unionOf(
-  keys: LiveKeys,
-  { bucket, keys: names }: OfKeys,
-): Work<{ registers: Uint8Array; encoding: Encoding }> {
+/** Returns a sketch, which is dense if any of the others is. @throws Refused, WrongType */
+function* unionOf(keys: LiveKeys, { bucket, keys: names }: OfKeys): Work<Uint8Array> {
   const bytesMax = keys.touchedBytes + MET_BYTES_MAX;
-  const registers = new Uint8Array(REGISTERS);
-  let encoding: Encoding = 'sparse';
+  // Dense sketches are merged as they are, which saves unpacking them.
+  let dense: Uint8Array | null = null;
+  let registers: Uint8Array | null = null;
   for (const name of names) {
     const found = keys.findValue(bucket, name);
     if (keys.touchedBytes > bytesMax) throw new Refused(tooManyBytesRead());
-    if (found !== null) {
-      if (encodingOf(found.value) === 'dense') encoding = 'dense';
-      mergeInto(registers, found.value);
+    if (found !== null && encodingOf(found.value) === 'dense') dense = mergeDense(dense, found.value);
+    else if (found !== null) {
+      registers ??= new Uint8Array(REGISTERS);
+      mergeSparse(registers, found.value);
     }
     yield recordCost(name.length, 0) + (found === null ? 0 : PASS_COST);
   }
-  // The caller passes over the registers once more.
+  // Encoding and counting pass over the registers again.
   yield PASS_COST;
-  return { registers, encoding };
+  if (dense === null) return encodeSketch(registers ?? new Uint8Array(REGISTERS), 'sparse');
+  return registers === null ? dense : mergeDense(dense, encodeSketch(registers, 'dense'));
 }

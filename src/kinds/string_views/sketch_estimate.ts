@@ -10,12 +10,6 @@ import { INDEX_BITS, REGISTERS } from './sketch_format.ts';
 export const RANK_BITS = 64 - INDEX_BITS;
 const ALPHA = 0.5 / Math.LN2;
 
-export function estimate(registers: Uint8Array): bigint {
-  const histogram = new Uint32Array(64);
-  for (let index = 0; index < REGISTERS; index++) histogram[registers[index]]++;
-  return estimateOfHistogram(histogram);
-}
-
 /** @param histogram How many registers have each value. */
 export function estimateOfHistogram(histogram: Uint32Array): bigint {
   let sum = REGISTERS * tau(1 - histogram[RANK_BITS + 1] / REGISTERS);

@@ -27,6 +27,9 @@ const REGISTER_BITS = 6;
 const REGISTER_MASK = (1 << REGISTER_BITS) - 1;
 /** So many dense registers fill so many bytes. */
 const [GROUP, GROUP_BYTES] = [4, 3];
+const GROUP_MASK = 0xffffff;
+/** The highest bit of each register in a group. */
+const TOP_BITS = 0x820820;
 const DENSE_BYTES = HEADER_BYTES + (REGISTERS * REGISTER_BITS) / 8;
 const [LONG_ZEROS, VALUES] = [0x40, 0x80];
 const [SHORT_ZEROS_MAX, VALUES_MAX, SPARSE_VALUE_MAX] = [64, 4, 32];
@@ -48,24 +51,44 @@ export function cachedCount(sketch: Uint8Array): bigint | null {
   return new DataView(sketch.buffer, sketch.byteOffset).getBigUint64(CACHE_AT, true);
 }
 
-/** Raises each of the registers to the sketch's. @throws Refused if the sketch is corrupt. */
-export function mergeInto(registers: Uint8Array, sketch: Uint8Array): void {
-  if (encodingOf(sketch) === 'dense') {
-    const words = wordsOf(registers);
-    // Four registers at a time, a byte each. A branch would be mispredicted half of the time.
-    for (let index = 0, at = HEADER_BYTES; index < REGISTERS; index += GROUP, at += GROUP_BYTES) {
-      const group = groupAt(sketch, at);
-      const theirs =
-        (group & 0x3f) | ((group & 0xfc0) << 2) | ((group & 0x3f000) << 4) | ((group & 0xfc0000) << 6);
-      const ours = words.getInt32(index, true);
-      const isNotLower = ((ours | 0x40404040) - theirs) & 0x40404040;
-      words.setInt32(index, theirs ^ ((ours ^ theirs) & (isNotLower - (isNotLower >> REGISTER_BITS))), true);
-    }
-    return;
-  }
+/** Raises each of the registers to those of a sparse sketch. @throws Refused if the sketch is corrupt. */
+export function mergeSparse(registers: Uint8Array, sketch: Uint8Array): void {
   forEachRun(sketch, (first, end, value) => {
     for (let index = first; index < end; index++) if (registers[index] < value) registers[index] = value;
   });
+}
+
+/** Raises the registers of `union` to those of a dense sketch, and returns it. Null stands for an empty one. */
+export function mergeDense(union: Uint8Array | null, sketch: Uint8Array): Uint8Array {
+  if (union === null) {
+    const copy = blankSketch('dense', DENSE_BYTES);
+    copy.set(sketch.subarray(HEADER_BYTES), HEADER_BYTES);
+    return copy;
+  }
+  const [ours, theirs] = [wordsOf(union), wordsOf(sketch)];
+  // Three words hold four groups.
+  for (let at = HEADER_BYTES; at < DENSE_BYTES; at += 4 * GROUP_BYTES) {
+    const a0 = ours.getInt32(at, true);
+    const a1 = ours.getInt32(at + 4, true);
+    const a2 = ours.getInt32(at + 8, true);
+    const b0 = theirs.getInt32(at, true);
+    const b1 = theirs.getInt32(at + 4, true);
+    const b2 = theirs.getInt32(at + 8, true);
+    const second = higherOf((a0 >>> 24) | (a1 << 8), (b0 >>> 24) | (b1 << 8));
+    const third = higherOf((a1 >>> 16) | (a2 << 16), (b1 >>> 16) | (b2 << 16));
+    ours.setInt32(at, higherOf(a0, b0) | (second << 24), true);
+    ours.setInt32(at + 4, (second >>> 8) | (third << 16), true);
+    ours.setInt32(at + 8, (third >>> 16) | (higherOf(a2 >>> 8, b2 >>> 8) << 8), true);
+  }
+  return union;
+}
+
+/** The higher of each pair of registers in two groups, which are the low 24 bits. A branch would be mispredicted half of the time. */
+function higherOf(a: number, b: number): number {
+  const differs = a ^ b;
+  // In each register, the subtraction clears the top bit if `a` has less in the other five.
+  const isNotLower = ((a & differs) | (~differs & ((a | TOP_BITS) - (b & ~TOP_BITS)))) & TOP_BITS;
+  return (b ^ (differs & ((isNotLower << 1) - (isNotLower >> (REGISTER_BITS - 1))))) & GROUP_MASK;
 }
 
 /** How many registers have each value. @throws Refused if the sketch is corrupt. */
@@ -89,8 +112,8 @@ export function histogramOf(sketch: Uint8Array): Uint32Array {
   return histogram;
 }
 
-function wordsOf(registers: Uint8Array): DataView {
-  return new DataView(registers.buffer, registers.byteOffset, REGISTERS);
+function wordsOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 function groupAt(sketch: Uint8Array, at: number): number {
