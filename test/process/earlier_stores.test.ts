@@ -26,6 +26,7 @@ import { HELD as JUMPS } from '../fixtures/with_jumps.ts';
 import { exchange, writesOf } from '../fixtures/with_lanes.ts';
 import { HELD as LARGE } from '../fixtures/with_large_values.ts';
 import { HELD as LATER_TYPES } from '../fixtures/with_later_types.ts';
+import { HELD as LOADED_TREES } from '../fixtures/with_loaded_trees.ts';
 import { HELD as LONG_STRINGS } from '../fixtures/with_long_strings.ts';
 import { HELD as NARROW_PATHS } from '../fixtures/with_narrow_paths.ts';
 import { HELD as ORIGINS } from '../fixtures/with_origins.ts';
@@ -141,6 +142,7 @@ it.each([
   ['with-finished-upgrade', 'ccf32344', FINISHED_UPGRADE],
   ['with-runs', '88b5c37b', RUNS],
   ['with-arrays', '8fd42c24', ARRAYS],
+  ['with-loaded-trees', '122c0964', LOADED_TREES],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
