@@ -66,9 +66,9 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'lane-dropped-across-shards',
     what: "a driver's write to several shards is executed outside its lane",
-    file: 'src/server/cluster/spanning_request.ts',
-    find: 'transactions.execute(write, once, requester)',
-    replace: 'transactions.execute(write, null, requester)',
+    file: 'src/server/cluster/transactions/round.ts',
+    find: 'lane?.once ?? onceOf(requests[0])',
+    replace: "lane?.once ?? (requests[0].type === 'lane-write' ? undefined : onceOf(requests[0]))",
   },
   {
     name: 'expired-session-settles-write',
