@@ -1,7 +1,8 @@
 /** A driver's call gets from other nodes what the same command gets on a connection of Redis' protocol. */
 import { describe, expect, it } from 'vitest';
+import { utf8 } from '../../../src/codec/bytes.ts';
 import { ShardRig } from '../../shards/rig.ts';
-import { command, RawDriver } from './raw_driver.ts';
+import { ask, command, RawDriver } from './raw_driver.ts';
 
 const LIBRARY = `#!lua name=reading
 redis.register_function{function_name = 'one', callback = function() return 1 end, flags = {'no-writes'}}`;
@@ -33,4 +34,15 @@ describe("a driver's call", () => {
     const once = driver.open();
     expect(driver.call(command('FCALL one 0', once(0, 1, true)))).toEqual({ reply: { integer: 1 } });
   });
+});
+
+it('a relay that waits for the functions keeps its bucket while another is answered', () => {
+  const rig = new ShardRig(3);
+  const client = rig.client(1);
+  client.ask(['FUNCTION', 'LOAD', LIBRARY]);
+  const proxy = new RawDriver(rig, rig.leader(), { features: ['relay'] });
+  const once = proxy.open();
+  proxy.send(ask('relay', { bucket: 'other', input: utf8('GET k\r\n') }));
+  proxy.call(ask('relay', { input: utf8('FCALL one 0\r\nSET k mine\r\n') }, once(0, 1)));
+  expect(client.pipeline('GET k', 'USE other', 'GET k')).toEqual(['mine', 'OK', null]);
 });

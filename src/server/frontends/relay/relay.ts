@@ -17,7 +17,7 @@ import type { Message } from '../../../kv/transactions/messages.ts';
 import { isEmptyAnswer } from '../../../kv/transactions/readiness.ts';
 import { hasLostAnswer, isNotOpen } from '../../../kv/transactions/sessions.ts';
 import { KeyCollector } from '../../../kv/transactions/touched_keys.ts';
-import type { ClientParser } from '../../../protocol/client_parser.ts';
+import { ClientParser } from '../../../protocol/client_parser.ts';
 import type { ClientCommand, TaskCommand } from '../../../protocol/command.ts';
 import { say } from '../../../protocol/node_commands.ts';
 import { errorReply, OK, QUEUED, type Reply } from '../../../protocol/reply.ts';
@@ -72,14 +72,13 @@ const QUEUED_COMMAND = say('queued', QUEUED);
 export class Relay extends FramedCall implements LongAnswerSender {
   readonly #relays: Relays;
   readonly #relay: wire.Relay;
+  /** Its own, since it holds the client's bucket until the call is answered. */
   readonly #parser: ClientParser;
   /** The command that has been prepared, and is taken next. */
   #prepared: ClientCommand | null = null;
   #units = 0;
   /** The proxy has told its client that the commands up to EXEC are queued, so they must not run by themselves. */
   #refusedMulti: Reply | null = null;
-  /** The parser's bucket after the commands. */
-  #bucket = '';
   /** Null unless the call has a stale read. */
   #arrival: Arrival | null = null;
   /** The requests of the slots, while a merged one or the read of an anchor stands for them. */
@@ -95,7 +94,8 @@ export class Relay extends FramedCall implements LongAnswerSender {
   #isUnconfirmed = false;
 
   constructor(relays: Relays, request: wire.Request, relay: wire.Relay, bytes: number, done: CallDone) {
-    const { executor, parser } = relays;
+    const { executor } = relays;
+    const parser = new ClientParser(executor.parts.limits, executor.parts.commands);
     const client = executor.client.fork(parser);
     super(
       executor,
@@ -147,7 +147,6 @@ export class Relay extends FramedCall implements LongAnswerSender {
       if (this.ending !== null) this.hurry();
     } else {
       const outcome = this.#prepared !== null || this.#begin() ? this.#takeCommands() : 'malformed';
-      if (outcome !== 'taken') this.#relays.giveUpParser();
       if (outcome === 'taken') this.#execute();
       else if (outcome === 'malformed') this.refuse(MALFORMED);
       else if (outcome === 'needs-sources') this.#end({ status: RelayStatus.NEEDS_SOURCES });
@@ -213,8 +212,6 @@ export class Relay extends FramedCall implements LongAnswerSender {
 
   #sendReplies(results: readonly Result[]): void {
     const { executor, conversation, client, slots } = this;
-    // Other calls have used the parser meanwhile. A SELECT in a transaction takes effect now.
-    this.#parser.bucket = this.#bucket;
     const { replies } = respond(executor, this, results, this, 'unsafe', executor.parts.clock.monotonicMs());
     const answer: Answer = { replies };
     if (this.#parser.bucket !== (this.#relay.bucket || DEFAULT_BUCKET)) answer.bucket = this.#parser.bucket;
@@ -249,7 +246,7 @@ export class Relay extends FramedCall implements LongAnswerSender {
     const { parts } = this.executor;
     const { bucket, input, settings, watched, sources } = this.#relay;
     const parser = this.#parser;
-    const name = bucket === parser.bucket ? bucket : bucketOf(bucket);
+    const name = bucketOf(bucket);
     if (name === null) return false;
     parser.bucket = name;
     if (sources.length > 0) learnScripts(sources, this.client, parts);
@@ -287,8 +284,6 @@ export class Relay extends FramedCall implements LongAnswerSender {
       else if (!conversation.isQueueing && ++this.#units > UNITS_MAX) return 'malformed';
       else this.#take(command);
     }
-    this.#prepared = null;
-    this.#bucket = parser.bucket;
     return parser.isEmpty && !conversation.isQueueing ? 'taken' : 'malformed';
   }
 

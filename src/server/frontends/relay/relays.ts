@@ -1,6 +1,5 @@
 /** What a proxy's connection has beyond a driver's: relayed commands, and one stream for the messages of its subscriptions. */
 
-import { ClientParser } from '../../../protocol/client_parser.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { Feature } from '../../../wire/frame_reader.ts';
 import type { MemoryHolder } from '../../connection/client_memory.ts';
@@ -18,8 +17,6 @@ export class Relays {
   readonly longReplies = new Map<LongAnswerRest, () => void>();
   /** It leads to a call of `pump`. */
   readonly send: (id: number, body: Body) => void;
-  /** Empty between calls. */
-  #parser: ClientParser | null = null;
   /** The id of the `Listen` request, or 0. */
   #listeningId = 0;
 
@@ -29,22 +26,11 @@ export class Relays {
     this.send = send;
   }
 
-  get parser(): ClientParser {
-    const { limits, commands } = this.executor.parts;
-    this.#parser ??= new ClientParser(limits, commands);
-    return this.#parser;
-  }
-
   /** The memory of the results that are still being sent. */
   get longReplyBytes(): number {
     let bytes = 0;
     if (this.longReplies.size > 0) for (const { knownBytes } of this.longReplies.keys()) bytes += knownBytes;
     return bytes;
-  }
-
-  /** Leaves the parser to a call that has not finished with it. */
-  giveUpParser(): void {
-    this.#parser = null;
   }
 
   /** Fetches the next piece of each long reply. Call it when the connection has room. */
