@@ -8,7 +8,7 @@ import type { Outcome } from '../base/errors.ts';
 import { Queue } from '../base/queue.ts';
 import { ClientError } from './client_error.ts';
 import type { CommandParts } from './command_connection.ts';
-import { DriverError } from './driver/driver_error.ts';
+import { DriverError, hasCode } from './driver/driver_error.ts';
 import type { Dial } from './driver/engine/channel.ts';
 import { Engine } from './driver/engine/engine.ts';
 import type { ClientReply } from './reply_reader.ts';
@@ -35,6 +35,8 @@ export class OnceWriter {
   #engine: Engine | null = null;
   /** When the session was last known to be used. */
   #usedAtMs = 0;
+  /** The session of a write that has failed but may still take effect, or 0. Closing it keeps that write from following later ones. */
+  #sessionInDoubt = 0n;
   #isClosed = false;
 
   constructor(options: OnceWriterOptions, seams: ClientSeams) {
@@ -48,18 +50,13 @@ export class OnceWriter {
       done({ ok: false, error: new ClientError('CLOSED', 'not sent: the client was closed') });
       return;
     }
-    this.#add((next) => {
-      const { timeoutMs, idleMs } = this.#options;
-      const sentAtMs = this.#seams.clock.monotonicMs();
-      this.#engine ??= this.#newEngine();
-      if (sentAtMs - this.#usedAtMs >= idleMs * IDLE_PART_MAX) this.#engine.dropSession();
-      this.#engine.call({ case: 'resp', value: parts }, { timeoutMs }, (outcome) => {
-        this.#usedAtMs = sentAtMs;
+    this.#add((next) =>
+      this.#send(parts, (outcome) => {
         done(outcome.ok ? outcome : { ok: false, error: clientErrorOf(outcome.error) });
         if (outcome.ok) next();
         else this.#closeEngine(next);
-      });
-    });
+      }),
+    );
   }
 
   /** Waits for pending writes, tries to close the session, and closes the connections. */
@@ -80,6 +77,29 @@ export class OnceWriter {
     };
     this.#jobs.push(job);
     if (this.#jobs.size === 1) job(next);
+  }
+
+  #send(parts: CommandParts, done: (outcome: Outcome<ClientReply>) => void): void {
+    const { clock } = this.#seams;
+    const { timeoutMs, idleMs } = this.#options;
+    const startedAtMs = clock.monotonicMs();
+    this.#engine ??= this.#newEngine();
+    const engine = this.#engine;
+    const write = (restMs: number): void => {
+      engine.call({ case: 'resp', value: parts }, { timeoutMs: restMs }, (outcome) => {
+        this.#usedAtMs = startedAtMs;
+        this.#sessionInDoubt = !outcome.ok && mayHaveApplied(outcome.error) ? engine.sessionId : 0n;
+        done(outcome);
+      });
+    };
+    if (startedAtMs - this.#usedAtMs >= idleMs * IDLE_PART_MAX) engine.sessionId = 0n;
+    if (this.#sessionInDoubt === 0n) write(timeoutMs);
+    else
+      engine.call(
+        { case: 'closeSession', value: { session: this.#sessionInDoubt } },
+        { timeoutMs },
+        (closed) => (closed.ok ? write(startedAtMs + timeoutMs - clock.monotonicMs()) : done(closed)),
+      );
   }
 
   #newEngine(): Engine {
@@ -103,8 +123,11 @@ export class OnceWriter {
   }
 }
 
+function mayHaveApplied(error: Error): boolean {
+  return !(error instanceof DriverError) || error.mayHaveApplied;
+}
+
 function clientErrorOf(error: Error): ClientError {
-  if (!(error instanceof DriverError) || error.mayHaveApplied)
-    return new ClientError('CONNECTION', `unknown outcome: ${error.message}`);
-  return new ClientError(error.code === 'TIMEOUT' ? 'CONNECTION' : 'REPLY', error.message);
+  if (mayHaveApplied(error)) return new ClientError('CONNECTION', `unknown outcome: ${error.message}`);
+  return new ClientError(hasCode(error, 'TIMEOUT') ? 'CONNECTION' : 'REPLY', error.message);
 }

@@ -125,7 +125,9 @@ function answerOf(reply: ClientReply, once: SentRequest['once']): AnswerBody {
     return errorOf(ErrorCode.UNAVAILABLE, text, { retryable: true, mayHaveApplied });
   }
   if (once === undefined) {
-    if (reply.type === 'error') return errorOf(ErrorCode.INVALID, text);
+    // A session that has expired is as good as closed.
+    if (reply.type === 'error' && !/^ERR session \d+ is not open/.test(text))
+      return errorOf(ErrorCode.INVALID, text);
     return {
       case: 'result',
       value: { number: reply.type === 'integer' ? BigInt(reply.value) : 0n },

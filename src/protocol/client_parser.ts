@@ -69,13 +69,6 @@ export class ClientParser {
     this.#resp = new RespParser(this.#input, this.#context);
   }
 
-  /** Drops all buffered input, and expects a new command. */
-  reset(): void {
-    this.abandon();
-    this.#isAbandoned = false;
-    this.#isInCommand = false;
-  }
-
   /** No byte of a further command has arrived. */
   get isEmpty(): boolean {
     return !this.#isInCommand && this.#input.bytes === 0;

@@ -4,6 +4,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { OnceClient, type OnceOptions } from '../../src/client/once_client.ts';
 import { OnceWriter } from '../../src/client/once_writer.ts';
 import { NODE_SEAMS } from '../../src/client/seams.ts';
+import { fromUtf8 } from '../../src/codec/bytes.ts';
+import type { ConnectionHandler } from '../../src/io/network.ts';
 import { ServerRig } from '../server/rig.ts';
 
 const HOST = '127.0.0.1';
@@ -141,4 +143,33 @@ describe('the exactly-once client, after its session has expired,', () => {
     expect(await increment()).toEqual({ ok: true, value: two });
     await new Promise<void>((resolve) => writer.close(resolve));
   });
+});
+
+it('a write that has timed out cannot take effect after the next one', () => {
+  const rig = new ServerRig(1);
+  rig.leader();
+  /** While it is set, it gets what the client sends. */
+  let delayed: Uint8Array[] | null = null;
+  const connect = (_address: unknown, handler: ConnectionHandler) => {
+    const connection = rig.dial(1, handler);
+    const write = connection.write.bind(connection);
+    connection.write = (bytes) => (delayed === null ? write(bytes) : delayed.push(bytes) > 0);
+    return connection;
+  };
+  const options = { addresses: [{ host: HOST, port: 1 }], timeoutMs: 1000, idleMs: 60_000 };
+  const writer = new OnceWriter(options, { network: { connect }, clock: rig.machine(1).clock });
+  const outcomes: boolean[] = [];
+  const set = (value: string): void => {
+    writer.write(['SET', 'k', value], ({ ok }) => outcomes.push(ok));
+    rig.run(3000);
+  };
+  set('zero');
+  delayed = [];
+  set('first');
+  const late = delayed.filter((bytes) => fromUtf8(bytes).includes('first'));
+  delayed = null;
+  set('second');
+  expect(outcomes).toEqual([true, false, true]);
+  expect(rig.connect(1).ask(late[0])).toContain('is not open');
+  expect(rig.connect(1).ask('GET k\n')).toBe('$6\r\nsecond\r\n');
 });

@@ -73,9 +73,13 @@ export class Engine {
     return call;
   }
 
-  /** The next write opens a new session. Call it only while none runs. */
-  dropSession(): void {
-    this.#context.session.id = 0n;
+  /** 0 while there is none. Set it to 0 only while no write runs: the next one then opens a new session. */
+  get sessionId(): bigint {
+    return this.#context.session.id;
+  }
+
+  set sessionId(id: bigint) {
+    this.#context.session.id = id;
   }
 
   /** Fails the running calls, closes the session if a node answers within a second, and drops the connections. Call it once. */
