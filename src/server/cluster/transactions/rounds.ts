@@ -33,8 +33,8 @@ import { AGAIN } from './two_phase_commit.ts';
 const REVIEW_MS = 5;
 /** A round is slow once it has taken this many times as long as usual. */
 const SLOW_FACTOR = 3;
-/** The next round waits for returning clients for at most this share of the usual time. */
-const GATHERING_SHARE = 1 / 3;
+/** The next round waits for returning clients for at most the usual time, in this many pauses, until one brings none. */
+const GATHERING_PAUSES = 3;
 /** One slow request must not make the next round tiny. */
 const SPARE_REQUESTS = 16;
 const WAITING_MAX = 10_000;
@@ -266,17 +266,21 @@ export class Rounds implements RoundHost {
       ROUND_REQUESTS.value,
       2 * (round.capacity ?? this.#requestsMax) + SPARE_REQUESTS,
     );
-    // Most clients send their next request at once. Without this pause they would form two halves, each with its own rounds.
-    this.#expected = this.#waiting.length + members.length;
-    const isWorthWaiting =
-      members.length > 1 &&
-      this.#expected < this.#requestsMax &&
-      members.every(({ isAnswered }) => isAnswered);
-    if (isWorthWaiting)
-      yield {
-        pauseMs: Math.floor(Math.min(REVIEW_MS, GATHERING_SHARE * this.#usualMs)),
-        alarm: this.#gathered,
-      };
+    if (members.length > 1 && members.every(({ isAnswered }) => isAnswered))
+      yield* this.#gather(members.length);
+  }
+
+  /** Most clients send their next request at once. Without a pause they would form two halves, each with its own rounds. */
+  *#gather(answered: number): Task<void> {
+    const { heartbeatMs } = this.#parts.options.timing ?? DEFAULT_TIMING;
+    const pauseMs = Math.round(Math.min(heartbeatMs, this.#usualMs) / GATHERING_PAUSES);
+    this.#expected = this.#waiting.length + answered;
+    if (this.#expected >= this.#requestsMax) return;
+    for (let pauses = 0; pauses < GATHERING_PAUSES; pauses++) {
+      const before = this.#waiting.length;
+      yield { pauseMs, alarm: this.#gathered };
+      if (this.#waiting.length === before || this.#waiting.length >= this.#expected) return;
+    }
   }
 
   *#runAside(member: RoundMember): Task<void> {
