@@ -1,6 +1,7 @@
 /** What commands across shards cost and lock, and what becomes of them when their coordinator is lost. */
 import { describe, expect, it, vi } from 'vitest';
 import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
+import { DEFAULT_SCRIPT_LIMITS } from '../../src/kv/transactions/script_limits.ts';
 import { IS_LONG } from '../long.ts';
 import { keyIn, type ShardClient, ShardRig } from './rig.ts';
 
@@ -75,6 +76,19 @@ it('a failed transaction leaves the others of its round alone', () => {
   client.ask(`SET ${C} text`);
   const replies = client.pipeline(...TRANSFER, 'MULTI', `INCR ${A}`, `INCR ${C}`, 'EXEC', ...TRANSFER);
   expect([replies[3], replies[7], replies[11]]).toEqual([[1, 1], expect.stringMatching(/command 2/), [2, 2]]);
+});
+
+it("a script's limits do not bind the commands of pipelines that share a round", () => {
+  const rig = new ShardRig(1, { scriptLimits: { ...DEFAULT_SCRIPT_LIMITS, readBytesMax: 2500 } });
+  rig.operate('SHARD SET REPLICAS 1', 'SHARD SPLIT INTO 3');
+  const clients = [rig.client(), rig.client(), rig.client()];
+  const value = 'v'.repeat(1000);
+  clients[0].pipeline(`SET ${A} ${value}`, `SET ${B} 0`);
+  for (const { raw } of clients) raw.send(`INCR ${B}\r\nGET ${A}\r\n`.repeat(4));
+  for (const client of clients)
+    for (let count = 0; count < 4; count++)
+      expect([client.next(), client.next()]).toEqual([expect.any(Number), value]);
+  expect(clients[0].ask(`GET ${B}`)).toBe('12');
 });
 
 it('a command does not fail because a later one of its pipeline needs a shard without a leader', () => {

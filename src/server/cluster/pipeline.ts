@@ -61,7 +61,7 @@ type Parts = Map<Target, { readonly at: number; readonly request: Request }[]>;
 
 export class Pipeline {
   readonly #shards: Shards;
-  readonly #order: WriteOrder;
+  readonly #order = new WriteOrder();
   /** Among which requests the order holds. */
   scope: 'connection' | 'shard' = 'connection';
   /** False for a proxy, which must hear of the wait, and sends the read again itself. */
@@ -86,9 +86,8 @@ export class Pipeline {
   /** Since when the batch has waited for a leader, once it has done so in vain. Runs that succeed do not restart that wait. */
   #leaderlessSinceMs: number | null = null;
 
-  constructor(shards: Shards, order = new WriteOrder()) {
+  constructor(shards: Shards) {
     this.#shards = shards;
-    this.#order = order;
     this.#target = shards.first;
   }
 

@@ -92,6 +92,8 @@ export class Round {
   readonly #host: RoundHost;
   /** Those of each member's first requests. They hold once the round commits. */
   readonly #results = new Map<RoundMember, readonly Result[]>();
+  /** The requests that have run on the forks, the size of their answers, and until when further ones may start. */
+  readonly #used = { requests: 0, bytes: 0, untilMs: 0 };
 
   constructor(parts: RoundParts, host: RoundHost, members: readonly RoundMember[]) {
     this.#parts = parts;
@@ -243,43 +245,82 @@ export class Round {
   }
 
   *#runMembers(store: LockedShards, branch: 'success' | 'failure'): Work<null> {
-    const untilMs = this.#nowMs + ROUND_MS;
-    let [count, bytes] = [0, 0];
+    this.#used.untilMs = this.#nowMs + ROUND_MS;
     for (const member of this.members) {
       const { lane } = member;
       const slot = lane === undefined ? 0 : slotOf(lane.key.key);
       const known = lane === undefined ? null : yield* store.answerInLane(lane.once, slot);
-      if (known !== null) {
-        this.#results.set(member, [known]);
-        continue;
-      }
-      const [results, bytesBefore]: [Result[], number] = [[], store.bytes];
-      for (const request of member.requests) {
-        const isFull =
-          count >= ROUND_REQUESTS.value || store.bytes + bytes >= ROUND_BYTES.value || this.#nowMs >= untilMs;
-        // A killed script that went back to its connection would run again.
-        if (isFull && count > 0 && member.killed === null) this.capacity = count;
-        if (this.capacity !== null || member.requester.hasGivenUp || takesFilled(request, store.filled))
-          break;
-        count++;
-        const result = yield* this.#runOnce(member, request, store, branch);
-        // A lane's refusal is a member's only result, so that no later request overtakes the refused one.
-        if (result === null || (isUnavailable(result) && results.length > 0)) break;
-        results.push(result);
-        if (isUnavailable(result) || isGivenUp(result) || request === member.killed) break;
-        bytes += answerBytes(result);
-      }
-      if (results.length > 0) {
-        const [result, hasWritten] = [
-          listOf(results),
-          store.bytes > bytesBefore || results.some(hasMessages),
-        ];
-        if (lane !== undefined) store.record(lane.once, slot, { result, hasWritten });
-        this.#results.set(member, lane === undefined ? results : [result]);
+      const bytesBefore = store.bytes;
+      const results = known === null ? yield* this.#runMember(member, store, branch) : [known];
+      if (results.length > 0) this.#results.set(member, results);
+      if (results.length > 0 && lane !== undefined && known === null) {
+        const result = listOf(results);
+        store.record(lane.once, slot, {
+          result,
+          hasWritten: store.bytes > bytesBefore || results.some(hasMessages),
+        });
+        this.#results.set(member, [result]);
       }
       if (this.capacity !== null) break;
     }
     return null;
+  }
+
+  /** Returns the results of a prefix, which may be empty. */
+  *#runMember(member: RoundMember, store: LockedShards, branch: 'success' | 'failure'): Work<Result[]> {
+    const results = member.requests.length > 1 ? yield* this.#runCommands(member, store) : [];
+    if (results === null) return [];
+    for (const request of member.requests.slice(results.length)) {
+      if (!this.#admits(member, request, store)) break;
+      const result = yield* this.#runOnce(member, request, store, branch);
+      // A lane's refusal is a member's only result, so that no later request overtakes the refused one.
+      if (result === null || (isUnavailable(result) && results.length > 0)) break;
+      results.push(result);
+      if (isUnavailable(result) || isGivenUp(result) || request === member.killed) break;
+      this.#used.bytes += answerBytes(result);
+    }
+    return results;
+  }
+
+  /**
+   * Runs the member's leading commands like one script, up to the first that fails and so changes nothing. That spares each its own
+   * draft, and a remote shard half of its round trips. Returns null if they pass a limit together.
+   */
+  *#runCommands(member: RoundMember, store: LockedShards): Work<Result[] | null> {
+    const results: Result[] = [];
+    try {
+      for (const request of member.requests) {
+        if (!isPoint(request) || !this.#admits(member, request, store)) break;
+        const result = yield* store.call(inOnePiece(request));
+        if (answerBytes(result) > ANSWER_BYTES_MAX) throw new TooLarge();
+        if (!isUnavailable(result)) results.push(result);
+        if (isError(result)) break;
+        this.#used.bytes += answerBytes(result);
+      }
+    } catch (error) {
+      if (!(error instanceof TooLarge || error instanceof NotLocked)) throw error;
+      yield* store.discard();
+      this.#host.planner.plan(member, 1);
+      return null;
+    }
+    yield* store.keep();
+    for (const [at, result] of results.entries()) store.executed.set(member.requests[at], result);
+    return results;
+  }
+
+  /** Whether the request may start now. If so, it is counted. */
+  #admits(member: RoundMember, request: Request, store: LockedShards): boolean {
+    const used = this.#used;
+    const isFull =
+      used.requests >= ROUND_REQUESTS.value ||
+      store.bytes + used.bytes >= ROUND_BYTES.value ||
+      this.#nowMs >= used.untilMs;
+    // A killed script that went back to its connection would run again.
+    if (isFull && used.requests > 0 && member.killed === null) this.capacity = used.requests;
+    if (this.capacity !== null || member.requester.hasGivenUp || takesFilled(request, store.filled))
+      return false;
+    used.requests++;
+    return true;
   }
 
   /** Runs the request, unless its lane has the answer. Returns null if it needs another round. */
