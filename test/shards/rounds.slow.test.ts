@@ -1,7 +1,11 @@
 /** What commands across shards cost and lock, and what becomes of them when their coordinator is lost. */
 import { describe, expect, it, vi } from 'vitest';
 import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
+import { isWrite } from '../../src/kv/operations/operation.ts';
+import { DEFAULT_BUCKET } from '../../src/kv/requests/request.ts';
 import { DEFAULT_SCRIPT_LIMITS } from '../../src/kv/transactions/script_limits.ts';
+import { DISK_FULL } from '../../src/replica/refusal.ts';
 import { IS_LONG } from '../long.ts';
 import { keyIn, type ShardClient, ShardRig } from './rig.ts';
 
@@ -97,6 +101,41 @@ it('a command does not fail because a later one of its pipeline needs a shard wi
   const client = rig.client(1);
   client.raw.send(`MSET ${A} 1 ${B} 1\r\nMSET ${A} 2 ${C} 2\r\n`);
   expect([client.next(), client.next()]).toEqual(['OK', expect.stringMatching(/no leader in shard/)]);
+});
+
+it('a command does not fail because a later one of its forwarded pipeline needs a locked key', () => {
+  const rig = new ShardRig(3, { timeouts: { noLeaderMs: 1700, answerMs: 2000 } });
+  rig.operate('SHARD SPLIT INTO 3');
+  const client = rig.client(2);
+  loop(rig, [rig.client(1), client], TRANSFER, 60);
+  const { map, gossip } = rig.shardsOf(3);
+  const { router, first: home, end, epoch } = map.all[2];
+  const locks = [{ bucket: DEFAULT_BUCKET, key: utf8(C) }];
+  const lock = {
+    txn: `3.${gossip.process.toString(36)}.0.0`,
+    home,
+    end,
+    epoch,
+    locks,
+    guards: [],
+    points: [],
+  };
+  router.route([{ type: 'txn-prepare', ...lock, patienceMs: 600_000, waits: false }], () => {});
+  rig.run(20);
+  client.raw.send(`SET ${A} 1\r\nSET ${B} 1\r\nSET ${A} 2\r\nSET ${C} 1\r\n`);
+  expect([client.next(), client.next(), client.next()]).toEqual(['OK', 'OK', 'OK']);
+});
+
+it('a read among the writes of a pipeline is served by a shard that takes no writes', () => {
+  const rig = start();
+  const client = rig.client(2);
+  client.ask(`SET ${A} a`);
+  const { router } = rig.shardsOf(2).map.all[0];
+  const route = router.route.bind(router);
+  router.route = (batch, done, ...rest) =>
+    batch.some(isWrite) ? done([DISK_FULL]) : route(batch, done, ...rest);
+  client.raw.send(`GET ${A}\r\nSET ${B} 1\r\nSET ${C} 1\r\nSET ${B} 2\r\n`);
+  expect([client.next(), client.next(), client.next(), client.next()]).toEqual(['a', 'OK', 'OK', 'OK']);
 });
 
 it('a blocked client gets its element before a later pop of the same pipeline', () => {

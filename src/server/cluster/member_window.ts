@@ -18,7 +18,7 @@ import { isInPieces } from '../../kv/reads/long_answer.ts';
 import { bytesOfFields, ITEM_BYTES, isEvaluated, type Request } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
-import { isStaleRead } from './routing/router_job.ts';
+import { hasUnknown, isClusterFailure, isStaleRead } from './routing/router_job.ts';
 import { noteFilled, takesFilled } from './shards/key_effects.ts';
 import { isError, type Target } from './shards/shard_calls.ts';
 import type { Shards } from './shards.ts';
@@ -102,9 +102,12 @@ export class MemberWindow {
   /** Returns those of the member's results that hold. The other requests have had no effect, and must be sent again. */
   take(requests: RequestBatch, results: readonly Result[], tookMs: number): readonly Result[] {
     if (requests.length === 1) return results;
+    // The round may have lacked a lock or a write that the first request does not need.
+    const isRefused = results.every(isClusterFailure) && !hasUnknown(results);
     let bytes = 0;
     const end = results.findIndex((result, at) => {
       bytes += answerBytes(result);
+      if (isRefused) return true;
       return (
         mayListInPieces(requests[at]) && (isError(result) || bytes > EXCESS_MAX * MEMBER_ANSWER_BYTES.value)
       );

@@ -74,6 +74,8 @@ export class RoundExchange {
     const { peers, options } = this.#parts;
     // An earlier version would end the link at a request that it cannot decode.
     if (highestPeerRevision(requests) > peers.peerRevisionOf(peer)) return false;
+    // The last release would run a member outside its lane. A peer may have gone back to it since its offer.
+    if (!peers.bus.knows(peer, PeerRevision.MemberLanes)) return false;
     // The first id is random, so that no answer to an earlier process of this node fits.
     this.#lastId ||= options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);
     const [id, nowMs] = [++this.#lastId, this.#nowMs];
@@ -139,7 +141,6 @@ export class RoundExchange {
       const requester = this.#received.get(from)?.get(decodeNumber(id));
       if (requester !== undefined) requester.hasGivenUp = true;
     }
-    // The last release would run a member outside its lane.
     if (offers === true && this.#parts.peers.bus.knows(from, PeerRevision.MemberLanes))
       this.offers.set(from, this.#nowMs);
     else this.offers.delete(from);

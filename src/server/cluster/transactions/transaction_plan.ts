@@ -25,8 +25,7 @@ interface Placed {
   readonly places: readonly (readonly [Shard, number])[];
 }
 
-export function divide(whole: Point, shardOf: ShardOf): Division {
-  const point = inOnePiece(whole);
+export function divide(point: Point, shardOf: ShardOf): Division {
   const keys = keysOf(point);
   if (keys.every(({ key }, at) => at === 0 || shardOf(key) === shardOf(keys[0].key)))
     return { parts: [point], join: ([result]) => result };
@@ -35,7 +34,7 @@ export function divide(whole: Point, shardOf: ShardOf): Division {
     for (const [at, key] of keys.entries()) addTo(groups, shardOf(key), at);
     return [...groups.values()];
   };
-  const division = operationOf(point).divide?.(point, group);
+  const division = operationOf(point).divide?.(inOnePiece(point), group);
   assert(division !== undefined, 'a command of several keys can be divided', { type: point.type });
   return division;
 }
@@ -98,7 +97,7 @@ export class TransactionPlan {
     const parts = new Map<Shard, Point[]>();
     this.#step = [];
     for (let at = this.#results.length; at < this.points.length; at++) {
-      const division = this.#continued ?? divide(this.points[at], this.#shardOf);
+      const division = this.#continued ?? divide(inOnePiece(this.points[at]), this.#shardOf);
       this.#continued = null;
       const places = division.parts.map((part) => {
         const shard = this.#shardOf(keysOf(part)[0].key);
