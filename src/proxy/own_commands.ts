@@ -14,7 +14,7 @@ import { CLIENT_HANDLERS } from '../server/features/client_list/client_commands.
 import { askedTracking, TRACKING_HANDLERS } from '../server/features/tracking/tracking_commands.ts';
 import type { Parsed } from './command_input.ts';
 import { ANONYMOUS, type Credentials, failureOf, type Login } from './logins.ts';
-import { isError } from './part.ts';
+import { isError } from './proxy_batch.ts';
 import type { ProxyClient } from './proxy_client.ts';
 import type { ProxyParts } from './proxy_parts.ts';
 import { Subscriptions } from './subscriptions.ts';

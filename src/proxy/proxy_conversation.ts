@@ -10,7 +10,7 @@ import { NO_SCRIPT } from '../server/frontends/conversation/binder.ts';
 import type { Relayed } from '../wire/envelopedb_pb.ts';
 import { CommandInput, type Parsed } from './command_input.ts';
 import { isOwn } from './own_commands.ts';
-import { isError } from './part.ts';
+import { isError } from './proxy_batch.ts';
 import type { ProxyClient } from './proxy_client.ts';
 import type { ProxyParts } from './proxy_parts.ts';
 import { StandaloneDisguise } from './standalone_disguise.ts';
@@ -102,7 +102,7 @@ export class ProxyConversation {
     return { type: 'simple', text: 'RESET' };
   }
 
-  /** Tracks the keys of a unit that has joined the round. */
+  /** Tracks the keys of a unit that has joined the batch. */
   onSending({ commands, last }: Unit): void {
     const { tracker, readsStale } = this.#client;
     if (tracker === null) return;

@@ -1,8 +1,8 @@
 /**
  * One client connection of the proxy: reads commands, has them executed in order, and replies in order. Like a node's session it has
- * one round in flight, and commands that arrive meanwhile form the next one (`round.ts`).
+ * one batch in flight, and commands that arrive meanwhile form the next one (`proxy_batch.ts`).
  *
- * When the cluster gives no answer in time, the round's replies are the connection's last. Otherwise a write of unknown outcome could
+ * When the cluster gives no answer in time, the batch's replies are the connection's last. Otherwise a write of unknown outcome could
  * overtake later commands, or they would run without the SELECT or the AUTH before them.
  */
 
@@ -28,11 +28,10 @@ import { type Relayed, RelayStatus } from '../wire/envelopedb_pb.ts';
 import { CommandInput, type Parsed } from './command_input.ts';
 import { failureOf } from './logins.ts';
 import { OwnCommands, type OwnCommandsHost } from './own_commands.ts';
-import { Part, type PartOwner } from './part.ts';
+import { type BatchOwner, ProxyBatch } from './proxy_batch.ts';
 import { ProxyClient } from './proxy_client.ts';
 import { ProxyConversation } from './proxy_conversation.ts';
 import type { ProxyParts } from './proxy_parts.ts';
-import { Round } from './round.ts';
 import { Unit } from './unit.ts';
 
 const TURN_BYTES = size('proxy-turn-bytes', 128 * 1024, 64);
@@ -40,9 +39,9 @@ const ARRAY = new Uint8Array([0x2a]);
 const SENT = new Uint8Array(0);
 const NO_MEMORY = failureReply('overloaded', MEMORY_FULL);
 
-export class ProxySession extends ClientSession implements PartOwner, OwnCommandsHost {
+export class ProxySession extends ClientSession implements BatchOwner, OwnCommandsHost {
   readBytes = 0;
-  lagging: PartOwner['lagging'] = null;
+  lagging: BatchOwner['lagging'] = null;
   readonly client: ProxyClient;
   readonly clock: Clock;
   readonly timeoutMs: number;
@@ -50,22 +49,21 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
   readonly #input: CommandInput;
   readonly #own: OwnCommands;
   readonly #conversation: ProxyConversation;
-  #round = new Round();
+  #batch: ProxyBatch;
   #startedAtMs = 0;
-  #part: Part | null = null;
-  /** The part waits until the client has read more replies. */
+  /** The batch waits until the client has read more replies. */
   #isStalled = false;
   /** The pieces of the long replies that are still arriving. */
   #pieceBytes = 0;
   /** The long replies written since the last drain. They do not count against a subscriber. */
   #longReplyBytes = 0;
-  /** The part is not done, or a command of the proxy's own. */
+  /** The batch is not done, or a command of the proxy's own. */
   #isBusy = false;
-  /** What could not join the last round: a command that is not interpreted yet, or a unit. */
+  /** What could not join the last batch: a command that is not interpreted yet, or a unit. */
   #next: Parsed | Unit | null = null;
   /** The reply to a blocking command that CLIENT UNBLOCK has ended, if it finds nothing. */
   #unblocked: Result | null = null;
-  /** Null until a round has needed credit. */
+  /** Null until a batch has needed credit. */
   #releaseCredit: (() => void) | null = null;
   #activeAtMs: number;
 
@@ -85,6 +83,7 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
     this.#activeAtMs = this.clock.monotonicMs();
     this.#input = new CommandInput(proxy.limits, proxy.commands);
     this.client = new ProxyClient(++proxy.counts.clients, connection, this.#input.parser, this.#activeAtMs);
+    this.#batch = new ProxyBatch(this);
     this.#own = new OwnCommands(this.client, proxy, this);
     this.#conversation = new ProxyConversation(this.client, proxy);
   }
@@ -107,7 +106,7 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
   }
 
   override get isBlocked(): boolean {
-    return this.#isBusy && this.#part?.isBlocked === true;
+    return this.#isBusy && this.#batch.isBlocked;
   }
 
   protected get ownBytes(): number {
@@ -121,7 +120,7 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
 
   get #parsedBytes(): number {
     const nextBytes = this.#next instanceof Unit ? this.#next.heldBytes : 0;
-    return this.#round.heldBytes + nextBytes + this.#conversation.heldBytes;
+    return this.#batch.heldBytes + nextBytes + this.#conversation.heldBytes;
   }
 
   protected isSilentSince(ms: number): boolean {
@@ -131,7 +130,7 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
   override unblock(answer: Result): boolean {
     if (!this.isBlocked || this.#unblocked !== null) return false;
     this.#unblocked = answer;
-    this.#part?.unblock();
+    this.#batch.unblock();
     return true;
   }
 
@@ -143,7 +142,7 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
   onDrain(): void {
     this.#longReplyBytes = 0;
     this.#activeAtMs = this.clock.monotonicMs();
-    this.#resumePart();
+    this.#resumeBatch();
     this.proceed();
   }
 
@@ -171,7 +170,7 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
     this.#conversation.onAnswered(unit, answer);
   }
 
-  onPartDone(failure: Parameters<PartOwner['onPartDone']>[0]): void {
+  onBatchDone(failure: Parameters<BatchOwner['onBatchDone']>[0]): void {
     if (failure !== null) this.#fail(failure.error, failure.units, failure.sent);
     this.#reply();
   }
@@ -183,26 +182,26 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
   }
 
   onProgress(): void {
-    // From here on the round may wait for its client to read.
+    // From here on the batch may wait for its client to read.
     this.#returnCredit();
     this.#isStalled = true;
-    this.#resumePart();
+    this.#resumeBatch();
   }
 
-  /** Sends the replies that are due, and lets the part go on if there is room for more. */
-  #resumePart(): void {
+  /** Sends the replies that are due, and lets the batch go on if there is room for more. */
+  #resumeBatch(): void {
     if (!this.#isStalled || !this.isOpen) return;
-    this.#sendReplies(this.#round.takeAnswered());
+    this.#sendReplies(this.#batch.takeAnswered());
     this.applyBackPressure();
     this.#proxy.memory.update(this);
     if (!this.#isStalled || this.hasUnread) return;
     this.#isStalled = false;
-    this.#part?.send();
+    this.#batch.send();
   }
 
   protected step(): boolean {
     if (this.isTaking) this.#collect();
-    if (this.#round.units.length > 0) this.#execute();
+    if (this.#batch.units.length > 0) this.#execute();
     else if (this.#next !== null && !(this.#next instanceof Unit) && this.isTaking)
       this.#executeOwn(this.#next);
     else {
@@ -213,15 +212,15 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
   }
 
   #collect(): void {
-    const round = this.#round;
+    const batch = this.#batch;
     this.#startedAtMs = this.#activeAtMs;
-    while (!round.isFull && this.isTaking) {
+    while (!batch.isFull && this.isTaking) {
       const next = this.#next ?? this.#read();
       this.#next = next;
       if (next === null || (!(next instanceof Unit) && this.#conversation.mustWait(next))) return;
       const taken = next instanceof Unit ? next : this.#take(next);
-      if (!(taken instanceof Unit)) round.addAnswered(this.#answered(next as Parsed, taken));
-      else if (!round.add(taken)) {
+      if (!(taken instanceof Unit)) batch.addAnswered(this.#answered(next as Parsed, taken));
+      else if (!batch.add(taken)) {
         this.#next = taken;
         return;
       } else this.#conversation.onSending(taken);
@@ -253,30 +252,28 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
   }
 
   #execute(): void {
-    const { relayed } = this.#round;
-    if (relayed.length === 0) {
+    if (this.#batch.relayed.length === 0) {
       this.#reply();
       return;
     }
     this.#isBusy = true;
-    this.#part = new Part(this, relayed);
-    const bytes = this.#round.writtenBytes;
+    const bytes = this.#batch.writtenBytes;
     if (needsCredit(bytes)) this.#admit(bytes);
-    else this.#sendPart();
+    else this.#sendBatch();
   }
 
   #admit(bytes: number): void {
     this.#proxy.writes.add({
       bytes,
-      target: this.#round.relayed[0].shardIn(this.engine.map) ?? 0,
+      target: this.#batch.relayed[0].shardIn(this.engine.map) ?? 0,
       deadlineMs: this.#startedAtMs + this.timeoutMs,
       start: (release) => {
         this.#releaseCredit = release;
-        if (this.isOpen) this.#sendPart();
+        if (this.isOpen) this.#sendBatch();
         else release();
       },
       refuse: (why) => {
-        for (const unit of this.#round.relayed) {
+        for (const unit of this.#batch.relayed) {
           unit.reply = this.#encode(plainAnswer(why));
           countError(this.#proxy.statistics.of(unit.last.found), 'overloaded');
         }
@@ -285,8 +282,8 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
     });
   }
 
-  #sendPart(): void {
-    this.#part?.send();
+  #sendBatch(): void {
+    this.#batch.send();
     if (this.hasInputEnded && this.isBlocked) this.close();
   }
 
@@ -296,7 +293,7 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
       if (isUnavailable(reply)) this.stopTaking();
       if (reply !== null) {
         this.#next = null;
-        this.#round.addAnswered(this.#answered(parsed, reply));
+        this.#batch.addAnswered(this.#answered(parsed, reply));
       }
       this.#reply();
     };
@@ -332,14 +329,13 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
     }
   }
 
-  /** Sends the remaining replies of the round. */
+  /** Sends the remaining replies of the batch. */
   #reply(): void {
-    const { units, relayed } = this.#round;
+    const { units, relayed } = this.#batch;
     this.#isBusy = false;
     this.#returnCredit();
     if (relayed.length > 0 || !this.#conversation.isQueueing) this.#proxy.memory.readers.leave(this);
-    this.#round = new Round();
-    this.#part = null;
+    this.#batch = new ProxyBatch(this);
     this.#unblocked = null;
     if (!this.isOpen) return;
     this.#sendReplies(units);
@@ -363,7 +359,7 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
         this.#write([...replies.splice(0), piece]);
       }
       replies.push(unit.reply);
-      // The round still refers to the unit.
+      // The batch still refers to the unit.
       unit.reply = SENT;
     }
     if (replies.length > 0) this.#write(replies);
@@ -387,12 +383,12 @@ export class ProxySession extends ClientSession implements PartOwner, OwnCommand
   protected endWaits(): void {
     if (!this.isBlocked) return;
     if (this.hasInputEnded) this.close();
-    else this.#part?.unblock();
+    else this.#batch.unblock();
   }
 
   protected release(): void {
     this.#returnCredit();
-    this.#part?.cancel();
+    this.#batch.cancel();
     this.#isStalled = false;
     this.#input.abandon();
     this.#own.close();

@@ -20,7 +20,7 @@ import type { Scope } from '../server/connection/subscriber.ts';
 import { interestOf, isEventId } from '../server/features/pubsub/event_names.ts';
 import { VERB_PREFIXES } from '../server/features/pubsub/subscriptions.ts';
 import { type Published, RelayStatus } from '../wire/envelopedb_pb.ts';
-import { isError } from './part.ts';
+import { isError } from './proxy_batch.ts';
 import type { SeenMessages } from './seen_messages.ts';
 import { SubscriptionLeg } from './subscription_leg.ts';
 

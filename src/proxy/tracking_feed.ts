@@ -13,7 +13,7 @@ import { failureReply, type Reply } from '../protocol/reply.ts';
 import type { TrackingOptions } from '../server/connection/tracker.ts';
 import { invalidationFor, type KeyChange, Trackers } from '../server/features/tracking/trackers.ts';
 import type { Login, Logins } from './logins.ts';
-import { isError } from './part.ts';
+import { isError } from './proxy_batch.ts';
 import type { ProxyClient } from './proxy_client.ts';
 import type { ProxyOptions } from './proxy_options.ts';
 import { SubscriptionLeg } from './subscription_leg.ts';

@@ -13,7 +13,7 @@ import { DISCARDED, EXEC_WITHOUT_MULTI, Multi } from '../server/connection/multi
 import { ALLOWANCE_BYTES } from '../server/connection/read_admission.ts';
 import type { Watched } from '../wire/envelopedb_pb.ts';
 import { type CommandInput, heldBytesOf, type Parsed } from './command_input.ts';
-import { ROUND_COMMANDS } from './round.ts';
+import { BATCH_COMMANDS } from './proxy_batch.ts';
 import { Unit } from './unit.ts';
 
 const SPARE_BYTES = 512 * 1024;
@@ -21,7 +21,7 @@ const SPARE_BYTES = 512 * 1024;
 const OVERHEAD_BYTES = 128;
 const NUMBER_BYTES = 8;
 const EMPTY = new Uint8Array(0);
-/** So many commands of a transaction stay parsed: a 16th of a round. */
+/** So many commands of a transaction stay parsed: a 16th of a batch. */
 const PARSED_SHARE = 1 / 16;
 
 /** Its commands begin with MULTI. */
@@ -58,7 +58,7 @@ export class TransactionBlock extends Multi<Parsed, Watched> {
     const staysParsed =
       this.#restLength === 0 &&
       parsed.bytes.length <= ALLOWANCE_BYTES &&
-      this.commands.length < PARSED_SHARE * ROUND_COMMANDS.value;
+      this.commands.length < PARSED_SHARE * BATCH_COMMANDS.value;
     if (staysParsed) {
       this.commands.push(parsed);
       this.#parsedBytes += heldBytesOf(parsed);

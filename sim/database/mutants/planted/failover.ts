@@ -62,7 +62,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'proxy-drops-watches',
     what: 'a proxy sends EXEC without the keys that its client watches',
-    file: 'src/proxy/part.ts',
+    file: 'src/proxy/proxy_batch.ts',
     find: 'if (first.watched.length > 0) value.watched',
     replace: 'if (first.watched.length > 1) value.watched',
   },

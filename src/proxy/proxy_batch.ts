@@ -1,6 +1,6 @@
 /**
- * Sends the units of a round to the cluster until each has its reply. The driver's engine repeats each call under its lane and
- * number, so that it takes effect once whichever nodes fail (`server/frontends/relay/relay.ts`).
+ * The units of one connection that are in flight together. It collects them, and sends them to the cluster until each has its reply.
+ * The driver's engine repeats each call under its lane and number, so that it takes effect once whichever nodes fail.
  *
  * One call is in flight at a time, which keeps the order. It has a run of units for one shard, and goes to that shard's leader.
  * Many short runs share a call, which the node executes as one transaction.
@@ -26,6 +26,8 @@ import { type Relayed, RelayedSchema, RelayStatus } from '../wire/envelopedb_pb.
 import { LaggingMessages } from './lagging_messages.ts';
 import type { Unit } from './unit.ts';
 
+export const BATCH_COMMANDS = size('proxy-round-commands', 1024, 3);
+const BATCH_BYTES = size('proxy-round-bytes', 1024 * 1024, 512);
 /** A blocking command waits in calls of at most this length. Each renews the session that its lane belongs to. */
 const WAIT_MS_MAX = size('proxy-wait-ms', 60_000, 300);
 /** A lane keeps the replies to the reads among its writes. Beyond this many bytes of them, reads get calls of their own. */
@@ -34,7 +36,7 @@ const ANY_KEY = new Uint8Array(0);
 const MINUS = 0x2d;
 
 /** The connection that the units come from. */
-export interface PartOwner {
+export interface BatchOwner {
   readonly name: string;
   readonly engine: Engine;
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -54,7 +56,7 @@ export interface PartOwner {
   /** Some units have their replies, and others not yet. Call `send` when there is room for more. */
   onProgress(): void;
   /** Called once. With an error, the first `sent` units without a reply were in the call that has failed. */
-  onPartDone(
+  onBatchDone(
     failure: { readonly error: Error; readonly units: readonly Unit[]; readonly sent: number } | null,
   ): void;
 }
@@ -69,10 +71,20 @@ interface LongReply {
   furthestBytes: number;
 }
 
-export class Part {
-  readonly #owner: PartOwner;
-  /** Those without a reply. */
-  #units: readonly Unit[];
+export class ProxyBatch {
+  /** In the order of the replies. */
+  readonly units: Unit[] = [];
+  /** Those that the proxy does not answer itself. */
+  readonly relayed: Unit[] = [];
+  bytes = 0;
+  heldBytes = 0;
+  /** The memory of the units that write and do not block. */
+  writtenBytes = 0;
+  #commands = 0;
+  #isClosed = false;
+  readonly #owner: BatchOwner;
+  /** The relayed units without a reply. */
+  #unanswered: readonly Unit[] = this.relayed;
   /** So many of the first units are sent one by one. */
   #singles = 0;
   #call: Call<'relay'> | null = null;
@@ -81,13 +93,44 @@ export class Part {
   #anchor: Uint8Array[] = [];
   #long: LongReply | null = null;
 
-  constructor(owner: PartOwner, units: readonly Unit[]) {
+  constructor(owner: BatchOwner) {
     this.#owner = owner;
-    this.#units = units;
+  }
+
+  /** Removes the units that have their replies, up to the first that has none. */
+  takeAnswered(): Unit[] {
+    const count = this.units.findIndex(({ reply }) => reply === null);
+    return this.units.splice(0, count < 0 ? this.units.length : count);
+  }
+
+  get isFull(): boolean {
+    return this.#isClosed || this.#commands >= BATCH_COMMANDS.value || this.bytes >= BATCH_BYTES.value;
+  }
+
+  addAnswered(unit: Unit): void {
+    this.units.push(unit);
+    this.#commands++;
+    this.bytes += unit.reply?.length ?? 0;
+    this.heldBytes += unit.reply?.length ?? 0;
+  }
+
+  /** Returns false if the unit must wait for the next batch. */
+  add(unit: Unit): boolean {
+    // It may block, and the replies before it must not wait for that.
+    if (!unit.isPlain && this.units.length > 0) return false;
+    if (this.relayed.length > 0 && this.bytes + unit.bytes > BATCH_BYTES.value) return false;
+    this.units.push(unit);
+    this.relayed.push(unit);
+    this.bytes += unit.bytes;
+    this.heldBytes += unit.heldBytes;
+    if (unit.mayWrite && !isBlocking(unit.last.command)) this.writtenBytes += unit.heldBytes;
+    this.#commands += unit.commands.length;
+    this.#isClosed = !unit.isPlain;
+    return true;
   }
 
   get isBlocked(): boolean {
-    return this.#waitsUntilMs !== null && isBlocking(this.#units[0].last.command);
+    return this.#waitsUntilMs !== null && isBlocking(this.#unanswered[0].last.command);
   }
 
   send(): void {
@@ -158,7 +201,10 @@ export class Part {
     if (refusal === null) return true;
     call.cancel();
     this.#dropPieces();
-    this.#onOutcome([this.#units[0]], { ok: true, value: create(RelayedSchema, { replies: [refusal] }) });
+    this.#onOutcome([this.#unanswered[0]], {
+      ok: true,
+      value: create(RelayedSchema, { replies: [refusal] }),
+    });
     return true;
   }
 
@@ -168,9 +214,9 @@ export class Part {
   }
 
   #nextUnits(): readonly Unit[] {
-    if (this.#units.length === 1) return this.#units;
-    if (this.#singles > 0) return [this.#units[0]];
-    const units = firstRunIfFew(this.#units, this.#owner.engine.map);
+    if (this.#unanswered.length === 1) return this.#unanswered;
+    if (this.#singles > 0) return [this.#unanswered[0]];
+    const units = firstRunIfFew(this.#unanswered, this.#owner.engine.map);
     const reads = units.reduce((count, { mayWrite }) => count + Number(!mayWrite), 0);
     if (reads * this.#owner.readBytes <= KEPT_READ_BYTES_MAX.value) return units;
     const end = units.findIndex(({ mayWrite }) => mayWrite !== units[0].mayWrite);
@@ -215,7 +261,7 @@ export class Part {
       const error = outcome.ok
         ? new DriverError('INVALID', 'a node cannot execute this transaction')
         : outcome.error;
-      owner.onPartDone({ error, units: this.#units, sent: units.length });
+      owner.onBatchDone({ error, units: this.#unanswered, sent: units.length });
       return;
     }
     const { status, replies, anchor } = outcome.value;
@@ -232,11 +278,11 @@ export class Part {
       const answered = this.#take(units, replies);
       owner.onRelayed(outcome.value);
       if (answered === 1 && !units[0].isPlain) owner.onAnswered(units[0], outcome.value);
-      this.#units = this.#units.slice(answered);
+      this.#unanswered = this.#unanswered.slice(answered);
       this.#singles = Math.max(0, this.#singles - answered);
       this.#waitsUntilMs = null;
     }
-    if (this.#units.length === 0) owner.onPartDone(null);
+    if (this.#unanswered.length === 0) owner.onBatchDone(null);
     else if (isWaiting || status === RelayStatus.SINGLY) this.send();
     else owner.onProgress();
   }
