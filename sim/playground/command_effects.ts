@@ -58,5 +58,5 @@ function keysChangedBy(command: ClientCommand): Effects['keys'] {
 
 function changesReads(command: ClientCommand): boolean {
   if (command.verb === 'use') return command.bucket !== DEFAULT_BUCKET;
-  return command.verb === 'consistency' && command.terms !== null;
+  return command.verb === 'consistency' && command.readLevel !== null;
 }

@@ -21,7 +21,7 @@ import { CommandTable } from '../protocol/command_table.ts';
 import type { Kind } from '../protocol/definition.ts';
 import { FEED_COMMAND } from '../protocol/feed_command.ts';
 import { MEMBER_COMMAND } from '../protocol/member_commands.ts';
-import { READ_COMMANDS } from '../protocol/read_terms.ts';
+import { READ_COMMANDS } from '../protocol/read_level.ts';
 import { SCRIPT_COMMANDS } from '../protocol/script_commands.ts';
 import { SESSION_COMMAND } from '../protocol/session_commands.ts';
 import { STAMP } from '../protocol/stamp.ts';

@@ -1,5 +1,5 @@
 import { operationOf } from '../kv/operations/operation.ts';
-import type { OfKey, ReadTerms, Request, Script } from '../kv/requests/request.ts';
+import type { OfKey, ReadLevel, Request, Script } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
 import type { Message } from '../kv/transactions/messages.ts';
 import type { FailureCode, Reply } from './reply.ts';
@@ -32,7 +32,7 @@ export type ClientCommand =
     }
   | { readonly verb: 'use'; readonly bucket: string }
   /** Sets the consistency level of this connection's reads. Null asks for the current level. */
-  | { readonly verb: 'consistency'; readonly terms: ReadTerms | null }
+  | { readonly verb: 'consistency'; readonly readLevel: ReadLevel | null }
   /** Sets whether error replies begin with a code. */
   | { readonly verb: 'errors'; readonly form: 'codes' | 'plain' }
   | { readonly verb: 'multi' | 'discard' | 'unwatch' }
@@ -217,7 +217,7 @@ export function ask(request: Request, form: AnswerForm = 'plain', waitMs = 0): A
 export function nameOf(command: ClientCommand): string {
   if ('name' in command) return command.name;
   if (command.verb !== 'ask' && command.verb !== 'scan-on') return command.verb;
-  if ('terms' in command.request) return 'read';
+  if ('readLevel' in command.request) return 'read';
   return formOf(command) === 'page' ? 'scan' : operationOf(command.request).label;
 }
 

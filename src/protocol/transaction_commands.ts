@@ -103,7 +103,7 @@ export function tooManyCommands(size: number): Invalid {
 /** The command's request, if it reads or writes named keys and has no consistency level of its own. */
 function pointRequestOf(command: ClientCommand): Point | null {
   if (command.verb !== 'ask' || !isPoint(command.request)) return null;
-  return 'terms' in command.request ? null : command.request;
+  return 'readLevel' in command.request ? null : command.request;
 }
 
 class Words {

@@ -155,7 +155,7 @@ export class ProxyBatch {
       value.anchor = owner.lagging.anchorAt(owner.clock.monotonicMs());
     const waitMs = this.#waitMsOf(first);
     if (waitMs > 0) value.spareMs = owner.timeoutMs;
-    const terms = {
+    const readLevel = {
       timeoutMs: owner.timeoutMs + waitMs,
       key: first.keys?.[0] ?? units.find(({ keys }) => keys?.length)?.keys?.[0] ?? ANY_KEY,
       onlyReads: !units.some(({ mayWrite, mayPublish }) => mayWrite || mayPublish),
@@ -164,7 +164,7 @@ export class ProxyBatch {
       isProgress: ({ message }: { readonly message: string }) => this.#waitsForIndex(first, message),
       pieces: this,
     };
-    const call = owner.engine.call({ case: 'relay', value }, terms, (outcome) =>
+    const call = owner.engine.call({ case: 'relay', value }, readLevel, (outcome) =>
       this.#onOutcome(units, outcome),
     );
     this.#call ??= call;

@@ -135,9 +135,9 @@ export class ProxyConversation {
     this.#block.watch(watched);
     for (const { command, bytes } of unit.commands) {
       if (command.verb === 'errors') client.setSetting('errors', command.form === 'codes' ? bytes : null);
-      else if (command.verb === 'consistency' && command.terms !== null) {
-        client.setSetting('consistency', command.terms.consistency === 'linearizable' ? null : bytes);
-        client.readsStale = command.terms.consistency === 'stale';
+      else if (command.verb === 'consistency' && command.readLevel !== null) {
+        client.setSetting('consistency', command.readLevel.consistency === 'linearizable' ? null : bytes);
+        client.readsStale = command.readLevel.consistency === 'stale';
       } else if (command.verb === 'task' && command.name === 'script|load')
         this.#proxy.scripts.load(command.args[0]);
     }

@@ -85,7 +85,7 @@ export class Unit {
       const { request } = command;
       const isNamed = isPoint(request);
       const footprint = isNamed ? keysOf(request) : footprintOf(request);
-      this.isPlain &&= isNamed && command.waitMs === 0 && !('terms' in request);
+      this.isPlain &&= isNamed && command.waitMs === 0 && !('readLevel' in request);
       this.mayWrite ||= isWrite(request);
       if (footprint === 'all') this.keys = null;
       else for (const { key } of footprint) this.keys?.push(key);

@@ -65,7 +65,8 @@ export class DiskPolicy {
     const { state, isOutrun } = diskStatus();
     if (state !== 'hung' || isOutrun || raft.role !== 'leader') return false;
     return (
-      isWrite(request) || (request.terms?.consistency !== 'stale' && store.appliedIndex < raft.commitIndex)
+      isWrite(request) ||
+      (request.readLevel?.consistency !== 'stale' && store.appliedIndex < raft.commitIndex)
     );
   }
 

@@ -375,9 +375,9 @@ export class Replica {
   read(reads: readonly Read[], done: BatchDone): void {
     this.#pace.onRead();
     if (this.#isTurnShort) this.#planTurn();
-    const { terms } = reads[0];
-    if (terms?.consistency === 'stale' && !this.#stopped && this.maintenance.refusal === null) {
-      this.#reads.addStale(reads, terms, done);
+    const { readLevel } = reads[0];
+    if (readLevel?.consistency === 'stale' && !this.#stopped && this.maintenance.refusal === null) {
+      this.#reads.addStale(reads, readLevel, done);
       if (!this.#reads.isStaleIdle) this.#setTimer();
       return;
     }
@@ -385,7 +385,7 @@ export class Replica {
     if (refusal !== null) done({ results: [], refusal });
     else
       this.#reads.add(
-        terms?.consistency === 'lease' || maybe('read-by-lease') ? 'lease' : 'round',
+        readLevel?.consistency === 'lease' || maybe('read-by-lease') ? 'lease' : 'round',
         reads,
         done,
       );

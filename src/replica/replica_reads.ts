@@ -5,7 +5,7 @@
 import { PendingMap } from '../base/pending_map.ts';
 import { sometimes } from '../base/rare.ts';
 import type { BatchDone } from '../kv/operations/request_batch.ts';
-import type { Read, StaleTerms } from '../kv/requests/request.ts';
+import type { Read, StaleLevel } from '../kv/requests/request.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
 import { SLICE_COST } from '../kv/slices.ts';
 import type { Index } from '../log/entry.ts';
@@ -72,7 +72,7 @@ export class ReplicaReads {
     this.#options = options;
     this.#batches = new ReadBatches(options);
     this.#stale = new StaleReads({
-      run: (reads, terms, done) => this.#runStale(reads, terms, done),
+      run: (reads, readLevel, done) => this.#runStale(reads, readLevel, done),
       ask: (nowMs) => this.#askForProof(nowMs),
       hasLeader: () => options.raft.leader !== null,
       waitMs: options.staleWaitMs,
@@ -147,8 +147,8 @@ export class ReplicaReads {
     this.#stale.onBypassed(this.#options.clock.monotonicMs());
   }
 
-  addStale(reads: readonly Read[], terms: StaleTerms, done: BatchDone): void {
-    this.#stale.read(reads, terms, this.#options.clock.monotonicMs(), done);
+  addStale(reads: readonly Read[], readLevel: StaleLevel, done: BatchDone): void {
+    this.#stale.read(reads, readLevel, this.#options.clock.monotonicMs(), done);
   }
 
   /** Requests a read index for this turn's reads. */
@@ -253,7 +253,7 @@ export class ReplicaReads {
     }
   }
 
-  #runStale(reads: readonly Read[], { answer }: StaleTerms, done: BatchDone): void {
+  #runStale(reads: readonly Read[], { answer }: StaleLevel, done: BatchDone): void {
     const revision: Result = { type: 'count', count: this.#options.store.appliedIndex };
     // Pass time 0, so that stale reads judge expiry by the last applied entry's time and never wait for a new entry.
     this.#batches.run(reads, 0, ({ results, refusal }) => {

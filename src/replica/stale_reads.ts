@@ -16,13 +16,13 @@
 import { rarely } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import type { BatchDone, BatchOutcome } from '../kv/operations/request_batch.ts';
-import type { Read, StaleTerms } from '../kv/requests/request.ts';
+import type { Read, StaleLevel } from '../kv/requests/request.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
 import type { Index } from '../log/entry.ts';
 
 export interface StaleReadsOptions {
   /** Executes reads on the applied state. */
-  readonly run: (reads: readonly Read[], terms: StaleTerms, done: BatchDone) => void;
+  readonly run: (reads: readonly Read[], readLevel: StaleLevel, done: BatchDone) => void;
   /** Requests a read index by heartbeat round. Returns the id that `onReadIndex` will receive. */
   readonly ask: (nowMs: number) => number;
   readonly hasLeader: () => boolean;
@@ -32,7 +32,7 @@ export interface StaleReadsOptions {
 
 interface WaitingBatch {
   readonly reads: readonly Read[];
-  readonly terms: StaleTerms;
+  readonly readLevel: StaleLevel;
   readonly done: BatchDone;
   /** The state must be complete as of this monotonic time. */
   readonly neededMs: number;
@@ -69,17 +69,17 @@ export class StaleReads {
   }
 
   /** `done` is called once, possibly before this returns. */
-  read(reads: readonly Read[], terms: StaleTerms, nowMs: number, done: BatchDone): void {
+  read(reads: readonly Read[], readLevel: StaleLevel, nowMs: number, done: BatchDone): void {
     const { waitMs, run } = this.#options;
-    const neededMs = Math.max(nowMs - terms.maxAgeMs, this.#bypassedAtMs);
-    if (neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex) {
+    const neededMs = Math.max(nowMs - readLevel.maxAgeMs, this.#bypassedAtMs);
+    if (neededMs <= this.#provenAtMs && readLevel.minRevision <= this.#appliedIndex) {
       // Request a new read index before the last one is too old, so that later reads need not wait.
-      if (nowMs - this.#latestMs() > terms.maxAgeMs / 2) this.#ask(nowMs);
-      run(reads, terms, done);
+      if (nowMs - this.#latestMs() > readLevel.maxAgeMs / 2) this.#ask(nowMs);
+      run(reads, readLevel, done);
       return;
     }
     rarely('a stale read waits for what it must see');
-    this.#waiting.push({ reads, terms, done, neededMs, deadlineMs: nowMs + waitMs });
+    this.#waiting.push({ reads, readLevel, done, neededMs, deadlineMs: nowMs + waitMs });
     if (neededMs > this.#latestMs()) this.#ask(nowMs);
   }
 
@@ -163,7 +163,7 @@ export class StaleReads {
     this.#waiting = [];
     let isProofNeeded = false;
     for (const read of waiting) {
-      if (this.#isMet(read)) this.#options.run(read.reads, read.terms, read.done);
+      if (this.#isMet(read)) this.#options.run(read.reads, read.readLevel, read.done);
       else {
         this.#waiting.push(read);
         if (read.neededMs > this.#latestMs()) isProofNeeded = true;
@@ -172,8 +172,8 @@ export class StaleReads {
     if (isProofNeeded && this.#hadLeader) this.#ask(nowMs);
   }
 
-  #isMet({ neededMs, terms }: WaitingBatch): boolean {
-    return neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex;
+  #isMet({ neededMs, readLevel }: WaitingBatch): boolean {
+    return neededMs <= this.#provenAtMs && readLevel.minRevision <= this.#appliedIndex;
   }
 
   /** Refuses the waiting reads that need a fresher state than any confirmed read index can guarantee. */
@@ -186,11 +186,13 @@ export class StaleReads {
     }
   }
 
-  #refuse({ terms, neededMs, done }: WaitingBatch, nowMs: number): void {
+  #refuse({ readLevel, neededMs, done }: WaitingBatch, nowMs: number): void {
     if (neededMs <= this.#provenAtMs) {
       rarely('a stale read is refused because its revision is not here');
       done(
-        tooStale(`revision ${terms.minRevision} (MINREV) is not applied here, only ${this.#appliedIndex}`),
+        tooStale(
+          `revision ${readLevel.minRevision} (MINREV) is not applied here, only ${this.#appliedIndex}`,
+        ),
       );
       return;
     }
@@ -200,9 +202,9 @@ export class StaleReads {
       ? `is complete as of ${age} ms ago`
       : 'was not confirmed since it started';
     const bound =
-      age < terms.maxAgeMs
+      age < readLevel.maxAgeMs
         ? 'an earlier read may have seen more'
-        : `${terms.maxAgeMs} ms are allowed (MAXAGE)`;
+        : `${readLevel.maxAgeMs} ms are allowed (MAXAGE)`;
     done(tooStale(`what this node has applied ${last}, and ${bound}`));
   }
 }

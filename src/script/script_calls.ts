@@ -117,8 +117,8 @@ export class ScriptCalls {
     if (usesIndexes && !mayUse(this.#context, PeerRevision.SearchChanges)) return NOT_YET;
     if (!isStep(request) || request.type === 'script') return NOT_ALLOWED;
     // V8 caches these loads for any number of shapes, but not the operator `in`.
-    const { terms, seed } = request as { terms?: unknown; seed?: unknown };
-    if (terms !== undefined) return NOT_ALLOWED;
+    const { readLevel, seed } = request as { readLevel?: unknown; seed?: unknown };
+    if (readLevel !== undefined) return NOT_ALLOWED;
     if (this.#mode === 'read' && isWrite(request)) return READ_ONLY;
     if (seed !== undefined && 'seed' in request) request = { ...request, seed: this.#drawSeed() };
     const form = command.verb === 'scan-on' ? 'page' : command.form;

@@ -1,14 +1,14 @@
 /** Tests `StaleReads` in isolation, against an oracle that remembers every proof. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Read, StaleTerms } from '../../src/kv/requests/request.ts';
+import type { Read, StaleLevel } from '../../src/kv/requests/request.ts';
 import { StaleReads } from '../../src/replica/stale_reads.ts';
 
 const WAIT_MS = 100;
 
 interface Asked {
   readonly number: number;
-  readonly terms: StaleTerms;
+  readonly readLevel: StaleLevel;
   readonly atMs: number;
   outcome: 'open' | 'answered' | 'refused';
 }
@@ -45,19 +45,19 @@ class World {
   }
 
   /** The oracle: whether an applied proof satisfies the read's options. */
-  isMet({ terms, atMs }: Asked): boolean {
+  isMet({ readLevel, atMs }: Asked): boolean {
     const isFresh = this.#proofs.some(
-      (proof) => proof.index <= this.applied && proof.atMs >= atMs - terms.maxAgeMs,
+      (proof) => proof.index <= this.applied && proof.atMs >= atMs - readLevel.maxAgeMs,
     );
-    return isFresh && terms.minRevision <= this.applied;
+    return isFresh && readLevel.minRevision <= this.applied;
   }
 
   read(maxAgeMs: number, minRevision: number): void {
-    const terms: StaleTerms = { consistency: 'stale', maxAgeMs, minRevision, answer: 'plain' };
-    const asked: Asked = { number: this.reads.length, terms, atMs: this.nowMs, outcome: 'open' };
+    const readLevel: StaleLevel = { consistency: 'stale', maxAgeMs, minRevision, answer: 'plain' };
+    const asked: Asked = { number: this.reads.length, readLevel, atMs: this.nowMs, outcome: 'open' };
     this.reads.push(asked);
-    const request: Read = { type: 'list-buckets', terms };
-    this.#stale.read([request], terms, this.nowMs, ({ refusal }) => {
+    const request: Read = { type: 'list-buckets', readLevel };
+    this.#stale.read([request], readLevel, this.nowMs, ({ refusal }) => {
       expect(asked.outcome).toBe('open');
       asked.outcome = refusal === null ? 'answered' : 'refused';
       if (refusal !== null) return;
@@ -110,7 +110,7 @@ class World {
     const open = this.reads.filter(({ outcome }) => outcome === 'open');
     for (const asked of open) expect(this.isMet(asked)).toBe(false);
     const lacksProof = open.some(
-      ({ terms, atMs }) => !this.#proofs.some((proof) => proof.atMs >= atMs - terms.maxAgeMs),
+      ({ readLevel, atMs }) => !this.#proofs.some((proof) => proof.atMs >= atMs - readLevel.maxAgeMs),
     );
     if (lacksProof) expect(this.questions.length).toBe(1);
     expect(this.questions.length).toBeLessThanOrEqual(1);
@@ -146,7 +146,7 @@ describe('stale reads', () => {
         // Reads with equal options are answered in order.
         for (const maxAgeMs of [1, 20, 200]) {
           const numbers = world.answered
-            .filter(({ terms }) => terms.maxAgeMs === maxAgeMs && terms.minRevision === 0)
+            .filter(({ readLevel }) => readLevel.maxAgeMs === maxAgeMs && readLevel.minRevision === 0)
             .map(({ number }) => number);
           expect(numbers).toEqual([...numbers].sort((a, b) => a - b));
         }

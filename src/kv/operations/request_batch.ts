@@ -38,7 +38,7 @@ export interface Caller {
 
 /** Whether the read may share a batch with writes. */
 export function isRider(read: Read): read is PointRead {
-  return isPoint(read) && read.terms?.consistency !== 'stale';
+  return isPoint(read) && read.readLevel?.consistency !== 'stale';
 }
 
 /** The longest prefix that has only reads, only writes or only scripts. An EXEC with a script or a scan stands alone. */

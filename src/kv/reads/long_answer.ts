@@ -36,7 +36,7 @@ export interface Piece {
 /** Marks a read whose sender can take the answer in pieces. */
 export function inPiecesIfLong(request: Request): Request {
   // The most common request skips the lookup and the spread.
-  if (request.type === 'get' && request.terms === undefined)
+  if (request.type === 'get' && request.readLevel === undefined)
     return { type: 'get', bucket: request.bucket, key: request.key, inPieces: true };
   if (request.type === 'get-many') return { inPieces: true, splitsLong: true, ...request };
   return operationOf(request).list === null ? request : ({ inPieces: true, ...request } as Request);

@@ -19,7 +19,7 @@ export type Table<Union extends { readonly type: string }> = {
 };
 export type FieldCodecs<Variant> = {
   // The consistency level of a read is not forwarded: the leader may always give a stronger one.
-  readonly [Name in Exclude<keyof Variant, 'type' | 'terms' | 'position'>]-?: Codec<Variant[Name]>;
+  readonly [Name in Exclude<keyof Variant, 'type' | 'readLevel' | 'position'>]-?: Codec<Variant[Name]>;
 };
 interface Field extends Codec<unknown> {
   readonly name: string;

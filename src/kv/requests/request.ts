@@ -258,10 +258,10 @@ export type Evaluated =
  * - `lease`: skips that round while the leader holds a lease. It is linearizable if clocks keep to the declared drift bound;
  * - `stale`: reads the local state of any node. It may miss recent writes, within a bound.
  */
-export type ReadTerms = { readonly consistency: 'linearizable' | 'lease' } | StaleTerms;
+export type ReadLevel = { readonly consistency: 'linearizable' | 'lease' } | StaleLevel;
 
 /** A node refuses the read unless it can prove these bounds. */
-export interface StaleTerms {
+export interface StaleLevel {
   readonly consistency: 'stale';
   /** The read sees every write that was acknowledged at least this long before it. At least 1. */
   readonly maxAgeMs: number;
@@ -275,8 +275,8 @@ export interface StaleTerms {
 
 export const DEFAULT_MAX_AGE_MS = 10_000;
 
-/** A read without `terms` is linearizable. */
-export type Read = (PointRead | LongRead) & { readonly terms?: ReadTerms };
+/** A read without `readLevel` is linearizable. */
+export type Read = (PointRead | LongRead) & { readonly readLevel?: ReadLevel };
 
 /** Requests to the leader about the group. A change of members is a log entry, so its outcome can be unknown, as a write's can. */
 export type Administration =
@@ -334,7 +334,7 @@ function bytesOfParts(parts: object): number {
   return bytes;
 }
 
-export function sameTerms(a: ReadTerms | undefined, b: ReadTerms | undefined): boolean {
+export function sameReadLevel(a: ReadLevel | undefined, b: ReadLevel | undefined): boolean {
   if (a === b) return true;
   if (a?.consistency === 'stale' && b?.consistency === 'stale') {
     return (

@@ -4,7 +4,7 @@ import type { Rights } from '../../access/rights.ts';
 import { DEFAULT_USER, type UserTable } from '../../access/user.ts';
 import type { Connection } from '../../io/network.ts';
 import type { RequestBatch } from '../../kv/operations/request_batch.ts';
-import type { ReadTerms, Request } from '../../kv/requests/request.ts';
+import type { ReadLevel, Request } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { KeyCollector } from '../../kv/transactions/touched_keys.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
@@ -39,7 +39,7 @@ export class ClientState<Parser extends ParserState = ParserState> extends Conne
   readonly #shards: Shards;
   readonly #pipeline: Pipeline;
   /** The default consistency of reads. Undefined means linearizable. */
-  terms: ReadTerms | undefined;
+  readLevel: ReadLevel | undefined;
   hasAskedInfo = false;
   /** The client has asked for the map of slots, as Redis' cluster clients do, so it follows MOVED. */
   followsMoved = false;

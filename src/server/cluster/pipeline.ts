@@ -399,7 +399,7 @@ export class Pipeline {
   }
 
   #requestFor(shard: Shard, request: Request): Request | null {
-    if (!isWrite(request)) return reportsRevision(request.terms) ? null : readFor(shard, request);
+    if (!isWrite(request)) return reportsRevision(request.readLevel) ? null : readFor(shard, request);
     if (request.type !== 'session-write') return request;
     const once = this.#shards.sessions.proveLocally(request);
     return once && { type: 'shard-session-write', ...once, write: request.write };

@@ -2,7 +2,7 @@
 
 import { isCollectionScan, isPoint, isWrite, maxItemsOfScan } from '../../kv/operations/operation.ts';
 import { repeatedSourceBytes } from '../../kv/operations/shared_sources.ts';
-import { bytesOfFields, type ReadTerms, type Request } from '../../kv/requests/request.ts';
+import { bytesOfFields, type ReadLevel, type Request } from '../../kv/requests/request.ts';
 import { bytesOfMessage } from '../../kv/transactions/messages.ts';
 import type { Ask, ClientCommand } from '../../protocol/command.ts';
 
@@ -73,6 +73,6 @@ export function bytesOfRequest(request: Request): number {
   return bytesOfFields(request) - (request.type === 'program' ? repeatedSourceBytes(request.steps) : 0);
 }
 
-export function reportsRevision(terms: ReadTerms | undefined): boolean {
-  return terms?.consistency === 'stale' && terms.answer === 'with-revision';
+export function reportsRevision(readLevel: ReadLevel | undefined): boolean {
+  return readLevel?.consistency === 'stale' && readLevel.answer === 'with-revision';
 }

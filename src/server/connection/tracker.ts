@@ -152,7 +152,7 @@ export class Tracker implements ScriptListener {
 
   #visitRead(keys: readonly Pick<OfKey, 'key'>[], read: Request): void {
     if (!this.#readsCount) return;
-    const isStale = this.#readsStale || ('terms' in read && read.terms?.consistency === 'stale');
+    const isStale = this.#readsStale || ('readLevel' in read && read.readLevel?.consistency === 'stale');
     for (const { key } of keys) this.#onRead(key, isStale ? 'stale' : 'current');
   }
 

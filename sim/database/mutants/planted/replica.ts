@@ -156,7 +156,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'minimum-revision-ignored',
     what: 'a stale read ignores its minimum revision',
     file: 'src/replica/stale_reads.ts',
-    find: 'if (neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex) {',
+    find: 'if (neededMs <= this.#provenAtMs && readLevel.minRevision <= this.#appliedIndex) {',
     replace: 'if (neededMs <= this.#provenAtMs) {',
   },
   {
@@ -377,8 +377,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'pipeline-pays-per-write',
     what: 'a read ends a run of writes',
     file: 'src/server/frontends/resp/pending_batch.ts',
-    find: 'return !this.#hasWrites || (terms',
-    replace: 'return !this.#hasWrites || (terms === null && terms',
+    find: 'return !this.#hasWrites || (readLevel',
+    replace: 'return !this.#hasWrites || (readLevel === null && readLevel',
   },
   {
     name: 'own-write-of-another-entry',

@@ -115,8 +115,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     name: 'search-leaves-its-pin',
     what: 'a search of all shards reads the latest state of each, and not the pinned one',
     file: 'src/server/cluster/shards/search_pins.ts',
-    find: 'terms: ANY_AGE, pinned }',
-    replace: 'terms: ANY_AGE }',
+    find: 'readLevel: ANY_AGE, pinned }',
+    replace: 'readLevel: ANY_AGE }',
   },
   {
     name: 'border-slot-in-both-halves',

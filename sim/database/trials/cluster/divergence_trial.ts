@@ -262,9 +262,9 @@ class DivergenceTrial {
   #peek(machine: Machine): void {
     const { node, process, id } = machine;
     const [{ name }] = this.#keys;
-    const terms = { consistency: 'stale', maxAgeMs: 60_000, minRevision: 0, answer: 'plain' } as const;
+    const readLevel = { consistency: 'stale', maxAgeMs: 60_000, minRevision: 0, answer: 'plain' } as const;
     process.run(() =>
-      node?.replica.read([{ type: 'get', bucket: BUCKET, key: utf8(name), terms }], ({ refusal }) => {
+      node?.replica.read([{ type: 'get', bucket: BUCKET, key: utf8(name), readLevel }], ({ refusal }) => {
         if (refusal !== null || this.#corruptionOf(machine).hidden === null) return;
         this.#fail(`node ${id} knows that it has diverged, and answers`);
       }),

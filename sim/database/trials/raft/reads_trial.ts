@@ -10,7 +10,7 @@ import { PEER_REVISION } from '../../../../src/base/peer_revision.ts';
 import { utf8 } from '../../../../src/codec/bytes.ts';
 import { silentLogger } from '../../../../src/io/logger.ts';
 import { emptyCatalogue } from '../../../../src/kv/records/collections.ts';
-import type { StaleTerms } from '../../../../src/kv/requests/request.ts';
+import type { StaleLevel } from '../../../../src/kv/requests/request.ts';
 import type { Index } from '../../../../src/log/entry.ts';
 import { foundingConfiguration } from '../../../../src/raft/configuration.ts';
 import type { ReadBasis } from '../../../../src/raft/message.ts';
@@ -255,9 +255,9 @@ class ReadsTrial {
     const due = this.#committedBefore(askedAtMs - maxAgeMs);
     const isAhead = !this.#isCalm && random.chance(300);
     const minRevision = isAhead ? random.between(this.#applied, this.#committed) : 0;
-    const terms: StaleTerms = { consistency: 'stale', maxAgeMs, minRevision, answer: 'with-revision' };
+    const readLevel: StaleLevel = { consistency: 'stale', maxAgeMs, minRevision, answer: 'with-revision' };
     this.#open++;
-    this.#reads.addStale([REQUEST], terms, ({ results: [result], refusal }) => {
+    this.#reads.addStale([REQUEST], readLevel, ({ results: [result], refusal }) => {
       this.#open--;
       if (refusal !== null) {
         this.#refused++;

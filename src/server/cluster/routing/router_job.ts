@@ -188,5 +188,5 @@ export function isClusterFailure(result: Result): boolean {
 
 /** A stale read asks for this node's own state, so it is never forwarded. */
 export function isStaleRead(request: Request): boolean {
-  return !isWrite(request) && request.terms?.consistency === 'stale';
+  return !isWrite(request) && request.readLevel?.consistency === 'stale';
 }

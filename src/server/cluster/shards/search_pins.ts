@@ -8,7 +8,7 @@
 import { CorruptionError, DiskError } from '../../../base/errors.ts';
 import { operationOf, type ScanContext, type ScanSources } from '../../../kv/operations/operation.ts';
 import type { BatchDone } from '../../../kv/operations/request_batch.ts';
-import type { Read, RequestOf, StaleTerms } from '../../../kv/requests/request.ts';
+import type { Read, RequestOf, StaleLevel } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import { type OnPin, PinnedStore } from '../../../kv/shard/pinned_store.ts';
 import { isUnchangedIn, isUnlockedIn } from '../../../kv/shard/scan_check.ts';
@@ -18,7 +18,7 @@ import type { HostedGroup } from '../groups/hosted_group.ts';
 export const PIN_LOST = errorResult('unavailable', 'the replica that the search began on cannot finish it');
 const TOO_MANY = errorResult('overloaded', 'overloaded: too many searches and long answers are open already');
 /** The pin was made after a read barrier, so its reads need none. */
-const ANY_AGE: StaleTerms = {
+const ANY_AGE: StaleLevel = {
   consistency: 'stale',
   maxAgeMs: Number.POSITIVE_INFINITY,
   minRevision: 0,
@@ -69,7 +69,7 @@ export class SearchPins {
     this.#answers.touch(id);
     // The read may wait for its turn, and the pin be closed meanwhile.
     const held = pinned.store.pin?.();
-    const onPin: Read & OnPin = { ...read, terms: ANY_AGE, pinned };
+    const onPin: Read & OnPin = { ...read, readLevel: ANY_AGE, pinned };
     this.#hosted.replica.execute([onPin], ({ results, refusal }) => {
       held?.release();
       done({ results: results.length > 0 ? results : [refusal ?? PIN_LOST], refusal: null });

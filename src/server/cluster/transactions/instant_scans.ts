@@ -140,7 +140,7 @@ export class InstantScans {
         read,
         since,
         lock,
-        ...(read.terms && { terms: read.terms }),
+        ...(read.readLevel && { readLevel: read.readLevel }),
       } as const;
       return { target: shard, batch: [pin], requester, reader };
     });
@@ -235,7 +235,7 @@ function* isUnchanged(read: InstantScan, result: Result, starts: readonly Start[
           since,
           end,
           ...range,
-          ...(read.terms && { terms: read.terms }),
+          ...(read.readLevel && { readLevel: read.readLevel }),
         },
       ],
     }),

@@ -69,7 +69,7 @@ function* tryToRead(
       if (!indices.has(shard)) indices.set(shard, shard.committedIndex);
     }
   const times: { first: number; nowMs: number }[] = [];
-  const terms = reads.length === 1 ? (reads[0] as Read).terms : undefined;
+  const readLevel = reads.length === 1 ? (reads[0] as Read).readLevel : undefined;
   for (let bytes = 0; !plan.isDone;) {
     // The commands of a transaction must see one time in each shard.
     if (times.length > 0 && points.length > 1) return null;
@@ -82,7 +82,7 @@ function* tryToRead(
         since: indices.get(target) ?? 0,
         points: own,
       } as const;
-      calls.push({ target, batch: [terms === undefined ? read : { terms, ...read }], requester });
+      calls.push({ target, batch: [readLevel === undefined ? read : { readLevel, ...read }], requester });
     }
     const results = new Map<Shard, { readonly results: readonly Result[] }>();
     for (let from = 0; from < calls.length; from += READS_PARALLEL_MAX.value) {

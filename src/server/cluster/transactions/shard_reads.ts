@@ -29,7 +29,7 @@ import type {
   LongRead,
   PointRead,
   Read,
-  ReadTerms,
+  ReadLevel,
   Request,
   RequestOf,
 } from '../../../kv/requests/request.ts';
@@ -63,7 +63,7 @@ const DROPPED = refusalResult(
 interface Part {
   readonly shard: Shard;
   readonly end: number;
-  /** With the client's terms. */
+  /** With the client's read level. */
   readonly asked: Read;
   readonly read: Read;
   readonly onScanned?: OnScanned | undefined;
@@ -88,23 +88,23 @@ export type OnScanned = (shard: Shard, end: number, since: number, answer: Resul
 
 /** The read as this shard can serve it here. A bound that its replica cannot check makes it linearizable, which meets any. */
 export function readFor(shard: Shard, read: Read): Read {
-  if (read.terms?.consistency !== 'stale') return read;
-  const { terms, ...plain } = { ...read, terms: read.terms };
+  if (read.readLevel?.consistency !== 'stale') return read;
+  const { readLevel, ...plain } = { ...read, readLevel: read.readLevel };
   witness?.onDerived(plain, read);
-  const { minPosition, minRevision, maxAgeMs } = terms;
+  const { minPosition, minRevision, maxAgeMs } = readLevel;
   const index =
     minPosition === undefined ? (minRevision > 0 ? 'narrower' : 'none') : indexIn(minPosition, shard);
   // A replica that has not applied a known split would answer for the slots of both halves.
   if (index === 'narrower' || !shard.isCurrent || shard.state?.end !== shard.end) return plain;
   // A scan needs a moment without locks. Only the leader's queue makes sure that one comes.
   if (shard.state.intents.size > 0 && footprintOf(read) === 'all') return plain;
-  const own: ReadTerms = {
+  const own: ReadLevel = {
     consistency: 'stale',
     maxAgeMs,
     minRevision: index === 'none' ? 0 : index,
     answer: 'plain',
   };
-  return { ...plain, terms: own };
+  return { ...plain, readLevel: own };
 }
 
 /** Call it with the first result of each batch that `readFor` has made. */
@@ -138,8 +138,8 @@ export class ShardReads {
           marks,
           requester,
         );
-    const { terms } = read;
-    if (isError(result) || terms?.consistency !== 'stale' || terms.answer === 'plain') return result;
+    const { readLevel } = read;
+    if (isError(result) || readLevel?.consistency !== 'stale' || readLevel.answer === 'plain') return result;
     return { type: 'list', items: [positionResult(marks), result] };
   }
 
@@ -160,7 +160,10 @@ export class ShardReads {
       : { parts: [read as Read as PointRead], join: ([one]) => one };
     for (;;) {
       const parts = division.parts.map((part) =>
-        partOf(shardOf(keysOf(part)[0].key), { ...part, ...(read.terms && { terms: read.terms }) } as Read),
+        partOf(shardOf(keysOf(part)[0].key), {
+          ...part,
+          ...(read.readLevel && { readLevel: read.readLevel }),
+        } as Read),
       );
       const results: Result[] = [];
       let bytes = 0;
@@ -325,7 +328,7 @@ export class ShardReads {
           const pinned = { type: 'search-pinned', id: pin.id, read: read as CollectionScan } as const;
           return { target: shard, batch: [pinned], reader: pin.reader, admit };
         }
-        const mark = { type: 'shard-mark', ...(read.terms && { terms: read.terms }) } as const;
+        const mark = { type: 'shard-mark', ...(read.readLevel && { readLevel: read.readLevel }) } as const;
         return {
           target: shard,
           batch: onScanned === undefined ? [narrow(read), mark] : [mark, narrow(read), mark],

@@ -113,7 +113,7 @@ export class BlockedClients {
       return;
     }
     const keys = keysOf(request);
-    const isWrapped = !isWrite(request) && reportsRevision((request as Read).terms);
+    const isWrapped = !isWrite(request) && reportsRevision((request as Read).readLevel);
     if (keys.length > BLOCKED_KEYS_MAX || isWrapped) {
       from.done(isWrapped ? NO_REVISION : TOO_MANY_KEYS, clock.monotonicMs());
       return;

@@ -76,7 +76,7 @@ export class MasterShare implements Share {
     const selected = this.#selected;
     this.#selected = null;
     if (selected?.type !== request.type || !this.#shards.map.isSplit) return null;
-    if ('terms' in request && reportsRevision(request.terms)) return null;
+    if ('readLevel' in request && reportsRevision(request.readLevel)) return null;
     return this.#execute(request, selected, requester);
   }
 

@@ -87,7 +87,7 @@ export function movedReply(request: Request, client: ClientState, parts: Topolog
   if (!shards.map.isSplit) return null;
   const footprint = footprintOf(request);
   if (footprint === 'all' || footprint.length === 0) return null;
-  if (!isWrite(request) && (request.terms ?? client.terms)?.consistency === 'stale') return null;
+  if (!isWrite(request) && (request.readLevel ?? client.readLevel)?.consistency === 'stale') return null;
   const slot = slotOf(footprint[0].key);
   const { leader } = shards.map.ofSlot(slot);
   if (leader === null || leader === options.id || footprint.some(({ key }) => slotOf(key) !== slot))

@@ -6,7 +6,7 @@
  */
 import type { Clock, Timer } from '../../../io/clock.ts';
 import { userRange } from '../../../kv/records/key_space.ts';
-import { DEFAULT_MAX_AGE_MS, type OfKey, type ReadTerms } from '../../../kv/requests/request.ts';
+import { DEFAULT_MAX_AGE_MS, type OfKey, type ReadLevel } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Replica } from '../../../replica/replica.ts';
 import { fullName } from './hot_keys.ts';
@@ -28,7 +28,7 @@ const WALK_PAUSE_MS_MIN = 1000;
 const WAIT_MS = 500;
 /** A walk that nobody has asked about for this long rests until somebody does. */
 const INTEREST_MS = 10 * 60_000;
-const TERMS: ReadTerms = {
+const TERMS: ReadLevel = {
   consistency: 'stale',
   maxAgeMs: DEFAULT_MAX_AGE_MS,
   minRevision: 0,
@@ -120,12 +120,15 @@ export class BigKeys {
     }
     const startedAtMs = this.#clock.monotonicMs();
     const from = place?.from ?? userRange.gte;
-    replica.read([{ type: 'key-sizes', from, aboveBytes: walk.aboveBytes, terms: TERMS }], ({ results }) => {
-      if (this.#walk !== walk) return;
-      takePage(walk, replica, results[0]);
-      const ms = this.#clock.monotonicMs() - startedAtMs;
-      this.#continueAfter(Math.min(PAUSE_FACTOR * ms, PAGE_PAUSE_MS_MAX), walk);
-    });
+    replica.read(
+      [{ type: 'key-sizes', from, aboveBytes: walk.aboveBytes, readLevel: TERMS }],
+      ({ results }) => {
+        if (this.#walk !== walk) return;
+        takePage(walk, replica, results[0]);
+        const ms = this.#clock.monotonicMs() - startedAtMs;
+        this.#continueAfter(Math.min(PAUSE_FACTOR * ms, PAGE_PAUSE_MS_MAX), walk);
+      },
+    );
   }
 
   #finish(walk: Walk): void {

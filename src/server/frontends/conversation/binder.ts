@@ -32,13 +32,13 @@ export function unwrap(
 /** The reply to a command that continues a cursor, if it needs no request. */
 export function resume(
   { cursors }: FrontendParts,
-  { userName, terms }: ClientState,
+  { userName, readLevel }: ClientState,
   command: Asking,
 ): Reply | null {
   if (command.verb !== 'scan-on' || command.resume === undefined) return null;
   const open = cursors.open(command.cursor, userName);
   // Held rows have no revision to report.
-  const usesRows = !reportsRevision(command.request.terms ?? terms);
+  const usesRows = !reportsRevision(command.request.readLevel ?? readLevel);
   return command.resume(open === null || usesRows ? open : { ...open, block: () => undefined });
 }
 

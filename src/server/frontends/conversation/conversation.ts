@@ -13,7 +13,7 @@ import { renumbered } from '../../../kv/transactions/transaction.ts';
 import { answer, type Dialect } from '../../../protocol/answer.ts';
 import { replyToInvalid } from '../../../protocol/arguments.ts';
 import { type ClientCommand, type FoundCommand, formOf, nameOf } from '../../../protocol/command.ts';
-import { formatTerms, withConsistency } from '../../../protocol/read_terms.ts';
+import { formatReadLevel, withConsistency } from '../../../protocol/read_level.ts';
 import {
   codedReply,
   errorReply,
@@ -155,13 +155,13 @@ export class Conversation {
     const request = this.#rights().restrict(bound);
     // WATCH is always linearizable, because the transaction depends on the revisions that it reads.
     if (
-      client.terms === undefined ||
+      client.readLevel === undefined ||
       command.verb === 'watch' ||
       isWrite(request) ||
-      request.terms !== undefined
+      request.readLevel !== undefined
     )
       return request;
-    return withConsistency(client.terms, request);
+    return withConsistency(client.readLevel, request);
   }
 
   /** Whether this node's copy of the users is recent enough to check the command's rights. */
@@ -188,10 +188,10 @@ export class Conversation {
     const { request } = command;
     // MEMBER LIST reveals no more than CLUSTER NODES, and operators need it when the users are unreadable.
     if (request.type === 'member-list') return true;
-    const terms =
-      isWrite(request) || command.verb === 'watch' ? undefined : (request.terms ?? this.client.terms);
+    const readLevel =
+      isWrite(request) || command.verb === 'watch' ? undefined : (request.readLevel ?? this.client.readLevel);
     // A shard's data may be newer than this node's copy of the users.
-    const isStale = terms?.consistency === 'stale' && !shards.map.isSplit;
+    const isStale = readLevel?.consistency === 'stale' && !shards.map.isSplit;
     return users.isTrusted(isStale ? 'stale-read' : 'request');
   }
 
@@ -219,7 +219,7 @@ export class Conversation {
     // Rows that were found under earlier rights must not be held for later pages.
     const isOutdated = request.type === 'search' && this.client.rights?.isCurrentIn(request) !== true;
     const remember = isOutdated ? (key: Uint8Array) => this.#remember(key) : this.#remember;
-    if (result.type !== 'list' || isWrite(request) || !reportsRevision(request.terms))
+    if (result.type !== 'list' || isWrite(request) || !reportsRevision(request.readLevel))
       return answer(dialect, form, result, remember);
     const [revision, inner] = result.items;
     return {
@@ -276,7 +276,7 @@ export class Conversation {
     // A node answers such a cursor by itself.
     const isHeld = command.verb === 'scan-on' && command.resume !== undefined;
     const request =
-      'request' in command && command.verb !== 'watch' && !isHeld && !('terms' in command.request)
+      'request' in command && command.verb !== 'watch' && !isHeld && !('readLevel' in command.request)
         ? bind(this.parts, this.client, command)
         : null;
     if (
@@ -364,7 +364,7 @@ export class Conversation {
     const client = this.client;
     this.#endTransaction();
     client.reset();
-    client.terms = undefined;
+    client.readLevel = undefined;
     client.followsMoved = false;
     this.parts.features.events.clientReset(client);
     client.logIn(null, this.parts.users);
@@ -388,9 +388,9 @@ export class Conversation {
         this.#endTransaction();
         return OK;
       case 'consistency':
-        if (command.terms === null)
-          return replyOf(formatTerms(client.terms ?? { consistency: 'linearizable' }));
-        client.terms = command.terms.consistency === 'linearizable' ? undefined : command.terms;
+        if (command.readLevel === null)
+          return replyOf(formatReadLevel(client.readLevel ?? { consistency: 'linearizable' }));
+        client.readLevel = command.readLevel.consistency === 'linearizable' ? undefined : command.readLevel;
         return OK;
       case 'errors':
         client.usesCodes = command.form === 'codes';

@@ -8,7 +8,7 @@ import { sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { answersValues, isPoint, isWrite } from '../../../kv/operations/operation.ts';
 import { answerBytes, isUnavailable } from '../../../kv/operations/request_batch.ts';
-import { type ReadTerms, type Request, sameTerms } from '../../../kv/requests/request.ts';
+import { type ReadLevel, type Request, sameReadLevel } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Reply } from '../../../protocol/reply.ts';
 import { Pipeline } from '../../cluster/pipeline.ts';
@@ -194,7 +194,8 @@ export class CallQueues {
     for (let next = waiting.first; next !== null && calls.length < callsMax; next = waiting.first) {
       bytes += next.bytes;
       if (calls.length > 0 && bytes > BATCH_BYTES.value) break;
-      if (calls.length > 0 && kind !== 'write' && !sameTerms(termsOf(calls[0]), termsOf(next))) break;
+      if (calls.length > 0 && kind !== 'write' && !sameReadLevel(readLevelOf(calls[0]), readLevelOf(next)))
+        break;
       waiting.shift();
       if (next.mayStart(nowMs)) calls.push(next);
     }
@@ -231,9 +232,9 @@ function batchesMaxOf({ answerBytes: expected }: CallQueue): number {
   return Math.max(1, Math.min(BATCHES_MAX.value, Math.floor(ANSWER_BYTES / expected)));
 }
 
-function termsOf({ requests }: QueuedCall): ReadTerms | undefined {
+function readLevelOf({ requests }: QueuedCall): ReadLevel | undefined {
   const request = requests[0];
-  return 'terms' in request ? request.terms : undefined;
+  return 'readLevel' in request ? request.readLevel : undefined;
 }
 
 function kindOf(asked: Request): Kind {
@@ -242,8 +243,8 @@ function kindOf(asked: Request): Kind {
     return (isPoint(request) || request.type === 'transaction') && !answersValues(request)
       ? 'write'
       : 'long-write';
-  const { terms } = request;
+  const { readLevel } = request;
   if (!isPoint(request)) return 'scan';
-  if (terms?.consistency !== 'stale') return 'read';
-  return terms.minRevision > 0 || terms.answer !== 'plain' ? 'waiting' : 'stale';
+  if (readLevel?.consistency !== 'stale') return 'read';
+  return readLevel.minRevision > 0 || readLevel.answer !== 'plain' ? 'waiting' : 'stale';
 }

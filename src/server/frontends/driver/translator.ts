@@ -13,7 +13,7 @@ import {
   DEFAULT_MAX_AGE_MS,
   type Guard,
   type Point,
-  type ReadTerms,
+  type ReadLevel,
   TIME_MS_MAX,
 } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
@@ -35,9 +35,9 @@ import {
   type ProtocolLimits,
 } from '../../../protocol/command.ts';
 import { makeCommand, understand } from '../../../protocol/command_table.ts';
-import { withConsistency } from '../../../protocol/read_terms.ts';
+import { withConsistency } from '../../../protocol/read_level.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
-import { Comparison, ReadLevel } from '../../../wire/envelopedb_pb.ts';
+import { Comparison, ReadLevel as WireLevel } from '../../../wire/envelopedb_pb.ts';
 import type { Body } from '../calls/errors.ts';
 import type { Meaning } from './meaning.ts';
 import { getBody, hitsBody, putBody, resultOf, valuesBody } from './responses.ts';
@@ -377,14 +377,14 @@ function revisionOf(revision: bigint): number {
 
 /** The command with this read level, unless it writes or names a level itself. */
 function atLevel(command: ClientCommand, consistency: wire.Consistency | undefined): ClientCommand {
-  if (consistency === undefined || consistency.level === ReadLevel.UNSPECIFIED) return command;
-  if (command.verb !== 'ask' || isWrite(command.request) || command.request.terms !== undefined)
+  if (consistency === undefined || consistency.level === WireLevel.UNSPECIFIED) return command;
+  if (command.verb !== 'ask' || isWrite(command.request) || command.request.readLevel !== undefined)
     return command;
   const { level, maxAgeMs, minRevision } = consistency;
-  if (level !== ReadLevel.LEASE && level !== ReadLevel.STALE)
+  if (level !== WireLevel.LEASE && level !== WireLevel.STALE)
     refuse(invalid(`this node does not know read level ${level}`));
-  const terms: ReadTerms =
-    level === ReadLevel.LEASE
+  const readLevel: ReadLevel =
+    level === WireLevel.LEASE
       ? { consistency: 'lease' }
       : {
           consistency: 'stale',
@@ -392,7 +392,7 @@ function atLevel(command: ClientCommand, consistency: wire.Consistency | undefin
           minRevision: revisionOf(minRevision),
           answer: 'plain',
         };
-  return { ...command, request: withConsistency(terms, command.request) };
+  return { ...command, request: withConsistency(readLevel, command.request) };
 }
 
 /** A vector as the blob of `FP32`. */

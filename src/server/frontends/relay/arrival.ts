@@ -5,7 +5,7 @@
  * that is complete as of that time contains all that they saw elsewhere. The proxy only keeps the text, so no two clocks are compared.
  */
 
-import type { StaleTerms } from '../../../kv/requests/request.ts';
+import type { StaleLevel } from '../../../kv/requests/request.ts';
 
 export class Arrival {
   readonly text: string;
@@ -23,8 +23,8 @@ export class Arrival {
     this.#ageMs = nowMs - atMs;
   }
 
-  /** The terms, with no state allowed from before the arrival. */
-  limit(terms: StaleTerms): StaleTerms {
-    return { ...terms, maxAgeMs: Math.min(terms.maxAgeMs, Math.floor(this.#ageMs)) };
+  /** The read level, with no state allowed from before the arrival. */
+  limit(readLevel: StaleLevel): StaleLevel {
+    return { ...readLevel, maxAgeMs: Math.min(readLevel.maxAgeMs, Math.floor(this.#ageMs)) };
   }
 }

@@ -301,10 +301,10 @@ export class Relay extends FramedCall implements LongAnswerSender {
   }
 
   #sinceArrival(request: Request): Request {
-    if (!('terms' in request) || request.terms?.consistency !== 'stale') return request;
+    if (!('readLevel' in request) || request.readLevel?.consistency !== 'stale') return request;
     const { runId, clock } = this.executor.parts;
     this.#arrival ??= new Arrival(this.#relay.arrival, runId, clock.monotonicMs());
-    return { ...request, terms: this.#arrival.limit(request.terms) };
+    return { ...request, readLevel: this.#arrival.limit(request.readLevel) };
   }
 
   #execute(): void {

@@ -9,7 +9,7 @@ import {
   type Evaluated,
   type Request,
   type Step,
-  sameTerms,
+  sameReadLevel,
   type Transaction,
 } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
@@ -18,8 +18,10 @@ import { requestOfSteps } from '../conversation/transaction_queue.ts';
 
 /** Whether the requests are reads that a replica takes as one batch. */
 export function areSimpleReads(requests: readonly Request[]): boolean {
-  const terms = (request: Request) => (isWrite(request) ? undefined : request.terms);
-  return requests.every((one) => isPoint(one) && !isWrite(one) && sameTerms(terms(one), terms(requests[0])));
+  const readLevel = (request: Request) => (isWrite(request) ? undefined : request.readLevel);
+  return requests.every(
+    (one) => isPoint(one) && !isWrite(one) && sameReadLevel(readLevel(one), readLevel(requests[0])),
+  );
 }
 
 /** Null if one of the commands must execute by itself. */
@@ -60,6 +62,6 @@ function stepsOf({ command, request }: Slot): readonly Step[] | null {
       : request.type === 'transaction'
         ? request.success
         : null;
-  const isPlain = command.verb === 'ask' && command.waitMs === 0 && !('terms' in request);
+  const isPlain = command.verb === 'ask' && command.waitMs === 0 && !('readLevel' in request);
   return (isPlain && isPoint(request)) || request.type === 'script' ? [request] : null;
 }

@@ -10,9 +10,9 @@ import { inPiecesIfLong } from '../../../kv/reads/long_answer.ts';
 import {
   bytesOfFields,
   isEvaluated,
-  type ReadTerms,
+  type ReadLevel,
   type Request,
-  sameTerms,
+  sameReadLevel,
 } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { ClientCommand, TaskCommand } from '../../../protocol/command.ts';
@@ -57,7 +57,7 @@ export class PendingBatch extends Call {
   #hasWrites = false;
   #hasReads = false;
   /** The consistency of the reads. */
-  #terms: ReadTerms | undefined;
+  #readLevel: ReadLevel | undefined;
   #bytes = 0;
   /** The request that `accepts` saw last, and its size, which `add` need not count again. */
   #offered: Request | null = null;
@@ -110,17 +110,17 @@ export class PendingBatch extends Call {
     if (this.requests.length === 0) return !this.mayPublish && !isBlocking(command);
     const request = kind === 'alone' ? null : this.conversation.preview(command);
     if (request === null) return false;
-    const terms = this.#termsOf(command);
+    const readLevel = this.#readLevelOf(command);
     this.#offered = request;
     this.#offeredBytes = bytesOfRequest(request);
     if (this.#bytes + this.#offeredBytes > BATCH_BYTES.value) return false;
     // A batch reports a single revision, and a read after a long read may see a later one. So a long read ends it.
-    if (this.#longReads >= (reportsRevision(this.#terms) ? 1 : BATCH_LONG_READS.value)) return false;
+    if (this.#longReads >= (reportsRevision(this.#readLevel) ? 1 : BATCH_LONG_READS.value)) return false;
     if (kind === 'read') {
-      if (this.#hasReads && !sameTerms(terms, this.#terms)) return false;
-      return !this.#hasWrites || (terms?.consistency !== 'stale' && !isLongRead(request));
+      if (this.#hasReads && !sameReadLevel(readLevel, this.#readLevel)) return false;
+      return !this.#hasWrites || (readLevel?.consistency !== 'stale' && !isLongRead(request));
     }
-    if (this.#longReads > 0 || this.#terms?.consistency === 'stale') return false;
+    if (this.#longReads > 0 || this.#readLevel?.consistency === 'stale') return false;
     return !returnsValuesLate(request) || (this.#valueWrites + 1) * this.#answerBytes <= WRITE_ANSWER_BYTES;
   }
 
@@ -147,7 +147,7 @@ export class PendingBatch extends Call {
       if (returnsValuesLate(request)) this.#valueWrites++;
     } else if (kind === 'read') {
       this.#hasReads = true;
-      this.#terms = this.#termsOf(command);
+      this.#readLevel = this.#readLevelOf(command);
       if (request.type !== 'get' && isLongRead(request)) this.#longReads++;
     }
     this.#bytes += request === this.#offered ? this.#offeredBytes : bytesOfRequest(request);
@@ -170,15 +170,17 @@ export class PendingBatch extends Call {
     this.#isAlone = false;
     this.#hasWrites = false;
     this.#hasReads = false;
-    this.#terms = undefined;
+    this.#readLevel = undefined;
     this.#bytes = 0;
     this.#valueWrites = 0;
     this.#longReads = 0;
   }
 
   /** The consistency of a read. */
-  #termsOf(command: ClientCommand): ReadTerms | undefined {
-    return command.verb === 'ask' && 'terms' in command.request ? command.request.terms : this.client.terms;
+  #readLevelOf(command: ClientCommand): ReadLevel | undefined {
+    return command.verb === 'ask' && 'readLevel' in command.request
+      ? command.request.readLevel
+      : this.client.readLevel;
   }
 }
 

@@ -9,8 +9,8 @@ import { formatPosition, type Position, parsePosition, UNREACHED } from '../kv/r
 import {
   DEFAULT_MAX_AGE_MS,
   type Read,
-  type ReadTerms,
-  type StaleTerms,
+  type ReadLevel,
+  type StaleLevel,
   TIME_MS_MAX,
 } from '../kv/requests/request.ts';
 import { type Invalid, integerIn, invalid, isInvalid, isWord, printable, syntaxError } from './arguments.ts';
@@ -19,8 +19,8 @@ import type { CommandContext } from './command.ts';
 import { type ClientCommand, nameOf } from './command.ts';
 import { ANY, commandsOnly, fast } from './definition.ts';
 
-interface ParsedTerms {
-  readonly terms: ReadTerms;
+interface ParsedReadLevel {
+  readonly readLevel: ReadLevel;
   /** The arguments after the level. */
   readonly rest: readonly Uint8Array[];
 }
@@ -46,59 +46,59 @@ export const READ_COMMANDS = commandsOnly({
 
 /** Without arguments it asks for the current level. */
 function consistency(args: readonly Uint8Array[]): ClientCommand {
-  if (args.length === 0) return { verb: 'consistency', terms: null };
-  const parsed = parseTerms('CONSISTENCY', args);
+  if (args.length === 0) return { verb: 'consistency', readLevel: null };
+  const parsed = parseReadLevel('CONSISTENCY', args);
   if (isInvalid(parsed)) return parsed;
   return parsed.rest.length === 0
-    ? { verb: 'consistency', terms: parsed.terms }
+    ? { verb: 'consistency', readLevel: parsed.readLevel }
     : syntaxError('CONSISTENCY', parsed.rest[0]);
 }
 
 function read(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
-  const parsed = parseTerms('READ', args);
+  const parsed = parseReadLevel('READ', args);
   if (isInvalid(parsed)) return parsed;
   if (parsed.rest.length === 0) return syntaxError('READ', undefined);
-  const { terms } = parsed;
+  const { readLevel } = parsed;
   const command = parseNestedCommand('READ', parsed.rest, context);
   if (command.verb === 'invalid') return command;
-  if (command.verb === 'scan-on') return { ...command, request: withConsistency(terms, command.request) };
+  if (command.verb === 'scan-on') return { ...command, request: withConsistency(readLevel, command.request) };
   if (command.verb === 'ask' && !isWrite(command.request))
-    return { ...command, request: withConsistency(terms, command.request) };
+    return { ...command, request: withConsistency(readLevel, command.request) };
   return invalid(`READ takes a read, not '${nameOf(command)}'`);
 }
 
 /** A copy of the read with this consistency level. */
-export function withConsistency<R extends Read>(terms: ReadTerms, request: R): R {
+export function withConsistency<R extends Read>(readLevel: ReadLevel, request: R): R {
   // A feed's answer already includes its revision.
-  const isPlain = request.type === 'feed' && terms.consistency === 'stale';
-  return { ...request, terms: isPlain ? { ...terms, answer: 'plain' } : terms };
+  const isPlain = request.type === 'feed' && readLevel.consistency === 'stale';
+  return { ...request, readLevel: isPlain ? { ...readLevel, answer: 'plain' } : readLevel };
 }
 
 /** Formats a level in the syntax of CONSISTENCY. */
-export function formatTerms(terms: ReadTerms): string {
-  const word = terms.consistency.toUpperCase();
-  if (terms.consistency !== 'stale') return word;
-  const words = [word, 'MAXAGE', String(terms.maxAgeMs)];
-  if (terms.minPosition !== undefined) words.push('MINREV', formatPosition(terms.minPosition));
-  else if (terms.minRevision > 0) words.push('MINREV', String(terms.minRevision));
-  if (terms.answer === 'with-revision') words.push('REV');
+export function formatReadLevel(readLevel: ReadLevel): string {
+  const word = readLevel.consistency.toUpperCase();
+  if (readLevel.consistency !== 'stale') return word;
+  const words = [word, 'MAXAGE', String(readLevel.maxAgeMs)];
+  if (readLevel.minPosition !== undefined) words.push('MINREV', formatPosition(readLevel.minPosition));
+  else if (readLevel.minRevision > 0) words.push('MINREV', String(readLevel.minRevision));
+  if (readLevel.answer === 'with-revision') words.push('REV');
   return words.join(' ');
 }
 
-function parseTerms(verb: string, args: readonly Uint8Array[]): ParsedTerms | Invalid {
+function parseReadLevel(verb: string, args: readonly Uint8Array[]): ParsedReadLevel | Invalid {
   const [word] = args;
   const rest = args.slice(1);
-  if (isWord(word, 'LINEARIZABLE')) return { terms: { consistency: 'linearizable' }, rest };
-  if (isWord(word, 'LEASE')) return { terms: { consistency: 'lease' }, rest };
+  if (isWord(word, 'LINEARIZABLE')) return { readLevel: { consistency: 'linearizable' }, rest };
+  if (isWord(word, 'LEASE')) return { readLevel: { consistency: 'lease' }, rest };
   if (isWord(word, 'STALE')) return parseStale(verb, rest);
   return invalid(`'${printable(word)}' in '${verb}' is not LINEARIZABLE, LEASE or STALE`);
 }
 
-function parseStale(verb: string, args: readonly Uint8Array[]): ParsedTerms | Invalid {
+function parseStale(verb: string, args: readonly Uint8Array[]): ParsedReadLevel | Invalid {
   let maxAgeMs: number | null = null;
   let minRevision: number | null = null;
   let minPosition: Position | null = null;
-  let answer: StaleTerms['answer'] = 'plain';
+  let answer: StaleLevel['answer'] = 'plain';
   let at = 0;
   for (; at < args.length; at++) {
     if (isWord(args[at], 'MAXAGE') && maxAgeMs === null) {
@@ -113,14 +113,14 @@ function parseStale(verb: string, args: readonly Uint8Array[]): ParsedTerms | In
       answer = 'with-revision';
     } else break;
   }
-  const terms: ReadTerms = {
+  const readLevel: ReadLevel = {
     consistency: 'stale',
     maxAgeMs: maxAgeMs ?? DEFAULT_MAX_AGE_MS,
     minRevision: minRevision ?? 0,
     ...(minPosition && { minPosition }),
     answer,
   };
-  return { terms, rest: args.slice(at) };
+  return { readLevel, rest: args.slice(at) };
 }
 
 function integer(word: Uint8Array | undefined, min: number, max: number): number | null {

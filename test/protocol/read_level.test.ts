@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { ReadTerms } from '../../src/kv/requests/request.ts';
+import type { ReadLevel } from '../../src/kv/requests/request.ts';
 import { makeCommand } from '../../src/protocol/command_table.ts';
-import { formatTerms } from '../../src/protocol/read_terms.ts';
+import { formatReadLevel } from '../../src/protocol/read_level.ts';
 import { CONTEXT, readable } from './readable.ts';
 
 function parse(line: string): unknown {
@@ -20,8 +20,8 @@ const stale = (fields: object): unknown => ({
   ...fields,
 });
 
-const terms: fc.Arbitrary<ReadTerms> = fc.oneof(
-  fc.constantFrom<ReadTerms>({ consistency: 'linearizable' }, { consistency: 'lease' }),
+const readLevel: fc.Arbitrary<ReadLevel> = fc.oneof(
+  fc.constantFrom<ReadLevel>({ consistency: 'linearizable' }, { consistency: 'lease' }),
   fc.record({
     consistency: fc.constant('stale' as const),
     maxAgeMs: fc.integer({ min: 1, max: 1e9 }),
@@ -32,13 +32,13 @@ const terms: fc.Arbitrary<ReadTerms> = fc.oneof(
 
 describe('the consistency options of a read', () => {
   it.each([
-    ['CONSISTENCY', { verb: 'consistency', terms: null }],
-    ['CONSISTENCY lease', { verb: 'consistency', terms: { consistency: 'lease' } }],
-    ['CONSISTENCY STALE', { verb: 'consistency', terms: stale({}) }],
+    ['CONSISTENCY', { verb: 'consistency', readLevel: null }],
+    ['CONSISTENCY lease', { verb: 'consistency', readLevel: { consistency: 'lease' } }],
+    ['CONSISTENCY STALE', { verb: 'consistency', readLevel: stale({}) }],
     ['READ STALE PING', invalid("READ takes a read, not 'ping'")],
     [
       'READ STALE REV MAXAGE 7 DBSIZE',
-      { type: 'count', terms: stale({ maxAgeMs: 7, answer: 'with-revision' }) },
+      { type: 'count', readLevel: stale({ maxAgeMs: 7, answer: 'with-revision' }) },
     ],
     ['READ STALE', invalid("wrong number of arguments for 'READ'")],
     ['READ STALE REV', invalid("syntax error in 'READ': something is missing at its end")],
@@ -57,8 +57,11 @@ describe('the consistency options of a read', () => {
 
   it('survive encoding and decoding', () => {
     fc.assert(
-      fc.property(terms, (chosen) => {
-        expect(parse(`CONSISTENCY ${formatTerms(chosen)}`)).toEqual({ verb: 'consistency', terms: chosen });
+      fc.property(readLevel, (chosen) => {
+        expect(parse(`CONSISTENCY ${formatReadLevel(chosen)}`)).toEqual({
+          verb: 'consistency',
+          readLevel: chosen,
+        });
       }),
     );
   });
