@@ -22,6 +22,8 @@ import { Leaf } from './leaf.ts';
 import { loadNode, type TreeNode } from './tree_node.ts';
 
 const CACHED_NODES = size('tree-cached-nodes', 256, 1);
+/** A leaf may hold a member of 1 MiB, and a union has many trees open at once. */
+const CACHED_BYTES_MAX = 1024 * 1024;
 
 /** So many changed records are searched one by one. */
 const LISTED_CHANGES_MAX = size('tree-listed-changes', 16, 2);
@@ -83,6 +85,7 @@ export class TreeRecords {
   #changed: Map<number, Held> | null = null;
   /** Recently read nodes that are not resident. */
   #loaded: Map<number, TreeNode> | null = null;
+  #loadedBytes = 0;
   /** The stored length of the changed nodes. */
   #rewrittenBytes = 0;
 
@@ -124,7 +127,15 @@ export class TreeRecords {
   #decode(number: number, bytes: Uint8Array): TreeNode {
     const node = loadNode(bytes, 0, bytes.length);
     this.#keys.cells.keep?.(this.#keyOf(number), node);
-    if (this.#loaded === null || this.#loaded.size >= CACHED_NODES.value) this.#loaded = new Map();
+    this.#loadedBytes += bytes.length;
+    if (
+      this.#loaded === null ||
+      this.#loaded.size >= CACHED_NODES.value ||
+      this.#loadedBytes > CACHED_BYTES_MAX
+    ) {
+      this.#loaded = new Map();
+      this.#loadedBytes = bytes.length;
+    }
     this.#loaded.set(number, node);
     return node;
   }
