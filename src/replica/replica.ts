@@ -362,6 +362,8 @@ export class Replica {
       this.administer(first, (result) => done(singleRequestOutcome(first, result)));
     // Return the error as each request's result. A refusal would make the router wait for another leader.
     else if (this.#disks.blocks(first)) done({ results: unmixed.map(() => LEADER_DISK_HUNG), refusal: null });
+    // A stopped replica takes no turn in which the queue could refuse the batch.
+    else if (this.#stopped) done({ results: [], refusal: NOT_LEADER });
     else if (isEvaluated(first) || (unmixed !== batch && !this.#disks.blocks(batch[unmixed.length])))
       this.#writes.queue.add(batch, done, caller);
     else if (isWrite(first)) this.#writes.propose(unmixed as readonly Write[], done, caller);

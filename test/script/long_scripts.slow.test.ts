@@ -115,14 +115,15 @@ describe('a long script', () => {
     expect([2, 3]).toContain(runs);
   });
 
-  it('is refused when the node stops, and so are the waiting writes', () => {
+  it('is refused when the node stops, and so are the waiting writes and later scripts', () => {
     stopAtGate(GATED);
     const { replica } = rig.machine(leader).node ?? expect.unreachable();
     const results: unknown[] = [];
     replica.propose({ type: 'tick' }, (result) => results.push(result));
     expect(replica.isIdle).toBe(false);
     replica.stop();
-    expect(results).toMatchObject([{ code: 'unavailable' }]);
+    replica.execute([{ type: 'program', guards: [], steps: [] }], ({ refusal }) => results.push(refusal));
+    expect(results).toMatchObject([{ code: 'unavailable' }, { code: 'unavailable' }]);
     expect(replica.isIdle).toBe(true);
   });
 
