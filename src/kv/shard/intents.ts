@@ -56,6 +56,9 @@ import { updateShard } from './split.ts';
 
 export type IntentWrite = OnceWrite | RequestOf<'packed-writes' | 'write-sequence' | 'lane-write'>;
 
+/** Import this name: a declaration file that says `RequestOf<'txn-commit'>` does not bring the declaration below. */
+export type TxnCommit = RequestOf<'txn-commit'>;
+
 declare module '../requests/request.ts' {
   interface OtherWrites {
     /**

@@ -27,7 +27,7 @@ import {
   VALUE_BYTES_MAX,
 } from '../../../kv/requests/request.ts';
 import { errorResult, failure, hasReason, type Result } from '../../../kv/requests/result.ts';
-import { finishOf, finishOfAnswer } from '../../../kv/shard/intents.ts';
+import { finishOf, finishOfAnswer, type TxnCommit } from '../../../kv/shard/intents.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { NodeOptions } from '../../options/node_options.ts';
@@ -71,7 +71,7 @@ export interface Locks {
 export type Prepared = Map<Shard, Extract<Result, { type: 'transaction' }>>;
 
 /** What the home's entry needs to know besides the attempt. */
-export interface Commit extends Pick<RequestOf<'txn-commit'>, 'result' | 'once'> {
+export interface Commit extends Pick<TxnCommit, 'result' | 'once'> {
   readonly hasWrites: boolean;
   /** The encoded writes of each of the attempt's shards, unless those have them already. */
   readonly carried?: readonly Uint8Array[];
