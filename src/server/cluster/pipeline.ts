@@ -75,6 +75,8 @@ export class Pipeline {
   #results: (Result | undefined)[] = [];
   /** When the first request was first refused for a reason that soon passes. */
   #refusedAtMs: number | null = null;
+  /** How many shards this node knew then. */
+  #knownShards = 0;
   /** The batch's scripts that have turned out to need other shards than those of their keys. Null until there is one. */
   #leaving: Set<Request> | null = null;
   /** What has been deleted for the first request, if that drops documents. */
@@ -421,14 +423,16 @@ export class Pipeline {
 
   /** @param first What the first request was answered, which may be a refusal that calls for another attempt. */
   #afterAttempt(first: Result | undefined): void {
-    const { options, calls } = this.#shards;
+    const { options, calls, map } = this.#shards;
     if (hasReason(first, 'leaves-shard')) {
       this.#advance();
       return;
     }
     if (this.#results[0] === undefined) {
       const nowMs = options.clock.monotonicMs();
-      this.#refusedAtMs ??= nowMs;
+      // One split after another must not use up the wait, so each gets its own.
+      if (this.#refusedAtMs === null || map.all.length > this.#knownShards) this.#refusedAtMs = nowMs;
+      this.#knownShards = map.all.length;
       const { noLeaderMs, answerMs } = options.timeouts ?? DEFAULT_TIMEOUTS;
       const isSplitting = first !== undefined && isMisrouted(first);
       const isIndexing = hasReason(first, 'index-behind');

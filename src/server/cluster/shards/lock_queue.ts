@@ -40,6 +40,8 @@ export class LockQueue {
   readonly #clock: Clock;
   readonly #waitMs: () => number;
   readonly #waiters = new Set<Waiter>();
+  /** When the last split was proposed. */
+  #splitAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(group: Pick<HostedGroup, 'replica' | 'stateMachine'>, clock: Clock, waitMs: () => number) {
     this.#group = group;
@@ -66,7 +68,7 @@ export class LockQueue {
       else if (isImpatient(first)) done(BUSY);
       else this.#add(batch, done, caller, triedAt);
     };
-    replica.execute(batch, onOutcome, caller);
+    this.#attempt(batch, onOutcome, caller);
   }
 
   /** Retries the batches whose keys may be free, and refuses those that have waited too long. */
@@ -80,7 +82,7 @@ export class LockQueue {
       if (waiter.triedAt === Number.POSITIVE_INFINITY || !this.#waiters.has(waiter)) continue;
       if (nowMs >= waiter.sinceMs + givesWayAfterMs(first)) this.#end(waiter, BUSY);
       else if (!replica.isLeader || replica.isStopped) this.#end(waiter, DEPOSED);
-      else if (nowMs >= waiter.sinceMs + waitMs || waiter.caller?.hasGivenUp === true)
+      else if (nowMs >= this.#waitsSinceMs(waiter) + waitMs || waiter.caller?.hasGivenUp === true)
         this.#end(waiter, STILL_LOCKED);
       else if (replica.appliedIndex > waiter.triedAt && stateMachine.shardRefusal(first) !== LOCKED) {
         if (first.type !== 'txn-prepare' || !this.#isReserved(first.txn, waiter.names, waiter))
@@ -137,7 +139,20 @@ export class LockQueue {
       else if (!this.#mustWait(outcome)) this.#end(waiter, DEPOSED);
       else if (replica.appliedIndex > triedAt) replica.review();
     };
-    replica.execute(waiter.batch, onOutcome, waiter.caller);
+    this.#attempt(waiter.batch, onOutcome, waiter.caller);
+  }
+
+  #attempt(batch: RequestBatch, done: BatchDone, caller: Caller | null): void {
+    const { replica } = this.#group;
+    const { proposals } = replica.counts;
+    replica.execute(batch, done, caller);
+    if (batch[0].type === 'shard-split' && replica.counts.proposals > proposals)
+      this.#splitAtMs = this.#clock.monotonicMs();
+  }
+
+  /** A split gets its own wait, however long the locks before it took. A prepare may hold other locks, so it gets none. */
+  #waitsSinceMs({ batch, sinceMs }: Waiter): number {
+    return batch[0].type === 'txn-prepare' ? sinceMs : Math.max(sinceMs, this.#splitAtMs);
   }
 
   #end(waiter: Waiter, outcome: BatchOutcome): void {

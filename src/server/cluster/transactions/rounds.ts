@@ -221,7 +221,11 @@ export class Rounds implements RoundHost {
     const { calls } = this.#parts;
     if (calls.isStopped) return STOPPING;
     if (member.requester.hasGivenUp) return CALLER_GONE;
-    if (member.locks.isOutdated) this.planner.plan(member);
+    if (member.locks.isOutdated) {
+      // One split after another must not use up the wait, so each gets its own.
+      member.deadlineMs = Math.max(member.deadlineMs, nowMs + this.#timeouts.answerMs);
+      this.planner.plan(member);
+    }
     const shard = [...member.locks.shards].find(({ leader }) => leader === null);
     if (shard === undefined) {
       member.leaderlessSinceMs = null;
