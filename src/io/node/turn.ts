@@ -7,7 +7,7 @@
  *     4. The connections send what the tasks have written.
  *
  * A system call drives our code and data out of the processor's caches. So a node that reads all its sockets, then executes all
- * commands, and then writes all replies needs a fifth less time than one that does the three for each client in turn.
+ * commands, and then writes all replies needs a tenth less time than one that does the three for each client in turn.
  */
 import { Queue } from '../../base/queue.ts';
 import { setImmediate } from './timers.ts';
