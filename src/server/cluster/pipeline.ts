@@ -79,7 +79,7 @@ export class Pipeline {
   #knownShards = 0;
   /** The batch's scripts that have turned out to need other shards than those of their keys. Null until there is one. */
   #leaving: Set<Request> | null = null;
-  /** What has been deleted for the first request, if that drops documents. */
+  /** The outcome of deleting documents ahead of the first request. Null unless that request drops an index with them. */
   #lots: Lots | null = null;
   /** Null until a batch has needed several shards. */
   #window: MemberWindow | null = null;

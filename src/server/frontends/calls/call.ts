@@ -51,7 +51,7 @@ export abstract class Call {
   client: ClientState;
   /** In the order of the replies. */
   slots: Slot[] = NONE;
-  /** What is sent to the group, in order: the requests of the slots, or one that stands for them. */
+  /** The requests for the group, in order: those of the slots, or one that combines them. */
   requests: Request[] = NONE;
   /** The position of its task among the slots, or -1. */
   taskAt = -1;
