@@ -30,6 +30,7 @@ import { ShardMap } from './shards/shard_map.ts';
 import { ShardReplicas } from './shards/shard_replicas.ts';
 import { membersIn } from './shards/shard_report.ts';
 import { ShardSettings } from './shards/shard_settings.ts';
+import { Standby } from './standby/standby.ts';
 import { Coordinators } from './transactions/coordinators.ts';
 import { type InstantScanParts, InstantScans } from './transactions/instant_scans.ts';
 import { ShardReads } from './transactions/shard_reads.ts';
@@ -58,6 +59,8 @@ export class Shards implements ShardContext {
   readonly gossip: ShardGossip;
   /** Admits the writes of this node's clients. */
   readonly writes: WriteAdmission;
+  /** On a standby it has the keys, and the first group only the node's own sessions. Null on any other node. */
+  readonly standby: Standby | null;
   readonly #parts: ShardsOptions;
   readonly #replicas: ShardReplicas;
   readonly #upkeep: ShardUpkeep;
@@ -117,6 +120,7 @@ export class Shards implements ShardContext {
       reads: this.reads,
       closeAnswer: parts.closeAnswer,
     });
+    this.standby = options.standby === undefined ? null : new Standby();
     this.gossip = new ShardGossip(this);
     this.#upkeep = new ShardUpkeep(this);
     this.#schedule = new ReviewSchedule(this);
@@ -207,6 +211,7 @@ export class Shards implements ShardContext {
     for (const shard of this.map.all) shard.closePins();
     this.#replicas.stop();
     for (const shard of this.map.all) shard.reviewWaiting();
+    this.standby?.release();
     this.calls.stop();
     this.coordinators.stop();
     this.writes.stop();

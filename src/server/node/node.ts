@@ -37,6 +37,7 @@ import { ShardReadiness } from '../cluster/placement/shard_readiness.ts';
 import { degradedShards, shardsWithoutLeader } from '../cluster/placement/shard_status.ts';
 import type { Router } from '../cluster/routing/router.ts';
 import { Shards } from '../cluster/shards.ts';
+import type { Standby } from '../cluster/standby/standby.ts';
 import { WriteAdmission } from '../connection/write_admission.ts';
 import { assertNoEarlierCluster } from '../discovery/earlier_cluster.ts';
 import { Introduction } from '../discovery/introduction.ts';
@@ -244,6 +245,11 @@ export class Node {
 
   get groups(): ReadonlyMap<GroupId, HostedGroup> {
     return this.#groups;
+  }
+
+  /** Null unless the node was opened with `standby`. */
+  get standby(): Standby | null {
+    return this.#shards.standby;
   }
 
   /** The port that the node listens on, or 0 until it is open. */

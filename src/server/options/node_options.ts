@@ -21,6 +21,7 @@ import type { SnapshotLimits } from '../../replica/transfer/snapshots.ts';
 import type { LuaRunner } from '../../script/lua_runner.ts';
 import type { Charter } from './charter.ts';
 import type { NodeLogin, SecurityOptions } from './security.ts';
+import type { StandbyOptions } from './standby_options.ts';
 
 /** The default of `connectionsMax`. */
 export const CONNECTIONS_MAX = 10_000;
@@ -114,6 +115,8 @@ export interface NodeOptions {
   readonly idleTimeoutSeconds?: number;
   /** The file descriptors that connections and shards may use together. By default there is no limit. */
   readonly descriptorsMax?: number;
+  /** Makes a standalone node the front of a standby: it serves what `Node.standby` is shown, and takes no writes. */
+  readonly standby?: StandbyOptions;
   /** Called after a fatal error has stopped the node. */
   readonly onFailure: (error: Error) => void;
 }

@@ -1,0 +1,16 @@
+/** What a standby node needs of the loop that follows its primary. */
+
+export interface StandbyOptions {
+  status(): StandbyStatus;
+}
+
+export interface StandbyStatus {
+  /** The primary's address, or the history's. It has no password. */
+  readonly source: string;
+  /** How far the shown moment is behind the primary. Null while that is unknown. */
+  readonly lagMs: number | null;
+  /** Why no moments arrive, or null while they do. */
+  readonly trouble: string | null;
+  /** What the node does while it takes a base or catches up, otherwise null. */
+  readonly progress: string | null;
+}
