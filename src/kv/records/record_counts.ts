@@ -44,18 +44,25 @@ export class RecordCount {
   readonly #store: KeyValueStore;
   /** Its time stays that of the beginning. */
   readonly #keys: LiveKeys;
-  /** The records at the beginning. Null until a scan has found that out. */
-  #first: Tally | null = null;
+  /** Its forks share this. `first` has the records at the beginning, and is null until a scan has found that out. */
+  #shared = { first: null as Tally | null, lookupsLeft: LOOKUPS_MIN.value };
   #gained = NO_KEYS;
   /** The last entry that has changed `#gained`, and its value before that entry. */
   #index: Index = 0;
   #gainedBefore = NO_KEYS;
-  #lookupsLeft = LOOKUPS_MIN.value;
 
   constructor(bucket: string, store: KeyValueStore, state: MachineState) {
     this.#bucket = bucket;
     this.#store = store;
     this.#keys = new LiveKeys(store, { ...state, drops: new Map() });
+  }
+
+  /** The count for a pinned copy of the store's present state, or a draft over that. */
+  fork(store: KeyValueStore): RecordCount {
+    const fork = new RecordCount(this.#bucket, store, this.#keys.state);
+    fork.#shared = this.#shared;
+    fork.#gained = this.gained;
+    return fork;
   }
 
   get beganAtMs(): number {
@@ -76,21 +83,22 @@ export class RecordCount {
 
   /** Returns the number, or null while it is unknown. Asking prolongs the count. */
   ask(): Tally | null {
-    if (this.#first === null) return null;
-    const records = plus(this.#first, this.gained);
-    this.#lookupsLeft = LOOKUPS_MIN.value + records.keys / KEYS_PER_LOOKUP;
+    const { first } = this.#shared;
+    if (first === null) return null;
+    const records = plus(first, this.gained);
+    this.#shared.lookupsLeft = LOOKUPS_MIN.value + records.keys / KEYS_PER_LOOKUP;
     return records;
   }
 
   /** @param gained As it was when the scan began. */
   onScanned(records: Tally, gained: Tally): void {
-    this.#first = minus(records, gained);
+    this.#shared.first = minus(records, gained);
     this.ask();
   }
 
   /** Returns false if the count must end. */
   onWrite(key: Uint8Array, record: AnyValue | null): boolean {
-    if (--this.#lookupsLeft < 0) return false;
+    if (--this.#shared.lookupsLeft < 0) return false;
     const { appliedIndex } = this.#store;
     if (appliedIndex !== this.#index) [this.#index, this.#gainedBefore] = [appliedIndex, this.#gained];
     try {
@@ -106,6 +114,14 @@ export class RecordCount {
   }
 }
 
+/** The counts that a fork was made from. */
+interface Origin {
+  readonly counts: RecordCounts;
+  readonly state: MachineState;
+  /** Whether their store and the fork's still have the same records. */
+  isSame(): boolean;
+}
+
 export class RecordCounts {
   /** Set while an entry is suspended. A count that began then would lack the entry's earlier writes. */
   isSuspended = false;
@@ -114,16 +130,31 @@ export class RecordCounts {
   /** The bucket that was written last. */
   #bucket = '';
   #prefix = bucketPrefix('');
+  #origin: Origin | null = null;
 
   constructor(store: KeyValueStore) {
     this.#store = store;
   }
 
+  /** The counts for a pinned copy of the store's present state. A count that begins there begins here too, so it outlasts the fork. */
+  fork(store: KeyValueStore, state: MachineState, isSame: Origin['isSame']): RecordCounts {
+    const fork = new RecordCounts(store);
+    fork.#origin = { counts: this, state, isSame };
+    for (const [bucket, count] of this.#counts) fork.#counts.set(bucket, count.fork(store));
+    return fork;
+  }
+
   /** Begins the bucket's count if there is none. Null if that is not possible now. */
   of(bucket: string, state: MachineState): RecordCount | null {
-    if (!this.#counts.has(bucket) && !this.isSuspended)
-      this.#counts.set(bucket, new RecordCount(bucket, this.#store, state));
-    return this.#counts.get(bucket) ?? null;
+    const count = this.#counts.get(bucket) ?? this.#begin(bucket, state);
+    if (count !== null) this.#counts.set(bucket, count);
+    return count;
+  }
+
+  #begin(bucket: string, state: MachineState): RecordCount | null {
+    const origin = this.#origin;
+    if (origin === null) return this.isSuspended ? null : new RecordCount(bucket, this.#store, state);
+    return origin.isSame() ? (origin.counts.of(bucket, origin.state)?.fork(this.#store) ?? null) : null;
   }
 
   has(bucket: string): boolean {
@@ -132,6 +163,7 @@ export class RecordCounts {
 
   end(bucket: string): void {
     this.#counts.delete(bucket);
+    this.#origin?.counts.end(bucket);
   }
 
   /** Ends the counts of the buckets that a range of store keys touches. */
