@@ -15,6 +15,7 @@ import {
   type BaseName,
   drawWriter,
   FOLDERS,
+  LINE_DIGITS,
   type LogName,
   logName,
   parseBaseName,
@@ -23,7 +24,6 @@ import { namesOf, type Outline, readOutline, type Stretch } from '../history/out
 
 /** The log objects that a base needs are usually no older than this. */
 const BEFORE_BASE_MS = 10 * 60_000;
-const LINE_DIGITS = 6;
 
 export interface ResumeParts {
   readonly store: HistoryStore;

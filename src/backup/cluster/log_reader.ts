@@ -48,7 +48,7 @@ export function* readLog(
     }
   }
   if (failure !== null && !(isGoneAtLeader && attempt >= ATTEMPTS_WITHOUT_LEADER)) throw failure;
-  return `the nodes have deleted the log of ${titleOf(group)} that the backup lacks`;
+  return `the nodes have deleted the log of ${titleOf(group)} that comes next`;
 }
 
 export function titleOf(group: GroupId): string {

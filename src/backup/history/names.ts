@@ -11,6 +11,10 @@ import type { Random } from '../../io/random.ts';
 export const FOLDERS = { log: 'log/', bases: 'bases/', drops: 'drops/', pieces: 'pieces/' } as const;
 /** Stands for the writer before the first object of a chain. */
 export const NO_WRITER = '0';
+/** A backup whose cluster does not continue the log under its name adds this many digits to it. */
+export const LINE_DIGITS = 6;
+/** The length of the name that a cluster has, without and with an origin. */
+const CLUSTER_DIGITS = [12, 20];
 
 /** Identifies a log object. Bases and drops carry the identity of theirs. */
 export interface Stamp {
@@ -59,6 +63,11 @@ export function drawWriter(random: Random): string {
         .padStart(6, '0'),
     )
     .join('');
+}
+
+/** The history's name as its cluster knows it, without the digits that a backup may have added. */
+export function clusterOf(history: string): string {
+  return CLUSTER_DIGITS.includes(history.length - LINE_DIGITS) ? history.slice(0, -LINE_DIGITS) : history;
 }
 
 /** Milliseconds since the Unix epoch, padded so that names sort by time. */

@@ -1,30 +1,31 @@
 /**
  * Applies a cluster's log to the tables of its groups, as its replicas did, splits included. The tables and the entries may come
- * from a history (`restore_moment.ts`) or straight from the cluster (`fetch_backup.ts`).
+ * from a history (`restore_moment.ts`), straight from the cluster (`fetch_backup.ts`), or from either without end (`follower`).
  */
 
-import { EnvelopeError } from '../../base/errors.ts';
+import { EnvelopeError, toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import { linkOrCopy } from '../../directory/file_copy.ts';
-import { SHARDS_FILE, shardDirectory } from '../../directory/paths.ts';
+import { removeTree, SHARDS_FILE, shardDirectory } from '../../directory/paths.ts';
 import { encodeShardsFile } from '../../directory/shards_file.ts';
 import { writeFile } from '../../directory/write_file.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
 import { silentLogger } from '../../io/logger.ts';
-import { resultOf, type Steps } from '../../io/steps.ts';
-import { NO_JOURNAL } from '../../kv/journal.ts';
+import { resultOf, type Steps, type Wait } from '../../io/steps.ts';
+import { type JournalLimits, NO_JOURNAL } from '../../kv/journal.ts';
 import { decodeToApply } from '../../kv/operations/write_codec.ts';
+import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
 import type { Write } from '../../kv/requests/request.ts';
 import { finishOf } from '../../kv/shard/intents.ts';
 import { groupOfShard, shardOfGroup } from '../../kv/shard/shard_group.ts';
-import { isWork } from '../../kv/slices.ts';
+import { isWork, SLICE_COST, Slices } from '../../kv/slices.ts';
 import { StateMachine } from '../../kv/state_machine.ts';
-import { finish } from '../../kv/work.ts';
+import { cancel, type Work } from '../../kv/work.ts';
 import { type Entry, EntryKind, type GroupId, type Index } from '../../log/entry.ts';
 import { ResidentBudget } from '../../lsm/resident_budget.ts';
-import { Store } from '../../lsm/store.ts';
+import { Store, type StoreOptions } from '../../lsm/store.ts';
 import { readState, tablePath } from '../../lsm/store_files.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
 import { GROUP, writeManifest } from '../../tools/inspect/new_store.ts';
@@ -38,6 +39,15 @@ import '../../migrate/index.ts';
 /** The groups share this much for their memtables. */
 const MEMTABLES_BYTES = 128 * 1024 * 1024;
 const ENTRIES_PER_STEP = 1024;
+const BYTES_PER_STEP = 1024 * 1024;
+
+/** Sees what each entry does. */
+export interface ReplayWatcher {
+  /** The store through which the group's state machine reads and writes. */
+  storeOf(group: GroupId, store: Store): KeyValueStore;
+  /** Called after each command. The replay waits for the steps, if there are any. */
+  onApplied(group: GroupId, entry: Entry, replayed: ReplayedGroup): Steps<void> | null;
+}
 
 export interface ReplayOptions {
   readonly disk: Disk;
@@ -48,6 +58,11 @@ export interface ReplayOptions {
   /** How many groups there will be. */
   readonly groups: number;
   readonly memtableBytes?: number | undefined;
+  /** Further options of the stores. By default they neither scrub nor reclaim, which suits a short life. */
+  readonly tuning?: Partial<Omit<StoreOptions, 'disk' | 'clock' | 'directory'>> | undefined;
+  /** By default the state machines keep no journal. */
+  readonly journalLimits?: JournalLimits | undefined;
+  readonly watcher?: ReplayWatcher | undefined;
 }
 
 export interface ReplayedGroup {
@@ -59,12 +74,25 @@ export class Replay {
   readonly groups = new Map<GroupId, ReplayedGroup>();
   readonly #options: ReplayOptions;
   readonly #residents = new ResidentBudget(DEFAULTS.residentBytes);
+  /** A store has failed, or an entry was left half applied. */
   #failure: Error | null = null;
+  #isClosed = false;
+  /** Since the event loop has last run. */
+  #stepBytes = 0;
   /** Ends the wait for a flush. */
   #onFailure: (error: Error) => void = () => {};
 
   constructor(options: ReplayOptions) {
     this.#options = options;
+  }
+
+  get directory(): string {
+    return this.#options.directory;
+  }
+
+  /** Why it can apply nothing more, or null. */
+  get failure(): Error | null {
+    return this.#failure;
   }
 
   /** @param base The first group, then the shards. */
@@ -76,13 +104,13 @@ export class Replay {
   }
 
   *#open(group: GroupId): Steps<void> {
-    const { disk, clock, compressions, groups } = this.#options;
+    const { disk, clock, compressions, groups, tuning, watcher, journalLimits = NO_JOURNAL } = this.#options;
     const memtableBytes =
       this.#options.memtableBytes ?? Math.min(DEFAULTS.memtableBytes, Math.ceil(MEMTABLES_BYTES / groups));
     const options = { disk, clock, compressions, memtableBytes, residents: this.#residents };
     const quiet = { logger: silentLogger, scrubBytesPerSecond: 0, reclaimAfterMs: 0 };
     const store = yield* resultOf<Store>(
-      (done) => Store.open({ ...options, ...quiet, directory: this.#tablesOf(group) }, done),
+      (done) => Store.open({ ...options, ...quiet, ...tuning, directory: this.#tablesOf(group) }, done),
       (opened) => opened.close(),
     );
     store.onFailure = (error) => {
@@ -90,23 +118,34 @@ export class Replay {
       this.#onFailure(error);
     };
     try {
-      this.groups.set(group, { store, machine: new StateMachine(store, NO_JOURNAL) });
+      if (this.#isClosed) throw new EnvelopeError('CLOSED', 'the replay is closed');
+      const machine = new StateMachine(watcher?.storeOf(group, store) ?? store, journalLimits);
+      this.groups.set(group, { store, machine });
     } catch (error) {
       store.close();
       throw error;
     }
   }
 
-  /** Skips the entries that the tables cover. @param address Names the log object in an error. */
+  /**
+   * Skips the entries that the tables cover, so it can be repeated after a full disk.
+   * @param address Names the log object in an error.
+   */
   *apply({ group, firstIndex, entries }: EntryRun, address: string): Steps<void> {
+    if (this.#failure !== null) throw this.#failure;
     const found = this.groups.get(group);
     if (found === undefined || firstIndex > found.store.appliedIndex + 1)
       throw new EnvelopeError('DAMAGED_OBJECT', `${address} does not continue the log of ${titleOf(group)}`);
     const { store, machine } = found;
+    const { watcher } = this.#options;
     for (const entry of unpackEntries(entries, firstIndex)) {
       if (entry.index <= store.appliedIndex) continue;
-      if (!store.writable) yield* this.#flush(store);
-      else if (entry.index % ENTRIES_PER_STEP === 0) yield null;
+      if (!store.writable) yield* this.#awaitWritable(store);
+      else if (entry.index % ENTRIES_PER_STEP === 0 || this.#stepBytes >= BYTES_PER_STEP) {
+        this.#stepBytes = 0;
+        yield null;
+      }
+      if (this.#failure !== null) throw this.#failure;
       const { index, kind, payload } = entry;
       if (kind === EntryKind.Command) {
         const timed = decodeToApply(payload);
@@ -115,12 +154,27 @@ export class Replay {
           timed.write.type === 'shard-split' &&
           machine.shardRefusal(timed.write) === null
         )
-          yield* this.#fork(group, store, entry, timed.write.at);
-        const started = machine.begin(index, timed, 'not-wanted');
-        if (isWork(started)) finish(started);
+          yield* this.#fork(group, found, entry, timed.write.at);
+        try {
+          const started = machine.begin(index, timed, 'not-wanted');
+          if (isWork(started)) yield* this.#finishEntry(found, started);
+          this.#stepBytes += payload.length + machine.touchedBytes;
+          const watching = watcher?.onApplied(group, entry, found);
+          if (watching) yield* watching;
+        } catch (error) {
+          this.#failure ??= toError(error);
+          throw error;
+        }
       } else if (kind === EntryKind.Configuration) machine.applyConfiguration(index, payload);
       else machine.applyNothing(index);
     }
+  }
+
+  /** Makes all that has been applied durable in tables. */
+  *flush(): Steps<void> {
+    // The stores flush side by side.
+    for (const { store } of this.groups.values()) store.flush(() => {});
+    for (const { store } of this.groups.values()) yield* this.#flush(store);
   }
 
   /** Checks that each group is at the cut. */
@@ -138,8 +192,9 @@ export class Replay {
     });
     const decisionsOf = new Map(shards.map(({ shard, decisions }) => [shard, decisions]));
     for (const { shard, machine, intents, decisions } of shards) {
-      const writes: Write[] = [...decisions.keys()].map((txn) => ({ type: 'txn-forget', txn }));
-      for (const [txn, { home }] of intents)
+      // Sorted, because the order of the maps depends on which of their entries the tables had.
+      const writes: Write[] = [...decisions.keys()].sort().map((txn) => ({ type: 'txn-forget', txn }));
+      for (const [txn, { home }] of [...intents].sort(([, a], [, b]) => a.revision - b.revision))
         writes.push(finishOf(txn, decisionsOf.get(home)?.get(txn), shard));
       if (intents.size > 0) sometimes('a restore ends an open transaction');
       for (const write of writes)
@@ -168,12 +223,33 @@ export class Replay {
   }
 
   close(): void {
+    this.#isClosed = true;
+    this.#failure ??= new EnvelopeError('CLOSED', 'the replay is closed');
+    this.#onFailure(this.#failure);
     for (const { store } of this.groups.values()) store.close();
     this.groups.clear();
   }
 
+  /** Runs a long entry in slices. */
+  *#finishEntry({ store, machine }: ReplayedGroup, work: Work<unknown>): Steps<void> {
+    const slices = new Slices(work);
+    try {
+      while (slices.next() === 'unfinished') {
+        machine.suspend();
+        store.suspendEntry(() => {});
+        yield null;
+        if (this.#failure !== null) throw this.#failure;
+        store.resumeEntry();
+        machine.resume();
+      }
+      this.#stepBytes += (slices.cost / SLICE_COST) * BYTES_PER_STEP;
+    } finally {
+      cancel(work);
+    }
+  }
+
   /** The child starts from the parent's tables, unless the base has it already. */
-  *#fork(parent: GroupId, store: Store, split: Entry, at: number): Steps<void> {
+  *#fork(parent: GroupId, { store, machine }: ReplayedGroup, split: Entry, at: number): Steps<void> {
     const { disk, directory } = this.#options;
     const child = groupOfShard(at);
     if (this.groups.has(child)) return;
@@ -181,6 +257,8 @@ export class Replay {
     yield* this.#flush(store);
     const { release, ...held } = store.holdTables();
     try {
+      // A full disk may have ended an earlier attempt.
+      if (disk.exists(this.#tablesOf(child))) removeTree(disk, this.#tablesOf(child));
       disk.makeDirectory(this.#tablesOf(child));
       for (const { number } of held.tables)
         yield* linkOrCopy(
@@ -193,10 +271,21 @@ export class Replay {
       release();
     }
     yield* this.#open(child);
+    this.groups.get(child)?.machine.inheritJournal(machine);
+  }
+
+  #flush(store: Store): Steps<void> {
+    return this.#waitFor(store, (end) => store.flush(end));
+  }
+
+  #awaitWritable(store: Store): Steps<void> {
+    return this.#waitFor(store, (end) => {
+      store.onWritable = () => end(null);
+    });
   }
 
   /** A store waits for free space for ever, but a restore must say that there is none. */
-  *#flush(store: Store): Steps<void> {
+  *#waitFor(store: Store, start: Wait): Steps<void> {
     const { clock } = this.#options;
     if (this.#failure !== null) throw this.#failure;
     yield (done) => {
@@ -212,7 +301,7 @@ export class Replay {
       };
       let timer = clock.after(DEFAULTS.outOfSpaceRetryMs, watch);
       this.#onFailure = end;
-      store.flush((error) => clock.later(() => end(error)));
+      start((error) => clock.later(() => end(error)));
     };
   }
 

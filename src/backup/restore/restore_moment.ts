@@ -25,7 +25,7 @@ import { Replay, type ReplayOptions } from './replay.ts';
 
 /** How many objects are fetched at a time. Most log objects are small. */
 const PIECES_AHEAD = 4;
-const LOGS_AHEAD = 16;
+export const LOGS_AHEAD = 16;
 const PLAIN_PATH = /^([\w-]+\/)*\w[\w.-]*$/;
 
 export interface MomentOptions extends Omit<ReplayOptions, 'directory' | 'groups'> {
@@ -37,6 +37,8 @@ export interface MomentOptions extends Omit<ReplayOptions, 'directory' | 'groups
   /** An earlier base is tried next. */
   readonly onDamagedBase?: (base: BaseName, error: Error) => void;
 }
+
+type DownloadOptions = Pick<MomentOptions, 'store' | 'disk' | 'scratch' | 'onProgress'>;
 
 export interface MomentBackup {
   readonly directory: string;
@@ -53,7 +55,8 @@ export function* restoreMoment(moment: Moment, options: MomentOptions): Steps<Mo
   for (let at = 0; ; at++) {
     let isDownloaded = false;
     try {
-      const base = yield* fetchBase(bases[at], options);
+      const base = yield* store.read<BaseObject>(baseName(bases[at]));
+      yield* downloadBase(base, options);
       isDownloaded = true;
       return yield* replayOn(base, bases[at].firstSequence, { ...moment, ...last }, options);
     } catch (error) {
@@ -66,14 +69,14 @@ export function* restoreMoment(moment: Moment, options: MomentOptions): Steps<Mo
   }
 }
 
-function* fetchBase(name: BaseName, options: MomentOptions): Steps<BaseObject> {
-  const { store, disk, scratch } = options;
+/** Returns the directory that has the base's files. */
+export function* downloadBase(base: BaseObject, options: DownloadOptions): Steps<string> {
+  const { disk, scratch } = options;
   const directory = `${scratch}/backup`;
-  const base = yield* store.read<BaseObject>(baseName(name));
   if (disk.exists(directory)) removeTree(disk, directory);
   for (const name of DIRECTORIES) disk.makeDirectory(`${directory}/${name}`);
   yield* download(base.files, directory, options);
-  return base;
+  return directory;
 }
 
 function* replayOn(
@@ -114,7 +117,7 @@ function* replayOn(
   }
 }
 
-function* download(files: readonly BaseFile[], directory: string, options: MomentOptions): Steps<void> {
+function* download(files: readonly BaseFile[], directory: string, options: DownloadOptions): Steps<void> {
   const { store, disk, scratch, onProgress } = options;
   const invalid = files.find(({ path }) => !PLAIN_PATH.test(path));
   if (invalid !== undefined)

@@ -26,7 +26,7 @@ export const TOOLS_MUTANTS: readonly Mutant[] = [
   {
     name: 'backup-trusts-sizes',
     what: 'a table of an earlier backup is reused if only its number and size match',
-    file: 'src/backup/fetch_backup.ts',
+    file: 'src/backup/cluster/table_fetcher.ts',
     find: 'isSame && at < bytes;',
     replace: 'isSame && at < 0;',
   },

@@ -1,0 +1,132 @@
+/** Follows a running cluster as a continuous backup does: it takes a cut, fetches the log up to there, and takes the next. */
+
+import { formatAddress } from '../../base/address.ts';
+import type { Clock } from '../../io/clock.ts';
+import type { Steps } from '../../io/steps.ts';
+import type { MarkedEntry } from '../../wire/backup/history_transfer.ts';
+import { type Cut, CutTaker } from '../cluster/cut_taker.ts';
+import { HeldTables } from '../cluster/held_tables.ts';
+import { readLog } from '../cluster/log_reader.ts';
+import { NodeLinks } from '../cluster/node_links.ts';
+import type { RemoteOptions } from '../cluster/remote_tables.ts';
+import { TableFetcher } from '../cluster/table_fetcher.ts';
+import { Waits } from '../waits.ts';
+import { diverged } from './moment_log.ts';
+import { type Base, type Gap, type Intake, otherHistory, type Source } from './source.ts';
+
+/** A cut through shards may put off their commits, so it is taken no more often than a backup's. */
+const INTERVAL_MS = { oneGroup: 200, shards: 1000 };
+const LOG_REPLY_MS = 10_000;
+/** The nodes keep little log, so a follower that cannot apply it keeps much. */
+const UNAPPLIED_BYTES_MAX = 4 * 1024 ** 3;
+
+export interface ClusterSourceOptions extends RemoteOptions {
+  readonly clock: Clock;
+  /** Limits the fetching of tables. */
+  readonly bytesPerSecond: number;
+  /** The time between two cuts. */
+  readonly intervalMs?: number;
+}
+
+export class ClusterSource implements Source {
+  readonly address: string;
+  readonly #options: ClusterSourceOptions;
+  readonly #waits: Waits;
+  readonly #cuts: CutTaker;
+  readonly #logLinks: NodeLinks;
+  readonly #baseLinks: NodeLinks;
+  /** How often in a row reading the log has been tried. */
+  #attempts = 0;
+
+  constructor(options: ClusterSourceOptions) {
+    this.address = formatAddress(options.from);
+    this.#options = options;
+    this.#waits = new Waits(options.clock);
+    this.#cuts = new CutTaker(options, this.#waits);
+    this.#logLinks = new NodeLinks(options, LOG_REPLY_MS);
+    this.#baseLinks = new NodeLinks(options);
+  }
+
+  wallMs(): number {
+    return this.#cuts.wallMs();
+  }
+
+  *openBase(wanted: string | null): Steps<Base> {
+    const links = this.#baseLinks;
+    const { history, groups } = yield* this.#cuts.findGroups();
+    if (wanted !== null && history !== wanted) throw otherHistory(this.address, wanted, history);
+    const tables = new HeldTables({ ...this.#options, cuts: this.#cuts, links, waits: this.#waits });
+    const held = yield* tables.hold(history, groups, ({ leads }) => Number(leads));
+    const options = { ...this.#options, base: null };
+    return {
+      history,
+      groups: held,
+      completeAtMs: 0,
+      *download(disk, directory, onProgress) {
+        try {
+          disk.makeDirectory(directory);
+          yield* new TableFetcher({ ...options, disk, directory, onProgress }, tables).fetch(held);
+          return directory;
+        } finally {
+          links.close();
+        }
+      },
+    };
+  }
+
+  *follow(intake: Intake): Steps<Gap> {
+    const { clock } = this.#options;
+    const { log } = intake;
+    const isKnown = (history: string, entries: readonly MarkedEntry[]): boolean =>
+      history === log.history &&
+      log.last.index > 0 &&
+      entries.length === log.last.positions.length &&
+      entries.every(({ group, index, term }, at) => {
+        const last = log.last.positions[at];
+        return last.group === group && last.index === index && last.term === term;
+      });
+    for (;;) {
+      yield* intake.awaitApplied(UNAPPLIED_BYTES_MAX);
+      const [beganAtMs, timeMs] = [clock.monotonicMs(), Math.floor(this.wallMs())];
+      const cut = yield* this.#cuts.take(isKnown);
+      if (cut === 'unchanged') intake.onDrained(timeMs);
+      else {
+        const gap = yield* this.#fetch(cut, intake);
+        if (gap !== null) return gap;
+        intake.onFetched();
+      }
+      const { intervalMs = log.positions.size > 1 ? INTERVAL_MS.shards : INTERVAL_MS.oneGroup } =
+        this.#options;
+      yield* this.#waits.pause(beganAtMs + intervalMs - clock.monotonicMs());
+    }
+  }
+
+  interrupt(): void {
+    for (const links of [this.#cuts, this.#logLinks, this.#baseLinks]) links.close();
+    this.#waits.wake();
+  }
+
+  *#fetch({ history, timeMs, mark, entries }: Cut, { log }: Intake): Steps<Gap | null> {
+    const { address } = this;
+    if (history !== log.history) throw otherHistory(address, log.history, history);
+    const ends = new Map(entries.map(({ group, index }) => [group, index]));
+    // A cut has every committed entry, unless the nodes have gone back to earlier copies of their directories.
+    if ([...log.positions.values()].some(({ group, index }) => index > (ends.get(group) ?? 0)))
+      throw diverged(address);
+    for (const [group, to] of ends) {
+      for (let after = log.positions.get(group); (after?.index ?? 0) < to; after = log.positions.get(group)) {
+        const range = { history, group, from: after === undefined ? 0 : after.index + 1, to };
+        const piece = yield* readLog({ cuts: this.#cuts, links: this.#logLinks }, range, ++this.#attempts);
+        this.#attempts = 0;
+        if (this.#cuts.history !== history) throw otherHistory(address, history, `${this.#cuts.history}`);
+        if (typeof piece === 'string') return { gap: piece };
+        const { termBefore: term, checksumBefore: checksum } = piece;
+        if (after !== undefined && !log.endsWith({ ...after, term, checksum })) throw diverged(address);
+        yield* log.addRun(piece, address);
+      }
+    }
+    const positions = entries.map(({ group, index, term }) => ({ group, index, term, checksum: null }));
+    yield* log.addMoment({ history, timeMs, mark, positions }, address);
+    return null;
+  }
+}

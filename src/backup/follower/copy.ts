@@ -1,0 +1,167 @@
+/**
+ * One copy of a cluster's data: its stores, and the log of the moments that have been fetched for it. Its directory has:
+ *
+ * - `kept`: the tables of the checkpoint (`checkpoint.ts`);
+ * - `live`: the stores. Each start makes them anew from `kept`, so no crash leaves them between two moments;
+ * - `moments`: the log (`moment_log.ts`);
+ * - `base`: downloads, until the first checkpoint.
+ */
+
+import { assert } from '../../base/assert.ts';
+import { size } from '../../base/sizes.ts';
+import { DIRECTORIES, isDirectory } from '../../directory/paths.ts';
+import type { Disk } from '../../io/disk.ts';
+import type { Steps } from '../../io/steps.ts';
+import { shardOfGroup } from '../../kv/shard/shard_group.ts';
+import type { Index } from '../../log/entry.ts';
+import { Replay, type ReplayOptions } from '../restore/replay.ts';
+import type { GroupTables } from '../restore/store_writing.ts';
+import type { Waits } from '../waits.ts';
+import { type Checkpoint, keepOnly, linkTables, writeCheckpoint } from './checkpoint.ts';
+import { type LogStart, MomentLog, type Reached } from './moment_log.ts';
+
+/** A checkpoint flushes all stores, and a restart applies the log since then. While catching up, larger tables are cheaper. */
+const CHECKPOINT_BYTES = size('follower-checkpoint-bytes', 8 * 1024 * 1024, 300);
+const CATCH_UP_FACTOR = 8;
+const CHECKPOINT_MS = 5 * 60_000;
+
+export interface CopyOptions extends Omit<ReplayOptions, 'groups'> {
+  readonly waits: Waits;
+}
+
+export function copyDirectory(directory: string, number: number): string {
+  return `${directory}/copy-${number}`;
+}
+
+/** Like `removeTree`, one file at a time, because freeing a table's pages takes milliseconds. */
+export function* removeInSteps(disk: Disk, path: string): Steps<void> {
+  if (!disk.exists(path)) return;
+  if (isDirectory(disk, path)) {
+    for (const name of disk.list(path)) yield* removeInSteps(disk, `${path}/${name}`);
+    disk.removeDirectory(path);
+  } else {
+    disk.remove(path);
+    yield null;
+  }
+}
+
+export class Copy {
+  readonly number: number;
+  readonly log: MomentLog;
+  readonly replay: Replay;
+  /** The last moment that has been applied. Null until a base has reached its first. */
+  moment: Reached | null = null;
+  /** Of the runs that this process has applied. */
+  appliedBytes = 0;
+  readonly #options: CopyOptions;
+  readonly #directory: string;
+  /** The last record of the log that has been applied whole. */
+  #index: Index;
+  /** False from the beginning of a moment's first run until its end. */
+  #isAtMoment = true;
+  #checkpointed: { readonly bytes: number; readonly atMs: number };
+
+  /** Opens the log. `load` then opens the stores. */
+  static *open(options: CopyOptions, number: number, start: LogStart): Steps<Copy> {
+    const directory = `${copyDirectory(options.directory, number)}/moments`;
+    return new Copy(options, number, yield* MomentLog.open({ ...options, directory }, start), start);
+  }
+
+  private constructor(options: CopyOptions, number: number, log: MomentLog, start: LogStart) {
+    this.number = number;
+    this.log = log;
+    this.#options = options;
+    this.#directory = copyDirectory(options.directory, number);
+    this.#index = start.index;
+    this.#checkpointed = { bytes: 0, atMs: options.clock.monotonicMs() };
+    const groups = start.positions.length;
+    this.replay = new Replay({ ...options, directory: `${this.#directory}/live`, groups });
+  }
+
+  get hasStoredMoments(): boolean {
+    return this.#index < this.log.durableMomentIndex;
+  }
+
+  get isAtMoment(): boolean {
+    return this.#isAtMoment;
+  }
+
+  get isCheckpointDue(): boolean {
+    const bytes = this.appliedBytes - this.#checkpointed.bytes;
+    if (bytes >= CHECKPOINT_BYTES.value * (this.hasStoredMoments ? CATCH_UP_FACTOR : 1)) return true;
+    return bytes > 0 && this.#options.clock.monotonicMs() >= this.#checkpointed.atMs + CHECKPOINT_MS;
+  }
+
+  *loadCheckpoint({ moment, groups }: Checkpoint): Steps<void> {
+    const { disk } = this.#options;
+    // The stores will give the numbers of the other tables to new ones.
+    yield* keepOnly(disk, `${this.#directory}/kept`, groups);
+    yield* removeInSteps(disk, `${this.#directory}/base`);
+    yield* this.load(`${this.#directory}/kept`, groups);
+    this.moment = moment;
+  }
+
+  /** Opens the stores on links to the tables of that directory. */
+  *load(from: string, groups: readonly GroupTables[]): Steps<void> {
+    const { disk } = this.#options;
+    const to = `${this.#directory}/live`;
+    yield* removeInSteps(disk, to);
+    for (const name of DIRECTORIES) disk.makeDirectory(`${to}/${name}`);
+    yield* linkTables(disk, { from, to }, groups);
+    yield* this.replay.open(groups);
+  }
+
+  /** Applies the next stored moment. After a full disk, another call goes on. @param address Names the source in an error. */
+  *applyMoment(address: string): Steps<Reached> {
+    assert(this.hasStoredMoments, 'only a whole and durable moment is applied');
+    for (;;) {
+      const record = this.log.read(this.#index + 1);
+      if ('moment' in record) {
+        this.replay.assertAt(record.moment.positions, address);
+        this.#index++;
+        this.#isAtMoment = true;
+        this.moment = record.moment;
+        return record.moment;
+      }
+      this.#isAtMoment = false;
+      yield* this.replay.apply(record.run, address);
+      this.#index++;
+      this.appliedBytes += record.run.entries.length;
+    }
+  }
+
+  /** A copy without a checkpoint does not outlive its process, so it needs no record that it has applied. */
+  forgetApplied(): void {
+    this.log.trim(this.#index);
+  }
+
+  /** Makes this copy the follower's, as of its last moment. */
+  *checkpoint(): Steps<void> {
+    const { disk, clock, directory } = this.#options;
+    const { moment } = this;
+    assert(moment !== null && this.#isAtMoment, 'a checkpoint is taken at a moment');
+    const places = { from: `${this.#directory}/live`, to: `${this.#directory}/kept` };
+    yield* this.replay.flush();
+    const held = [...this.replay.groups]
+      .sort(([a], [b]) => a - b)
+      .map(([group, { store }]) => ({ shard: shardOfGroup(group), ...store.holdTables() }));
+    const groups = held.map(({ shard, flushedIndex, tables }) => ({ shard, index: flushedIndex, tables }));
+    try {
+      for (const changed of yield* linkTables(disk, places, groups))
+        yield (done) => disk.syncDirectory(changed, done);
+    } finally {
+      for (const { release } of held) release();
+    }
+    yield* writeCheckpoint(disk, directory, { copy: this.number, moment, index: this.#index, groups });
+    this.#checkpointed = { bytes: this.appliedBytes, atMs: clock.monotonicMs() };
+    this.log.trim(this.#index);
+    yield* keepOnly(disk, places.to, groups);
+    yield* removeInSteps(disk, `${this.#directory}/base`);
+  }
+
+  /** `done` is called once the log's files are closed too. */
+  close(done: () => void): void {
+    this.replay.close();
+    this.log.close(done);
+  }
+}

@@ -1,0 +1,285 @@
+/**
+ * Follows a history. It lists the log objects after its last one, and reads those that continue that chain.
+ *
+ * The chain may end while the history goes on, as when one of two backups stops. The follower's place in another chain is then
+ * found by the entries that it has, and so is that of a follower that comes from the cluster itself.
+ */
+
+import { addTo } from '../../base/add_to.ts';
+import { EnvelopeError } from '../../base/errors.ts';
+import { assertKnownMark } from '../../base/peer_revision.ts';
+import { sometimes } from '../../base/rare.ts';
+import type { Clock } from '../../io/clock.ts';
+import type { Steps } from '../../io/steps.ts';
+import { chooseMoment, type Formats, whyEmpty } from '../history/choose_moment.ts';
+import type { BaseObject, LogObject, Position } from '../history/contents.ts';
+import { HistoryStore, type NamingStore } from '../history/history_store.ts';
+import { type Line, linesNamed, linesOf, partsOf } from '../history/lines.ts';
+import {
+  baseName,
+  clusterOf,
+  FOLDERS,
+  type LogName,
+  logName,
+  parseLogName,
+  timeInName,
+} from '../history/names.ts';
+import {
+  basesOf,
+  type Moment,
+  namesOf,
+  type Outline,
+  type Part,
+  pathTo,
+  readOutline,
+} from '../history/outline.ts';
+import { downloadBase, LOGS_AHEAD } from '../restore/restore_moment.ts';
+import { Waits } from '../waits.ts';
+import { covers } from './moment_log.ts';
+import { type Base, type Gap, type Intake, otherHistory, type Source } from './source.ts';
+
+/** A backup stores an object each second, and S3 charges for each listing. */
+const POLL_MS = 500;
+/** Another chain is looked for once the followed one has been silent for this many listings, and then at most that often. */
+const SEEK_AFTER_POLLS = 6;
+/** The store keeps the log, so little is fetched ahead. */
+const UNAPPLIED_BYTES_MAX = 32 * 1024 * 1024;
+const FORMATS: Formats = { formatTime: (timeMs) => `${timeMs}`, formatBytes: (bytes) => `${bytes} bytes` };
+
+export interface HistorySourceOptions extends Partial<Formats> {
+  readonly objects: NamingStore;
+  readonly clock: Clock;
+  /** Null unless the user has named one. */
+  readonly history: string | null;
+  /** The option that names one. */
+  readonly historyOption?: string;
+  /** A follower without a copy begins with the newest moment at or before this time. Infinite for the newest of all. */
+  readonly startMs: number;
+  /** The time between two listings. */
+  readonly intervalMs?: number;
+}
+
+export class HistorySource implements Source {
+  readonly address: string;
+  readonly #options: HistorySourceOptions & Formats & { readonly historyOption: string };
+  readonly #waits: Waits;
+  readonly #store: HistoryStore;
+  /** The objects to read before the store is asked for more, the last first. */
+  #planned: Part[] = [];
+  /** The object whose entries the log has last taken. */
+  #last: LogName | null = null;
+  /** The intake that those two are about. */
+  #intake: Intake | 'of-new-base' | null = null;
+
+  constructor(options: HistorySourceOptions) {
+    this.address = options.objects.address;
+    this.#options = { ...FORMATS, historyOption: '--history', ...options };
+    this.#waits = new Waits(options.clock);
+    this.#store = new HistoryStore(options.objects, this.#waits);
+  }
+
+  wallMs(): number {
+    return this.#options.clock.wallMs();
+  }
+
+  *openBase(history: string | null): Steps<Base> {
+    const store = this.#store;
+    const { log, stretch } = yield* this.#chooseStart(history);
+    const [name] = basesOf(stretch);
+    const base = yield* store.read<BaseObject>(baseName(name));
+    if (base.groups.length === 0)
+      throw new EnvelopeError('USAGE', `${this.address} is a backup of a stopped store, which has no log`);
+    this.#planned = pathTo(stretch, log.sequence, name.firstSequence).reverse();
+    this.#intake = 'of-new-base';
+    return {
+      history: clusterOf(log.history),
+      groups: base.groups,
+      completeAtMs: log.timeMs,
+      download: (disk, scratch, onProgress) =>
+        downloadBase(base, { store, disk, scratch, onProgress: (_what, bytes, of) => onProgress(bytes, of) }),
+    };
+  }
+
+  *follow(intake: Intake): Steps<Gap> {
+    const { clock, intervalMs = POLL_MS } = this.#options;
+    const { log } = intake;
+    if (this.#intake !== intake) {
+      if (this.#intake !== 'of-new-base') this.#planned = [];
+      this.#last = parseLogName(log.last.logObject ?? '');
+      this.#intake = intake;
+    }
+    for (let seekAtMs = 0; ;) {
+      while (this.#planned.length > 0) yield* this.#readPlanned(intake);
+      const last = this.#last;
+      const beganAtMs = clock.monotonicMs();
+      const later = last === null ? [] : yield* this.#listAfter(last);
+      const chain = last === null ? [] : chainFrom(last, later);
+      const listingMs = clock.monotonicMs() - beganAtMs;
+      if (chain.length > 0) {
+        yield* this.#read(chain, intake);
+        seekAtMs = clock.monotonicMs() + SEEK_AFTER_POLLS * intervalMs;
+      } else if (last !== null && later.length === 0) intake.onDrained();
+      else if (clock.monotonicMs() >= seekAtMs) {
+        const gap = yield* this.#leaveChain(later, intake);
+        if (gap !== null) return gap;
+        seekAtMs = clock.monotonicMs() + SEEK_AFTER_POLLS * intervalMs;
+      }
+      // Listing a folder takes as long as all its names do.
+      if (this.#planned.length === 0)
+        yield* this.#waits.pause(beganAtMs + Math.max(intervalMs, 2 * listingMs) - clock.monotonicMs());
+    }
+  }
+
+  interrupt(): void {
+    this.#waits.wake();
+  }
+
+  *#chooseStart(history: string | null): Steps<Moment> {
+    const outline = yield* readOutline(this.#store);
+    if (history !== null) {
+      const { end } = yield* this.#lineOf(outline, history);
+      return { log: end.lastMoment, stretch: end };
+    }
+    if (outline.bases.length === 0 && outline.logObjects > 0)
+      throw new EnvelopeError('STORE_UNAVAILABLE', whyEmpty(this.address, outline, null));
+    return yield* chooseMoment(this.#store, outline, { ...this.#options, timeMs: this.#options.startMs });
+  }
+
+  /** After an error the plan is read again from the first object that the log lacks. */
+  *#readPlanned(intake: Intake): Steps<void> {
+    const part = this.#planned[this.#planned.length - 1];
+    const last = this.#last;
+    const isBegun = last?.writer === part.stretch.first.writer && last.sequence >= part.from;
+    const from = isBegun ? last.sequence + 1 : part.from;
+    try {
+      if (from <= part.to) yield* this.#read(yield* namesOf(this.#store, { ...part, from }), intake);
+    } catch (error) {
+      // Pruning may have deleted the objects meanwhile, which the next search tells.
+      if (error instanceof EnvelopeError && error.code === 'DAMAGED_OBJECT') this.#planned = [];
+      throw error;
+    }
+    this.#planned.pop();
+  }
+
+  *#read(logs: readonly LogName[], intake: Intake): Steps<void> {
+    const store = this.#store;
+    const { log } = intake;
+    let at = 0;
+    for (const [name, getting] of store.readAhead(logs.map(logName), LOGS_AHEAD)) {
+      const { timeMs, isMoment } = logs[at];
+      const { runs, positions, mark } = yield* store.read<LogObject>(name, getting);
+      assertKnownMark(this.address, mark);
+      yield* intake.awaitApplied(UNAPPLIED_BYTES_MAX);
+      for (const run of runs) yield* log.addRun(run, this.address);
+      const moment = { history: log.history, timeMs, mark, positions, logObject: name };
+      if (isMoment) yield* log.addMoment(moment, this.address);
+      this.#last = logs[at++];
+      intake.onFetched();
+    }
+  }
+
+  /** The objects of the same cluster that are not older than that one. */
+  *#listAfter(last: LogName): Steps<LogName[]> {
+    const [own, cluster] = [logName(last), clusterOf(last.history)];
+    const parse = (name: string): LogName | null => {
+      const log = name === own ? null : parseLogName(name);
+      return log !== null && clusterOf(log.history) === cluster ? log : null;
+    };
+    return yield* this.#store.list(FOLDERS.log, parse, FOLDERS.log + timeInName(last.timeMs));
+  }
+
+  /** Plans the way along another chain, if one has more entries. @param later None of them continues the last object. */
+  *#leaveChain(later: readonly LogName[], intake: Intake): Steps<Gap | null> {
+    const { log } = intake;
+    const last = this.#last;
+    const own = log.last.positions;
+    const afterHole = later.find(({ writer }) => writer === last?.writer);
+    const newest = later.findLast(({ isMoment }) => isMoment);
+    if (last !== null && afterHole === undefined) {
+      if (newest === undefined || covers(own, yield* this.#positionsOf(newest))) {
+        intake.onDrained(newest?.timeMs);
+        return null;
+      }
+    }
+    const line = yield* this.#lineOf(yield* readOutline(this.#store), log.history);
+    let isBehind = false;
+    for (const tip of new Set([line.end, ...line.tips.toReversed()])) {
+      const isAhead = !covers(own, yield* this.#positionsOf(tip.lastMoment));
+      if (!isAhead && last !== null) continue;
+      isBehind ||= isAhead;
+      const plan = yield* this.#planFrom(own, pathTo(tip, tip.lastMoment.sequence));
+      if (plan === null) continue;
+      sometimes('a follower finds its place in a chain');
+      [this.#planned, this.#last] = [plan.reverse(), null];
+      log.rewind();
+      return null;
+    }
+    if (isBehind) return { gap: `${this.address} lacks the log that follows this copy` };
+    if (last !== null && afterHole !== undefined)
+      throw this.#store.missing(`${FOLDERS.log}*-${last.history}-${last.writer}-${last.sequence + 1}-*`);
+    intake.onDrained();
+    return null;
+  }
+
+  /** The rest of the path, from the last object whose entries the copy has. Null if it lacks some of the first. */
+  *#planFrom(own: readonly Position[], path: readonly Part[]): Steps<Part[] | null> {
+    const firsts = path.map(({ stretch }) => stretch.first);
+    const at = (yield* this.#countCovered(own, firsts)) - 1;
+    if (at < 0) return null;
+    const count = yield* this.#countCovered(own, yield* namesOf(this.#store, path[at]));
+    return [{ ...path[at], from: path[at].from + count - 1 }, ...path.slice(at + 1)];
+  }
+
+  *#countCovered(own: readonly Position[], logs: readonly LogName[]): Steps<number> {
+    let [low, high] = [0, logs.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (covers(own, yield* this.#positionsOf(logs[middle]))) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** A copied data directory has the name of its original, so one cluster's name may stand for several lines. */
+  *#lineOf(outline: Outline, cluster: string): Steps<Line> {
+    const { history, historyOption } = this.#options;
+    const all = yield* linesOf(this.#store, outline);
+    const named = history === null ? all : linesNamed(all, history);
+    const lines = named.filter(({ end }) => clusterOf(end.first.history) === cluster);
+    if (lines.length === 0) {
+      const hasLog = outline.stretches.some(({ first }) => clusterOf(first.history) === cluster);
+      if (named.length > 0 && (!hasLog || history !== null))
+        throw otherHistory(this.address, cluster, named.map(({ name }) => name).join(' or '));
+      throw new EnvelopeError(
+        hasLog ? 'STORE_UNAVAILABLE' : 'USAGE',
+        whyEmpty(this.address, outline, history),
+      );
+    }
+    const followed = this.#last && outline.stretchOf(this.#last);
+    const own = lines.filter((line) => followed && partsOf(line).has(followed));
+    if (lines.length === 1 || own.length === 1) return own[0] ?? lines[0];
+    const names = lines.map(({ name }) => name).join(', ');
+    throw new EnvelopeError(
+      'USAGE',
+      `${this.address} holds several histories of this cluster: choose one of ${names} with ${historyOption}`,
+    );
+  }
+
+  *#positionsOf(log: LogName): Steps<readonly Position[]> {
+    return (yield* this.#store.read<LogObject>(logName(log))).positions;
+  }
+}
+
+/** The objects that continue `last`, up to a moment. At a fork it stays with the same writer. */
+function chainFrom(last: LogName, later: readonly LogName[]): LogName[] {
+  const children = new Map<string, LogName[]>();
+  for (const log of later) addTo(children, `${log.history} ${log.previousWriter} ${log.sequence - 1}`, log);
+  const chain: LogName[] = [];
+  for (let parent = last; ;) {
+    const { history, writer, sequence } = parent;
+    const found = children.get(`${history} ${writer} ${sequence}`);
+    if (found === undefined) return chain.slice(0, 1 + chain.findLastIndex(({ isMoment }) => isMoment));
+    parent = found.find((child) => child.writer === writer) ?? found[found.length - 1];
+    chain.push(parent);
+  }
+}

@@ -1,0 +1,165 @@
+/** The follower, on a simulated cluster. The simulator's world has it amid all faults. */
+import { describe, expect, it } from 'vitest';
+import { unpackEntries } from '../../src/wire/backup/history_transfer.ts';
+import { type ShardClient, ShardRig } from '../shards/rig.ts';
+import { FollowerRig } from './follower_rig.ts';
+import { HistoryRig } from './history_rig.ts';
+
+const SHORT_LOG = { snapshots: { logBytesMax: 200_000, logTailEntries: 10 } };
+
+function fill(client: ShardClient, prefix: string, count: number, bytes: number): void {
+  for (let at = 0; at < count; at++) expect(client.ask(`SET ${prefix}${at} ${'x'.repeat(bytes)}`)).toBe('OK');
+}
+
+function prepared(kind: 'cluster' | 'history') {
+  const rig = new ShardRig(3, SHORT_LOG);
+  const client = rig.client(1);
+  client.ask('SET first 1');
+  const history = new HistoryRig(rig);
+  const archiver = kind === 'history' ? history.start() : null;
+  if (archiver !== null) rig.run(3000);
+  const side = new FollowerRig(rig);
+  const source = () => (kind === 'cluster' ? side.cluster() : side.history(history.store));
+  side.run(side.open(source()).takeBase());
+  return { rig, client, history, archiver, side, source };
+}
+
+describe.each(['cluster', 'history'] as const)('a follower of a %s', (kind) => {
+  it('goes on through a split and a failover, and leaves nothing open', () => {
+    const { rig, client, side } = prepared(kind);
+    expect(side.get('first')).toBe('1');
+    rig.operate('SHARD SPLIT INTO 3');
+    client.ask('MSET a 1 b 2 c 3');
+    rig.crash(2);
+    rig.run(3000);
+    client.ask('SET a 4');
+    expect(side.catchUp()).toBe('current');
+    expect(['a', 'b', 'c', 'first'].map((key) => side.get(key))).toEqual(['4', '2', '3', '1']);
+    side.run(side.follower.checkpoint());
+    side.follower.close();
+    rig.run(1000);
+    expect(side.machine.process.holdings).toMatchObject({ files: 0, connections: 0, timers: 0 });
+  });
+
+  it('reopens at its checkpoint after a power cut, and reaches its last moment without the source', () => {
+    const { rig, client, history, side, source } = prepared(kind);
+    client.ask('SET a 1');
+    side.catchUp();
+    side.run(side.follower.checkpoint());
+    rig.operate('SHARD SPLIT INTO 2');
+    fill(client, 'key', 30, 4000);
+    client.ask('SET a 2');
+    side.catchUp();
+    const { positions } = side.follower.moment ?? {};
+    side.crash();
+    for (const { id } of rig.machines) rig.crash(id);
+    history.store.isDown = true;
+    const follower = side.open(source());
+    expect([side.get('a'), follower.replay?.groups.size]).toEqual(['1', 1]);
+    while (follower.hasStoredMoments) side.run(follower.next());
+    expect([side.get('a'), follower.moment?.positions]).toEqual(['2', positions]);
+    const { group, index } = positions?.at(-1) ?? { group: 0, index: 0 };
+    const run = side.run(follower.readLog(group, index - 3));
+    expect(run && unpackEntries(run.entries, run.firstIndex).at(3)?.index).toBe(index);
+    expect(side.run(follower.readLog(group, index + 1))).toBeNull();
+    expect(side.run(follower.next(10_000))).toBe('none');
+    expect(follower.status().lagMs).toBeGreaterThan(10_000);
+    expect(follower.status().trouble).not.toBeNull();
+  });
+
+  it('reports a gap, and keeps its old copy until a new base is complete', () => {
+    const { rig, client, history, archiver, side, source } = prepared(kind);
+    side.crash();
+    archiver?.crash();
+    fill(client, 'key', 200, 4000);
+    if (archiver !== null) history.start();
+    rig.run(5000);
+    const follower = side.open(source());
+    expect(side.catchUp()).toBe('gap');
+    const old = follower.replay;
+    side.run(follower.takeBase(), () => {
+      if (follower.replay === old) expect([side.get('first'), side.get('key199')]).toEqual(['1', null]);
+    });
+    expect(side.get('key199')).toHaveLength(4000);
+    expect(side.machine.disk.files().filter((path) => path.includes('copy-1'))).toEqual([]);
+    client.ask('SET after 1');
+    side.catchUp();
+    expect(side.get('after')).toBe('1');
+  });
+
+  it('stops for a full disk, and goes on once there is space', () => {
+    const { client, side } = prepared(kind);
+    side.machine.disk.fill(0);
+    fill(client, 'key', 10, 4000);
+    expect(() => side.catchUp()).toThrow('ENOSPC');
+    side.machine.disk.restoreSpace();
+    side.wait(6000);
+    side.catchUp();
+    expect(side.get('key9')).toHaveLength(4000);
+  });
+});
+
+describe('a follower', () => {
+  it('changes between a cluster and its history without a new base', () => {
+    const { client, history, side } = prepared('history');
+    for (const [at, source] of [() => side.cluster(), () => side.history(history.store)].entries()) {
+      client.ask(`SET a ${at}`);
+      side.follower.useSource(source());
+      expect([side.catchUp(), side.get('a')]).toEqual(['current', `${at}`]);
+    }
+  });
+
+  it('changes to the chain of another backup when its own has stopped', () => {
+    const rig = new ShardRig(3);
+    const [client, history, side] = [rig.client(), new HistoryRig(rig), new FollowerRig(rig)];
+    const archivers = [history.start(), history.start()];
+    rig.run(3000);
+    side.run(side.open(side.history(history.store)).takeBase());
+    for (const [at, archiver] of archivers.entries()) {
+      archiver.crash();
+      client.ask(`SET a ${at}`);
+      expect([side.catchUp(), side.get('a')]).toEqual(['current', `${at}`]);
+      history.start();
+      rig.run(3000);
+    }
+  });
+
+  it('begins at a moment of the past, and then has each later one', () => {
+    const { rig, client, history, side } = prepared('history');
+    const times = ['1', '2', '3'].map((value) => {
+      client.ask(`SET a ${value}`);
+      rig.run(2000);
+      return history.nowMs;
+    });
+    const follower = side.open(side.history(history.store, times[0]), { directory: '/other' });
+    side.run(follower.takeBase());
+    const seen = new Set([side.get('a')]);
+    while (side.run(follower.next(1000)) === 'moment') seen.add(side.get('a'));
+    expect([...seen]).toEqual(['1', '2', '3']);
+  });
+
+  it('names a missing object, and applies nothing after it', () => {
+    const { rig, client, history, side, source } = prepared('history');
+    side.crash();
+    for (const value of ['1', '2', '3']) {
+      client.ask(`SET a ${value}`);
+      rig.run(1500);
+    }
+    history.store.objects.delete(history.store.names('log/').at(-2) ?? '');
+    side.open(source());
+    expect(() => side.catchUp()).toThrow(/log\/.* is missing/);
+    expect(side.get('a')).toBe('1');
+  });
+
+  it('refuses the history of another cluster', () => {
+    const { side } = prepared('cluster');
+    const other = new ShardRig(1);
+    other.run(1234);
+    const history = new HistoryRig(other);
+    history.start();
+    other.run(3000);
+    side.crash();
+    side.open(side.history(history.store));
+    expect(() => side.catchUp()).toThrow('belongs to another cluster');
+  });
+});
