@@ -83,6 +83,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'lsm',
     'kv',
     'kinds',
+    'protocol',
     'raft',
     'replica',
     'client',
