@@ -19,7 +19,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   migrate: ['vector', 'base', 'io', 'codec', 'log', 'lsm', 'kv', 'protocol', 'kinds'],
   kv: ['base', 'io', 'codec', 'log', 'lsm'],
   wire: ['base', 'codec'],
-  'wire/backup': ['base', 'io', 'codec', 'log', 'lsm'],
+  'wire/backup': ['base', 'io', 'codec', 'log', 'lsm', 'kv'],
   protocol: ['base', 'codec', 'kv'],
   replica: ['kinds', 'base', 'io', 'codec', 'log', 'raft', 'lsm', 'kv'],
   threads: ['kinds', 'vector', 'script', 'base', 'io', 'io/node', 'lsm', 'kv'],
@@ -90,6 +90,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'wire/backup',
     'directory',
     'tools/inspect',
+    'server',
   ],
   'server/admin': [
     'access',
