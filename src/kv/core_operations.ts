@@ -63,13 +63,13 @@ export const CORE_OPERATIONS: readonly Operation[] = [
     peerRevision: ({ guards, success, failure }) =>
       Math.max(peerRevisionOfGuards(guards), highestPeerRevision(success), highestPeerRevision(failure)),
     answersValues: ({ success, failure }) => success.some(answersValues) || failure.some(answersValues),
-    apply: ({ keys }, transaction) => runTransaction(keys, transaction),
+    apply: ({ keys, store }, transaction) => runTransaction(keys, transaction, store.watcher),
   }),
   operation('packed-writes', {
     is: 'other-write',
     fields: { guards: guardsField, chunks: field.list(field.bytes), peerRevision: field.number },
     peerRevision: ({ peerRevision }) => peerRevision,
-    apply: ({ keys }, packed) => applyPackedWrites(keys, packed),
+    apply: ({ keys, store }, packed) => applyPackedWrites(keys, packed, store.watcher),
   }),
   operation('drop-bucket', {
     is: 'large-write',
@@ -207,7 +207,8 @@ export const CORE_OPERATIONS: readonly Operation[] = [
 ];
 
 /** @param bucket Null: all buckets of clients. */
-function drop({ store, keys, journal }: ApplyContext, bucket: string | null): Result {
+function* drop({ store, keys, journal }: ApplyContext, bucket: string | null): Work<Result> {
+  if (store.watcher !== undefined) yield* store.watcher.beforeDrop(bucket);
   eraseBuckets(store, keys, bucket);
   journal.add(keys.revision, ChangeKind.Drop, bucket === null ? userRange.gte : bucketPrefix(bucket));
   return OK;

@@ -11,6 +11,7 @@ import type { OfKey, Point, Request, RequestOf } from '../kv/requests/request.ts
 import { checkKeys, invalid } from './arguments.ts';
 import type { ClientCommand, Description } from './command.ts';
 import { ask } from './command.ts';
+import type { KindChanges } from './kind_changes.ts';
 import type { DefinitionExchange, KindExchange } from './kind_exchange.ts';
 import { unknownWord } from './quoted_word.ts';
 
@@ -32,6 +33,8 @@ export interface Kind {
   readonly follow?: Follow;
   /** How to export and import the values. Required for every stored type except strings. */
   readonly exchange?: KindExchange;
+  /** How the change stream describes and applies a change of a value. Required for every stored type except plain strings. */
+  readonly changes?: KindChanges;
   /** How to export and import the definitions of its indexes. */
   readonly definitionExchange?: DefinitionExchange;
 }

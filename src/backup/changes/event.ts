@@ -17,23 +17,26 @@ interface Event {
   readonly position: ChangePosition;
   /** The Unix time that the leader gave the entry. */
   readonly timeMs: number;
-  /** Shared by all events of one command, script or MULTI, in all its shards. */
+  /** Shared by all events of one command, script or MULTI, in all its shards, and of others that were committed with it. */
   readonly transaction: string;
 }
 
-/** What one transaction has done to one key, or a bounded piece of that. It owns its bytes. */
+/** What one command has done to one key, or a bounded piece of that. It owns its bytes. */
 export interface KeyEvent extends Event {
   /**
    * - `snapshot`: the key existed when the stream began;
-   * - `create`: the key is new, or its value replaces one of another type or from another key;
+   * - `create`: the key is new, or its value is replaced, such as by one of another type;
    * - `update`: the key keeps its value's type, and whatever members the event does not name;
    * - `delete`: the key is gone.
    *
    * After `snapshot` and `create`, the key holds only what the event has.
    */
   readonly op: 'snapshot' | 'create' | 'update' | 'delete';
-  /** `expiry`: the key or the named fields have expired. `drop`: its bucket was flushed or dropped. */
-  readonly cause: 'write' | 'expiry' | 'drop' | 'snapshot';
+  /**
+   * `expiry`: the key or the named fields have expired. `drop`: its bucket was flushed or dropped. `clock`: the
+   * clocks were corrected, which has moved an expiry.
+   */
+  readonly cause: 'write' | 'expiry' | 'drop' | 'clock' | 'snapshot';
   readonly bucket: string;
   readonly key: Uint8Array;
   /** The answer of TYPE. For `delete`, that before the event. */
@@ -41,7 +44,7 @@ export interface KeyEvent extends Event {
   /** The whole value of a string or JSON document. Null if there is none, or if `members` has the change. */
   readonly before: Uint8Array | null;
   readonly after: Uint8Array | null;
-  /** Apply them in this order. */
+  /** Apply them in this order. A `delete` has the members that it has removed only if they fit into one event. */
   readonly members: readonly MemberChange[];
   /** The key's expiry as a Unix time, before and after the change. Null: none. */
   readonly expiresBeforeMs: number | null;

@@ -15,7 +15,7 @@ import type { Disk } from '../../io/disk.ts';
 import { silentLogger } from '../../io/logger.ts';
 import { resultOf, type Steps, type Wait } from '../../io/steps.ts';
 import { type JournalLimits, NO_JOURNAL } from '../../kv/journal.ts';
-import { decodeToApply } from '../../kv/operations/write_codec.ts';
+import { decodeToApply, type TimedWrite } from '../../kv/operations/write_codec.ts';
 import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
 import type { Write } from '../../kv/requests/request.ts';
 import { finishOf } from '../../kv/shard/intents.ts';
@@ -44,8 +44,14 @@ const BYTES_PER_STEP = 1024 * 1024;
 /** Sees what each entry does. */
 export interface ReplayWatcher {
   /** The store through which the group's state machine reads and writes. */
-  storeOf(group: GroupId, store: Store): KeyValueStore;
-  /** Called after each command. The replay waits for the steps, if there are any. */
+  storeOf?(group: GroupId, store: Store): KeyValueStore;
+  /** Called before each command. */
+  onApplying?(group: GroupId, entry: Entry, replayed: ReplayedGroup): void;
+  /** Takes the place of `StateMachine.begin`. */
+  begin?(replayed: ReplayedGroup, index: Index, timed: TimedWrite | Work<TimedWrite>): Work<unknown> | null;
+  /** Called between the slices of a long command, which is suspended. The replay waits for the steps, if there are any. */
+  onPause?(): Steps<void> | null;
+  /** The same after each command. */
   onApplied(group: GroupId, entry: Entry, replayed: ReplayedGroup): Steps<void> | null;
 }
 
@@ -119,7 +125,7 @@ export class Replay {
     };
     try {
       if (this.#isClosed) throw new EnvelopeError('CLOSED', 'the replay is closed');
-      const machine = new StateMachine(watcher?.storeOf(group, store) ?? store, journalLimits);
+      const machine = new StateMachine(watcher?.storeOf?.(group, store) ?? store, journalLimits);
       this.groups.set(group, { store, machine });
     } catch (error) {
       store.close();
@@ -156,7 +162,10 @@ export class Replay {
         )
           yield* this.#fork(group, found, entry, timed.write.at);
         try {
-          const started = machine.begin(index, timed, 'not-wanted');
+          watcher?.onApplying?.(group, entry, found);
+          const started = watcher?.begin
+            ? watcher.begin(found, index, timed)
+            : machine.begin(index, timed, 'not-wanted');
           if (isWork(started)) yield* this.#finishEntry(found, started);
           this.#stepBytes += payload.length + machine.touchedBytes;
           const watching = watcher?.onApplied(group, entry, found);
@@ -237,7 +246,7 @@ export class Replay {
       while (slices.next() === 'unfinished') {
         machine.suspend();
         store.suspendEntry(() => {});
-        yield null;
+        yield* this.#options.watcher?.onPause?.() ?? [null];
         if (this.#failure !== null) throw this.#failure;
         store.resumeEntry();
         machine.resume();

@@ -118,6 +118,17 @@ export class Leaf extends DecodedRecord {
     return end - valueStart === value.length && equalText(this.#text, valueStart, value);
   }
 
+  /** Whether two entries have the same key, and the same value or reference. */
+  isSameEntry(index: number, other: Leaf, otherIndex: number): boolean {
+    if (this === other && index === otherIndex) return true;
+    return this.#entryText(index) === other.#entryText(otherIndex);
+  }
+
+  #entryText(index: number): ByteText {
+    const start = this.#offsetOf(index);
+    return this.#text.slice(start, entryEnd(this.#text, start));
+  }
+
   /** A copy of an entry's value, or null if that is a reference. */
   value(index: number, bytesMax = this.length): Uint8Array | null {
     const { valueStart, end, mark } = this.#at(index);

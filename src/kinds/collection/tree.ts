@@ -414,6 +414,11 @@ export class Cursor {
     );
   }
 
+  /** For two versions of one tree: whether the members are stored alike. Equal long values in different records are not. */
+  isSameAs(other: Cursor): boolean {
+    return this.#leaf.isSameEntry(this.#index, other.#leaf, other.#index);
+  }
+
   value(): Uint8Array {
     return readValue(this.#leaf, this.#index, this.#records);
   }

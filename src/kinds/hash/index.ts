@@ -2,6 +2,7 @@
 
 import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
+import { HASH_CHANGES } from './changes.ts';
 import { HASH_COUNTERS } from './counters.ts';
 import { HASH_EXCHANGE } from './exchange.ts';
 import { HASH_EXPIRY } from './expiry_commands.ts';
@@ -14,6 +15,7 @@ export const HASH: Kind = {
   value: collectionKind('hash', ['listpack', 'hashtable']),
   definitions: [...HASH_WRITES, ...HASH_COUNTERS, ...HASH_READS, ...HASH_LISTINGS],
   exchange: HASH_EXCHANGE,
+  changes: HASH_CHANGES,
 };
 
 /** A hash of which some field has an expiry. To clients it is a hash like any other. */
@@ -30,4 +32,5 @@ export const TIMED_HASH: Kind = {
     shiftTimes: (keys, key, byMs, jumpedMs) => new Hash(keys, key).shiftExpiries(byMs, jumpedMs),
   },
   definitions: HASH_EXPIRY,
+  changes: HASH_CHANGES,
 };

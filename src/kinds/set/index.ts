@@ -2,6 +2,7 @@
 
 import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
+import { SET_CHANGES } from './changes.ts';
 import { SET_COMBINATIONS } from './combinations.ts';
 import { SET_EXCHANGE } from './exchange.ts';
 import { SET_READS } from './reads.ts';
@@ -11,4 +12,5 @@ export const SET: Kind = {
   value: collectionKind('set', ['listpack', 'hashtable']),
   definitions: [...SET_WRITES, ...SET_READS, ...SET_COMBINATIONS],
   exchange: SET_EXCHANGE,
+  changes: SET_CHANGES,
 };

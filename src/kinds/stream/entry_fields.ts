@@ -28,16 +28,28 @@ export function packFields(words: readonly Uint8Array[], first: number): Uint8Ar
   return packed;
 }
 
+/** Views of `packed`. */
+export function unpackFields(packed: Uint8Array): Uint8Array[] {
+  const words: Uint8Array[] = [];
+  for (const reader = new VarintReader(packed); reader.offset < packed.length;)
+    words.push(readWord(reader, packed));
+  return words;
+}
+
+function readWord(reader: VarintReader, packed: Uint8Array): Uint8Array {
+  const length = reader.read();
+  const start = reader.offset;
+  reader.offset += length;
+  if (length < 0 || reader.offset > packed.length)
+    throw new CorruptionError('an entry of a stream', start, 'a field passes its end');
+  return packed.subarray(start, reader.offset);
+}
+
 /** An entry as clients get it. The result keeps views of `packed`. */
 export function* entryResult(id: Id, packed: Uint8Array): Work<Result> {
   const words: Result[] = [];
   for (const reader = new VarintReader(packed); reader.offset < packed.length;) {
-    const length = reader.read();
-    const start = reader.offset;
-    reader.offset += length;
-    if (length < 0 || reader.offset > packed.length)
-      throw new CorruptionError('an entry of a stream', start, 'a field passes its end');
-    words.push(valueResult(packed.subarray(start, reader.offset)));
+    words.push(valueResult(readWord(reader, packed)));
     if (words.length % STEP_WORDS.value === 0) yield STEP_WORDS.value * WORD_COST;
   }
   yield ID_COST + (words.length % STEP_WORDS.value) * WORD_COST;

@@ -22,6 +22,7 @@ import type { Work } from '../../kv/work.ts';
 import { printable } from '../../protocol/arguments.ts';
 import { type Cursor, checkRemoved, type Tree } from '../collection/tree.ts';
 import type { OfGroup } from './command_parts.ts';
+import { P as PRODUCERS } from './producers.ts';
 import { Stream } from './stream.ts';
 import { ID_BYTES, type Id, ZERO_ID } from './stream_id.ts';
 
@@ -118,6 +119,10 @@ export class Group {
     const [number, isKnown, entriesRead] = [reader.read(), reader.read() === 1, reader.read()];
     const lastId = value.subarray(reader.offset);
     return new Group(stream, name, number, { lastId, entriesRead: isKnown ? entriesRead : null });
+  }
+
+  get number(): number {
+    return this.#number;
   }
 
   get position(): Position {
@@ -298,6 +303,24 @@ export class Group {
     this.#tree.set(key, value);
     this.#isChanged = true;
   }
+}
+
+/** What a key of the second tree stands for. `group` is the group's number. */
+export type GroupRecord =
+  | { readonly part: 'group'; readonly name: Uint8Array }
+  | { readonly part: 'consumer'; readonly group: number; readonly name: Uint8Array }
+  | { readonly part: 'pending'; readonly group: number; readonly id: Id };
+
+/** Null for a key that only repeats another, and for an idempotency id. */
+export function parseGroupRecord(key: Uint8Array): GroupRecord | null {
+  const reader = new VarintReader(key);
+  const group = reader.read();
+  if (group === GROUPS) return { part: 'group', name: key.subarray(reader.offset) };
+  if (group === PRODUCERS) return null;
+  const section = reader.read();
+  const rest = key.subarray(reader.offset);
+  if (section === Section.Consumers) return { part: 'consumer', group, name: rest };
+  return section === Section.Pending ? { part: 'pending', group, id: rest } : null;
 }
 
 /** A released entry is idle enough for every claim. */

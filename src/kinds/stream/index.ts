@@ -3,6 +3,7 @@
 import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { ADDING } from './adding.ts';
+import { STREAM_CHANGES } from './changes.ts';
 import { CLAIMING } from './claiming.ts';
 import { DELETING } from './deleting.ts';
 import { EDITING } from './editing.ts';
@@ -32,4 +33,5 @@ export const STREAM: Kind = {
     ...IDEMPOTENCY,
   ],
   exchange: STREAM_EXCHANGE,
+  changes: STREAM_CHANGES,
 };

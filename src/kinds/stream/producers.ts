@@ -27,9 +27,10 @@ export interface Message {
 export const DEFAULT_RETENTION: Retention = { seconds: 100, idsMax: 100 };
 /** Each addition removes this many expired ids, so they go faster than they come. */
 const SWEPT_IDS = 4;
-const P = Number.MAX_SAFE_INTEGER;
+export const P = Number.MAX_SAFE_INTEGER;
 const Section = { ByName: 1, ByProducer: 2, ByAge: 3, End: 4 } as const;
-const PREFIX_BYTES = pack([P, Section.End]).length;
+const BY_AGE = pack([P, Section.ByAge]).slice();
+const PREFIX_BYTES = BY_AGE.length;
 
 export class Producers {
   readonly #stream: Stream;
@@ -139,6 +140,13 @@ export class Producers {
     for (const key of [keyByName(message), keyByProducer(message, id), keyByAge(message, id)])
       this.#tree.delete(key);
   }
+}
+
+/** The idempotency id that a key of the second tree stands for. Only its key in the list of all ids counts. */
+export function parseMessageRecord(key: Uint8Array): (Message & { readonly id: Id }) | null {
+  if (compareBytes(key.subarray(0, PREFIX_BYTES), BY_AGE) !== 0) return null;
+  const [producer, idempotencyId] = splitProducer(key.subarray(PREFIX_BYTES + ID_BYTES));
+  return { producer, idempotencyId, id: key.subarray(PREFIX_BYTES, PREFIX_BYTES + ID_BYTES) };
 }
 
 function keyByName({ producer, idempotencyId }: Message): Uint8Array {

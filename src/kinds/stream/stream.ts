@@ -115,6 +115,11 @@ export class Stream {
     return true;
   }
 
+  /** The highest number that a group or consumer has had. */
+  get lastNumber(): number {
+    return this.#lastNumber;
+  }
+
   /** A number above 0 that no group or consumer of this stream has had. */
   takeNumber(): number {
     return ++this.#lastNumber;

@@ -77,6 +77,10 @@ export function idResult(id: Id): Result {
   return valueResult(text);
 }
 
+export function idText(id: Id): string {
+  return `${readHalf(id, 0)}-${readHalf(id, HALF_BYTES)}`;
+}
+
 /** Writes the number at the end of `digits`, and returns its start. V8 prints a number above 2^31 far more slowly. */
 function writeDigits(digits: Uint8Array, number: number | bigint): number {
   if (typeof number === 'bigint') {

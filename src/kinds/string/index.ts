@@ -4,6 +4,7 @@ import { parseInteger } from '../../kv/integer.ts';
 import { PLAIN } from '../../kv/records/stored_value.ts';
 import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
+import { CHUNKED_STRING_CHANGES } from './changes.ts';
 import { joinChunks } from './chunks.ts';
 import { COMPARISONS } from './comparisons.ts';
 import { COUNTERS } from './counters.ts';
@@ -40,4 +41,5 @@ export const CHUNKED_STRING: Kind = {
   },
   definitions: [BITMAP_RANGE],
   exchange: BITMAP_EXCHANGE,
+  changes: CHUNKED_STRING_CHANGES,
 };

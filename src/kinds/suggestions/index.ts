@@ -2,6 +2,7 @@
 
 import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
+import { SUGGESTIONS_CHANGES } from './changes.ts';
 import { SUGGESTION_COMMANDS } from './commands.ts';
 import { SUGGESTIONS_TYPE } from './entry.ts';
 import { SUGGESTIONS_EXCHANGE } from './exchange.ts';
@@ -10,4 +11,5 @@ export const SUGGESTIONS: Kind = {
   value: collectionKind(SUGGESTIONS_TYPE, ['raw', 'raw']),
   definitions: SUGGESTION_COMMANDS,
   exchange: SUGGESTIONS_EXCHANGE,
+  changes: SUGGESTIONS_CHANGES,
 };

@@ -49,6 +49,8 @@ export type VectorRecord = { readonly key: Uint8Array } & (
   | { readonly part: 'expire'; readonly expiresAtMs: number }
 );
 
+/** As VINFO names them. */
+export const QUANTIZATION_NAMES = { int8: 'int8', none: 'f32', binary: 'bin', pq: 'pq' } as const;
 const QUANTIZATION_OPTIONS: ReadonlyMap<string | null, string> = new Map([
   ['int8', 'Q8'],
   ['f32', 'NOQUANT'],

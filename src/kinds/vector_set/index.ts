@@ -2,6 +2,7 @@
 
 import type { Catalogue } from '../../kv/records/live_keys.ts';
 import type { Kind } from '../../protocol/definition.ts';
+import { VECTOR_SET_CHANGES } from './changes.ts';
 import { importCommand, PART } from './exchange_records.ts';
 import { exportSet } from './export.ts';
 import { VECTOR_SET_TAG } from './records.ts';
@@ -23,4 +24,5 @@ export const VECTOR_SET = {
   },
   definitions: SET_COMMANDS,
   exchange: { marker: PART, exportKey: exportSet, importCommand },
+  changes: VECTOR_SET_CHANGES,
 } satisfies Kind;

@@ -35,6 +35,11 @@ export function nameKey(id: number, name: Uint8Array): Uint8Array {
   return key;
 }
 
+/** @param key That of a member record. */
+export function isNameKey(key: Uint8Array): boolean {
+  return key[partEnd(key) - 1] === Part.Names;
+}
+
 /** The name in a `nameKey`, as a view. */
 export function nameIn(key: Uint8Array): Uint8Array {
   return key.subarray(partEnd(key));

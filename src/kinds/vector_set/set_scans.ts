@@ -22,6 +22,7 @@ import { COUNT_MAX, DEFAULT_EFFORT, type Metric } from '../../vector/spec.ts';
 import type { Steps } from '../../vector/structure.ts';
 import { parseFields, parseJson } from './attributes.ts';
 import type { Collection } from './collection.ts';
+import { QUANTIZATION_NAMES } from './exchange_records.ts';
 import { recallFields } from './recall.ts';
 import { lastNumberOf, liveRange, nameIn, nameRange } from './records.ts';
 import type { SetScan } from './requests.ts';
@@ -36,7 +37,6 @@ const PARSED_WHOLE_BYTES_MAX = size('filter-parsed-whole-bytes', 256 * 1024, 8);
 const EMPTY = new Uint8Array(0);
 const NO_ITEMS: Result = { type: 'list', items: [] };
 /** The name that VINFO reports for each quantization, as in Redis. */
-const QUANTIZATION_NAMES = { int8: 'int8', none: 'f32', binary: 'bin', pq: 'pq' } as const;
 
 /** @throws WrongType */
 export function* scanSet(reading: Reading, read: SetScan): Steps<Result> {

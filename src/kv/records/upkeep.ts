@@ -23,6 +23,7 @@ import {
   ownerKey,
   saveCatalogue,
 } from './collections.ts';
+import type { CommandWatcher } from './command_watcher.ts';
 import { isUserKey } from './key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView } from './key_value_store.ts';
 import type { Follower, FollowerHost } from './kind.ts';
@@ -49,13 +50,15 @@ export class Upkeep implements FollowerHost {
   readonly unwatched: KeyValueStore;
   readonly byHandle: ByHandle | undefined;
   readonly pin?: () => PinnedView;
+  readonly watcher: CommandWatcher | undefined;
   readonly #followerByTag = new Map<number, Follower>();
   /** The user keys that this entry has written and that `settle` must check. */
   #keys: Uint8Array[] = [];
   /** The collections that this entry has created or released. They are freed unless a key holds them when it ends. */
   #loose: number[] = [];
 
-  constructor(store: KeyValueStore, state: MachineState) {
+  constructor(store: KeyValueStore & { readonly watcher?: CommandWatcher }, state: MachineState) {
+    this.watcher = store.watcher;
     this.unwatched = store;
     this.byHandle = store.byHandle;
     if (store.pin !== undefined) this.pin = store.pin.bind(store);

@@ -375,6 +375,7 @@ function* executeWrites(
   carried: Uint8Array | undefined,
 ): Work<Result> {
   const { keys } = applying;
+  const { watcher } = applying.store;
   const asPrepared = new LiveKeys(keys.cells, stateAt(intent, keys));
   asPrepared.revision = intent.revision;
   let result = OK;
@@ -386,6 +387,7 @@ function* executeWrites(
     if (!isOfKeys) applying.journal.onRedefined(keys.revision);
     result = yield* runWrite(isOfKeys ? { ...applying, keys: asPrepared } : applying, write);
     keys.touchedBytes += isOfScript(write) ? takeTouchedBytes(asPrepared) : 0;
+    if (watcher !== undefined) yield* watcher.onWriteEnded((isOfKeys ? asPrepared : keys).state.nowMs);
     yield 1;
   }
   keys.touchedBytes += asPrepared.touchedBytes;
@@ -428,7 +430,7 @@ function saveWrites({ cells }: LiveKeys, txn: string, writes: readonly IntentWri
   );
 }
 
-function loadWrites({ cells }: LiveKeys, txn: string): readonly IntentWrite[] {
+export function loadWrites({ cells }: LiveKeys, txn: string): readonly IntentWrite[] {
   const bytes = cells.get(transactionKey(Owner.IntentWrites, txn));
   return bytes === null ? [] : writesField.decode(decode(new Uint8Array(bytes)));
 }

@@ -22,6 +22,7 @@ import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.
 import { PACKED_TALLIES, SpaceTally } from '../operations/needs_space.ts';
 import { isPointWrite, peerRevisionNeeded, runPoint } from '../operations/operation.ts';
 import { decodeRequest, encodeRequest } from '../operations/request_codec.ts';
+import type { CommandWatcher } from '../records/command_watcher.ts';
 import { LiveKeys } from '../records/live_keys.ts';
 import { decodeList, malformed } from '../requests/field_codecs.ts';
 import type { PointWrite, RequestOf } from '../requests/request.ts';
@@ -137,7 +138,11 @@ function decodePointWrite(bytes: Uint8Array): PointWrite {
 }
 
 /** Answers like a transaction, without the results of its commands. @throws CorruptionError, DiskError as writes do. */
-export function* applyPackedWrites(keys: LiveKeys, packed: PackedWrites): Work<Result> {
+export function* applyPackedWrites(
+  keys: LiveKeys,
+  packed: PackedWrites,
+  watcher?: CommandWatcher,
+): Work<Result> {
   const branch = yield* branchOf(keys, packed.guards);
   if (typeof branch !== 'string') return branch;
   if (branch === 'failure') return { type: 'transaction', branch, results: [] };
@@ -156,6 +161,7 @@ export function* applyPackedWrites(keys: LiveKeys, packed: PackedWrites): Work<R
     const bytes = drafted.touchedBytes + draft.writtenBytes - before;
     yield UNPACK_COST + 2 * recordCost('key' in write ? write.key.length : 0, bytes);
   }
+  if (watcher !== undefined) yield* watcher.beforeCommit(keys, unpackWrites(packed));
   yield* draft.commit();
   return { type: 'transaction', branch, results: [] };
 }

@@ -8,6 +8,7 @@ import { equalBytes } from '../../codec/bytes.ts';
 import { formOf, runPoint } from '../operations/operation.ts';
 import { answerBytes } from '../operations/request_batch.ts';
 import { readableString } from '../records/chunked_strings.ts';
+import type { CommandWatcher } from '../records/command_watcher.ts';
 import { LiveKeys } from '../records/live_keys.ts';
 import { answerTooLong, tooManyBytesRead } from '../requests/answers.ts';
 import {
@@ -25,7 +26,11 @@ import type { Work } from '../work.ts';
 import { Draft } from './draft.ts';
 
 /** @throws CorruptionError, DiskError as writes do. */
-export function* runTransaction(keys: LiveKeys, transaction: Transaction): Work<Result> {
+export function* runTransaction(
+  keys: LiveKeys,
+  transaction: Transaction,
+  watcher?: CommandWatcher,
+): Work<Result> {
   const branch = transaction.guards.length === 0 ? 'success' : yield* branchOf(keys, transaction.guards);
   if (typeof branch !== 'string') return branch;
   const draft = new Draft(keys.cells);
@@ -36,6 +41,7 @@ export function* runTransaction(keys: LiveKeys, transaction: Transaction): Work<
   keys.touchedBytes += drafted.touchedBytes;
   const last = results.at(-1);
   if (last?.type === 'error') return aborted(results.length - 1, last.message);
+  if (watcher !== undefined && results.length > 1) yield* watcher.beforeCommit(keys, transaction[branch]);
   yield* draft.commit();
   return { type: 'transaction', branch, results };
 }

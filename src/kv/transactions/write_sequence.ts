@@ -30,8 +30,10 @@ export const WRITE_SEQUENCE: Operation = operation('write-sequence', {
   fields: { writes: field.list(partField) },
   peerRevision: PeerRevision.SearchChanges,
   *apply(applying, { writes }): Work<Result> {
+    const { watcher } = applying.store;
     for (const write of writes) {
       const result = yield* runWrite(applying, write);
+      if (watcher !== undefined) yield* watcher.onWriteEnded(applying.keys.state.nowMs);
       if (result.type === 'error') return result;
       yield 1;
     }

@@ -1,0 +1,182 @@
+/**
+ * The change stream: a follower whose replay is watched, and a sink that takes the events.
+ *
+ * Its position is the follower's checkpoint, which it takes only after the sink has confirmed all events up to there. So after a
+ * crash it misses nothing, and repeats the events since the checkpoint with the same ids. The directory has the follower in `copy`,
+ * and the file `STREAM` with the filter and how far the snapshot has come.
+ */
+
+import { assert } from '../../base/assert.ts';
+import { EnvelopeError } from '../../base/errors.ts';
+import { sometimes } from '../../base/rare.ts';
+import { decodeCheckedFile, replaceCheckedFile } from '../../directory/checked_file.ts';
+import { parentOf } from '../../directory/paths.ts';
+import type { Steps } from '../../io/steps.ts';
+import { nameOf } from '../../kv/records/key_name.ts';
+import { printable } from '../../protocol/arguments.ts';
+import { readWhole } from '../../tools/inspect/read_around.ts';
+import { Follower, type FollowerOptions } from '../follower/follower.ts';
+import { Deriver } from './deriver.ts';
+import type { ChangeFilter, Sink } from './event.ts';
+import { SNAPSHOT_START, Snapshot, type SnapshotCursor } from './snapshot.ts';
+
+const VERSION = 1;
+/** While events flow, a crash repeats those of at most this long, or of one moment. */
+const CHECKPOINT_MS = 5000;
+
+export interface ChangeStreamOptions extends Omit<FollowerOptions, 'watcher'> {
+  readonly sink: Sink;
+  readonly filter: ChangeFilter;
+  /** Whether the keys of the first moment are events too. It counts only in a new directory. */
+  readonly start: 'snapshot' | 'changes';
+}
+
+interface StreamFile {
+  readonly filter: ChangeFilter;
+  /** Null if no snapshot is to come. */
+  readonly snapshot: SnapshotCursor | null;
+}
+
+export class ChangeStream {
+  readonly follower: Follower;
+  readonly #options: ChangeStreamOptions;
+  readonly #deriver: Deriver;
+  /** As in the file. */
+  #cursor: SnapshotCursor | null;
+  #snapshot: Snapshot | null = null;
+  /** A step has begun and not ended, so the sink may lack events that the follower has passed. */
+  #isInterrupted = false;
+  #checkpointed: { readonly events: number; readonly atMs: number };
+
+  /** @throws EnvelopeError `OTHER_FILTER`, and as `Follower.open` */
+  static *open(options: ChangeStreamOptions): Steps<ChangeStream> {
+    const { disk, directory, sink, filter, start } = options;
+    const path = fileIn(directory);
+    const isNew = !disk.exists(path);
+    if (isNew && disk.exists(copyIn(directory)))
+      throw new EnvelopeError('FORMAT', `${path} is missing: begin with a snapshot in an empty directory`);
+    const file = isNew
+      ? { filter, snapshot: start === 'snapshot' ? SNAPSHOT_START : null }
+      : decodeCheckedFile<StreamFile>(readWhole(disk, path), path, VERSION);
+    if (identityOf(file.filter) !== identityOf(filter))
+      throw new EnvelopeError(
+        'OTHER_FILTER',
+        `${directory} follows ${describe(file.filter)}, not ${describe(filter)}: give the same filter, or begin with a snapshot in an empty directory`,
+      );
+    disk.makeDirectory(directory);
+    // The last process may have ended before its sync, and a power cut must not bring back an earlier file.
+    yield* replaceCheckedFile(disk, path, VERSION, file);
+    disk.makeDirectory(copyIn(directory));
+    for (const parent of [directory, parentOf(directory)]) yield (done) => disk.syncDirectory(parent, done);
+    const watcher = new Deriver({ history: null, filter, write: (events) => sink.write(events) });
+    const follower = yield* Follower.open({ ...options, directory: copyIn(directory), watcher });
+    return new ChangeStream(options, follower, watcher, file.snapshot);
+  }
+
+  private constructor(
+    options: ChangeStreamOptions,
+    follower: Follower,
+    deriver: Deriver,
+    cursor: SnapshotCursor | null,
+  ) {
+    this.follower = follower;
+    this.#options = options;
+    this.#deriver = deriver;
+    this.#cursor = cursor;
+    this.#checkpointed = { events: 0, atMs: options.clock.monotonicMs() };
+  }
+
+  /** How many events it has written since it was opened. */
+  get events(): number {
+    return this.#deriver.written;
+  }
+
+  /**
+   * Takes the first base, or writes a part of the snapshot or the events of one moment. It takes a checkpoint when one is due.
+   * @returns `none` if no moment has come in time.
+   * @throws EnvelopeError `GAP`, and what the sink and the follower throw. No step may follow.
+   */
+  *next(waitMs = Number.POSITIVE_INFINITY): Steps<'moment' | 'snapshot' | 'none'> {
+    assert(!this.#isInterrupted, 'a change stream that has failed is opened anew');
+    this.#isInterrupted = true;
+    const step = yield* this.#step(waitMs);
+    this.#isInterrupted = false;
+    if (typeof step === 'object') {
+      sometimes('the change stream meets a gap');
+      yield* this.checkpoint();
+      throw new EnvelopeError(
+        'GAP',
+        `the change stream cannot go on without missing changes: ${step.gap}. Follow a continuous backup that has them, with the same directory. Otherwise empty the target, and begin with a snapshot in an empty directory`,
+      );
+    }
+    const { events, atMs } = this.#checkpointed;
+    const isOld = this.events > events && this.#options.clock.monotonicMs() >= atMs + CHECKPOINT_MS;
+    if (isOld || this.follower.isCheckpointDue) yield* this.checkpoint();
+    return step;
+  }
+
+  /** Has the sink confirm, and then saves the position. After a step that has not ended, it only has the sink confirm. */
+  *checkpoint(): Steps<void> {
+    yield* this.#options.sink.confirm();
+    if (this.#isInterrupted || this.follower.moment === null) return;
+    if (this.#snapshot !== null) yield* this.#saveCursor(this.#snapshot.cursor);
+    else if (this.#cursor === null) yield* this.follower.checkpoint();
+    this.#checkpointed = { events: this.events, atMs: this.#options.clock.monotonicMs() };
+  }
+
+  /** @param done Called once all files are closed. */
+  close(done?: () => void): void {
+    this.#snapshot?.close();
+    this.follower.close(done);
+  }
+
+  *#step(waitMs: number): Steps<'moment' | 'snapshot' | 'none' | { readonly gap: string }> {
+    const { follower } = this;
+    const { moment, replay } = follower;
+    if (moment === null || replay === null) {
+      yield* follower.takeBase();
+      return this.#cursor === null ? 'moment' : 'snapshot';
+    }
+    if (this.#cursor === null) {
+      this.#deriver.history = moment.history;
+      const outcome = yield* follower.next(waitMs);
+      yield* this.#deriver.flush();
+      return outcome;
+    }
+    this.#snapshot ??= new Snapshot(replay, moment, this.#deriver, this.#cursor);
+    if (yield* this.#snapshot.step()) {
+      yield* this.#options.sink.confirm();
+      yield* this.#saveCursor(null);
+      this.#snapshot = null;
+    }
+    return 'snapshot';
+  }
+
+  *#saveCursor(snapshot: SnapshotCursor | null): Steps<void> {
+    const { disk, directory, filter } = this.#options;
+    yield* replaceCheckedFile(disk, fileIn(directory), VERSION, { filter, snapshot } satisfies StreamFile);
+    this.#cursor = snapshot;
+  }
+}
+
+function fileIn(directory: string): string {
+  return `${directory}/STREAM`;
+}
+
+function copyIn(directory: string): string {
+  return `${directory}/copy`;
+}
+
+/** The order of a filter's items does not count. */
+function identityOf({ buckets, prefixes }: ChangeFilter): string {
+  return JSON.stringify([buckets, prefixes.map(nameOf)].map((names) => [...new Set(names)].sort()));
+}
+
+function describe({ buckets, prefixes }: ChangeFilter): string {
+  const quoted = (names: readonly string[]): string => names.map((name) => `'${name}'`).join(', ');
+  const keys =
+    prefixes.length === 0
+      ? 'all keys'
+      : `the keys that begin with ${quoted(prefixes.map((prefix) => printable(prefix)))}`;
+  return `${keys} of ${buckets.length === 0 ? 'all buckets' : quoted(buckets)}`;
+}
