@@ -9,6 +9,7 @@ import {
   isStoreFile,
   isSystemEntry,
   LIST,
+  RETIRED_FILE,
   SHARDS_FILE,
   shardOfPath,
 } from '../directory/paths.ts';
@@ -30,6 +31,7 @@ const PARTS = [
   'user-change',
   'probe.tmp',
   'reserve.tmp',
+  RETIRED_FILE,
   SHARDS_FILE,
 ] as const;
 /** Matches a node's numbered files: the identities of known peers, and the checkpoints of vector indexes. */

@@ -15,6 +15,7 @@ import { WAIT_MS_MAX } from '../kinds/vector_set/back_pressure.ts';
 import { VectorIndexes } from '../kinds/vector_set/indexes.ts';
 import { ClockAlarm } from '../kv/expiry/clock_alarm.ts';
 import { CorrectedTime } from '../kv/expiry/corrected_time.ts';
+import { loadState } from '../kv/expiry/sweep.ts';
 import { NO_JOURNAL } from '../kv/journal.ts';
 import { holds } from '../kv/operations/conditions.ts';
 import { lendEncodedWrite } from '../kv/operations/write_codec.ts';
@@ -135,7 +136,9 @@ export class Engine {
         this.#refusePostponed(error);
       },
     });
-    this.machine = new StateMachine(store, NO_JOURNAL);
+    // A store that was copied from a retired cluster takes writes again.
+    const state = { ...loadState(store), retirement: undefined };
+    this.machine = new StateMachine(store, NO_JOURNAL, 'throw', null, state);
     this.waiters = new Waiters(this.machine, options.clock, () => this.timeMs);
     const isReady = (): boolean => store.appliedIndex >= this.#wal.entries.lastIndex;
     this.vectors = new VectorIndexes({ ...options, ...options.vectors, store, isReady, onDamage: () => {} });

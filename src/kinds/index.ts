@@ -8,6 +8,7 @@
 import { CORE_OPERATIONS } from '../kv/core_operations.ts';
 import { installOperation } from '../kv/operations/operation.ts';
 import { installFollower, installValueKind } from '../kv/records/kind.ts';
+import { RETIRE } from '../kv/retire.ts';
 import { CHECKED_READ } from '../kv/shard/checked_read.ts';
 import { INTENT_OPERATIONS } from '../kv/shard/intents.ts';
 import { LANE_WRITE } from '../kv/shard/lane_writes.ts';
@@ -116,6 +117,7 @@ for (const core of [
   WRITE_SEQUENCE,
   DELETE_LOT,
   LANE_WRITE,
+  RETIRE,
   READINESS,
   WATCH,
 ])

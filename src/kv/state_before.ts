@@ -13,13 +13,15 @@ export class StateBefore {
   #catalogue = emptyCatalogue();
   #shard: ShardState | null = null;
   #drops = NO_DROPS;
+  #retirement: MachineState['retirement'];
 
-  remember({ nowMs, wallOffsetMs, nextDueMs, catalogue, shard, drops }: MachineState): void {
+  remember({ nowMs, wallOffsetMs, nextDueMs, catalogue, shard, drops, retirement }: MachineState): void {
     this.#nowMs = nowMs;
     this.#wallOffsetMs = wallOffsetMs;
     this.#nextDueMs = nextDueMs;
     this.#catalogue = catalogue;
     this.#shard = shard;
+    this.#retirement = retirement;
     this.#drops = drops.size === 0 ? NO_DROPS : new Map(drops);
   }
 
@@ -31,6 +33,7 @@ export class StateBefore {
       catalogue: this.#catalogue,
       shard: this.#shard,
       drops: new Map(this.#drops),
+      retirement: this.#retirement,
     };
   }
 
@@ -40,6 +43,7 @@ export class StateBefore {
     state.nextDueMs = this.#nextDueMs;
     state.catalogue = this.#catalogue;
     state.shard = this.#shard;
+    state.retirement = this.#retirement;
     state.drops.clear();
     for (const [bucket, revision] of this.#drops) state.drops.set(bucket, revision);
   }

@@ -49,6 +49,7 @@ import {
 import type { Result } from './requests/result.ts';
 import { SetInPayload } from './requests/set_in_payload.ts';
 import { isTimeless } from './requests/write_batch.ts';
+import { changesData, retiredResult } from './retire.ts';
 import type { OnPin } from './shard/pinned_store.ts';
 import { firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { StateBefore } from './state_before.ts';
@@ -85,6 +86,8 @@ export class StateMachine {
   onDamage: (error: CorruptionError) => void = () => {};
   /** Called during an entry that may have changed the system bucket. The callback must not write. */
   onSystemChange: () => void = () => {};
+  /** Called during an entry that has retired the group, or after a raft snapshot of a retired one. The callback must not write. */
+  onRetirement: () => void = () => {};
   /** Called during an entry for each store key that it writes, except by a plain SET. The callback must not read or write. */
   onKeyWritten: (key: Uint8Array) => void = () => {};
 
@@ -116,6 +119,7 @@ export class StateMachine {
       nextDueMs: Number.POSITIVE_INFINITY,
       catalogue: emptyCatalogue(),
       shard: null,
+      retirement: undefined,
     };
     this.#store = new Upkeep(digest === null ? store : new DigestedStore(store, digest), this.#state);
     this.#journal = new Journal(store.appliedIndex, journalLimits);
@@ -131,6 +135,7 @@ export class StateMachine {
     this.#useJournal(new Journal(this.#store.appliedIndex, this.#journalLimits));
     this.#store.state = this.#state;
     this.onSystemChange();
+    if (this.#state.retirement !== undefined) this.onRetirement();
   }
 
   /**
@@ -261,6 +266,12 @@ export class StateMachine {
     this.#useJournal(parent.#journal.fork(this.#journalLimits));
   }
 
+  /** For a machine over a pinned copy of the parent's present state. @param isSame See `RecordCounts.fork`. */
+  inheritCounts(parent: StateMachine, isSame: () => boolean): void {
+    parent.#store.counts ??= new RecordCounts(parent.#store);
+    this.#store.counts = parent.#store.counts.fork(this.#store, parent.#state, isSame);
+  }
+
   #useJournal(journal: Journal): void {
     this.#journal = journal;
     this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal, this), this.#state);
@@ -323,7 +334,10 @@ export class StateMachine {
 
   #start({ timeMs, write, executed }: EntryToApply, result: Wanted): Started {
     const store = this.#store;
-    const refusal = this.shardRefusal(write);
+    const { retirement } = this.#state;
+    const refusal =
+      this.shardRefusal(write) ??
+      (retirement !== undefined && changesData(this.#keys.cells, write) ? retiredResult(retirement) : null);
     if (refusal !== null) return result === 'wanted' ? refusal : null;
 
     this.#moveTime(timeMs, write);
@@ -364,6 +378,7 @@ export class StateMachine {
 
   #endEntry(write: Write, answer: Result, result: Wanted): Result | null {
     if (write.type === 'set-if' && write.bucket === SYSTEM_BUCKET) this.onSystemChange();
+    else if (write.type === 'retire') this.onRetirement();
     return result === 'wanted' ? answer : null;
   }
 

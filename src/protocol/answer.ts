@@ -16,7 +16,7 @@ type Remember = ((key: Uint8Array) => bigint) | null;
 
 /** These messages begin with Redis' error code, or have none in Redis and are compared whole by libraries. */
 const CODED =
-  /^((WRONGTYPE|NOGROUP|BUSYGROUP|BUSYKEY|INVALIDOBJ|UNBLOCKED) |Unknown index name$|Index already exists$)/;
+  /^((WRONGTYPE|NOGROUP|BUSYGROUP|BUSYKEY|INVALIDOBJ|UNBLOCKED|READONLY) |Unknown index name$|Index already exists$)/;
 
 export function answer(dialect: Dialect, form: AnswerForm, result: Result, remember: Remember): Reply {
   switch (form) {

@@ -34,7 +34,8 @@ export interface Login {
 }
 
 export class Logins {
-  readonly #options: ProxyOptions;
+  /** Its nodes are replaced when their cluster names a successor. */
+  #options: ProxyOptions;
   readonly #timeoutMs: number;
   readonly #logins = new Map<string, Login>();
   /** Where nodes were last reached. All of those in the options may have been replaced since the start. */
@@ -93,7 +94,7 @@ export class Logins {
       [...this.#options.nodes, ...this.#reached].map((one) => [formatAddress(one), one]),
     );
     const login = { ...credentials, clientName: 'envelopedb-proxy', relays: true } as const;
-    const options = { addresses: [...addresses.values()], login, sessionIdleMs: 0 };
+    const options = { addresses: [...addresses.values()], login, sessionIdleMs: 0, onMove: this.#onMove };
     return new Engine(purpose === 'commands' ? { ...options, isEager: true } : options, this.#options);
   }
 
@@ -111,6 +112,13 @@ export class Logins {
     for (const login of this.#logins.values()) if (login.clients === 0) this.#drop(login);
     this.#reportClosed();
   }
+
+  readonly #onMove = (successor: readonly Address[]): void => {
+    const [known, nodes] = [this.#options.nodes, successor].map((list) => list.map(formatAddress).join());
+    if (nodes !== known) this.#options.logger.log('warn', 'cluster-moved', { nodes });
+    this.#options = { ...this.#options, nodes: successor };
+    this.#reached = [];
+  };
 
   /** Libraries drop the error of a handshake and connect again, so only the log shows its cause. */
   #logFailure({ code, message }: Failure): void {

@@ -23,6 +23,7 @@ import type { Disk } from '../../io/disk.ts';
 import type { Secrets } from '../../io/secrets.ts';
 import type { Steps } from '../../io/steps.ts';
 import { configurationKey, storeKey } from '../../kv/records/key_space.ts';
+import { retirementKey } from '../../kv/records/retirement_record.ts';
 import { encodeStored, NEVER } from '../../kv/records/stored_value.ts';
 import { SYSTEM_BUCKET } from '../../kv/requests/request.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
@@ -45,13 +46,16 @@ import { readWhole } from '../../tools/inspect/read_around.ts';
 import { isNodeDirectory } from '../../tools/inspect/repair.ts';
 import { copyStore, type StoreCopy, type StoreCopyOptions } from '../../tools/inspect/store_copy.ts';
 import { HISTORY_KEY, ORIGIN_KEY } from '../../wire/backup/history_transfer.ts';
+import { PROMOTION_KEY } from '../../wire/backup/promotion.ts';
 import { placeShards, restoredSettings, SETTINGS_KEY } from './restored_shards.ts';
 import { type GroupTables, writeStore } from './store_writing.ts';
 
 /** Records in key order. A null value deletes the key. */
 type Records = readonly (readonly [key: Uint8Array, value: Uint8Array | null])[];
 
-export interface RestoreOptions extends Pick<StoreCopyOptions, 'compressions' | 'onProgress'> {
+export type RestoreOptions = NewNodeOptions & Pick<StoreCopyOptions, 'compressions' | 'onProgress'>;
+
+export interface NewNodeOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly secrets: Pick<Secrets, 'sha256'>;
@@ -65,11 +69,45 @@ export interface RestoreOptions extends Pick<StoreCopyOptions, 'compressions' | 
   } | null;
 }
 
+/** Where a new cluster's data comes from. */
+export interface Lineage {
+  /** Names the state, if its tables may differ from machine to machine. */
+  readonly moment?: string | undefined;
+  /** See `ORIGIN_KEY`. */
+  readonly origin?: string | undefined;
+  /** The value of `PROMOTION_KEY`. */
+  readonly promotion?: string;
+  /** So many indices of each group stay unused. */
+  readonly skippedIndices?: number;
+}
+
+export interface NewNode {
+  hasShard(shard: number): boolean;
+  /** Turns a copy of the backup, without the other nodes' shards, into the node's directory. The caller syncs the directories. */
+  finish(directory: string): Steps<void>;
+}
+
 /** Builds the node's data directory from a backup and renames it into place. On an error nothing is left behind. */
 export function* restoreNode(backup: string, target: Target, options: RestoreOptions): Steps<StoreCopy> {
-  const { disk, member } = options;
-  const { partial } = target;
+  const { disk } = options;
   if (readList(disk, backup) === null || isNodeDirectory(disk, backup)) throw notClusterBackupError();
+  const [moment, origin] = readMomentFile(disk, backup);
+  const { hasShard, finish } = newNodeOf(backup, options, { moment, origin });
+  return yield* copyStore(disk, backup, target, {
+    ...options,
+    purpose: 'restore',
+    hasShard,
+    finish: () => finish(target.partial),
+  });
+}
+
+/** Places the backup's shards. A promotion uses this too, so it reads no table if the lineage names a moment. */
+export function newNodeOf(
+  backup: string,
+  options: NewNodeOptions,
+  { moment, origin, promotion, skippedIndices = 0 }: Lineage,
+): NewNode {
+  const { disk, member } = options;
   const members =
     member?.peers.map((address, at) => ({ id: at + 1, address: storedAddress(address), identity: 0 })) ?? [];
   if (members.length > MEMBERS_MAX)
@@ -80,44 +118,44 @@ export function* restoreNode(backup: string, target: Target, options: RestoreOpt
   const all = shardsWithDirectory(disk, backup);
   const placed = placeShards(all, member === null ? [STANDALONE] : members, settings?.replicas ?? 1);
   const own = new Map([...placed].filter(([, voters]) => voters.some(({ id }) => id === node)));
-  const [moment, origin] = readMomentFile(disk, backup);
-  const firstRecords = (index: Index): Records => [
-    [configurationKey, member && configurationOf(members)],
-    [storeKey(SYSTEM_BUCKET, utf8(HISTORY_KEY)), null],
-    [
-      storeKey(SYSTEM_BUCKET, utf8(ORIGIN_KEY)),
-      origin ? encodeStored(utf8(origin), index, NEVER).slice() : null,
-    ],
-    ...(settings === null
-      ? []
-      : [[SETTINGS_KEY, encodeStored(utf8(JSON.stringify(settings)), index, NEVER).slice()] as const]),
-  ];
-  function* finish(): Steps<void> {
-    assertHasNoEntries(disk, partial);
-    const groups = [yield* addTable(disk, partial, null, firstRecords)];
+  const firstRecords = (index: Index): Records => {
+    const stored = (text: string): Uint8Array => encodeStored(utf8(text), index, NEVER).slice();
+    return [
+      [configurationKey, member && configurationOf(members)],
+      [retirementKey, null],
+      [storeKey(SYSTEM_BUCKET, utf8(HISTORY_KEY)), null],
+      [storeKey(SYSTEM_BUCKET, utf8(ORIGIN_KEY)), origin ? stored(origin) : null],
+      [storeKey(SYSTEM_BUCKET, utf8(PROMOTION_KEY)), promotion ? stored(promotion) : null],
+      ...(settings === null ? [] : [[SETTINGS_KEY, stored(JSON.stringify(settings))] as const]),
+    ];
+  };
+  function* finish(directory: string): Steps<void> {
+    assertHasNoEntries(disk, directory);
+    const place = { disk, directory, skippedIndices };
+    const groups = [yield* addTable(place, null, firstRecords)];
     for (const [shard, voters] of own) {
       const records: Records = [
         [configurationKey, configurationOf(voters)],
+        [retirementKey, null],
         ...backupLockKeys(sharding?.id ?? '').map((key) => [key, null] as const),
       ];
-      groups.push(yield* addTable(disk, partial, shard, () => records));
-      yield* writeVotes(disk, shardDirectory(partial, shard), node, null, groupOfShard(shard));
+      groups.push(yield* addTable(place, shard, () => records));
+      yield* writeVotes(disk, shardDirectory(directory, shard), node, null, groupOfShard(shard));
     }
-    yield* writeStore(options, partial, groups);
-    yield* writeVotes(disk, partial, node, null);
-    if (sharding !== null) disk.remove(`${partial}/${SHARDS_FILE}`);
+    yield* writeStore(options, directory, groups);
+    yield* writeVotes(disk, directory, node, null);
+    if (sharding !== null) disk.remove(`${directory}/${SHARDS_FILE}`);
     if (member === null) return;
     const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]));
     const attempt = member.attempt ?? '';
     const cluster =
       moment === undefined
-        ? yield* clusterNumber(options, `${partial}/tables`, (sharding?.id ?? '') + attempt)
+        ? yield* clusterNumber(options, `${directory}/tables`, (sharding?.id ?? '') + attempt)
         : clusterNumberOfMoment(options, moment + attempt, addresses);
     const identity = JSON.stringify({ identity: member.identity, node, cluster, addresses });
-    yield* writeFile(disk, `${partial}/identity.json`, utf8(`${identity}\n`));
+    yield* writeFile(disk, `${directory}/identity.json`, utf8(`${identity}\n`));
   }
-  const hasShard = (shard: number): boolean => own.has(shard);
-  return yield* copyStore(disk, backup, target, { ...options, purpose: 'restore', hasShard, finish });
+  return { hasShard: (shard) => own.has(shard), finish };
 }
 
 function configurationOf(members: readonly Member[]): Uint8Array {
@@ -129,7 +167,7 @@ function configurationOf(members: readonly Member[]): Uint8Array {
  * each block ends with its own CRC, so a CRC over the whole file does not depend on the block's contents.
  * @param id Stands for the shards, which differ from node to node.
  */
-function* clusterNumber({ disk, secrets }: RestoreOptions, directory: string, id: string): Steps<number> {
+function* clusterNumber({ disk, secrets }: NewNodeOptions, directory: string, id: string): Steps<number> {
   let digest = id;
   for (const { number } of readState(disk, directory).tables) {
     const file = disk.open(tablePath(directory, number));
@@ -146,7 +184,7 @@ function* clusterNumber({ disk, secrets }: RestoreOptions, directory: string, id
 
 /** Each machine replays a history into other tables, so the moment's name stands for them. */
 function clusterNumberOfMoment(
-  { secrets }: RestoreOptions,
+  { secrets }: NewNodeOptions,
   moment: string,
   addresses: Readonly<Record<number, string>>,
 ): number {
@@ -167,16 +205,15 @@ function assertHasNoEntries(disk: Disk, directory: string): void {
     throw notClusterBackupError();
 }
 
-/** Writes a table at the group's next index. Returns all of the group's tables. */
+/** Writes a table at the group's next index after the skipped ones. Returns all of the group's tables. */
 function* addTable(
-  disk: Disk,
-  store: string,
+  { disk, directory: store, skippedIndices }: { disk: Disk; directory: string; skippedIndices: number },
   shard: number | null,
   recordsAt: (index: Index) => Records,
 ): Steps<GroupTables> {
   const directory = `${shardDirectory(store, shard)}/tables`;
   const { flushedIndex, nextFile: number, tables, mark = 0 } = readState(disk, directory);
-  const index = flushedIndex + 1;
+  const index = flushedIndex + skippedIndices + 1;
   const path = tablePath(directory, number);
   yield* writeFile(disk, path, function* (file) {
     const writer = new TableWriter(file, number, { ...DEFAULTS, compression: null });

@@ -33,6 +33,7 @@ import type { KeyValueStore } from '../records/key_value_store.ts';
 import { kindOfValue } from '../records/kind.ts';
 import { LiveKeys, type MachineState } from '../records/live_keys.ts';
 import { hasEnded, memberTimesOf, TIMED_TAG } from '../records/member_times.ts';
+import { loadRetirement } from '../records/retirement_record.ts';
 import { isLocked, isShard, loadShardState } from '../records/shard_state.ts';
 import {
   collectionOf,
@@ -83,6 +84,7 @@ export function loadState(store: KeyValueStore): MachineState {
     nextDueMs: firstExpiry(store),
     catalogue: loadCatalogue(store),
     shard: loadShardState(store),
+    retirement: loadRetirement(store),
   };
 }
 

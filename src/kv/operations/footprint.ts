@@ -23,6 +23,7 @@ const NONE: Footprint = [];
  */
 const KEYLESS: ReadonlySet<Request['type']> = new Set([
   'tick',
+  'retire',
   'packed-writes',
   'write-sequence',
   'script-kill',

@@ -8,6 +8,7 @@
  * - `00 'a' session number`: the answer to a numbered write of a session;
  * - `00 'c'`: the membership configuration, once it has changed;
  * - `00 'd' bucket`: a dropped bucket that is still being swept;
+ * - `00 'e'`: the group has retired, see `retirement_record.ts`;
  * - `00 'i'`, `00 'j'`, `00 'o'`, `00 'r'`: a shard's records, see `records/shard_state.ts`;
  * - `00 'l' session lane`: the number and the answer of a lane's last write, see `lanes.ts`;
  * - `00 's' session`: a session;
@@ -140,6 +141,7 @@ export const Owner = {
   Answer: 0x61,
   Configuration: 0x63,
   Drop: 0x64,
+  Retirement: 0x65,
   Intent: 0x69,
   IntentWrites: 0x6a,
   Lane: 0x6c,

@@ -7,6 +7,7 @@
  */
 
 import { EnvelopeError } from '../../base/errors.ts';
+import type { Retirement } from '../../base/retirement.ts';
 import type { Index } from '../../log/entry.ts';
 import type { AnyValue } from '../../lsm/large_value.ts';
 import type { Listing } from '../requests/listing.ts';
@@ -43,6 +44,8 @@ export interface MachineState extends MachineTime {
   catalogue: Catalogue;
   /** Null unless the cluster was split. */
   shard: ShardState | null;
+  /** Set once the group takes no more writes: see `retire.ts`. */
+  retirement?: Retirement | undefined;
 }
 
 /** Whether a drop or a split has left keys to sweep. */

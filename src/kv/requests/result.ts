@@ -1,6 +1,7 @@
 /** The answer to a request, independent of any protocol. */
 
 import { assert } from '../../base/assert.ts';
+import { RETIRED_MESSAGE } from '../../base/retirement.ts';
 
 export type Result =
   | { readonly type: 'ok' }
@@ -115,6 +116,7 @@ const REFUSALS = {
   'number-too-old': /^number \d+ of session \d+ is too old/,
   'answer-too-long': /^the answer is longer than \d+ bytes \(max answer bytes\)$/,
   'string-too-long': /^value is \d+ bytes, the limit is \d+: read it in parts with GETRANGE/,
+  retired: RETIRED_MESSAGE,
 } as const;
 
 export type FixedReason = keyof typeof FAILURES;

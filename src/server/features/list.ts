@@ -9,6 +9,7 @@ export { LATENCY } from './latency/index.ts';
 export { MAINTENANCE } from './maintenance/index.ts';
 export { MONITOR } from './monitor/index.ts';
 export { PERSISTENCE } from './persistence/index.ts';
+export { PROMOTION } from './promotion/index.ts';
 export { PUBSUB } from './pubsub/index.ts';
 export { SCRIPTS } from './scripts/index.ts';
 export { SEARCH_USE } from './search_use/index.ts';

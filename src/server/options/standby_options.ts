@@ -1,7 +1,12 @@
 /** What a standby node needs of the loop that follows its primary. */
 
+import type { Outcome } from '../../base/errors.ts';
+import type { PromotionRequest } from '../../wire/backup/promotion.ts';
+
 export interface StandbyOptions {
   status(): StandbyStatus;
+  /** Takes a request of `envelopedb promote`. Without it, the standby cannot be promoted. */
+  answer?(request: PromotionRequest, done: (outcome: Outcome<unknown>) => void): void;
 }
 
 export interface StandbyStatus {
@@ -13,4 +18,6 @@ export interface StandbyStatus {
   readonly trouble: string | null;
   /** What the node does while it takes a base or catches up, otherwise null. */
   readonly progress: string | null;
+  /** How much of that is done, from 0 to 1. */
+  readonly progressShare?: number | null;
 }

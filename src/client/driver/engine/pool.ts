@@ -3,7 +3,8 @@
  *
  * The pool dials only on demand: a leader when a key needs it, and every address when a call is retried or waits for any connection.
  */
-import { type Address, formatAddress } from '../../../base/address.ts';
+import { type Address, formatAddress, parseAddresses } from '../../../base/address.ts';
+import { RETIRED_MESSAGE, successorIn } from '../../../base/retirement.ts';
 import { slotOf } from '../../../codec/slots.ts';
 import type { Timer } from '../../../io/clock.ts';
 import type { Shard, ShardMap } from '../../../wire/envelopedb_pb.ts';
@@ -45,6 +46,8 @@ export interface PoolOptions {
   readonly dial: Dial;
   /** Calls wait for nodes that were never reached, as in a failover. */
   readonly isPatient: boolean;
+  /** With it, the pool follows a retired cluster to its successor, and reports that one's addresses. */
+  readonly onMove?: ((addresses: readonly Address[]) => void) | undefined;
 }
 
 export class Pool {
@@ -146,6 +149,11 @@ export class Pool {
     );
   }
 
+  /** Whether a retired cluster has refused a call, which its successor will take. */
+  awaitsSuccessor({ message }: Failure): boolean {
+    return this.#options.onMove !== undefined && RETIRED_MESSAGE.test(message);
+  }
+
   get isSplit(): boolean {
     return this.#shards.length > 1;
   }
@@ -231,9 +239,10 @@ export class Pool {
   #onClosed(endpoint: Endpoint, channel: Channel, failure: ChannelFailure): void {
     endpoint.channel = null;
     if (this.#open.get(channel.nodeId) === channel) this.#open.delete(channel.nodeId);
-    if (this.#state === 'closed') return;
+    if (this.#state === 'closed' || this.#endpoints.get(formatAddress(endpoint.address)) !== endpoint) return;
     endpoint.failure = failure;
     this.lastFailure = failure;
+    if (this.#followMove(failure)) return;
     const pauseMs = pauseMsOf(REDIAL, endpoint.failures++, this.#seams.random);
     endpoint.pause = this.#seams.clock.after(pauseMs, () => {
       endpoint.pause = null;
@@ -241,6 +250,25 @@ export class Pool {
     });
     const refusal = this.#refusal();
     if (refusal !== null) for (const waiter of this.#takeWaiters()) waiter.onRefused(refusal);
+  }
+
+  /** Leaves all nodes if the failure names their successor. That one has the sessions and lanes, so calls are simply repeated there. */
+  #followMove(failure: ChannelFailure): boolean {
+    const { onMove } = this.#options;
+    const successor = parseAddresses(successorIn(failure.message) ?? '');
+    if (onMove === undefined || !successor.ok) return false;
+    const left = [...this.#endpoints.values()];
+    this.#endpoints.clear();
+    this.#shards = [];
+    for (const address of successor.value)
+      this.#endpoints.set(formatAddress(address), endpointOf(address, 'url'));
+    for (const { channel, pause } of left) {
+      pause?.cancel();
+      channel?.close(failure);
+    }
+    onMove(successor.value);
+    this.dialAll();
+    return true;
   }
 
   /** Why waiting is pointless, or null. Before the first connection any failure counts, and later only refusals. */

@@ -69,6 +69,7 @@ export class BlockedClients {
   readonly #missing: MissingKeys;
   #confirmTimer: Timer | null = null;
   #isStopped = false;
+  #isRetired = false;
   readonly #confirming = new Set<Waiter>();
 
   constructor(options: BlockedClientsOptions) {
@@ -146,7 +147,8 @@ export class BlockedClients {
     }
     const isFirst = waiter.queues.every(({ sleepers }) => sleepers === 1);
     // Only an attempt waits for the connection's write of unknown outcome, which must not take effect after a timeout.
-    if (!from.client.isSettled || (isFirst && this.#mayFindElement(waiter))) this.#attempt(waiter);
+    if (!from.client.isSettled || this.#isRetired || (isFirst && this.#mayFindElement(waiter)))
+      this.#attempt(waiter);
     else this.#tickets.join(waiter);
   }
 
@@ -170,6 +172,13 @@ export class BlockedClients {
     waiter.ending = answer;
     if (!waiter.isAttempting) this.#finish(waiter, answer);
     return true;
+  }
+
+  /** No push will come any more. An attempt gets the cluster's refusal, or the answer that its lane has. */
+  onRetired(): void {
+    this.#isRetired = true;
+    for (const waiter of [...this.#waiters.values()])
+      if (waiter.isInLine && this.#isSleeping(waiter)) this.#attempt(waiter);
   }
 
   stop(): void {

@@ -7,6 +7,7 @@
 
 import { toError } from '../../../base/errors.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
+import { movedMessage } from '../../../base/retirement.ts';
 import { size } from '../../../base/sizes.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
 import type { Connection } from '../../../io/network.ts';
@@ -182,6 +183,11 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
   }
 
   onTick(nowMs: number, mapFrame: ((client: ClientState) => Uint8Array) | null): void {
+    const moved = this.#moved();
+    if (moved !== null) {
+      if (this.isOpen) this.#refuse(0, moved);
+      return;
+    }
     if (mapFrame !== null && this.#wantsMaps && this.hasRoom) this.#queue(mapFrame(this.client));
     const isDeaf = this.#frames.unreadBytes > 0 || !this.isTaking;
     if (isDeaf && nowMs >= this.#wroteAtMs + PONG_MS && this.connection.bufferedBytes === 0)
@@ -373,8 +379,9 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
     this.#greeting = 'checking';
     client.isRelaying = hello.features.includes(Feature.Relay);
     client.review(this.#parts.users);
-    greet(hello, client, this.#parts, (problem) => {
+    greet(hello, client, this.#parts, (refused) => {
       if (!this.isTaking) return;
+      const problem = refused ?? this.#moved();
       if (problem !== null) {
         this.#refuse(id, problem);
         this.end();
@@ -395,6 +402,14 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
       };
       this.send(id, { case: 'welcome', value });
     });
+  }
+
+  /** A retired cluster sends a proxy away once the successor serves, since even its reads would be outdated here. */
+  #moved(): Problem | null {
+    const { options, first } = this.#parts.shards;
+    if (!this.client.isRelaying || options.standby !== undefined) return null;
+    const { retirement } = first.stateMachine.state;
+    return retirement?.isServing ? { code: ErrorCode.UNAVAILABLE, message: movedMessage(retirement) } : null;
   }
 
   /** Refuses a request that became no call. Id 0 ends the connection. */

@@ -7,6 +7,7 @@
  */
 
 import { maybe, sometimes } from '../../../base/rare.ts';
+import { RETIRED_MESSAGE } from '../../../base/retirement.ts';
 import { witness } from '../../../base/witness.ts';
 import { isPoint, isWrite, operationOf } from '../../../kv/operations/operation.ts';
 import { inPiecesIfLong, isInPieces } from '../../../kv/reads/long_answer.ts';
@@ -167,7 +168,7 @@ export class Relay extends FramedCall implements LongAnswerSender {
       done(errorReply(`'${command.name}' does not work through the proxy: connect to a node`));
     else
       super.runTask(command, proxy, (reply) =>
-        reply.type === 'error' && reply.code === 'unavailable'
+        reply.type === 'error' && (reply.code === 'unavailable' || RETIRED_MESSAGE.test(reply.text))
           ? this.refuse({ code: ErrorCode.UNAVAILABLE, message: reply.text.replace(/^ERR /, '') })
           : done(reply),
       );
@@ -375,6 +376,8 @@ export class Relay extends FramedCall implements LongAnswerSender {
 
   #isFinal(result: Result, sent: Request): boolean {
     if (result.type !== 'error') return true;
+    // The proxy repeats the write until it is sent to the successor.
+    if (result.reason === 'retired') return false;
     if (isFailure(result) || (isInLane(sent) && isNotOpen(result))) return false;
     // An earlier attempt may have got further.
     return !this.#isRepeated || result.code === 'invalid' || result.code === 'aborted';

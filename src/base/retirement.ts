@@ -1,0 +1,29 @@
+/** A **retired** cluster takes no more writes, because a standby has taken its place. These are its words to clients. */
+
+export interface Retirement {
+  /** The addresses of the standby's nodes. */
+  readonly successor: readonly string[];
+  /** They have been promoted. Only the first group learns that. */
+  readonly isServing: boolean;
+}
+
+/** It begins as a replica's answer does in Redis, since libraries react to that. */
+const REFUSAL =
+  "READONLY You can't write against a read only replica. This cluster has retired in favour of ";
+const MOVED = 'the cluster has moved to ';
+
+export const RETIRED_MESSAGE = new RegExp(`^${REFUSAL}`);
+
+export function retiredMessage({ successor }: Retirement): string {
+  return REFUSAL + successor.join();
+}
+
+/** A node ends a proxy's connection with this, once the successor serves. */
+export function movedMessage({ successor }: Retirement): string {
+  return MOVED + successor.join();
+}
+
+/** The list of addresses in a `movedMessage`, after the address of the node that has sent it. Null for any other message. */
+export function successorIn(message: string): string | null {
+  return new RegExp(`^\\S+: ${MOVED}(\\S+)$`).exec(message)?.[1] ?? null;
+}

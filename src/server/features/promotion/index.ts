@@ -1,0 +1,60 @@
+/** Serves `envelopedb promote`. A standby passes its requests to the loop that follows, and a primary answers them here. */
+
+import { decode, encode } from '@msgpack/msgpack';
+import { EnvelopeError, type Outcome, toError } from '../../../base/errors.ts';
+import { fromUtf8 } from '../../../codec/bytes.ts';
+import { ADMIN, task } from '../../../protocol/node_commands.ts';
+import { codedReply, errorReply, failureReply, replyOf } from '../../../protocol/reply.ts';
+import { PROMOTION_REQUEST, type PromotionRequest } from '../../../wire/backup/promotion.ts';
+import { secretsOf } from '../../options/node_options.ts';
+import { BLOCKING } from '../blocking/index.ts';
+import { feature } from '../feature.ts';
+import { Primary } from './primary.ts';
+
+const FORBIDDEN = codedReply('NOPERM', 'a promotion needs a user who may read all keys of all buckets');
+
+export const PROMOTION = feature({
+  needs: ['options', 'shards'],
+  uses: [BLOCKING],
+  start: ({ shards, blocked }) => ({ primary: new Primary(shards, blocked) }),
+  commands: {
+    STANDBY: {
+      group: 'replication',
+      help: ['digest request', 'Serves envelopedb promote'],
+      ...task('standby', { ...ADMIN, users: 'known', isDirect: true }, 2),
+    },
+  },
+  tasks: {
+    standby([digest, bytes], client, { options, primary }, done) {
+      const { sha256 } = secretsOf(options);
+      const reply = (outcome: Outcome<unknown>): void => {
+        if (outcome.ok) {
+          const answer = encode(outcome.value);
+          done(replyOf([sha256(answer), answer]));
+        } else if (outcome.error instanceof EnvelopeError && outcome.error.code === 'CONNECTION')
+          done(failureReply('unavailable', outcome.error.message));
+        else done(errorReply(outcome.error.message));
+      };
+      if (client.rights?.seesAll !== true) return done(FORBIDDEN);
+      if (fromUtf8(digest) !== sha256(bytes))
+        return done(failureReply('unavailable', 'the request was damaged on its way'));
+      let request: PromotionRequest;
+      try {
+        request = PROMOTION_REQUEST.decode(decode(bytes.slice()));
+      } catch (error) {
+        return reply({ ok: false, error: toError(error) });
+      }
+      if (options.standby === undefined) primary.answer(request, reply);
+      else if (options.standby.answer === undefined) done(errorReply('this standby cannot be promoted'));
+      else options.standby.answer(request, reply);
+    },
+  },
+  info: ({ primary: { retirement } }) =>
+    retirement === null ? {} : { Replication: { retired_in_favour_of: retirement.successor.join() } },
+  on: {
+    group: ({ primary, options }, hosted) => {
+      if (options.standby === undefined) primary.onGroup(hosted);
+    },
+    stop: ({ primary }) => primary.stop(),
+  },
+});
