@@ -2,7 +2,6 @@
 
 import { counted } from '../base/counted.ts';
 import { EnvelopeError } from '../base/errors.ts';
-import type { AccessOptions } from '../client/seams.ts';
 import { escapeBytes } from '../display/escape.ts';
 import { formatBytes } from '../display/figures.ts';
 import { checkSelectable } from '../tools/exchange/databases.ts';
@@ -18,7 +17,7 @@ import { exitOnSignal } from '../tools/exchange/transfer.ts';
 import { UsageError, type Values } from './args.ts';
 import { NOT_ALL_COPIED } from './exit_status.ts';
 import { Progress } from './progress.ts';
-import { readOptionFile } from './security_flags.ts';
+import { accessOfUrl } from './security_flags.ts';
 
 type Target = Pick<RedisImportOptions, 'addresses' | 'access' | 'timeoutMs'>;
 
@@ -147,24 +146,7 @@ function describeStatus(status: FollowStatus): string {
 function placeOf(values: Values): RedisPlace {
   const parsed = parseRedisUrl(String(values.from));
   if (!parsed.ok) throw new UsageError(`--from: ${parsed.why}`);
-  const inUrl = parsed.value.access;
-  const password = readOptionFile(values, 'from-password-file') ?? inUrl.password;
-  if (inUrl.user !== undefined && password === undefined)
-    throw new UsageError(
-      '--from names a user but no password: write user:password@, or :password@, or add --from-password-file',
-    );
-  const [ca, cert, key] = (['from-tls-ca', 'from-tls-cert', 'from-tls-key'] as const).map((name) =>
-    readOptionFile(values, name),
-  );
-  if (inUrl.tls === undefined && (ca ?? cert ?? key) !== undefined)
-    throw new UsageError('the --from-tls options need a URL that begins with rediss://');
-  if ((cert === undefined) !== (key === undefined))
-    throw new UsageError('--from-tls-cert and --from-tls-key need each other');
-  const access: AccessOptions = {
-    ...inUrl,
-    ...(password !== undefined && { password }),
-    ...(inUrl.tls && { tls: { ca, cert, key } }),
-  };
+  const access = accessOfUrl(values, 'from', parsed.value.access, 'rediss');
   const masterName = String(values['from-master']);
   return { ...parsed.value, access, ...(masterName !== '' && { masterName }) };
 }

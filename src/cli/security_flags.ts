@@ -7,6 +7,7 @@ import type { AccessOptions } from '../client/seams.ts';
 import { decodeText } from '../codec/text_encoding.ts';
 import { Certificates, type Credentials } from '../io/node/certificates.ts';
 import { type SecurityOptions, STAGES, type Stage } from '../server/options/security.ts';
+import { UsageError } from './args.ts';
 import { givenPath } from './given.ts';
 import { choiceOption, port, textOption } from './options.ts';
 
@@ -29,6 +30,14 @@ export const FROM_FLAGS = {
   'from-tls-ca': textOption('FILE', "The authorities that sign Redis' certificate, in PEM"),
   'from-tls-cert': textOption('FILE', 'The certificate to present to Redis, in PEM'),
   'from-tls-key': textOption('FILE', 'Its private key, in PEM'),
+};
+
+/** How `changes --to` connects to Kafka or Redis. */
+export const TO_FLAGS = {
+  'to-password-file': textOption('FILE', "Holds the target's password, which then need not be in the URL"),
+  'to-tls-ca': textOption('FILE', "The authorities that sign the target's certificate, in PEM"),
+  'to-tls-cert': textOption('FILE', 'The certificate to present to the target, in PEM'),
+  'to-tls-key': textOption('FILE', 'Its private key, in PEM'),
 };
 
 export const SERVING_FLAGS = {
@@ -66,6 +75,7 @@ type Name =
   | keyof typeof PORT_FLAGS
   | keyof typeof PEER_FLAGS
   | keyof typeof FROM_FLAGS
+  | keyof typeof TO_FLAGS
   | keyof typeof LOGIN_FLAGS;
 export type SecurityFlags = Readonly<Partial<Record<Name, string | number | boolean>>>;
 
@@ -180,6 +190,36 @@ export function accessOf(flags: SecurityFlags): AccessOptions {
   return {
     ...(password && { user, password }),
     ...(flags['tls-ca'] || flags['tls-cert'] ? { tls: clientCredentialsOf(flags) } : {}),
+  };
+}
+
+/**
+ * Adds the files of `--from-...` or `--to-...` to the login and TLS settings of that option's URL.
+ * @param tlsScheme How such a URL asks for TLS.
+ * @throws UsageError; EnvelopeError `USAGE`
+ */
+export function accessOfUrl(
+  flags: SecurityFlags,
+  option: 'from' | 'to',
+  inUrl: AccessOptions,
+  tlsScheme: string,
+): AccessOptions {
+  const password = readOptionFile(flags, `${option}-password-file`) ?? inUrl.password;
+  if (inUrl.user !== undefined && password === undefined)
+    throw new UsageError(
+      `--${option} names a user but no password: write user:password@, or :password@, or add --${option}-password-file`,
+    );
+  const [ca, cert, key] = (['ca', 'cert', 'key'] as const).map((name) =>
+    readOptionFile(flags, `${option}-tls-${name}`),
+  );
+  if (inUrl.tls === undefined && (ca ?? cert ?? key) !== undefined)
+    throw new UsageError(`the --${option}-tls options need a URL that begins with ${tlsScheme}://`);
+  if ((cert === undefined) !== (key === undefined))
+    throw new UsageError(`--${option}-tls-cert and --${option}-tls-key need each other`);
+  return {
+    ...inUrl,
+    ...(password !== undefined && { password }),
+    ...(inUrl.tls && { tls: { ca, cert, key } }),
   };
 }
 

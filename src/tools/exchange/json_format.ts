@@ -41,7 +41,7 @@ function shorten(component: number): number {
   return Math.fround(short) === component ? short : Number(component.toPrecision(9));
 }
 
-function formatField(name: string, value: ExportRecord['fields'][string]): string {
+export function formatField(name: string, value: ExportRecord['fields'][string]): string {
   if (typeof value !== 'object') return `"${name}":${JSON.stringify(value)}`;
   if (value instanceof Float32Array) return `"${name}":[${Array.from(value, shorten).join()}]`;
   if (!(value instanceof Uint8Array)) {
