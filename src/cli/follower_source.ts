@@ -1,0 +1,44 @@
+/** Opens the source of a standby or a change stream, as the command line names it. */
+import { parseAddress } from '../base/address.ts';
+import type { AccessOptions } from '../client/seams.ts';
+import { type OpenSource, openCluster, openHistory } from '../tools/changes/open_source.ts';
+import { UsageError } from './args.ts';
+import { givenPath } from './given.ts';
+import { FORMATS, isHistory } from './history_source.ts';
+
+export interface SourceSettings {
+  /** A node's address, or a history's. */
+  readonly address: string;
+  /** For a node. */
+  readonly access: AccessOptions;
+  readonly bytesPerSecond: number;
+  /** These two are empty unless the user has given them. */
+  readonly history: string;
+  readonly encryptionKeyFile: string;
+  /** The option that names a history. Default: `--history`. */
+  readonly historyOption?: string;
+  /** The time of a history's first moment to take. Default: the newest. */
+  readonly startMs?: number;
+}
+
+/** It dials nothing yet. @throws UsageError; EnvelopeError `USAGE` */
+export async function openFollowerSource(settings: SourceSettings): Promise<OpenSource> {
+  const {
+    access,
+    bytesPerSecond,
+    encryptionKeyFile,
+    startMs = Infinity,
+    historyOption = '--history',
+  } = settings;
+  const address = givenPath(settings.address);
+  const history = settings.history.trim().toLowerCase() || null;
+  if (isHistory(address))
+    return await openHistory(address, encryptionKeyFile, { ...FORMATS, history, historyOption, startMs });
+  const node = parseAddress(address);
+  if (!node.ok) throw new UsageError(`${address} holds no history, and is no node's address: ${node.why}`);
+  if (Number.isFinite(startMs))
+    throw new UsageError(`only a history has earlier moments, and ${address} is a node: name its backup`);
+  if (history !== null || encryptionKeyFile !== '')
+    throw new UsageError(`a history's name and key are for a history, and ${address} is a node`);
+  return openCluster(node.value, access, bytesPerSecond);
+}

@@ -1,0 +1,41 @@
+/** Opens what a follower follows, a cluster or a history, on this machine's network and clock. */
+import { ClusterSource } from '../../backup/follower/cluster_source.ts';
+import type { Follower } from '../../backup/follower/follower.ts';
+import { HistorySource, type HistorySourceOptions } from '../../backup/follower/history_source.ts';
+import type { Source } from '../../backup/follower/source.ts';
+import type { Address } from '../../base/address.ts';
+import { type AccessOptions, seamsFor } from '../../client/seams.ts';
+import { NodeClock } from '../../io/node/clock.ts';
+import { openObjectStore } from '../../io/node/objects/open_object_store.ts';
+import { nodeSecrets } from '../../io/node/secrets.ts';
+
+export interface OpenSource {
+  readonly source: Source;
+  /** Whether the follower has applied at least all that the source had when it was opened. */
+  readonly isCaughtUp: (follower: Follower) => boolean;
+  /** Call it after the follower is closed. */
+  readonly close: () => void;
+}
+
+export function openCluster(from: Address, access: AccessOptions, bytesPerSecond: number): OpenSource {
+  const options = { ...seamsFor(access), from, clock: new NodeClock(), secrets: nodeSecrets, bytesPerSecond };
+  const source = new ClusterSource(options);
+  const openedAtMs = performance.now();
+  return {
+    source,
+    isCaughtUp: (follower) => (follower.status().lagMs ?? Infinity) < performance.now() - openedAtMs,
+    close: () => source.interrupt(),
+  };
+}
+
+/** @param encryptionKeyFile Empty without encryption. @throws EnvelopeError `USAGE` */
+export async function openHistory(
+  address: string,
+  encryptionKeyFile: string,
+  options: Omit<HistorySourceOptions, 'objects' | 'clock'>,
+): Promise<OpenSource> {
+  const objects = await openObjectStore(address, { encryptionKeyFile });
+  const source = new HistorySource({ ...options, objects, clock: new NodeClock() });
+  // Another machine's clock names these moments, so their age proves nothing.
+  return { source, isCaughtUp: ({ isDrained }) => isDrained, close: () => objects.close() };
+}
