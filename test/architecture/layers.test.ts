@@ -74,7 +74,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   ],
   display: ['base', 'codec', 'protocol', 'client'],
   'tools/console': ['display', 'kinds', 'base', 'codec', 'protocol', 'client'],
-  'tools/exchange': ['kinds', 'base', 'codec', 'protocol', 'client'],
+  'tools/exchange': ['kinds', 'base', 'io', 'io/node', 'codec', 'protocol', 'client'],
   backup: [
     'base',
     'io',
@@ -89,6 +89,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'client',
     'wire/backup',
     'directory',
+    'tools/exchange',
     'tools/inspect',
     'server',
   ],
