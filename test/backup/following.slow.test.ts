@@ -1,5 +1,6 @@
 /** The follower, on a simulated cluster. The simulator's world has it amid all faults. */
 import { describe, expect, it } from 'vitest';
+import type { NodeOptions } from '../../src/server/options/node_options.ts';
 import { unpackEntries } from '../../src/wire/backup/history_transfer.ts';
 import { type ShardClient, ShardRig } from '../shards/rig.ts';
 import { FollowerRig } from './follower_rig.ts';
@@ -11,8 +12,8 @@ function fill(client: ShardClient, prefix: string, count: number, bytes: number)
   for (let at = 0; at < count; at++) expect(client.ask(`SET ${prefix}${at} ${'x'.repeat(bytes)}`)).toBe('OK');
 }
 
-function prepared(kind: 'cluster' | 'history') {
-  const rig = new ShardRig(3, SHORT_LOG);
+function prepared(kind: 'cluster' | 'history', options: Partial<NodeOptions> = SHORT_LOG) {
+  const rig = new ShardRig(3, options);
   const client = rig.client(1);
   client.ask('SET first 1');
   const history = new HistoryRig(rig);
@@ -149,6 +150,34 @@ describe('a follower', () => {
     side.open(source());
     expect(() => side.catchUp()).toThrow(/log\/.* is missing/);
     expect(side.get('a')).toBe('1');
+  });
+
+  it('keeps up with busy shards from 300 ms away, and hardly delays their writes', () => {
+    const { rig, side } = prepared('cluster', {});
+    rig.operate('SHARD SPLIT INTO 8');
+    for (const { id } of rig.machines) {
+      rig.network.delay('follower', `node${id}`, 150_000);
+      rig.network.delay(`node${id}`, 'follower', 150_000);
+    }
+    side.catchUp();
+    const writers = Array.from({ length: 4 }, (_none, at) => ({
+      client: rig.client(1 + (at % 3)),
+      waitedMs: 0,
+    }));
+    for (const [at, { client }] of writers.entries()) client.send(`INCR key${at}`);
+    let longestMs = 0;
+    const write = (): void => {
+      for (const [at, writer] of writers.entries()) {
+        longestMs = Math.max(longestMs, ++writer.waitedMs);
+        if (writer.client.poll() === undefined) continue;
+        writer.waitedMs = 0;
+        writer.client.send(`INCR key${at}`);
+      }
+    };
+    for (let moments = 0; moments < 2; moments++)
+      expect(side.run(side.follower.next(4000), write)).toBe('moment');
+    expect(side.follower.status().lagMs).toBeLessThan(1500);
+    expect(longestMs).toBeLessThan(40);
   });
 
   it('refuses the history of another cluster', () => {

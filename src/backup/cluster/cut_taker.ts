@@ -11,6 +11,8 @@
  * Writes go on meanwhile, and may overtake the cut, which is then tried again. If they keep doing so, MARK makes the leaders put
  * off later commits until CONFIRM. That takes one round trip, during which those entries replicate as usual. Leaders that
  * share no follower have no other way to order their writes. A single group needs none of this, since any index is a cut.
+ *
+ * The tool may be far away, so with CUT it has one of the leaders take both steps.
  */
 
 import { type Address, formatAddress, parseAddress } from '../../base/address.ts';
@@ -25,6 +27,7 @@ import type { GroupId } from '../../log/entry.ts';
 import {
   COMMIT_DELAY_MS_MAX,
   type Confirmed,
+  type CutAttempt,
   type GroupSlots,
   type Marked,
   type MarkedEntry,
@@ -121,11 +124,17 @@ export class CutTaker {
   take(isKnown: IsKnown): Steps<Cut | 'unchanged'>;
   *take(isKnown: IsKnown = () => false): Steps<Cut | 'unchanged'> {
     const { clock } = this.#options;
-    for (const delayMs of DELAYS_MS) {
-      const beganAtMs = clock.monotonicMs();
-      const { history, leaders, entries } = yield* this.#mark(delayMs);
-      if (delayMs === 0 && isKnown(history, entries)) return 'unchanged';
-      const answers = yield* this.#confirm(leaders);
+    let beganAtMs = clock.monotonicMs();
+    let marked = yield* this.#mark(0);
+    if (isKnown(marked.history, marked.entries)) return 'unchanged';
+    const isNear = marked.entries.length > 1 && marked.leaders[0].marked.value.takesCuts === true;
+    for (const [attempt, delayMs] of DELAYS_MS.entries()) {
+      if (attempt > 0) beganAtMs = clock.monotonicMs();
+      if (attempt > 0 && !isNear) marked = yield* this.#mark(delayMs);
+      const { history, leaders } = marked;
+      const { entries, answers } = isNear
+        ? yield* this.#cutAtLeader(leaders, delayMs)
+        : { entries: marked.entries, answers: yield* this.#askAll<Confirmed>(leaders, ['CONFIRM']) };
       if (!answers.every(({ holds }) => holds)) throw again('a group has just split or changed its leader');
       if (entries.length > 1 && answers.some(({ isOvertaken }) => isOvertaken)) {
         sometimes('a write overtakes a cut');
@@ -166,7 +175,7 @@ export class CutTaker {
     for (const { link } of [this.#seed, ...this.#members.values()]) link.close();
   }
 
-  *#mark(delayMs: number): Steps<{ history: string; leaders: Member[]; entries: MarkedEntry[] }> {
+  *#mark(delayMs: number): Steps<{ history: string; leaders: Answered[]; entries: MarkedEntry[] }> {
     this.#followMembers();
     const fresh: Member[] = [];
     const asked = [this.#seed, ...this.#members.values()].filter(({ isBusy }) => !isBusy);
@@ -182,11 +191,21 @@ export class CutTaker {
     return { history: this.history, ...newestLeaders(this.#answered(fresh)) };
   }
 
-  *#confirm(leaders: readonly Member[]): Steps<Confirmed[]> {
-    const outcomes: Outcome<Confirmed>[] = [];
-    for (const member of leaders)
-      this.#ask<Confirmed>(member, ['CONFIRM'], (outcome) => outcomes.push(outcome));
-    yield* this.#waits.until(() => outcomes.length === leaders.length);
+  *#cutAtLeader(leaders: readonly Answered[], delayMs: number): Steps<CutAttempt> {
+    const nodes = leaders.map(({ marked }) => marked.value.node);
+    const [{ entries, answers }] = yield* this.#askAll<CutAttempt>([leaders[0]], ['CUT', delayMs, ...nodes]);
+    const sorted = entries.toSorted((a, b) => a.group - b.group);
+    if (!coversAllSlots(sorted)) throw again('a group has just split or changed its leader');
+    return { entries: sorted, answers };
+  }
+
+  *#askAll<Value extends TransferAnswer>(
+    members: readonly Member[],
+    words: readonly (string | number)[],
+  ): Steps<Value[]> {
+    const outcomes: Outcome<Value>[] = [];
+    for (const member of members) this.#ask<Value>(member, words, (outcome) => outcomes.push(outcome));
+    yield* this.#waits.until(() => outcomes.length === members.length);
     return outcomes.map((outcome) => {
       if (!outcome.ok) throw outcome.error;
       return outcome.value;
@@ -276,8 +295,8 @@ export function coversAllSlots([first, ...shards]: readonly GroupSlots[]): boole
 }
 
 /** A deposed leader may answer too, so the highest term of each group counts. */
-function newestLeaders(members: readonly Answered[]): { leaders: Member[]; entries: MarkedEntry[] } {
-  const newest = new Map<GroupId, { member: Member; entry: MarkedEntry }>();
+function newestLeaders(members: readonly Answered[]): { leaders: Answered[]; entries: MarkedEntry[] } {
+  const newest = new Map<GroupId, { member: Answered; entry: MarkedEntry }>();
   for (const member of members)
     for (const entry of member.marked.value.led)
       if (entry.term > (newest.get(entry.group)?.entry.term ?? 0)) newest.set(entry.group, { member, entry });

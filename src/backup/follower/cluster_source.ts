@@ -1,21 +1,24 @@
 /** Follows a running cluster as a continuous backup does: it takes a cut, fetches the log up to there, and takes the next. */
 
 import { formatAddress } from '../../base/address.ts';
+import type { Outcome } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
-import type { Steps } from '../../io/steps.ts';
-import type { MarkedEntry } from '../../wire/backup/history_transfer.ts';
-import { type Cut, CutTaker } from '../cluster/cut_taker.ts';
+import { runSteps, type Steps } from '../../io/steps.ts';
+import type { LogPiece, MarkedEntry } from '../../wire/backup/history_transfer.ts';
+import { again, type Cut, CutTaker } from '../cluster/cut_taker.ts';
 import { HeldTables } from '../cluster/held_tables.ts';
 import { readLog } from '../cluster/log_reader.ts';
 import { NodeLinks } from '../cluster/node_links.ts';
 import type { RemoteOptions } from '../cluster/remote_tables.ts';
 import { TableFetcher } from '../cluster/table_fetcher.ts';
-import { Waits } from '../waits.ts';
-import { diverged } from './moment_log.ts';
+import { begin, Waits } from '../waits.ts';
+import { diverged, type MomentLog } from './moment_log.ts';
 import { type Base, type Gap, type Intake, otherHistory, type Source } from './source.ts';
 
 /** A cut through shards may put off their commits, so it is taken no more often than a backup's. */
 const INTERVAL_MS = { oneGroup: 200, shards: 1000 };
+/** So many groups are read at a time, each on a connection of its own. */
+const READS_MAX = 16;
 const LOG_REPLY_MS = 10_000;
 /** The nodes keep little log, so a follower that cannot apply it keeps much. */
 const UNAPPLIED_BYTES_MAX = 4 * 1024 ** 3;
@@ -33,17 +36,18 @@ export class ClusterSource implements Source {
   readonly #options: ClusterSourceOptions;
   readonly #waits: Waits;
   readonly #cuts: CutTaker;
-  readonly #logLinks: NodeLinks;
+  readonly #logLinks: readonly NodeLinks[];
   readonly #baseLinks: NodeLinks;
   /** How often in a row reading the log has been tried. */
   #attempts = 0;
+  #interruptions = 0;
 
   constructor(options: ClusterSourceOptions) {
     this.address = formatAddress(options.from);
     this.#options = options;
     this.#waits = new Waits(options.clock);
     this.#cuts = new CutTaker(options, this.#waits);
-    this.#logLinks = new NodeLinks(options, LOG_REPLY_MS);
+    this.#logLinks = Array.from({ length: READS_MAX }, () => new NodeLinks(options, LOG_REPLY_MS));
     this.#baseLinks = new NodeLinks(options);
   }
 
@@ -102,7 +106,8 @@ export class ClusterSource implements Source {
   }
 
   interrupt(): void {
-    for (const links of [this.#cuts, this.#logLinks, this.#baseLinks]) links.close();
+    this.#interruptions++;
+    for (const links of [this.#cuts, ...this.#logLinks, this.#baseLinks]) links.close();
     this.#waits.wake();
   }
 
@@ -113,20 +118,46 @@ export class ClusterSource implements Source {
     // A cut has every committed entry, unless the nodes have gone back to earlier copies of their directories.
     if ([...log.positions.values()].some(({ group, index }) => index > (ends.get(group) ?? 0)))
       throw diverged(address);
-    for (const [group, to] of ends) {
-      for (let after = log.positions.get(group); (after?.index ?? 0) < to; after = log.positions.get(group)) {
-        const range = { history, group, from: after === undefined ? 0 : after.index + 1, to };
-        const piece = yield* readLog({ cuts: this.#cuts, links: this.#logLinks }, range, ++this.#attempts);
-        this.#attempts = 0;
-        if (this.#cuts.history !== history) throw otherHistory(address, history, `${this.#cuts.history}`);
-        if (typeof piece === 'string') return { gap: piece };
-        const { termBefore: term, checksumBefore: checksum } = piece;
-        if (after !== undefined && !log.endsWith({ ...after, term, checksum })) throw diverged(address);
-        yield* log.addRun(piece, address);
-      }
+    for (;;) {
+      const due = entries.filter(({ group, index }) => (log.positions.get(group)?.index ?? 0) < index);
+      if (due.length === 0) break;
+      // A new shard's entries must follow its parent's split, so it waits for the groups before it.
+      const known = due.filter(({ group }) => log.positions.has(group));
+      const gap = yield* this.#readPieces(known.length > 0 ? known.slice(0, READS_MAX) : [due[0]], log);
+      if (gap !== null) return gap;
     }
     const positions = entries.map(({ group, index, term }) => ({ group, index, term, checksum: null }));
     yield* log.addMoment({ history, timeMs, mark, positions }, address);
+    return null;
+  }
+
+  /** Adds a piece of each group. It reads them side by side, since the cluster may be far away. */
+  *#readPieces(ends: readonly MarkedEntry[], log: MomentLog): Steps<Gap | null> {
+    const { address } = this;
+    const { history } = log;
+    const cuts = this.#cuts;
+    const attempt = ++this.#attempts;
+    const interruptions = this.#interruptions;
+    const whyStop = (): Error | null => (interruptions === this.#interruptions ? null : again('interrupted'));
+    const readings = ends.map(({ group, index: to }, at) => {
+      const after = log.positions.get(group);
+      const range = { history, group, from: after === undefined ? 0 : after.index + 1, to };
+      const steps = readLog({ cuts, links: this.#logLinks[at] }, range, attempt);
+      return begin<Outcome<LogPiece | string>>((done) => runSteps(steps, this.#options.clock, whyStop, done));
+    });
+    const outcomes: Outcome<LogPiece | string>[] = [];
+    for (const reading of readings) outcomes.push(yield* reading);
+    if (cuts.history !== history) throw otherHistory(address, history, `${cuts.history}`);
+    for (const outcome of outcomes) {
+      if (!outcome.ok) throw outcome.error;
+      const piece = outcome.value;
+      if (typeof piece === 'string') return { gap: piece };
+      const after = log.positions.get(piece.group);
+      const { termBefore: term, checksumBefore: checksum } = piece;
+      if (after !== undefined && !log.endsWith({ ...after, term, checksum })) throw diverged(address);
+      yield* log.addRun(piece, address);
+    }
+    this.#attempts = 0;
     return null;
   }
 }

@@ -34,6 +34,8 @@ export interface Marked {
   /** The groups of which the node has a usable replica that votes or leads. */
   readonly hosted: readonly GroupId[];
   readonly led: readonly MarkedEntry[];
+  /** All members know CUT. */
+  readonly takesCuts?: boolean;
 }
 
 /** The answer to CONFIRM. */
@@ -44,6 +46,12 @@ export interface Confirmed {
   readonly isOvertaken: boolean;
   /** See `ManifestState`. */
   readonly mark: number;
+}
+
+/** The answer to CUT: what the leaders have answered to MARK and CONFIRM. */
+export interface CutAttempt {
+  readonly entries: readonly MarkedEntry[];
+  readonly answers: readonly Confirmed[];
 }
 
 /** Consecutive entries of one group. */

@@ -4,7 +4,7 @@ import { utf8 } from '../../codec/bytes.ts';
 import type { Secrets } from '../../io/secrets.ts';
 import type { Index } from '../../log/entry.ts';
 import type { TableEntry } from '../../lsm/manifest.ts';
-import type { Confirmed, GroupSlots, LogPiece, Marked } from './history_transfer.ts';
+import type { Confirmed, CutAttempt, GroupSlots, LogPiece, Marked } from './history_transfer.ts';
 
 export const PIECE_BYTES_MAX = 1024 * 1024;
 /** Stands in KEEP for the history of whichever cluster the node belongs to, also if it has none. */
@@ -24,7 +24,7 @@ export interface KeptGroup extends GroupSlots {
   readonly tables: readonly OfferedTable[];
 }
 
-export type TransferAnswer = Marked | Confirmed | LogPiece | readonly KeptGroup[];
+export type TransferAnswer = Marked | Confirmed | CutAttempt | LogPiece | readonly KeptGroup[];
 
 export function encodeAnswer(answer: TransferAnswer): Uint8Array {
   return encode(answer);

@@ -7,6 +7,7 @@
  */
 
 import { CorruptionError, DiskError } from '../../../base/errors.ts';
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { size } from '../../../base/sizes.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { crc32 } from '../../../codec/crc32.ts';
@@ -20,6 +21,7 @@ import { errorReply, failureReply, type Reply } from '../../../protocol/reply.ts
 import { isVoter } from '../../../raft/configuration.ts';
 import {
   COMMIT_DELAY_MS_MAX,
+  type Confirmed,
   HISTORY_KEY,
   type LogPiece,
   type MarkedEntry,
@@ -49,7 +51,7 @@ interface MarkedReplica extends MarkedEntry {
 export class HistorySource {
   readonly #shards: ShardContext;
   /** What each connection's last MARK has answered. */
-  readonly #marks = new Map<ClientState, readonly MarkedReplica[]>();
+  readonly #marks = new Map<ClientState, readonly MarkedEntry[]>();
   /** The groups whose commits are put off, and the timer that ends that. */
   #delayed: { readonly marks: readonly MarkedReplica[]; readonly timer: Timer } | null = null;
   #keepTimer: Timer | null = null;
@@ -71,14 +73,11 @@ export class HistorySource {
   /** @param args For how many milliseconds to put off the commits of later entries, unless CONFIRM comes first. */
   mark(client: ClientState, [word]: readonly Uint8Array[]): Reply {
     if (client.rights?.seesAll !== true) return FORBIDDEN;
-    const { options, first } = this.#shards;
+    const { options, first, peers } = this.#shards;
     const delayMs = integerIn(word, 0, COMMIT_DELAY_MS_MAX);
     if (delayMs === null) return errorReply(`a delay lasts 0 to ${COMMIT_DELAY_MS_MAX} milliseconds`);
-    this.#keepLog(KEEP_LOG_MS.single);
-    const groups = this.#usableGroups();
-    const marks = groups.filter(({ replica }) => replica.isLeader).map(markOf);
-    this.#marks.set(client, marks);
-    if (delayMs > 0) this.#delayCommits(marks, delayMs);
+    const led = this.markLed(delayMs);
+    this.#marks.set(client, led);
     const history = this.#history();
     if (history === null && first.replica.isLeader) this.#nameHistory();
     return transferReply(options, {
@@ -86,30 +85,52 @@ export class HistorySource {
       history,
       wallMs: options.clock.wallMs(),
       members: first.replica.raft.configuration.members.map(({ id, address }) => ({ id, address })),
-      hosted: groups.filter(isServing).map(({ group }) => group),
-      led: marks.map(({ hosted: _replica, ...marked }) => marked),
+      hosted: this.#usableGroups()
+        .filter(isServing)
+        .map(({ group }) => group),
+      led,
+      takesCuts: mayUse(peers, PeerRevision.NearCuts),
     });
+  }
+
+  /** The last entry of each group that this node leads. */
+  markLed(delayMs: number): MarkedEntry[] {
+    this.#keepLog(KEEP_LOG_MS.single);
+    const marks = this.#usableGroups()
+      .filter(({ replica }) => replica.isLeader)
+      .map(markOf);
+    if (delayMs > 0) this.#delayCommits(marks, delayMs);
+    return marks.map(({ hosted: _replica, ...marked }) => marked);
   }
 
   /** Checks the connection's last MARK. */
   confirm(client: ClientState, done: (reply: Reply) => void): void {
     const marks = this.#marks.get(client) ?? [];
     this.#marks.delete(client);
-    if (marks.length === 0) {
-      done(failureReply('unavailable', 'nothing is marked on this connection'));
-      return;
-    }
-    const { options, first } = this.#shards;
+    if (marks.length === 0) done(failureReply('unavailable', 'nothing is marked on this connection'));
+    else this.check(marks, (answer) => done(transferReply(this.#shards.options, answer)));
+  }
+
+  /** Answers CONFIRM for what `markLed` has returned. */
+  check(entries: readonly MarkedEntry[], done: (answer: Confirmed) => void): void {
+    const { first } = this.#shards;
+    const groups = new Map(this.#usableGroups().map((hosted) => [hosted.group, hosted]));
+    const marks = entries.flatMap((entry) => {
+      const hosted = groups.get(entry.group);
+      return hosted === undefined ? [] : { ...entry, hosted };
+    });
     const isOvertaken = marks.some(({ hosted, index }) => hosted.replica.raft.commitIndex > index);
-    if (this.#delayed?.marks === marks) this.#endDelay();
-    let holds = true;
+    const indices = new Map(entries.map(({ group, index }) => [group, index]));
+    if (this.#delayed?.marks.every(({ group, index }) => indices.get(group) === index)) this.#endDelay();
+    let holds = marks.length === entries.length;
     let left = marks.length;
+    if (left === 0) done({ holds, isOvertaken, mark: first.store.mark });
     for (const { hosted, index, term, end } of marks) {
       const { replica } = hosted;
       // Another leader may have committed later entries. A quorum rules that out, if the term is still the marked one.
       replica.confirmThrough(index, ({ refusal }) => {
         holds &&= refusal === null && replica.raft.term === term && endOf(hosted) === end;
-        if (--left === 0) done(transferReply(options, { holds, isOvertaken, mark: first.store.mark }));
+        if (--left === 0) done({ holds, isOvertaken, mark: first.store.mark });
       });
     }
   }

@@ -9,19 +9,20 @@ import { feature } from '../feature.ts';
 import { BackupSource } from './backup_source.ts';
 import { BackupStatus } from './backup_status.ts';
 import { HistorySource } from './history_source.ts';
+import { NearCut } from './near_cut.ts';
 
 export const BACKUP = feature({
-  needs: ['options', 'shards'],
-  start: ({ options, shards }) => ({
-    backups: new BackupSource(options, shards),
-    history: new HistorySource(shards),
-    status: new BackupStatus(shards),
-  }),
+  needs: ['options', 'shards', 'bus'],
+  start({ options, shards, bus }) {
+    const backups = new BackupSource(options, shards);
+    const history = new HistorySource(shards);
+    return { backups, history, cuts: new NearCut(options, bus, history), status: new BackupStatus(shards) };
+  },
   commands: {
     BACKUP: {
       group: 'server',
       help: [
-        'FORGET|MARK|CONFIRM|LOG|KEEP|HOLD|READ|HASH|REPORT [argument...]',
+        'FORGET|MARK|CONFIRM|CUT|LOG|KEEP|HOLD|READ|HASH|REPORT [argument...]',
         'FORGET ends the warnings about a continuous backup that was stopped for good. The others serve envelopedb backup',
       ],
       ...family('admin', {
@@ -31,6 +32,7 @@ export const BACKUP = feature({
         MARK: task('backup|mark', { ...ADMIN, isDirect: true }, 1),
         REPORT: task('backup|report', { ...ADMIN, isDirect: true }, 0, 1),
         CONFIRM: task('backup|confirm', { ...ADMIN, isDirect: true }),
+        CUT: task('backup|cut', { ...ADMIN, isDirect: true }, 1, ANY),
         LOG: task('backup|log', { ...ADMIN, isDirect: true }, 4),
         KEEP: task('backup|keep', { ...ADMIN, users: 'current', isDirect: true }, 1, ANY),
         HASH: task('backup|hash', { ...ADMIN, isDirect: true }, 3, 4),
@@ -49,6 +51,7 @@ export const BACKUP = feature({
     },
     'backup|forget': (_none, _client, { status }, done) => status.forget(done),
     'backup|confirm': (_none, client, { history }, done) => history.confirm(client, done),
+    'backup|cut': (args, client, { cuts }, done) => cuts.take(client, args, done),
     'backup|log': (args, client, { history }, done) => done(history.entries(client, args)),
     'backup|keep': ([name, ...groups], client, { backups, history }, done) => {
       const refusal = fromUtf8(name) === ANY_HISTORY ? null : history.refusalOf(client, name);
