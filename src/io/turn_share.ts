@@ -7,9 +7,11 @@ const SHARE_MS = 0.75;
 export class TurnShare {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'later'>;
   readonly #waiting = new Queue<() => void>();
+  readonly #shareMs: number;
   #endsMs: number | null = null;
 
-  constructor(clock: Pick<Clock, 'monotonicMs' | 'later'>) {
+  constructor(clock: Pick<Clock, 'monotonicMs' | 'later'>, shareMs = SHARE_MS) {
+    this.#shareMs = shareMs;
     this.#clock = clock;
   }
 
@@ -22,7 +24,7 @@ export class TurnShare {
   #hasTime(): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (this.#endsMs === null) this.#clock.later(this.#renew);
-    this.#endsMs ??= nowMs + SHARE_MS;
+    this.#endsMs ??= nowMs + this.#shareMs;
     return nowMs < this.#endsMs;
   }
 

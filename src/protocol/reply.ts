@@ -81,8 +81,9 @@ export function errorReply(message: string): Reply {
   return { type: 'error', text: `ERR ${message}` };
 }
 
+/** Redis' clients wait and try again after LOADING, so that word stays the first. */
 export function failureReply(code: FailureCode, message: string): Reply {
-  return { type: 'error', text: `ERR ${message}`, code };
+  return { type: 'error', text: message.startsWith('LOADING ') ? message : `ERR ${message}`, code };
 }
 
 /** Replaces `ERR` by the error code: `UNAVAILABLE no leader`. */

@@ -28,9 +28,11 @@ import type { GroupTime } from './group_time.ts';
 import { OPEN_ANSWERS_MAX, type OpenAnswers } from './open_answers.ts';
 import { NOT_LEADER } from './refusal.ts';
 
+type ReadMachine = Pick<StateMachine, 'readInSlices' | 'readLong' | 'touchedBytes'> &
+  Partial<Pick<StateMachine, 'reading' | 'readMemory'>>;
+
 export interface ReadBatchesOptions {
-  readonly stateMachine: Pick<StateMachine, 'readInSlices' | 'readLong' | 'touchedBytes'> &
-    Partial<Pick<StateMachine, 'reading' | 'readMemory'>>;
+  readonly stateMachine: ReadMachine;
   /** Without it, every answer is built whole. */
   readonly openAnswers?: OpenAnswers | undefined;
   readonly clock: Pick<Clock, 'after' | 'later' | 'monotonicMs'>;
@@ -41,6 +43,8 @@ export interface ReadBatchesOptions {
 
 interface ReadBatch {
   readonly reads: readonly Read[];
+  /** The state machine of each read, unless it is that of the options. */
+  readonly machines: readonly ReadMachine[] | null;
   readonly results: Result[];
   /** Bytes of the values in `results`. */
   bytes: number;
@@ -94,8 +98,13 @@ export class ReadBatches {
   }
 
   /** `done` is called once, possibly before this returns. */
-  run(reads: readonly Read[], groupMs: number, done: BatchDone): void {
-    this.#continue({ reads, results: [], bytes: 0, cost: 0, groupMs, done, cancel: null });
+  run(
+    reads: readonly Read[],
+    groupMs: number,
+    done: BatchDone,
+    machines: ReadBatch['machines'] = null,
+  ): void {
+    this.#continue({ reads, machines, results: [], bytes: 0, cost: 0, groupMs, done, cancel: null });
   }
 
   /** Refuses all paused batches. */
@@ -111,7 +120,7 @@ export class ReadBatches {
 
   /** @param admitted The position of a read that has already waited in `#share`, and need not wait again. */
   #continue(batch: ReadBatch, admitted = -1): void {
-    const { stateMachine, refusal } = this.#options;
+    const { refusal } = this.#options;
     const { reads, results } = batch;
     while (results.length < reads.length && batch.bytes < BATCH_BYTES.value && batch.cost < SLICE_COST) {
       const refused = refusal();
@@ -120,13 +129,14 @@ export class ReadBatches {
         return;
       }
       const read = reads[results.length];
+      const stateMachine = this.#machineOf(batch);
       if (isLongRead(read) && isCollectionScan(read) && results.length !== admitted) {
         this.#waiting.add(batch);
         this.#share.run(() => this.#waiting.delete(batch) && this.#continue(batch, results.length));
         return;
       }
       if (isLongRead(read) && isCollectionScan(read) && stateMachine.readMemory?.hasRoom === false) {
-        const short = this.#tryAtOnce(read, batch.groupMs);
+        const short = this.#tryAtOnce(read, batch);
         if (short !== null && !this.#take(batch, short)) return;
         if (short !== null) continue;
         this.#waiting.add(batch);
@@ -151,7 +161,7 @@ export class ReadBatches {
         return;
       }
       if ('step' in result) {
-        this.#step(batch, isInPieces(read) ? this.#inPieces(read, result, batch.groupMs) : result);
+        this.#step(batch, isInPieces(read) ? this.#inPieces(read, result, batch) : result);
         return;
       }
       if (!this.#take(batch, result)) return;
@@ -159,9 +169,14 @@ export class ReadBatches {
     batch.done({ results, refusal: null });
   }
 
+  /** The state machine of the batch's next read. */
+  #machineOf({ machines, results }: ReadBatch): ReadMachine {
+    return machines === null ? this.#options.stateMachine : machines[results.length];
+  }
+
   /** A search that ends in a short step holds nothing, so it need not wait for room. Returns null for any other. */
-  #tryAtOnce(read: LongRead, groupMs: number): Result | null {
-    const started = this.#options.stateMachine.readLong(read, groupMs);
+  #tryAtOnce(read: LongRead, batch: ReadBatch): Result | null {
+    const started = this.#machineOf(batch).readLong(read, batch.groupMs);
     if (started === 'due') return null;
     if (!('step' in started)) return started;
     const result = started.step(TRIAL_RECORDS);
@@ -170,12 +185,13 @@ export class ReadBatches {
   }
 
   /** Replaces a read that has not begun by one whose result names its source, unless it proves short. */
-  #inPieces(read: Read, whole: SteppedRead, groupMs: number): SteppedRead {
-    const { stateMachine, openAnswers } = this.#options;
+  #inPieces(read: Read, whole: SteppedRead, batch: ReadBatch): SteppedRead {
+    const { openAnswers } = this.#options;
+    const stateMachine = this.#machineOf(batch);
     if (openAnswers === undefined || stateMachine.reading === undefined || !(whole instanceof GuardedRead))
       return whole;
     whole.cancel();
-    let answer: LongAnswer | null = new LongAnswer(stateMachine.reading(groupMs), read, whole.guarded);
+    let answer: LongAnswer | null = new LongAnswer(stateMachine.reading(batch.groupMs), read, whole.guarded);
     const measure = answer.measure();
     const cancel = (): void => answer?.close();
     const step = (): Result | null => {
@@ -192,7 +208,7 @@ export class ReadBatches {
 
   /** Adds a point read's cost. A read that pauses ends its batch, or the reads after it would see a newer revision. */
   #charge(batch: ReadBatch, read: PointRead, result: SteppedRead | Result | 'due'): void {
-    const bytes = this.#options.stateMachine.touchedBytes;
+    const bytes = this.#machineOf(batch).touchedBytes;
     let cost = 'keys' in read ? read.keys.length * recordCost(0, 0) : 0;
     cost += recordCost(0, operationOf(read).parsesValue ? PARSE_WEIGHT * bytes : bytes);
     if (result === 'due') cost = 0;

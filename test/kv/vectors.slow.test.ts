@@ -76,7 +76,7 @@ it('an index hears of a deleted set only when the entry can pause no more, also 
   const pairs = Array.from({ length: 400 }, (_none, at) => utf8(`${at}`.padEnd(50, '.')));
   apply({ type: 'hash-set', bucket, key: utf8('hash'), pairs, mode: 'ok' });
   const woken: number[] = [];
-  machine.useIndexes({ wake: (id) => woken.push(id), reload: () => {} });
+  machine.useIndexes({ wake: (id) => woken.push(id), onElementWritten: () => {}, reload: () => {} });
   const write: Write = { type: 'delete', bucket, keys: [utf8('set'), utf8('hash')] };
   const started = machine.begin(store.appliedIndex + 1, { timeMs: 1, write }, 'wanted');
   for (const _cost of isWork(started) ? started : expect.fail()) expect(woken).toEqual([]);

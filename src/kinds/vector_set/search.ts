@@ -104,7 +104,7 @@ export class Search {
     const { id, sequence } = this.#collection;
     const generation = this.#terms.method === 'exact' ? null : indexes?.best(this.#collection);
     const { filter, isOverValues } = this.#terms;
-    if (generation && filter !== null && this.#reading.mayWait)
+    if (generation && filter !== null && this.#reading.mayWait && !this.#reading.isOutdated)
       this.#rows = generation.fields.open(new RowFilter(filter), sequence);
     const covered = indexes && generation ? yield* this.#searchIndex(indexes, generation) : 0;
     if (covered >= sequence || (!generation && (yield* this.#searchCopy()))) return this.hits;
@@ -211,6 +211,7 @@ export class Search {
         this.#terms.method === 'estimate' && this.#accepts === null && effort <= CANDIDATES_MAX;
       if (
         mayEstimate &&
+        !this.#reading.isOutdated &&
         structure?.loaded === sequence &&
         (yield* this.#estimate(indexes, structure, effort))
       )

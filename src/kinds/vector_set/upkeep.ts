@@ -7,7 +7,6 @@ import type { Follower, FollowerHost } from '../../kv/records/kind.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { Collection } from './collection.ts';
-import { VectorIndexes } from './indexes.ts';
 import { collectionOfLive, isHeaderKey, lastNumberOf } from './records.ts';
 
 export class VectorUpkeep implements Follower {
@@ -51,8 +50,8 @@ export class VectorUpkeep implements Follower {
   onSettled(): void {
     const { indexes } = this.#store;
     for (const id of this.#changed) indexes?.wake(id);
-    for (let at = 0; indexes instanceof VectorIndexes && at < this.#written.length; at += 2)
-      indexes.onElementWritten(this.#written[at], this.#written[at + 1]);
+    for (let at = 0; at < this.#written.length; at += 2)
+      indexes?.onElementWritten(this.#written[at], this.#written[at + 1]);
   }
 
   #note(id: number): void {

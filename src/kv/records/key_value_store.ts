@@ -28,6 +28,8 @@ export interface KeyValueStore {
   iterator(range?: IteratorRange): KeyValueIterator;
   /** Takes a snapshot. A store without this method must not change during a read. */
   pin?(): PinnedView;
+  /** It is a pinned state that is not the one which the derived indexes follow. */
+  readonly isOutdated?: boolean;
   /** Estimates from the tables. They differ between replicas, so applying an entry must not use them. */
   approximateBytes?(gte: Uint8Array, lt: Uint8Array): number;
   sampleKeys?(gte: Uint8Array, lt: Uint8Array, count: number): Uint8Array[];

@@ -15,6 +15,8 @@ export type Steps<T> = Generator<void, T, void>;
 export interface DerivedIndexes {
   /** The collection has changed or was freed. */
   wake(collection: number): void;
+  /** The record of a live element was written. */
+  onElementWritten(collection: number, sequence: number): void;
   /** A raft snapshot has replaced the store. */
   reload(): void;
 }
@@ -29,6 +31,8 @@ export class Reading implements Holder {
   readonly indexes: DerivedIndexes | null;
   /** False in a script or transaction, which waits for no worker. */
   readonly mayWait: boolean;
+  /** See `KeyValueStore.isOutdated`. Such a read must neither trust nor fill what an index caches of the records. */
+  readonly isOutdated: boolean;
   readonly memory: HeldMemory;
   /** Nanoseconds left in this step. */
   allowance = 0;
@@ -39,7 +43,7 @@ export class Reading implements Holder {
   onAnswer: (() => void) | null = null;
 
   constructor(
-    store: StoreView & Pick<KeyValueStore, 'pin' | 'keep'>,
+    store: StoreView & Pick<KeyValueStore, 'pin' | 'keep' | 'isOutdated'>,
     state: MachineState,
     indexes: DerivedIndexes | null,
     memory = new ReadMemory(OWN_ROOM),
@@ -52,6 +56,7 @@ export class Reading implements Holder {
     };
     this.view = view;
     this.mayWait = store.pin !== undefined;
+    this.isOutdated = store.isOutdated === true;
     this.indexes = indexes;
     this.memory = memory.open();
     this.keys = new LiveKeys(

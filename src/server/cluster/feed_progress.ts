@@ -19,7 +19,8 @@ export type Feed = Extract<LongRead, { type: 'feed' }>;
 export type FeedPlace = Pick<Feed, 'since' | 'position'>;
 
 /** Changes whenever this node applies an entry that a feed may show. */
-export function progressOf({ map, first }: Pick<Shards, 'map' | 'first'>): number {
+export function progressOf({ map, first, standby }: Pick<Shards, 'map' | 'first' | 'standby'>): number {
+  if (standby !== null) return standby.progress;
   return map.all.reduce(
     (sum, { hosted }) => sum + (hosted?.store.appliedIndex ?? 0),
     first.store.appliedIndex,

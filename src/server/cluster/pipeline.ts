@@ -114,6 +114,11 @@ export class Pipeline {
 
   /** Continues after a prefix, and calls the batch's `done` again. */
   resume(): void {
+    const { standby } = this.#shards;
+    if (standby !== null) {
+      standby.route(this.#batch, this.#onWhole, 'nearest', this.#requester);
+      return;
+    }
     const target = this.#onlyTarget();
     if (target === null) this.#advance();
     else {

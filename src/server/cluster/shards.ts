@@ -120,7 +120,8 @@ export class Shards implements ShardContext {
       reads: this.reads,
       closeAnswer: parts.closeAnswer,
     });
-    this.standby = options.standby === undefined ? null : new Standby();
+    this.standby =
+      options.standby === undefined ? null : new Standby({ shared, calls, following: options.standby });
     this.gossip = new ShardGossip(this);
     this.#upkeep = new ShardUpkeep(this);
     this.#schedule = new ReviewSchedule(this);
@@ -211,7 +212,7 @@ export class Shards implements ShardContext {
     for (const shard of this.map.all) shard.closePins();
     this.#replicas.stop();
     for (const shard of this.map.all) shard.reviewWaiting();
-    this.standby?.release();
+    this.standby?.stop();
     this.calls.stop();
     this.coordinators.stop();
     this.writes.stop();

@@ -2,11 +2,11 @@
 import { utf8 } from '../../codec/bytes.ts';
 import { type OfKey, SYSTEM_BUCKET } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
-import type { Router } from './routing/router.ts';
 import type { Requester } from './routing/router_job.ts';
+import type { Routing } from './shards/shard_calls.ts';
 
 export interface SystemValueOptions {
-  readonly router: Router;
+  readonly router: Routing;
   readonly key: string;
   /** What the value holds, and the name of its limit, for error messages. */
   readonly plural: string;

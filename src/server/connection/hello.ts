@@ -19,6 +19,11 @@ export function refuseName(name: Uint8Array): Reply | null {
 
 export const ROLE = 'master';
 
+/** As HELLO names it. */
+export function roleOf({ standby }: { readonly standby?: object }): string {
+  return standby === undefined ? ROLE : 'replica';
+}
+
 export const NO_AUTH = codedReply('NOAUTH', 'Authentication required.');
 
 export const WRONG_PASSWORD = codedReply('WRONGPASS', 'invalid username-password pair or user is disabled.');
@@ -27,6 +32,7 @@ export function helloReply(
   { protocol, id }: { readonly protocol: Protocol; readonly id: number },
   mode: string,
   server = SERVER_NAME,
+  role = ROLE,
 ): Reply {
   return replyOf({
     server,
@@ -34,7 +40,7 @@ export function helloReply(
     proto: protocol,
     id,
     mode,
-    role: ROLE,
+    role,
     modules: mode === 'sentinel' ? [] : MODULES,
   });
 }

@@ -8,6 +8,7 @@
 
 import type { Clock } from '../../io/clock.ts';
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
+import type { FollowedChange } from '../../kv/reads/change_pages.ts';
 import type { Request } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { GroupId } from '../../log/entry.ts';
@@ -65,6 +66,11 @@ export interface Events extends ClientEvents {
   clientReset(client: ClientState): void;
   /** A replica has started on this node. */
   group(hosted: HostedGroup): void;
+  /**
+   * A standby shows other data. No request has seen them yet.
+   * @param early The changes that they include, and that its feeds will report only with a later moment.
+   */
+  moment(early: readonly FollowedChange[]): void;
   /** A new link to the peer is open. Earlier messages to it may have been lost. */
   linkUp(peer: NodeId): void;
   /** The first group has another leader, or none. */

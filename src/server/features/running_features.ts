@@ -41,6 +41,7 @@ export class RunningFeatures {
     clientGone: ignore,
     rightsChange: ignore,
     group: ignore,
+    moment: ignore,
     linkUp: ignore,
     leaderChange: ignore,
     stopping: ignore,

@@ -275,6 +275,7 @@ export class Listeners {
       // A standalone server that needs a login refuses all peers, even while its upgrade is held.
       // A node that proves to be one may still ask to join.
       denialOf: (secret, greeting) => {
+        if (shards.standby !== null) return 'the dialled node is a standby, and has no peers';
         const mayAsk = greeting === 'inquiry' && (secret === 'proved' || connection.tls?.isNode === true);
         return this.#needsLogin && shards.first.replica.isAlone && !mayAsk && !peers.trust.isGuarded
           ? 'the dialled node has no peers'

@@ -239,6 +239,7 @@ export class Node {
       onFailure,
     });
     this.#followSystemValues(users);
+    if (shards.standby !== null) shards.standby.onMoment = (early) => events.moment(early);
     shards.open(shardParts);
     this.#peers.linkMembers();
   }
@@ -302,7 +303,7 @@ export class Node {
         whyNotReady(hosted, status).filter((why) => hosted.group === FIRST_GROUP || why === 'disk full'),
       ),
     );
-    if (this.#shardReadiness.isCatchingUp) reasons.add('catching up');
+    if (this.#shardReadiness.isCatchingUp || this.standby?.moment === null) reasons.add('catching up');
     if (reasons.size === 0) this.#shardReadiness.onReady();
     return [...reasons];
   }

@@ -16,8 +16,11 @@ import { Shard } from './shard.ts';
 /** A shard, or the first group. */
 export type Target = Shard | { readonly router: Router };
 
+/** What takes a batch: a router, or what stands for one on a standby. */
+export type Routing = Pick<Router, 'route'>;
+
 export interface Call {
-  readonly target: Target;
+  readonly target: { readonly router: Routing };
   readonly batch: RequestBatch;
   readonly requester?: Requester | null;
   /** See `Router.route`. */
@@ -145,7 +148,7 @@ export function isError(result: Result): boolean {
 }
 
 /** Makes the error of a shard without a leader say which shard it is. */
-export function withShardName(target: Target, result: Result): Result {
+export function withShardName(target: Call['target'], result: Result): Result {
   if (result !== NO_LEADER || !(target instanceof Shard)) return result;
   return errorResult('unavailable', `no leader in shard ${target.first} (slots ${formatSlots(target)})`);
 }

@@ -10,7 +10,7 @@ export interface CopiedGroup {
 }
 
 export interface Copy {
-  /** Has the groups' directories. Their vector indexes are saved there. */
+  /** The vector indexes are saved under it, as under a node's. Those of an earlier copy or process are used if they still fit. */
   readonly directory: string;
   readonly groups: ReadonlyMap<GroupId, CopiedGroup>;
 }

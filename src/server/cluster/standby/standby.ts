@@ -1,26 +1,201 @@
-/** Serves a standby node's reads from a follower's copy. */
+/**
+ * Serves a standby node's requests from a follower's copy, in place of the routers. The node's own group keeps only its sessions.
+ *
+ * The follower applies a moment over many turns. So between two moments it has the standby pin a view (`view.ts`). Each request runs
+ * on the view that is the latest when it starts. It therefore sees one moment of all shards, and no older one than an earlier request.
+ */
 
+import { toError } from '../../../base/errors.ts';
 import type { Steps } from '../../../io/steps.ts';
+import { TurnShare } from '../../../io/turn_share.ts';
 import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../../kv/journal.ts';
-import type { Copy, Moment } from './copy.ts';
+import { isWrite } from '../../../kv/operations/operation.ts';
+import type { RequestBatch } from '../../../kv/operations/request_batch.ts';
+import type { FollowedChange } from '../../../kv/reads/change_pages.ts';
 
-export class Standby {
+import { isEvaluated, type ReadLevel } from '../../../kv/requests/request.ts';
+import { errorResult } from '../../../kv/requests/result.ts';
+import { Slices } from '../../../kv/slices.ts';
+import type { StateMachine } from '../../../kv/state_machine.ts';
+import { DEFAULT_SCRIPT_LIMITS } from '../../../kv/transactions/script_limits.ts';
+import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
+import type { StandbyOptions } from '../../options/standby_options.ts';
+import { interpreterOf, type SharedParts } from '../groups/host_group.ts';
+import { type Done, type Requester, STOPPING } from '../routing/router_job.ts';
+import { isError, type Routing, type ShardCalls } from '../shards/shard_calls.ts';
+import type { Copy, Moment } from './copy.ts';
+import { Evaluations } from './evaluations.ts';
+import { BEHIND, refusalOfLevel, withoutBounds } from './read_levels.ts';
+import { changesPrimary, isOwn, LOADING, READ_ONLY, unwrapped } from './refusals.ts';
+import { ShownCopy } from './shown_copy.ts';
+import type { View } from './view.ts';
+
+export interface StandbyParts {
+  readonly shared: SharedParts;
+  readonly calls: ShardCalls;
+  readonly following: StandbyOptions;
+}
+
+/** The shards share the capacity of one journal, but each has at least this part of it, as at the primary. */
+const JOURNAL_SHARES_MAX = 64;
+/** A read that waits for a revision looks this often whether a moment has brought it. */
+const REVISION_POLL_MS = 10;
+/** As long as a slice of the follower's work. */
+const TURN_MS = 8;
+const NO_COPY = errorResult('unavailable', LOADING);
+const NOBODY: Requester = { waitingSinceMs: Number.NEGATIVE_INFINITY, hasGivenUp: false };
+
+export class Standby implements Routing {
   /** For the journal of each of the copy's state machines. It shrinks as the shards multiply. */
-  readonly journalLimits: JournalLimits = { ...DEFAULT_JOURNAL_LIMITS };
+  readonly journalLimits = { ...DEFAULT_JOURNAL_LIMITS } satisfies JournalLimits;
+  readonly following: StandbyOptions;
   /** The moment that new requests see. Null before the first, and after `release`. */
   moment: Moment | null = null;
+  /** The sum of that moment's indices. */
+  offset = 0;
+  /** Changes whenever a moment has brought entries. */
+  progress = 0;
+  /** See `Events.moment`. */
+  onMoment: (early: readonly FollowedChange[]) => void = () => {};
+  readonly #shared: SharedParts;
+  readonly #calls: ShardCalls;
+  readonly #evaluations: Evaluations;
+  /** Most requests are answered at once, so one connection's pipeline could otherwise take a turn of any length. */
+  readonly #share: TurnShare;
+  #copy: ShownCopy | null = null;
+  /** Another copy, while its first view is being prepared. */
+  #coming: ShownCopy | null = null;
+  #view: View | null = null;
+  #isStopped = false;
+
+  constructor({ shared, calls, following }: StandbyParts) {
+    const { clock, scriptLimits: limits = DEFAULT_SCRIPT_LIMITS } = shared.options;
+    this.following = following;
+    this.#shared = shared;
+    this.#calls = calls;
+    this.#share = new TurnShare(clock, TURN_MS);
+    this.#evaluations = new Evaluations({ clock, limits, interpret: interpreterOf(shared) }, calls);
+  }
+
+  /** The view's state machines that have keys. They are valid only in this turn. */
+  get machines(): StateMachine[] {
+    return this.#view?.all.map(({ machine }) => machine) ?? [];
+  }
+
+  /** Likewise the one that has the users and the functions. */
+  get system(): StateMachine | null {
+    return this.#view?.system.machine ?? null;
+  }
 
   /**
    * Lets new requests see this moment. The copy must not change until the steps end. If it is another copy than the last one, that
-   * one is released.
+   * one is released, and the requests that ran on it start again.
+   * @throws CorruptionError, DiskError. The last moment is then still shown.
    */
-  *show(_copy: Copy, moment: Moment): Steps<void> {
-    yield null;
-    this.moment = moment;
+  *show(copy: Copy, moment: Moment): Steps<void> {
+    if (this.#isStopped) return;
+    const shown = this.#copy?.isOf(copy) ? this.#copy : new ShownCopy(copy, this.#shared, this.#calls);
+    const view = shown.pin(copy);
+    if (shown !== this.#copy) this.#coming = shown;
+    try {
+      for (const slices = new Slices(view.prepare(moment.timeMs)); slices.next() === 'unfinished';) {
+        yield null;
+        if (view.parts.refusal() !== null) return;
+      }
+      shown.show(view, copy);
+      this.#switchTo(shown, view, moment);
+    } finally {
+      view.release();
+      this.#coming?.close();
+      this.#coming = null;
+    }
   }
 
-  /** Ends all use of the copy, whose stores may then be closed. The node does so itself when it stops. */
+  /** Ends all use of the copy, whose stores may then be closed. */
   release(): void {
-    this.moment = null;
+    const copies = [this.#copy, this.#coming];
+    this.#view = this.#copy = this.#coming = this.moment = null;
+    for (const copy of copies) copy?.close();
+    this.#evaluations.review();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.release();
+  }
+
+  /** See `Router.route`. */
+  route(batch: RequestBatch, done: Done, _reader?: unknown, requester: Requester | null = null): void {
+    const start = (): void => {
+      try {
+        this.#start(batch, done, requester);
+      } catch (error) {
+        this.#shared.onFailure(toError(error));
+      }
+    };
+    if (this.#isStopped) start();
+    else this.#share.run(start);
+  }
+
+  #start(batch: RequestBatch, done: Done, requester: Requester | null): void {
+    const view = this.#view;
+    const [first] = batch;
+    if (isOwn(first)) this.#shared.first().router.route([first], done, 'nearest', requester);
+    else if (view === null) done(batch.map(() => (this.#isStopped ? STOPPING : NO_COPY)));
+    else {
+      const again = (): void => this.route(batch, done, 'nearest', requester);
+      const end: Done = (results) =>
+        isError(results[0]) && view.parts.refusal() !== null ? again() : done(results);
+      if (isWrite(first)) this.#evaluate(view, batch, end, again);
+      else if (first.readLevel === undefined) view.read(batch, end, requester ?? NOBODY);
+      else this.#readAtLevel(view, batch, first.readLevel, end, again, requester ?? NOBODY);
+    }
+  }
+
+  #switchTo(copy: ShownCopy, view: View, moment: Moment): void {
+    const [oldCopy, oldView] = [this.#copy, this.#view];
+    const offset = view.groups.reduce((sum, { machine }) => sum + machine.appliedIndex, 0);
+    const isNew = offset !== this.offset || copy !== oldCopy;
+    const shares = Math.min(JOURNAL_SHARES_MAX, view.all.length);
+    this.journalLimits.changes = Math.ceil(DEFAULT_JOURNAL_LIMITS.changes / shares);
+    this.journalLimits.keyBytes = Math.ceil(DEFAULT_JOURNAL_LIMITS.keyBytes / shares);
+    view.hold();
+    [this.#copy, this.#coming, this.#view, this.moment, this.offset] = [copy, null, view, moment, offset];
+    for (const { pinned } of oldView?.groups ?? []) pinned.isOutdated = true;
+    oldView?.release();
+    if (isNew) {
+      this.progress++;
+      this.onMoment(view.groups.flatMap(({ early }) => early));
+    }
+    if (copy === oldCopy) return;
+    oldCopy?.close();
+    this.#evaluations.review();
+  }
+
+  #evaluate(view: View, batch: RequestBatch, done: Done, again: () => void): void {
+    const request = unwrapped(batch[0]);
+    if (request.type === 'script-kill')
+      this.#calls.start(this.#evaluations.kill(), (result) => done([result]));
+    else if (changesPrimary(request) || !(isEvaluated(request) || request.type === 'transaction'))
+      done([READ_ONLY]);
+    else if (this.#evaluations.isFull) this.#evaluations.awaitRoom(again);
+    else this.#evaluations.run(view, request, (result) => done([result]));
+  }
+
+  #readAtLevel(
+    view: View,
+    batch: RequestBatch,
+    level: ReadLevel,
+    done: Done,
+    again: () => void,
+    requester: Requester,
+  ): void {
+    const { clock, timeouts = DEFAULT_TIMEOUTS } = this.#shared.options;
+    const refusal = refusalOfLevel(level, view, this.following.status().lagMs);
+    const mayWait =
+      clock.monotonicMs() < requester.waitingSinceMs + timeouts.noLeaderMs && !requester.hasGivenUp;
+    if (refusal === null) view.read(batch.map(withoutBounds), done, requester);
+    else if (refusal === BEHIND && mayWait) this.#calls.pause(REVISION_POLL_MS, again);
+    else done([refusal]);
   }
 }

@@ -38,8 +38,8 @@ import { heapBytesOf } from './join_memory.ts';
 import { COMBINED_BYTES_MAX } from './shard_reads.ts';
 import { divide } from './transaction_plan.ts';
 
-export interface Locked {
-  readonly shard: Shard;
+export interface Locked<Part = Shard> {
+  readonly shard: Part;
   /** The end of its slots when it was locked. */
   readonly end: number;
   /** The locked keys, by `lockName`. Null if the whole shard is locked. */
@@ -59,29 +59,29 @@ export class NotLocked extends Error {
 
 type Command = Exclude<Step, Script>;
 
-export class LockedShards implements CommandTarget {
+export class LockedShards<Part extends { readonly first: number } = Shard> implements CommandTarget {
   readonly nowMs: number;
   /** The writes of the scripts that were kept, and their size. */
-  readonly writes = new Map<Shard, IntentWrite[]>();
+  readonly writes = new Map<Part, IntentWrite[]>();
   bytes = 0;
   /** The requests that have run on it, in order. */
   readonly executed = new Map<Request, Result>();
   /** The keys that may have got elements for blocked clients, by `lockName`. */
   readonly filled = new Set<string>();
-  readonly #all: readonly Locked[];
+  readonly #all: readonly Locked<Part>[];
   readonly #joins: ReadMemory;
   readonly #earliestMember: () => OutdatedMember | null;
   /** Those in which the current script has written. */
-  readonly #written = new Set<Locked>();
+  readonly #written = new Set<Locked<Part>>();
   /** Those in which it has executed any command. */
-  readonly #touched = new Set<Locked>();
+  readonly #touched = new Set<Locked<Part>>();
   /** The last record of each lane among `writes`. The shards show it only after the commit, and a repeat may be in this very round. */
   readonly #lanes = new Map<string, { readonly number: number; readonly answer: Result }>();
   readonly #inNewSession = new Set<ScriptLane>();
 
   /** @param all In slot order. */
   constructor(
-    all: readonly Locked[],
+    all: readonly Locked<Part>[],
     nowMs: number,
     earliestMember: () => OutdatedMember | null,
     joins: ReadMemory,
@@ -164,21 +164,21 @@ export class LockedShards implements CommandTarget {
     this.bytes += bytesOfFields(write);
   }
 
-  #find(slot: number): Locked | undefined {
+  #find(slot: number): Locked<Part> | undefined {
     return this.#all.find(({ shard, end }) => slot >= shard.first && slot < end);
   }
 
-  #ofSlot(slot: number): Locked {
+  #ofSlot(slot: number): Locked<Part> {
     const locked = this.#find(slot);
     assert(locked !== undefined, 'the shard of the slot is locked', { slot });
     return locked;
   }
 
-  #of(key: Uint8Array): Locked {
+  #of(key: Uint8Array): Locked<Part> {
     return this.#ofSlot(slotOf(key));
   }
 
-  #call(locked: Locked, step: Command): Work<Result> {
+  #call(locked: Locked<Part>, step: Command): Work<Result> {
     this.#touched.add(locked);
     if (isWrite(step)) this.#written.add(locked);
     return resultOf(locked, { action: 'call', step });
@@ -186,7 +186,7 @@ export class LockedShards implements CommandTarget {
 
   /** A command that fails changes nothing, so the parts before a failed one are undone. */
   *#callParts(point: Point): Work<Result> {
-    const written: Locked[] = [];
+    const written: Locked<Part>[] = [];
     for (let division = divide(point, (key) => this.#of(key).shard); ;) {
       const results: Result[] = [];
       for (const part of division.parts) {
@@ -262,7 +262,7 @@ function laneName({ session, lane }: ScriptLane): string {
   return `${session} ${lane}`;
 }
 
-function* resultOf({ access }: Locked, action: Action): Work<Result> {
+function* resultOf({ access }: Locked<unknown>, action: Action): Work<Result> {
   const outcome = yield* access(action);
   assert('result' in outcome, 'only keeping a script gives effects');
   return outcome.result;

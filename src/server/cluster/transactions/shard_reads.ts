@@ -10,7 +10,7 @@ import { maybe } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { witness } from '../../../base/witness.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
-import { SLOTS } from '../../../codec/slots.ts';
+import { SLOTS, type SlotRange } from '../../../codec/slots.ts';
 import { footprintOf, WRONG_SHARD } from '../../../kv/operations/footprint.ts';
 import {
   isCollectionScan,
@@ -38,8 +38,7 @@ import { errorResult, type Result, refusalResult } from '../../../kv/requests/re
 import { Slices } from '../../../kv/slices.ts';
 import { isClusterFailure, isStaleRead, type Requester } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';
-import { type Call, isError, type ShardCalls, type Task } from '../shards/shard_calls.ts';
-import type { ShardMap } from '../shards/shard_map.ts';
+import { type Call, isError, type Routing, type ShardCalls, type Task } from '../shards/shard_calls.ts';
 import { JoinMemory } from './join_memory.ts';
 import { divide } from './transaction_plan.ts';
 
@@ -59,14 +58,26 @@ const DROPPED = refusalResult(
   'changes after this position are not kept any more, since the bucket was dropped: read the keys anew and feed from there',
 );
 
+/** A `Shard`, or one of a standby's view. */
+export interface ReadShard extends SlotRange, Pick<Shard, 'isCurrent' | 'state' | 'hosted'> {
+  readonly router: Routing;
+}
+
+/** See `ShardMap`. */
+interface ReadMap<Some> {
+  readonly all: readonly Some[];
+  ofKey(key: Uint8Array): Some;
+  learnEnd(end: number): void;
+}
+
 /** A read of one shard, and the slots that this node takes the shard to have. */
-interface Part {
-  readonly shard: Shard;
+interface Part<Some> {
+  readonly shard: Some;
   readonly end: number;
   /** With the client's read level. */
   readonly asked: Read;
   readonly read: Read;
-  readonly onScanned?: OnScanned | undefined;
+  readonly onScanned?: OnScanned<Some> | undefined;
   readonly memory?: JoinMemory | undefined;
   readonly pin?: ShardPin | undefined;
 }
@@ -84,10 +95,10 @@ interface Answered {
 }
 
 /** Takes each shard's answer to a scan, with the end of its slots and an index that it had applied before the scan began. */
-export type OnScanned = (shard: Shard, end: number, since: number, answer: Result) => void;
+export type OnScanned<Some> = (shard: Some, end: number, since: number, answer: Result) => void;
 
 /** The read as this shard can serve it here. A bound that its replica cannot check makes it linearizable, which meets any. */
-export function readFor(shard: Shard, read: Read): Read {
+export function readFor(shard: ReadShard, read: Read): Read {
   if (read.readLevel?.consistency !== 'stale') return read;
   const { readLevel, ...plain } = { ...read, readLevel: read.readLevel };
   witness?.onDerived(plain, read);
@@ -108,26 +119,32 @@ export function readFor(shard: Shard, read: Read): Read {
 }
 
 /** Call it with the first result of each batch that `readFor` has made. */
-export function onReadAnswered(shard: Shard, asked: Request, sent: Request, result: Result): void {
+export function onReadAnswered(shard: ReadShard, asked: Request, sent: Request, result: Result): void {
   if (isStaleRead(asked) && !isStaleRead(sent) && !isClusterFailure(result))
     shard.hosted?.replica.onStaleBypassed();
 }
 
-export class ShardReads {
-  readonly #map: ShardMap;
+export class ShardReads<Some extends ReadShard = Shard> {
+  readonly #map: ReadMap<Some>;
   readonly #calls: ShardCalls;
   readonly #joins: ReadMemory;
   /** Feeds start at each shard in turn, so that a busy one does not fill every page. */
-  #turn = 0;
+  #turn: number;
 
-  constructor(map: ShardMap, calls: ShardCalls, joins: ReadMemory) {
+  constructor(map: ReadMap<Some>, calls: ShardCalls, joins: ReadMemory, turn = 0) {
+    this.#turn = turn;
     this.#calls = calls;
     this.#joins = joins;
     this.#map = map;
   }
 
   /** A `wrong-shard` result means that the map was outdated. @param shards Those that a scan reads; at least one. */
-  *execute(read: Read, requester: Requester, shards = this.#map.all, onScanned?: OnScanned): Task<Result> {
+  *execute(
+    read: Read,
+    requester: Requester,
+    shards = this.#map.all,
+    onScanned?: OnScanned<Some>,
+  ): Task<Result> {
     if (read.type === 'feed') return yield* this.#feed(read, requester);
     const marks: Mark[] = [];
     const result = yield* isPoint(read) || 'key' in read
@@ -147,14 +164,14 @@ export class ShardReads {
   executePinned(
     read: LongRead & Read,
     requester: Requester,
-    pins: ReadonlyMap<Shard, ShardPin>,
+    pins: ReadonlyMap<Some, ShardPin>,
   ): Task<Result> {
     const parts = [...pins].map(([shard, pin]) => ({ ...partOf(shard, read), pin }));
     return this.#scan(read, parts, [], requester);
   }
 
   *#readKeys(read: Read, marks: Mark[], requester: Requester): Task<Result> {
-    const shardOf = (key: Uint8Array): Shard => this.#map.ofKey(key);
+    const shardOf = (key: Uint8Array): Some => this.#map.ofKey(key);
     let division: Division = isPoint(read)
       ? divide(read, shardOf)
       : { parts: [read as Read as PointRead], join: ([one]) => one };
@@ -182,7 +199,12 @@ export class ShardReads {
     }
   }
 
-  #scan(read: LongRead & Read, parts: readonly Part[], marks: Mark[], requester: Requester): Task<Result> {
+  #scan(
+    read: LongRead & Read,
+    parts: readonly Part<Some>[],
+    marks: Mark[],
+    requester: Requester,
+  ): Task<Result> {
     if (!isCollectionScan(read)) return this.#scanAndMerge(read, parts, marks, requester);
     const { combine } = operationOf(read);
     return JoinMemory.run(this.#joins, this.#calls, requester, (memory) => {
@@ -199,7 +221,7 @@ export class ShardReads {
 
   *#scanAndMerge(
     read: LongRead & Read,
-    parts: readonly Part[],
+    parts: readonly Part<Some>[],
     marks: Mark[],
     requester: Requester,
   ): Task<Result> {
@@ -232,7 +254,7 @@ export class ShardReads {
   *#scanAndCombine(
     asked: LongRead & Read,
     combine: NonNullable<Operation['combine']>,
-    firstParts: readonly Part[],
+    firstParts: readonly Part<Some>[],
     marks: Mark[],
     requester: Requester,
     memory: JoinMemory,
@@ -271,7 +293,7 @@ export class ShardReads {
     const position = given ?? (read.since === null ? null : [{ first: 0, end: SLOTS, index: read.since }]);
     const { all } = this.#map;
     const marks = new Map<number, Mark>();
-    const parts: Part[] = [];
+    const parts: Part<Some>[] = [];
     for (const shard of all) {
       const index = position === null ? null : indexIn(position, shard);
       if (index === 'none') return NOT_A_POSITION;
@@ -315,7 +337,7 @@ export class ShardReads {
    * @param narrow Changes a part's read just before it is sent.
    */
   *#ask(
-    parts: readonly Part[],
+    parts: readonly Part<Some>[],
     requester: Requester,
     take: (answered: Answered) => Result | 'enough' | null,
     narrow = (read: Read): Read => read,
@@ -358,7 +380,7 @@ export class ShardReads {
   }
 }
 
-function partOf(shard: Shard, read: Read): Part {
+function partOf<Some extends ReadShard>(shard: Some, read: Read): Part<Some> {
   return { shard, end: shard.end, asked: read, read: readFor(shard, read) };
 }
 

@@ -13,19 +13,21 @@ import type { Point, Request } from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { aborted } from '../../../kv/transactions/transaction.ts';
-import type { Shard } from '../shards/shard.ts';
 import { isError } from '../shards/shard_calls.ts';
 
-export type ShardOf = (key: Uint8Array) => Shard;
+export type ShardOf<Shard> = (key: Uint8Array) => Shard;
 type Branch = 'success' | 'failure';
 
+/** Stands for the keys of a command that names none. */
+const NO_KEY = new Uint8Array(0);
+
 /** A command of the current step, and where the results of its parts will be. */
-interface Placed {
+interface Placed<Shard> {
   readonly division: Division;
   readonly places: readonly (readonly [Shard, number])[];
 }
 
-export function divide(point: Point, shardOf: ShardOf): Division {
+export function divide<Shard>(point: Point, shardOf: ShardOf<Shard>): Division {
   const keys = keysOf(point);
   if (keys.every(({ key }, at) => at === 0 || shardOf(key) === shardOf(keys[0].key)))
     return { parts: [point], join: ([result]) => result };
@@ -44,18 +46,18 @@ export function pointsOf(request: Request, branch: Branch = 'success'): readonly
   return request.type === 'transaction' ? request[branch] : isPoint(request) ? [request] : [];
 }
 
-export class TransactionPlan {
+export class TransactionPlan<Shard> {
   readonly points: readonly Point[];
   readonly #requests: readonly Request[];
   readonly #branch: Branch;
-  readonly #shardOf: ShardOf;
+  readonly #shardOf: ShardOf<Shard>;
   /** The results of the commands so far. Only the last can be an error. */
   readonly #results: Result[] = [];
-  #step: Placed[] = [];
+  #step: Placed<Shard>[] = [];
   /** The rest of the command that ended the last step. */
   #continued: Division | null = null;
 
-  constructor(requests: readonly Request[], shardOf: ShardOf, branch: Branch = 'success') {
+  constructor(requests: readonly Request[], shardOf: ShardOf<Shard>, branch: Branch = 'success') {
     this.points = requests.flatMap((request) => pointsOf(request, branch));
     this.#requests = requests;
     this.#branch = branch;
@@ -100,7 +102,7 @@ export class TransactionPlan {
       const division = this.#continued ?? divide(inOnePiece(this.points[at]), this.#shardOf);
       this.#continued = null;
       const places = division.parts.map((part) => {
-        const shard = this.#shardOf(keysOf(part)[0].key);
+        const shard = this.#shardOf(keysOf(part).at(0)?.key ?? NO_KEY);
         return [shard, addTo(parts, shard, part)] as const;
       });
       this.#step.push({ division, places });

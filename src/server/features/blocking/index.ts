@@ -28,6 +28,9 @@ export const BLOCKING = feature({
       stateMachine.onKeyWritten = (key) => watches.noteWrite(group, key, store.appliedIndex);
       replica.useGate(watches.post.open(hosted, options, onFailure));
     },
+    moment({ watches }) {
+      for (const name of watches.local.keys()) watches.onWritten(name, 'nearest');
+    },
     stop({ feedWaits, blocked }) {
       feedWaits.stop();
       blocked.stop();

@@ -45,8 +45,8 @@ export class KeyLocator {
   replicaOf(key: Uint8Array): HostedGroup | null {
     const shard = this.shardOf(key);
     if (shard !== null) return shard.servesReads ? shard.hosted : null;
-    const { first } = this.#options.shards;
-    return first.replica.servesReads ? first : null;
+    const { first, standby } = this.#options.shards;
+    return standby === null && first.replica.servesReads ? first : null;
   }
 
   /** Calls `done` in a later turn, so that it may route again. */

@@ -49,7 +49,11 @@ export const info: Handler<InfoParts> = (args, client, parts) => {
     name === 'Commandstats' ? asked.has('all') || asked.has('everything') : isAll;
   const sections = redisSections(client, parts, (name) => isImplied(name) || asked.has(name.toLowerCase()));
   if (counts instanceof Map && asking !== 'not') sections.set('Keyspace', keyspace(counts, parts));
-  if (hasRedisRole) sections.set('Replication', { role: ROLE, ...sections.get('Replication') });
+  if (hasRedisRole)
+    sections.set('Replication', {
+      role: parts.shards.standby === null ? ROLE : 'slave',
+      ...sections.get('Replication'),
+    });
   const all: [string, Layout][] = [...sections];
   if (asksForSearch(args)) all.push(...Object.entries(parts.searchSections.sectionsFor(client)));
   if (isAll || asked.has('envelopedb')) {

@@ -8,6 +8,7 @@
 import { itemsOf } from '../../../kv/requests/division.ts';
 import type { Read } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
+import type { StateMachine } from '../../../kv/state_machine.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
@@ -69,7 +70,9 @@ export class KeyCounts {
     if (fetched !== undefined) return fetched.type === 'error' ? fetched : sumOf(itemsOf(fetched));
     const groups = this.#localGroups(client);
     if (groups === null || (isQueued && groups.some(isBehind))) return null;
-    const rows = quickCensus(groups);
+    const rows = quickCensus(
+      this.#parts.shards.standby?.machines ?? groups.map(({ stateMachine }) => stateMachine),
+    );
     // Many clients send one plain INFO when they connect, so only a second one has the counts kept for later.
     if (rows === null && client.hasAskedInfo) this.#countInBackground(client);
     return rows && sumOf(rows);
@@ -172,12 +175,12 @@ function isBehind({ replica, log }: HostedGroup): boolean {
   return !replica.isLeader && log.lastIndex > replica.appliedIndex;
 }
 
-function quickCensus(groups: readonly HostedGroup[]): Result[] | null {
+function quickCensus(machines: readonly StateMachine[]): Result[] | null {
   const rows: Result[] = [];
-  for (const { stateMachine } of groups) {
+  for (const stateMachine of machines) {
     const read = stateMachine.readLong(CENSUS, 0);
     if (read === 'due' || !('step' in read)) return null;
-    const result = read.step(Math.ceil(QUICK_RECORDS / groups.length));
+    const result = read.step(Math.ceil(QUICK_RECORDS / machines.length));
     if (result === null) read.cancel();
     if (result?.type !== 'list') return null;
     rows.push(...result.items);

@@ -118,7 +118,8 @@ export class Notifications {
   }
 
   get #states(): MachineState[] {
-    const { map, first } = this.#shards;
+    const { map, first, standby } = this.#shards;
+    if (standby !== null) return standby.machines.map(({ state }) => state);
     const groups = map.isSplit ? map.all.flatMap(({ hosted }) => hosted ?? []) : [first];
     return groups.map(({ stateMachine }) => stateMachine.state);
   }

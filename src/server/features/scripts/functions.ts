@@ -6,8 +6,8 @@ import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { scriptOfLibrary } from '../../../script/library_source.ts';
 import { bytesOf as bytesOfText } from '../../../script/values.ts';
-import type { Router } from '../../cluster/routing/router.ts';
 import type { Requester } from '../../cluster/routing/router_job.ts';
+import type { Routing } from '../../cluster/shards/shard_calls.ts';
 import { SystemValue } from '../../cluster/system_value.ts';
 
 /** Its texts have one character for each byte. */
@@ -34,7 +34,7 @@ export class Functions {
   #byName = new Map<string, Callable>();
   #byLowerCaseName = new Map<string, Callable>();
 
-  constructor(router: Router) {
+  constructor(router: Routing) {
     this.#stored = new SystemValue({
       router,
       key: 'functions',

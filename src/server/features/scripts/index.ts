@@ -26,7 +26,7 @@ export const SCRIPTS = feature({
   start: ({ options: { clock, luaRunner }, shards, onFailure }) => ({
     scripts: new ScriptCache(),
     killInRounds: startRoundKills(shards),
-    functions: new Functions(shards.first.router),
+    functions: new Functions(shards.standby ?? shards.first.router),
     scriptChecks: new ScriptChecks({ clock, runner: luaRunner, onFailure }),
   }),
   commands: {

@@ -40,7 +40,7 @@ type KillParts = Pick<Services, 'shards'> & { readonly killInRounds: (done: Done
 
 export const killScript: TaskHandler<KillParts> = (_none, _client, { shards, killInRounds }, done) => {
   const { isSplit, all } = shards.map;
-  const targets = isSplit ? [...all] : [shards.first];
+  const targets = isSplit ? all.map(({ router }) => router) : [shards.standby ?? shards.first.router];
   const results: Result[] = [];
   const onResult = ([result]: readonly Result[]): void => {
     if (results.push(result) < targets.length + Number(isSplit)) return;
@@ -48,6 +48,6 @@ export const killScript: TaskHandler<KillParts> = (_none, _client, { shards, kil
     if (results.some((one) => one.type === 'flag' && one.value)) done(OK);
     else done(failure === undefined ? NOT_BUSY : plainAnswer(failure));
   };
-  for (const { router } of targets) router.route([{ type: 'script-kill' }], onResult);
+  for (const router of targets) router.route([{ type: 'script-kill' }], onResult);
   if (isSplit) killInRounds(onResult);
 };

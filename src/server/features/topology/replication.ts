@@ -2,18 +2,24 @@
  * ROLE, WAIT, WAITAOF and `INFO replication`, for clients that look for a master and its replicas.
  *
  * Every node accepts writes, and clients refuse to write to a replica, so every node calls itself the master. Every node
- * also serves reads, so it lists the other members as its replicas.
+ * also serves reads, so it lists the other members as its replicas. Only a standby calls itself a replica.
  */
 
 import { type Address, parseAddress } from '../../../base/address.ts';
 import { integerIn, NOT_AN_INTEGER } from '../../../protocol/arguments.ts';
 import { errorReply, type Reply, replyOf } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
+import type { Standby } from '../../cluster/standby/standby.ts';
 import { ROLE } from '../../connection/hello.ts';
 import type { Handler } from '../feature.ts';
 import { clusterNodesOf, type TopologyParts } from './cluster_nodes.ts';
 
 export const role: Handler<TopologyParts> = (_none, client, parts) => {
+  const { standby } = parts.shards;
+  if (standby !== null) {
+    const { host, port, state } = masterOf(standby);
+    return replyOf(['slave', host, port, state, standby.offset]);
+  }
   const offset = parts.shards.first.replica.appliedIndex;
   const replicas = replicasOf(client, parts).map(({ host, port }) => [host, String(port), String(offset)]);
   return replyOf([ROLE, offset, replicas]);
@@ -48,12 +54,39 @@ export function replicationFields(
   client: ClientState,
   parts: TopologyParts,
 ): Record<string, string | number> {
+  if (parts.shards.standby !== null) return standbyFields(parts.shards.standby);
   const offset = parts.shards.first.replica.appliedIndex;
   const replicas = replicasOf(client, parts).map(({ host, port }, at) => [
     `slave${at}`,
     `ip=${host},port=${port},state=online,offset=${offset},lag=0`,
   ]);
   return { connected_slaves: replicas.length, ...Object.fromEntries(replicas), master_repl_offset: offset };
+}
+
+function standbyFields(standby: Standby): Record<string, string | number> {
+  const { host, port, state, lagMs } = masterOf(standby);
+  return {
+    master_host: host,
+    master_port: port,
+    master_link_status: state === 'connected' ? 'up' : 'down',
+    master_last_io_seconds_ago: lagMs === null ? -1 : Math.floor(lagMs / 1000),
+    master_sync_in_progress: Number(state === 'sync'),
+    slave_repl_offset: standby.offset,
+    // Sentinels and clients never promote such a replica.
+    slave_priority: 0,
+    slave_read_only: 1,
+    standby_lag_ms: lagMs === null ? -1 : Math.round(lagMs),
+    connected_slaves: 0,
+    master_repl_offset: standby.offset,
+  };
+}
+
+/** The primary, in the words of ROLE. A history has no port. */
+function masterOf({ following }: Standby) {
+  const { source, lagMs, trouble, progress } = following.status();
+  const address = parseAddress(source.split(',')[0].replace(/^(redis|envelopedb)s?:\/\//, ''));
+  const state = trouble !== null ? 'connect' : progress !== null ? 'sync' : 'connected';
+  return { ...(address.ok ? address.value : { host: source, port: 0 }), state, lagMs };
 }
 
 /** The other members that are reachable. */

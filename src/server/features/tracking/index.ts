@@ -13,6 +13,7 @@ export const TRACKING = feature({
   on: {
     clientReset: ({ tracking }, client) => tracking.turnOff(client),
     rightsChange: ({ tracking }, client) => tracking.onRightsChanged(client),
+    moment: ({ tracking }, early) => tracking.onEarlyChanges(early),
     stop: ({ tracking }) => tracking.stop(),
   },
 });

@@ -81,6 +81,11 @@ export class Tracking {
     if (tracker !== null && isRelaying) this.#trackers.close(tracker);
   }
 
+  /** See `Events.moment`. The next moment may never come, so these cannot wait for the feed. */
+  onEarlyChanges(changes: readonly FollowedChange[]): void {
+    if (changes.length > 0 && this.#trackers.size > 0) this.#tell(changes);
+  }
+
   stop(): void {
     this.#follower.stop();
     this.#trackers.stop();

@@ -25,7 +25,7 @@ export const USERS = feature({
   needs: ['options', 'clock', 'shards', 'clients', 'commands', 'limits', 'peers', 'bus'],
   uses: [CLIENT_LIST],
   start({ options, clock, shards, registry, peers, bus }) {
-    const users = new Users(shards.first, clock, peers);
+    const users = new Users(shards.first, clock, peers, shards.standby);
     const accessLog = new AccessLog(clock, options.logger);
     return {
       users,
@@ -75,6 +75,7 @@ export const USERS = feature({
   on: {
     linkUp: ({ userGossip }, peer) => userGossip.announce([peer]),
     stop: ({ userGossip }) => userGossip.stop(),
+    moment: ({ users }) => users.load(),
     leaderChange: ({ users }) => users.refresh(),
     stopping: ({ logins }) => logins.stop(),
   },

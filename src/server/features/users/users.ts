@@ -9,6 +9,8 @@
  * confirmed, it was removed, or its copy is from before a password of which it knew. It then serves nobody. A founder that was
  * never confirmed holds no data, or that of its backup together with the users. It serves all but `@admin` commands, so that
  * its operator can see why it has no leader, until its peers refuse it.
+ *
+ * A standby has the users of the moment that it shows, and knows none before the first.
  */
 
 import { Rights } from '../../../access/rights.ts';
@@ -29,6 +31,8 @@ import { memberOf } from '../../../raft/configuration.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import type { Requester } from '../../cluster/routing/router_job.ts';
 import type { Shards } from '../../cluster/shards.ts';
+import { LOADING } from '../../cluster/standby/refusals.ts';
+import type { Standby } from '../../cluster/standby/standby.ts';
 import { revisionIn, SystemValue } from '../../cluster/system_value.ts';
 import { PROOF_ADVICE } from '../../options/security.ts';
 import type { PeerTrust } from '../../peers/peer_trust.ts';
@@ -39,6 +43,7 @@ const TRUSTED_MS = 5000;
 
 const NOT_KNOWN = 'this node does not know the users yet, and serves nobody until it has reached a leader';
 const REMOVED = 'this node is not a member of its cluster any more, and serves nobody';
+const UNREADABLE = 'the users in the copy of this standby cannot be read, so it serves nobody';
 const REFUSED = `this node is refused by its cluster, which needs a login: ${PROOF_ADVICE}`;
 /**
  * These show only that the node runs, or set what the connection's next commands mean. Those may find the node serving, and must
@@ -68,6 +73,7 @@ export class Users {
   readonly #trust: PeerTrust;
   readonly #isFounder: boolean;
   readonly #group: HostedGroup;
+  readonly #standby: Standby | null;
   readonly #clock: Clock;
   readonly #stored: SystemValue;
   /** Cache by name. An unchanged user keeps the same object. */
@@ -78,7 +84,12 @@ export class Users {
   /** This node's own copy is damaged. */
   #isUnreadable = false;
 
-  constructor(group: HostedGroup, clock: Clock, peers: Pick<Peers, 'trust' | 'identityOf'>) {
+  constructor(
+    group: HostedGroup,
+    clock: Clock,
+    peers: Pick<Peers, 'trust' | 'identityOf'>,
+    standby: Standby | null,
+  ) {
     const { configuration, id } = group.replica.raft;
     const { trust } = peers;
     const hasMetPeer = configuration.members.some(
@@ -89,9 +100,10 @@ export class Users {
       configuration.members.every(({ identity }) => identity === 0);
     this.#trust = trust;
     this.#group = group;
+    this.#standby = standby;
     this.#clock = clock;
     this.#stored = new SystemValue({
-      router: group.router,
+      router: standby ?? group.router,
       key: 'users',
       plural: 'users',
       limitName: 'max user bytes',
@@ -121,6 +133,7 @@ export class Users {
    */
   refusalOf(command?: Pick<FoundCommand, 'name' | 'categories'>): string | null {
     if (this.areKnown || FOR_ANYBODY.has(command?.name ?? '')) return null;
+    if (this.#standby !== null) return this.#isUnreadable ? UNREADABLE : LOADING;
     if (this.#isRemoved) return REMOVED;
     if (this.#trust.isRefused) return REFUSED;
     const isFounding = this.#isFounder && this.#trust.keyring.notes.loginRevision === null;
@@ -129,6 +142,10 @@ export class Users {
 
   /** Call it when the members have changed. */
   review(): void {
+    if (this.#standby !== null) {
+      this.areKnown = this.wasConfirmed && !this.#isUnreadable;
+      return;
+    }
     const { keyring } = this.#trust;
     const noted = keyring.notes.loginRevision;
     const isCurrent = this.wasConfirmed || (noted !== null && this.revision >= noted);
@@ -156,6 +173,7 @@ export class Users {
 
   /** Whether connections are served without a login. */
   get isOpen(): boolean {
+    if (this.#standby !== null && !this.wasConfirmed) return false;
     return this.rightsOf(DEFAULT_USER)?.user.hashes === null;
   }
 
@@ -228,6 +246,10 @@ export class Users {
 
   /** Reads this node's own copy. Call it whenever that may have changed. */
   load(): void {
+    if (this.#standby !== null) {
+      this.#loadShown(this.#standby);
+      return;
+    }
     const { stateMachine, store, replica } = this.#group;
     const result = stateMachine.read({ type: 'get-revision', ...this.#stored.place }, 0);
     if (result === 'due') return;
@@ -238,6 +260,22 @@ export class Users {
     this.#clock.later(() => {
       if (!replica.isStopped && !replica.isInstalling) store.flush(() => {});
     });
+  }
+
+  #loadShown({ system }: Standby): void {
+    if (system === null) return;
+    const { place } = this.#stored;
+    const { wasConfirmed } = this;
+    let result = system.read({ type: 'revisions', bucket: place.bucket, keys: [place.key] }, 0);
+    if (result !== 'due' && revisionIn(result) > this.revision)
+      result = system.read({ type: 'get-revision', ...place }, 0);
+    if (result === 'due') return;
+    this.#isUnreadable = result.type === 'error';
+    if (!this.#isUnreadable) this.#confirmedAtMs = this.#clock.monotonicMs();
+    this.#stored.take(result);
+    this.review();
+    // Without users, protected mode applies from now on to the clients that have waited.
+    if (!wasConfirmed) this.onChange();
   }
 
   #adopt(value: Uint8Array): void {

@@ -32,6 +32,7 @@ import { replyWhileSubscribed } from '../../connection/subscribed_mode.ts';
 import { mayNameKeys } from '../../features/users/users.ts';
 import { bind, resume, unwrap } from './binder.ts';
 import type { FrontendParts } from './frontend_parts.ts';
+import { refusalOnStandby } from './standby_refusals.ts';
 import { TransactionQueue, withStamp } from './transaction_queue.ts';
 import { WatchRenewal } from './watch_renewal.ts';
 
@@ -252,6 +253,7 @@ export class Conversation {
     if (closed !== null) return failureReply('unavailable', closed);
     if (client.rights === null) return ['auth', 'hello', 'quit'].includes(used[0].name) ? null : NO_AUTH;
     const denial = client.rights.check(command, used);
+    if (denial === null && this.parts.shards.standby !== null) return refusalOnStandby(command, client);
     if (denial === null) return null;
     this.parts.refusals.onClient(client, {
       ...denial,

@@ -32,7 +32,8 @@ export class ProgressWatch {
 
   /** A number that changes whenever this node applies an entry of the key's shard, or of any shard. */
   of(key: Uint8Array | null): number {
-    const { map, first } = this.#shards;
+    const { map, first, standby } = this.#shards;
+    if (standby !== null) return standby.progress;
     if (!map.isSplit) return first.store.appliedIndex;
     if (key !== null) return map.ofKey(key).hosted?.store.appliedIndex ?? 0;
     return map.all.reduce((sum, { hosted }) => sum + (hosted?.store.appliedIndex ?? 0), 0);
