@@ -12,7 +12,13 @@ import { drawTinySizes } from '../../env/tiny_sizes.ts';
 import { withLowDriftAndDelay, withoutRestarts } from './checks/kept_time.ts';
 import type { Workload } from './clients/workload.ts';
 import type { AtlasMode } from './faults/atlas.ts';
-import { type FaultMix, NO_FAULTS, type Surroundings, type WorldOptions } from './options.ts';
+import {
+  type FaultMix,
+  followersPermille,
+  NO_FAULTS,
+  type Surroundings,
+  type WorldOptions,
+} from './options.ts';
 
 /** The rare code paths that a run may force to be taken often, by their name in `maybe`; see `src/base/rare.ts`. */
 const MAYBES = [
@@ -129,7 +135,8 @@ function drawAudit(random: SimRandom): Pick<WorldOptions, 'audit'> {
     hasProxy: random.fork('proxy').chance(300),
     hasHistory: random.fork('history').chance(150),
   };
-  return clients === 0 ? {} : { audit };
+  const hasFollowers = random.fork('followers').chance(followersPermille(audit));
+  return clients === 0 ? {} : { audit: { ...audit, hasFollowers } };
 }
 
 /** Membership is fixed when any node may be damaged, because a change could leave only damaged nodes. */

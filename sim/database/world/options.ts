@@ -54,10 +54,17 @@ export interface AuditOptions {
   readonly hasBackups?: boolean;
   /** A continuous backup runs, and its moments are restored. */
   readonly hasHistory?: boolean;
+  /** Machines outside the cluster follow it, or its history if there is one. */
+  readonly hasFollowers?: boolean;
   readonly hasRepairs?: boolean;
   /** See `GeneratorOptions`. */
   readonly subjects?: readonly string[];
   readonly upgrade?: UpgradeOptions;
+}
+
+/** Worlds with a history have followers more often, since they offer both sources. */
+export function followersPermille({ hasHistory }: AuditOptions): number {
+  return hasHistory ? 400 : 60;
 }
 
 export interface UpgradeOptions {

@@ -110,6 +110,7 @@ async function simplifyOptions(search: Search): Promise<void> {
   for (const plain of [
     { hasProxy: false },
     { hasBackups: false },
+    { hasFollowers: false },
     { hasHistory: false },
     { hasRepairs: false },
     { hasDriverCollections: false },

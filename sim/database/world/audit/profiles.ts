@@ -5,13 +5,14 @@ import { SEARCH } from '../../model/commands/search.ts';
 import { VECTORS } from '../../model/commands/vectors.ts';
 import { Drivers } from '../drivers/drivers.ts';
 import { OnceWriters } from '../drivers/once_writers.ts';
-import { type AuditOptions, NO_FAULTS, type WorldOptions } from '../options.ts';
+import { type AuditOptions, followersPermille, NO_FAULTS, type WorldOptions } from '../options.ts';
 import { type Actor, allOf, type Profile, quietWorld, thinned } from '../profiles/profile.ts';
 import { ShardedCluster } from '../shards/sharded_cluster.ts';
 import type { WorldState } from '../state.ts';
 import { Backups } from './backups.ts';
 import { callThrough } from './driver_caller.ts';
 import { startCollectionCallers } from './driver_collections.ts';
+import { PlainCopy } from './follower/plain_copy.ts';
 import { ContinuousBackup } from './history/continuous_backup.ts';
 import { startRepairs } from './repairs.ts';
 import { startRepeatedScripts } from './repeated_scripts.ts';
@@ -124,6 +125,7 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
     ...audit,
     ...(hasCollections && { hasDriverCollections: true }),
     ...(hasScripts && { hasRepeatedScripts: true }),
+    hasFollowers: random.fork('followers').chance(followersPermille(audit)),
   };
 }
 
@@ -229,13 +231,15 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
   const writers = options.drivers > 0 && world.options.clients === 0 ? [new OnceWriters(world)] : [];
   const hasVectors = audit.generator.families.some((name) => WITH_VECTORS.includes(name));
   const indexes = hasVectors ? [new VectorIndexes(world)] : [];
+  const history = options.hasHistory ? new ContinuousBackup(audit) : null;
   return allOf(world, [
     ...upgrade,
     drivers,
     ...writers,
     ...cluster,
     ...backups,
-    ...(options.hasHistory ? [new ContinuousBackup(audit)] : []),
+    ...(history ? [history] : []),
+    ...(options.hasFollowers ? [new PlainCopy(audit, history)] : []),
     ...(options.hasRepairs ? [startRepairs(audit)] : []),
     ...indexes,
     workload,

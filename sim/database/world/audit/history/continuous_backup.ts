@@ -54,6 +54,8 @@ interface Reading {
 
 export class ContinuousBackup implements Actor {
   readonly features = ['continuous backups'];
+  /** The store's newest moment has all that was applied before this time of the calm. Null if it has not caught up. */
+  caughtUpToUs: number | null = null;
   readonly #audit: Audited;
   readonly #random: SimRandom;
   readonly #order: EntryOrder;
@@ -116,6 +118,15 @@ export class ContinuousBackup implements Actor {
     });
   }
 
+  get store(): SimObjectStore {
+    return this.#store;
+  }
+
+  /** Pruning may have deleted objects that later ones need. */
+  get isOutlived(): boolean {
+    return this.#isOutlived;
+  }
+
   onCalm(): void {
     this.#stopStorm();
     this.#store.isDown = false;
@@ -127,7 +138,9 @@ export class ContinuousBackup implements Actor {
   finish(): void {
     const { world, oracle } = this.#audit;
     if (!oracle.commitOrder.watchers.has(this.#order)) return;
-    const problem = this.#catchUp();
+    const fromUs = world.scheduler.nowUs;
+    const problem = this.#catchUp(fromUs);
+    if (problem === null) this.caughtUpToUs = fromUs;
     for (const archiver of this.#archivers) archiver.stop();
     if (problem !== null && !world.atlas.isAnyInjured)
       this.#fail(`${PATIENCE_MS} ms into the calm, ${problem}`);
@@ -197,9 +210,8 @@ export class ContinuousBackup implements Actor {
   }
 
   /** Waits until all that has been applied can be restored, and no task fails. Returns what is still wrong then. */
-  #catchUp(): string | null {
+  #catchUp(fromUs: number): string | null {
     const { world } = this.#audit;
-    const fromUs = world.scheduler.nowUs;
     let problem: string | null = null;
     for (let waitedMs = 0; waitedMs < PATIENCE_MS && !world.failed; waitedMs += STEP_MS) {
       for (const archiver of this.#archivers) archiver.heal();

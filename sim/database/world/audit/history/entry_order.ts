@@ -16,7 +16,7 @@ import type { Write } from '../../../../../src/kv/requests/request.ts';
 import { shardOfGroup } from '../../../../../src/kv/shard/shard_group.ts';
 import type { Records } from '../../../model/database.ts';
 import type { LogWatcher } from '../../oracle/commit_order.ts';
-import type { Timeline } from '../../oracle/timeline.ts';
+import { type ShardTime, shardAt, type Timeline } from '../../oracle/timeline.ts';
 
 /** Backups end after this many entries, so that a long run needs no more memory. */
 export const ENTRIES_MAX = 20_000;
@@ -44,6 +44,7 @@ interface Applied extends Proposal {
   readonly appliedAtUs: number;
   /** The model's records after it. A transaction across shards counts at its home's commit. */
   readonly records: Records;
+  readonly shards: readonly ShardTime[];
 }
 
 export class EntryOrder implements LogWatcher {
@@ -54,6 +55,8 @@ export class EntryOrder implements LogWatcher {
   /** By group, index and term. */
   readonly #proposals = new Map<string, Proposal>();
   readonly #dropping = new Set<string>();
+  /** The last applied index of each group. */
+  readonly #lastOf = new Map<number, number>();
   #events = 0;
 
   constructor(timeline: Timeline, nowUs: () => number) {
@@ -81,7 +84,8 @@ export class EntryOrder implements LogWatcher {
     const name = `${group} ${index} ${term}`;
     const proposal = this.#proposals.get(name) ?? UNPROPOSED;
     this.#proposals.delete(name);
-    const { records } = this.#timeline.latest;
+    const { records, shards } = this.#timeline.latest;
+    this.#lastOf.set(group, index);
     this.#applied.push({
       group,
       index,
@@ -89,6 +93,7 @@ export class EntryOrder implements LogWatcher {
       appliedAt: ++this.#events,
       appliedAtUs: this.#nowUs(),
       records,
+      shards,
     });
   }
 
@@ -132,6 +137,22 @@ export class EntryOrder implements LogWatcher {
     const ending = this.#applied.filter(({ txn }) => txn !== null);
     const unfinished = new Set(ending.filter((entry) => !isInside(entry)).map(({ txn }) => txn));
     return ending.some((entry) => isInside(entry) && unfinished.has(entry.txn));
+  }
+
+  /** A cut may have committed entries that no replica has applied yet. The model does not know their effect until then. */
+  knows(ends: Ends): boolean {
+    return ends.every(({ group, index }) => index <= (this.#lastOf.get(group) ?? 0));
+  }
+
+  /** The time of each shard after the entries of the cut, in slot order. */
+  timesAt(ends: Ends): ShardTime[] {
+    const shards = ends.length === 1 ? ends : ends.filter(({ group }) => shardOfGroup(group) !== null);
+    const times = shards.map(({ group, index }) => {
+      const last = this.#applied.findLast((entry) => entry.group === group && entry.index <= index);
+      const first = shardOfGroup(group) ?? 0;
+      return { nowMs: 0, ...(last && shardAt(last.shards, first)), first };
+    });
+    return times.sort((one, other) => one.first - other.first);
   }
 
   /** The model's records after the entries of the cut. */

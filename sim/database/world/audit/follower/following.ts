@@ -1,0 +1,189 @@
+/**
+ * What all followers of the audited world share: a machine with faults of its own (`outside_machine.ts`), a source, and these checks.
+ *
+ * - Each moment is one instant of the cluster (`../history/entry_order.ts`).
+ * - No moment lacks anything of one that was shown before, also after a restart or a new base.
+ * - In the calm the follower catches up. It is restarted only where an operator would have to.
+ */
+
+import { ClusterSource } from '../../../../../src/backup/follower/cluster_source.ts';
+import { HistorySource } from '../../../../../src/backup/follower/history_source.ts';
+import { hasCode } from '../../../../../src/backup/history/history_store.ts';
+import type { ReplayOptions } from '../../../../../src/backup/restore/replay.ts';
+import { nodeSecrets } from '../../../../../src/io/node/secrets.ts';
+import type { Steps } from '../../../../../src/io/steps.ts';
+import type { SimRandom } from '../../../../env/random.ts';
+import type { Machine } from '../../machine.ts';
+import { PORT } from '../../members.ts';
+import { repeat } from '../../profiles/profile.ts';
+import type { Audited } from '../audited.ts';
+import type { ContinuousBackup } from '../history/continuous_backup.ts';
+import { ENTRIES_MAX, type Ends, EntryOrder } from '../history/entry_order.ts';
+import { momentsOf } from '../history/stored_history.ts';
+import { knownMachines } from '../wire.ts';
+import { type Life, OutsideMachine } from './outside_machine.ts';
+
+export const DIRECTORY = '/follower';
+const STEP_MS = 100;
+/** A base may wait a minute for a lost answer. */
+const PATIENCE_MS = 150_000;
+const HISTORY_PERMILLE = 750;
+
+export interface FollowingParts {
+  readonly audit: Audited;
+  readonly history: ContinuousBackup | null;
+  readonly program: (life: Life) => Steps<void>;
+  /** What the follower says of itself, for the message if it does not catch up. */
+  readonly status: () => unknown;
+}
+
+export class Following {
+  readonly random: SimRandom;
+  readonly order: EntryOrder;
+  readonly machine: OutsideMachine;
+  /** Null if it follows the cluster itself. */
+  readonly history: ContinuousBackup | null;
+  isCalm = false;
+  readonly #parts: FollowingParts;
+  readonly #stopStorm: () => void;
+  #shown: Ends | null = null;
+  /** The node whose address it was given, until a moment shows that it knows the others. */
+  #onlyContact: Machine | null = null;
+  /** The history had a moment when the follower last started. */
+  #hadBase = false;
+
+  constructor(name: string, parts: FollowingParts) {
+    const { world, oracle } = parts.audit;
+    const random = world.random.fork(name);
+    this.#parts = parts;
+    this.random = random;
+    this.history = random.chance(HISTORY_PERMILLE) ? parts.history : null;
+    this.order = new EntryOrder(oracle.timeline, () => world.scheduler.nowUs);
+    oracle.commitOrder.watchers.add(this.order);
+    this.machine = new OutsideMachine(name, {
+      world,
+      program: parts.program,
+      explains: (error) => this.#explains(error),
+    });
+    const faultPermille = random.pick([0, 100, 300, 600]);
+    // A follower that starts late finds tables, and not only a log.
+    const fromMs = random.pick([0, random.below(world.stormMs / 2 + 1)]);
+    this.#stopStorm = repeat(world, STEP_MS, (nowMs) => {
+      if (this.order.size > ENTRIES_MAX) this.#abandon();
+      else if (nowMs >= fromMs) this.machine.step(faultPermille);
+    });
+  }
+
+  get features(): string[] {
+    return [`${this.machine.name} of a ${this.history === null ? 'cluster' : 'history'}`];
+  }
+
+  /** False once the world has too many entries to check, or the follower has been shut down. */
+  get isOn(): boolean {
+    return this.#parts.audit.oracle.commitOrder.watchers.has(this.order);
+  }
+
+  sourceOf(
+    { clock, network, random }: Life,
+    startMs = Number.POSITIVE_INFINITY,
+  ): ClusterSource | HistorySource {
+    const { world } = this.#parts.audit;
+    const intervalMs = Math.ceil(world.stormMs / random.pick([10, 40, 200])) + 5;
+    if (this.history !== null) {
+      const objects = this.history.store.attach(clock);
+      this.#hadBase = momentsOf(this.history.store.names()).length > 0;
+      return new HistorySource({ objects, clock, history: null, startMs, intervalMs });
+    }
+    const contact = random.pick(this.isCalm ? world.inService() : knownMachines(world));
+    this.#onlyContact = contact;
+    return new ClusterSource({
+      clock,
+      network,
+      intervalMs,
+      secrets: nodeSecrets,
+      from: { host: contact.host, port: PORT },
+      bytesPerSecond: random.pick([200_000, 10_000_000]),
+    });
+  }
+
+  /** The follower's copy is at this moment. After a restart that may be an earlier one again. */
+  onReached(positions: Ends): void {
+    const problem = this.order.problemOf(positions);
+    if (problem !== null) this.fail(`has reached a moment that ${problem}`);
+  }
+
+  /** Users may see this moment. */
+  onShown(positions: Ends): void {
+    const lacked = this.#shown?.find(
+      (earlier) => !positions.some(({ group, index }) => group === earlier.group && index >= earlier.index),
+    );
+    if (lacked !== undefined)
+      this.fail(`goes back from ${describe(this.#shown ?? [])} to ${describe(positions)}`);
+    this.#shown = positions;
+  }
+
+  /** A moment has come from the source since the last start. */
+  onContact(): void {
+    this.#onlyContact = null;
+  }
+
+  onCalm(): void {
+    this.isCalm = true;
+    this.#stopStorm();
+    // `finish` is not called if the cluster has lost its majority.
+    if (this.#parts.audit.world.options.damage === 'unrecoverable') this.#abandon();
+  }
+
+  /** Waits until it shows all that its source has. Returns whether it does. */
+  catchUp(): boolean {
+    const { world } = this.#parts.audit;
+    const toUs = this.history === null ? world.scheduler.nowUs : this.history.caughtUpToUs;
+    if (!this.isOn || toUs === null) return false;
+    let problem: string | null = null;
+    for (let waitedMs = 0; waitedMs < PATIENCE_MS && !world.failed; waitedMs += STEP_MS) {
+      this.machine.heal();
+      if (this.#onlyContact !== null && !world.inService().includes(this.#onlyContact)) this.machine.start();
+      world.advance(STEP_MS);
+      problem = this.#shown === null ? 'is none' : this.order.problemOf(this.#shown, toUs);
+      if (problem === null) return true;
+    }
+    const status = JSON.stringify(this.#parts.status(), (_name, value) => value?.stack ?? value);
+    if (!world.atlas.isAnyInjured)
+      this.fail(`has had ${PATIENCE_MS} ms of calm, but its last moment ${problem}; it says ${status}`);
+    return false;
+  }
+
+  shutDown(): void {
+    if (this.isOn && !this.#parts.audit.world.failed) this.machine.shutDown();
+    this.#abandon();
+  }
+
+  fail(what: string): void {
+    this.#parts.audit.world.fail('follower', `${this.machine.name} ${what}`);
+  }
+
+  #explains(error: Error): boolean {
+    if (this.history === null) return false;
+    return !this.#hadBase && hasCode(error, 'USAGE');
+  }
+
+  #abandon(): void {
+    this.#stopStorm();
+    this.machine.process.crash();
+    this.#parts.audit.oracle.commitOrder.watchers.delete(this.order);
+  }
+}
+
+/** Small stores flush and compact between the checkpoints. */
+export function drawTuning(random: SimRandom): Pick<ReplayOptions, 'memtableBytes' | 'tuning'> {
+  const memtableBytes = random.pick([1 << 10, 1 << 12, 1 << 16]);
+  const levels = { tableBytes: memtableBytes, levelBytes: 2 * memtableBytes, mergeAtTables: 2 };
+  return {
+    memtableBytes,
+    tuning: { ...levels, blockBytes: 1 << 9, largeValueBytes: random.pick([33, 8192]) },
+  };
+}
+
+export function describe(positions: Ends): string {
+  return `{ ${positions.map(({ group, index }) => `group ${group}: ${index}`).join(', ')} }`;
+}
