@@ -158,9 +158,12 @@ function declare(
       return;
     }
     try {
-      const values = Object.fromEntries(
-        given.map(([name, text]) => [name, optionValue(`--${name}`, spec.options[name], text)]),
-      );
+      const values: Record<string, Values[string]> = {};
+      for (const [name, text] of given) {
+        const option = spec.options[name];
+        const value = optionValue(`--${name}`, option, text);
+        values[name] = 'repeats' in option && name in values ? `${values[name]}\0${value}` : value;
+      }
       onParsed({
         kind: 'run',
         command: spec.name,
@@ -185,6 +188,11 @@ function optionOf(name: string, spec: OptionSpec): Option {
   option.optional = true;
   const usual = spec.type === 'integer' ? formatAmount(spec.default, spec.valueName) : spec.default;
   return usual === '' ? option : option.default(spec.default, usual);
+}
+
+/** The values of an option that repeats. They are joined by NUL, which no argument can hold. */
+export function listOf(value: Values[string]): string[] {
+  return value === '' ? [] : String(value).split('\0');
 }
 
 export function defaultsOf(options: CommandSpec['options']): Values {

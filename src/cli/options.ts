@@ -10,6 +10,8 @@ export interface StringOption {
   readonly choices?: readonly string[];
   /** A one-letter alias. `-h` without a value still asks for help. */
   readonly short?: string;
+  /** It may be given several times: see `listOf`. */
+  readonly repeats?: true;
   /** Another name, on the command line only. */
   readonly alias?: string;
   readonly description: string;
