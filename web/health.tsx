@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks';
 import { backupHealth } from '../src/display/backup_health.ts';
 import { formatBytes, formatMs } from '../src/display/figures.ts';
+import { followerHealth } from '../src/display/follower_health.ts';
 import type { NodeView, Overview, ShardView } from '../src/server/admin/console/views.ts';
 import { useCall } from './api.ts';
 import { Pager } from './pager.tsx';
@@ -33,6 +34,13 @@ export function Health() {
 
 function Verdict({ problems, work, nodes, leader, commonPeerRevision, upgrade }: Overview) {
   const backupAgeMs = backupHealth(nodes.map(({ fields }) => [fields.backupState, fields.backupAgeMs])).ageMs;
+  const followers = followerHealth(
+    nodes.map(
+      ({ fields }) =>
+        (name) =>
+          fields[name],
+    ),
+  );
   const up = nodes.filter(({ state }) => state === 'up');
   return (
     <section class={`verdict ${problems[0]?.severity ?? 'good'}`} aria-label="Problems">
@@ -47,6 +55,7 @@ function Verdict({ problems, work, nodes, leader, commonPeerRevision, upgrade }:
         {upgrade === 'complete' && ', and all run the same version'}.
       </p>
       {backupAgeMs !== null && <p>The newest restorable moment is {formatMs(backupAgeMs)} old.</p>}
+      {followers.map(({ text, hasProblem }) => !hasProblem && <p>{text}</p>)}
       <ul>
         {problems.map(({ severity, text, link }) => (
           <li class={severity}>

@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
-import { backupLines } from '../../src/tools/console/top/health_screen.ts';
+import { followerFields, type ShownFollower } from '../../src/base/follower_report.ts';
+import { followerHealth } from '../../src/display/follower_health.ts';
+import { backupLines, followerLines } from '../../src/tools/console/top/health_screen.ts';
 
 const shown = (...agesMs: number[]): string[] =>
   backupLines(agesMs.map((ageMs) => [Number.isNaN(ageMs) ? '-' : 'restorable', ageMs])).map((line) =>
@@ -27,4 +29,22 @@ it.each([
       ['restorable', 5],
     ]),
   ).toEqual(backupLines([['restorable', 5]]));
+});
+
+it("shows each follower's newest report, those with a problem first, in a few lines", () => {
+  const stream: ShownFollower = { use: 'changes', name: 'shop', isSilent: false, lagMs: 300, percent: null };
+  const undo: ShownFollower = { use: 'undo', name: 'a', isSilent: false, lagMs: 7_200_000, percent: 40 };
+  const own = { standby_source: 's3://b/shop', standby_lag_ms: 90_000 };
+  const lines = (...nodes: Record<string, unknown>[]): string[] =>
+    followerLines(followerHealth(nodes.map((fields) => (name) => fields[name] ?? '-')), 100).map((line) =>
+      line.map(({ text }) => text).join(''),
+    );
+  const unheard = { ...stream, isSilent: true, lagMs: null };
+  expect(lines(followerFields([undo, stream]), followerFields([unheard]), own)).toEqual([
+    'standby     This standby of s3://b/shop is 1m 30s behind. Look at its source.',
+    'changes     The change stream shop is 300ms behind.',
+    'undo        The undo a is 2h behind (40% done).',
+  ]);
+  const many = Array.from({ length: 64 }, (_none, at) => ({ ...stream, name: `s${at}` }));
+  expect(lines(followerFields(many)).slice(5)).toEqual(['            INFO replication lists all 64']);
 });

@@ -66,3 +66,24 @@ tests:
         exp_samples:
           - { labels: '{job="dead"}', value: 1 }
           - { labels: '{job="dead-then-restarted"}', value: 1 }
+  # Two nodes of a primary name their followers. A standby's own series, and that of a stream from a history, have no name.
+  - interval: 15s
+    input_series:
+      - { series: 'envelopedb_standby_lag_seconds{job="primary", instance="1", name="well"}', values: 0.5x40 }
+      - { series: 'envelopedb_standby_lag_seconds{job="primary", instance="2", name="well"}', values: 1+15x40 }
+      - { series: 'envelopedb_standby_lag_seconds{job="primary", instance="1", name="dead"}', values: 1+15x40 }
+      - { series: 'envelopedb_standby_lag_seconds{job="primary", instance="2", name="dead"}', values: 1+15x40 }
+      - { series: 'envelopedb_standby_lag_seconds{job="standby", instance="idle"}', values: 5+15x2 5+15x2 5+15x2 5+15x2 5+15x2 5+15x2 5+15x2 5+15x2 5+15x2 5+15x2 }
+      - { series: 'envelopedb_standby_lag_seconds{job="standby", instance="cut-off"}', values: 1+15x40 }
+      - { series: 'envelopedb_changes_lag_seconds{job="primary", instance="1", name="dead"}', values: 1+15x40 }
+      - { series: 'envelopedb_changes_lag_seconds{job="primary", instance="1", name="forgotten"}', values: 1+15x20 stale }
+      - { series: 'envelopedb_changes_lag_seconds{job="streams", instance="stuck"}', values: 1+15x40 }
+      - { series: 'envelopedb_undo_lag_seconds{job="primary", instance="1", name="undo"}', values: 7200x40 }
+    promql_expr_test:
+      - expr: count by (alertname, name, instance) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="EnvelopeDBStandbyBehind", name="dead"}', value: 1 }
+          - { labels: '{alertname="EnvelopeDBStandbyBehind", instance="cut-off"}', value: 1 }
+          - { labels: '{alertname="EnvelopeDBChangeStreamBehind", name="dead"}', value: 1 }
+          - { labels: '{alertname="EnvelopeDBChangeStreamBehind", instance="stuck"}', value: 1 }

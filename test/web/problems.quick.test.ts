@@ -53,6 +53,18 @@ it.each<[string, Partial<typeof CLUSTER>]>([
   ['backup has stopped', withFirst({ backupState: 'restorable', backupAgeMs: 61_000 })],
   ['backup has no complete base', withFirst({ backupState: 'unrestorable' })],
   ['backup has not reported', withFirst({ backupState: 'unheard' })],
+  [
+    'run BACKUP FORGET db4:9001',
+    withFirst({ follower_1: 'use=standby,name=db4:9001,silent=1,lag_ms=-1,percent=-1' }),
+  ],
+  [
+    'stream shop is 2m behind',
+    withFirst({ follower_1: 'use=changes,name=shop,silent=0,lag_ms=120000,percent=-1' }),
+  ],
+  [
+    'It gets nothing: wrong key',
+    withFirst({ standby_source: 's3://a', standby_lag_ms: -1, standby_trouble: 'wrong key' }),
+  ],
   ['Node 1 is not ready: catching up', withFirst({ ready: 'catching up' })],
 ])('says once, with a place in the manual: %s', (sentence, change) => {
   const problems = problemsOf({ ...CLUSTER, ...change });

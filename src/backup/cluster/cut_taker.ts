@@ -104,6 +104,11 @@ export class CutTaker {
     return all.sort((a, b) => Math.abs(a) - Math.abs(b))[(all.length - 1) >> 1] ?? 0;
   }
 
+  /** The node that the user named, and the other members as far as they are known. */
+  get addresses(): Address[] {
+    return [this.#seed, ...this.#members.values()].map(({ link }) => link.address);
+  }
+
   /** The clock that names the moments. */
   wallMs(): number {
     const aheadMs = this.clockAheadMs;

@@ -2,11 +2,13 @@
 
 import { formatAddress } from '../../base/address.ts';
 import type { Outcome } from '../../base/errors.ts';
+import type { FollowerLag, FollowerName } from '../../base/follower_report.ts';
 import type { Clock } from '../../io/clock.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
 import type { LogPiece, MarkedEntry } from '../../wire/backup/history_transfer.ts';
 import { again, type Cut, CutTaker } from '../cluster/cut_taker.ts';
 import { HeldTables } from '../cluster/held_tables.ts';
+import { LagReporter } from '../cluster/lag_reporter.ts';
 import { readLog } from '../cluster/log_reader.ts';
 import { NodeLinks } from '../cluster/node_links.ts';
 import type { RemoteOptions } from '../cluster/remote_tables.ts';
@@ -29,6 +31,8 @@ export interface ClusterSourceOptions extends RemoteOptions {
   readonly bytesPerSecond: number;
   /** The time between two cuts. */
   readonly intervalMs?: number;
+  /** Without it, the nodes do not show the follower, and keep their log for it only for minutes. */
+  readonly reportAs?: FollowerName;
 }
 
 export class ClusterSource implements Source {
@@ -38,6 +42,7 @@ export class ClusterSource implements Source {
   readonly #cuts: CutTaker;
   readonly #logLinks: readonly NodeLinks[];
   readonly #baseLinks: NodeLinks;
+  readonly #reporter: LagReporter | undefined;
   /** How often in a row reading the log has been tried. */
   #attempts = 0;
   #interruptions = 0;
@@ -49,6 +54,7 @@ export class ClusterSource implements Source {
     this.#cuts = new CutTaker(options, this.#waits);
     this.#logLinks = Array.from({ length: READS_MAX }, () => new NodeLinks(options, LOG_REPLY_MS));
     this.#baseLinks = new NodeLinks(options);
+    this.#reporter = options.reportAs && new LagReporter(options, options.reportAs);
   }
 
   wallMs(): number {
@@ -105,9 +111,14 @@ export class ClusterSource implements Source {
     }
   }
 
+  report(lag: FollowerLag): void {
+    this.#reporter?.report(lag, this.#cuts.addresses);
+  }
+
   interrupt(): void {
     this.#interruptions++;
     for (const links of [this.#cuts, ...this.#logLinks, this.#baseLinks]) links.close();
+    this.#reporter?.close();
     this.#waits.wake();
   }
 

@@ -12,6 +12,7 @@
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
+import type { Timer } from '../../io/clock.ts';
 import type { Steps } from '../../io/steps.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { GroupId, Index } from '../../log/entry.ts';
@@ -30,6 +31,7 @@ const IDLE_STEP_MS = 1000;
 const SPACE_CHECK_MS = 500;
 /** With more lag than this, the follower shows progress. */
 const CATCHING_UP_MS = 5000;
+const REPORT_MS = 1000;
 const COPY_NAME = /^copy-(\d+)$/;
 
 export interface Progress {
@@ -71,6 +73,7 @@ export class Follower {
   #progress: Progress | null = null;
   /** The time of the moment with which catching up began. */
   #behindFromMs: number | null = null;
+  #reportTimer: Timer | null = null;
 
   /**
    * Opens the copy at its checkpoint, if there is one, and begins to fetch. It does not wait for the source.
@@ -80,6 +83,7 @@ export class Follower {
     const follower = new Follower(options);
     try {
       yield* follower.#recover();
+      follower.#report();
       return follower;
     } catch (error) {
       follower.close();
@@ -194,6 +198,7 @@ export class Follower {
   close(done: () => void = () => {}): void {
     const copies = this.#isClosed ? [] : [this.#copy, this.#next].filter((copy) => copy !== null);
     this.#isClosed = true;
+    this.#reportTimer?.cancel();
     this.#endFetcher();
     let left = copies.length;
     for (const copy of copies) copy.close(() => --left === 0 && done());
@@ -340,6 +345,18 @@ export class Follower {
     this.#fetcher = null;
     this.#options.source.interrupt();
     this.#waits.wake();
+  }
+
+  #report(): void {
+    const { source, clock } = this.#options;
+    const { lagMs, progress } = this.status();
+    // A user that is stuck, as on a sink, asks for no idle moments either.
+    const unaskedMs = Math.round(source.wallMs() - (this.moment?.timeMs ?? 0)) - 2 * IDLE_STEP_MS;
+    source.report?.({
+      lagMs: lagMs === null ? null : Math.max(lagMs, unaskedMs),
+      percent: progress && Math.min(100, Math.floor((100 * progress.done) / Math.max(1, progress.of))),
+    });
+    this.#reportTimer = clock.after(REPORT_MS, () => this.#report());
   }
 
   #assertOpen(): void {

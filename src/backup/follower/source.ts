@@ -1,6 +1,7 @@
 /** Where a follower gets its base and its moments: a cluster (`cluster_source.ts`) or a history (`history_source.ts`). */
 
 import { EnvelopeError } from '../../base/errors.ts';
+import type { FollowerLag } from '../../base/follower_report.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { GroupId, Index } from '../../log/entry.ts';
@@ -50,6 +51,8 @@ export interface Source {
   openBase(history: string | null): Steps<Base>;
   /** Adds moment after moment. After an error, another call goes on from there. */
   follow(intake: Intake): Steps<Gap>;
+  /** Tells a cluster of its follower. It does not wait. */
+  report?(lag: FollowerLag): void;
   /** Ends its requests and its pauses, so that a stopped task notices. It can be used again. */
   interrupt(): void;
 }

@@ -112,3 +112,15 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations: { summary: '{{ $labels.job }} has a continuous backup that has stopped, has fallen behind, or has no base yet' }
+      # A series with a name comes from each node of the followed cluster, and one without from the follower itself.
+      # An idle history has a moment only every 30 s.
+      - alert: EnvelopeDBStandbyBehind
+        expr: min by (job, namespace, name) (envelopedb_standby_lag_seconds{name!=""}) > 60 or envelopedb_standby_lag_seconds{name=""} > 60
+        for: 2m
+        labels: { severity: critical }
+        annotations: { summary: '{{ or $labels.name $labels.instance }} is a standby that has stopped, has fallen behind, or has no base yet' }
+      - alert: EnvelopeDBChangeStreamBehind
+        expr: min by (job, namespace, name) (envelopedb_changes_lag_seconds{name!=""}) > 60 or envelopedb_changes_lag_seconds{name=""} > 60
+        for: 2m
+        labels: { severity: warning }
+        annotations: { summary: '{{ or $labels.name $labels.instance }} is a change stream that has stopped, has fallen behind, or has no base yet' }

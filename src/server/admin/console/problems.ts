@@ -1,6 +1,7 @@
 /** Says what is wrong with a cluster: one sentence for each problem, with what to do and its place in the manual. */
 import { backupHealth } from '../../../display/backup_health.ts';
 import { formatBytes, formatMs } from '../../../display/figures.ts';
+import { followerHealth } from '../../../display/follower_health.ts';
 import type { NodeView, Overview, Problem } from './views.ts';
 
 /** A node calls its disk slow only if the others are faster. The console also warns if all are slow, or there is only one. */
@@ -16,6 +17,7 @@ const SLOW = 'troubleshooting.md#a-slow-cluster';
 const EVENTS = 'troubleshooting.md#events';
 const UPGRADE = 'operations.md#upgrade';
 const BACKUP = 'troubleshooting.md#a-backup-that-falls-behind';
+const FOLLOWER = 'troubleshooting.md#a-standby-or-change-stream-that-lags';
 
 const BACKUP_TEXTS = {
   stale: 'The continuous backup has stopped or fallen behind. Look at its process and its store.',
@@ -52,6 +54,14 @@ function* clusterProblems({ self, leader, upgrade, nodes }: Cluster): Generator<
     yield warn(`${degraded} too few live replicas. Start or replace their nodes.`, SHARDS);
   const { problem } = backupHealth(nodes.map(({ fields }) => [fields.backupState, fields.backupAgeMs]));
   if (problem !== null) yield bad(BACKUP_TEXTS[problem], BACKUP);
+  for (const { text, hasProblem } of followerHealth(
+    nodes.map(
+      ({ fields }) =>
+        (name) =>
+          fields[name],
+    ),
+  ))
+    if (hasProblem) yield bad(text, FOLLOWER);
   if (upgrade === 'held')
     yield warn('An upgrade is held. Finish it with envelopedb member finish-upgrade, or go back.', UPGRADE);
   if (upgrade === 'incomplete')

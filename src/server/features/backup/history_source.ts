@@ -34,10 +34,12 @@ import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import type { ShardContext } from '../../cluster/shards/shard_context.ts';
 import { secretsOf } from '../../options/node_options.ts';
 import { hasContinuousBackup, readSystemKey } from './backup_status.ts';
+import { storedFollowers } from './follower_status.ts';
 import { FORBIDDEN, transferReply } from './transfer_reply.ts';
 
 /** For how long after its last word the log is kept for a continuous backup, and for a single one. */
 const KEEP_LOG_MS = { continuous: 24 * 60 * 60_000, single: 10 * 60_000 };
+const START_CHECK_MS = 200;
 const PIECE_BYTES = size('history-log-piece-bytes', 1024 * 1024, 200);
 const PIECE_ENTRIES = 8192;
 const HISTORY_DIGITS = 12;
@@ -55,15 +57,14 @@ export class HistorySource {
   /** The groups whose commits are put off, and the timer that ends that. */
   #delayed: { readonly marks: readonly MarkedReplica[]; readonly timer: Timer } | null = null;
   #keepTimer: Timer | null = null;
+  #startTimer: Timer | null = null;
   #keptUntilMs = 0;
   #isNaming = false;
 
   constructor(shards: ShardContext) {
     this.#shards = shards;
-    // A continuous backup that is down may come back after this node's restart.
-    shards.options.clock.later(() => {
-      if (hasContinuousBackup(shards)) this.#keepLog(KEEP_LOG_MS.continuous);
-    });
+    const { lastIndex } = shards.first.log;
+    shards.options.clock.later(() => this.#keepLogIfAwaited(lastIndex));
   }
 
   onReport(): void {
@@ -174,6 +175,7 @@ export class HistorySource {
   stop(): void {
     this.#delayed?.timer.cancel();
     this.#keepTimer?.cancel();
+    this.#startTimer?.cancel();
   }
 
   /** Leaves out the replicas of shards that are empty, or still hold their parent's state. */
@@ -197,6 +199,15 @@ export class HistorySource {
     first.replica.propose({ type: 'set-if', ...write, answer: 'flag' }, () => {
       this.#isNaming = false;
     });
+  }
+
+  /** A backup or a follower that is down may come back after this node's restart. The entry that says so may not be applied yet. */
+  #keepLogIfAwaited(lastIndex: Index): void {
+    const shards = this.#shards;
+    const { replica } = shards.first;
+    if (hasContinuousBackup(shards) || storedFollowers(shards)) this.#keepLog(KEEP_LOG_MS.continuous);
+    else if (!replica.isStopped && replica.appliedIndex < lastIndex)
+      this.#startTimer = shards.options.clock.after(START_CHECK_MS, () => this.#keepLogIfAwaited(lastIndex));
   }
 
   #keepLog(forMs: number): void {

@@ -1,4 +1,4 @@
-/** Sends this node's tables and log to `envelopedb backup`. */
+/** Sends this node's tables and log to backups and to followers, and shows how far each is behind. */
 
 import { fromUtf8 } from '../../../codec/bytes.ts';
 import { integerIn } from '../../../protocol/arguments.ts';
@@ -8,29 +8,37 @@ import { ANY_HISTORY } from '../../../wire/backup/table_transfer.ts';
 import { feature } from '../feature.ts';
 import { BackupSource } from './backup_source.ts';
 import { BackupStatus } from './backup_status.ts';
+import { FollowerStatus } from './follower_status.ts';
 import { HistorySource } from './history_source.ts';
+import { lagFields, lagMetrics } from './lag_figures.ts';
 import { NearCut } from './near_cut.ts';
 
 export const BACKUP = feature({
-  needs: ['options', 'shards', 'bus'],
-  start({ options, shards, bus }) {
-    const backups = new BackupSource(options, shards);
+  needs: ['options', 'shards', 'bus', 'peers'],
+  start({ options, shards, bus, peers }) {
     const history = new HistorySource(shards);
-    return { backups, history, cuts: new NearCut(options, bus, history), status: new BackupStatus(shards) };
+    return {
+      backups: new BackupSource(options, shards),
+      history,
+      cuts: new NearCut(options, bus, history),
+      status: new BackupStatus(shards),
+      followers: new FollowerStatus({ shards, bus, peers }, () => history.onReport()),
+    };
   },
   commands: {
     BACKUP: {
       group: 'server',
       help: [
-        'FORGET|MARK|CONFIRM|CUT|LOG|KEEP|HOLD|READ|HASH|REPORT [argument...]',
-        'FORGET ends the warnings about a continuous backup that was stopped for good. The others serve envelopedb backup',
+        'FORGET|MARK|CONFIRM|CUT|LOG|KEEP|HOLD|READ|HASH|REPORT|FOLLOWS [argument...]',
+        'FORGET ends the warnings about a continuous backup that was stopped for good, or with a name those about a standby or a change stream. The others serve those programs',
       ],
       ...family('admin', {
-        FORGET: task('backup|forget', { ...ADMIN, isRepeatable: true }),
+        FORGET: task('backup|forget', { ...ADMIN, isRepeatable: true }, 0, 1),
         HOLD: task('backup|hold', { ...ADMIN, users: 'current', isDirect: true }),
         READ: task('backup|read', { ...ADMIN, isDirect: true }, 3, 4),
         MARK: task('backup|mark', { ...ADMIN, isDirect: true }, 1),
         REPORT: task('backup|report', { ...ADMIN, isDirect: true }, 0, 1),
+        FOLLOWS: task('backup|follows', { ...ADMIN, isDirect: true }, 4, 5),
         CONFIRM: task('backup|confirm', { ...ADMIN, isDirect: true }),
         CUT: task('backup|cut', { ...ADMIN, isDirect: true }, 1, ANY),
         LOG: task('backup|log', { ...ADMIN, isDirect: true }, 4),
@@ -49,7 +57,9 @@ export const BACKUP = feature({
       if (reply.type !== 'error') history.onReport();
       done(reply);
     },
-    'backup|forget': (_none, _client, { status }, done) => status.forget(done),
+    'backup|follows': (args, client, { followers }, done) => done(followers.report(client, args)),
+    'backup|forget': ([name], _client, { status, followers }, done) =>
+      name === undefined ? status.forget(done) : followers.forget(name, done),
     'backup|confirm': (_none, client, { history }, done) => history.confirm(client, done),
     'backup|cut': (args, client, { cuts }, done) => cuts.take(client, args, done),
     'backup|log': (args, client, { history }, done) => done(history.entries(client, args)),
@@ -60,24 +70,27 @@ export const BACKUP = feature({
       else done(refusal);
     },
   },
-  metrics: ({ backups, status }, out) => {
+  metrics: ({ options, backups, status, followers }, out) => {
     const { state, ageMs } = status.current();
     out.gauge('backups', 'Backups being read', backups.size);
     const help = 'Age of the newest moment that the continuous backup can restore';
     out.gauge('backup_age_seconds', help, state === null ? [] : (ageMs ?? Number.POSITIVE_INFINITY) / 1000);
+    lagMetrics(out, followers.current(), options.standby?.status());
   },
-  info: ({ status }) => {
+  info: ({ options, status, followers }) => {
     const { state, ageMs } = status.current();
     return {
       Stats: {
         ...(state !== null && { backup_state: state }),
         ...(ageMs !== null && { backup_age_ms: ageMs }),
       },
+      Replication: lagFields(followers.current(), options.standby?.status()),
     };
   },
-  consoleFields: ({ backups, status }) => {
+  consoleFields: ({ options, backups, status, followers }) => {
     const { state, ageMs } = status.current();
-    return { backups: backups.size, backupState: state, backupAgeMs: ageMs };
+    const lags = lagFields(followers.current(), options.standby?.status());
+    return { backups: backups.size, backupState: state, backupAgeMs: ageMs, ...lags };
   },
   on: {
     group: ({ history }, hosted) => history.onGroup(hosted),

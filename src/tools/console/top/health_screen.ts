@@ -9,6 +9,7 @@ import {
   peakOf,
   sparkline,
 } from '../../../display/figures.ts';
+import { type FollowerHealth, followerHealth } from '../../../display/follower_health.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
 import { fitCells, type Line, paragraph, type Size, type Span, span } from './layout.ts';
 import type { NodeMonitor } from './node_monitor.ts';
@@ -42,6 +43,7 @@ const CHARTS = [
   ['latency p99', 'p99Ms', formatMs],
 ] as const;
 const CHART_LABEL_CELLS = 34;
+const FOLLOWER_LINES_MAX = 6;
 const BACKUP_TEXTS = {
   well: 'since the newest restorable moment',
   stale: 'since the newest restorable moment: check the backup',
@@ -64,6 +66,7 @@ export class HealthScreen implements Screen {
   readonly guide: Guide = [
     ['charts', 'Requests of all nodes, and the latency of the slowest'],
     ['backup', 'Age of the newest moment that a continuous backup can restore'],
+    ['standby', 'How far a standby is behind; likewise changes and undo'],
     ['LAG', 'Committed log entries that the node has not applied'],
     ['P99', 'Upper bound of the latency of 99% of requests'],
     ['CPU', 'Processor time since the last poll; 100% is one core'],
@@ -94,6 +97,7 @@ export class HealthScreen implements Screen {
     return [
       ...this.#charts(width - CHART_LABEL_CELLS),
       ...backupLines(nodes.map((node) => [node.field('backup_state'), node.number('backup_age_ms')])),
+      ...followerLines(followerHealth(nodes.map((node) => (name) => node.field(name))), width),
       [],
       ...this.#selection.table(titles, rows, { width, height: Math.floor(height / 2) }),
       [],
@@ -126,6 +130,23 @@ export function backupLines(nodes: Parameters<typeof backupHealth>[0]): Line[] {
       span(`${(ageMs === null ? '-' : formatMs(ageMs)).padStart(7)}  `, problem ? 'bad' : 'heading'),
       span(BACKUP_TEXTS[problem ?? 'well'], problem ? 'bad' : undefined),
     ],
+  ];
+}
+
+/** Those with a problem come first. */
+export function followerLines(followers: readonly FollowerHealth[], width: number): Line[] {
+  const lines = followers
+    .toSorted((a, b) => Number(b.hasProblem) - Number(a.hasProblem))
+    .flatMap(({ use, text, hasProblem }) =>
+      paragraph(text, Math.max(1, width - 12), hasProblem ? 'bad' : 'plain').map((row, at) => [
+        span(fitCells(at === 0 ? use : '', 12)),
+        ...row,
+      ]),
+    );
+  if (lines.length <= FOLLOWER_LINES_MAX) return lines;
+  return [
+    ...lines.slice(0, FOLLOWER_LINES_MAX - 1),
+    [span(`${fitCells('', 12)}INFO replication lists all ${followers.length}`)],
   ];
 }
 

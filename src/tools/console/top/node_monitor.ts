@@ -10,7 +10,7 @@ import { type Traffic, trafficBetween, UNKNOWN_TRAFFIC } from './traffic.ts';
 const SILENCE_MS_MAX = 2000;
 const HISTOGRAM = 'request_latency_ms';
 /** The INFO sections to request; the node always adds its own. A plain INFO would also count the keys. */
-const SECTIONS = ['envelopedb', 'server', 'memory', 'stats', 'cpu'];
+const SECTIONS = ['envelopedb', 'server', 'memory', 'stats', 'replication', 'cpu'];
 
 export class NodeMonitor {
   /** For commands that the node answers locally. */

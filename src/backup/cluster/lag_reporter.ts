@@ -1,0 +1,60 @@
+/** Sends a follower's reports to one node, which tells the others. It has its own connection, so that no cut waits for a report. */
+
+import type { Address } from '../../base/address.ts';
+import { type FollowerLag, type FollowerName, plainName } from '../../base/follower_report.ts';
+import type { Clock } from '../../io/clock.ts';
+import { runSteps } from '../../io/steps.ts';
+import { NO_MOMENT } from '../../wire/backup/history_transfer.ts';
+import { NodeLinks } from './node_links.ts';
+import { isRetryable, type RemoteOptions } from './remote_tables.ts';
+
+const REPLY_MS = 2000;
+/** A follower that somebody only tries out is not missed afterwards. */
+export const TRIAL_MS = 5 * 60_000;
+/** A node of release 1.2.0 refuses every report, and counts that as an error. */
+const AFTER_REFUSAL_MS = 5000;
+
+export class LagReporter {
+  readonly #as: FollowerName;
+  readonly #clock: Clock;
+  readonly #links: NodeLinks;
+  readonly #trialEndMs: number;
+  /** Infinite while a report is in flight. */
+  #nextAtMs = 0;
+  #failures = 0;
+
+  constructor(options: RemoteOptions & { readonly clock: Clock }, as: FollowerName) {
+    this.#as = as;
+    this.#clock = options.clock;
+    this.#links = new NodeLinks(options, REPLY_MS);
+    this.#trialEndMs = options.clock.monotonicMs() + TRIAL_MS;
+  }
+
+  /** @param nodes After a failure, the next of them gets the next report. */
+  report({ lagMs, percent }: FollowerLag, nodes: readonly Address[]): void {
+    const clock = this.#clock;
+    if (clock.monotonicMs() < this.#nextAtMs) return;
+    const { use, name, life } = this.#as;
+    const isTrial = life === 'permanent' && clock.monotonicMs() < this.#trialEndMs;
+    const words = [use, plainName(name), isTrial ? 'resumable' : life, lagMs ?? NO_MOMENT];
+    const link = this.#links.to(nodes[this.#failures % nodes.length]);
+    this.#nextAtMs = Number.POSITIVE_INFINITY;
+    runSteps(
+      link.ask('FOLLOWS', ...words, ...(percent === null ? [] : [percent])),
+      clock,
+      () => null,
+      (outcome) => {
+        this.#nextAtMs =
+          outcome.ok || isRetryable(outcome.error) ? 0 : clock.monotonicMs() + AFTER_REFUSAL_MS;
+        if (outcome.ok) return;
+        this.#failures++;
+        link.close();
+      },
+    );
+  }
+
+  /** It connects again at the next report. */
+  close(): void {
+    this.#links.close();
+  }
+}
