@@ -1,17 +1,13 @@
 /** Opens the source of a standby or a change stream, as the command line names it. */
 import { parseAddress } from '../base/address.ts';
-import type { AccessOptions } from '../client/seams.ts';
-import { type OpenSource, openCluster, openHistory } from '../tools/changes/open_source.ts';
+import { type ClusterSettings, type OpenSource, openCluster, openHistory } from '../changes/open_source.ts';
 import { UsageError } from './args.ts';
 import { givenPath } from './given.ts';
 import { FORMATS, isHistory } from './history_source.ts';
 
-export interface SourceSettings {
+export interface SourceSettings extends ClusterSettings {
   /** A node's address, or a history's. */
   readonly address: string;
-  /** For a node. */
-  readonly access: AccessOptions;
-  readonly bytesPerSecond: number;
   /** These two are empty unless the user has given them. */
   readonly history: string;
   readonly encryptionKeyFile: string;
@@ -26,6 +22,7 @@ export async function openFollowerSource(settings: SourceSettings): Promise<Open
   const {
     access,
     bytesPerSecond,
+    reportAs,
     encryptionKeyFile,
     startMs = Infinity,
     historyOption = '--history',
@@ -40,5 +37,5 @@ export async function openFollowerSource(settings: SourceSettings): Promise<Open
     throw new UsageError(`only a history has earlier moments, and ${address} is a node: name its backup`);
   if (history !== null || encryptionKeyFile !== '')
     throw new UsageError(`a history's name and key are for a history, and ${address} is a node`);
-  return openCluster(node.value, access, bytesPerSecond);
+  return openCluster(node.value, { access, bytesPerSecond, ...(reportAs && { reportAs }) });
 }

@@ -1,13 +1,14 @@
 /** Opens what a follower follows, a cluster or a history, on this machine's network and clock. */
-import { ClusterSource } from '../../backup/follower/cluster_source.ts';
-import type { Follower } from '../../backup/follower/follower.ts';
-import { HistorySource, type HistorySourceOptions } from '../../backup/follower/history_source.ts';
-import type { Source } from '../../backup/follower/source.ts';
-import type { Address } from '../../base/address.ts';
-import { type AccessOptions, seamsFor } from '../../client/seams.ts';
-import { NodeClock } from '../../io/node/clock.ts';
-import { openObjectStore } from '../../io/node/objects/open_object_store.ts';
-import { nodeSecrets } from '../../io/node/secrets.ts';
+import { ClusterSource } from '../backup/follower/cluster_source.ts';
+import type { Follower } from '../backup/follower/follower.ts';
+import { HistorySource, type HistorySourceOptions } from '../backup/follower/history_source.ts';
+import type { Source } from '../backup/follower/source.ts';
+import type { Address } from '../base/address.ts';
+import type { FollowerName } from '../base/follower_report.ts';
+import { type AccessOptions, seamsFor } from '../client/seams.ts';
+import { NodeClock } from '../io/node/clock.ts';
+import { openObjectStore } from '../io/node/objects/open_object_store.ts';
+import { nodeSecrets } from '../io/node/secrets.ts';
 
 export interface OpenSource {
   readonly source: Source;
@@ -17,8 +18,15 @@ export interface OpenSource {
   readonly close: () => void;
 }
 
-export function openCluster(from: Address, access: AccessOptions, bytesPerSecond: number): OpenSource {
-  const options = { ...seamsFor(access), from, clock: new NodeClock(), secrets: nodeSecrets, bytesPerSecond };
+export interface ClusterSettings {
+  readonly access: AccessOptions;
+  readonly bytesPerSecond: number;
+  /** The name under which the nodes show the follower, and keep their log for it. */
+  readonly reportAs?: FollowerName;
+}
+
+export function openCluster(from: Address, { access, ...settings }: ClusterSettings): OpenSource {
+  const options = { ...settings, ...seamsFor(access), from, clock: new NodeClock(), secrets: nodeSecrets };
   const source = new ClusterSource(options);
   const openedAtMs = performance.now();
   return {
