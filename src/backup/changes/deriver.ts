@@ -45,8 +45,12 @@ export class Deriver implements ReplayWatcher {
     timed: TimedWrite | Work<TimedWrite>,
   ): Work<unknown> | null {
     const watched = this.#groups.get(store);
-    if (watched !== undefined && this.history !== null && !isSplit(timed))
-      return watched.apply(machine, this.history, index, timed);
+    const { history } = this;
+    if (watched !== undefined && history !== null) {
+      const needsStaging =
+        isWork(timed) || !(isSplit(timed) || watched.addPlainSet(machine, history, index, timed));
+      if (needsStaging) return watched.apply(machine, history, index, timed);
+    }
     const started = machine.begin(index, timed, 'not-wanted');
     return isWork(started) ? started : null;
   }
@@ -71,6 +75,6 @@ export class Deriver implements ReplayWatcher {
 }
 
 /** A split only moves keys. */
-function isSplit(timed: TimedWrite | Work<TimedWrite>): boolean {
-  return !isWork(timed) && (timed.write.type === 'shard-split' || timed.write.type === 'shard-adopt');
+function isSplit({ write }: TimedWrite): boolean {
+  return write.type === 'shard-split' || write.type === 'shard-adopt';
 }

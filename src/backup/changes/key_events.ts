@@ -33,7 +33,7 @@ const EVENT_MEMBERS = size('change-event-members', 256, 2);
 const EVENT_BYTES = 256 * 1024;
 /** What a member's objects count as. */
 const MEMBER_BYTES = 64;
-const NO_MEMBERS: readonly MemberChange[] = [];
+export const NO_MEMBERS: readonly MemberChange[] = [];
 
 /** What the events of one command share. */
 export interface Origin {
@@ -125,7 +125,7 @@ class KeyEvents {
     this.#expiresAtMs = expiryOf(after);
   }
 
-  /** The event has the members only if all fit into it. So it takes no long work. */
+  /** The event has the members only if all fit into it. Those that it has read count for the batch anyway, which brings a pause. */
   addDeletion(before: ValueVersion, hasExpired: boolean): void {
     this.describe(before, null, false);
     const cause = hasExpired || this.#cause === 'tick' ? 'expiry' : this.#cause;

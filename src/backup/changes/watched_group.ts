@@ -10,13 +10,15 @@
 
 import { assert } from '../../base/assert.ts';
 import { sometimes } from '../../base/rare.ts';
+import { slabCopy } from '../../codec/slab.ts';
 import { hasKey } from '../../codec/slots.ts';
 import { isPointWrite, runPoint } from '../../kv/operations/operation.ts';
 import type { TimedWrite } from '../../kv/operations/write_codec.ts';
 import type { CommandWatcher } from '../../kv/records/command_watcher.ts';
-import { bucketRange, userKeyOf, userRange } from '../../kv/records/key_space.ts';
+import { bucketRange, lentStoreKey, userKeyOf, userRange } from '../../kv/records/key_space.ts';
 import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
 import { LiveKeys, type MachineState } from '../../kv/records/live_keys.ts';
+import { decodeStored, NEVER, PLAIN, storedTag } from '../../kv/records/stored_value.ts';
 import { toWallMs } from '../../kv/records/wall_time.ts';
 import type { Point } from '../../kv/requests/request.ts';
 import { isWork, recordCost } from '../../kv/slices.ts';
@@ -24,12 +26,15 @@ import type { StateMachine } from '../../kv/state_machine.ts';
 import { Draft } from '../../kv/transactions/draft.ts';
 import type { Work } from '../../kv/work.ts';
 import type { Index } from '../../log/entry.ts';
-import type { ChangePosition } from './event.ts';
+import type { ChangePosition, KeyEvent } from './event.ts';
 import type { EventBatch } from './event_batch.ts';
 import { entryId } from './event_id.ts';
-import { addEventsOfKey, type Origin, timeless, type Versions } from './key_events.ts';
+import { addEventsOfKey, NO_MEMBERS, type Origin, timeless, type Versions } from './key_events.ts';
 import { type Walk, walkKeys } from './key_walk.ts';
 import { StagedStore } from './staged_store.ts';
+
+/** The cost of staging a command, as `Work` yields it. */
+const COMMAND_COST = 5;
 
 /** The entry that is being applied. */
 interface Applying {
@@ -54,6 +59,42 @@ export class WatchedGroup implements CommandWatcher {
     this.store = new StagedStore(store, this);
     this.#shard = shard;
     this.#batch = batch;
+  }
+
+  /**
+   * Adds the event of a SET that replaces no key or a lasting string, without staging it. That halves its cost.
+   * @returns false for any other entry, which needs `apply`. Otherwise the caller has the state machine apply it.
+   */
+  addPlainSet(machine: StateMachine, history: string, index: Index, { timeMs, write }: TimedWrite): boolean {
+    const { state } = machine;
+    if (write.type !== 'set' || state.drops.size > 0 || machine.shardRefusal(write) !== null) return false;
+    const { bucket, key } = write;
+    if (!this.#batch.selects(bucket, key)) return true;
+    const record = this.store.before.peek(lentStoreKey(bucket, key, 0, key.length));
+    const found = record && decodeStored(record);
+    if (found !== null && (storedTag(found) !== PLAIN.tag || found.expiresAtMs !== NEVER)) return false;
+    const position = { history, shard: this.#shard, index };
+    const transaction = entryId(position);
+    const [before, after] = [found?.copy() ?? null, slabCopy(write.value)];
+    const event: KeyEvent = {
+      id: `${transaction}:1:0:0`,
+      position,
+      timeMs: toWallMs(state, timeMs),
+      transaction,
+      op: found === null ? 'create' : 'update',
+      cause: 'write',
+      bucket,
+      key: slabCopy(key),
+      type: 'string',
+      before,
+      after,
+      members: NO_MEMBERS,
+      expiresBeforeMs: null,
+      expiresAtMs: null,
+      continues: false,
+    };
+    this.#batch.add(event, key.length + (before?.length ?? 0) + after.length);
+    return true;
   }
 
   /** Takes the place of `machine.begin`. */
@@ -102,7 +143,7 @@ export class WatchedGroup implements CommandWatcher {
       const result = isWork(started) ? yield* started : started;
       assert(result.type !== 'error', 'a command that has succeeded succeeds in its rehearsal');
       yield* this.#endCommand(applying, rehearsal, state.nowMs);
-      yield keys.takeCost();
+      yield keys.takeCost() + COMMAND_COST;
     }
   }
 

@@ -118,15 +118,20 @@ export class Leaf extends DecodedRecord {
     return end - valueStart === value.length && equalText(this.#text, valueStart, value);
   }
 
-  /** Whether two entries have the same key, and the same value or reference. */
-  isSameEntry(index: number, other: Leaf, otherIndex: number): boolean {
-    if (this === other && index === otherIndex) return true;
-    return this.#entryText(index) === other.#entryText(otherIndex);
-  }
-
-  #entryText(index: number): ByteText {
-    const start = this.#offsetOf(index);
-    return this.#text.slice(start, entryEnd(this.#text, start));
+  /** How many entries from these two places on have the same keys, and the same values or references. */
+  countSame(index: number, other: Leaf, otherIndex: number, countMax: number): number {
+    const most = Math.min(countMax, this.count - index, other.count - otherIndex);
+    if (this === other && index === otherIndex) return most;
+    const [text, otherText] = [this.#text, other.#text];
+    let offset = this.#offsetOf(index);
+    const shift = other.#offsetOf(otherIndex) - offset;
+    let count = 0;
+    for (; count < most; count++) {
+      const end = entryEnd(text, offset);
+      while (offset < end && text.charCodeAt(offset) === otherText.charCodeAt(offset + shift)) offset++;
+      if (offset < end) break;
+    }
+    return count;
   }
 
   /** A copy of an entry's value, or null if that is a reference. */

@@ -414,9 +414,24 @@ export class Cursor {
     );
   }
 
-  /** For two versions of one tree: whether the members are stored alike. Equal long values in different records are not. */
-  isSameAs(other: Cursor): boolean {
-    return this.#leaf.isSameEntry(this.#index, other.#leaf, other.#index);
+  /**
+   * For forward cursors on two versions of one tree: moves both past up to so many members that are stored alike, and returns their
+   * number. It may stop early, at the end of a leaf. Equal long values in different records are not alike.
+   */
+  skipSame(other: Cursor, countMax: number): number {
+    const count = this.#leaf.countSame(this.#index, other.#leaf, other.#index, countMax);
+    if (count > 0) {
+      this.#skip(count);
+      other.#skip(count);
+    }
+    return count;
+  }
+
+  #skip(count: number): void {
+    this.rank += count - 1;
+    this.#index += count - 1;
+    this.#records.cost += (count - 1) * this.#memberCost;
+    this.next();
   }
 
   value(): Uint8Array {

@@ -105,14 +105,13 @@ export class TreeComparison {
       old.next();
       now.next();
       while (old.rank < before.to || now.rank < after.to) {
-        const hasBoth = old.rank < before.to && now.rank < after.to;
-        let order = 0;
-        if (!hasBoth || !old.isSameAs(now)) {
-          order = hasBoth ? compareBytes(old.key(), now.key()) : old.rank < before.to ? -1 : 1;
+        const both = Math.min(before.to - old.rank, after.to - now.rank);
+        if (both === 0 || old.skipSame(now, both) === 0) {
+          const order = both > 0 ? compareBytes(old.key(), now.key()) : old.rank < before.to ? -1 : 1;
           if (order !== 0 || !equalBytes(old.value(), now.value())) yield (order < 0 ? old : now).key();
+          if (order <= 0) old.next();
+          if (order >= 0) now.next();
         }
-        if (order <= 0) old.next();
-        if (order >= 0) now.next();
         if (oldTree.isCostDue || newTree.isCostDue) yield oldTree.takeCost() + newTree.takeCost();
       }
     }

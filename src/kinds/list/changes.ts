@@ -37,11 +37,12 @@ class Edits {
 
   *of({ before, after }: Stretch): MemberChanges {
     const shorter = Math.min(before.to - before.from, after.to - after.from);
-    let head = yield* this.#countEqual(before.from, after.from, 1, shorter);
-    let tail = yield* this.#countEqual(before.to - 1, after.to - 1, -1, shorter);
-    if (tail === shorter && before.from === 0 && !(head === shorter && before.to === this.#old.size))
+    let head = yield* this.#countHead(before.from, after.from, shorter);
+    const isAtRight = head === shorter && before.to === this.#old.size;
+    const mayBeAtLeft = before.from === 0 && head > 0 && !isAtRight;
+    if (mayBeAtLeft && (yield* this.#countHead(before.to - shorter, after.to - shorter, shorter)) === shorter)
       head = 0;
-    else tail = Math.min(tail, shorter - head);
+    const tail = yield* this.#countTail(before.to, after.to, shorter - head);
     const [from, to] = [before.from + head, before.to - tail];
     const [index, end] = [after.from + head, after.to - tail];
     const isSameLength = to - from === end - index;
@@ -51,7 +52,7 @@ class Edits {
     } else if (
       isSameLength &&
       to > from &&
-      (yield* this.#countEqual(from, index + 1, 1, to - from - 1)) === to - from - 1
+      (yield* this.#countHead(from, index + 1, to - from - 1)) === to - from - 1
     ) {
       // The last element has moved to the front.
       yield this.#inserted(index, from);
@@ -62,10 +63,14 @@ class Edits {
   /** Keeps each old element that is the next new one, removes the others, and then inserts the rest. */
   *#rewrite(from: number, to: number, first: number, end: number): MemberChanges {
     const now = this.#now.cursor(first);
+    const old = this.#old.cursor(from);
     now.next();
-    for (const old = this.#old.cursor(from); old.rank + 1 < to && old.next();) {
-      if (now.rank < end && old.isSameAs(now)) now.next();
-      else yield this.#removed(now.rank, old.rank, old.value());
+    old.next();
+    while (old.rank < to) {
+      if (now.rank === end || old.skipSame(now, Math.min(to - old.rank, end - now.rank)) === 0) {
+        yield this.#removed(now.rank, old.rank, old.value());
+        old.next();
+      }
       if (this.#old.isCostDue) yield this.#takeCost();
     }
     // What is inserted at the front comes last element first, as LPUSH takes it.
@@ -86,12 +91,22 @@ class Edits {
     return { part: 'element', before: { index, element, ...(end && { end }) }, after: null };
   }
 
-  *#countEqual(oldRank: number, newRank: number, direction: 1 | -1, countMax: number): Costs<number> {
-    const [old, now] = [this.#old.cursor(oldRank, direction), this.#now.cursor(newRank, direction)];
-    let count = 0;
-    for (; count < countMax && old.next() && now.next() && old.isSameAs(now); count++)
+  /** How many of so many elements from these ranks on are equal, up to the first that differs. */
+  *#countHead(oldRank: number, newRank: number, count: number): Costs<number> {
+    const [old, now] = [this.#old.cursor(oldRank), this.#now.cursor(newRank)];
+    if (count === 0 || !old.next() || !now.next()) return 0;
+    while (old.rank < oldRank + count && old.skipSame(now, oldRank + count - old.rank) > 0)
       if (this.#old.isCostDue) yield this.#takeCost();
-    return count;
+    return old.rank - oldRank;
+  }
+
+  /** The same backwards, for the elements before these ranks. Leaves are only read forwards. */
+  *#countTail(oldEnd: number, newEnd: number, count: number): Costs<number> {
+    for (let left = count; ; yield this.#takeCost()) {
+      const equal = yield* this.#countHead(oldEnd - left, newEnd - left, left);
+      if (equal === left) return left;
+      left -= equal + 1;
+    }
   }
 
   #takeCost(): number {
