@@ -24,7 +24,7 @@ type Setting = (typeof SETTINGS)[number];
 
 const SETTINGS = ['metric', 'quantization', 'links'] as const;
 const DEFAULTS = { metric: 'cosine', quantization: 'Q8', links: '16', effort: '200' };
-const FORMATS: Readonly<Record<string, string>> = { Q8: 'int8', NOQUANT: 'f32', BIN: 'bin', PQ: 'pq' };
+export const FORMATS: Readonly<Record<string, string>> = { Q8: 'int8', NOQUANT: 'f32', BIN: 'bin', PQ: 'pq' };
 const VECTOR = '(VALUES 3 x x x|VALUES 2 x x|FP32 blob|FP32 blob)';
 const ADDED = `${VECTOR} member [SETATTR json] [CAS] [quantization] [METRIC metric] [M links] [EF effort]`;
 /** These reads are executed like scripts. */

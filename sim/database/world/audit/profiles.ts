@@ -12,6 +12,7 @@ import type { WorldState } from '../state.ts';
 import { Backups } from './backups.ts';
 import { callThrough } from './driver_caller.ts';
 import { startCollectionCallers } from './driver_collections.ts';
+import { ChangeReader } from './follower/change_reader.ts';
 import { PlainCopy } from './follower/plain_copy.ts';
 import { ContinuousBackup } from './history/continuous_backup.ts';
 import { startRepairs } from './repairs.ts';
@@ -239,7 +240,7 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
     ...cluster,
     ...backups,
     ...(history ? [history] : []),
-    ...(options.hasFollowers ? [new PlainCopy(audit, history)] : []),
+    ...(options.hasFollowers ? [PlainCopy, ChangeReader].map((Use) => new Use(audit, history)) : []),
     ...(options.hasRepairs ? [startRepairs(audit)] : []),
     ...indexes,
     workload,

@@ -21,7 +21,7 @@ import type { ContinuousBackup } from '../history/continuous_backup.ts';
 import { ENTRIES_MAX, type Ends, EntryOrder } from '../history/entry_order.ts';
 import { momentsOf } from '../history/stored_history.ts';
 import { knownMachines } from '../wire.ts';
-import { type Life, OutsideMachine } from './outside_machine.ts';
+import { type Life, OutsideMachine, type OutsideParts } from './outside_machine.ts';
 
 export const DIRECTORY = '/follower';
 const STEP_MS = 100;
@@ -29,7 +29,7 @@ const STEP_MS = 100;
 const PATIENCE_MS = 150_000;
 const HISTORY_PERMILLE = 750;
 
-export interface FollowingParts {
+export interface FollowingParts extends Partial<Pick<OutsideParts, 'explains' | 'prepare'>> {
   readonly audit: Audited;
   readonly history: ContinuousBackup | null;
   readonly program: (life: Life) => Steps<void>;
@@ -62,7 +62,7 @@ export class Following {
     oracle.commitOrder.watchers.add(this.order);
     this.machine = new OutsideMachine(name, {
       world,
-      program: parts.program,
+      ...parts,
       explains: (error) => this.#explains(error),
     });
     const faultPermille = random.pick([0, 100, 300, 600]);
@@ -122,6 +122,15 @@ export class Following {
     this.#shown = positions;
   }
 
+  forgetShown(): void {
+    this.#shown = null;
+  }
+
+  /** The source lacks the entries that come next. */
+  onGap(): void {
+    if (this.history?.isWhole === true) this.fail('reports a gap in a history that has none');
+  }
+
   /** A moment has come from the source since the last start. */
   onContact(): void {
     this.#onlyContact = null;
@@ -163,8 +172,8 @@ export class Following {
   }
 
   #explains(error: Error): boolean {
-    if (this.history === null) return false;
-    return !this.#hadBase && hasCode(error, 'USAGE');
+    if (this.#parts.explains?.(error) === true) return true;
+    return this.history !== null && !this.#hadBase && hasCode(error, 'USAGE');
   }
 
   #abandon(): void {

@@ -41,6 +41,8 @@ export interface OutsideParts {
   readonly program: (life: Life) => Steps<void>;
   /** Whether something else than the machine's disk explains that the program has failed. */
   readonly explains: (error: Error) => boolean;
+  /** Called before each start. */
+  readonly prepare?: () => void;
 }
 
 export class OutsideMachine {
@@ -127,6 +129,7 @@ export class OutsideMachine {
   start(): void {
     const [{ world, program }, process, clock] = [this.#parts, this.process, this.#clock];
     process.restart();
+    this.#parts.prepare?.();
     this.#injuries.clear();
     const life: Life = {
       clock,

@@ -93,6 +93,7 @@ export class PlainCopy implements Actor {
       } else {
         const outcome = yield* follower.next(WAIT_MS);
         needsBase = typeof outcome === 'object';
+        if (needsBase) following.onGap();
         if (outcome !== 'moment') continue;
       }
       if (life.isStopping) return;

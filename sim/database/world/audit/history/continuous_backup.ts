@@ -122,9 +122,9 @@ export class ContinuousBackup implements Actor {
     return this.#store;
   }
 
-  /** Pruning may have deleted objects that later ones need. */
-  get isOutlived(): boolean {
-    return this.#isOutlived;
+  /** The store has one chain, and all of it. */
+  get isWhole(): boolean {
+    return this.#archivers.length === 1 && !this.#hasGap && this.#isOwnTime && this.#following.keepMs === 0;
   }
 
   onCalm(): void {

@@ -1,0 +1,127 @@
+/** The parts that the events of a key must have built, from the model's record. A new type adds one entry to `PARTS`. */
+
+import { typeOf } from '../../../model/commands/keys.ts';
+import { sketchWith } from '../../../model/commands/sketch_bytes.ts';
+import { idText, type Stream } from '../../../model/commands/stream_content.ts';
+import { about, type VectorSet } from '../../../model/commands/vector_search.ts';
+import { FORMATS } from '../../../model/commands/vectors.ts';
+import { type Contents, type Stored, TimedFields, type Type } from '../../../model/database.ts';
+import { describe, type Expected, matches, type Reply } from '../../../model/reply.ts';
+import { type RebuiltKey, type Row, rowName, STREAM_TIMES } from './rebuilt_keys.ts';
+
+type Part = readonly [part: string, fields: Readonly<Record<string, Expected>>];
+type ToWallMs = (ms: number) => number;
+
+interface Parts {
+  readonly value?: Expected;
+  readonly elements?: readonly string[];
+  readonly rows?: readonly Part[];
+}
+
+const PARTS: { readonly [Some in Type]: (content: Contents[Some], toWallMs: ToWallMs) => Parts } = {
+  string: (value) => ({ value }),
+  sketch: (registers) => ({ value: sketchWith(registers) }),
+  list: (elements) => ({ elements }),
+  set: (members) => ({ rows: [...members].map((member) => ['member', { member }]) }),
+  zset: (scores) => ({
+    rows: [...scores].map(([member, score]) => ['member', { member, score: numberField(score) }]),
+  }),
+  hash: (fields, toWallMs) => ({
+    rows: [...fields].map(([field, value]) => {
+      const atMs = fields instanceof TimedFields ? fields.expiries.get(field) : undefined;
+      return ['field', { field, value, ...(atMs !== undefined && { expires_at_ms: toWallMs(atMs) }) }];
+    }),
+  }),
+  trietype0: (suggestions) => ({
+    rows: [...suggestions].map(([text, { weight, payload }]) => [
+      'suggestion',
+      { text, weight: numberField(weight), ...(payload !== null && { payload }) },
+    ]),
+  }),
+  stream: (stream, toWallMs) => ({ rows: partsOfStream(stream, toWallMs) }),
+  vectorset: (set) => ({ rows: partsOfVectorSet(set) }),
+  // Definitions of indexes are no keys.
+  index: () => ({}),
+  search: () => ({}),
+};
+
+/** The model keeps expired ones, and does not know the derived ones. Only later events check them. */
+const UNMODELLED = 'idempotency_id';
+
+/**
+ * Says how the two differ, or returns null.
+ * @param clocks After a correction, the times of a stream's consumers are not compared.
+ */
+export function differenceOf(
+  rebuilt: RebuiltKey,
+  stored: Stored,
+  toWallMs: ToWallMs,
+  clocks: 'steady' | 'corrected',
+): string | null {
+  const partsOf = PARTS[stored.type] as (content: Stored['content'], toWallMs: ToWallMs) => Parts;
+  const { value = '', elements = [], rows = [] } = partsOf(stored.content, toWallMs);
+  const expected = new Map(rows.map(([part, fields]) => [rowName(part, fields as Row), fields]));
+  const isCompared = ([name]: [string, unknown]): boolean =>
+    clocks === 'steady' || !STREAM_TIMES.includes(name);
+  const listed = <Field>(fields: Readonly<Record<string, Field>> | undefined): [string, Field][] | null =>
+    fields === undefined ? null : Object.entries(fields).filter(isCompared).sort(byName);
+  const names = new Set(
+    [...expected.keys(), ...rebuilt.rows.keys()].filter((name) => !name.startsWith(UNMODELLED)),
+  );
+  const pairs: (readonly [what: string, found: Reply, right: Expected])[] = [
+    ['the type', rebuilt.type, typeOf(stored)],
+    ['the expiry', rebuilt.expiresAtMs, stored.expiresAtMs && toWallMs(stored.expiresAtMs)],
+    ['the value', rebuilt.value, value],
+    ['the elements', rebuilt.elements, elements],
+    ...[...names].map((name) => [name, listed(rebuilt.rows.get(name)), listed(expected.get(name))] as const),
+  ];
+  const wrong = pairs.find(([, found, right]) => !matches(right, found));
+  return wrong === undefined ? null : `${wrong[0]} as ${describe(wrong[1])}, not ${describe(wrong[2])}`;
+}
+
+function partsOfStream(stream: Stream, toWallMs: ToWallMs): Part[] {
+  const { entries, groups, lastId, entriesAdded, maxDeletedId, idempotency } = stream;
+  const parts: Part[] = [
+    ...[...entries].map(([id, fields]): Part => ['entry', { id: idText(id), fields }]),
+    [
+      'counters',
+      { last_id: idText(lastId), entries_added: entriesAdded, max_deleted_id: idText(maxDeletedId) },
+    ],
+  ];
+  if (idempotency) parts.push(['retention', { seconds: idempotency.seconds, ids_max: idempotency.idsMax }]);
+  for (const [group, { consumers, pending, lastId: last, entriesRead }] of groups) {
+    parts.push([
+      'group',
+      { group, last_id: idText(last), ...(entriesRead !== null && { entries_read: entriesRead }) },
+    ]);
+    for (const [consumer, { seenAtMs, activeAtMs }] of consumers) {
+      const active = activeAtMs >= 0 && { active_at_ms: toWallMs(activeAtMs) };
+      parts.push(['consumer', { group, consumer, seen_at_ms: toWallMs(seenAtMs), ...active }]);
+    }
+    for (const [id, { consumer, deliveredAtMs, deliveries }] of pending) {
+      const owner = consumer !== null && { consumer, delivered_at_ms: toWallMs(deliveredAtMs) };
+      parts.push(['pending', { group, id: idText(id), deliveries, ...owner }]);
+    }
+  }
+  return parts;
+}
+
+function partsOfVectorSet({ elements, inputDimensions, settings }: VectorSet): Part[] {
+  const { metric, quantization, links, effort } = settings;
+  const shared = { quantization: FORMATS[quantization], metric, m: Number(links), ef: Number(effort) };
+  const parts = [...elements].map(
+    ([name, { vector, attributes }]): Part => [
+      'element',
+      { name, vector: vector.map(about), ...(attributes !== '' && { attributes }), ...shared },
+    ],
+  );
+  return inputDimensions === 0 ? parts : [...parts, ['projection', { input_dimensions: inputDimensions }]];
+}
+
+function numberField(number: number): Expected {
+  return Number.isFinite(number) ? number : number > 0 ? 'inf' : '-inf';
+}
+
+function byName([one]: [string, unknown], [other]: [string, unknown]): number {
+  return one < other ? -1 : 1;
+}
