@@ -19,7 +19,7 @@ import { NOT_ALL_COPIED } from './exit_status.ts';
 import { Progress } from './progress.ts';
 import { accessOfUrl } from './security_flags.ts';
 
-type Target = Pick<RedisImportOptions, 'addresses' | 'access' | 'timeoutMs'>;
+type Target = Pick<RedisImportOptions, 'addresses' | 'access' | 'timeoutMs' | 'kept'>;
 
 const DIFFERENCES_SHOWN = 100;
 const KEY_BYTES_SHOWN = 200;
@@ -97,16 +97,17 @@ export async function importRedis(values: Values, target: Target): Promise<void>
   if (repairs > 0) say(`copied ${counted(repairs, 'key')} again`);
   for (const database of databases)
     say(
-      `copied ${counted(database.keys, 'key')} from database ${database.number} into bucket ${database.bucket}`,
+      `${target.kept ? 'read' : 'copied'} ${counted(database.keys, 'key')} from database ${database.number} into bucket ${database.bucket}`,
     );
   if (databases.length === 0) say('Redis has no keys');
-  else if (differences + omissions === 0) say('compared: the copy is the same as Redis');
+  else if (differences + omissions === 0)
+    say(`compared: the copy ${target.kept ? 'has every key of' : 'is the same as'} Redis`);
   else if (differences === 0) say('compared: no other difference was found');
   else {
     const shown =
       changed > DIFFERENCES_SHOWN ? `, of which ${differences - changed + DIFFERENCES_SHOWN} are listed` : '';
     say(`compared: the copy differs in ${counted(differences, 'key')}${shown}`);
-    if (changed > 0 && goal === null)
+    if (changed > 0 && goal === null && !target.kept)
       say('If programs still write to Redis, stop them, empty the buckets and copy again.');
   }
   if (omissions > 0) say(`not everything was copied: see the ${counted(omissions, 'warning')} above`);

@@ -288,3 +288,47 @@ it('imports objects from the command line, and exports quietly into a closed pip
   child.stdout.destroy();
   expect(await Promise.all([text(child.stderr), once(child, 'close')])).toEqual(['', [0, null]]);
 });
+
+async function loadKeeping(bucket: string, content: string | Buffer): Promise<number> {
+  const kept = { keys: 0, libraries: 0 };
+  writeFileSync(path, content);
+  await importBucket({ ...optionsFor(bucket), isBucketNamed: true, keyField: null, kept });
+  return kept.keys;
+}
+
+it.each(['jsonl', 'redis', 'rdb'] as const)(
+  'keeps existing keys of any size and type, from %s',
+  async (format) => {
+    const commandsOf = (name: string): string[] => [
+      `SET ${name}:string 1 PXAT 9000000000000`,
+      `JSON.SET ${name}:document $ [1]`,
+      `HSET ${name}:hash a 1`,
+      ...Array.from({ length: 1100 }, (_none, at) => `XADD ${name}:stream ${at + 1}-1 f v`),
+      `XGROUP CREATE ${name}:stream group 5-1`,
+      `PEXPIREAT ${name}:stream 9000000000000`,
+    ];
+    const [source, target] = [`keep-${format}-source`, `keep-${format}`];
+    const present = ['document', 'hash', 'stream', 'string'].map(
+      (type) => `{"key":"old:${type}","value":"mine"}\n`,
+    );
+    await load(source, [...commandsOf('new'), ...commandsOf('old')].join('\n'));
+    await load(target, present.join(''));
+    await exportBucket({ ...optionsFor(source), isBucketNamed: true, format, prefix: '' });
+    expect(await loadKeeping(target, readFileSync(path))).toBe(4);
+    expect(String(await dump(target))).toBe((await dump(source, 'jsonl', 'new:')) + present.join(''));
+  },
+);
+
+it('keeps existing keys only where the input has whole keys, and writes no part of a refused one', async () => {
+  const scattered = 'DEL a\nHSET a f 1\nSET b 1\nHSET a g 2';
+  await expect(loadKeeping('whole', scattered)).rejects.toThrow('line 4: --keep-existing needs whole keys');
+  const mixed = 'SET c 1\nSET c 2\nDEL d\nHSET d f 1\nSADD d x\nSET e 1';
+  await expect(loadKeeping('whole', mixed)).rejects.toThrow(
+    /line 3: WRONGTYPE.*\nImported: 1 key, each whole. Kept: 1./,
+  );
+  expect(
+    String(await dump('whole'))
+      .match(/"key":"."/g)
+      ?.join(),
+  ).toBe('"key":"a","key":"a","key":"c"');
+});

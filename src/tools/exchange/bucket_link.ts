@@ -1,11 +1,13 @@
 /** The connection for import and export. It retries everything, so send only reads and writes numbered in a session. */
 import { type Address, formatAddress } from '../../base/address.ts';
+import type { Outcome } from '../../base/errors.ts';
 import { ClientError } from '../../client/client_error.ts';
 import type { CommandParts } from '../../client/command_connection.ts';
 import { isTransient } from '../../client/error_reason.ts';
-import { type Attempt, type Failure, firstError, isInDoubt, Link } from '../../client/link.ts';
+import { type Attempt, type Failure, firstError, isInDoubt, Link, type Pipeline } from '../../client/link.ts';
 import type { ClientReply, OnItem } from '../../client/reply_reader.ts';
 import { type AccessOptions, type ClientSeams, seamsFor } from '../../client/seams.ts';
+import { resultOf, type Steps } from '../../io/steps.ts';
 
 export interface LinkOptions {
   /** Nodes of one cluster, tried in turn. */
@@ -62,28 +64,19 @@ export class BucketLink {
     onDoubt?: (failure: Failure) => unknown,
     onItem?: OnItem,
   ): Promise<ClientReply[]> {
-    const { bucket, timeoutMs } = this.#options;
-    const link = this.#link;
-    const pipeline = { commands, bucket, onItem };
-    return new Promise((resolve, reject) => {
-      if (this.#isClosed) return reject(new ClientError('CLOSED', 'not sent: the link is closed'));
-      link.retry(pipeline, {
-        deadlineMs: this.#clock.monotonicMs() + timeoutMs,
-        isFinal: (attempt) => {
-          const isGivenUp = isInDoubt(attempt) && onDoubt?.(attempt) === true;
-          return this.#isFinal(attempt) || isGivenUp;
-        },
-        done: (attempt) => {
-          if (!attempt.ok || this.#isClosed) link.close();
-          if (attempt.ok) resolve(attempt.replies);
-          else reject(attempt.error);
-        },
-        onDeadline: (why) => {
-          const what = `gave up on ${formatAddress(link.address)} after ${timeoutMs / 1000} s: ${why}`;
-          reject(new ClientError('CONNECTION', what));
-        },
-      });
-    });
+    return new Promise((resolve, reject) =>
+      this.#start({ commands, onItem }, onDoubt, (outcome) =>
+        outcome.ok ? resolve(outcome.value) : reject(outcome.error),
+      ),
+    );
+  }
+
+  /** `send` as steps, in the pipeline's bucket if it names one. */
+  exchange(pipeline: Pipeline, onDoubt?: (failure: Failure) => unknown): Steps<ClientReply[]> {
+    return resultOf(
+      (done) => this.#start(pipeline, onDoubt, done),
+      () => {},
+    );
   }
 
   /** Like `send`, but throws the first error reply. */
@@ -92,15 +85,45 @@ export class BucketLink {
   }
 
   /** Tries once, if there is a connection, and ignores the outcome. */
-  async notify(command: CommandParts): Promise<void> {
-    if (this.#link.isConnected)
-      await new Promise((resolve) => this.#link.attempt({ commands: [command] }, resolve));
+  *notify(command: CommandParts): Steps<void> {
+    if (this.#link.isConnected) yield (done) => this.#link.attempt({ commands: [command] }, () => done(null));
   }
 
   /** Also ends the retries of a pipeline in flight. */
   close(): void {
     this.#isClosed = true;
     this.#link.close();
+  }
+
+  #start(
+    pipeline: Pipeline,
+    onDoubt: ((failure: Failure) => unknown) | undefined,
+    done: (outcome: Outcome<ClientReply[]>) => void,
+  ): void {
+    const { bucket, timeoutMs } = this.#options;
+    const link = this.#link;
+    if (this.#isClosed) {
+      done({ ok: false, error: new ClientError('CLOSED', 'not sent: the link is closed') });
+      return;
+    }
+    link.retry(
+      { ...pipeline, bucket: pipeline.bucket ?? bucket },
+      {
+        deadlineMs: this.#clock.monotonicMs() + timeoutMs,
+        isFinal: (attempt) => {
+          const isGivenUp = isInDoubt(attempt) && onDoubt?.(attempt) === true;
+          return this.#isFinal(attempt) || isGivenUp;
+        },
+        done: (attempt) => {
+          if (!attempt.ok || this.#isClosed) link.close();
+          done(attempt.ok ? { ok: true, value: attempt.replies } : attempt);
+        },
+        onDeadline: (why) => {
+          const what = `gave up on ${formatAddress(link.address)} after ${timeoutMs / 1000} s: ${why}`;
+          done({ ok: false, error: new ClientError('CONNECTION', what) });
+        },
+      },
+    );
   }
 
   #isFinal(attempt: Attempt): boolean {

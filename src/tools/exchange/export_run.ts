@@ -2,6 +2,7 @@
 
 import { ClientError } from '../../client/client_error.ts';
 import { firstError } from '../../client/link.ts';
+import type { Steps } from '../../io/steps.ts';
 import type { Exporting, ExportRecord, ExportStep, ReadReply, Words } from '../../protocol/kind_exchange.ts';
 import type { BucketLink } from './bucket_link.ts';
 
@@ -29,6 +30,11 @@ export class ExportRun<T = void> {
     if (this.#next.done === true) return [];
     const step = this.#next.value;
     return 'ask' in step ? step.ask : step.send;
+  }
+
+  /** Undefined until the exporter has ended. */
+  get result(): T | undefined {
+    return this.#next.done === true ? this.#next.value : undefined;
   }
 
   get mayGoAhead(): boolean {
@@ -67,11 +73,27 @@ export class ExportRun<T = void> {
 
 /** Sends the commands of all runs in common pipelines, until each has ended or holds enough records. */
 export async function startTogether(runs: readonly ExportRun<unknown>[], link: Link): Promise<void> {
+  const rounds = roundsOf(runs);
+  for (let next = rounds.next([]); next.done !== true;) next = rounds.next(await link.send(next.value));
+}
+
+/** `startTogether` as steps, in that bucket. */
+export function* runTogether(
+  runs: readonly ExportRun<unknown>[],
+  link: BucketLink,
+  bucket: string,
+): Steps<void> {
+  const rounds = roundsOf(runs);
+  for (let next = rounds.next([]); next.done !== true;)
+    next = rounds.next(yield* link.exchange({ commands: next.value, bucket }));
+}
+
+function* roundsOf(runs: readonly ExportRun<unknown>[]): Generator<Words[], void, readonly ReadReply[]> {
   for (;;) {
     const going = runs.filter((run) => run.mayGoAhead);
     if (going.length === 0) return;
     const commands = going.flatMap((run) => run.commands);
-    const replies = commands.length === 0 ? [] : await link.send(commands);
+    const replies = commands.length === 0 ? [] : yield commands;
     let at = 0;
     for (const run of going) {
       const { length } = run.commands;

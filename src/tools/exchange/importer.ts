@@ -6,24 +6,17 @@
  * retried in halves. That finds the bad record, imports all before it, and gets around a transaction's size limits.
  */
 import { toError } from '../../base/errors.ts';
-import { ClientError } from '../../client/client_error.ts';
 import type { CommandParts } from '../../client/command_connection.ts';
-import { firstError } from '../../client/link.ts';
 import type { ClientReply } from '../../client/reply_reader.ts';
-import { integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
+import { runToEnd } from '../../io/node/run_to_end.ts';
+import { itemsOf } from '../../protocol/kind_exchange.ts';
 import { TRANSACTION_COMMANDS_MAX } from '../../protocol/transaction_commands.ts';
 import type { BucketLink } from './bucket_link.ts';
 import type { Warn } from './export_run.ts';
+import { BATCH_BYTES, bytesOfCommand } from './key_writer.ts';
+import { NumberedWrites, reasonIn } from './numbered_writes.ts';
 import { outcomeOf } from './read_kinds.ts';
 import { RecordError, type Write } from './record.ts';
-
-const BATCH_BYTES = 1024 * 1024;
-/** Each argument counts as this many extra bytes, so that a batch of tiny ones stays below the argument limit. */
-const WORD_BYTES = 16;
-const EXPIRED = /^ERR session \d+ is not open/;
-const DENIED = /^(NOAUTH|NOPERM) /;
-const REFUSAL_PREFIX = /^(ERR |EXECABORT command \d+ of the transaction failed: (ERR )?)/;
-const FAILED = /^(INTERNAL|CORRUPTION) /;
 
 /** Among the writes, it ends the batch: nothing more is ready now. */
 export const PAUSE = Symbol('pause');
@@ -48,19 +41,21 @@ export class Importer<Item extends Write = Write> {
   readonly #warn: Warn;
   readonly #hooks: ImporterHooks<Item>;
   #lastLine = 0;
-  /** The writes that were sent but neither acknowledged nor refused. */
-  #inDoubt: readonly Write[] = [];
-  #session: string | null = null;
-  #number = 0;
+  readonly #writes: NumberedWrites;
+  /** The last batch that was sent. */
+  #sent: readonly Write[] = [];
+  /** The node has accepted MULTI in this run. */
+  #mayQueue = false;
 
   constructor(link: BucketLink, warn: Warn, hooks: ImporterHooks<Item> = {}) {
     this.#hooks = hooks;
     this.#link = link;
     this.#warn = warn;
+    this.#writes = new NumberedWrites(link);
   }
 
   /** @throws RecordError, ClientError */
-  async run(writes: AsyncIterable<Item | typeof PAUSE>): Promise<void> {
+  async run(writes: AsyncIterable<Item | typeof PAUSE> | Iterable<Item>): Promise<void> {
     const batches = inBatches(writes);
     try {
       for (let next = await batches.next(); !next.done;) {
@@ -73,8 +68,8 @@ export class Importer<Item extends Write = Write> {
         next = await parsed;
       }
     } finally {
-      if (this.#session !== null) await this.#link.notify(['SESSION', 'CLOSE', this.#session]);
-      this.#session = null;
+      this.#mayQueue = false;
+      await runToEnd(this.#writes.close());
     }
   }
 
@@ -84,27 +79,23 @@ export class Importer<Item extends Write = Write> {
     const place = error instanceof RecordError ? `line ${error.line} (record ${imported + 1}): ` : '';
     const done = imported === 0 ? 'nothing' : `up to record ${imported} (line ${this.#lastLine})`;
     const lines = [`${place}${toError(error).message}`, `Imported: ${done}.`];
-    const last = this.#inDoubt.at(-1);
-    if (last !== undefined) {
-      const records = `records ${imported + 1} to ${imported + recordsIn(this.#inDoubt)}`;
-      lines.push(`Unknown, all or none: ${records} (lines ${this.#inDoubt[0].line} to ${last.line}).`);
+    const last = this.#sent.at(-1);
+    if (last !== undefined && this.#writes.isInDoubt) {
+      const records = `records ${imported + 1} to ${imported + recordsIn(this.#sent)}`;
+      lines.push(`Unknown, all or none: ${records} (lines ${this.#sent[0].line} to ${last.line}).`);
     }
     return lines.join('\n');
   }
 
   async #apply(batch: readonly Item[]): Promise<void> {
-    let refusal = await this.#send(batch);
-    if (refusal !== null && EXPIRED.test(refusal)) {
-      this.#session = null;
-      refusal = await this.#send(batch);
-    }
+    const refusal = await this.#send(batch);
     if (refusal === null || (await this.#isHarmless(batch[0], refusal))) {
       this.imported += recordsIn(batch);
       this.#lastLine = batch[batch.length - 1].line;
       return this.#hooks.onPassed?.(batch);
     }
     if (recordsIn(batch) === 1) {
-      await (this.#hooks.onRefused ?? stopAt)(batch[0], refusal.replace(REFUSAL_PREFIX, ''));
+      await (this.#hooks.onRefused ?? stopAt)(batch[0], reasonIn(refusal));
       return this.#hooks.onPassed?.(batch);
     }
     const ends = [...batch.keys()].filter((at) => batch[at].isPartial !== true);
@@ -120,34 +111,23 @@ export class Importer<Item extends Write = Write> {
 
   /** @returns null when the batch is applied, or the reason why it certainly is not. */
   async #send(batch: readonly Item[]): Promise<string | null> {
-    // If MULTI were refused, the commands after it would run one by one.
-    if (this.#session === null && batch[0].bucket !== undefined)
-      await this.#link.ask([['MULTI'], ['DISCARD']]);
-    this.#session ??= String(integerOf((await this.#link.ask([['SESSION', 'OPEN']]))[0]));
-    const once = ['SESSION', 'DO', this.#session, String(++this.#number)];
+    this.#sent = batch;
     const queued = batch[0].bucket === undefined ? null : this.#queue(batch);
-    const commands: CommandParts[] =
+    // If MULTI were refused, the commands after it would run one by one.
+    if (queued !== null && !this.#mayQueue) await this.#link.ask([['MULTI'], ['DISCARD']]);
+    this.#mayQueue ||= queued !== null;
+    const write =
       queued === null
-        ? [[...once, ...commandOf(batch)]]
-        : [['MULTI'], ...queued.map(({ words }) => words), [...once, 'EXEC']];
-    const last = commands.length - 1;
-    if (queued?.some(({ words }) => words[0] === 'USE')) commands.push(['USE', this.#link.bucket]);
-    let isInDoubt = false;
-    this.#inDoubt = batch;
-    try {
-      const replies = await this.#link.send(commands, () => {
-        isInDoubt = true;
-      });
-      const text = firstError(replies.slice(0, last + 1)) ?? '';
-      // If an earlier attempt may have been applied, a denial or an expired session leaves the outcome unknown.
-      isInDoubt = FAILED.test(text) || (isInDoubt && (DENIED.test(text) || EXPIRED.test(text)));
-      if (isInDoubt) throw new ClientError('REPLY', text);
-      if (text !== '') return text;
-      if (queued !== null) this.#reportEmpty(queued, replies[last]);
-      return null;
-    } finally {
-      if (!isInDoubt) this.#inDoubt = [];
-    }
+        ? { words: commandOf(batch) }
+        : {
+            before: [['MULTI'], ...queued.map(({ words }) => words)],
+            words: ['EXEC'],
+            after: queued.some(({ words }) => words[0] === 'USE') ? [['USE', this.#link.bucket]] : [],
+          };
+    const reply = await runToEnd(this.#writes.send(write));
+    if (typeof reply === 'string') return reply;
+    if (queued !== null) this.#reportEmpty(queued, reply);
+    return null;
   }
 
   /** The commands between MULTI and EXEC. TXN could not change the bucket. A write without words only moves the checkpoint. */
@@ -185,7 +165,7 @@ function recordsIn(batch: readonly Write[]): number {
   return batch.filter(({ isPartial }) => isPartial !== true).length;
 }
 
-function stopAt({ line }: Write, refusal: string): void {
+export function stopAt({ line }: Write, refusal: string): void {
   throw new RecordError(line, refusal);
 }
 
@@ -195,7 +175,7 @@ function commandOf(batch: readonly Write[]): CommandParts {
 }
 
 async function* inBatches<Item extends Write>(
-  writes: AsyncIterable<Item | typeof PAUSE>,
+  writes: AsyncIterable<Item | typeof PAUSE> | Iterable<Item>,
 ): AsyncGenerator<Item[]> {
   let batch: Item[] = [];
   let bytes = 0;
@@ -209,7 +189,7 @@ async function* inBatches<Item extends Write>(
       const isAlone = write.definitions !== undefined;
       if (isAlone && batch.length > 0) yield batch.splice(0);
       batch.push(write);
-      for (const word of write.words) bytes += word.length + WORD_BYTES;
+      bytes += bytesOfCommand(write.words);
       if (write.isPartial === true) continue;
       // The next record is probably a document too, with up to three writes.
       const room = batch.at(-2)?.isPartial === true ? 3 : 1;

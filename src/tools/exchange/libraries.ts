@@ -4,7 +4,10 @@ import { librariesOfPayload } from '../../kinds/rdb/payload.ts';
 import { isWord, printable } from '../../protocol/arguments.ts';
 import { itemsOf } from '../../protocol/kind_exchange.ts';
 import type { Link, Warn } from './export_run.ts';
+import type { Kept } from './keeping_importer.ts';
 import { bulkOf } from './record.ts';
+
+const LIBRARY_EXISTS = /^ERR Library .* already exists/;
 
 /** Returns the source of each library. A server without functions has none. */
 export async function readLibraries(link: Link, warn: Warn): Promise<Buffer[]> {
@@ -21,10 +24,19 @@ export async function readLibraries(link: Link, warn: Warn): Promise<Buffer[]> {
   });
 }
 
-/** Replaces a library of the same name, so it may be repeated. */
-export async function loadLibrary(link: Link, code: Buffer, warn: Warn): Promise<void> {
-  const [reply] = await link.send([['FUNCTION', 'LOAD', 'REPLACE', code]]);
+/** Replaces a library of the same name, unless existing data is kept. It may be repeated. */
+export async function loadLibrary(
+  link: Link,
+  code: Buffer,
+  warn: Warn,
+  kept: Kept | null = null,
+): Promise<void> {
+  const [reply] = await link.send([['FUNCTION', 'LOAD', ...(kept === null ? ['REPLACE'] : []), code]]);
   if (reply.type !== 'error') return;
+  if (kept !== null && LIBRARY_EXISTS.test(reply.text)) {
+    kept.libraries++;
+    return;
+  }
   warn(`not copied: the function library '${printable(Buffer.from(nameOf(code), 'latin1'))}': ${reply.text}`);
 }
 

@@ -11,8 +11,8 @@ import { BucketLink, type LinkOptions } from './bucket_link.ts';
 import { checkSelectable } from './databases.ts';
 import { withWholeHead } from './decode_input.ts';
 import type { Documents } from './documents.ts';
-import { Importer } from './importer.ts';
 import { formatJson } from './json_format.ts';
+import { importerFor, type Kept } from './keeping_importer.ts';
 import { exportRdb } from './rdb/export_rdb.ts';
 import { type ImportedDatabase, INCOMPLETE_RDB, importRdb, verifyRdb } from './rdb/import_rdb.ts';
 import { readBucket } from './read_bucket.ts';
@@ -41,10 +41,14 @@ interface ExportOptions extends TransferOptions {
 
 interface ImportOptions extends TransferOptions {
   readonly keyField: string | null;
+  /** If it is given, existing keys are kept, and counted there. */
+  readonly kept?: Kept | null;
 }
 
 const ONLY_A_PART =
   'this is only one file of an appendonlydir, and lacks the writes in the others: import the directory';
+const KEEPS_NO_LOG =
+  "--keep-existing needs whole keys, but Redis' append-only data is a log of changes: import an RDB file instead";
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
 /** @returns the number of keys; null when the reader closed the pipe. @throws EnvelopeError */
@@ -87,7 +91,7 @@ export async function exportBucket(options: ExportOptions): Promise<number | nul
 
 /** @returns the number of records, or the databases of an RDB file. @throws EnvelopeError that says how many are imported */
 export async function importBucket(options: ImportOptions): Promise<number | ImportedDatabase[]> {
-  const { path, keyField, onProgress } = options;
+  const { path, keyField, onProgress, kept = null } = options;
   const appended = path === null ? null : await importAppendOnly(path, options);
   if (appended !== null) return appended;
   const file = path === null ? null : await open(path);
@@ -104,7 +108,7 @@ export async function importBucket(options: ImportOptions): Promise<number | Imp
     }
   }
   const link = new BucketLink(options);
-  const importer = new Importer(link, warn);
+  const importer = importerFor(kept, link, warn);
   let describeStop = (error: unknown): string => importer.describeStop(error);
   const describe = (error: unknown): string => `${path ?? 'standard input'}: ${describeStop(error)}`;
   const restoreSignals = exitOnSignal(() => describe('interrupted'));
@@ -129,6 +133,7 @@ export async function importBucket(options: ImportOptions): Promise<number | Imp
         options.isBucketNamed === true ? options.bucket : null,
         omitting(options),
         () => isWhole || omitting(options)(ONLY_A_PART),
+        kept,
       );
       await checkSelectable(options, databases, omitting(options));
       return databases;
@@ -161,6 +166,7 @@ async function importAppendOnly(path: string, options: ImportOptions): Promise<I
     const files = await appendOnlyFiles(path);
     if (files === null) return null;
     if (options.keyField !== null) throw new Error("--key is for JSON, but this is Redis' append-only data");
+    if (options.kept) throw new Error(KEEPS_NO_LOG);
     if (isPartName(path) && !(await isOnlyPart(path))) throw new Error(ONLY_A_PART);
     outcome =
       'The import may be incomplete, with expiries about 1,585 years late. Import the same files again, or drop the buckets.';

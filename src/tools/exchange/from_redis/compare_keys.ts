@@ -24,6 +24,8 @@ interface Summary {
   readonly expiresAtMs: number | null;
 }
 
+export const MISSING_IN_COPY = 'it is missing in the copy';
+
 /** A page takes several round trips, and on a busy node each waits for a batch of writes. */
 export const COMPARED_TOGETHER = 2000;
 
@@ -91,7 +93,7 @@ export async function differences(
 function describeDifference(theirs: Summary, ours: Summary, toleranceMs: number): string | null {
   if (!isSupported(theirs.type)) return `its type ${theirs.type} is not supported`;
   if (theirs.type === 'none') return ours.type === 'none' ? null : 'it is not in Redis';
-  if (ours.type === 'none') return 'it is missing in the copy';
+  if (ours.type === 'none') return MISSING_IN_COPY;
   if (theirs.type !== ours.type) return `it is a ${theirs.type} in Redis, and a ${ours.type} in the copy`;
   if (theirs.sum !== ours.sum) return 'its content differs';
   const apartMs = Math.abs((theirs.expiresAtMs ?? 0) - (ours.expiresAtMs ?? 0));

@@ -4,12 +4,14 @@ import { EnvelopeError, toError } from '../../../base/errors.ts';
 import { bucketOfDatabase } from '../../../protocol/databases.ts';
 import { BucketLink, type LinkOptions } from '../bucket_link.ts';
 import type { Warn } from '../export_run.ts';
+import type { Kept } from '../keeping_importer.ts';
 import { loadLibrary, readLibraries } from '../libraries.ts';
 import { toBuffer } from '../record.ts';
-import { compareKeys, type Difference } from './compare_keys.ts';
+import { compareKeys, type Difference, MISSING_IN_COPY } from './compare_keys.ts';
 import { copyIndexes } from './copy_indexes.ts';
 import { copyKeys } from './copy_keys.ts';
 import { farExpiry, omissionsOfServer, setupOf } from './omissions.ts';
+import { scanKeys } from './read_keys.ts';
 import { RedisSource } from './redis_source.ts';
 import type { RedisPlace } from './redis_url.ts';
 
@@ -17,6 +19,8 @@ export interface RedisImportOptions extends Omit<LinkOptions, 'bucket'> {
   readonly from: RedisPlace;
   /** Null: the bucket that SELECT chooses for each database. */
   readonly bucket: string | null;
+  /** If it is given, existing keys are kept, and counted there. Only missing keys are differences then. */
+  readonly kept?: Kept | null;
   /** Gets each thing that is not copied, whether or not the comparison can see it. */
   readonly warn: Warn;
   /** Gets what Redis has beside its data, such as users. That is never copied, and makes no copy incomplete. */
@@ -36,7 +40,7 @@ export const INCOMPLETE = 'The copy may be incomplete. It is safe to run the com
 
 /** @throws EnvelopeError */
 export async function importFromRedis(options: RedisImportOptions): Promise<CopiedDatabase[]> {
-  const { warn, onProgress, onDifference } = options;
+  const { warn, onProgress, onDifference, kept = null } = options;
   const source = new RedisSource(options.from, options.timeoutMs);
   const databases: CopiedDatabase[] = [];
   const withTarget = async ({ bucket }: { bucket: string }, use: (target: BucketLink) => Promise<void>) => {
@@ -58,14 +62,13 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
       const database = { number, bucket, keys: await source.select(number) };
       databases.push(database);
       await withTarget(database, async (target) => {
-        database.keys = await copyKeys(source, target, warnOfKey, (keys) =>
-          onProgress('copying', database, keys),
-        );
+        const onKeys = (keys: number): void => onProgress('copying', database, keys);
+        database.keys = await copyKeys(source, target, warnOfKey, onKeys, scanKeys(source), kept);
       });
     }
     source.onFarExpiry = () => {};
     await withTarget({ bucket: options.bucket ?? bucketOfDatabase(0) }, async (target) => {
-      await copyLibraries(source, target, warn);
+      await copyLibraries(source, target, warn, kept);
       await copyIndexes(source, (options.from.database ?? 0) === 0 ? target : null, warn);
     });
     const { toleranceMs } = source;
@@ -74,7 +77,8 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
         await source.select(database.number);
         const onKeys = (keys: number): void => onProgress('comparing', database, keys);
         for await (const difference of compareKeys({ source, target, toleranceMs }, onKeys))
-          onDifference(database, difference);
+          if (kept === null || difference.why === MISSING_IN_COPY || difference.isUnsupported === true)
+            onDifference(database, difference);
       });
     }
     return databases;
@@ -84,11 +88,16 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
 }
 
 /** Asks only if INFO counts any, so that a user who may only read gets no refusal. */
-export async function copyLibraries(source: RedisSource, target: BucketLink, warn: Warn): Promise<void> {
+export async function copyLibraries(
+  source: RedisSource,
+  target: BucketLink,
+  warn: Warn,
+  kept: Kept | null = null,
+): Promise<void> {
   if (!/^number_of_libraries:[1-9]/m.test(source.info ?? '')) return;
   // Each master of a Redis Cluster has libraries of its own.
   const codes = new Set<string>();
   for (const master of source.masterLinks)
     for (const code of await readLibraries(master, warn)) codes.add(code.toString('latin1'));
-  for (const code of codes) await loadLibrary(target, Buffer.from(code, 'latin1'), warn);
+  for (const code of codes) await loadLibrary(target, Buffer.from(code, 'latin1'), warn, kept);
 }

@@ -7,7 +7,7 @@ import { printable } from '../../../protocol/arguments.ts';
 import { bucketOfDatabase } from '../../../protocol/databases.ts';
 import type { BucketLink } from '../bucket_link.ts';
 import type { Warn } from '../export_run.ts';
-import { Importer } from '../importer.ts';
+import { importerFor, type Kept } from '../keeping_importer.ts';
 import { loadLibrary } from '../libraries.ts';
 import { leaveOutExcess, notWhole, type Write } from '../record.ts';
 import { RdbFileInput } from './long_strings.ts';
@@ -32,6 +32,7 @@ export async function importRdb(
   bucket: string | null,
   warn: Warn,
   onBase: () => void = () => {},
+  kept: Kept | null = null,
 ): Promise<ImportedDatabase[]> {
   const databases = new Map<number, ImportedDatabase>();
   const skipped = new Set<number>();
@@ -66,12 +67,12 @@ export async function importRdb(
     (write: Write): Warn =>
     (message) =>
       warn(`bucket ${write.bucket}: ${message}`);
-  const importer = new Importer(link, warn, {
+  const importer = importerFor(kept, link, warn, {
     onRefused: (write, refusal) => leaveOutExcess(write, refusal, warnOf(write)),
     onEmptyReply: (write) => warnOfLostPending(write, warnOf(write)),
   });
   await importer.run(writes());
-  for (const code of libraries) await loadLibrary(link, code, warn);
+  for (const code of libraries) await loadLibrary(link, code, warn, kept);
   return [...databases.values()];
 }
 
