@@ -178,6 +178,7 @@ export class Archiver {
     if (
       last?.history !== history ||
       this.#shipper.chain?.defect ||
+      this.#shipper.chain?.bursts.isWaiting ||
       this.#options.clock.monotonicMs() >= last.beganAtMs + IDLE_MS
     )
       return false;

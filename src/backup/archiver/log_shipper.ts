@@ -17,10 +17,19 @@ import {
 } from '../../wire/backup/history_transfer.ts';
 import type { Cut } from '../cluster/cut_taker.ts';
 import { readLog } from '../cluster/log_reader.ts';
-import { type Drop, encodeContent, type LogObject, type Position } from '../history/contents.ts';
+import { type Burst, type Drop, encodeContent, type LogObject, type Position } from '../history/contents.ts';
 import { hasCode } from '../history/history_store.ts';
-import { type BaseName, drawWriter, dropsName, type LogName, logName, NO_WRITER } from '../history/names.ts';
+import {
+  type BaseName,
+  burstsName,
+  drawWriter,
+  dropsName,
+  type LogName,
+  logName,
+  NO_WRITER,
+} from '../history/names.ts';
 import { lackOf } from '../history/pieces.ts';
+import { BurstFinder } from './burst_finder.ts';
 import type { Ends } from './log_order.ts';
 import {
   drawLineName,
@@ -54,6 +63,7 @@ export interface Chain {
   /** Why it must not be continued, or null. */
   defect: string | null;
   readonly planner: UndoPlanner;
+  readonly bursts: BurstFinder;
   /** Of the latest drops, by id. More shards may still get those. */
   readonly undos: Map<string, Omit<Drop, 'id' | 'bucket'>>;
 }
@@ -69,6 +79,7 @@ interface Draft {
   readonly positions: Map<GroupId, Position>;
   readonly runs: EntryRun[];
   readonly drops: Drop[];
+  bursts: readonly Burst[];
   bytes: number;
   prepared: PreparedDrops;
 }
@@ -158,13 +169,22 @@ export class LogShipper {
 
   /** Stores the entries up to the cut, and a moment before each drop. Returns why the chain cannot reach it, or null. */
   *extend(chain: Chain, cut: Cut): Steps<string | null> {
-    const draft: Draft = { positions: new Map(chain.positions), runs: [], drops: [], bytes: 0, prepared: [] };
+    const draft: Draft = {
+      positions: new Map(chain.positions),
+      runs: [],
+      drops: [],
+      bursts: [],
+      bytes: 0,
+      prepared: [],
+    };
     if (chain.defect !== null) return chain.defect;
     if (chain.last.timeMs > cut.timeMs + FUTURE_MS) return 'the clock has been set back';
     if ([...chain.positions.keys()].some((id) => !cut.entries.some(({ group }) => group === id)))
       return LOG_DIVERGED;
     const reading: Reading = { cut, pieces: new Map(), bytes: 0 };
-    const drops = yield* chain.planner.plan(cut, (use) => this.#scan(reading, chain.positions, use));
+    const { momentMs: beforeMs, bursts } = chain;
+    const read: ReadLog = (use) => this.#scan(reading, chain.positions, use);
+    const drops = yield* chain.planner.plan(cut, read, (group, entry) => bursts.add(group, entry));
     if (typeof drops === 'string') return drops;
     for (const { id, buckets, moment } of drops) {
       if (typeof moment === 'object') {
@@ -186,6 +206,7 @@ export class LogShipper {
     const why = yield* this.#advance(chain, draft, reading, ends);
     if (why !== null) return why;
     draft.prepared = chain.planner.prepared;
+    draft.bursts = bursts.endSample(cut, beforeMs, timeOfNext(chain, cut.timeMs));
     yield* this.#store(chain, draft, cut.mark, cut.timeMs);
     return null;
   }
@@ -254,7 +275,7 @@ export class LogShipper {
     const { store, retry, onStored } = this.#parts;
     const { last, writer } = chain;
     const next: LogName = {
-      timeMs: Math.max(last.timeMs + 1, momentMs ?? 0),
+      timeMs: timeOfNext(chain, momentMs ?? 0),
       history: last.history,
       writer,
       sequence: last.sequence + 1,
@@ -264,6 +285,8 @@ export class LogShipper {
     const drops = draft.drops.splice(0);
     // The drops come first, so that no restorable moment has one that the listing lacks.
     if (drops.length > 0) yield* retry(() => store.put(dropsName(next), encodeContent({ drops })));
+    const { bursts } = draft;
+    if (bursts.length > 0) yield* retry(() => store.put(burstsName(next), encodeContent({ bursts })));
     const positions = [...draft.positions.values()];
     const content = { previous: logName(last), mark, positions, runs: draft.runs.splice(0) };
     const { prepared } = draft;
@@ -280,7 +303,7 @@ export class LogShipper {
   #newChain(last: LogName, positions: readonly Position[]): Chain {
     const writer = drawWriter(this.#parts.random);
     const byGroup = new Map(positions.map((position) => [position.group, position]));
-    const drops = { planner: new UndoPlanner([]), undos: new Map() };
+    const drops = { planner: new UndoPlanner([]), bursts: new BurstFinder(), undos: new Map() };
     return {
       writer,
       last,
@@ -296,6 +319,11 @@ export class LogShipper {
 
 /** As after all data directories were replaced by earlier copies. */
 export const LOG_DIVERGED = 'the log of the nodes does not continue that of the backup';
+
+/** The times in a chain's names rise. */
+function timeOfNext({ last }: Chain, wantedMs: number): number {
+  return Math.max(last.timeMs + 1, wantedMs);
+}
 
 function continues({ termBefore, checksumBefore }: LogPiece, { term, checksum }: Position): boolean {
   return termBefore === term && (checksum === null || checksumBefore === null || checksum === checksumBefore);

@@ -74,11 +74,14 @@ export class UndoPlanner {
     return [...this.#prepared];
   }
 
-  /** Returns the drops in their order, or why the log cannot be read. */
-  *plan(cut: Cut, read: ReadLog): Steps<readonly PlannedDrop[] | string> {
+  /** Returns the drops in their order, or why the log cannot be read. @param onEntry Gets each entry once. */
+  *plan(cut: Cut, read: ReadLog, onEntry: Parameters<ReadLog>[0]): Steps<readonly PlannedDrop[] | string> {
     const found: Found[] = [];
     const order = new LogOrder();
-    let why = yield* read((group, entry) => this.#find(group, entry, found));
+    let why = yield* read((group, entry) => {
+      this.#find(group, entry, found);
+      onEntry(group, entry);
+    });
     if (why === null && found.length > 0) why = yield* read((group, entry) => order.add(group, entry));
     if (why !== null) return why;
     for (const drop of found) {

@@ -68,8 +68,31 @@ export interface DropsObject {
   readonly drops: readonly Drop[];
 }
 
+/** Many deletions of keys: see `burst_finder.ts`. */
+export interface Burst {
+  /** A later report of the same burst has the same. */
+  readonly id: string;
+  readonly bucket: string;
+  /** All its keys begin with these bytes. */
+  readonly prefix: Uint8Array;
+  /** Keys that did not exist count too. */
+  readonly deletions: number;
+  /** A moment without any of them, and one with all. */
+  readonly beforeMs: number;
+  readonly afterMs: number;
+  /** The times of the first and the last. */
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** It had not ended when it was reported. */
+  readonly isOpen: boolean;
+}
+
+export interface BurstsObject {
+  readonly bursts: readonly Burst[];
+}
+
 export function encodeContent(
-  content: LogObject | BaseObject | DropsObject | Record<string, never>,
+  content: LogObject | BaseObject | DropsObject | BurstsObject | Record<string, never>,
 ): Uint8Array {
   return encode({ version: VERSION, ...content });
 }

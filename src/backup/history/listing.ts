@@ -1,10 +1,18 @@
-/** What a store can restore, for a person who must choose a time: its spans and gaps, its bases, and the drops of buckets. */
+/** What a store can restore, for a person who must choose a time: its spans and gaps, its bases, the drops of buckets, and bursts of deletions. */
 import type { Steps } from '../../io/steps.ts';
-import type { Drop, DropsObject } from './contents.ts';
+import type { Burst, BurstsObject, Drop, DropsObject } from './contents.ts';
 import { holesOf, nameBefore, unbasedOf } from './damage.ts';
 import { type HistoryStore, hasCode } from './history_store.ts';
 import { linesOf, partsOf } from './lines.ts';
-import { dropsName, FOLDERS, parseDropsName, type Stamp, timeInName } from './names.ts';
+import {
+  burstsName,
+  dropsName,
+  FOLDERS,
+  parseBurstsName,
+  parseDropsName,
+  type Stamp,
+  timeInName,
+} from './names.ts';
 import { type Moment, type Outline, type Span, spansOf } from './outline.ts';
 
 const AHEAD = 16;
@@ -22,17 +30,19 @@ export type Listed = { readonly history: string; readonly timeMs: number } & (
       readonly isRestorable: boolean;
       readonly lacksWrites: boolean;
     }
+  /** `timeMs` is the moment before it. */
+  | ({ readonly type: 'burst'; readonly isRestorable: boolean } & Omit<Burst, 'id' | 'beforeMs'>)
   | { readonly type: 'missing'; readonly address: string }
 );
 
 export interface Listing {
   /** In the order of their times. */
   readonly items: readonly Listed[];
-  /** How many older objects of drops were not read. */
+  /** How many older objects of drops and bursts were not read. */
   readonly unreadDrops: number;
 }
 
-/** @param dropsMax The most objects of drops to read, the newest first. */
+/** @param dropsMax The most objects of drops to read, and of bursts, the newest first. */
 export function* listHistory(store: HistoryStore, outline: Outline, dropsMax: number): Steps<Listing> {
   const items: Listed[] = [];
   const spans: Span[] = [];
@@ -62,15 +72,21 @@ export function* listHistory(store: HistoryStore, outline: Outline, dropsMax: nu
     const address = store.addressOf(yield* nameBefore(store, hole));
     items.push({ type: 'missing', history: hole.history, timeMs: hole.timeMs, address });
   }
-  let newest: Stamp[] = [];
-  let count = 0;
-  yield* store.scan(FOLDERS.drops, {}, function* (names) {
-    const found = names.flatMap((name) => parseDropsName(name) ?? []);
-    count += found.length;
-    newest = [...newest, ...found].slice(-dropsMax);
-    yield null;
-  });
-  const stamps = new Map(newest.map((stamp) => [dropsName(stamp), stamp]));
+  const isKept = (history: string, timeMs: number): boolean =>
+    spans.some((span) => span.history === history && span.fromMs <= timeMs && timeMs <= span.toMs);
+  const ofBursts = yield* newestIn(store, FOLDERS.bursts, parseBurstsName, dropsMax);
+  for (const { id: _id, stamp, beforeMs, ...burst } of yield* readBursts(store, ofBursts.newest)) {
+    const [history] = namesAt(stamp);
+    items.push({
+      type: 'burst',
+      history,
+      timeMs: beforeMs,
+      ...burst,
+      isRestorable: isKept(history, beforeMs),
+    });
+  }
+  const ofDrops = yield* newestIn(store, FOLDERS.drops, parseDropsName, dropsMax);
+  const stamps = new Map(ofDrops.newest.map((stamp) => [dropsName(stamp), stamp]));
   // A drop over shards may be in several objects, and each writer has its own. The earliest moment before it is safe.
   const drops = new Map<string, Listed>();
   for (const [name, getting] of store.readAhead([...stamps.keys()], AHEAD)) {
@@ -80,9 +96,7 @@ export function* listHistory(store: HistoryStore, outline: Outline, dropsMax: nu
       name,
       getting,
     )).drops) {
-      const isRestorable = spans.some(
-        (span) => span.history === history && span.fromMs <= beforeMs && beforeMs <= span.toMs,
-      );
+      const isRestorable = isKept(history, beforeMs);
       if (beforeMs < (drops.get(`${history} ${id}`)?.timeMs ?? Number.POSITIVE_INFINITY))
         drops.set(`${history} ${id}`, {
           type: 'drop',
@@ -97,8 +111,40 @@ export function* listHistory(store: HistoryStore, outline: Outline, dropsMax: nu
   }
   return {
     items: [...items, ...drops.values()].sort((a, b) => a.timeMs - b.timeMs),
-    unreadDrops: count - stamps.size,
+    unreadDrops: ofDrops.older + ofBursts.older,
   };
+}
+
+function* newestIn(
+  store: HistoryStore,
+  folder: string,
+  parse: (name: string) => Stamp | null,
+  countMax: number,
+): Steps<{ readonly newest: readonly Stamp[]; readonly older: number }> {
+  let newest: Stamp[] = [];
+  let count = 0;
+  yield* store.scan(folder, {}, function* (names) {
+    const found = names.flatMap((name) => parse(name) ?? []);
+    count += found.length;
+    newest = [...newest, ...found].slice(-countMax);
+    yield null;
+  });
+  return { newest, older: count - newest.length };
+}
+
+/** The last report of each burst in these objects, which are in the order of their times. */
+export function* readBursts(
+  store: HistoryStore,
+  stamps: readonly Stamp[],
+): Steps<(Burst & { readonly stamp: Stamp })[]> {
+  const bursts = new Map<string, Burst & { readonly stamp: Stamp }>();
+  let at = 0;
+  for (const [name, getting] of store.readAhead(stamps.map(burstsName), AHEAD)) {
+    const stamp = stamps[at++];
+    for (const burst of (yield* store.read<BurstsObject>(name, getting)).bursts)
+      bursts.set(`${stamp.history} ${burst.id}`, { ...burst, stamp });
+  }
+  return [...bursts.values()];
 }
 
 /**

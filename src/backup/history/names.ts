@@ -8,7 +8,13 @@
 
 import type { Random } from '../../io/random.ts';
 
-export const FOLDERS = { log: 'log/', bases: 'bases/', drops: 'drops/', pieces: 'pieces/' } as const;
+export const FOLDERS = {
+  log: 'log/',
+  bases: 'bases/',
+  drops: 'drops/',
+  bursts: 'bursts/',
+  pieces: 'pieces/',
+} as const;
 /** Stands for the writer before the first object of a chain. */
 export const NO_WRITER = '0';
 /** A backup whose cluster does not continue the log under its name adds this many digits to it. */
@@ -16,7 +22,7 @@ export const LINE_DIGITS = 6;
 /** The length of the name that a cluster has, without and with an origin. */
 const CLUSTER_DIGITS = [12, 20];
 
-/** Identifies a log object. Bases and drops carry the identity of theirs. */
+/** Identifies a log object. Bases, drops and bursts carry the identity of theirs. */
 export interface Stamp {
   /** Rises along a chain. */
   readonly timeMs: number;
@@ -52,6 +58,7 @@ const BASE = new RegExp(String.raw`^bases/${STAMP}-(\d{1,15})$`);
 const END = new RegExp(String.raw`^bases/${STAMP}\.end$`);
 const DELETING = new RegExp(String.raw`^bases/${TIME}\.deleting$`);
 const DROPS = new RegExp(`^drops/${STAMP}$`);
+const BURSTS = new RegExp(`^bursts/${STAMP}$`);
 const PIECE = new RegExp(`^pieces/([0-9a-f]+)-${TIME}$`);
 
 export function drawWriter(random: Random): string {
@@ -91,6 +98,10 @@ export function dropsName(stamp: Stamp): string {
   return FOLDERS.drops + stampText(stamp);
 }
 
+export function burstsName(stamp: Stamp): string {
+  return FOLDERS.bursts + stampText(stamp);
+}
+
 export function pieceName({ fingerprint, timeMs }: PieceName): string {
   return `${FOLDERS.pieces}${fingerprint}-${timeInName(timeMs)}`;
 }
@@ -120,6 +131,11 @@ export function parseBaseName(name: string): BaseName | null {
 export function parseDropsName(name: string): Stamp | null {
   const parts = DROPS.exec(name);
   return ifNamed(name, parts && stampIn(parts), dropsName);
+}
+
+export function parseBurstsName(name: string): Stamp | null {
+  const parts = BURSTS.exec(name);
+  return ifNamed(name, parts && stampIn(parts), burstsName);
 }
 
 export function parsePieceName(name: string): PieceName | null {

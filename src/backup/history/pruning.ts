@@ -19,6 +19,7 @@ import {
   endName,
   FOLDERS,
   parseBaseName,
+  parseBurstsName,
   parseDropsName,
   parseLogName,
   parsePieceName,
@@ -49,7 +50,7 @@ interface Deletion {
   /** No later object is deleted. */
   readonly beforeMs: number;
   readonly bases: readonly BaseName[];
-  /** For log objects, and their drops. */
+  /** For log objects, and their drops and bursts. */
   readonly isDeleted: (stamp: Stamp) => boolean;
   readonly piecesFromMs: number;
 }
@@ -203,6 +204,7 @@ function* remove(store: HistoryStore, outline: Outline, deletion: Deletion): Ste
   for (const [folder, parse] of [
     [FOLDERS.log, parseLogName],
     [FOLDERS.drops, parseDropsName],
+    [FOLDERS.bursts, parseBurstsName],
   ] as const) {
     yield* store.scan(folder, { before: folder + timeInName(beforeMs) }, function* (names) {
       const unneeded = names.filter((name) => {

@@ -8,7 +8,15 @@ import { unpackEntries } from '../../wire/backup/history_transfer.ts';
 import type { BaseFile, BaseObject, LogObject } from './contents.ts';
 import { describeUnbased, holesOf, nameBefore, unbasedOf } from './damage.ts';
 import { type HistoryStore, hasCode } from './history_store.ts';
-import { baseName, FOLDERS, parseDropsName, parseLogName, stampText, timeInName } from './names.ts';
+import {
+  baseName,
+  FOLDERS,
+  parseBurstsName,
+  parseDropsName,
+  parseLogName,
+  stampText,
+  timeInName,
+} from './names.ts';
 import type { Outline } from './outline.ts';
 import { CHECKED_TABLE_BYTES_MAX, checkTable } from './table_check.ts';
 
@@ -79,11 +87,12 @@ export function* verifyHistory(
     if (outline.stretchOf(base) === null && base.timeMs >= outline.deletingBeforeMs)
       found.damage.push(store.missing(`${FOLDERS.log}${stampText(base)}-*`).message);
   }
-  yield* store.scan(FOLDERS.drops, {}, function* (page) {
-    const names = page.filter((name) => parseDropsName(name) !== null);
-    total += names.length;
-    for (const [, getting] of store.readAhead(names, LOGS_AHEAD)) yield* counted(getting);
-  });
+  for (const folder of [FOLDERS.drops, FOLDERS.bursts])
+    yield* store.scan(folder, {}, function* (page) {
+      const names = page.filter((name) => (parseDropsName(name) ?? parseBurstsName(name)) !== null);
+      total += names.length;
+      for (const [, getting] of store.readAhead(names, LOGS_AHEAD)) yield* counted(getting);
+    });
   // The backup may go on, and its newer objects are left out.
   const before = FOLDERS.log + timeInName(outline.newestMs + 1);
   yield* store.scan(FOLDERS.log, { before }, function* (page) {
