@@ -15,7 +15,8 @@ import type { ClusterNodeCommand } from './cluster_node.ts';
 import { ADMIN_PORT_DISTANCE, defaultClusterPort, freePortsAbove, portsInUse } from './cluster_ports.ts';
 import { claimClusterSize } from './cluster_size.ts';
 import { loggerOf } from './host.ts';
-import { isRunFromClone, restartCommand, shellWord } from './restart_command.ts';
+import { isRunFromClone, restartCommand } from './restart_command.ts';
+import { shellWord } from './shell_word.ts';
 import { receiveSignals, requestStop, setStopper } from './stop_request.ts';
 import { stopperOf } from './stopping.ts';
 

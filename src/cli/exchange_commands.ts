@@ -1,8 +1,9 @@
-/** `envelopedb export` and `envelopedb import`. Both report on standard error: standard output is for data. */
+/** `envelopedb export`, `import` and `undo`. The first two report on standard error: standard output is for data. */
 
 import { parseAddresses } from '../base/address.ts';
 import { counted } from '../base/counted.ts';
 import { formatBytes } from '../display/figures.ts';
+import type { Kept } from '../tools/exchange/keeping_importer.ts';
 import type { TransferOptions } from '../tools/exchange/transfer.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
 import { NOT_ALL_COPIED } from './exit_status.ts';
@@ -70,6 +71,10 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
     ],
     options: {
       key: textOption('FIELD', 'Store each JSON object whole, with this field as its key'),
+      'keep-existing': {
+        type: 'flag',
+        description: 'Write only keys that do not exist, each whole or not at all',
+      },
       from: textOption('URL', 'Copy this Redis: redis[s]://[user:password@]host[:port][/database]'),
       follow: { type: 'flag', description: 'After the copy, keep applying the writes of that Redis' },
       finish: {
@@ -86,6 +91,57 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
       bucket: textOption('NAME', "The bucket (default; from Redis, the database's own)"),
     },
     run: runImport,
+  },
+  {
+    name: 'undo',
+    summary: 'Put back into a running cluster what was deleted since some time, from its history',
+    usage: 'envelopedb undo HISTORY --at TIME [options]',
+    positionals: [
+      { name: 'HISTORY', description: 'The folder or s3://bucket/prefix of a continuous backup' },
+    ],
+    options: {
+      at: textOption(
+        'TIME',
+        "Just before the accident, as inspect prints it, or such as 14:05 or '10 minutes ago'",
+      ),
+      until: textOption('TIME', 'Just after the accident: later deletions stay (default: now)'),
+      prefix: {
+        ...textOption('PREFIX', 'Only keys that start with this; it may be repeated'),
+        repeats: true,
+      },
+      'dry-run': { type: 'flag', description: 'Show counts and examples, and write nothing' },
+      'conflicts-to': textOption(
+        'PREFIX',
+        'Restore a key that was written or deleted since under this prefix',
+      ),
+      overwrite: {
+        type: 'flag',
+        description: 'Restore such a key in its place, which loses the later writes',
+      },
+      changed: {
+        type: 'flag',
+        description: 'Count the value that a key had at that time as lost once it was changed',
+      },
+      json: { type: 'flag', description: 'Print every conflict, and then the counts, as JSON lines' },
+      'any-cluster': {
+        type: 'flag',
+        description: "Do not check that the history is this cluster's, nor read the cluster's own log",
+      },
+      'accept-gap': {
+        type: 'flag',
+        description: 'If the log has a gap, restore every missing key that the last moment before it has',
+      },
+      history: textOption('NAME', 'Which history, if the address has several'),
+      'encryption-key-file': textOption('FILE', "Holds the key of the history's objects"),
+      scratch: textOption('DIR', 'Where the encrypted working copy lies meanwhile (default: TMPDIR)'),
+      ...LINK_FLAGS,
+      bucket: { ...textOption('NAME', 'Only this bucket; it may be repeated (default: all)'), repeats: true },
+    },
+    run: async (values, [address]) => {
+      const { runUndo } = await import('./undo.ts');
+      const { addresses, access, timeoutMs } = optionsOf(values, '-');
+      await runUndo(givenPath(address), values, { addresses, access, timeoutMs });
+    },
   },
 ];
 
@@ -105,10 +161,14 @@ async function runExport(values: Values, [file = '-']: readonly string[]): Promi
 
 async function runImport(values: Values, [file]: readonly string[]): Promise<void> {
   if (/^\s*rediss?:/i.test(file ?? '')) throw new UsageError('give the URL of a Redis with --from');
+  const kept: Kept | null = values['keep-existing'] === true ? { keys: 0, libraries: 0 } : null;
+  if (kept !== null && ['follow', 'finish', 'keep-copy'].some((name) => values[name] === true))
+    throw new UsageError('--keep-existing cannot follow a Redis, whose later writes need its own values');
   if (values.from !== '') {
     if (file !== undefined || values.key !== '') throw new UsageError('--from takes neither FILE nor --key');
     const { importRedis } = await import('./import_redis.ts');
-    return await importRedis(values, optionsOf(values, '-'));
+    await importRedis(values, { ...optionsOf(values, '-'), kept });
+    return reportKept(kept);
   }
   if (values.follow === true || values.finish === true)
     throw new UsageError('--follow and --finish need --from');
@@ -118,16 +178,26 @@ async function runImport(values: Values, [file]: readonly string[]): Promise<voi
   const options = optionsOf(values, file);
   const keyField = String(values.key) || null;
   const imported = await withProgress('importing', (onProgress) =>
-    importBucket({ ...options, keyField, onProgress }),
+    importBucket({ ...options, keyField, onProgress, kept }),
   );
   const lines =
     typeof imported === 'number'
-      ? [`imported ${counted(imported, 'record')} into bucket ${options.bucket}`]
+      ? [
+          `${kept === null ? 'imported' : 'read'} ${counted(imported, 'record')} into bucket ${options.bucket}`,
+        ]
       : imported.map(
           ({ number, bucket, keys }) =>
             `read ${counted(keys, 'key')} of database ${number} into bucket ${bucket}`,
         );
   process.stderr.write(`${lines.join('\n') || 'the file has no keys'}\n`);
+  reportKept(kept);
+}
+
+function reportKept(kept: Kept | null): void {
+  if (kept === null) return;
+  const libraries =
+    kept.libraries === 0 ? '' : ` and ${counted(kept.libraries, 'function library', 'function libraries')}`;
+  process.stderr.write(`kept ${counted(kept.keys, 'existing key')}${libraries}\n`);
 }
 
 function optionsOf(values: Values, file: string): Omit<TransferOptions, 'onProgress'> {

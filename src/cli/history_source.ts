@@ -82,6 +82,14 @@ export function withHistory<Value>(
 /** What the user has asked for. Empty stands for the newest moment, and for any history. */
 export type Query = Readonly<Record<'at' | 'history', string>>;
 
+/** Says in which zone it has read the time, if that is not named. Returns null for an empty text. */
+export function readTime(text: string, output: NodeJS.WriteStream): number | null {
+  if (text.trim() === '') return null;
+  const { ms, assumedZone } = parseTime(text, { nowMs: Date.now(), zone: process.env.TZ });
+  if (assumedZone) output.write(`'${text}' names no zone, and is read in ${assumedZone}: ${localTime(ms)}\n`);
+  return ms;
+}
+
 /** Chooses the moment, and says which it is. @param historyOption The option by which the user names a history. */
 export async function announceMoment(
   { store, outline }: OpenHistory,
@@ -89,25 +97,22 @@ export async function announceMoment(
   historyOption: string,
   output: NodeJS.WriteStream,
 ): Promise<Moment> {
-  const nowMs = Date.now();
-  const at = query.at.trim() === '' ? null : parseTime(query.at, { nowMs, zone: process.env.TZ });
-  if (at?.assumedZone)
-    output.write(`'${query.at}' names no zone, and is read in ${at.assumedZone}: ${localTime(at.ms)}\n`);
+  const atMs = readTime(query.at, output);
   const wanted = {
-    timeMs: at?.ms ?? Number.POSITIVE_INFINITY,
+    timeMs: atMs ?? Number.POSITIVE_INFINITY,
     history: query.history.trim().toLowerCase() || null,
   };
   const moment = await runToEnd(chooseMoment(store, outline, { ...wanted, ...FORMATS, historyOption }));
   const [{ timeMs }, { name, end }] = [moment.log, moment.line];
   output.write(`restoring the moment ${localTime(timeMs)} of history ${name}\n`);
   const isNewest = timeMs >= end.lastMoment.timeMs;
-  if (at !== null && at.ms > timeMs + (isNewest ? 0 : SPAN_BREAK_MS)) {
+  if (atMs !== null && atMs > timeMs + (isNewest ? 0 : SPAN_BREAK_MS)) {
     const why = isNewest ? 'the history ends there' : 'a gap follows it';
-    output.write(`that is ${formatMs(at.ms - timeMs)} before the time that you gave: ${why}\n`);
+    output.write(`that is ${formatMs(atMs - timeMs)} before the time that you gave: ${why}\n`);
   }
   for (const { bucket, beforeMs } of (await runToEnd(recentDrops(store, moment))).slice(-1))
     output.write(
-      `this moment is after the emptying of ${describeBuckets(bucket)}: to undo that, restore --at ${localTime(beforeMs)}, which lacks all later writes\n`,
+      `this moment is after the emptying of ${describeBuckets(bucket)}: to undo that, restore --at ${localTime(beforeMs)}, which lacks all later writes. envelopedb undo with that time keeps them, in the running cluster\n`,
     );
   return moment;
 }

@@ -13,12 +13,14 @@ import type { Values } from './args.ts';
 import { scratchParentFor } from './backup_input.ts';
 import { settingsOf } from './history_backup.ts';
 import { announceMoment, FORMATS, withBackupOf, withHistory } from './history_source.ts';
-import { describeBuckets, describeExpired } from './history_words.ts';
+import { describeBuckets, describeExpired, jsonField } from './history_words.ts';
 import { localTime } from './moment_time.ts';
 import { Printer } from './printer.ts';
+import { shellWord } from './shell_word.ts';
 
-/** A listing reads this many of the newest objects of drops, unless `--limit` says otherwise. */
+/** A listing reads this many of the newest objects of drops, and of bursts, unless `--limit` says otherwise. */
 const DROPS_MAX = 200;
+const NOT_KEPT = 'the moment before it is not kept';
 
 /**
  * Says which moment it restores, and returns the text to print at the end.
@@ -53,7 +55,7 @@ export function inspectHistory(address: string, values: Values): Promise<boolean
     );
     const lines = values.json === true ? items.map(itemAsJson) : linesOf(items);
     if (unreadDrops > 0 && values.json !== true)
-      lines.push(`${unreadDrops} earlier times with drops are not shown: see --limit`);
+      lines.push(`${unreadDrops} earlier times with drops or bursts are not shown: see --limit`);
     const printer = new Printer(process.stdout);
     for (const line of lines) if (!(await printer.line(line))) break;
     await printer.end();
@@ -110,15 +112,40 @@ function lineOf(item: Listed): string {
       return `MISSING     ${item.address}`;
     case 'drop': {
       const what = describeBuckets(item.bucket);
-      const advice = item.isRestorable
-        ? `to undo it${item.lacksWrites ? ', without the writes since an earlier drop' : ''}, restore --at ${time}`
-        : 'the moment before it is not kept';
-      return `emptied     ${what}, by ${localTime(item.toMs)}: ${advice}`;
+      const advice = `undo --at ${time}${flag('bucket', item.bucket)}`;
+      // An undo follows the log from there, so it lacks nothing.
+      const caveat = item.lacksWrites
+        ? ' (a restore of that time lacks the writes since an earlier drop)'
+        : '';
+      return `emptied     ${what}, by ${localTime(item.toMs)}: ${item.isRestorable ? advice + caveat : NOT_KEPT}`;
+    }
+    case 'burst': {
+      const { deletions, bucket, fromMs, toMs, afterMs, isOpen } = item;
+      const prefix = typedPrefix(item.prefix);
+      const keys = `${isOpen ? 'at least ' : ''}${deletions} keys${prefix === null ? '' : ` that begin with ${JSON.stringify(prefix)}`}`;
+      const when = `from ${localTime(fromMs)} to ${localTime(toMs)}${isOpen ? ' or later' : ''}`;
+      const advice = `undo --at ${time}${isOpen ? '' : ` --until ${localTime(afterMs)}`}${flag('bucket', bucket)}${flag('prefix', prefix)}`;
+      return `deleted     ${keys} in ${describeBuckets(bucket)}, ${when}: ${item.isRestorable ? advice : NOT_KEPT}`;
     }
   }
 }
 
+function flag(name: string, value: string | null): string {
+  return value === null ? '' : ` --${name}${value.startsWith('-') ? '=' : ' '}${shellWord(value)}`;
+}
+
+/** As much of the prefix as one can read and type, or null. */
+function typedPrefix(prefix: Uint8Array): string | null {
+  const [text] = /^[^\p{C}\p{Zl}\p{Zp}\ufffd]*/u.exec(Buffer.from(prefix).toString()) ?? [''];
+  return text.trim() === '' ? null : text;
+}
+
 function itemAsJson({ timeMs, ...item }: Listed): string {
+  if (item.type === 'burst') {
+    const { prefix, fromMs, toMs, afterMs, ...rest } = item;
+    const [time, until, from, to] = [timeMs, afterMs, fromMs, toMs].map(localTime);
+    return JSON.stringify({ ...rest, ...jsonField('prefix', prefix), time, until, from, to });
+  }
   const { toMs, ...rest } = { toMs: undefined, ...item };
   return JSON.stringify({
     ...rest,

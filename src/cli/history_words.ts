@@ -1,6 +1,7 @@
 /** Puts the figures of a history into words. */
 import type { Expired } from '../backup/restore/expired_keys.ts';
 import { counted } from '../base/counted.ts';
+import { strictUtf8 } from '../codec/bytes.ts';
 
 const BUCKETS_NAMED_MAX = 5;
 
@@ -21,4 +22,10 @@ export function describeExpired(expired: Expired | null): string {
 /** @param bucket Null for all. */
 export function describeBuckets(bucket: string | null): string {
   return bucket === null ? 'all buckets' : `bucket ${JSON.stringify(bucket)}`;
+}
+
+/** Bytes that are no text go into a field of another name, as in an export. */
+export function jsonField(name: string, bytes: Uint8Array): Record<string, string> {
+  const text = strictUtf8(bytes);
+  return text === null ? { [`${name}_base64`]: Buffer.from(bytes).toString('base64') } : { [name]: text };
 }

@@ -22,7 +22,12 @@ export class Progress {
   }
 
   /** @param label The current phase. A new label restarts the estimate. */
-  readonly show = (label: string, done: number, of: number, unit: 'bytes' | 'objects' = 'bytes'): void => {
+  readonly show = (
+    label: string,
+    done: number,
+    of: number,
+    unit: 'bytes' | 'objects' | 'keys' | 'seconds' = 'bytes',
+  ): void => {
     const now = this.#nowMs();
     if (label !== this.#label) {
       this.#label = label;

@@ -6,6 +6,7 @@ import { givenPath } from './given.ts';
 import type { OptionSpec } from './options.ts';
 import { PEER_FLAGS, PORT_FLAGS, SERVING_FLAGS } from './security_flags.ts';
 import { SETTINGS } from './settings.ts';
+import { shellWord } from './shell_word.ts';
 
 /** Those that `cluster` passes on. `--clear` is not among them, and the values of `--config` are in the flags by now. */
 const OPTIONS: Readonly<Record<string, OptionSpec>> = {
@@ -52,8 +53,4 @@ function program(): string[] {
   return isOnPath && basename(script) === 'envelopedb'
     ? ['envelopedb']
     : [process.execPath, ...process.execArgv, script];
-}
-
-export function shellWord(word: string): string {
-  return /^[\w./:,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -77,7 +77,7 @@ async function undoesFlush(address: string): Promise<void> {
   await ask(old, 'FLUSHALL');
   const time = await eventually('the drop in the listing', 60_000, async () => {
     const listing = await old.run('inspect', address, ...key);
-    return /emptied +all buckets, by \S+: to undo it, restore --at (\S+)\n/.exec(listing)?.[1] ?? null;
+    return /emptied +all buckets, by \S+: undo --at (\S+)\n/.exec(listing)?.[1] ?? null;
   });
   const [{ cluster, output }, verified, unkeyed] = await Promise.all([
     restored(2, address, '--at', time, ...key),
@@ -132,7 +132,7 @@ describe('a history in a folder', () => {
       ['--encryption-key-file', `${place.directory}/key`],
     ];
     writeFileSync(key[1], HISTORY_KEY_TEXT);
-    const time = /restore --at (\S+)/.exec(await place.run('inspect', folder, ...key))?.[1] ?? '';
+    const time = /undo --at (\S+)/.exec(await place.run('inspect', folder, ...key))?.[1] ?? '';
     const { cluster } = await restored(1, folder, '--at', time, ...key);
     expect((await ask(cluster, 'KEYS', '*')).sort()).toEqual(HISTORY_KEYS);
   });

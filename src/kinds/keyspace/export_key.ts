@@ -12,6 +12,7 @@ import { concatBytes } from '../../codec/bytes.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
 import { kindOfValue } from '../../kv/records/kind.ts';
 import { type LiveKeys, WrongType, wrongTypeResult } from '../../kv/records/live_keys.ts';
+import type { StoredValue } from '../../kv/records/stored_value.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
@@ -21,7 +22,7 @@ import { checkKeys, integerIn, NOT_AN_INTEGER } from '../../protocol/arguments.t
 import { ask } from '../../protocol/command.ts';
 import { type Definition, define, readsKey } from '../../protocol/definition.ts';
 import { END_FRAME, EXPORT_PARTS_MAX, encodeFrame } from '../../protocol/export_frames.ts';
-import type { Exporting, ReadReply, Words } from '../../protocol/kind_exchange.ts';
+import type { Exporting, ExportStep, KindExchange, ReadReply, Words } from '../../protocol/kind_exchange.ts';
 import { AnswerList } from '../collection/answer_list.ts';
 import { type Installed, OwnReads } from '../rdb/own_reads.ts';
 import { BITMAP_EXCHANGE } from '../string/exchange.ts';
@@ -80,15 +81,11 @@ function* exportKey(
       yield recordCost(0, PART_BYTES.value);
     }
   }
-  for (let next = exporting?.next([]); exporting && next?.done === false && answer.count < parts;) {
-    const step = next.value;
-    const replies: ReadReply[] = [];
-    if ('ask' in step) for (const words of step.ask) replies.push(yield* reads.ask(words));
-    else if ('send' in step) for (const words of step.send) replies.push(yield* send(reads, words));
-    else yield* append(encodeFrame(key, step));
-    yield 4 * recordCost(0, 0) * ('records' in step ? step.records.length : replies.length);
-    next = reads.resume(exporting, replies);
-  }
+  if (exporting !== null)
+    yield* runExporter(exporting, reads, function* (step) {
+      yield* append(encodeFrame(key, step));
+      return answer.count < parts ? 'more' : 'end';
+    });
   yield* append(END_FRAME);
   if (answer.count < parts) answer.add(rest);
   while (answer.count < parts) {
@@ -96,6 +93,30 @@ function* exportKey(
     if (answer.isPieceFull || answer.count % 1024 === 0) yield 10;
   }
   return answer.result();
+}
+
+/** Answers the exporter's commands, and passes on its records and warnings. @throws Refused */
+export function* runExporter(
+  exporting: Exporting,
+  reads: OwnReads,
+  take: (step: Exclude<ExportStep, { ask: unknown } | { send: unknown }>) => Work<'more' | 'end'>,
+): Work<void> {
+  for (let next = exporting.next([]); next.done !== true;) {
+    const step = next.value;
+    const replies: ReadReply[] = [];
+    if ('ask' in step) for (const words of step.ask) replies.push(yield* reads.ask(words));
+    else if ('send' in step) for (const words of step.send) replies.push(yield* send(reads, words));
+    else if ((yield* take(step)) === 'end') return;
+    yield 4 * recordCost(0, 0) * ('records' in step ? step.records.length : replies.length);
+    next = reads.resume(exporting, replies);
+  }
+}
+
+/** Null for a string that GET can read. */
+export function exchangeOf(found: StoredValue, kinds: ReturnType<Installed>['kinds']): KindExchange | null {
+  if (isLongerThanAValue(found)) return BITMAP_EXCHANGE;
+  const { name } = kindOfValue(found);
+  return name === 'string' ? null : (kinds.find((kind) => kind.value?.name === name)?.exchange ?? null);
 }
 
 /** Null for a missing key. @throws WrongType for a string that GET can read */
@@ -107,10 +128,8 @@ function exporterOf(
 ): Exporting | null {
   const found = keys.find(bucket, key);
   if (found === null) return null;
-  if (isLongerThanAValue(found)) return BITMAP_EXCHANGE.exportKey(key);
-  const { name } = kindOfValue(found);
-  const exchange = kinds.find((kind) => kind.value?.name === name)?.exchange;
-  if (name === 'string' || exchange === undefined) throw new WrongType();
+  const exchange = exchangeOf(found, kinds);
+  if (exchange === null) throw new WrongType();
   return exchange.exportKey(key);
 }
 

@@ -1,0 +1,340 @@
+/**
+ * Watches the replay, and notes what is lost and what happens to it afterwards. It pins the state before each entry that may delete
+ * something, so a lost key is kept as it was just before its deletion.
+ *
+ * A key that did not exist when the window opened may be a lock or a job, whose deletion was its purpose. It counts as lost only if it
+ * went in a drop or a burst, or if the user has said when the accident ended.
+ *
+ * Only a key's first loss counts, since a key that was made again and then deleted may have been deleted on purpose. But a drop or
+ * a burst takes the place of a single deletion before it, and of a loss that has been undone.
+ */
+
+import { byteTextOf } from '../../codec/byte_text.ts';
+import { hasKey, hasSlot } from '../../codec/slots.ts';
+import type { Steps } from '../../io/steps.ts';
+import { storedBuckets } from '../../kv/expiry/sweep.ts';
+import { isOnceWrite, isPointWrite } from '../../kv/operations/operation.ts';
+import { keyInStoreKey, prefixRange, storeKey, userKeyOf } from '../../kv/records/key_space.ts';
+import { LiveKeys } from '../../kv/records/live_keys.ts';
+import type { Reading } from '../../kv/records/reading.ts';
+import type { StoredValue } from '../../kv/records/stored_value.ts';
+import { toWallMs } from '../../kv/records/wall_time.ts';
+import type { OfKey, RequestOf, Write } from '../../kv/requests/request.ts';
+import { decodeIntentWrites, loadWrites } from '../../kv/shard/intents.ts';
+import { recordCost, SLICE_COST, Slices } from '../../kv/slices.ts';
+import { cancel, type Work } from '../../kv/work.ts';
+import type { Entry, GroupId } from '../../log/entry.ts';
+import { toBuffer } from '../../tools/exchange/record.ts';
+import { deletedBy, type Signature, signatureOf } from '../archiver/deletions.ts';
+import { leavesOf, writeIn } from '../archiver/drops.ts';
+import type { Burst } from '../history/contents.ts';
+import type { Replay, ReplayedGroup, ReplayWatcher } from '../restore/replay.ts';
+import type { LostIndexes } from './lost_indexes.ts';
+import type { Cause, Loss, LostKeys } from './lost_keys.ts';
+import { hasPrefix, type Scope } from './scope.ts';
+import { readStoredKey } from './stored_key.ts';
+import { isSameDigest } from './value_digest.ts';
+import type { Window } from './window.ts';
+
+export interface LossWatcherOptions {
+  readonly scope: Scope;
+  readonly lost: LostKeys;
+  readonly indexes: LostIndexes;
+  readonly bursts: readonly Burst[];
+  /** With `changes`, a key's first write in the window loses the value that it had. */
+  readonly losses: 'deletions' | 'changes';
+  /** The prefix under which conflicts are restored, or null. */
+  readonly copyPrefix: Uint8Array | null;
+  /** Called after each slice of work on deletions. */
+  readonly onProgress: () => void;
+}
+
+/** An undo has written a key that somebody had touched since its loss. */
+export interface Revived extends OfKey {
+  readonly revision: number;
+}
+
+/** What is known of an entry before it is applied. */
+interface Applying {
+  readonly group: GroupId;
+  readonly isInside: boolean;
+  readonly isSigned: boolean;
+  /** The store keys that it deletes by name, as byte texts. */
+  readonly named: ReadonlyMap<string, Cause>;
+  /** Whether it deletes the documents of an index. */
+  readonly sweeps: boolean;
+  readonly dropped: readonly string[];
+  readonly mayDefine: boolean;
+  /** Null if it can lose nothing. */
+  readonly before: Reading | null;
+}
+
+const NO_NAMES: ReadonlyMap<string, Cause> = new Map();
+const SKIPPED_MAX = 256;
+
+export class LossWatcher implements ReplayWatcher {
+  /** How often a key that was made in the window was deleted there, and does not count as lost. */
+  shortLived = 0;
+  /** If it is set, it gets the keys that an undo has revived, which then do not count as back. */
+  onRevived: ((revived: Revived) => void) | null = null;
+  readonly #options: LossWatcherOptions;
+  /** Null while the base is built. */
+  #window: Window | null = null;
+  /** The bursts that the entries up to the next moment may belong to. */
+  #bursts: readonly Burst[] = [];
+  #applying: Applying | null = null;
+  /** The store keys that the entry has written, by their byte texts. */
+  readonly #written = new Map<string, Uint8Array>();
+  /** Since the event loop has last run. */
+  #cost = 0;
+
+  constructor(options: LossWatcherOptions) {
+    this.#options = options;
+  }
+
+  /** Call it at the first moment, and after each later one. */
+  onMoment(timeMs: number, replay: Replay, window: Window): void {
+    this.#window = window;
+    window.onMoment(timeMs, replay);
+    // A burst is reported again when it has doubled.
+    this.#bursts = this.#options.bursts.filter(
+      ({ beforeMs, afterMs, isOpen }) =>
+        beforeMs <= timeMs && timeMs < afterMs + (isOpen ? afterMs - beforeMs : 0),
+    );
+  }
+
+  onApplying(group: GroupId, entry: Entry, replayed: ReplayedGroup): void {
+    const { machine, store } = replayed;
+    const timed = this.#window && writeIn(entry);
+    this.#applying = null;
+    // A tick deletes only what has expired, or is gone already.
+    if (this.#window === null || timed === null || timed.write.type === 'tick') return;
+    const { write, timeMs } = timed;
+    const wallMs = toWallMs(machine.state, timeMs);
+    const leaves = write.type === 'set' ? [] : executedBy(write, replayed);
+    const [beginsUndo, isSigned] = [hasSignature(leaves, 'begins'), hasSignature(leaves, 'writes')];
+    const place = this.#window.placeOf({ group, machine, index: entry.index, write, wallMs, beginsUndo });
+    if (place === 'before') return;
+    const isInside = place === 'inside';
+    const named = isInside ? this.#namedBy(leaves, wallMs) : NO_NAMES;
+    const sweeps = isInside && leaves.some(deletesDocuments);
+    const dropped = (isInside ? leaves : []).flatMap((leaf) =>
+      leaf.type === 'drop-all' ? storedBuckets(store) : leaf.type === 'drop-bucket' ? leaf.bucket : [],
+    );
+    const mayDefine = leaves.some((leaf) => isOnceWrite(leaf) && !isPointWrite(leaf));
+    const before = named.size > 0 || sweeps || (isInside && mayDefine) ? machine.reading(timeMs) : null;
+    const watches =
+      before !== null || mayDefine || this.#options.lost.count > 0 || this.#options.losses === 'changes';
+    if (!watches) return;
+    this.#applying = { group, isInside, isSigned, named, sweeps, dropped, mayDefine, before };
+    this.#written.clear();
+    machine.onKeyWritten = this.#onKeyWritten;
+    if (write.type === 'set') this.#onKeyWritten(storeKey(write.bucket, write.key));
+  }
+
+  onApplied(_group: GroupId, _entry: Entry, replayed: ReplayedGroup): Steps<void> | null {
+    const applying = this.#applying;
+    this.#applying = null;
+    return applying && this.#run(this.#examine(applying, replayed), applying.before);
+  }
+
+  /** Counts all that the groups have as lost, unless their windows have closed. */
+  *loseAll(replay: Replay, window: Window): Steps<void> {
+    for (const [group, { machine, store }] of replay.groups) {
+      if (window.isClosedIn(group)) continue;
+      const before = machine.reading(machine.nowMs);
+      yield* this.#run(this.#loseAllOf(before, storedBuckets(store)), before);
+    }
+  }
+
+  *#loseAllOf(before: Reading, buckets: readonly string[]): Work<void> {
+    for (const bucket of buckets) yield* this.#onDropped(bucket, before, null);
+    if (hasDefinitions(before.keys)) yield* this.#options.indexes.addDropped(before, null);
+  }
+
+  readonly #onKeyWritten = (name: Uint8Array): void => {
+    if (this.#applying !== null) this.#written.set(byteTextOf(name), name.slice());
+  };
+
+  #namedBy(leaves: readonly Write[], wallMs: number): ReadonlyMap<string, Cause> {
+    const named = new Map<string, Cause>();
+    for (const leaf of leaves) {
+      const deleted = leaf.type === 'flush-keys' ? leaf : deletedBy(leaf, wallMs);
+      if (deleted === null) continue;
+      const { bucket, keys } = deleted;
+      const bursts = this.#bursts.filter((burst) => burst.bucket === bucket);
+      for (const key of keys) {
+        if (!this.#options.scope.has(bucket, key)) continue;
+        const cause = bursts.some(({ prefix }) => hasPrefix(key, prefix)) ? 'sweep' : 'single';
+        named.set(byteTextOf(storeKey(bucket, key)), leaf.type === 'flush-keys' ? 'drop' : cause);
+      }
+    }
+    return named;
+  }
+
+  *#run(work: Work<void>, pinned: Reading | null): Steps<void> {
+    const { lost } = this.#options;
+    const slices = new Slices(work);
+    try {
+      for (let isDone = false; !isDone;) {
+        isDone = slices.next() !== 'unfinished';
+        this.#cost += slices.cost;
+        if (lost.isFull) yield* lost.awaitRoom();
+        if (isDone && this.#cost < SLICE_COST) return;
+        this.#cost = 0;
+        if (pinned !== null) this.#options.onProgress();
+        yield null;
+      }
+    } finally {
+      cancel(work);
+      pinned?.release();
+    }
+  }
+
+  *#examine(applying: Applying, { machine, store }: ReplayedGroup): Work<void> {
+    const { scope, indexes } = this.#options;
+    const { before, dropped, named, sweeps, isSigned, mayDefine } = applying;
+    const now = new LiveKeys(store, machine.state);
+    for (const [text, name] of this.#written) {
+      const written = userKeyOf(name);
+      if (isSigned) this.#noteCopy(written);
+      if (scope.has(written.bucket, written.key))
+        yield* this.#onWritten(written, sweeps ? 'sweep' : (named.get(text) ?? null), applying, now);
+      yield 2 * recordCost(name.length, 0);
+    }
+    if (before !== null) for (const bucket of new Set(dropped)) yield* this.#onDropped(bucket, before, now);
+    if (!mayDefine || !hasDefinitions(now)) return;
+    const after = machine.reading();
+    try {
+      yield* indexes.noteRemade(after);
+      if (before !== null) yield* indexes.addDropped(before, after);
+    } finally {
+      after.release();
+    }
+  }
+
+  /** @param cause Null unless the entry is inside the window, and deletes the key on purpose. */
+  *#onWritten(written: OfKey, cause: Cause | null, applying: Applying, now: LiveKeys): Work<void> {
+    const { lost, losses } = this.#options;
+    const { bucket, key } = written;
+    const { group, before, isInside, isSigned } = applying;
+    const loss = lost.get(written);
+    if (loss === null ? !isInside : loss.fate === 'back' && cause === null) return;
+    const found = loss === null && cause === null && losses === 'deletions' ? null : now.find(bucket, key);
+    const start = this.#window?.startOf(group)?.keys;
+    const first = loss === null && losses === 'changes' && !isSigned ? start?.find(bucket, key) : null;
+    if (start && first) {
+      const fate = found === null ? 'lost' : 'touched';
+      return yield* lost.add(start, written, first, { fate, cause: cause ?? 'single', earlier: null });
+    }
+    if (cause !== null && found === null && before !== null) {
+      const isShortLived =
+        loss === null && cause === 'single' && !this.#window?.until && !start?.find(bucket, key);
+      const last = before.keys.find(bucket, key);
+      if (last !== null && isShortLived) this.shortLived++;
+      else if (last !== null) yield* this.#onDeleted(before.keys, written, last, cause, loss);
+      // An accident may name a key twice. Any other deletion of a missing key says that it shall stay away.
+      else if (loss !== null && cause === 'single' && loss.cause !== 'single') this.#touch(loss);
+    } else if (loss !== null && !isSigned) this.#touch(loss);
+    else if (loss !== null && loss.fate !== 'back' && found !== null) yield* this.#onSigned(loss, found, now);
+  }
+
+  *#onDeleted(
+    before: LiveKeys,
+    deleted: OfKey,
+    last: StoredValue,
+    cause: Cause,
+    earlier: Loss | null,
+  ): Work<void> {
+    const { lost, losses } = this.#options;
+    const isOver = earlier?.fate === 'back' || (earlier?.cause === 'single' && losses === 'deletions');
+    const replaces = isOver && cause !== 'single';
+    if (earlier === null || replaces)
+      yield* lost.add(before, deleted, last, { fate: 'lost', cause, earlier });
+    else this.#touch(earlier);
+  }
+
+  /** An entry may hold other clients' writes beside an undo's, so the value must be the lost one too. */
+  *#onSigned(loss: Loss, found: StoredValue, now: LiveKeys): Work<void> {
+    const { bucket, key, digest, hasTimedMembers } = loss;
+    const { revision } = found;
+    const isOwn =
+      hasTimedMembers ||
+      isSameDigest(digest, (yield* readStoredKey(now, { bucket, key: toBuffer(key) }, found, null)).digest);
+    if (!isOwn) this.#touch(loss);
+    else if (loss.fate === 'touched' && this.onRevived !== null) this.onRevived({ bucket, key, revision });
+    else this.#options.lost.put({ ...loss, fate: 'back' });
+  }
+
+  #touch(loss: Loss): void {
+    if (loss.fate === 'lost') this.#options.lost.put({ ...loss, fate: 'touched' });
+  }
+
+  #noteCopy({ bucket, key }: OfKey): void {
+    const { lost, copyPrefix } = this.#options;
+    if (copyPrefix === null || !hasPrefix(key, copyPrefix)) return;
+    const loss = lost.get({ bucket, key: key.subarray(copyPrefix.length) });
+    if (loss !== null) lost.put({ ...loss, isCopied: true });
+  }
+
+  /** @param now It still has the keys if the drop was refused. */
+  *#onDropped(bucket: string, before: Reading, now: LiveKeys | null): Work<void> {
+    const { scope, lost } = this.#options;
+    const { keys, view } = before;
+    for (const prefix of scope.hasBucket(bucket) ? scope.prefixes : []) {
+      const iterator = view.iterator(prefixRange(bucket, prefix));
+      try {
+        for (
+          let next = iterator.nextWithin(SKIPPED_MAX);
+          next !== 'end';
+          next = iterator.nextWithin(SKIPPED_MAX)
+        ) {
+          if (next === 'key') {
+            const key = keyInStoreKey(iterator.key()).slice();
+            const isGone = hasKey(keys.state.shard, key) && !now?.find(bucket, key);
+            const earlier = isGone ? lost.get({ bucket, key }) : null;
+            const last = isGone ? keys.live(bucket, iterator.peek()) : null;
+            // Without a drop, a key that was made again is no more lost than any other that has changed.
+            if (last !== null && (now !== null || earlier === null))
+              yield* this.#onDeleted(keys, { bucket, key }, last, 'drop', earlier);
+          }
+          yield next === 'key' ? 2 : SKIPPED_MAX;
+        }
+      } finally {
+        iterator.close();
+      }
+    }
+  }
+}
+
+/** The commands that an entry executes, unless it is refused. A transaction over shards executes them when it ends. */
+function executedBy(write: Write, { machine, store }: ReplayedGroup): Write[] {
+  if (!('txn' in write)) return [...leavesOf(write)];
+  const commits =
+    write.type === 'txn-commit' ? write.others !== null : write.type === 'txn-finish' && write.commits;
+  if (!commits || !machine.shard?.intents.has(write.txn)) return [];
+  const carried =
+    write.type === 'txn-commit' ? write.writes?.at(-1) : (write as RequestOf<'txn-finish'>).writes;
+  const writes = carried
+    ? decodeIntentWrites(carried)
+    : loadWrites(new LiveKeys(store, machine.state), write.txn);
+  return writes.flatMap((one) => [...leavesOf(one)]);
+}
+
+function hasSignature(leaves: readonly Write[], wanted: Signature): boolean {
+  return leaves.some(
+    (leaf) => leaf.type === 'delete' && leaf.keys.some((key) => signatureOf(key) === wanted),
+  );
+}
+
+function deletesDocuments(write: Write): boolean {
+  return (
+    write.type === 'search-delete-lot' ||
+    (write.type === 'search-define' && write.action === 'drop-with-documents')
+  );
+}
+
+/** Every shard has all definitions, so one is enough. */
+function hasDefinitions({ state: { shard } }: LiveKeys): boolean {
+  return shard === null || hasSlot(shard, 0);
+}

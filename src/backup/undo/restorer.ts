@@ -1,0 +1,257 @@
+/**
+ * Writes the lost keys and indexes into the cluster, and reports what has become of each.
+ *
+ * A key is written only if it is absent, so a writer that has made it meanwhile wins. That leaves one race: a client makes and deletes
+ * the key just before, and the replay has not shown that yet. The replay then shows the revived key too, and it is deleted again
+ * unless somebody has written it since.
+ */
+
+import { ClientError } from '../../client/client_error.ts';
+import type { CommandParts } from '../../client/command_connection.ts';
+import { isDenied } from '../../client/error_reason.ts';
+import { concatBytes, utf8 } from '../../codec/bytes.ts';
+import type { Random } from '../../io/random.ts';
+import type { Steps } from '../../io/steps.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import { integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
+import type { BucketLink } from '../../tools/exchange/bucket_link.ts';
+import { ExportRun, runTogether } from '../../tools/exchange/export_run.ts';
+import { type KeyOutcome, KeyWriter, type WholeKey } from '../../tools/exchange/key_writer.ts';
+import { type NumberedWrites, reasonIn } from '../../tools/exchange/numbered_writes.ts';
+import { compareLiveKeys } from './live_key.ts';
+import type { Revived } from './loss_watcher.ts';
+import type { LostIndex } from './lost_indexes.ts';
+import type { Loss, LostKeys } from './lost_keys.ts';
+
+export const OUTCOMES = [
+  'restored',
+  /** It had been written or deleted since. */
+  'overwritten',
+  /** It exists with the lost value. */
+  'unchanged',
+  /** An earlier undo has restored it. */
+  'earlier',
+  'expired',
+  'conflict',
+  /** The cluster does not take it. */
+  'refused',
+] as const;
+
+export type Outcome = (typeof OUTCOMES)[number];
+
+/** In a dry run, what would happen. */
+export interface Finding {
+  readonly of: 'key' | 'index';
+  readonly bucket: string;
+  readonly name: Uint8Array;
+  readonly outcome: Outcome;
+  /** For a conflict: what has happened since the loss. `revived`: it was deleted during the undo, came back, and is in use. */
+  readonly since?: 'written' | 'deleted' | 'revived';
+  /** For a conflict: the key that holds the lost value. */
+  readonly copy?: Uint8Array;
+  /** Why the key or its copy is not written. */
+  readonly refusal?: string;
+}
+
+/** What to do with a lost key that has been written or deleted since. */
+export type Conflicts = 'keep' | 'overwrite' | { readonly prefix: Uint8Array };
+
+export interface RestorerOptions {
+  readonly lost: LostKeys;
+  readonly link: BucketLink;
+  readonly writes: NumberedWrites;
+  readonly random: Random;
+  readonly conflicts: Conflicts;
+  readonly isDryRun: boolean;
+  readonly signature: () => CommandParts;
+  readonly wallMs: () => number;
+  readonly onFinding: (finding: Finding) => void;
+}
+
+interface Writing extends WholeKey {
+  readonly loss: Loss;
+  outcome?: KeyOutcome;
+}
+
+interface Conflict {
+  readonly loss: Loss;
+  readonly since: NonNullable<Finding['since']>;
+}
+
+const COPY_TAKEN = 'another value has that name';
+
+export class Restorer {
+  readonly keys = noCounts();
+  readonly indexes = noCounts();
+  readonly #options: RestorerOptions;
+  readonly #writer: KeyWriter<Writing>;
+
+  constructor(options: RestorerOptions) {
+    this.#options = options;
+    this.#writer = new KeyWriter({
+      ...options,
+      onOutcome: (writing, outcome) => {
+        if (typeof outcome === 'object') assertAllowed(outcome.refusal);
+        writing.outcome = outcome;
+      },
+    });
+  }
+
+  /** @param page Of one bucket. */
+  *restore(page: readonly Loss[]): Steps<void> {
+    const { link, conflicts, isDryRun } = this.#options;
+    const nowMs = this.#options.wallMs();
+    const [absent, doubtful, overwritten]: Loss[][] = [[], [], []];
+    for (const loss of page) {
+      if (loss.fate === 'back') this.#report(loss, 'earlier');
+      else if (loss.endsAtMs !== NEVER && loss.endsAtMs <= nowMs) this.#report(loss, 'expired');
+      else if (loss.fate === 'touched') (conflicts === 'overwrite' ? overwritten : doubtful).push(loss);
+      else (isDryRun ? doubtful : absent).push(loss);
+    }
+    for (const { loss, outcome } of yield* this.#write(absent, 'keep'))
+      if (outcome === 'kept') doubtful.push({ ...loss, fate: 'touched' });
+      else this.#reportWritten(loss, outcome, 'restored');
+    const found: Conflict[] = [];
+    for (const [at, live] of (yield* compareLiveKeys(link, page[0].bucket, doubtful)).entries()) {
+      const loss = doubtful[at];
+      if (live === 'same') this.#report(loss, 'unchanged');
+      else if (live === 'missing' && loss.fate === 'lost') this.#report(loss, 'restored');
+      else if (conflicts === 'overwrite') overwritten.push(loss);
+      else found.push({ loss, since: live === 'missing' ? 'deleted' : 'written' });
+    }
+    for (const { loss, outcome } of yield* this.#write(overwritten, 'replace'))
+      this.#reportWritten(loss, outcome, 'overwritten');
+    yield* this.#onConflicts(found);
+  }
+
+  /** Takes back the restoration of a key that somebody had deleted just before. */
+  *takeBack({ bucket, key, revision }: Revived): Steps<void> {
+    const { writes, lost } = this.#options;
+    const words = [
+      'TXN',
+      'IF',
+      'REV',
+      key,
+      '=',
+      String(revision),
+      'THEN',
+      '2',
+      'DEL',
+      key,
+      'ELSE',
+      '2',
+      'EXISTS',
+      key,
+    ];
+    const reply = yield* writes.send({ bucket, words });
+    if (typeof reply === 'string') throw new ClientError('REPLY', reply);
+    const [branch, results] = itemsOf(reply);
+    const isGone = integerOf(branch) === 1 || integerOf(itemsOf(results)[0]) === 0;
+    const loss = lost.get({ bucket, key });
+    this.keys.restored--;
+    if (loss !== null) yield* this.#onConflicts([{ loss, since: isGone ? 'deleted' : 'revived' }]);
+  }
+
+  /** An index of that name is never replaced. If it has the lost definition, it gets the aliases and synonyms that it never had. */
+  *restoreIndex(index: LostIndex): Steps<void> {
+    const { bucket, name, commands, remade, state } = index;
+    const [first] = commands.keys();
+    const report = (outcome: Outcome, more: Partial<Finding> = {}): void => {
+      this.indexes[outcome]++;
+      this.#options.onFinding({ of: 'index', bucket, name: utf8(name), outcome, ...more });
+    };
+    if (remade.size === commands.size) return report(state === 'present' ? 'unchanged' : 'earlier');
+    if (state === 'dropped') return report('conflict', { since: 'deleted' });
+    if (state === 'present' && !remade.has(first)) return report('conflict', { since: 'written' });
+    let refusal: string | null = null;
+    for (const [text, words] of this.#options.isDryRun ? [] : commands) {
+      const why: string | null = remade.has(text) ? null : yield* this.#define(index, words);
+      refusal ??= why;
+      if (why !== null && text === first) break;
+    }
+    if (refusal === null) report('restored');
+    else report('refused', { refusal });
+  }
+
+  /** Returns why the cluster lacks the definition, or null. */
+  *#define({ bucket, exchange }: LostIndex, words: readonly Uint8Array[]): Steps<string | null> {
+    const { writes, link } = this.#options;
+    const reply = yield* writes.send({ bucket, words });
+    if (typeof reply !== 'string') return null;
+    assertAllowed(reply);
+    let difference: string | null = null;
+    const run = new ExportRun(exchange.isHarmless(reply, words, bucket), (warning) => {
+      difference = warning;
+    });
+    yield* runTogether([run], link, bucket);
+    return run.result === true ? difference : reasonIn(reply);
+  }
+
+  /** @param found Of one bucket. */
+  *#onConflicts(found: readonly Conflict[]): Steps<void> {
+    const { conflicts, link } = this.#options;
+    if (typeof conflicts === 'string' || found.length === 0) {
+      for (const { loss, since } of found) this.#report(loss, 'conflict', { since });
+      return;
+    }
+    const { prefix } = conflicts;
+    const uncopied = found.map(({ loss }) => loss).filter(({ isCopied }) => !isCopied);
+    const copies = yield* this.#write(uncopied, 'keep', prefix);
+    const taken = copies.filter(({ outcome }) => outcome === 'kept' || this.#options.isDryRun);
+    const refusals = new Map<Loss, string>();
+    const expected = taken.map(({ key, loss }) => ({ key, digest: loss.digest }));
+    for (const [at, live] of (yield* compareLiveKeys(link, found[0].loss.bucket, expected)).entries())
+      if (live === 'different') refusals.set(taken[at].loss, COPY_TAKEN);
+    for (const { loss, outcome } of copies)
+      if (typeof outcome === 'object') refusals.set(loss, outcome.refusal);
+    for (const { loss, since } of found) {
+      const refusal = refusals.get(loss);
+      const copy = refusal === undefined ? { copy: concatBytes([prefix, loss.key]) } : { refusal };
+      this.#report(loss, 'conflict', { since, ...copy });
+    }
+  }
+
+  /** A dry run gives no outcomes. */
+  *#write(losses: readonly Loss[], ifPresent: WholeKey['ifPresent'], prefix?: Uint8Array): Steps<Writing[]> {
+    const { lost, isDryRun } = this.#options;
+    const writer = this.#writer;
+    const all = losses.map((loss): Writing => {
+      return {
+        bucket: loss.bucket,
+        key: prefix ? concatBytes([prefix, loss.key]) : loss.key,
+        ifPresent,
+        loss,
+      };
+    });
+    for (const writing of isDryRun ? [] : all) {
+      writer.begin(writing);
+      for (const words of lost.commandsOf(writing.loss, writing.key)) {
+        writer.add(words);
+        if (writer.hasWork) yield* writer.takeWork();
+      }
+      writer.end();
+    }
+    writer.endBatch();
+    yield* writer.takeWork();
+    return all;
+  }
+
+  #reportWritten(loss: Loss, outcome: KeyOutcome | undefined, ifWritten: Outcome): void {
+    if (typeof outcome === 'object') this.#report(loss, 'refused', outcome);
+    else this.#report(loss, ifWritten);
+  }
+
+  #report({ bucket, key }: Loss, outcome: Outcome, more?: Partial<Finding>): void {
+    this.keys[outcome]++;
+    this.#options.onFinding({ of: 'key', bucket, name: key, outcome, ...more });
+  }
+}
+
+function noCounts(): Record<Outcome, number> {
+  return Object.fromEntries(OUTCOMES.map((outcome) => [outcome, 0])) as Record<Outcome, number>;
+}
+
+/** A missing right would refuse key after key. */
+function assertAllowed(refusal: string): void {
+  if (isDenied(refusal)) throw new ClientError('REPLY', refusal);
+}

@@ -1,0 +1,68 @@
+/** Finds the line of writes and the moment at which an undo begins, and checks that they are the cluster's. */
+
+import { EnvelopeError } from '../../base/errors.ts';
+import type { Steps } from '../../io/steps.ts';
+import { chooseMoment, type Formats } from '../history/choose_moment.ts';
+import type { Burst } from '../history/contents.ts';
+import type { HistoryStore } from '../history/history_store.ts';
+import { linesOf } from '../history/lines.ts';
+import { readBursts } from '../history/listing.ts';
+import { clusterOf, FOLDERS, parseBurstsName, timeInName } from '../history/names.ts';
+import { readOutline } from '../history/outline.ts';
+import type { Bound } from './window.ts';
+
+export interface Times {
+  readonly atMs: number;
+  /** Null unless the user has said when the accident ended. */
+  readonly untilMs: number | null;
+  /** Null unless the user has named one. */
+  readonly history: string | null;
+}
+
+export interface Start {
+  readonly line: string;
+  /** The newest moment that is not after `at`, and the newest of all. */
+  readonly momentMs: number;
+  readonly endMs: number;
+  readonly at: Bound;
+  readonly until: Bound | null;
+  /** Those that were reported after that moment. */
+  readonly bursts: readonly Burst[];
+}
+
+/** @param target Null if any cluster will do. @throws EnvelopeError `OTHER_HISTORY`, and as `chooseMoment` */
+export function* findStart(
+  store: HistoryStore,
+  options: Times & Formats,
+  target: { readonly history: string; readonly address: string } | null,
+): Steps<Start> {
+  const { atMs, untilMs, formatTime, formatBytes } = options;
+  const outline = yield* readOutline(store);
+  const lines = yield* linesOf(store, outline);
+  const own = lines.filter(({ end }) => clusterOf(end.first.history) === target?.history);
+  const history = options.history ?? (own.length === 1 ? own[0].name : null);
+  const query = { historyOption: '--history', formatTime, formatBytes };
+  const { log, line } = yield* chooseMoment(store, outline, { ...query, history, timeMs: atMs });
+  if (target !== null && clusterOf(log.history) !== target.history)
+    throw new EnvelopeError(
+      'OTHER_HISTORY',
+      `history ${line.name} in ${store.objects.address} is not that of the cluster at ${target.address}, which has history ${target.history}. To put its lost keys there all the same, give --any-cluster`,
+    );
+  let until: Bound | null = null;
+  if (untilMs !== null) {
+    const last = yield* chooseMoment(store, outline, { ...query, history: line.name, timeMs: untilMs });
+    until = { timeMs: untilMs, isMoment: last.log.timeMs === untilMs };
+  }
+  const stamps = yield* store.list(FOLDERS.bursts, parseBurstsName, FOLDERS.bursts + timeInName(log.timeMs));
+  return {
+    line: line.name,
+    momentMs: log.timeMs,
+    endMs: line.end.lastMoment.timeMs,
+    at: { timeMs: atMs, isMoment: log.timeMs === atMs },
+    until,
+    bursts: yield* readBursts(
+      store,
+      stamps.filter((stamp) => stamp.history === log.history),
+    ),
+  };
+}

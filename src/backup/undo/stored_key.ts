@@ -1,0 +1,86 @@
+/** Reads a key of the replay as the commands that build it, with the exporter of its kind. */
+
+import { EnvelopeError } from '../../base/errors.ts';
+import { DATA_COMMANDS, KINDS } from '../../kinds/index.ts';
+import { exchangeOf, runExporter } from '../../kinds/keyspace/export_key.ts';
+import { OwnReads } from '../../kinds/rdb/own_reads.ts';
+import { type LiveKeys, wrongTypeResult } from '../../kv/records/live_keys.ts';
+import { memberTimesOf, TIMED_TAG } from '../../kv/records/member_times.ts';
+import { isDocument, NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
+import { toWallMs } from '../../kv/records/wall_time.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
+import { recordCost } from '../../kv/slices.ts';
+import type { Work } from '../../kv/work.ts';
+import { printable } from '../../protocol/arguments.ts';
+import { joinedCommands } from '../../tools/exchange/joined_commands.ts';
+import type { Command } from '../../tools/exchange/key_writer.ts';
+import { commandsOfEntry, toBuffer } from '../../tools/exchange/record.ts';
+import { type Digest, ValueDigest } from './value_digest.ts';
+
+const CANNOT_READ = 'no exporter can read it';
+
+export interface KeyReceiver {
+  /** The words are valid only during the call. The key among them is the object that `readStoredKey` was given. */
+  onCommand(words: Command): void;
+  onWarning(message: string): void;
+}
+
+export interface StoredKey {
+  readonly digest: Digest;
+  /** When it expires, or its last member. On the wall clocks, or `NEVER`. */
+  readonly endsAtMs: number;
+  /** Some members expire, so a copy may lack them. */
+  readonly hasTimedMembers: boolean;
+}
+
+/** @param found What `keys` has just found under that name. @param receiver Null if only the digest is wanted. */
+export function* readStoredKey(
+  keys: LiveKeys,
+  { bucket, key }: OfKey & { readonly key: Buffer },
+  found: StoredValue,
+  receiver: KeyReceiver | null,
+): Work<StoredKey> {
+  const digest = new ValueDigest();
+  const hasTimedMembers = found.tag === TIMED_TAG;
+  const ends = [found.expiresAtMs, hasTimedMembers ? memberTimesOf(found).endsAtMs : NEVER];
+  const endsAtMs = toWallMs(keys.state, ends.includes(NEVER) ? Math.max(...ends) : Math.min(...ends));
+  const exchange = exchangeOf(found, KINDS);
+  keys.touchedBytes = 0;
+  try {
+    if (exchange === null) {
+      const value = keys.asString(found)?.value;
+      if (value === undefined) throw cannotRead({ bucket, key }, CANNOT_READ);
+      digest.add(value);
+      const expiresAtMs = endsAtMs === NEVER ? null : endsAtMs;
+      if (receiver !== null)
+        for (const words of commandsOfEntry({
+          key,
+          value: toBuffer(value),
+          expiresAtMs,
+          isDocument: isDocument(found),
+        }))
+          receiver.onCommand(words);
+      yield 2 * recordCost(key.length, value.length);
+    } else {
+      const reads = new OwnReads(keys, { bucket, commands: DATA_COMMANDS, cannotRead: CANNOT_READ });
+      yield* runExporter(exchange.exportKey(key), reads, function* (step) {
+        if ('warning' in step) receiver?.onWarning(`bucket ${bucket}: ${step.warning}`);
+        else {
+          digest.addRecords(step.records, key);
+          if (receiver !== null) for (const words of joinedCommands(step.records)) receiver.onCommand(words);
+        }
+        keys.touchedBytes = 0;
+        yield 1;
+        return 'more';
+      });
+    }
+  } catch (error) {
+    const result = wrongTypeResult(error);
+    throw cannotRead({ bucket, key }, result.type === 'error' ? result.message : CANNOT_READ);
+  }
+  return { digest, endsAtMs, hasTimedMembers };
+}
+
+function cannotRead({ bucket, key }: OfKey, why: string): EnvelopeError {
+  return new EnvelopeError('EXPORT', `cannot read the key '${printable(key)}' of bucket ${bucket}: ${why}`);
+}
