@@ -152,6 +152,27 @@ describe('a follower', () => {
     expect(side.get('a')).toBe('1');
   });
 
+  it('waits for the end of a moment that is stored in parts', () => {
+    const { rig, client, history, archiver, side, source } = prepared('history');
+    side.crash();
+    client.ask('SET a 1');
+    rig.run(1500);
+    archiver?.crash();
+    const name = history.store.names('log/').at(-1) ?? '';
+    history.store.objects.set(`${name}.part`, history.store.objects.get(name) ?? new Uint8Array());
+    history.store.objects.delete(name);
+    const follower = side.open(source());
+    expect([side.run(follower.next(10_000)), follower.status().trouble]).toEqual(['none', null]);
+  });
+
+  it('keeps its checkpoint if it is closed before the next', () => {
+    const { side, source } = prepared('cluster');
+    side.follower.close();
+    expect(() => side.run(side.follower.checkpoint())).toThrow('closed');
+    side.open(source());
+    expect(side.get('first')).toBe('1');
+  });
+
   it('keeps up with busy shards from 300 ms away, and hardly delays their writes', () => {
     const { rig, side } = prepared('cluster', {});
     rig.operate('SHARD SPLIT INTO 8');

@@ -25,7 +25,7 @@ export interface LogRange {
  * @throws EnvelopeError `CONNECTION` if a later call may succeed; `REPLY`
  */
 export function* readLog(
-  { cuts, links }: { readonly cuts: CutTaker; readonly links: NodeLinks },
+  { cuts, links }: { readonly cuts: CutTaker; readonly links: Pick<NodeLinks, 'to'> },
   { history, group, from, to }: LogRange,
   attempt: number,
 ): Steps<LogPiece | string> {

@@ -60,13 +60,13 @@ export function* writeCheckpoint(disk: Disk, directory: string, checkpoint: Chec
   yield (done) => disk.syncDirectory(directory, done);
 }
 
-/** Gives `to` the tables that it lacks. Returns the directories that have changed. */
+/** Gives `to` the tables that it lacks. @param onChange Gets each directory in which a name is made. */
 export function* linkTables(
   disk: Disk,
   { from, to }: { readonly from: string; readonly to: string },
   groups: readonly GroupTables[],
-): Steps<string[]> {
-  const changed = new Set<string>();
+  onChange: (directory: string) => void = () => {},
+): Steps<void> {
   let links = 0;
   for (const { shard, tables } of groups) {
     const [source, target] = [tablesOf(from, shard), tablesOf(to, shard)];
@@ -79,11 +79,10 @@ export function* linkTables(
       // A copy that is interrupted must not pass for the table.
       yield* linkOrCopy(disk, tablePath(source, number), `${path}.new`);
       disk.rename(`${path}.new`, path);
-      changed.add(target);
+      onChange(target);
       if (++links % LINKS_PER_STEP === 0) yield null;
     }
   }
-  return [...changed];
 }
 
 /** Removes every other table from the directory. */

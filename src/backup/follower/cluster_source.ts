@@ -6,7 +6,7 @@ import type { FollowerLag, FollowerName } from '../../base/follower_report.ts';
 import type { Clock } from '../../io/clock.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
 import type { LogPiece, MarkedEntry } from '../../wire/backup/history_transfer.ts';
-import { again, type Cut, CutTaker } from '../cluster/cut_taker.ts';
+import { type Cut, CutTaker } from '../cluster/cut_taker.ts';
 import { HeldTables } from '../cluster/held_tables.ts';
 import { LagReporter } from '../cluster/lag_reporter.ts';
 import { readLog } from '../cluster/log_reader.ts';
@@ -101,6 +101,7 @@ export class ClusterSource implements Source {
       const cut = yield* this.#cuts.take(isKnown);
       if (cut === 'unchanged') intake.onDrained(timeMs);
       else {
+        intake.onBehind();
         const gap = yield* this.#fetch(cut, intake);
         if (gap !== null) return gap;
         intake.onFetched();
@@ -149,12 +150,20 @@ export class ClusterSource implements Source {
     const cuts = this.#cuts;
     const attempt = ++this.#attempts;
     const interruptions = this.#interruptions;
-    const whyStop = (): Error | null => (interruptions === this.#interruptions ? null : again('interrupted'));
+    // An interruption closes the connections, and a read would then dial the next replica.
+    const linksAt = (at: number): Pick<NodeLinks, 'to'> => ({
+      to: (replica) => {
+        if (interruptions !== this.#interruptions) throw new Error('the read is interrupted');
+        return this.#logLinks[at].to(replica);
+      },
+    });
     const readings = ends.map(({ group, index: to }, at) => {
       const after = log.positions.get(group);
       const range = { history, group, from: after === undefined ? 0 : after.index + 1, to };
-      const steps = readLog({ cuts, links: this.#logLinks[at] }, range, attempt);
-      return begin<Outcome<LogPiece | string>>((done) => runSteps(steps, this.#options.clock, whyStop, done));
+      const steps = readLog({ cuts, links: linksAt(at) }, range, attempt);
+      return begin<Outcome<LogPiece | string>>((done) =>
+        runSteps(steps, this.#options.clock, () => null, done),
+      );
     });
     const outcomes: Outcome<LogPiece | string>[] = [];
     for (const reading of readings) outcomes.push(yield* reading);

@@ -14,6 +14,7 @@ import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { Index } from '../../log/entry.ts';
+import { SPAN_BREAK_MS } from '../history/outline.ts';
 import { Replay, type ReplayOptions } from '../restore/replay.ts';
 import type { GroupTables } from '../restore/store_writing.ts';
 import type { Waits } from '../waits.ts';
@@ -45,6 +46,12 @@ export function* removeInSteps(disk: Disk, path: string): Steps<void> {
   }
 }
 
+/** Another source or chain may name the same state by an earlier time. A longer step back is that of a clock which was set. */
+function notBefore(last: Reached | null, moment: Reached): Reached {
+  const backMs = (last?.timeMs ?? 0) - moment.timeMs;
+  return backMs > 0 && backMs < SPAN_BREAK_MS ? { ...moment, timeMs: moment.timeMs + backMs } : moment;
+}
+
 export class Copy {
   readonly number: number;
   readonly log: MomentLog;
@@ -59,6 +66,8 @@ export class Copy {
   #index: Index;
   /** False from the beginning of a moment's first run until its end. */
   #isAtMoment = true;
+  /** The directories of `kept` with new names. A checkpoint that has failed may leave some. */
+  readonly #unsynced = new Set<string>();
   #checkpointed: { readonly bytes: number; readonly atMs: number };
 
   /** Opens the log. `load` then opens the stores. */
@@ -120,8 +129,8 @@ export class Copy {
         this.replay.assertAt(record.moment.positions, address);
         this.#index++;
         this.#isAtMoment = true;
-        this.moment = record.moment;
-        return record.moment;
+        this.moment = notBefore(this.moment, record.moment);
+        return this.moment;
       }
       this.#isAtMoment = false;
       yield* this.replay.apply(record.run, address);
@@ -142,13 +151,15 @@ export class Copy {
     assert(moment !== null && this.#isAtMoment, 'a checkpoint is taken at a moment');
     const places = { from: `${this.#directory}/live`, to: `${this.#directory}/kept` };
     yield* this.replay.flush();
+    if (this.replay.failure !== null) throw this.replay.failure;
     const held = [...this.replay.groups]
       .sort(([a], [b]) => a - b)
       .map(([group, { store }]) => ({ shard: shardOfGroup(group), ...store.holdTables() }));
     const groups = held.map(({ shard, flushedIndex, tables }) => ({ shard, index: flushedIndex, tables }));
     try {
-      for (const changed of yield* linkTables(disk, places, groups))
-        yield (done) => disk.syncDirectory(changed, done);
+      yield* linkTables(disk, places, groups, (changed) => this.#unsynced.add(changed));
+      for (const changed of this.#unsynced) yield (done) => disk.syncDirectory(changed, done);
+      this.#unsynced.clear();
     } finally {
       for (const { release } of held) release();
     }

@@ -46,6 +46,9 @@ export class Fetcher {
       *awaitApplied(bytesMax) {
         yield* waits.until(() => log.addedBytes - copy.appliedBytes < bytesMax || !copy.hasStoredMoments);
       },
+      onBehind: () => {
+        this.currentAtMs = null;
+      },
       onFetched: () => this.#onAnswer(null),
       onDrained: (currentAtMs = 0) => this.#onAnswer(currentAtMs),
     };
@@ -77,6 +80,7 @@ export class Fetcher {
         this.gap = yield* source.follow(intake);
       } catch (error) {
         if (this.#whyStop !== null) return;
+        this.currentAtMs = null;
         if (!isPassing(error)) this.lasting = toError(error);
         onTrouble(toError(error));
         waits.wake();

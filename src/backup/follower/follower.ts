@@ -22,7 +22,7 @@ import { Waits } from '../waits.ts';
 import { readCheckpoint } from './checkpoint.ts';
 import { Copy, type CopyOptions, copyDirectory, removeInSteps } from './copy.ts';
 import { Fetcher, isPassing, RETRY_MS } from './fetcher.ts';
-import { covers, type Reached, UNKNOWN_TERM } from './moment_log.ts';
+import { diverged, mayContinue, type Reached, UNKNOWN_TERM } from './moment_log.ts';
 import type { Base, Gap, Source } from './source.ts';
 
 /** While nothing is written, the time of the last moment advances in such steps. */
@@ -69,7 +69,9 @@ export class Follower {
   #next: Copy | null = null;
   #fetcher: Fetcher | null = null;
   #isClosed = false;
-  #trouble: { readonly error: Error; readonly sinceMs: number } | null = null;
+  #isChanging = false;
+  #afterChange = (): void => {};
+  #trouble: { readonly error: Error; readonly sinceMs: number; readonly task: 'log' | 'base' } | null = null;
   #progress: Progress | null = null;
   /** The time of the moment with which catching up began. */
   #behindFromMs: number | null = null;
@@ -152,7 +154,7 @@ export class Follower {
   /** A restart opens the copy at the last moment from now on. */
   *checkpoint(): Steps<void> {
     assert(this.#copy !== null, 'a checkpoint is of a copy');
-    yield* this.#copy.checkpoint();
+    yield* this.#changeDirectory(this.#copy.checkpoint());
   }
 
   /**
@@ -160,7 +162,23 @@ export class Follower {
    * @param onSwitch Runs when `replay` is the new copy's, before the old one is closed.
    * @throws As `next`. The old copy then stays.
    */
-  *takeBase(onSwitch?: () => Steps<void>): Steps<void> {
+  takeBase(onSwitch?: () => Steps<void>): Steps<void> {
+    return this.#changeDirectory(this.#takeBase(onSwitch));
+  }
+
+  /** `close` is not done before such steps are, or the next follower could meet their changes. */
+  *#changeDirectory(steps: Steps<void>): Steps<void> {
+    this.#assertOpen();
+    this.#isChanging = true;
+    try {
+      yield* steps;
+    } finally {
+      this.#isChanging = false;
+      this.#afterChange();
+    }
+  }
+
+  *#takeBase(onSwitch: (() => Steps<void>) | undefined): Steps<void> {
     const { disk, directory, onEvent } = this.#options;
     const old = this.#copy;
     for (let pauseMs = RETRY_MS.first; this.#copy === old; pauseMs = Math.min(2 * pauseMs, RETRY_MS.last)) {
@@ -168,11 +186,15 @@ export class Follower {
         yield* this.#build(old);
       } catch (error) {
         if (this.#isClosed) throw error;
-        this.#onTrouble(toError(error));
-        if (!isPassing(error)) throw error;
+        this.#onTrouble(toError(error), 'base');
+        if (!isPassing(error)) {
+          if (old !== null) this.#fetchInto(old);
+          throw error;
+        }
         yield* this.#waits.pause(pauseMs);
       }
     }
+    this.#onTrouble(null, 'base');
     try {
       if (this.moment !== null) onEvent?.({ type: 'base', moment: this.moment });
       if (onSwitch !== undefined) yield* onSwitch();
@@ -200,9 +222,20 @@ export class Follower {
     this.#isClosed = true;
     this.#reportTimer?.cancel();
     this.#endFetcher();
-    let left = copies.length;
-    for (const copy of copies) copy.close(() => --left === 0 && done());
-    if (copies.length === 0) this.#options.clock.later(done);
+    let left = copies.length + 1;
+    const onClosed = (): void => {
+      if (--left === 0) this.#options.clock.later(done);
+    };
+    for (const copy of copies) copy.close(onClosed);
+    if (!this.#isChanging) onClosed();
+    else {
+      const earlier = this.#afterChange;
+      this.#afterChange = () => {
+        this.#afterChange = () => {};
+        earlier();
+        onClosed();
+      };
+    }
   }
 
   *#recover(): Steps<void> {
@@ -230,6 +263,7 @@ export class Follower {
     this.#endFetcher();
     this.#assertOpen();
     const base = yield* source.openBase(old?.log.history ?? null);
+    this.#assertOpen();
     for (const name of ['moments', 'kept']) yield* removeInSteps(disk, `${path}/${name}`);
     const positions = base.groups.map(({ group, index }) => ({
       group,
@@ -267,11 +301,7 @@ export class Follower {
       tables,
     }));
     yield* copy.load(from, groups);
-    const isComplete = (moment: Reached | null): boolean =>
-      moment !== null &&
-      moment.timeMs >= base.completeAtMs &&
-      covers(moment.positions, old?.log.last.positions ?? []);
-    while (!isComplete(copy.moment)) {
+    while (copy.moment === null || copy.moment.timeMs < base.completeAtMs) {
       const outcome = yield* this.#advance(copy, SPACE_CHECK_MS, base.completeAtMs);
       if (typeof outcome === 'object') {
         sometimes('a base meets a gap');
@@ -279,6 +309,8 @@ export class Follower {
       }
       copy.forgetApplied();
     }
+    if (!mayContinue(copy.moment.positions, old?.log.last.positions ?? []))
+      throw diverged(this.#options.source.address);
   }
 
   /** @param goalMs The time that progress counts towards, if that is not the present. */
@@ -337,7 +369,10 @@ export class Follower {
   #fetchInto(copy: Copy): void {
     this.#assertOpen();
     copy.log.rewind();
-    this.#fetcher = new Fetcher({ ...this.#options, onTrouble: (error) => this.#onTrouble(error) }, copy);
+    this.#fetcher = new Fetcher(
+      { ...this.#options, onTrouble: (error) => this.#onTrouble(error, 'log') },
+      copy,
+    );
   }
 
   #endFetcher(): void {
@@ -368,11 +403,13 @@ export class Follower {
     this.#options.onEvent?.({ type: 'progress', ...progress });
   }
 
-  #onTrouble(error: Error | null): void {
+  /** The log may be fetched while a base keeps failing. */
+  #onTrouble(error: Error | null, task: 'log' | 'base'): void {
     const { clock, onEvent } = this.#options;
-    if (error === null && this.#trouble === null) return;
+    if (error === null ? this.#trouble?.task !== task : this.#trouble?.task === 'base' && task === 'log')
+      return;
     const sinceMs = this.#trouble?.sinceMs ?? clock.monotonicMs();
-    this.#trouble = error && { error, sinceMs };
+    this.#trouble = error && { error, sinceMs, task };
     onEvent?.({ type: 'trouble', error, forMs: clock.monotonicMs() - sinceMs });
   }
 }

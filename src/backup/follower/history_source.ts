@@ -32,6 +32,7 @@ import {
   type Part,
   pathTo,
   readOutline,
+  SPAN_BREAK_MS,
 } from '../history/outline.ts';
 import { downloadBase, LOGS_AHEAD } from '../restore/restore_moment.ts';
 import { Waits } from '../waits.ts';
@@ -70,6 +71,8 @@ export class HistorySource implements Source {
   #last: LogName | null = null;
   /** The intake that those two are about. */
   #intake: Intake | 'of-new-base' | null = null;
+  /** On the monotonic clock. */
+  #seekAtMs = 0;
 
   constructor(options: HistorySourceOptions) {
     this.address = options.objects.address;
@@ -101,28 +104,41 @@ export class HistorySource implements Source {
   }
 
   *follow(intake: Intake): Steps<Gap> {
-    const { clock, intervalMs = POLL_MS } = this.#options;
+    const { clock, history, intervalMs = POLL_MS } = this.#options;
     const { log } = intake;
     if (this.#intake !== intake) {
-      if (this.#intake !== 'of-new-base') this.#planned = [];
-      this.#last = parseLogName(log.last.logObject ?? '');
+      if (this.#intake !== 'of-new-base' || log.last.index > 0) this.#planned = [];
+      const last = parseLogName(log.last.logObject ?? '');
+      this.#last =
+        history === null || (last !== null && history.split('-')[0] === last.history) ? last : null;
       this.#intake = intake;
+      this.#seekAtMs = 0;
     }
-    for (let seekAtMs = 0; ;) {
+    for (;;) {
       while (this.#planned.length > 0) yield* this.#readPlanned(intake);
       const last = this.#last;
       const beganAtMs = clock.monotonicMs();
       const later = last === null ? [] : yield* this.#listAfter(last);
-      const chain = last === null ? [] : chainFrom(last, later);
       const listingMs = clock.monotonicMs() - beganAtMs;
-      if (chain.length > 0) {
-        yield* this.#read(chain, intake);
-        seekAtMs = clock.monotonicMs() + SEEK_AFTER_POLLS * intervalMs;
-      } else if (last !== null && later.length === 0) intake.onDrained();
-      else if (clock.monotonicMs() >= seekAtMs) {
-        const gap = yield* this.#leaveChain(later, intake);
-        if (gap !== null) return gap;
-        seekAtMs = clock.monotonicMs() + SEEK_AFTER_POLLS * intervalMs;
+      const chain =
+        last === null ? [] : chainFrom(last, later, history?.includes('-') ? 'same-writer' : 'any');
+      const whole = chain.slice(0, 1 + chain.findLastIndex(({ isMoment }) => isMoment));
+      if (whole.length > 0) {
+        yield* this.#read(whole, intake);
+        this.#seekAtMs = clock.monotonicMs() + SEEK_AFTER_POLLS * intervalMs;
+      } else if (last !== null && later.length === chain.length) intake.onDrained();
+      else if (clock.monotonicMs() >= this.#seekAtMs) {
+        try {
+          const gap = yield* this.#leaveChain(
+            chain.at(-1) ?? last,
+            later.filter((one) => !chain.includes(one)),
+            intake,
+          );
+          if (gap !== null) return gap;
+        } finally {
+          const nowMs = clock.monotonicMs();
+          this.#seekAtMs = nowMs + SEEK_AFTER_POLLS * Math.max(intervalMs, nowMs - beganAtMs);
+        }
       }
       // Listing a folder takes as long as all its names do.
       if (this.#planned.length === 0)
@@ -165,6 +181,7 @@ export class HistorySource implements Source {
     const store = this.#store;
     const { log } = intake;
     let at = 0;
+    intake.onBehind();
     for (const [name, getting] of store.readAhead(logs.map(logName), LOGS_AHEAD)) {
       const { timeMs, isMoment } = logs[at];
       const { runs, positions, mark } = yield* store.read<LogObject>(name, getting);
@@ -188,24 +205,29 @@ export class HistorySource implements Source {
     return yield* this.#store.list(FOLDERS.log, parse, FOLDERS.log + timeInName(last.timeMs));
   }
 
-  /** Plans the way along another chain, if one has more entries. @param later None of them continues the last object. */
-  *#leaveChain(later: readonly LogName[], intake: Intake): Steps<Gap | null> {
+  /**
+   * Plans the way along another chain, if one has more entries.
+   * @param end Of the followed chain, or null if there is none.
+   * @param others The later objects that do not continue it.
+   */
+  *#leaveChain(end: LogName | null, others: readonly LogName[], intake: Intake): Steps<Gap | null> {
     const { log } = intake;
-    const last = this.#last;
     const own = log.last.positions;
-    const afterHole = later.find(({ writer }) => writer === last?.writer);
-    const newest = later.findLast(({ isMoment }) => isMoment);
-    if (last !== null && afterHole === undefined) {
-      if (newest === undefined || covers(own, yield* this.#positionsOf(newest))) {
-        intake.onDrained(newest?.timeMs);
-        return null;
-      }
+    const hasHole = others.some(({ writer }) => writer === end?.writer);
+    const newest = others.findLast(({ isMoment, history }) => isMoment && history === end?.history);
+    const newestPositions = newest === undefined ? [] : yield* this.#positionsOf(newest);
+    const hasMore = !covers(own, newestPositions);
+    if (end !== null && !hasHole && !hasMore) {
+      if (newest === undefined) this.#assertNotEnded(end, others);
+      intake.onDrained(covers(newestPositions, own) ? newest?.timeMs : undefined);
+      return null;
     }
+    intake.onBehind();
     const line = yield* this.#lineOf(yield* readOutline(this.#store), log.history);
     let isBehind = false;
     for (const tip of new Set([line.end, ...line.tips.toReversed()])) {
       const isAhead = !covers(own, yield* this.#positionsOf(tip.lastMoment));
-      if (!isAhead && last !== null) continue;
+      if (!isAhead && end !== null) continue;
       isBehind ||= isAhead;
       const plan = yield* this.#planFrom(own, pathTo(tip, tip.lastMoment.sequence));
       if (plan === null) continue;
@@ -215,10 +237,20 @@ export class HistorySource implements Source {
       return null;
     }
     if (isBehind) return { gap: `${this.address} lacks the log that follows this copy` };
-    if (last !== null && afterHole !== undefined)
-      throw this.#store.missing(`${FOLDERS.log}*-${last.history}-${last.writer}-${last.sequence + 1}-*`);
-    intake.onDrained();
-    return null;
+    if (end !== null && hasHole)
+      throw this.#store.missing(`${FOLDERS.log}*-${end.history}-${end.writer}-${end.sequence + 1}-*`);
+    throw new EnvelopeError('STORE_UNAVAILABLE', `${this.address} has a gap, and no base after it yet`);
+  }
+
+  /** The cluster's nodes may have gone back to earlier directories, or a copy of them may have taken its place. */
+  #assertNotEnded(end: LogName, others: readonly LogName[]): void {
+    const other = others.findLast(({ history }) => history !== end.history);
+    if (other === undefined || other.timeMs < end.timeMs + SPAN_BREAK_MS) return;
+    const { formatTime, historyOption } = this.#options;
+    throw new EnvelopeError(
+      'DIVERGED',
+      `history ${end.history} in ${this.address} has ended at ${formatTime(end.timeMs)}, and ${other.history} has other writes. To follow that one, name it with ${historyOption}, and begin in an empty directory`,
+    );
   }
 
   /** The rest of the path, from the last object whose entries the copy has. Null if it lacks some of the first. */
@@ -270,16 +302,18 @@ export class HistorySource implements Source {
   }
 }
 
-/** The objects that continue `last`, up to a moment. At a fork it stays with the same writer. */
-function chainFrom(last: LogName, later: readonly LogName[]): LogName[] {
+/** The objects that continue `last`. It stays with a writer, and ends at a fork of others, since those may be two lines. */
+function chainFrom(last: LogName, later: readonly LogName[], writers: 'any' | 'same-writer'): LogName[] {
   const children = new Map<string, LogName[]>();
   for (const log of later) addTo(children, `${log.history} ${log.previousWriter} ${log.sequence - 1}`, log);
   const chain: LogName[] = [];
   for (let parent = last; ;) {
     const { history, writer, sequence } = parent;
-    const found = children.get(`${history} ${writer} ${sequence}`);
-    if (found === undefined) return chain.slice(0, 1 + chain.findLastIndex(({ isMoment }) => isMoment));
-    parent = found.find((child) => child.writer === writer) ?? found[found.length - 1];
-    chain.push(parent);
+    const found = children.get(`${history} ${writer} ${sequence}`) ?? [];
+    const only = writers === 'any' && found.length === 1 ? found[0] : undefined;
+    const child = found.find((one) => one.writer === writer) ?? only;
+    if (child === undefined) return chain;
+    chain.push(child);
+    parent = child;
   }
 }

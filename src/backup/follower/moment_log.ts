@@ -66,6 +66,16 @@ export function covers(upper: readonly Position[], lower: readonly Position[]): 
   return lower.every(({ group, index }) => index <= (indices.get(group) ?? -1));
 }
 
+/** Whether the log that ends in `upper` can have the entries `lower`. Only the last entry of each group can be compared. */
+export function mayContinue(upper: readonly Position[], lower: readonly Position[]): boolean {
+  const ends = new Map(upper.map((position) => [position.group, position]));
+  return lower.every((position) => {
+    const end = ends.get(position.group);
+    if (end === undefined || end.index < position.index) return false;
+    return end.index === position.index ? agree(end, position) : end.term >= position.term;
+  });
+}
+
 export function diverged(address: string): EnvelopeError {
   return new EnvelopeError(
     'DIVERGED',
@@ -220,7 +230,7 @@ export class MomentLog {
 
   /** Deletes old records, of those up to that one. */
   trim(index: Index): void {
-    this.#records.compact(Math.min(index, this.#records.indexWithin(KEPT_BYTES)));
+    this.#records.compact(Math.min(index, this.#records.indexWithin(KEPT_BYTES) - 1));
   }
 
   close(done: () => void): void {

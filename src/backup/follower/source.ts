@@ -36,6 +36,8 @@ export interface Intake {
   readonly log: MomentLog;
   /** Waits while so many bytes are fetched and not applied. */
   awaitApplied(bytesMax: number): Steps<void>;
+  /** The source has a later moment. */
+  onBehind(): void;
   /** The source has sent entries, and may have more. */
   onFetched(): void;
   /** The source has no later moment. With a time, nothing was written until then that the log lacks. */
