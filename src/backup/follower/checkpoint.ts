@@ -3,14 +3,10 @@
  * has links of its own to its tables, and one file that lists them. The file is a CRC-32 and then MessagePack.
  */
 
-import { decode, encode } from '@msgpack/msgpack';
-import { CorruptionError, EnvelopeError } from '../../base/errors.ts';
 import { assertKnownMark } from '../../base/peer_revision.ts';
-import { concatBytes } from '../../codec/bytes.ts';
-import { crc32 } from '../../codec/crc32.ts';
+import { decodeCheckedFile, replaceCheckedFile } from '../../directory/checked_file.ts';
 import { linkOrCopy } from '../../directory/file_copy.ts';
 import { shardDirectory, shardsWithDirectory } from '../../directory/paths.ts';
-import { writeFile } from '../../directory/write_file.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { Index } from '../../log/entry.ts';
@@ -21,7 +17,6 @@ import type { Reached } from './moment_log.ts';
 
 export const CHECKPOINT_FILE = 'CHECKPOINT';
 const VERSION = 1;
-const CRC_BYTES = 4;
 const LINKS_PER_STEP = 64;
 
 export interface Checkpoint {
@@ -38,26 +33,13 @@ export interface Checkpoint {
 export function readCheckpoint(disk: Disk, directory: string): Checkpoint | null {
   const path = `${directory}/${CHECKPOINT_FILE}`;
   if (!disk.exists(path)) return null;
-  const bytes = readWhole(disk, path);
-  const body = bytes.subarray(CRC_BYTES);
-  if (body.length === 0 || new DataView(bytes.buffer, bytes.byteOffset).getUint32(0, true) !== crc32(body))
-    throw new CorruptionError(path, 0, 'its checksum does not match');
-  const { version, ...checkpoint } = decode(body) as Checkpoint & { readonly version: number };
-  if (version !== VERSION)
-    throw new EnvelopeError('FORMAT', `${path} was written by a later version of envelopedb: use that one`);
+  const checkpoint = decodeCheckedFile<Checkpoint>(readWhole(disk, path), path, VERSION);
   assertKnownMark(directory, checkpoint.moment.mark);
   return checkpoint;
 }
 
-export function* writeCheckpoint(disk: Disk, directory: string, checkpoint: Checkpoint): Steps<void> {
-  const path = `${directory}/${CHECKPOINT_FILE}`;
-  const body = encode({ version: VERSION, ...checkpoint });
-  const checksum = new Uint8Array(CRC_BYTES);
-  new DataView(checksum.buffer).setUint32(0, crc32(body), true);
-  if (disk.exists(`${path}.new`)) disk.remove(`${path}.new`);
-  yield* writeFile(disk, `${path}.new`, concatBytes([checksum, body]));
-  disk.rename(`${path}.new`, path);
-  yield (done) => disk.syncDirectory(directory, done);
+export function writeCheckpoint(disk: Disk, directory: string, checkpoint: Checkpoint): Steps<void> {
+  return replaceCheckedFile(disk, `${directory}/${CHECKPOINT_FILE}`, VERSION, checkpoint);
 }
 
 /** Gives `to` the tables that it lacks. @param onChange Gets each directory in which a name is made. */
