@@ -93,7 +93,8 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'tools/inspect',
     'server',
   ],
-  'tools/changes': [
+  changes: [
+    'lsm',
     'base',
     'io',
     'io/node',
@@ -127,7 +128,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'server/admin',
     'backup',
     'log',
-    'tools/changes',
+    'changes',
     'tools/console',
     'tools/exchange',
     'lsm',
