@@ -36,14 +36,16 @@ function hasHalfApplied({ following }: StandbyRig): boolean {
 
 describe('moments', () => {
   it('shows no half of a transaction and never goes back, also while the next moment is applied', () => {
-    const { rig, primary, reader } = started(2, `MSET ${A} 0 ${B} 0`);
+    const { rig, primary, reader } = started(2, `MSET ${A} 0 ${B} 0`, 'FT.CREATE i SCHEMA n NUMERIC');
+    const caching = rig.reader();
+    caching.pipeline('HELLO 3', `CLIENT TRACKING ON BCAST PREFIX {${A}}`);
     rig.following.follower.useSource(rig.source({ intervalMs: 10 }));
     let [last, halves, sent] = [0, 0, 0];
     const transfer = () => {
       while (primary.poll() !== undefined) sent--;
       if (sent > 0) return;
       const name = `{${A}}${rig.scheduler.nowUs}`;
-      primary.send('MULTI', `DECR ${A}`, `INCR ${B}`, `SET ${name} 1`, 'EXEC');
+      primary.send('MULTI', `DECR ${A}`, `INCR ${B}`, `HSET ${name} n 1`, 'EXEC');
       sent = 5;
     };
     const check = () => {
@@ -51,6 +53,7 @@ describe('moments', () => {
         ...[`MGET ${A} ${B}`, ['EVAL', SUM, '0', A, B], 'DBSIZE', 'MULTI', `GET ${A}`, `GET ${B}`, 'EXEC'],
       );
       expect([Number(pair[0]) + Number(pair[1]), sum, keys, both]).toEqual([0, 0, 2 + Number(pair[1]), pair]);
+      expect(reader.ask('FT.SEARCH i * LIMIT 0 0')).toEqual([Number(pair[1])]);
       expect(Number(pair[1])).toBeGreaterThanOrEqual(last);
       last = Number(pair[1]);
       return pair;
@@ -64,6 +67,9 @@ describe('moments', () => {
       if (hasHalfApplied(rig)) halves++;
     }
     check();
+    rig.run(50);
+    // No later moment reports the keys of the open transaction.
+    expect(new Set(caching.raw.take().match(/\}\d+/g)).size).toBe(last);
   });
 
   it('lets only the log expire a key, and counts its time to live from the moment', () => {
@@ -128,6 +134,8 @@ describe('moments', () => {
       expect.stringContaining('no linearizable or lease reads'),
       '1',
     ]);
+    // Export takes this error, unlike UNAVAILABLE, as a reason to leave the level out.
+    expect(reader.pipeline('ERRORS CODES', `READ STALE MAXAGE 1 GET ${A}`)[1]).toMatch(/^-ERR /);
   });
 });
 

@@ -5,6 +5,9 @@ import type { ReadLevel, Request } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { View } from './view.ts';
 
+/** Moments do not arrive more often. So asking again would be in vain, and `export` goes on with plain reads. */
+const MAX_AGE_MS_MIN = 100;
+const TOO_STRICT = errorResult('invalid', `a standby lags, so its MAXAGE is at least ${MAX_AGE_MS_MIN}`);
 export const BEHIND = errorResult('unavailable', 'too stale: this standby has not reached that revision yet');
 const ONLY_STALE = errorResult(
   'invalid',
@@ -19,6 +22,7 @@ const NEEDS_POSITION = errorResult(
 export function refusalOfLevel(level: ReadLevel, view: View, lagMs: number | null): Result | null {
   if (level.consistency !== 'stale') return ONLY_STALE;
   const { maxAgeMs, minRevision, minPosition } = level;
+  if (maxAgeMs < MAX_AGE_MS_MIN) return TOO_STRICT;
   if ((lagMs ?? Number.POSITIVE_INFINITY) > maxAgeMs) {
     const lag = lagMs === null ? 'does not know its lag' : `lags by ${Math.ceil(lagMs)} ms`;
     return errorResult('unavailable', `too stale: this standby ${lag}, and MAXAGE is ${maxAgeMs}`);
