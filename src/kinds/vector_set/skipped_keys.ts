@@ -6,6 +6,7 @@
 import { equalBytes, fromUtf8 } from '../../codec/bytes.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
+import type { DerivedIndexes } from '../../kv/records/reading.ts';
 import type { VectorIndex } from './catalogue.ts';
 
 /** Why a value has no vector. `why` quotes no text of the value. */
@@ -30,6 +31,12 @@ interface Recent {
   logAtMs: number;
   /** How many keys were skipped since the last line in the log. */
   unlogged: number;
+}
+
+export function skippedKeysOf(indexes: DerivedIndexes | null): SkippedKeys | null {
+  return indexes !== null && 'skipped' in indexes && indexes.skipped instanceof SkippedKeys
+    ? indexes.skipped
+    : null;
 }
 
 export class SkippedKeys {

@@ -191,6 +191,13 @@ describe('reads', () => {
     expect(reader.pipeline('VSIM v ELE e0 COUNT 2', filtered)).toEqual([['e0', 'e2'], ['e200']]);
   });
 
+  it('names the keys that a vector index has skipped', () => {
+    const { rig, primary, reader } = started(2, 'VINDEX CREATE i PREFIX k PATH $.v DIM 2');
+    primary.ask('SET k text');
+    rig.catchUp();
+    expect(reader.ask('VINDEX INFO i')).toContain('"k": the value is not JSON\n');
+  });
+
   it('continues the cursors of scans and aggregations over shards', () => {
     const { reader } = started(2, 'FT.CREATE i SCHEMA n NUMERIC', `HSET ${A} n 1`, `HSET ${B} n 2`);
     const [first, cursor] = reader.ask('FT.AGGREGATE i * LOAD 1 n SORTBY 1 @n WITHCURSOR COUNT 1');

@@ -8,7 +8,7 @@ import { recordCost } from '../../../kv/slices.ts';
 import type { Work } from '../../../kv/work.ts';
 import type { VectorIndex } from '../../vector_set/catalogue.ts';
 import { Collection } from '../../vector_set/collection.ts';
-import { VectorIndexes } from '../../vector_set/indexes.ts';
+import { skippedKeysOf } from '../../vector_set/skipped_keys.ts';
 import { embeddingIn } from './embedding.ts';
 import { documentIn } from './indexed_document.ts';
 
@@ -35,7 +35,7 @@ export function* updateVectors(
     bytes += length;
     if (found !== null && 'why' in found) {
       collection.skipped++;
-      if (indexes instanceof VectorIndexes) indexes.skipped.add({ index, key: name, ...found });
+      skippedKeysOf(indexes)?.add({ index, key: name, ...found });
     }
     if (found === null || 'why' in found) collection.remove(store, name);
     else collection.put(store, { name, ...found });

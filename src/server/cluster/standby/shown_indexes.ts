@@ -4,6 +4,7 @@
  */
 
 import { VectorIndexes, type VectorIndexesOptions } from '../../../kinds/vector_set/indexes.ts';
+import type { SkippedKeys } from '../../../kinds/vector_set/skipped_keys.ts';
 import type { PinnedView, StoreView } from '../../../kv/records/key_value_store.ts';
 import type { DerivedIndexes } from '../../../kv/records/reading.ts';
 
@@ -24,6 +25,10 @@ export class ShownIndexes implements DerivedIndexes {
       iterator: (range) => this.#shown.iterator(range),
     };
     this.vectors = new VectorIndexes({ ...options, store, isReady: () => true });
+  }
+
+  get skipped(): SkippedKeys {
+    return this.vectors.skipped;
   }
 
   wake(collection: number): void {

@@ -126,15 +126,17 @@ export class Standby implements Routing {
 
   /** See `Router.route`. */
   route(batch: RequestBatch, done: Done, _reader?: unknown, requester: Requester | null = null): void {
-    const start = (): void => {
-      try {
-        this.#start(batch, done, requester);
-      } catch (error) {
-        this.#shared.onFailure(toError(error));
-      }
-    };
+    const start = (): void => this.#orFail(() => this.#start(batch, done, requester));
     if (this.#isStopped) start();
     else this.#share.run(start);
+  }
+
+  #orFail(task: () => void): void {
+    try {
+      task();
+    } catch (error) {
+      this.#shared.onFailure(toError(error));
+    }
   }
 
   #start(batch: RequestBatch, done: Done, requester: Requester | null): void {
@@ -165,7 +167,8 @@ export class Standby implements Routing {
     oldView?.release();
     if (isNew) {
       this.progress++;
-      this.onMoment(view.groups.flatMap(({ early }) => early));
+      // A node that could not take over the users must not go on with the old ones.
+      this.#orFail(() => this.onMoment(view.groups.flatMap(({ early }) => early)));
     }
     if (copy === oldCopy) return;
     oldCopy?.close();
