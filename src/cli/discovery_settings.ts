@@ -29,7 +29,6 @@ export const DISCOVERY_FLAGS = {
   'restore-from': textOption('BACKUP', 'With --discover: a new cluster starts from this backup'),
   'restore-at': textOption('TIME', 'The moment of a continuous backup to start from; by default the newest'),
   'restore-history': textOption('NAME', 'Which history of it, if several clusters were backed up there'),
-  'encryption-key-file': textOption('FILE', 'Holds the key of that continuous backup'),
 } satisfies Record<string, OptionSpec>;
 
 /** @throws UsageError */

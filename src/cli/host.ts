@@ -4,13 +4,14 @@
  */
 
 import { mkdirSync, rmSync } from 'node:fs';
-import { machine, release, totalmem, type } from 'node:os';
-import { isSameAddress, parseHost, storedAddress } from '../base/address.ts';
+import { hostname, machine, release, totalmem, type } from 'node:os';
+import { formatAddress, isSameAddress, parseHost, storedAddress } from '../base/address.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import { assertComplete } from '../directory/paths.ts';
 import type { LogLevel } from '../io/logger.ts';
 import type { Address } from '../io/network.ts';
 import { NodeClock } from '../io/node/clock.ts';
+import { nodeCompressions } from '../io/node/compression.ts';
 import { type DirectoryLock, lockDirectory } from '../io/node/directory_lock.ts';
 import { NodeDisk, type NodeDiskOptions } from '../io/node/disk.ts';
 import { diskSpace } from '../io/node/disk_space.ts';
@@ -54,12 +55,13 @@ import { loginOf } from './node_login.ts';
 import { checkHandshake, describeExposure, networkOf } from './node_security.ts';
 import { accessOf, securityOf } from './security_flags.ts';
 import { diskOptionsOf, tuningOf } from './settings.ts';
+import { assertNoStandby, clearStandby } from './standby_settings.ts';
 import { receiveSignals, setStopper } from './stop_request.ts';
 import { stopperOf } from './stopping.ts';
 import { serveUserChanges } from './user.ts';
 import { version } from './version.ts';
 
-export type HostOptions = (Start | Discovering) & CommonHostOptions;
+export type HostOptions = (Start | Discovering | StandingBy) & CommonHostOptions;
 
 export type Start =
   /** A founding member of the group. */
@@ -77,7 +79,17 @@ interface Discovering extends Pick<DiscoveryOptions, 'mayJoin' | 'founding'> {
   readonly stored: () => Start;
 }
 
-/** What a process sets up once. With `--discover` it may run several members, one after the other. */
+/** A node or a server with `--standby-of`. */
+interface StandingBy {
+  readonly type: 'standby';
+  readonly self: Address;
+  /** Null for a server. */
+  readonly peers: readonly Address[] | null;
+  /** Reads from the directory how the node starts once it is promoted. */
+  readonly promoted: () => HostOptions;
+}
+
+/** What a process sets up once. It may run a standby and several members, one after the other. */
 interface Host extends CommonHostOptions {
   readonly logger: NodeLogger;
   readonly security: SecurityOptions | null;
@@ -128,7 +140,9 @@ export async function startNode(options: HostOptions): Promise<Node> {
     rmSync(`${directory}/${SPARE_FILE}`, { force: true });
   const lock = lockDirectory(directory);
   // Discovery repeats its own unfinished restore.
-  if (!options.clear && options.type !== 'discovering') assertComplete(disk, directory);
+  if (!options.clear && options.type !== 'discovering' && options.type !== 'standby')
+    assertComplete(disk, directory);
+  if (!options.clear && options.type !== 'standby') assertNoStandby(disk, directory);
   const admin = await openAdminPort(flags, { logger, disk, tls: network.tls });
   // Join before clearing, so that the node keeps its data if the group refuses it.
   const anew =
@@ -138,17 +152,73 @@ export async function startNode(options: HostOptions): Promise<Node> {
   if (options.clear) {
     rmSync(`${directory}/${RECORD_FILE}`, { force: true });
     clearDirectory(directory);
+    clearStandby(disk, directory);
   }
   if (anew !== null) writeIdentity(directory, anew);
   const login = loginOf(flags, namedNodesOf(options));
   const host = { ...options, logger, security, login, network, tuning, diskOptions, disk, lock, admin };
-  return options.type === 'discovering'
-    ? await discoverAndOpen(host, options)
-    : (await openNode(host, options)).node;
+  return await run(host, options);
+}
+
+async function run(host: Host, start: HostOptions): Promise<Node> {
+  if (start.type === 'standby') return await standBy(host, start);
+  return start.type === 'discovering'
+    ? await discoverAndOpen(host, start)
+    : (await openNode(host, start)).node;
+}
+
+/** Returns the first node that this process runs: the standby's front, or the member that it has become. */
+async function standBy(host: Host, { self, peers, promoted }: StandingBy): Promise<Node> {
+  const { directory, flags = {}, logger, admin } = host;
+  const { runStandbyNode } = await import('../backup/standby/standby_node.ts');
+  const { standbySourceOf } = await import('./standby_source.ts');
+  const listen = host.listen ?? self;
+  const name = formatAddress(peers === null ? { ...self, host: hostname() } : self);
+  let front: Promise<() => void> | null = null;
+  let closeSource = (): void => {};
+  return await new Promise((resolve, reject) => {
+    const onFailure = (error: Error): void => {
+      if (front === null) reject(error);
+      else exitWith(error);
+    };
+    const becomeMember = async (): Promise<Node> => {
+      setStopper(stopperOf(null, logger));
+      admin?.wait('starting');
+      closeSource();
+      (await front)?.();
+      // The front's threads have ended with it.
+      const tuning = front === null ? host.tuning : tuningOf(flags, containerLimitBytes());
+      return await run({ ...host, tuning }, promoted());
+    };
+    runStandbyNode({
+      front: { ...nodeOptionsOf(host, null), listen, address: self },
+      address: peers && storedAddress(self),
+      peers: peers?.map(storedAddress) ?? [],
+      sourceName: String(flags['standby-of']).trim(),
+      openSource: (done) =>
+        void standbySourceOf(flags, name).then(
+          ({ source, close }) => {
+            closeSource = close;
+            done({ ok: true, value: source });
+          },
+          (error) => done({ ok: false, error: toError(error) }),
+        ),
+      compressions: nodeCompressions,
+      setAside: String(flags['set-aside'] ?? '').trim(),
+      clear: () => clearDirectory(directory),
+      onFront: (node) => {
+        front = serve(host, node, listen);
+        front.then(() => resolve(node), onFailure);
+      },
+      onPromoted: () => void becomeMember().then(resolve, onFailure),
+      onFailure,
+    });
+  });
 }
 
 /** The other nodes that the command line names. */
-function namedNodesOf(start: Start | Discovering): readonly Address[] {
+function namedNodesOf(start: HostOptions): readonly Address[] {
+  if (start.type === 'standby') return start.peers?.filter((one) => !isSameAddress(one, start.self)) ?? [];
   if (start.type === 'founder') return start.members.filter((_member, at) => at + 1 !== start.id);
   if (start.type === 'joined') return start.via === null ? [] : [start.via];
   return [...start.founders, ...start.others].filter((one) => !isSameAddress(one, start.self));
@@ -201,13 +271,14 @@ function discoverAndOpen(host: Host, start: Discovering): Promise<Node> {
         admin?.wait('not a member');
         setStopper(stopperOf(null, logger));
       },
-      onFailure: (error) => {
-        if (current === null) return reject(error);
-        process.stderr.write(`envelopedb: ${error.message}\n`);
-        process.exit(exitStatusOf(error));
-      },
+      onFailure: (error) => (current === null ? reject(error) : exitWith(error)),
     });
   });
+}
+
+function exitWith(error: Error): never {
+  process.stderr.write(`envelopedb: ${error.message}\n`);
+  process.exit(exitStatusOf(error));
 }
 
 interface OpenNode {
@@ -217,41 +288,18 @@ interface OpenNode {
 }
 
 async function openNode(host: Host, start: Start): Promise<OpenNode> {
-  const { directory, logger, security, network, tuning, diskOptions, disk, lock, admin } = host;
+  const { directory, logger } = host;
   const place = await placeOf({ ...host, ...start });
   const defect = takeDefectNote(directory);
   if (defect !== null)
     logger.log('warn', 'resident-set-off', { why: `the last run ended with a defect: ${defect}` });
   const onDefect = (error: Error): void => noteDefect(directory, error);
   process.on('uncaughtExceptionMonitor', onDefect);
-  const openFiles = openFilesMax();
-  const descriptorsMax = descriptorsMaxOf(openFiles);
-  const connectionsWanted = tuning.connectionsMax ?? CONNECTIONS_MAX;
   const node = await new Promise<Node>((resolve, reject) => {
     Node.open(
       {
-        ...tuning,
+        ...nodeOptionsOf(host, defect),
         ...place,
-        retiredClusters: retiredClustersOf(host.flags ?? {}),
-        directory,
-        disk: new GuardedDisk(disk, lock),
-        clock: new NodeClock(),
-        network,
-        ...(security && { security }),
-        login: host.login,
-        version: version(),
-        processUsage,
-        random: new NodeRandom(),
-        logger,
-        logging: logger,
-        diskSpace: () => diskSpace(directory),
-        connectionsMax: Math.min(connectionsWanted, descriptorsMax),
-        descriptorsMax,
-        store: {
-          ...tuning.store,
-          ...(defect !== null && { residentBytes: 0 }),
-          runBuilder: new ThreadRunBuilder(diskOptions.reads),
-        },
         onFailure: (error) => {
           noteDefect(directory, error);
           process.stderr.write(`envelopedb: node ${place.id} cannot go on: ${error.message}\n`);
@@ -267,13 +315,53 @@ async function openNode(host: Host, start: Start): Promise<OpenNode> {
       },
     );
   });
+  const endBudget = await serve(host, node, place.listen ?? place.members[place.id - 1]);
+  const release = (): void => {
+    endBudget();
+    process.off('uncaughtExceptionMonitor', onDefect);
+  };
+  return { node, release };
+}
+
+/** @param defect With which the last run has ended, if any. */
+function nodeOptionsOf(host: Host, defect: string | null): Omit<NodeOptions, 'id' | 'members' | 'onFailure'> {
+  const { directory, logger, security, network, tuning, diskOptions, disk, lock } = host;
+  const descriptorsMax = descriptorsMaxOf(openFilesMax());
+  return {
+    ...tuning,
+    retiredClusters: retiredClustersOf(host.flags ?? {}),
+    directory,
+    disk: new GuardedDisk(disk, lock),
+    clock: new NodeClock(),
+    network,
+    ...(security && { security }),
+    login: host.login,
+    version: version(),
+    processUsage,
+    random: new NodeRandom(),
+    logger,
+    logging: logger,
+    diskSpace: () => diskSpace(directory),
+    connectionsMax: Math.min(tuning.connectionsMax ?? CONNECTIONS_MAX, descriptorsMax),
+    descriptorsMax,
+    store: {
+      ...tuning.store,
+      ...(defect !== null && { residentBytes: 0 }),
+      runBuilder: new ThreadRunBuilder(diskOptions.reads),
+    },
+  };
+}
+
+/** Makes the open node the one that this process stops and shows. Returns, once it listens, what ends the watch of its memory. */
+async function serve(host: Host, node: Node, bound: Address): Promise<() => void> {
+  const { directory, logger, security, tuning, diskOptions, admin } = host;
   setStopper(stopperOf(node, logger));
   const endBudget = keepBudget(node, diskOptions.pageCacheBytes ?? 0, logger);
   const { limit: connections } = node.internals.clients.connections;
-  if (openFiles !== null && connections < connectionsWanted)
+  const openFiles = openFilesMax();
+  if (openFiles !== null && connections < (tuning.connectionsMax ?? CONNECTIONS_MAX))
     logger.log('warn', 'connections-limited', { connections, open_files: openFiles });
   await listening(node);
-  const bound = place.listen ?? place.members[place.id - 1];
   const why = describeExposure(bound.host, node, security ?? {});
   if (why !== null) logger.log('warn', 'unprotected', { host: bound.host, port: node.port, why });
   void serveUserChanges(node, directory, logger);
@@ -281,11 +369,7 @@ async function openNode(host: Host, start: Start): Promise<OpenNode> {
   const questions = new NodeQuestions(node);
   admin?.serve(node, questions);
   if (!node.isStopped) notifySystemd('READY=1', logger);
-  const release = (): void => {
-    endBudget();
-    process.off('uncaughtExceptionMonitor', onDefect);
-  };
-  return { node, release };
+  return endBudget;
 }
 
 /**

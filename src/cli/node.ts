@@ -45,6 +45,14 @@ export function hostOptionsOf(command: NodeCommand): HostOptions {
   const { flags = {} } = command;
   checkDiscoveryFlags(flags);
   checkPeerTls(flags, self.host);
+  // `--join` names what to do, so it wins over a `standby-of` that a promotion has left behind.
+  if (flags['standby-of'] && join === '') {
+    const all = given('--peers', parseAddresses(peers));
+    const place = flags.discover === true ? findAmongMembers(all, self) : positionAmongMembers(all, self);
+    const promoted = (): HostOptions =>
+      hostOptionsOf({ ...command, clear: false, flags: { ...flags, 'standby-of': '' } });
+    return { ...common, type: 'standby', self: all[place] ?? self, peers: all, promoted };
+  }
   const startOf = (joined: Identity | null, address: Address): Start => {
     if (join !== '' || joined !== null) {
       assertStoredAddress(joined, self, directory);

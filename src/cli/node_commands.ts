@@ -15,6 +15,7 @@ import { choiceOption, count, type OptionSpec, port, textOption } from './option
 import { checkProxy, PROXY_COMMAND } from './proxy.ts';
 import { LOGIN_FLAGS, PEER_FLAGS, PORT_FLAGS, SERVING_FLAGS, securityOf } from './security_flags.ts';
 import { CONSOLE_MODES, SETTINGS, tuningOf } from './settings.ts';
+import { checkStandbyFlags, STANDBY_FLAGS } from './standby_settings.ts';
 
 const CONFIG: OptionSpec = textOption(
   'FILE',
@@ -75,6 +76,7 @@ export async function checkNode({ name }: Subcommand, values: Values): Promise<v
   }
   tuningOf(values);
   securityOf(values);
+  checkStandbyFlags(values);
   for (const host of ['host', 'admin-host'])
     if (host in values) given(`--${host}`, parseHost(String(values[host])));
   if (name === 'cluster') clusterCommandOf(values);
@@ -158,6 +160,7 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
         'Join the running group of the node at this address, as a new member with an empty data directory; --peers is not needed then',
       ),
       ...DISCOVERY_FLAGS,
+      ...STANDBY_FLAGS,
       zone: textOption(
         'NAME',
         'Nodes that fail together, such as those of one machine, share a zone; the replicas of a shard avoid that',
@@ -171,6 +174,7 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
     },
     run: async (values) => {
       if (values.port === 0) throw new UsageError('PORT is missing');
+      checkStandbyFlags(values);
       const { runNode } = await import('./node.ts');
       await runNode(nodeCommandOf(values));
     },
@@ -186,6 +190,7 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
       host: textOption('HOST', 'Address to listen on', '127.0.0.1'),
       data: textOption('DIR', 'Where data is kept', './db_data'),
       clear: { type: 'flag', description: 'Wipe the data first' },
+      ...STANDBY_FLAGS,
       ...SERVING_FLAGS,
       ...PORT_FLAGS,
       ...SETTINGS,
@@ -194,7 +199,12 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
       const common = commonOptionsOf(values);
       const self = { host: given('--host', parseHost(String(values.host))), port: Number(values.port) };
       const { startNode } = await import('./host.ts');
-      await startNode({ ...common, type: 'founder', id: 1, members: [self], directory: common.data });
+      const host = { ...common, directory: common.data };
+      const promoted = () => ({ ...host, type: 'founder', id: 1, members: [self] }) as const;
+      checkStandbyFlags(values);
+      await startNode(
+        values['standby-of'] ? { ...host, type: 'standby', self, peers: null, promoted } : promoted(),
+      );
     },
   },
   PROXY_COMMAND,

@@ -16,6 +16,8 @@ export const INCOMPLETE = 'INCOMPLETE-COPY';
 export const RETIRED_FILE = 'retired';
 /** All files of a standby lie in this directory, until it is promoted. See `backup/standby/standby_files.ts`. */
 export const STANDBY_DIRECTORY = 'standby';
+export const STAGE_FILE = 'stage.json';
+export const PROMOTED_FILE = '.promoted.json';
 
 const TOP = /^(vote-[ab]|snapshot|mend|odd|peer-keys|identity-\d+|(identity|founder|shards)\.json|BACKUP)$/;
 const SHARD = /^shard-(0|[1-9]\d{0,4})$/;

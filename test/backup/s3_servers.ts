@@ -19,6 +19,11 @@ export interface S3Server {
   stop(): Promise<void>;
 }
 
+interface OwnS3Server extends S3Server {
+  /** Kills the server, and starts it again on its data. */
+  restart(whileDown: () => Promise<void>): Promise<void>;
+}
+
 const HOST = '127.0.0.1';
 const BUCKET = 'backups';
 const CREDENTIALS = { accessKeyId: 'test-access-key', secretAccessKey: 'test-secret-key' };
@@ -54,7 +59,7 @@ export function useEnvironment(env: Readonly<Record<string, string | undefined>>
   for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
 }
 
-export async function startMinio(): Promise<S3Server> {
+export async function startMinio(): Promise<OwnS3Server> {
   const [port, consolePort] = await freePorts(2);
   const directory = mkdtempSync(join(tmpdir(), 'envelopedb-minio-'));
   const addresses = ['--address', `${HOST}:${port}`, '--console-address', `${HOST}:${consolePort}`];
@@ -115,21 +120,33 @@ async function start(
   port: number,
   [program, ...args]: string[],
   variables: Record<string, string>,
-): Promise<S3Server> {
+): Promise<OwnS3Server> {
   mkdirSync(join(directory, 'data'));
   const env = { PATH: process.env.PATH, HOME: directory, AWS_EC2_METADATA_DISABLED: 'true', ...variables };
-  const child = spawn(program, args, { cwd: directory, env, stdio: ['ignore', 'ignore', 'pipe'] });
   let log = '';
-  child.stderr.on('data', (chunk) => {
-    log = (log + chunk).slice(-4000);
-  });
-  const kill = (): void => void child.kill('SIGKILL');
-  process.once('exit', kill);
-  const closed = once(child, 'close');
+  /** Returns what kills it. */
+  const run = (): (() => Promise<void>) => {
+    const child = spawn(program, args, { cwd: directory, env, stdio: ['ignore', 'ignore', 'pipe'] });
+    child.stderr.on('data', (chunk) => {
+      log = (log + chunk).slice(-4000);
+    });
+    const kill = (): void => void child.kill('SIGKILL');
+    process.once('exit', kill);
+    const closed = once(child, 'close');
+    return async () => {
+      process.off('exit', kill);
+      kill();
+      await closed;
+    };
+  };
+  let end = run();
+  const restart = async (whileDown: () => Promise<void>): Promise<void> => {
+    await end();
+    await whileDown();
+    end = run();
+  };
   const stop = async (): Promise<void> => {
-    process.off('exit', kill);
-    kill();
-    await closed;
+    await end();
     rmSync(directory, { recursive: true, force: true });
   };
   const endpoint = `http://${HOST}:${port}`;
@@ -139,7 +156,7 @@ async function start(
     await stop();
     throw new Error(`${program} did not start:\n${log}`, { cause });
   }
-  return { env: s3Environment(endpoint), address: `s3://${BUCKET}`, stop };
+  return { env: s3Environment(endpoint), address: `s3://${BUCKET}`, restart, stop };
 }
 
 /** Waits until the bucket takes an object. */

@@ -3,8 +3,10 @@
 import { decode, encode } from '@msgpack/msgpack';
 import { type Address, formatAddress } from '../../base/address.ts';
 import { EnvelopeError } from '../../base/errors.ts';
+import type { CommandParts } from '../../client/command_connection.ts';
 import { isTransient, messageOf } from '../../client/error_reason.ts';
-import { type Attempt, Link } from '../../client/link.ts';
+import { type Attempt, Link, type Pipeline } from '../../client/link.ts';
+import type { ClientReply } from '../../client/reply_reader.ts';
 import type { ClientSeams } from '../../client/seams.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
 import type { Secrets } from '../../io/secrets.ts';
@@ -40,14 +42,27 @@ export class PromotionLink {
    * @throws EnvelopeError `CONNECTION` if a later call may succeed; `REPLY`
    */
   *ask<Request extends PromotionRequest>(request: Request, forMs: number): Steps<AnswerTo<Request>> {
-    const { clock, secrets } = this.#seams;
-    const endMs = clock.monotonicMs() + forMs;
     const bytes = encode(PROMOTION_REQUEST.encode(request));
-    const commands = [['STANDBY', secrets.sha256(bytes), bytes]];
+    const commands = [['STANDBY', this.#seams.secrets.sha256(bytes), bytes]];
+    return (yield* this.#send({ commands }, forMs, (reply) => this.#answerIn(reply))) as AnswerTo<Request>;
+  }
+
+  /** Like `ask`, for an ordinary command that only reads. */
+  *read(command: CommandParts, bucket: string, forMs: number): Steps<ClientReply> {
+    return yield* this.#send({ commands: [command], bucket }, forMs, (reply) => reply);
+  }
+
+  close(): void {
+    this.#link.close();
+  }
+
+  *#send<Value>(pipeline: Pipeline, forMs: number, take: (reply: ClientReply) => Value): Steps<Value> {
+    const { clock } = this.#seams;
+    const endMs = clock.monotonicMs() + forMs;
     for (let attempts = 1; ; attempts++) {
       try {
-        const attempt = yield* begin<Attempt>((done) => this.#link.attempt({ commands }, done));
-        return this.#answerOf(attempt) as AnswerTo<Request>;
+        const attempt = yield* begin<Attempt>((done) => this.#link.attempt(pipeline, done));
+        return take(this.#replyIn(attempt));
       } catch (error) {
         this.#link.close();
         const isLate = attempts >= this.#addresses.length && clock.monotonicMs() >= endMs;
@@ -57,27 +72,34 @@ export class PromotionLink {
     }
   }
 
-  close(): void {
-    this.#link.close();
+  #replyIn(attempt: Attempt): ClientReply {
+    if (!attempt.ok)
+      throw this.#failure(isRetryable(attempt.error) ? 'CONNECTION' : 'REPLY', attempt.error.message);
+    const [reply] = attempt.replies;
+    if (reply.type !== 'error') return reply;
+    const { text } = reply;
+    if (text.startsWith('ERR unknown command'))
+      throw this.#failure('REPLY', 'this node runs an earlier version: upgrade all nodes first');
+    const isPassing = isTransient(text) || text.startsWith('LOADING ');
+    throw this.#failure(isPassing ? 'CONNECTION' : 'REPLY', messageOf(text).replace(/^UNAVAILABLE /, ''));
   }
 
-  #answerOf(attempt: Attempt): unknown {
-    const failure = (isPassing: boolean, why: string): Error =>
-      new EnvelopeError(isPassing ? 'CONNECTION' : 'REPLY', `${formatAddress(this.#link.address)}: ${why}`);
-    if (!attempt.ok) throw failure(isRetryable(attempt.error), attempt.error.message);
-    const [reply] = attempt.replies;
-    if (reply.type === 'error')
-      throw failure(
-        isTransient(reply.text) || reply.text.startsWith('LOADING '),
-        reply.text.startsWith('ERR unknown command')
-          ? 'this node runs an earlier version, which cannot retire: upgrade all nodes first'
-          : messageOf(reply.text).replace(/^UNAVAILABLE /, ''),
-      );
-    const [digest, bytes] = (reply.type === 'array' ? (reply.items ?? []) : []).map((item) =>
-      item.type === 'bulk' ? item.value : null,
-    );
+  #answerIn(reply: ClientReply): unknown {
+    const [digest, bytes] = itemsIn(reply).map(bytesIn);
     if (!digest || !bytes || fromUtf8(digest) !== this.#seams.secrets.sha256(bytes))
-      throw failure(true, 'an answer was damaged on its way');
+      throw this.#failure('CONNECTION', 'an answer was damaged on its way');
     return decode(bytes);
   }
+
+  #failure(code: 'CONNECTION' | 'REPLY', why: string): Error {
+    return new EnvelopeError(code, `${formatAddress(this.#link.address)}: ${why}`);
+  }
+}
+
+export function itemsIn(reply: ClientReply | undefined): readonly ClientReply[] {
+  return (reply?.type === 'array' && reply.items) || [];
+}
+
+export function bytesIn(reply: ClientReply | undefined): Uint8Array | null {
+  return reply?.type === 'bulk' ? reply.value : null;
 }

@@ -91,10 +91,12 @@ export interface HeldPosition extends GroupIndex {
 interface Exchanges {
   state: [unknown, PrimaryState | StandbyState];
 
-  /** Writes the word. A standby that shows it follows this very cluster, and has all earlier writes. */
+  /** Writes the word, and succeeds only if every shard takes writes. A standby that shows it follows this very cluster, and has all earlier writes. */
   probe: [{ readonly word: string }, null];
   /** Retires all groups. With `isServing`, it sends the proxies to the successor. */
   retire: [Retirement, null];
+  /** Answers 0 for a missing key. */
+  revisions: [{ readonly bucket: string; readonly keys: readonly Uint8Array[] }, readonly number[]];
 
   /** Flushes the copy, so that `hold` has little to do. */
   flush: [unknown, null];
@@ -143,6 +145,7 @@ export const PROMOTION_REQUEST = field.union<PromotionRequest>(
     state: {},
     probe: { word: text },
     retire: { successor: field.list(text), isServing: field.flag },
+    revisions: field.ofKeys,
     flush: {},
     hold: {},
     resume: {},

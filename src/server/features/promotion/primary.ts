@@ -16,6 +16,7 @@ import {
   type PromotionRequest,
 } from '../../../wire/backup/promotion.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
+import { routeAside } from '../../cluster/pipeline.ts';
 import type { Shard } from '../../cluster/shards/shard.ts';
 import { call, type Task } from '../../cluster/shards/shard_calls.ts';
 import type { Shards } from '../../cluster/shards.ts';
@@ -39,7 +40,11 @@ export class Primary {
   }
 
   answer(request: PromotionRequest, done: (outcome: Outcome<unknown>) => void): void {
-    this.#shards.calls.start(this.#answer(request), done);
+    if (request.type !== 'revisions') this.#shards.calls.start(this.#answer(request), done);
+    else
+      routeAside(this.#shards, request, (result) =>
+        done(failureOf(result) ?? { ok: true, value: itemsOf(result).map(countOf) }),
+      );
   }
 
   onGroup({ stateMachine }: HostedGroup): void {
@@ -57,11 +62,12 @@ export class Primary {
   }
 
   *#answer(request: PromotionRequest): Task<Outcome<unknown>> {
-    const { first } = this.#shards;
+    const { first, map } = this.#shards;
     if (request.type === 'probe') {
       const place = { bucket: SYSTEM_BUCKET, key: utf8(PROBE_KEY) };
       const result = yield* call(first, { type: 'set', ...place, value: utf8(request.word) });
-      return failureOf(result) ?? { ok: true, value: null };
+      const ticks = yield map.all.map((target) => ({ target, batch: [{ type: 'tick' }] }) as const);
+      return firstFailureOf([result, ...ticks.flat()]) ?? { ok: true, value: null };
     }
     if (request.type === 'retire') return yield* this.#retire(request);
     if (request.type !== 'state')
@@ -103,8 +109,8 @@ export class Primary {
       const targets = ends.length === 0 ? [] : map.all.filter((shard) => !retired.has(shard));
       if (targets.length === 0) return { ok: true, value: null };
       const results = (yield targets.map((target) => ({ target, batch: [write] }))).flat();
-      const failed = results.map(failureOf).find((one) => one !== null);
-      if (failed !== undefined) return failed;
+      const failed = firstFailureOf(results);
+      if (failed !== null) return failed;
       for (const shard of targets) retired.add(shard);
       ends = results.map(countOf);
     }
@@ -120,6 +126,10 @@ export class Primary {
     // After a failure the node only needs `--set-aside`.
     replaceFile(disk, directory, RETIRED_FILE, utf8(`${successor}\n`), () => {});
   }
+}
+
+function firstFailureOf(results: readonly Result[]): Outcome<never> | null {
+  return results.map(failureOf).find((failure) => failure !== null) ?? null;
 }
 
 /** Every request may be repeated, so all failures of the cluster pass. */

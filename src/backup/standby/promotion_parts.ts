@@ -1,0 +1,60 @@
+/** What the steps of `envelopedb promote` share. */
+
+import { type Address, parseAddress } from '../../base/address.ts';
+import { EnvelopeError, type Outcome } from '../../base/errors.ts';
+import type { Clock } from '../../io/clock.ts';
+import type { Random } from '../../io/random.ts';
+import { runSteps, type Steps } from '../../io/steps.ts';
+import type { PrimaryState, StandbyState } from '../../wire/backup/promotion.ts';
+import { begin } from '../waits.ts';
+import type { LinkSeams, PromotionLink } from './promotion_link.ts';
+
+export interface PromoteOptions extends LinkSeams {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** At least one. They name the others. */
+  readonly nodes: readonly Address[];
+  /** The nodes that the operator leaves out of the new cluster. */
+  readonly without: readonly Address[];
+  /** Nodes of the primary. If there are none, the standby's source is one. */
+  readonly primary: readonly Address[];
+  readonly isPrimaryLost: boolean;
+  /** How long each step may take. */
+  readonly waitMs: number;
+  readonly onProgress: (text: string) => void;
+}
+
+export interface Surveyed<State = PrimaryState | StandbyState> {
+  readonly address: Address;
+  readonly link: PromotionLink;
+  readonly state: State;
+}
+
+export function refused(why: string): EnvelopeError {
+  return new EnvelopeError('REFUSED', why);
+}
+
+/** Leaves out what is no node's address, such as that of a history. */
+export function addressesIn(texts: readonly string[]): Address[] {
+  return texts.flatMap((text) => {
+    const parsed = text.includes('/') ? null : parseAddress(text);
+    return parsed?.ok ? parsed.value : [];
+  });
+}
+
+/** Waits for all tasks, also after one has failed. */
+export function* inParallel<Item, Value>(
+  { clock }: { readonly clock: Clock },
+  items: readonly Item[],
+  task: (item: Item) => Steps<Value>,
+): Steps<Value[]> {
+  const running = items.map((item) =>
+    begin<Outcome<Value>>((done) => runSteps(task(item), clock, () => null, done)),
+  );
+  const outcomes: Outcome<Value>[] = [];
+  for (const steps of running) outcomes.push(yield* steps);
+  return outcomes.map((outcome) => {
+    if (!outcome.ok) throw outcome.error;
+    return outcome.value;
+  });
+}

@@ -1,0 +1,383 @@
+/**
+ * The life of a node that has `--standby-of`. It decides from its directory whether it is a standby, follows, and takes its steps
+ * of a promotion (`promote.ts`):
+ *
+ *     following ──hold──► held ──prepare──► prepared ──commit──► committed ──► an ordinary node
+ *         ▲                 │                   │
+ *         └─────resume──────┴───────────────────┘
+ *
+ * Each stage is durable before the tool hears of it. One task does all this, so no request meets a half applied moment.
+ */
+
+import { isSameStored } from '../../base/address.ts';
+import { assert } from '../../base/assert.ts';
+import { EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
+import { sometimes } from '../../base/rare.ts';
+import type { Compression } from '../../io/compression.ts';
+import type { Address } from '../../io/network.ts';
+import { resultOf, runSteps, type Steps } from '../../io/steps.ts';
+import { DEFAULTS } from '../../lsm/store_options.ts';
+import { inquire } from '../../server/discovery/inquire.ts';
+import { Node, type NodeOptions } from '../../server/node/node.ts';
+import { secretsOf } from '../../server/options/node_options.ts';
+import type { StandbyStatus } from '../../server/options/standby_options.ts';
+import {
+  type Carried,
+  type Lack,
+  type Plan,
+  type PromotionRequest,
+  planText,
+  type StandbyState,
+} from '../../wire/backup/promotion.ts';
+import { CHECKPOINT_FILE } from '../follower/checkpoint.ts';
+import { removeInSteps } from '../follower/copy.ts';
+import type { Source } from '../follower/source.ts';
+import type { ReplayOptions } from '../restore/replay.ts';
+import { Waits } from '../waits.ts';
+import { Following } from './following.ts';
+import { Preparation } from './preparation.ts';
+import { type Stage, StandbyFiles, type StandbySettings } from './standby_files.ts';
+
+const RETRY_MS = 2000;
+const REPORT_MS = 1000;
+const REQUESTS_MAX = 64;
+const HELD = 'a promotion holds this standby: repeat envelopedb promote, or end it with --cancel';
+
+export interface StandbyNodeOptions {
+  /** `directory` is the node's. The copy's stores get the options of `store`. */
+  readonly front: Omit<NodeOptions, 'id' | 'members' | 'standby' | 'onFailure'> & {
+    readonly listen: Address;
+  };
+  /** As `storedAddress` writes it. Null for a standalone server. */
+  readonly address: string | null;
+  /** All nodes of the standby. */
+  readonly peers: readonly string[];
+  /** As the operator has written it. */
+  readonly sourceName: string;
+  /** Called only if the node is a standby, until it succeeds. */
+  readonly openSource: (done: (outcome: Outcome<Source>) => void) => void;
+  readonly compressions: readonly Compression[];
+  /** See `StandbySettings`. */
+  readonly setAside: string;
+  /** Deletes a member's files from the directory. */
+  readonly clear: () => void;
+  /** Stopping that node ends the standby. */
+  readonly onFront: (front: Node) => void;
+  /** The directory is an ordinary node's, and any front has stopped. The caller opens it as if it had no `--standby-of`. */
+  readonly onPromoted: () => void;
+  readonly onFailure: (error: Error) => void;
+}
+
+interface Asked {
+  readonly request: PromotionRequest;
+  readonly done: (outcome: Outcome<unknown>) => void;
+}
+
+export function runStandbyNode(options: StandbyNodeOptions): void {
+  const { clock, disk, directory } = options.front;
+  const files = new StandbyFiles(disk, directory);
+  runSteps(live(options, files), clock, never, (outcome) => {
+    if (!outcome.ok) options.onFailure(outcome.error);
+    else if (outcome.value === 'promoted') {
+      // The next start tries again.
+      runSteps(files.removeRemains(), clock, never, () => {});
+      options.onPromoted();
+    }
+  });
+}
+
+function* live(options: StandbyNodeOptions, files: StandbyFiles): Steps<'promoted' | 'stopped'> {
+  const { clear, sourceName: source, setAside } = options;
+  yield* files.syncStage();
+  let stage = files.readStage() ?? (yield* becomeStandby(options, files, { source, setAside }));
+  if (stage === null) return 'promoted';
+  if (stage.name === 'clearing') {
+    clear();
+    stage = { name: 'following' };
+    yield* files.writeStage(stage);
+  }
+  if (stage.name !== 'committed' && (yield* new StandbyNode(options, files, stage).run()) === 'stopped')
+    return 'stopped';
+  clear();
+  yield* files.install({ source, setAside });
+  options.front.logger.log('info', 'promoted', { source });
+  return 'promoted';
+}
+
+/**
+ * For a directory that is no standby's. Returns null if the settings are left over from before a promotion.
+ * @throws EnvelopeError `USAGE` if it has data that nobody has given up.
+ */
+function* becomeStandby(
+  options: StandbyNodeOptions,
+  files: StandbyFiles,
+  settings: StandbySettings,
+): Steps<Stage | null> {
+  const { logger } = options.front;
+  const { hasNodeData, directory } = files;
+  const promoted = files.readPromoted();
+  const isGivenUp = files.isRetired || ![promoted?.setAside, ''].includes(settings.setAside);
+  if (hasNodeData ? !isGivenUp : yield* hasPromotedPeer(options)) {
+    if (!hasNodeData) yield* files.writePromoted(settings);
+    else if (promoted?.source !== settings.source)
+      throw new EnvelopeError(
+        'USAGE',
+        `${directory} holds a node's data, and its cluster has not retired. To make it a standby of ${settings.source} anyway, ` +
+          'add --set-aside with a new word, such as the date: its files are then kept in a subdirectory. To run it as it is, remove --standby-of',
+      );
+    logger.log('warn', 'standby-of-ignored', { source: settings.source });
+    return null;
+  }
+  yield* files.removeRemains();
+  if (hasNodeData) {
+    sometimes('a node sets its data aside');
+    logger.log('warn', 'data-set-aside', { directory: yield* files.setAside() });
+  }
+  const stage = { name: 'clearing' } as const;
+  yield* files.writeStage(stage);
+  return stage;
+}
+
+/** An empty node beside members has lost its disk since their promotion, or is new to their cluster. */
+function* hasPromotedPeer({ front, address, peers }: StandbyNodeOptions): Steps<boolean> {
+  const others = address === null ? [] : peers.filter((peer) => !isSameStored(peer, address));
+  let [left, isFound] = [others.length, false];
+  if (left === 0) return false;
+  yield (done) => {
+    for (const to of others)
+      inquire(front, to, { type: 'state', address: address ?? '', identity: 0 }, (answer) => {
+        isFound ||= answer.type === 'member';
+        if (--left === 0) done(null);
+      });
+  };
+  return isFound;
+}
+
+class StandbyNode {
+  readonly #options: StandbyNodeOptions;
+  readonly #files: StandbyFiles;
+  readonly #waits: Waits;
+  readonly #requests: Asked[] = [];
+  #stage: Stage;
+  #hasSource = false;
+  #following: Following | null = null;
+  #preparation: Preparation | null = null;
+
+  constructor(options: StandbyNodeOptions, files: StandbyFiles, stage: Stage) {
+    this.#options = options;
+    this.#files = files;
+    this.#stage = stage;
+    this.#waits = new Waits(options.front.clock);
+  }
+
+  *run(): Steps<'committed' | 'stopped'> {
+    const { front: given, compressions, onFront } = this.#options;
+    const { disk, clock, logger } = given;
+    const source = yield* this.#openSource();
+    const front = yield* this.#openFront();
+    assert(front.standby !== null, 'the front of a standby shows a copy');
+    const following = new Following({
+      disk,
+      clock,
+      logger,
+      compressions,
+      source,
+      tuning: tuningOf(given),
+      directory: this.#files.copy,
+      indexes: this.#files.indexes,
+      journalLimits: front.standby.journalLimits,
+      front: front.standby,
+    });
+    this.#following = following;
+    const report = (): void => {
+      following.report();
+      reporter = clock.after(REPORT_MS, report);
+    };
+    let reporter = clock.after(REPORT_MS, report);
+    front.onStopped = () => {
+      reporter.cancel();
+      following.interruptBase();
+      this.#waits.wake();
+    };
+    onFront(front);
+    while (!front.isStopped && this.#stage.name !== 'committed') yield* this.#step(following, front);
+    const { isStopped } = front;
+    if (!isStopped) yield (done) => front.stop(done);
+    this.#preparation?.close();
+    yield* following.close();
+    return isStopped ? 'stopped' : 'committed';
+  }
+
+  /** A standby that has a copy must serve it, also if a key file or a history's folder is gone. */
+  *#openSource(): Steps<Source> {
+    const { front, openSource, sourceName: address } = this.#options;
+    try {
+      const source = yield* resultOf<Source>(openSource, () => {});
+      this.#hasSource = true;
+      return source;
+    } catch (error) {
+      if (!front.disk.exists(`${this.#files.copy}/${CHECKPOINT_FILE}`)) throw error;
+      const fail = (): never => {
+        throw new EnvelopeError('USAGE', toError(error).message);
+      };
+      return { address, wallMs: () => front.clock.wallMs(), openBase: fail, follow: fail, interrupt() {} };
+    }
+  }
+
+  /** Its own store has only sessions, which need not outlive the process. */
+  *#openFront(): Steps<Node> {
+    const { front, onFailure } = this.#options;
+    const directory = this.#files.front;
+    yield* removeInSteps(front.disk, directory);
+    front.disk.makeDirectory(directory);
+    yield (done) => front.disk.syncDirectory(directory, done);
+    const standby = { status: () => this.#status(), answer: this.#answer };
+    // A sentinel would name the standby as a master.
+    const own = { id: 1, members: [front.address ?? front.listen], login: undefined, sentinelPort: 0 };
+    return yield* resultOf<Node>(
+      (done) => Node.open({ ...front, ...own, directory, standby, onFailure }, done),
+      (opened) => opened.stop(() => {}),
+    );
+  }
+
+  *#step(following: Following, front: Node): Steps<void> {
+    const asked = this.#requests.shift();
+    const isWanted = (): boolean => this.#requests.length > 0 || front.isStopped;
+    try {
+      if (asked !== undefined) asked.done({ ok: true, value: yield* this.#serve(asked.request, following) });
+      else if (this.#stage.name === 'following') yield* following.advance();
+      else {
+        yield* following.showCheckpoint();
+        following.problem = HELD;
+        yield* this.#waits.until(isWanted);
+      }
+    } catch (thrown) {
+      const error = toError(thrown);
+      if (!(error instanceof EnvelopeError) || error.code === 'ASSERTION') throw error;
+      if (asked !== undefined) return asked.done({ ok: false, error });
+      following.problem = error.message;
+      following.report();
+      yield* this.#waits.until(isWanted, RETRY_MS);
+      if (!this.#hasSource) following.useSource(yield* this.#openSource());
+    }
+  }
+
+  #status(): StandbyStatus {
+    const { sourceName: source } = this.#options;
+    return this.#following?.status() ?? { source, lagMs: null, trouble: null, progress: null };
+  }
+
+  #state(): StandbyState {
+    const { address, peers } = this.#options;
+    const { source, trouble } = this.#status();
+    const stage = this.#stage;
+    const { moment = null, probe = null, successor = null } = this.#following?.shown ?? {};
+    const committed = stage.name === 'committed' ? stage.plan : null;
+    return { role: 'standby', source, address, peers, moment, probe, successor, committed, trouble };
+  }
+
+  readonly #answer = (request: PromotionRequest, done: Asked['done']): void => {
+    const following = this.#following;
+    const refuse = (code: string, why: string): void =>
+      done({ ok: false, error: new EnvelopeError(code, why) });
+    if (request.type === 'state') done({ ok: true, value: this.#state() });
+    else if (this.#stage.name === 'committed') refuse('CONNECTION', 'this node is being promoted');
+    else if (following?.shown.moment == null) refuse('REFUSED', 'this standby shows no moment yet');
+    else if (this.#requests.length >= REQUESTS_MAX) refuse('CONNECTION', 'too many requests wait');
+    else if (following.isTakingBase && ['flush', 'resume'].includes(request.type))
+      done({ ok: true, value: null });
+    else {
+      this.#requests.push({ request, done });
+      following.interruptBase();
+      this.#waits.wake();
+    }
+  };
+
+  *#serve(request: PromotionRequest, following: Following): Steps<unknown> {
+    const stage = this.#stage;
+    const isFollowing = stage.name === 'following';
+    switch (request.type) {
+      case 'flush':
+        if (isFollowing) yield* following.settle();
+        return null;
+      case 'hold':
+        if (isFollowing) {
+          yield* following.settle();
+          yield* this.#enter({ name: 'held' });
+        }
+        return this.#state();
+      case 'resume':
+        yield* this.#enter({ name: 'following' });
+        following.problem = null;
+        yield* removeInSteps(this.#options.front.disk, this.#files.next);
+        return null;
+      case 'log':
+        return yield* following.readLog(request);
+      case 'prepare':
+        if (isFollowing) throw new EnvelopeError('REFUSED', 'the promotion was cancelled');
+        return this.#isPrepared(request.plan) ? null : yield* this.#prepare(request.plan, request.carried);
+      case 'commit':
+        if (!this.#isPrepared(request.plan))
+          throw new EnvelopeError(
+            'REFUSED',
+            'the promotion was cancelled, or another one has taken its place',
+          );
+        yield* this.#enter({ name: 'committed', plan: request.plan });
+        return null;
+      default:
+        throw new EnvelopeError('REFUSED', 'this node is a standby, not a primary');
+    }
+  }
+
+  #isPrepared(plan: Plan): boolean {
+    return this.#stage.name === 'prepared' && planText(this.#stage.plan) === planText(plan);
+  }
+
+  *#prepare(plan: Plan, carried: Carried | null): Steps<Lack | null> {
+    const { front, compressions, address } = this.#options;
+    const options = { ...front, secrets: secretsOf(front), compressions, address, files: this.#files };
+    try {
+      if (this.#preparation === null || planText(this.#preparation.plan) !== planText(plan)) {
+        yield* this.#enter({ name: 'held' });
+        this.#preparation = yield* Preparation.begin(options, plan);
+      }
+      if (carried !== null) yield* this.#preparation.add(carried);
+      const { lack } = this.#preparation;
+      if (lack !== null) return lack;
+      yield* this.#preparation.finish();
+    } catch (error) {
+      this.#endPreparation();
+      throw error;
+    }
+    yield* this.#enter({ name: 'prepared', plan });
+    return null;
+  }
+
+  #endPreparation(): void {
+    this.#preparation?.close();
+    this.#preparation = null;
+  }
+
+  /** After a failed write either stage may be the durable one, so only a restart can go on. */
+  *#enter(stage: Stage): Steps<void> {
+    this.#endPreparation();
+    if (stage.name === this.#stage.name && !('plan' in stage)) return;
+    try {
+      yield* this.#files.writeStage(stage);
+    } catch (error) {
+      if (JSON.stringify(this.#files.readStage()) === JSON.stringify(this.#stage)) throw error;
+      throw new Error(`the standby's stage is in doubt: ${toError(error).message}`, { cause: error });
+    }
+    this.#stage = stage;
+  }
+}
+
+/** The replay divides one budget for memtables among its stores, unless the operator wants smaller ones. */
+function tuningOf({ store = {} }: StandbyNodeOptions['front']): ReplayOptions['tuning'] {
+  const { memtableBytes = DEFAULTS.memtableBytes, reclaimAfterMs = DEFAULTS.reclaimAfterMs, ...rest } = store;
+  return { ...rest, reclaimAfterMs, ...(memtableBytes < DEFAULTS.memtableBytes && { memtableBytes }) };
+}
+
+function never(): null {
+  return null;
+}

@@ -1,0 +1,73 @@
+/** Declares and checks the options of `--standby-of`, and keeps a standby's directory from being used without it. */
+
+import { rmSync } from 'node:fs';
+import { EnvelopeError } from '../base/errors.ts';
+import type { AccessOptions } from '../client/seams.ts';
+import { PROMOTED_FILE, STAGE_FILE, STANDBY_DIRECTORY } from '../directory/paths.ts';
+import type { Disk } from '../io/disk.ts';
+import { syncDirectoryNow } from '../io/node/directory_names.ts';
+import { UsageError, type Values } from './args.ts';
+import { bytes, type OptionSpec, textOption } from './options.ts';
+import { accessOf } from './security_flags.ts';
+
+export const STANDBY_FLAGS = {
+  'standby-of': textOption(
+    'SOURCE',
+    'Follow a cluster, and serve its reads until envelopedb promote: host:port of one of its nodes, or its history, a folder or s3://bucket/prefix',
+  ),
+  'standby-user': textOption('NAME', 'The user to log in as at that node', 'default'),
+  'standby-password-file': textOption('FILE', 'Holds the password of that user'),
+  'standby-tls-ca': textOption('FILE', "The authorities that sign that cluster's certificates, in PEM"),
+  'standby-tls-cert': textOption('FILE', 'The certificate to present to it, in PEM'),
+  'standby-tls-key': textOption('FILE', 'Its private key, in PEM'),
+  'standby-bytes-per-second': bytes(2 ** 26, 1024, 2 ** 40, 'How fast a base is fetched from that cluster'),
+  'standby-history': textOption('NAME', 'Which history to follow, if several clusters were backed up there'),
+  'encryption-key-file': textOption(
+    'FILE',
+    'Holds the key of the continuous backup to follow or to start from',
+  ),
+  'set-aside': textOption(
+    'WORD',
+    'With --standby-of: give up the data of a primary that has not retired, and keep it in a subdirectory. Each word acts once',
+  ),
+} satisfies Record<string, OptionSpec>;
+
+const ACCESS = ['user', 'password-file', 'tls-ca', 'tls-cert', 'tls-key'];
+
+/** @throws UsageError */
+export function checkStandbyFlags(flags: Values): void {
+  if (flags['standby-of'] && flags['restore-from'])
+    throw new UsageError('a standby takes its data from --standby-of: leave out --restore-from');
+  if (Boolean(flags['standby-tls-cert']) !== Boolean(flags['standby-tls-key']))
+    throw new UsageError('--standby-tls-cert and --standby-tls-key need each other');
+}
+
+/** How a standby logs in at its primary. @throws EnvelopeError `USAGE` */
+export function standbyAccessOf(flags: Values): AccessOptions {
+  try {
+    return accessOf(Object.fromEntries(ACCESS.map((name) => [name, flags[`standby-${name}`]])));
+  } catch (error) {
+    if (error instanceof Error) error.message = error.message.replace(/(^| )--/g, '$1--standby-');
+    throw error;
+  }
+}
+
+/** The node would otherwise serve as an empty primary. @throws EnvelopeError `USAGE` */
+export function assertNoStandby(disk: Pick<Disk, 'exists'>, directory: string): void {
+  if (!disk.exists(`${directory}/${STANDBY_DIRECTORY}/${STAGE_FILE}`)) return;
+  throw new EnvelopeError(
+    'USAGE',
+    `${directory} holds a standby: start it with --standby-of, and make it a primary with envelopedb promote`,
+  );
+}
+
+/** For `--clear`. Data that was set aside stays. */
+export function clearStandby(disk: Pick<Disk, 'exists'>, directory: string): void {
+  const own = `${directory}/${STANDBY_DIRECTORY}`;
+  rmSync(`${directory}/${PROMOTED_FILE}`, { force: true });
+  if (!disk.exists(`${own}/${STAGE_FILE}`)) return;
+  // Without the stage, what a crash leaves of the rest does not count.
+  rmSync(`${own}/${STAGE_FILE}`);
+  syncDirectoryNow(own);
+  rmSync(own, { recursive: true, force: true });
+}

@@ -1,0 +1,65 @@
+/** `envelopedb unfollowed`. */
+
+import { PromotionLink } from '../backup/standby/promotion_link.ts';
+import { listUnfollowed, type Unfollowed } from '../backup/standby/unfollowed.ts';
+import { parseAddress } from '../base/address.ts';
+import { EnvelopeError } from '../base/errors.ts';
+import { seamsFor } from '../client/seams.ts';
+import { formatSlots } from '../codec/slots.ts';
+import { escapeName } from '../display/escape.ts';
+import { NodeClock } from '../io/node/clock.ts';
+import { nodeCompressions } from '../io/node/compression.ts';
+import { lockToRead } from '../io/node/directory_lock.ts';
+import { runToEnd } from '../io/node/run_to_end.ts';
+import { nodeSecrets } from '../io/node/secrets.ts';
+import type { Steps } from '../io/steps.ts';
+import type { Values } from './args.ts';
+import { NOT_ALL_COPIED } from './exit_status.ts';
+import { given } from './given.ts';
+import { Printer } from './printer.ts';
+import { Progress } from './progress.ts';
+import { withScratch } from './scratch.ts';
+import { accessOf } from './security_flags.ts';
+import { assertStore, offlineDisk } from './store_directory.ts';
+
+const REPLY_MS = 30_000;
+
+export async function runUnfollowed(directory: string, values: Values): Promise<void> {
+  const disk = offlineDisk();
+  assertStore(disk, directory);
+  const node = given('--node', parseAddress(String(values.node)));
+  const link = new PromotionLink([node], { ...seamsFor(accessOf(values)), secrets: nodeSecrets }, REPLY_MS);
+  const [printer, progress] = [new Printer(process.stdout), new Progress(process.stderr)];
+  let count = 0;
+  function* onFound(found: Unfollowed): Steps<void> {
+    count++;
+    progress.end();
+    const line =
+      found.change === 'setting'
+        ? `changed ${found.name}`
+        : `${found.change} ${found.bucket} ${escapeName(found.key)}`;
+    yield (done) =>
+      void printer
+        .line(line)
+        .then((isRead) => done(isRead ? null : new EnvelopeError('CLOSED', 'the output is closed')), done);
+  }
+  const options = { disk, clock: new NodeClock(), compressions: nodeCompressions, directory, link, onFound };
+  const release = lockToRead(directory);
+  try {
+    // Beside the tables, so that they can be linked.
+    const unknown = await withScratch(directory, (scratch) =>
+      runToEnd(listUnfollowed({ ...options, scratch, onProgress: (text) => progress.note(text) })),
+    );
+    progress.end();
+    if (count === 0) await printer.line(`${directory} has nothing that the new cluster lacks`);
+    else process.exitCode = NOT_ALL_COPIED;
+    if (unknown.length > 0)
+      process.stderr.write(
+        `it has no replica of the slots ${unknown.map(formatSlots).join(', ')}: run this for the other nodes too\n`,
+      );
+  } finally {
+    await printer.end();
+    link.close();
+    release();
+  }
+}

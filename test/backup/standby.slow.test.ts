@@ -1,0 +1,277 @@
+import { describe, expect, it } from 'vitest';
+import { cancelPromotion } from '../../src/backup/standby/promote.ts';
+import { PromotionLink } from '../../src/backup/standby/promotion_link.ts';
+import { listUnfollowed } from '../../src/backup/standby/unfollowed.ts';
+import { fromUtf8 } from '../../src/codec/bytes.ts';
+import { ProxyRig } from '../proxy/rig.ts';
+import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
+import { QUIET, runTool } from '../shards/tool_rig.ts';
+import { addressOf, DIRECTORY, StandbyRig } from './standby_rig.ts';
+
+const [A, B] = [keyIn(0, 2), keyIn(1, 2)];
+const LOST = { isPrimaryLost: true };
+
+function primary(nodes = 1, shards = 2): ShardRig {
+  const rig = new ShardRig(nodes);
+  if (shards > 1) rig.operate(`SHARD SPLIT INTO ${shards}`);
+  expect(rig.client().ask(`MSET ${A} 0 ${B} 0`)).toBe('OK');
+  return rig;
+}
+
+/** Keeps one transfer from A to B in flight. */
+class Transfers {
+  acknowledged = 0;
+  readonly failures: unknown[] = [];
+  readonly #client: ShardClient;
+  #awaited = 0;
+
+  constructor(client: ShardClient) {
+    this.#client = client;
+  }
+
+  readonly step = (): void => {
+    if (this.#awaited === 0) {
+      this.#client.send('MULTI', `DECR ${A}`, `INCR ${B}`, 'EXEC');
+      this.#awaited = 4;
+    }
+    for (let reply = this.#client.poll(); reply !== undefined; reply = this.#client.poll()) this.#take(reply);
+  };
+
+  finish(): void {
+    while (this.#awaited > 0) this.#take(this.#client.next());
+  }
+
+  #take(reply: unknown): void {
+    if (--this.#awaited > 0) return;
+    if (Array.isArray(reply)) this.acknowledged++;
+    else this.failures.push(reply);
+  }
+}
+
+describe('a planned switch', () => {
+  it("loses no transfer across shards, and the proxy's clients only pause", () => {
+    const rig = new ProxyRig(2);
+    const standby = new StandbyRig(rig, 3).startAll().catchUp();
+    const [proxied, direct] = [new Transfers(rig.application()), new Transfers(rig.client(2))];
+    const [worker, reader] = [rig.application(), rig.application()];
+    worker.send('BLPOP queue 0');
+    expect(reader.ask('GET after')).toBeNull();
+    const both = (): void => {
+      proxied.step();
+      direct.step();
+    };
+    const { plan, unannounced } = standby.promote({}, both);
+    expect([plan.retired, unannounced]).toEqual([['node1:9000'], null]);
+    direct.finish();
+    const before = proxied.acknowledged;
+    for (let ms = 0; ms < 1000; ms++, rig.run(1)) proxied.step();
+    proxied.finish();
+    expect(proxied.acknowledged).toBeGreaterThan(before);
+    expect(proxied.failures).toEqual([]);
+    expect(new Set(direct.failures)).toEqual(new Set([expect.stringMatching(/^-READONLY .*standby1:9000/)]));
+    const total = proxied.acknowledged + direct.acknowledged;
+    for (const at of [0, 1, 2])
+      expect(standby.client(at).ask(`MGET ${A} ${B}`)).toEqual([`${-total}`, `${total}`]);
+    expect(standby.client().pipeline('SET after 1', 'RPUSH queue job')).toEqual(['OK', 1]);
+    expect([reader.ask('GET after'), worker.next()]).toEqual(['1', ['queue', 'job']]);
+  });
+
+  it('can be made back, with the same settings at every start', () => {
+    const rig = primary(1);
+    const standby = new StandbyRig(rig, 'server').startAll().catchUp();
+    standby.promote();
+    rig.run(100);
+    rig.crash(1);
+    standby.crash(standby.machines[0]);
+    standby.startAll();
+    const old = new StandbyRig(rig, rig.machines, 'standby1').startAll().catchUp();
+    expect(standby.client().ask(`INCR ${A}`)).toBe(1);
+    old.promote();
+    expect(old.client().ask(`INCR ${A}`)).toBe(2);
+    rig.run(100);
+    standby.crash(standby.machines[0]);
+    standby.startAll().catchUp();
+    expect(standby.client().pipeline(`GET ${A}`, `INCR ${A}`)).toEqual([
+      '2',
+      expect.stringMatching(/^-READONLY/),
+    ]);
+  });
+
+  it('changes nothing unless all nodes of the standby get the writes of that primary', () => {
+    const rig = primary();
+    const standby = new StandbyRig(rig, 2).startAll().catchUp();
+    expect(() => standby.promote(LOST)).toThrow(/still takes writes/);
+    expect(() => standby.promote({ primary: [addressOf('standby2')] })).toThrow(
+      /not the primary of this standby/,
+    );
+    rig.network.block('standby2', 'node1');
+    expect(() => standby.promote({ waitMs: 1000 })).toThrow(/has not reached standby2:9000/);
+    standby.crash(standby.machines[1]);
+    expect(() => standby.promote()).toThrow(/--without standby2:9000/);
+    expect(rig.client().ask(`INCR ${A}`)).toBe(1);
+    expect(standby.promote({ without: [addressOf('standby2')] }).plan.members).toEqual(['standby1:9000']);
+    expect(standby.client().ask(`INCR ${A}`)).toBe(2);
+  });
+});
+
+describe('a promotion without the primary', () => {
+  it('brings every node to the last moment of any, with search and vectors', () => {
+    const rig = primary(1, 1);
+    const standby = new StandbyRig(rig, 3).startAll().catchUp();
+    standby.crash(standby.machines[0]);
+    rig.operate('SHARD SPLIT INTO 2');
+    const client = rig.client();
+    client.pipeline('FT.CREATE idx SCHEMA name TEXT', 'HSET doc name ada', 'VADD points VALUES 2 1 0 east');
+    expect(client.ask(['SET', 'long', 'x'.repeat(700_000)])).toBe('OK');
+    standby.catchUp();
+    const revision = client.pipeline('SET unseen 1', 'GETREV unseen')[1][0];
+    rig.crash(1);
+    standby.start(standby.machines[0]);
+    expect(() => standby.promote()).toThrow(/--primary-is-lost/);
+    expect(standby.promote(LOST).plan.retired).toBeNull();
+    rig.run(500);
+    const first = standby.client(0);
+    first.ask('CONSISTENCY STALE');
+    expect(first.pipeline('STRLEN long', 'FT.SEARCH idx ada NOCONTENT', 'VSIM points VALUES 2 1 0')).toEqual([
+      700_000,
+      [1, 'doc'],
+      ['east'],
+    ]);
+    expect(standby.client(1).pipeline('SET unseen 2', 'GETREV unseen')[1][0]).toBeGreaterThan(
+      revision + 1000,
+    );
+  });
+
+  it('ends in one cluster with all transfers whole, whenever a node loses power', () => {
+    for (let crashMs = 0, isEarly = true; isEarly; crashMs += 40) {
+      const rig = primary();
+      const standby = new StandbyRig(rig, 3).startAll().catchUp();
+      const transfers = new Transfers(rig.client());
+      for (let ms = 0; ms < 300; ms++, rig.run(1)) transfers.step();
+      rig.crash(1);
+      const shown = Math.max(...[0, 1, 2].map((at) => Number(standby.client(at).ask(`GET ${B}`))));
+      const victim = standby.machines[(crashMs / 40) % 3];
+      let ms = 0;
+      const interrupt = (): void => {
+        if (ms++ < crashMs) return;
+        isEarly = victim.node?.standby !== null;
+        standby.crash(victim);
+        throw new Error('the tool is killed');
+      };
+      expect(() => standby.promote(LOST, interrupt)).toThrow('killed');
+      standby.start(victim);
+      standby.promote(LOST);
+      const [a, b] = standby.client().ask(`MGET ${A} ${B}`).map(Number);
+      expect(a + b).toBe(0);
+      expect(b).toBeGreaterThanOrEqual(shown);
+    }
+  });
+
+  it('can be cancelled until a node has committed', () => {
+    const rig = primary();
+    const standby = new StandbyRig(rig, 2).startAll().catchUp();
+    rig.kill(1);
+    const onProgress = (text: string): void => {
+      if (text === 'starting the cluster') throw new Error('killed');
+    };
+    expect(() => standby.promote({ ...LOST, onProgress })).toThrow('killed');
+    standby.crash(standby.machines[0]);
+    standby.start(standby.machines[0]);
+    rig.boot(1);
+    rig.run(1000);
+    expect(rig.client().ask(`INCR ${A}`)).toBe(1);
+    rig.run(2000);
+    expect(standby.client().ask(`GET ${A}`)).toBe('0');
+    standby.run(cancelPromotion);
+    expect(standby.catchUp().client().ask(`GET ${A}`)).toBe('1');
+    standby.promote();
+    expect(() => standby.run(cancelPromotion)).toThrow(/promoted already/);
+  });
+
+  it('leaves the old primary its data, and lists what only that has', () => {
+    const rig = primary();
+    rig.client().ask('MSET kept 1 removed 1 changed 1');
+    const standby = new StandbyRig(rig, 'server').startAll().catchUp();
+    rig.network.block('standby1', 'node1');
+    rig.client().pipeline('DEL removed', 'INCR changed', 'SADD added x', 'ACL SETUSER eve');
+    rig.operate('SHARD SPLIT INTO 4');
+    rig.crash(1);
+    rig.network.healAll();
+    standby.promote(LOST);
+    standby.client().ask('SET fresh 1');
+
+    const old = new StandbyRig(rig, rig.machines, 'standby1').startAll();
+    rig.run(100);
+    expect(old.machines[0].failure?.message).toMatch(/has not retired.*--set-aside/);
+    old.setAside = 'monday';
+    expect(old.startAll().catchUp().client().ask('MGET removed added fresh')).toEqual(['1', null, '1']);
+    const found: string[] = [];
+    const unknown = runTool(rig, old.machines[0], ({ disk, clock }) => {
+      const network = rig.network.attach(old.machines[0].process, 'tool');
+      const link = new PromotionLink([addressOf('standby1')], { ...QUIET, network, clock }, 5000);
+      return listUnfollowed({
+        ...{ ...QUIET, disk, clock, link, directory: `${DIRECTORY}/set-aside-1`, scratch: '/scratch' },
+        *onFound(one) {
+          yield null;
+          found.push(one.change === 'setting' ? one.name : `${one.change} ${fromUtf8(one.key)}`);
+        },
+      });
+    });
+    expect([found.sort(), unknown]).toEqual([
+      ['deleted removed', 'users', 'written added', 'written changed'],
+      [],
+    ]);
+
+    // The word has acted, so a later promotion is safe from it.
+    old.promote();
+    old.crash(old.machines[0]);
+    old.startAll();
+    rig.run(500);
+    expect(old.client().ask('INCR fresh')).toBe(2);
+  });
+});
+
+describe('a standby', () => {
+  it('serves its last moment on a full disk, and goes on by itself', () => {
+    const rig = primary();
+    const standby = new StandbyRig(rig, 'server').startAll().catchUp();
+    const [{ disk, events }] = standby.machines;
+    disk.setCapacity(0);
+    expect(rig.client().ask(`MSET ${A} 1 ${B} 1`)).toBe('OK');
+    rig.run(5000);
+    expect(events).toContain('standby-stalled');
+    expect(standby.client().ask(`MGET ${A} ${B}`)).toEqual(['0', '0']);
+    disk.setCapacity(Number.POSITIVE_INFINITY);
+    expect(standby.catchUp().client().ask(`MGET ${A} ${B}`)).toEqual(['1', '1']);
+    rig.run(2000);
+    expect(events.at(-1)).toBe('standby-resumed');
+  });
+
+  it('takes a new base after a gap, and serves the old state meanwhile', () => {
+    const rig = new ShardRig(1, { snapshots: { logBytesMax: 1 << 17, logTailEntries: 0 } });
+    rig.client().ask('SET a 0');
+    const standby = new StandbyRig(rig, 'server').startAll().catchUp();
+    rig.network.block('standby1', 'node1');
+    const writer = rig.client();
+    for (let n = 0; n < 100; n++) writer.ask(['SET', `filler${n}`, 'x'.repeat(10_000)]);
+    writer.ask('SET a 1');
+    rig.run(2000);
+    rig.network.healAll();
+    const [reader, seen] = [standby.client(), new Set<unknown>()];
+    for (let turns = 0; !seen.has('1') && turns < 3000; turns++, rig.run(10)) seen.add(reader.ask('GET a'));
+    expect([[...seen], standby.machines[0].events]).toEqual([
+      ['0', '1'],
+      expect.arrayContaining(['standby-gap']),
+    ]);
+  });
+
+  it('does not begin again on a lost disk once the others are promoted', () => {
+    const rig = primary();
+    const standby = new StandbyRig(rig, 3);
+    for (const machine of standby.machines.slice(0, 2)) standby.start(machine);
+    standby.catchUp().promote({ without: [addressOf('standby3')] });
+    standby.start(standby.machines[2]);
+    rig.run(500);
+    expect(standby.machines[2].events).toEqual(['standby-of-ignored']);
+  });
+});
