@@ -42,7 +42,8 @@ async function commandsFor(first: string): Promise<readonly Subcommand[]> {
   if (CONSOLE_COMMANDS.some(({ name }) => name === first)) return CONSOLE_COMMANDS;
   const { TOOL_COMMANDS } = await import('./tool_commands.ts');
   const { EXCHANGE_COMMANDS } = await import('./exchange_commands.ts');
-  const tools = [...CONSOLE_COMMANDS, ...TOOL_COMMANDS, ...EXCHANGE_COMMANDS];
+  const { STANDBY_COMMANDS } = await import('./standby_commands.ts');
+  const tools = [...CONSOLE_COMMANDS, ...TOOL_COMMANDS, ...STANDBY_COMMANDS, ...EXCHANGE_COMMANDS];
   return tools.some(({ name }) => name === first) ? tools : [...(await nodes()), ...tools];
 }
 
