@@ -75,7 +75,7 @@ export async function startMinio(): Promise<OwnS3Server> {
 }
 
 /** Takes 15 s with version 4.18, whose new master refuses writes for that long once it has a volume. */
-export async function startSeaweed(): Promise<S3Server> {
+export async function startSeaweed(): Promise<OwnS3Server> {
   const services = ['s3', 'master', 'volume', 'filer'];
   const ports = await freePorts(2 * services.length);
   const directory = mkdtempSync(join(tmpdir(), 'envelopedb-seaweed-'));

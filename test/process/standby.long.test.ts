@@ -1,4 +1,5 @@
 /** The life of a standby in real processes: through S3 and kills, a planned switch, and the way back. */
+import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Redis } from 'ioredis';
@@ -44,7 +45,7 @@ it.skipIf(!HAS_MINIO)(
       `${s3.address}/shop`,
     ];
     writeFileSync(passwordFile, PASSWORD);
-    writeFileSync(keyFile, 'ab'.repeat(32));
+    writeFileSync(keyFile, randomBytes(32));
     const [login, key] = [
       ['--user', 'admin', '--password-file', passwordFile],
       ['--encryption-key-file', keyFile],
