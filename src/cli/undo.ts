@@ -1,6 +1,6 @@
 /** `envelopedb undo`: reads its options, runs it on an ephemeral disk, and reports. */
 
-import { tmpdir } from 'node:os';
+import { hostname, tmpdir } from 'node:os';
 import { CLOCK_DIFFERENCE_MS_MAX } from '../backup/cluster/cut_taker.ts';
 import { Scope } from '../backup/undo/scope.ts';
 import { type UndoEvent, type UndoOptions, undo } from '../backup/undo/undo.ts';
@@ -44,6 +44,7 @@ export async function runUndo(
       ...FORMATS,
       ...seamsFor(target.access),
       objects,
+      reportAs: { use: 'undo', name: `${hostname()}:${process.pid}`, life: 'temporary' } as const,
       clock: new NodeClock(),
       random: new NodeRandom(),
       secrets: nodeSecrets,

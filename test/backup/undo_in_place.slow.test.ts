@@ -104,8 +104,10 @@ describe.each([1, 3])('with %i shards', (shards) => {
       'SET brief 1 PX 1000',
       'DEL gone',
     );
+    ask(client, 'HSET merged a 1');
     ask(client, 'HSET fields a 1 b 2', 'HPEXPIRE fields 1000 FIELDS 1 a', 'RPUSH queue job', 'SET from 1');
     const atMs = now();
+    ask(client, 'MULTI', 'HSET merged b 2', 'SET to 1', 'DEL merged to', 'EXEC');
     ask(
       client,
       'SET late 2',
@@ -129,7 +131,8 @@ describe.each([1, 3])('with %i shards', (shards) => {
     rig.run(1000);
     const { counts, conflicts, shortLived } = runUndo(rig, history, { atMs });
     expect(conflicts).toEqual(['again deleted', 'balance written', 'logout deleted']);
-    expect([counts, shortLived]).toEqual([{ restored: 5, unchanged: 1, expired: 1, conflict: 3 }, 1]);
+    expect([counts, shortLived]).toEqual([{ restored: 6, unchanged: 1, expired: 1, conflict: 3 }, 2]);
+    expect(client.ask('HMGET merged a b')).toEqual(['1', '2']);
     expect(client.ask(['MGET', ...keys])).toEqual(['250', '2', null, null, '1', '1', null, null, '2']);
     expect(ask(client, 'HGETALL fields', 'EXISTS queue from gone', 'GET to')).toEqual([['b', '2'], 0, '1']);
 

@@ -10,27 +10,37 @@
  */
 
 import { byteTextOf } from '../../codec/byte_text.ts';
+import { compareBytes } from '../../codec/bytes.ts';
+import { slabCopy } from '../../codec/slab.ts';
 import { hasKey, hasSlot } from '../../codec/slots.ts';
 import type { Steps } from '../../io/steps.ts';
 import { storedBuckets } from '../../kv/expiry/sweep.ts';
 import { isOnceWrite, isPointWrite } from '../../kv/operations/operation.ts';
-import { keyInStoreKey, prefixRange, storeKey, userKeyOf } from '../../kv/records/key_space.ts';
+import { keyInStoreKey, lentStoreKey, prefixRange, storeKey, userKeyOf } from '../../kv/records/key_space.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
 import type { Reading } from '../../kv/records/reading.ts';
 import type { StoredValue } from '../../kv/records/stored_value.ts';
 import { toWallMs } from '../../kv/records/wall_time.ts';
-import type { OfKey, RequestOf, Write } from '../../kv/requests/request.ts';
-import { decodeIntentWrites, loadWrites } from '../../kv/shard/intents.ts';
+import type { OfKey, Write } from '../../kv/requests/request.ts';
 import { recordCost, SLICE_COST, Slices } from '../../kv/slices.ts';
 import { cancel, type Work } from '../../kv/work.ts';
-import type { Entry, GroupId } from '../../log/entry.ts';
+import type { Entry, GroupId, Index } from '../../log/entry.ts';
+import { hashKey } from '../../lsm/bloom_filter.ts';
 import { toBuffer } from '../../tools/exchange/record.ts';
-import { deletedBy, type Signature, signatureOf } from '../archiver/deletions.ts';
-import { leavesOf, writeIn } from '../archiver/drops.ts';
+import { writeIn } from '../archiver/drops.ts';
 import type { Burst } from '../history/contents.ts';
 import type { Replay, ReplayedGroup, ReplayWatcher } from '../restore/replay.ts';
+import {
+  deletesDocuments,
+  draftBeforeDeletions,
+  executedBy,
+  hasBranches,
+  hasSignature,
+  namedBy,
+  textOfKey,
+} from './entry_deletions.ts';
 import type { LostIndexes } from './lost_indexes.ts';
-import type { Cause, Loss, LostKeys } from './lost_keys.ts';
+import type { Cause, Loss, LostKeys, NewLoss } from './lost_keys.ts';
 import { hasPrefix, type Scope } from './scope.ts';
 import { readStoredKey } from './stored_key.ts';
 import { isSameDigest } from './value_digest.ts';
@@ -57,6 +67,11 @@ export interface Revived extends OfKey {
 /** What is known of an entry before it is applied. */
 interface Applying {
   readonly group: GroupId;
+  readonly index: Index;
+  readonly timeMs: number;
+  readonly wallMs: number;
+  /** Its commands, if all of them are executed. */
+  readonly leaves: readonly Write[];
   readonly isInside: boolean;
   readonly isSigned: boolean;
   /** The store keys that it deletes by name, as byte texts. */
@@ -69,6 +84,13 @@ interface Applying {
   readonly before: Reading | null;
 }
 
+interface Deletion {
+  readonly cause: Cause;
+  /** The first that has the key has its last value. The last is the state before the entry. */
+  readonly views: readonly LiveKeys[];
+}
+
+const TOUCHED_BITS = 2 ** 24;
 const NO_NAMES: ReadonlyMap<string, Cause> = new Map();
 const SKIPPED_MAX = 256;
 
@@ -77,7 +99,11 @@ export class LossWatcher implements ReplayWatcher {
   shortLived = 0;
   /** If it is set, it gets the keys that an undo has revived, which then do not count as back. */
   onRevived: ((revived: Revived) => void) | null = null;
+  /** This undo has read the losses up to this store key, and does not read them again. */
+  readUpTo: Uint8Array | null = null;
   readonly #options: LossWatcherOptions;
+  /** A Bloom filter of the keys that have been touched. It spares nearly all work on this undo's own writes. */
+  readonly #touched = new Uint8Array(TOUCHED_BITS / 8);
   /** Null while the base is built. */
   #window: Window | null = null;
   /** The bursts that the entries up to the next moment may belong to. */
@@ -126,10 +152,23 @@ export class LossWatcher implements ReplayWatcher {
     const watches =
       before !== null || mayDefine || this.#options.lost.count > 0 || this.#options.losses === 'changes';
     if (!watches) return;
-    this.#applying = { group, isInside, isSigned, named, sweeps, dropped, mayDefine, before };
+    this.#applying = {
+      group,
+      index: entry.index,
+      timeMs,
+      wallMs,
+      leaves: hasBranches(write) ? [] : leaves,
+      isInside,
+      isSigned,
+      named,
+      sweeps,
+      dropped,
+      mayDefine,
+      before,
+    };
     this.#written.clear();
     machine.onKeyWritten = this.#onKeyWritten;
-    if (write.type === 'set') this.#onKeyWritten(storeKey(write.bucket, write.key));
+    if (write.type === 'set') this.#onKeyWritten(lentStoreKey(write.bucket, write.key, 0, write.key.length));
   }
 
   onApplied(_group: GroupId, _entry: Entry, replayed: ReplayedGroup): Steps<void> | null {
@@ -153,20 +192,20 @@ export class LossWatcher implements ReplayWatcher {
   }
 
   readonly #onKeyWritten = (name: Uint8Array): void => {
-    if (this.#applying !== null) this.#written.set(byteTextOf(name), name.slice());
+    if (this.#applying !== null) this.#written.set(byteTextOf(name), slabCopy(name));
   };
 
   #namedBy(leaves: readonly Write[], wallMs: number): ReadonlyMap<string, Cause> {
     const named = new Map<string, Cause>();
     for (const leaf of leaves) {
-      const deleted = leaf.type === 'flush-keys' ? leaf : deletedBy(leaf, wallMs);
+      const deleted = namedBy(leaf, wallMs);
       if (deleted === null) continue;
       const { bucket, keys } = deleted;
       const bursts = this.#bursts.filter((burst) => burst.bucket === bucket);
       for (const key of keys) {
         if (!this.#options.scope.has(bucket, key)) continue;
         const cause = bursts.some(({ prefix }) => hasPrefix(key, prefix)) ? 'sweep' : 'single';
-        named.set(byteTextOf(storeKey(bucket, key)), leaf.type === 'flush-keys' ? 'drop' : cause);
+        named.set(textOfKey({ bucket, key }), leaf.type === 'flush-keys' ? 'drop' : cause);
       }
     }
     return named;
@@ -195,12 +234,19 @@ export class LossWatcher implements ReplayWatcher {
     const { scope, indexes } = this.#options;
     const { before, dropped, named, sweeps, isSigned, mayDefine } = applying;
     const now = new LiveKeys(store, machine.state);
+    const draft =
+      before !== null && named.size > 0
+        ? yield* draftBeforeDeletions(before.keys, applying.leaves, applying)
+        : null;
+    const views = [draft, before?.keys].filter((keys) => keys instanceof LiveKeys);
     for (const [text, name] of this.#written) {
+      yield 2 * recordCost(name.length, 0);
+      if (isSigned && this.#isSettled(name) && store.has(name)) continue;
       const written = userKeyOf(name);
+      const cause = sweeps ? 'sweep' : named.get(text);
       if (isSigned) this.#noteCopy(written);
       if (scope.has(written.bucket, written.key))
-        yield* this.#onWritten(written, sweeps ? 'sweep' : (named.get(text) ?? null), applying, now);
-      yield 2 * recordCost(name.length, 0);
+        yield* this.#onWritten(written, cause === undefined ? null : { cause, views }, applying, now);
     }
     if (before !== null) for (const bucket of new Set(dropped)) yield* this.#onDropped(bucket, before, now);
     if (!mayDefine || !hasDefinitions(now)) return;
@@ -213,44 +259,41 @@ export class LossWatcher implements ReplayWatcher {
     }
   }
 
-  /** @param cause Null unless the entry is inside the window, and deletes the key on purpose. */
-  *#onWritten(written: OfKey, cause: Cause | null, applying: Applying, now: LiveKeys): Work<void> {
+  /** @param deletion Null unless the entry is inside the window, and deletes the key on purpose. */
+  *#onWritten(written: OfKey, deletion: Deletion | null, applying: Applying, now: LiveKeys): Work<void> {
     const { lost, losses } = this.#options;
     const { bucket, key } = written;
-    const { group, before, isInside, isSigned } = applying;
+    const { group, isInside, isSigned } = applying;
     const loss = lost.get(written);
-    if (loss === null ? !isInside : loss.fate === 'back' && cause === null) return;
-    const found = loss === null && cause === null && losses === 'deletions' ? null : now.find(bucket, key);
+    if (deletion === null && (loss === null ? !isInside || losses === 'deletions' : loss.fate === 'back'))
+      return;
+    const found = now.find(bucket, key);
+    const fate = found === null ? 'lost' : 'touched';
     const start = this.#window?.startOf(group)?.keys;
     const first = loss === null && losses === 'changes' && !isSigned ? start?.find(bucket, key) : null;
-    if (start && first) {
-      const fate = found === null ? 'lost' : 'touched';
-      return yield* lost.add(start, written, first, { fate, cause: cause ?? 'single', earlier: null });
-    }
-    if (cause !== null && found === null && before !== null) {
-      const isShortLived =
-        loss === null && cause === 'single' && !this.#window?.until && !start?.find(bucket, key);
-      const last = before.keys.find(bucket, key);
-      if (last !== null && isShortLived) this.shortLived++;
-      else if (last !== null) yield* this.#onDeleted(before.keys, written, last, cause, loss);
-      // An accident may name a key twice. Any other deletion of a missing key says that it shall stay away.
-      else if (loss !== null && cause === 'single' && loss.cause !== 'single') this.#touch(loss);
-    } else if (loss !== null && !isSigned) this.#touch(loss);
-    else if (loss !== null && loss.fate !== 'back' && found !== null) yield* this.#onSigned(loss, found, now);
+    if (start && first)
+      yield* lost.add(start, written, first, { fate, cause: deletion?.cause ?? 'single', earlier: null });
+    // A key that one entry deletes and makes again is usually being replaced.
+    else if (deletion !== null && !isSigned && (found === null || deletion.cause !== 'single')) {
+      const { cause, views } = deletion;
+      const view = (found === null ? views : views.slice(-1)).find((one) => one.find(bucket, key) !== null);
+      const last = view?.find(bucket, key);
+      if (!view || !last) {
+        // An accident may name a key twice. Any other deletion of a missing key says that it shall stay away.
+        if (found !== null || (cause === 'single' && loss?.cause !== 'single')) this.#touch(loss);
+      } else if (loss === null && cause === 'single' && !this.#window?.until && !start?.find(bucket, key))
+        this.shortLived++;
+      else yield* this.#onDeleted(view, written, last, { fate, cause, earlier: loss });
+    } else if (!isSigned || found === null) this.#touch(loss);
+    else if (loss !== null && loss.fate !== 'back') yield* this.#onSigned(loss, found, now);
   }
 
-  *#onDeleted(
-    before: LiveKeys,
-    deleted: OfKey,
-    last: StoredValue,
-    cause: Cause,
-    earlier: Loss | null,
-  ): Work<void> {
+  *#onDeleted(before: LiveKeys, deleted: OfKey, last: StoredValue, loss: NewLoss): Work<void> {
     const { lost, losses } = this.#options;
+    const { cause, earlier } = loss;
     const isOver = earlier?.fate === 'back' || (earlier?.cause === 'single' && losses === 'deletions');
     const replaces = isOver && cause !== 'single';
-    if (earlier === null || replaces)
-      yield* lost.add(before, deleted, last, { fate: 'lost', cause, earlier });
+    if (earlier === null || replaces) yield* lost.add(before, deleted, last, loss);
     else this.#touch(earlier);
   }
 
@@ -266,8 +309,18 @@ export class LossWatcher implements ReplayWatcher {
     else this.#options.lost.put({ ...loss, fate: 'back' });
   }
 
-  #touch(loss: Loss): void {
-    if (loss.fate === 'lost') this.#options.lost.put({ ...loss, fate: 'touched' });
+  #touch(loss: Loss | null): void {
+    if (loss?.fate !== 'lost') return;
+    const bit = hashKey(storeKey(loss.bucket, loss.key)) % TOUCHED_BITS;
+    this.#touched[bit >> 3] |= 1 << (bit & 7);
+    this.#options.lost.put({ ...loss, fate: 'touched' });
+  }
+
+  /** Whether an undo's write of this store key can tell nothing new. */
+  #isSettled(name: Uint8Array): boolean {
+    if (this.readUpTo === null || compareBytes(name, this.readUpTo) > 0) return false;
+    const bit = hashKey(name) % TOUCHED_BITS;
+    return (this.#touched[bit >> 3] & (1 << (bit & 7))) === 0;
   }
 
   #noteCopy({ bucket, key }: OfKey): void {
@@ -277,7 +330,7 @@ export class LossWatcher implements ReplayWatcher {
     if (loss !== null) lost.put({ ...loss, isCopied: true });
   }
 
-  /** @param now It still has the keys if the drop was refused. */
+  /** @param now It still has the keys if the drop was refused, and those that the entry has made again. */
   *#onDropped(bucket: string, before: Reading, now: LiveKeys | null): Work<void> {
     const { scope, lost } = this.#options;
     const { keys, view } = before;
@@ -290,13 +343,16 @@ export class LossWatcher implements ReplayWatcher {
           next = iterator.nextWithin(SKIPPED_MAX)
         ) {
           if (next === 'key') {
-            const key = keyInStoreKey(iterator.key()).slice();
-            const isGone = hasKey(keys.state.shard, key) && !now?.find(bucket, key);
-            const earlier = isGone ? lost.get({ bucket, key }) : null;
-            const last = isGone ? keys.live(bucket, iterator.peek()) : null;
-            // Without a drop, a key that was made again is no more lost than any other that has changed.
-            if (last !== null && (now !== null || earlier === null))
-              yield* this.#onDeleted(keys, { bucket, key }, last, 'drop', earlier);
+            const key = slabCopy(keyInStoreKey(iterator.key()));
+            const last = hasKey(keys.state.shard, key) ? keys.live(bucket, iterator.peek()) : null;
+            const found = last && now?.find(bucket, key);
+            if (last !== null && found?.revision !== last.revision) {
+              const earlier = lost.get({ bucket, key });
+              const fate = found ? 'touched' : 'lost';
+              // Without a drop, a key that was made again is no more lost than any other that has changed.
+              if (now !== null || earlier === null)
+                yield* this.#onDeleted(keys, { bucket, key }, last, { fate, cause: 'drop', earlier });
+            }
           }
           yield next === 'key' ? 2 : SKIPPED_MAX;
         }
@@ -305,33 +361,6 @@ export class LossWatcher implements ReplayWatcher {
       }
     }
   }
-}
-
-/** The commands that an entry executes, unless it is refused. A transaction over shards executes them when it ends. */
-function executedBy(write: Write, { machine, store }: ReplayedGroup): Write[] {
-  if (!('txn' in write)) return [...leavesOf(write)];
-  const commits =
-    write.type === 'txn-commit' ? write.others !== null : write.type === 'txn-finish' && write.commits;
-  if (!commits || !machine.shard?.intents.has(write.txn)) return [];
-  const carried =
-    write.type === 'txn-commit' ? write.writes?.at(-1) : (write as RequestOf<'txn-finish'>).writes;
-  const writes = carried
-    ? decodeIntentWrites(carried)
-    : loadWrites(new LiveKeys(store, machine.state), write.txn);
-  return writes.flatMap((one) => [...leavesOf(one)]);
-}
-
-function hasSignature(leaves: readonly Write[], wanted: Signature): boolean {
-  return leaves.some(
-    (leaf) => leaf.type === 'delete' && leaf.keys.some((key) => signatureOf(key) === wanted),
-  );
-}
-
-function deletesDocuments(write: Write): boolean {
-  return (
-    write.type === 'search-delete-lot' ||
-    (write.type === 'search-define' && write.action === 'drop-with-documents')
-  );
 }
 
 /** Every shard has all definitions, so one is enough. */

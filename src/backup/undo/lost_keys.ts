@@ -15,7 +15,15 @@ import type { Disk } from '../../io/disk.ts';
 import { silentLogger } from '../../io/logger.ts';
 import { resultOf, type Steps } from '../../io/steps.ts';
 import { keyAfter } from '../../kv/records/collections.ts';
-import { storeKey, userKeyOf, userRange } from '../../kv/records/key_space.ts';
+import {
+  bucketOf,
+  bucketPrefix,
+  isInBucket,
+  keyInStoreKey,
+  lentStoreKey,
+  storeKey,
+  userRange,
+} from '../../kv/records/key_space.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { encodeTime } from '../../kv/records/member_times.ts';
 import type { StoredValue } from '../../kv/records/stored_value.ts';
@@ -51,6 +59,11 @@ export interface Loss extends OfKey, StoredKey {
   readonly parts: number;
   /** The commands, unless it has parts. */
   readonly inline: Uint8Array;
+}
+
+export interface NewLoss extends Pick<Loss, 'fate' | 'cause'> {
+  /** The loss of the same key that it replaces. */
+  readonly earlier: Loss | null;
 }
 
 export interface LostKeysOptions {
@@ -107,16 +120,16 @@ export class LostKeys {
   }
 
   get({ bucket, key }: OfKey): Loss | null {
-    const record = this.count === 0 ? null : this.#store.get(storeKey(bucket, key));
+    const record = this.count === 0 ? null : this.#store.get(lentStoreKey(bucket, key, 0, key.length));
     return record && decodeLoss({ bucket, key }, record);
   }
 
-  /** Keeps the value that `keys` has just found. @param earlier The loss that this one replaces. */
+  /** Keeps the value that `keys` has just found. */
   *add(
     keys: LiveKeys,
     { bucket, key: name }: OfKey,
     found: StoredValue,
-    { fate, cause, earlier }: Pick<Loss, 'fate' | 'cause'> & { readonly earlier: Loss | null },
+    { fate, cause, earlier }: NewLoss,
   ): Work<void> {
     const key = toBuffer(name);
     const firstPart = this.#parts;
@@ -147,7 +160,7 @@ export class LostKeys {
 
   /** Stores a changed loss. */
   put(loss: Loss): void {
-    this.#put(storeKey(loss.bucket, loss.key), encodeLoss(loss));
+    this.#put(lentStoreKey(loss.bucket, loss.key, 0, loss.key.length), encodeLoss(loss));
   }
 
   /** The next losses in the order of their keys, all of one bucket. None after the last. */
@@ -157,9 +170,10 @@ export class LostKeys {
     const page: Loss[] = [];
     try {
       while (page.length < PAGE_KEYS.value && iterator.next()) {
-        const named = userKeyOf(iterator.key().slice());
-        if (page.length > 0 && named.bucket !== page[0].bucket) break;
-        page.push(decodeLoss(named, iterator.value()));
+        const name = iterator.key();
+        const { bucket } = page.at(0) ?? bucketOf(name);
+        if (!isInBucket(name, bucketPrefix(bucket))) break;
+        page.push(decodeLoss({ bucket, key: slabCopy(keyInStoreKey(name)) }, iterator.value()));
       }
       return page;
     } finally {

@@ -13,6 +13,7 @@ import { ClientError } from '../../client/client_error.ts';
 import type { CommandParts } from '../../client/command_connection.ts';
 import type { Random } from '../../io/random.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
+import { storeKey } from '../../kv/records/key_space.ts';
 import { DEFAULT_BUCKET } from '../../kv/requests/request.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { GroupId } from '../../log/entry.ts';
@@ -21,7 +22,7 @@ import { NumberedWrites } from '../../tools/exchange/numbered_writes.ts';
 import { type Signature, signingCommand } from '../archiver/deletions.ts';
 import { type Cut, CutTaker } from '../cluster/cut_taker.ts';
 import type { RemoteOptions } from '../cluster/remote_tables.ts';
-import { ClusterSource } from '../follower/cluster_source.ts';
+import { ClusterSource, type ClusterSourceOptions } from '../follower/cluster_source.ts';
 import { isPassing } from '../follower/fetcher.ts';
 import { Follower, type FollowerEvent, type FollowerOptions, type Progress } from '../follower/follower.ts';
 import { HistorySource } from '../follower/history_source.ts';
@@ -58,6 +59,7 @@ export interface UndoOptions
   extends Pick<FollowerOptions, 'disk' | 'clock' | 'compressions' | 'memtableBytes'>,
     Omit<RemoteOptions, 'from' | 'clock'>,
     Pick<LossWatcherOptions, 'losses'>,
+    Pick<ClusterSourceOptions, 'reportAs'>,
     Times,
     Formats {
   /** For scratch files. It must not exist, and the caller deletes it. */
@@ -167,7 +169,7 @@ class UndoRun {
       onFinding: (finding) => onEvent({ type: 'finding', ...finding }),
     });
     if (isCurrent && !this.#options.isDryRun) yield* this.#restoreWhileFollowing(following, restorer);
-    else yield* this.#restoreKeys(following.lost, restorer, null);
+    else yield* this.#restoreKeys(following, restorer, null);
     for (const index of indexes.all) yield* restorer.restoreIndex(index);
     yield* this.#writes.close();
     return {
@@ -249,7 +251,7 @@ class UndoRun {
   }
 
   *#restoreWhileFollowing(following: Following, restorer: Restorer): Steps<void> {
-    const { follower, watcher, lost } = following;
+    const { follower, watcher } = following;
     const { clock, conflicts } = this.#options;
     const waits = this.#waits;
     const revived: Revived[] = [];
@@ -276,7 +278,7 @@ class UndoRun {
       assertNoGap(ending.value);
     }
     try {
-      yield* this.#restoreKeys(lost, restorer, function* () {
+      yield* this.#restoreKeys(following, restorer, function* () {
         while (!hasEnded && (follower.status().lagMs ?? 0) > LAG_MS_MAX) yield* waits.pause(POLL_MS);
         if (hasEnded) yield* endTask();
         yield* takeBack();
@@ -289,14 +291,19 @@ class UndoRun {
     yield* takeBack();
   }
 
-  *#restoreKeys(lost: LostKeys, restorer: Restorer, beforePage: (() => Steps<void>) | null): Steps<void> {
+  *#restoreKeys(
+    { lost, watcher }: Following,
+    restorer: Restorer,
+    beforePage: (() => Steps<void>) | null,
+  ): Steps<void> {
     let last: Loss | null = null;
     for (let keys = 0; ;) {
       yield* beforePage?.() ?? [null];
       const page = lost.pageAfter(last);
       if (page.length === 0) return;
-      yield* restorer.restore(page);
       last = page[page.length - 1];
+      watcher.readUpTo = storeKey(last.bucket, last.key);
+      yield* restorer.restore(page);
       keys += page.length;
       this.#options.onEvent({ type: 'restoring', keys, of: lost.count });
     }
