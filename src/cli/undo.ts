@@ -5,6 +5,7 @@ import { CLOCK_DIFFERENCE_MS_MAX } from '../backup/cluster/cut_taker.ts';
 import { Scope } from '../backup/undo/scope.ts';
 import { type UndoEvent, type UndoOptions, undo } from '../backup/undo/undo.ts';
 import { DiskError, toError } from '../base/errors.ts';
+import { plainName } from '../base/follower_report.ts';
 import { seamsFor } from '../client/seams.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { NodeClock } from '../io/node/clock.ts';
@@ -44,7 +45,7 @@ export async function runUndo(
       ...FORMATS,
       ...seamsFor(target.access),
       objects,
-      reportAs: { use: 'undo', name: `${hostname()}:${process.pid}`, life: 'temporary' } as const,
+      reportAs: { use: 'undo', name: plainName(`${hostname()}:${process.pid}`), life: 'temporary' } as const,
       clock: new NodeClock(),
       random: new NodeRandom(),
       secrets: nodeSecrets,

@@ -15,7 +15,7 @@ const FILL = [
   'HSET book:1 title dune a 1 b 2 c 3 d 4 e 5',
   `HPEXPIREAT book:1 ${FAR} FIELDS 4 a b c d`,
   `PEXPIREAT book:1 ${FAR + 1}`,
-  'RPUSH list c a b a',
+  `RPUSH list c a b a ${['x', 'y', 'z'].map((letter) => letter.repeat(2000)).join(' ')}`,
   'SADD set a b',
   'ZADD zset 1 a 2.5 b',
   ...[1, 2, 3, 4, 5].map((id) => `XADD stream ${id}-1 f v`),
@@ -285,4 +285,18 @@ it('lists bursts of deletions, but not the steady work of a cache or a queue', (
   const [{ timeMs: atMs, prefix }] = bursts();
   expect(runUndo(rig, history, { atMs, scope: new Scope([], [prefix]) }).counts).toEqual({ restored: 301 });
   expect(history.verify()).toEqual([]);
+});
+
+it('stops with the cause at a full disk or a damaged object, and has written nothing', () => {
+  const { rig, history, client, now } = following(1);
+  for (let count = 0; count < 10; count++) ask(client, `SET k${count} ${'x'.repeat(20_000)}`);
+  rig.run(1500);
+  const atMs = now();
+  ask(client, 'FLUSHALL');
+  rig.run(1500);
+  for (const diskBytes of [10_000, 300_000, 550_000])
+    expect(() => runUndo(rig, history, { atMs, diskBytes }), `${diskBytes}`).toThrow('ENOSPC');
+  history.store.objects.delete(history.store.names('pieces/')[0]);
+  expect(() => runUndo(rig, history, { atMs })).toThrow('is missing');
+  expect(client.ask('DBSIZE')).toBe(0);
 });

@@ -14,10 +14,11 @@ let runs = 0;
 export function runUndo(
   rig: ShardRig,
   history: HistoryRig,
-  options: Partial<UndoOptions> & Pick<UndoOptions, 'atMs'>,
+  options: Partial<UndoOptions> & Pick<UndoOptions, 'atMs'> & { readonly diskBytes?: number },
   meanwhile?: () => void,
 ) {
   const machine = toolMachine(rig);
+  if (options.diskBytes !== undefined) machine.disk.setCapacity(options.diskBytes);
   const findings: Finding[] = [];
   const name = `undo${++runs}`;
   const report = runTool(

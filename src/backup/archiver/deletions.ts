@@ -6,7 +6,7 @@ import type { OfKeys, Write } from '../../kv/requests/request.ts';
 import { tagOfSlot } from '../../tools/exchange/slot_tags.ts';
 
 /**
- * An undo leaves **signatures** in the log: it deletes a key in each shard that never exists, which changes nothing. So a later undo
+ * An undo leaves **signatures** in the log: it deletes keys that never exist, which changes nothing. So a later undo
  * sees when this one began, and which entries hold its writes.
  */
 const SIGNATURES = ['begins', 'writes'] as const;
@@ -24,7 +24,7 @@ export function deletedBy(write: Write, wallMs: number): OfKeys | null {
   return isPast ? { bucket: write.bucket, keys: [write.key] } : null;
 }
 
-/** @param slots One of each shard. */
+/** @param slots One of each shard that shall have it. */
 export function signingCommand(signature: Signature, slots: readonly number[]): CommandParts {
   return ['DEL', ...slots.map((slot) => tagOfSlot(slot) + nameOf(signature))];
 }

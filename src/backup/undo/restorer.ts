@@ -63,7 +63,7 @@ export interface RestorerOptions {
   readonly random: Random;
   readonly conflicts: Conflicts;
   readonly isDryRun: boolean;
-  readonly signature: () => CommandParts;
+  readonly signature: (keys: readonly Uint8Array[]) => CommandParts;
   readonly wallMs: () => number;
   readonly onFinding: (finding: Finding) => void;
 }

@@ -7,7 +7,7 @@ import type { Burst } from '../history/contents.ts';
 import type { HistoryStore } from '../history/history_store.ts';
 import { linesOf } from '../history/lines.ts';
 import { readBursts } from '../history/listing.ts';
-import { clusterOf, FOLDERS, parseBurstsName, timeInName } from '../history/names.ts';
+import { clusterOf, FOLDERS, logName, parseBurstsName, timeInName } from '../history/names.ts';
 import { readOutline } from '../history/outline.ts';
 import type { Bound } from './window.ts';
 
@@ -48,6 +48,8 @@ export function* findStart(
       'OTHER_HISTORY',
       `history ${line.name} in ${store.objects.address} is not that of the cluster at ${target.address}, which has history ${target.history}. To put its lost keys there all the same, give --any-cluster`,
     );
+  // Reading an object proves the key, before anything is written to the cluster.
+  yield* store.get(logName(log));
   let until: Bound | null = null;
   if (untilMs !== null) {
     const last = yield* chooseMoment(store, outline, { ...query, history: line.name, timeMs: untilMs });

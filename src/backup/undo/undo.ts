@@ -10,7 +10,7 @@ import { type Address, formatAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import { type Outcome as Ending, EnvelopeError } from '../../base/errors.ts';
 import { ClientError } from '../../client/client_error.ts';
-import type { CommandParts } from '../../client/command_connection.ts';
+import { slotOf } from '../../codec/slots.ts';
 import type { Random } from '../../io/random.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
 import { storeKey } from '../../kv/records/key_space.ts';
@@ -19,7 +19,7 @@ import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { BucketLink, requireSuccess } from '../../tools/exchange/bucket_link.ts';
 import { NumberedWrites } from '../../tools/exchange/numbered_writes.ts';
-import { type Signature, signingCommand } from '../archiver/deletions.ts';
+import { signingCommand } from '../archiver/deletions.ts';
 import { type Cut, CutTaker } from '../cluster/cut_taker.ts';
 import type { RemoteOptions } from '../cluster/remote_tables.ts';
 import { ClusterSource, type ClusterSourceOptions } from '../follower/cluster_source.ts';
@@ -123,6 +123,7 @@ class UndoRun {
   #follower: Follower | null = null;
   #lost: LostKeys | null = null;
   #window: Window | null = null;
+  #isRestoring = false;
 
   constructor(options: UndoOptions) {
     this.#options = options;
@@ -155,16 +156,17 @@ class UndoRun {
     const isEarlier = closedBy !== null && (cut === null || closedBy.index <= indexOf(cut, closedBy.group));
     if (cut === null) yield* this.#sign([...replayOf(follower).groups.keys()]);
 
+    this.#isRestoring = true;
+    const groupsNow = (): GroupId[] => [
+      ...replayOf(follower).groups.keys(),
+      ...(cut?.entries ?? []).map(({ group }) => group),
+    ];
     const restorer = new Restorer({
       ...this.#options,
       lost: following.lost,
       link: this.#link,
       writes: this.#writes,
-      signature: () =>
-        signing(
-          'writes',
-          isCurrent || !cut ? replayOf(follower).groups.keys() : cut.entries.map(({ group }) => group),
-        ),
+      signature: (keys) => signingCommand('writes', oneSlotOfEach(groupsNow(), keys)),
       wallMs: () => this.#takers[0].cuts.wallMs(),
       onFinding: (finding) => onEvent({ type: 'finding', ...finding }),
     });
@@ -338,7 +340,7 @@ class UndoRun {
   }
 
   #onFollowerEvent(event: FollowerEvent): void {
-    if (event.type === 'progress') this.#options.onEvent(event);
+    if (event.type === 'progress' && !this.#isRestoring) this.#options.onEvent(event);
     if (event.type !== 'trouble' || event.error === null || event.forMs < this.#options.timeoutMs) return;
     this.trouble = event.error;
     this.#options.clock.later(() => this.#follower?.close());
@@ -361,14 +363,29 @@ class UndoRun {
   *#sign(groups: readonly GroupId[]): Steps<void> {
     const reply = this.#options.isDryRun
       ? null
-      : yield* this.#writes.send({ words: signing('begins', groups) });
+      : yield* this.#writes.send({ words: signingCommand('begins', shardsOf(groups)) });
     if (typeof reply === 'string') throw new ClientError('REPLY', reply);
   }
 }
 
-function signing(signature: Signature, groups: Iterable<GroupId>): CommandParts {
-  const shards = [...groups].flatMap((group) => shardOfGroup(group) ?? []);
-  return signingCommand(signature, shards.length === 0 ? [0] : shards);
+/** The first slot of each shard, in order. */
+function shardsOf(groups: readonly GroupId[]): number[] {
+  return [...new Set(groups.map((group) => shardOfGroup(group) ?? 0))].sort((a, b) => a - b);
+}
+
+/** For each shard that has some of the keys, the slot of one. */
+function oneSlotOfEach(groups: readonly GroupId[], keys: readonly Uint8Array[]): number[] {
+  const shards = shardsOf(groups);
+  const slots = new Map<number, number>();
+  for (const key of keys) {
+    const slot = slotOf(key);
+    slots.set(
+      shards.findLastIndex((first) => first <= slot),
+      slot,
+    );
+    if (slots.size === shards.length) break;
+  }
+  return [...slots.values()];
 }
 
 function replayOf({ replay }: Follower): Replay {

@@ -36,7 +36,7 @@ export class ValueDigest implements Digest {
 
   add(word: Uint8Array): void {
     this.bytes += word.length;
-    this.#low = crc32(word, this.#low ^ word.length);
+    this.#low = crc32(word, (this.#low ^ word.length) >>> 0);
     // A second checksum of a long word would cost far more than the first.
     this.#high = Math.imul(this.#high + 1, 0x9e3779b1) ^ (word.length <= 1024 ? hashKey(word) : this.#low);
   }

@@ -53,8 +53,8 @@ export interface KeyWriterOptions<Key extends WholeKey> {
   readonly onOutcome: (key: Key, outcome: KeyOutcome) => void;
   /** Gets each command that was answered an empty array. */
   readonly onEmptyReply?: (key: Key, command: Command) => void;
-  /** A command for each transaction in which keys appear. */
-  readonly signature?: () => CommandParts;
+  /** A command for each transaction in which keys appear. It must touch only their shards. */
+  readonly signature?: (keys: readonly Uint8Array[]) => CommandParts;
 }
 
 interface Pending<Key> {
@@ -190,7 +190,7 @@ export class KeyWriter<Key extends WholeKey> {
     const commands = batch.map(commandsOf);
     const reply = yield* this.#transact(batch[0].whole.bucket, {
       guards: guarded.map(({ whole }) => ['ABSENT', whole.key]),
-      success: [...commands.flat(), ...this.#signature()],
+      success: [...commands.flat(), ...this.#signature(batch)],
       failure: guarded.map(({ whole }) => ['EXISTS', whole.key]),
     });
     if (typeof reply === 'string') return reply;
@@ -238,7 +238,7 @@ export class KeyWriter<Key extends WholeKey> {
       ...rename,
       ...commands,
       ...expiries,
-      ...this.#signature(),
+      ...this.#signature([pending]),
     ]);
     if (results !== null) this.#reportEmpty(pending, commands, results, rename.length);
     pending.outcome ??= 'written';
@@ -284,9 +284,9 @@ export class KeyWriter<Key extends WholeKey> {
     return { holds: integerOf(branch) === 1, results: itemsOf(results) };
   }
 
-  #signature(): CommandParts[] {
+  #signature(batch: readonly Pending<Key>[]): CommandParts[] {
     const { signature } = this.#options;
-    return signature === undefined ? [] : [signature()];
+    return signature === undefined ? [] : [signature(batch.map(({ whole }) => whole.key))];
   }
 
   #temporaryName(key: Uint8Array): Uint8Array {
