@@ -133,10 +133,11 @@ export class BurstFinder {
   }
 
   #add(group: GroupId, leaves: readonly Write[], timeMs: number): void {
+    const deleted = leaves.flatMap((leaf) => deletedBy(leaf, timeMs) ?? []);
+    if (deleted.length + this.#families.size === 0) return;
     const written = leaves.flatMap((leaf) =>
       isPointWrite(leaf) && deletedBy(leaf, timeMs) === null ? keysOf(leaf) : [],
     );
-    const deleted = leaves.flatMap((leaf) => deletedBy(leaf, timeMs) ?? []);
     const isBulk = deleted.reduce((sum, { keys }) => sum + keys.length, 0) >= OLD_KEYS_MIN;
     // A key that the entry writes too is replaced, as by an import.
     const replaced = new Set(deleted.length === 0 ? [] : written.map(({ key }) => hashKey(key)));
@@ -144,7 +145,7 @@ export class BurstFinder {
       for (const key of keys)
         if (bucket !== SYSTEM_BUCKET && signatureOf(key) === null && !replaced.has(hashKey(key)))
           this.#onDeletion(group, this.#familyOf(bucket, key), key, { timeMs, isBulk });
-    for (const { bucket, key } of this.#families.size === 0 ? [] : written) {
+    for (const { bucket, key } of written) {
       const family = this.#families.get(familyName(bucket, key));
       if (family === undefined) continue;
       family.writes++;
