@@ -1,0 +1,9 @@
+/** Names an event's key in a message. */
+import type { KeyEvent } from '../backup/changes/event.ts';
+import { escapeBytes } from '../display/escape.ts';
+
+const KEY_BYTES_SHOWN = 200;
+
+export function describeKey({ bucket, key }: KeyEvent): string {
+  return `the key '${escapeBytes(key.subarray(0, KEY_BYTES_SHOWN))}' in the bucket ${bucket}`;
+}
