@@ -4,7 +4,8 @@
 FROM node:26-bookworm-slim AS build
 WORKDIR /build
 COPY . .
-# A clone is compiled. A release brings dist. A package from a git URL makes it at its first run, and lacks the AWS SDK.
+# A clone is compiled. A release brings dist. A package from a git URL makes it at its first run, and lacks the AWS SDK
+# and the Kafka client.
 RUN set -e; \
     if [ -f package-lock.json ]; then \
       rm -rf dist; \
@@ -12,7 +13,9 @@ RUN set -e; \
       npm run build; \
       npm prune --omit=dev --ignore-scripts --no-audit --no-fund; \
     else \
-      [ ! -d src ] || npm pkg set "dependencies.@aws-sdk/client-s3=$(node -p "require('./package.json').devDependencies['@aws-sdk/client-s3']")"; \
+      for name in @aws-sdk/client-s3 @platformatic/kafka; do \
+        [ ! -d src ] || npm pkg set "dependencies.$name=$(node -p "require('./package.json').devDependencies['$name']")"; \
+      done; \
       npm pkg delete devDependencies; \
       npm install --ignore-scripts --no-audit --no-fund; \
       [ -d dist ] || node entry/cli.js --version; \

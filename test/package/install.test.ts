@@ -135,8 +135,10 @@ beforeAll(() => {
   }
   // For a git URL npm would install 200 MB of development tools, although it uses none with scripts blocked.
   const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-  // The Dockerfile looks up this one's version.
-  manifest.devDependencies = { '@aws-sdk/client-s3': manifest.devDependencies['@aws-sdk/client-s3'] };
+  // The Dockerfile looks up the versions of these.
+  manifest.devDependencies = Object.fromEntries(
+    ['@aws-sdk/client-s3', '@platformatic/kafka'].map((name) => [name, manifest.devDependencies[name]]),
+  );
   // The same script has built `dist` for this run. Its source maps are nearly half of the files that npm packs and unpacks.
   buildOnce();
   manifest.scripts.build = `tar -cf - -C '${ROOT}' ${IS_LONG ? '' : "--exclude='*.map'"} dist | tar -xf -`;
