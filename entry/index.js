@@ -5,6 +5,7 @@ export const {
   Client,
   ClientError,
   CorruptionError,
+  changes,
   DiskError,
   EnvelopeError,
   json,

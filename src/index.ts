@@ -1,7 +1,10 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The package's public door. */
+export type { ChangeEvent, ChangePosition, DropEvent, KeyEvent } from './backup/changes/event.ts';
 export type { If } from './base/condition.ts';
 export { CorruptionError, DiskError, EnvelopeError, LimitError } from './base/errors.ts';
+export { changes } from './changes/changes.ts';
+export type { ChangesOptions } from './changes/changes_options.ts';
 export {
   Client,
   ClientError,
@@ -101,6 +104,7 @@ export type { Address, Connection, ConnectionHandler, Listener, Network } from '
 export type { PageCacheStatistics } from './io/node/page_cache.ts';
 export type { Random } from './io/random.ts';
 export type { Secrets } from './io/secrets.ts';
+export type { MemberChange, MemberFields } from './protocol/kind_changes.ts';
 export { Node, type NodeOptions } from './server/node/node.ts';
 export type { SecurityOptions } from './server/options/security.ts';
 export type { Damage, Verification } from './tools/inspect/verify.ts';
