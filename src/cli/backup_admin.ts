@@ -5,9 +5,13 @@ import { HttpPort, metricsAnswer, statusAnswer } from '../server/admin/http_port
 import { ProcessMetrics } from '../server/admin/process_metrics.ts';
 import { version } from './version.ts';
 
-export function backupAdminPort(vitals: Vitals): HttpPort {
+/** @param collect Gives further metric families. */
+export function backupAdminPort(
+  vitals: Pick<Vitals, 'whyStuck' | 'whyNotReady'>,
+  collect: () => object[] = () => [],
+): HttpPort {
   const process = new ProcessMetrics();
-  const metrics = () => AggregatorRegistry.aggregate([process.collect()]).metrics();
+  const metrics = () => AggregatorRegistry.aggregate([process.collect(), collect()]).metrics();
   return new HttpPort({
     // The port's own /livez says only that the process answers.
     '/livez': { answer: () => (vitals.whyStuck === null ? [200, 'ok'] : [503, vitals.whyStuck]) },

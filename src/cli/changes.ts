@@ -1,0 +1,198 @@
+/** `envelopedb changes`: runs a change stream until a signal, an error, or the end that `--once` or `--finish` asks for. */
+import { parseHost } from '../base/address.ts';
+import { counted } from '../base/counted.ts';
+import { EnvelopeError } from '../base/errors.ts';
+import type { OpenSource } from '../changes/open_source.ts';
+import { ReaderGone } from '../changes/output_target.ts';
+import { RedisTarget } from '../changes/redis/redis_target.ts';
+import { StreamDirectory } from '../changes/stream_directory.ts';
+import { StreamRun } from '../changes/stream_run.ts';
+import type { Target } from '../changes/target.ts';
+import { utf8 } from '../codec/bytes.ts';
+import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
+import { listOf, UsageError, type Values } from './args.ts';
+import { ChangesReport } from './changes_report.ts';
+import { chooseTarget } from './changes_target.ts';
+import { NOT_ALL_COPIED } from './exit_status.ts';
+import { openFollowerSource } from './follower_source.ts';
+import { given, givenPath } from './given.ts';
+import { keepObjectsFast, spaceOutCollections } from './heap.ts';
+import { localTime, parseTime } from './moment_time.ts';
+import { accessOf } from './security_flags.ts';
+
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+/** After a signal, the current moment gets this long to reach the target. Docker waits for 10 s. */
+const STOP_MS = 8000;
+/** A write that a reader does not take, or a connection that hangs, would keep the process alive. */
+const EXIT_MS = 500;
+const INTERRUPTED = 130;
+
+export async function runChanges(address: string, values: Values): Promise<void> {
+  if (values.force === true && values.finish !== true) throw new UsageError('--force needs --finish');
+  spaceOutCollections();
+  keepObjectsFast();
+  const command = new ChangesCommand(address, values);
+  const onSignal = (): void => command.onSignal();
+  for (const signal of SIGNALS) process.on(signal, onSignal);
+  try {
+    await command.run();
+  } finally {
+    for (const signal of SIGNALS) process.off(signal, onSignal);
+    setTimeout(() => process.exit(), EXIT_MS).unref();
+  }
+}
+
+class ChangesCommand {
+  readonly #address: string;
+  readonly #values: Values;
+  readonly #report: ChangesReport;
+  readonly #ending = new AbortController();
+  readonly #endsByItself: boolean;
+  #target: Target | null = null;
+  #run: StreamRun | null = null;
+  #isFollowing = false;
+  #isSignalled = false;
+
+  constructor(address: string, values: Values) {
+    this.#address = address;
+    this.#values = values;
+    this.#report = new ChangesReport(String(values.to));
+    this.#report.stream = () => this.#run?.stream ?? null;
+    this.#endsByItself = values.once === true || values.finish === true;
+  }
+
+  async run(): Promise<void> {
+    const [values, report, { signal }] = [this.#values, this.#report, this.#ending];
+    const chosen = chooseTarget(values);
+    const startMs = this.#startMs();
+    const data = values.data === '' ? null : givenPath(String(values.data));
+    const directory = await StreamDirectory.open(data, chosen.sort);
+    let source: OpenSource | null = null;
+    try {
+      if (values.finish === true && directory.state === null)
+        throw new UsageError(`--finish ends a stream to Redis, and ${data} has none: name its directory`);
+      source = values.force === true ? null : await this.#openSource(directory, startMs);
+      await this.#listen();
+      const onTrouble = (error: Error | null): void => report.target.note(error);
+      const target = await chosen.open({ directory, signal, onTrouble, warn: (text) => report.say(text) });
+      this.#target = target;
+      const redis = target instanceof RedisTarget ? target : null;
+      if (redis?.isFinished && values.finish !== true)
+        throw new EnvelopeError('USAGE', `${data} has a stream that --finish has ended: begin anew`);
+      if (source !== null && !redis?.isFinished) await this.#follow(source, directory, target);
+      if (this.#isSignalled) this.#onInterrupted();
+      else if (redis !== null) await this.#conclude(redis);
+    } catch (error) {
+      if (signal.aborted) {
+        if (data !== null && this.#run?.stream?.events)
+          report.say('stopped before the target has confirmed: the next run repeats some events');
+        this.#onInterrupted();
+      } else if (!(error instanceof ReaderGone)) throw explained(error);
+    } finally {
+      report.progress.end();
+      // It must not keep the directory from being closed.
+      void this.#target?.close().catch(() => {});
+      source?.close();
+      directory.close();
+    }
+  }
+
+  onSignal(): void {
+    const isGraceful = !this.#isSignalled && this.#report.target.text === null && this.#values.data !== '';
+    this.#isSignalled = true;
+    if (isGraceful && this.#isFollowing) {
+      this.#run?.stop();
+      setTimeout(() => this.#ending.abort(), STOP_MS).unref();
+    } else this.#ending.abort();
+  }
+
+  #onInterrupted(): void {
+    if (!this.#endsByItself) return;
+    this.#report.say('interrupted before the end: run the same command again');
+    process.exitCode = INTERRUPTED;
+  }
+
+  async #follow(
+    { source, isCaughtUp }: OpenSource,
+    directory: StreamDirectory,
+    target: Target,
+  ): Promise<void> {
+    const [values, report] = [this.#values, this.#report];
+    const run: StreamRun = new StreamRun({
+      source,
+      directory,
+      target,
+      filter: {
+        buckets: listOf(values.bucket).map((name) => name.trim()),
+        prefixes: listOf(values.prefix).map(utf8),
+      },
+      start: String(values.from).trim() === 'snapshot' ? 'snapshot' : 'changes',
+      signal: this.#ending.signal,
+      runBuilder: new ThreadRunBuilder('auto'),
+      onEvent: report.onEvent,
+      onStep: (step, stream) => {
+        report.onStep(step, stream);
+        if (this.#endsByItself && step !== 'snapshot' && isCaughtUp(stream.follower)) run.stop();
+      },
+    });
+    this.#run = run;
+    this.#isFollowing = true;
+    await run.run();
+    this.#isFollowing = false;
+    const { stream } = run;
+    if (stream?.follower.moment)
+      report.say(
+        `wrote ${counted(stream.events, 'event')}, up to ${localTime(stream.follower.moment.timeMs)}`,
+      );
+  }
+
+  async #conclude(redis: RedisTarget): Promise<void> {
+    const report = this.#report;
+    if (this.#values.finish === true) {
+      await redis.finish((keys) => report.progress.note(`setting the expiries: ${counted(keys, 'key')}`));
+      report.say('finished: the keys in Redis have their true expiries, and it is no longer kept in step');
+    }
+    if (redis.omissions.length === 0) return;
+    report.say(['not everything was copied; the first of each sort:', ...redis.omissions].join('\n  '));
+    process.exitCode = NOT_ALL_COPIED;
+  }
+
+  /** Infinite unless `--from` is a time. */
+  #startMs(): number {
+    const from = String(this.#values.from).trim();
+    if (from === 'snapshot' || from === 'now') return Infinity;
+    const { ms, assumedZone } = parseTime(from, { nowMs: Date.now(), zone: process.env.TZ });
+    if (assumedZone)
+      this.#report.say(`'${from}' names no zone, and is read in ${assumedZone}: ${localTime(ms)}`);
+    return ms;
+  }
+
+  #openSource(directory: StreamDirectory, startMs: number): Promise<OpenSource> {
+    const values = this.#values;
+    const life = values.data === '' ? 'temporary' : this.#endsByItself ? 'resumable' : 'permanent';
+    return openFollowerSource({
+      address: this.#address,
+      access: accessOf(values),
+      bytesPerSecond: Number(values['bytes-per-second']),
+      history: String(values.history),
+      encryptionKeyFile: String(values['encryption-key-file']),
+      startMs,
+      reportAs: { use: 'changes', name: String(values.name).trim() || directory.name, life },
+    });
+  }
+
+  async #listen(): Promise<void> {
+    const port = Number(this.#values['admin-port']);
+    if (port === 0) return;
+    const host = given('--admin-host', parseHost(String(this.#values['admin-host'])));
+    const { changesAdminPort } = await import('./changes_admin.ts');
+    const refusals = (): number => (this.#target instanceof RedisTarget ? this.#target.refusals : 0);
+    await changesAdminPort(this.#report, refusals).listen({ host, port });
+  }
+}
+
+function explained(error: unknown): unknown {
+  if (error instanceof EnvelopeError && error.code === 'WRONG_KEY')
+    error.message += ' (--encryption-key-file)';
+  return error;
+}

@@ -1,0 +1,89 @@
+/** Reads `--to` of `envelopedb changes`, and the options that belong to one sort of target. */
+import { EnvelopeError } from '../base/errors.ts';
+import { FileTarget } from '../changes/file_target.ts';
+import { parseKafkaUrl } from '../changes/kafka/kafka_url.ts';
+import { OutputTarget } from '../changes/output_target.ts';
+import { RedisTarget } from '../changes/redis/redis_target.ts';
+import type { Target, TargetContext } from '../changes/target.ts';
+import { parseRedisUrl } from '../tools/exchange/from_redis/redis_url.ts';
+import { listOf, UsageError, type Values } from './args.ts';
+import { givenPath } from './given.ts';
+import { accessOfUrl, TO_FLAGS } from './security_flags.ts';
+import { version } from './version.ts';
+
+export interface ChosenTarget {
+  /** Stays the same when a file or a server moves. */
+  readonly sort: string;
+  open(context: TargetContext): Promise<Target>;
+}
+
+const LINES = 'JSON lines';
+const MECHANISMS = {
+  'scram-sha-512': 'SCRAM-SHA-512',
+  'scram-sha-256': 'SCRAM-SHA-256',
+  plain: 'PLAIN',
+} as const;
+
+/** @throws UsageError; EnvelopeError `USAGE` */
+export function chooseTarget(values: Values): ChosenTarget {
+  const to = givenPath(String(values.to));
+  // One letter is a drive on Windows.
+  const scheme = /^([a-z][a-z\d+.-]+):/i.exec(to)?.[1].toLowerCase() ?? '';
+  const isOutput = to === '-' || to === '/dev/stdout';
+  const [isKafka, isRedis] = [scheme.startsWith('kafka'), scheme.startsWith('redis')];
+  if (!isKafka && !isRedis && (to.includes('://') || /:\d+$/.test(to)))
+    throw new UsageError('--to takes a file, kafka://HOST:PORT/TOPIC, redis://HOST:PORT, or -');
+  if (!isRedis) refuse(values, ['overwrite', 'finish'], 'redis://');
+  if (!isKafka && values['to-sasl'] !== 'scram-sha-512') refuse(values, ['to-sasl'], 'kafka://');
+  if (!isKafka && !isRedis) refuse(values, Object.keys(TO_FLAGS), 'kafka:// or redis://');
+  if (!isOutput && values.data === '')
+    throw new UsageError('--to needs --data DIR, without which a restart would miss changes');
+  if (isKafka) return kafkaTarget(to, values);
+  if (isRedis) return redisTarget(to, values);
+  if (isOutput) return { sort: LINES, open: async () => new OutputTarget(process.stdout) };
+  return { sort: LINES, open: ({ directory }) => FileTarget.open(to, directory.disk) };
+}
+
+function refuse(values: Values, names: readonly string[], scheme: string): void {
+  const name = names.find((one) => values[one]);
+  if (name !== undefined) throw new UsageError(`--${name} is for --to ${scheme}`);
+}
+
+function kafkaTarget(url: string, values: Values): ChosenTarget {
+  const place = parseKafkaUrl(url);
+  if (!place.ok) throw new UsageError(`--to: ${place.why}`);
+  const access = accessOfUrl(values, 'to', place.value.access, 'kafka+tls');
+  if (access.password !== undefined && access.user === undefined)
+    throw new UsageError('a password for Kafka needs a user in the URL: kafka://USER@HOST:PORT/TOPIC');
+  const mechanism = MECHANISMS[values['to-sasl'] as keyof typeof MECHANISMS];
+  return {
+    sort: `the Kafka topic ${place.value.topic}`,
+    async open(context) {
+      // The client is large, so nothing else loads it.
+      const { KafkaTarget } = await import('../changes/kafka/kafka_target.ts').catch(
+        (error: NodeJS.ErrnoException) => {
+          if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error;
+          const why = 'Kafka needs a client, which a release includes and a package from git does not';
+          throw new EnvelopeError('USAGE', `${why}: npm install @platformatic/kafka`);
+        },
+      );
+      return await KafkaTarget.open({ ...place.value, access, mechanism, version: version() }, context);
+    },
+  };
+}
+
+function redisTarget(url: string, values: Values): ChosenTarget {
+  const place = parseRedisUrl(url);
+  if (!place.ok) throw new UsageError(`--to: ${place.why}`);
+  const { database } = place.value;
+  if (database !== null && listOf(values.bucket).length !== 1)
+    throw new UsageError('a database in the URL of --to takes one bucket: name it with --bucket');
+  if (String(values.from).trim() !== 'snapshot')
+    throw new UsageError('Redis needs every key before its changes: leave out --from');
+  const access = accessOfUrl(values, 'to', place.value.access, 'rediss');
+  const options = { ...place.value, access, overwrites: values.overwrite === true };
+  return {
+    sort: database === null ? 'Redis' : `Redis' database ${database}`,
+    open: (context) => RedisTarget.open(options, context),
+  };
+}
