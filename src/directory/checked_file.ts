@@ -11,8 +11,9 @@ import { writeFile } from './write_file.ts';
 
 const CRC_BYTES = 4;
 
-/** @throws CorruptionError; EnvelopeError `FORMAT` */
-export function decodeCheckedFile<Content>(bytes: Uint8Array, path: string, knownVersion: number): Content {
+/** @throws CorruptionError, DiskError; EnvelopeError `FORMAT` */
+export function readCheckedFile<Content>(disk: Disk, path: string, knownVersion: number): Content {
+  const bytes = readFile(disk, path);
   const body = bytes.subarray(CRC_BYTES);
   if (body.length === 0 || new DataView(bytes.buffer, bytes.byteOffset).getUint32(0, true) !== crc32(body))
     throw new CorruptionError(path, 0, 'its checksum does not match');
@@ -20,6 +21,15 @@ export function decodeCheckedFile<Content>(bytes: Uint8Array, path: string, know
   if (version !== knownVersion)
     throw new EnvelopeError('FORMAT', `${path} was written by a later version of envelopedb: use that one`);
   return content as Content;
+}
+
+function readFile(disk: Disk, path: string): Uint8Array {
+  const file = disk.open(path);
+  try {
+    return new Uint8Array(file.view(0, file.size));
+  } finally {
+    file.close();
+  }
 }
 
 /** After a crash the file has the old content or the new. */

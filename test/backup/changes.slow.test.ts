@@ -256,6 +256,33 @@ it('takes no checkpoint after its sink has failed', () => {
   expect(changes.start().take().map(line)).toEqual(['create k ->1']);
 });
 
+it('rebuilds a small stream or hash that an earlier version of itself has replaced', () => {
+  const { rig, eventsOf } = following();
+  const copy = new EventCopy();
+  copy.apply(eventsOf('XADD a 1-0 f v', 'COPY a b', 'XADD a 2-0 f v', 'RENAME b a', 'XADD a 2-0 g w'));
+  expect(copy.dump()).toEqual(new ByteClient(rig).dump());
+  eventsOf('HSET h x 1 y 2', 'HSET g z 0 y 2');
+  expect(eventsOf('RENAME g h').map(line)).toContain('create h ->z,0 ->y,2');
+});
+
+it('tells nothing of a SET that a retired cluster has refused', () => {
+  const { rig, client, changes } = following();
+  rig
+    .machine(1)
+    .node?.replica.propose({ type: 'retire', successor: ['node9:9000'], isServing: true }, () => {});
+  rig.run(100);
+  expect(client.ask('SET k 1')).toMatch('READONLY');
+  expect(changes.take()).toEqual([]);
+});
+
+it('refuses to go on without its copy', () => {
+  const { changes, eventsOf } = following();
+  eventsOf('SET k 1');
+  changes.crash();
+  changes.machine.disk.loseName('/changes/copy/CHECKPOINT');
+  expect(() => changes.start()).toThrow("the stream's position");
+});
+
 it('refuses another filter in its directory', () => {
   const { changes } = following();
   changes.crash();

@@ -9,12 +9,11 @@
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
-import { decodeCheckedFile, replaceCheckedFile } from '../../directory/checked_file.ts';
+import { readCheckedFile, replaceCheckedFile } from '../../directory/checked_file.ts';
 import { parentOf } from '../../directory/paths.ts';
 import type { Steps } from '../../io/steps.ts';
 import { nameOf } from '../../kv/records/key_name.ts';
 import { printable } from '../../protocol/arguments.ts';
-import { readWhole } from '../../tools/inspect/read_around.ts';
 import { Follower, type FollowerOptions } from '../follower/follower.ts';
 import { Deriver } from './deriver.ts';
 import type { ChangeFilter, Sink } from './event.ts';
@@ -35,6 +34,8 @@ interface StreamFile {
   readonly filter: ChangeFilter;
   /** Null if no snapshot is to come. */
   readonly snapshot: SnapshotCursor | null;
+  /** Events may have been written, so another base would skip changes. */
+  readonly hasBase?: true;
 }
 
 export class ChangeStream {
@@ -43,6 +44,7 @@ export class ChangeStream {
   readonly #deriver: Deriver;
   /** As in the file. */
   #cursor: SnapshotCursor | null;
+  #hasBase: boolean;
   #snapshot: Snapshot | null = null;
   /** A step has begun and not ended, so the sink may lack events that the follower has passed. */
   #isInterrupted = false;
@@ -57,7 +59,7 @@ export class ChangeStream {
       throw new EnvelopeError('FORMAT', `${path} is missing: begin with a snapshot in an empty directory`);
     const file = isNew
       ? { filter, snapshot: start === 'snapshot' ? SNAPSHOT_START : null }
-      : decodeCheckedFile<StreamFile>(readWhole(disk, path), path, VERSION);
+      : readCheckedFile<StreamFile>(disk, path, VERSION);
     if (identityOf(file.filter) !== identityOf(filter))
       throw new EnvelopeError(
         'OTHER_FILTER',
@@ -70,19 +72,22 @@ export class ChangeStream {
     for (const parent of [directory, parentOf(directory)]) yield (done) => disk.syncDirectory(parent, done);
     const watcher = new Deriver({ history: null, filter, write: (events) => sink.write(events) });
     const follower = yield* Follower.open({ ...options, directory: copyIn(directory), watcher });
-    return new ChangeStream(options, follower, watcher, file.snapshot);
+    if (file.hasBase && follower.moment === null) {
+      yield (done) => follower.close(() => done(null));
+      throw new EnvelopeError(
+        'GAP',
+        `${copyIn(directory)} is gone, and with it the stream's position: empty the target, and begin with a snapshot in an empty directory`,
+      );
+    }
+    return new ChangeStream(options, follower, watcher, file);
   }
 
-  private constructor(
-    options: ChangeStreamOptions,
-    follower: Follower,
-    deriver: Deriver,
-    cursor: SnapshotCursor | null,
-  ) {
+  private constructor(options: ChangeStreamOptions, follower: Follower, deriver: Deriver, file: StreamFile) {
     this.follower = follower;
     this.#options = options;
     this.#deriver = deriver;
-    this.#cursor = cursor;
+    this.#cursor = file.snapshot;
+    this.#hasBase = file.hasBase === true;
     this.#checkpointed = { events: 0, atMs: options.clock.monotonicMs() };
   }
 
@@ -137,6 +142,7 @@ export class ChangeStream {
       yield* follower.takeBase();
       return this.#cursor === null ? 'moment' : 'snapshot';
     }
+    if (!this.#hasBase) yield* this.#saveCursor(this.#cursor);
     if (this.#cursor === null) {
       this.#deriver.history = moment.history;
       const outcome = yield* follower.next(waitMs);
@@ -154,7 +160,9 @@ export class ChangeStream {
 
   *#saveCursor(snapshot: SnapshotCursor | null): Steps<void> {
     const { disk, directory, filter } = this.#options;
-    yield* replaceCheckedFile(disk, fileIn(directory), VERSION, { filter, snapshot } satisfies StreamFile);
+    const file: StreamFile = { filter, snapshot, hasBase: true };
+    yield* replaceCheckedFile(disk, fileIn(directory), VERSION, file);
+    this.#hasBase = true;
     this.#cursor = snapshot;
   }
 }

@@ -73,13 +73,31 @@ export function addEventsOfKey(
   key: OfKey,
   versions: Versions,
 ): Work<void> {
-  let before = versionOf(versions.before, key);
+  const before = versionOf(versions.before, key);
   const after = versionOf(versions.after, key);
   const events = new KeyEvents(batch, origin, ordinal, key, versions.cause);
-  if (before !== null && (after === null || isExpired(before.found, versions.nowMs))) {
-    events.addDeletion(before, isExpired(before.found, versions.nowMs));
-    before = null;
-  }
+  const hasExpired = before !== null && isExpired(before.found, versions.nowMs);
+  if (before === null || (after !== null && !hasExpired)) return addWrite(events, before, after, versions);
+  return addDeletionAndWrite(events, before, hasExpired, versions);
+}
+
+function* addDeletionAndWrite(
+  events: KeyEvents,
+  before: ValueVersion,
+  hasExpired: boolean,
+  versions: Versions,
+): Work<void> {
+  yield* events.addDeletion(before, hasExpired);
+  // A record must be looked up anew after a pause.
+  if (hasExpired) yield* addWrite(events, null, versionOf(versions.after, before.key), versions);
+}
+
+function addWrite(
+  events: KeyEvents,
+  before: ValueVersion | null,
+  after: ValueVersion | null,
+  versions: Versions,
+): Work<void> {
   if (after === null) return DONE;
   const isUpdate = before !== null && continues(before, after);
   events.describe(before, after, isUpdate);
@@ -126,14 +144,17 @@ class KeyEvents {
   }
 
   /** The event has the members only if all fit into it. Those that it has read count for the batch anyway, which brings a pause. */
-  addDeletion(before: ValueVersion, hasExpired: boolean): void {
+  *addDeletion(before: ValueVersion, hasExpired: boolean): Work<void> {
     this.describe(before, null, false);
     const cause = hasExpired || this.#cause === 'tick' ? 'expiry' : this.#cause;
     const members: MemberChange[] = [];
     let bytes = 0;
     if (before.found.tag !== PLAIN.tag)
       for (const change of changesOf(before.found).compare({ before, after: null, touched: null })) {
-        if (typeof change === 'number') continue;
+        if (typeof change === 'number') {
+          yield change;
+          continue;
+        }
         if (isEventFull(members, bytes)) {
           members.length = 0;
           break;

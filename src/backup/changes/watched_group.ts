@@ -67,7 +67,8 @@ export class WatchedGroup implements CommandWatcher {
    */
   addPlainSet(machine: StateMachine, history: string, index: Index, { timeMs, write }: TimedWrite): boolean {
     const { state } = machine;
-    if (write.type !== 'set' || state.drops.size > 0 || machine.shardRefusal(write) !== null) return false;
+    if (write.type !== 'set' || state.drops.size > 0) return false;
+    if (state.retirement !== undefined || machine.shardRefusal(write) !== null) return false;
     const { bucket, key } = write;
     if (!this.#batch.selects(bucket, key)) return true;
     const record = this.store.before.peek(lentStoreKey(bucket, key, 0, key.length));

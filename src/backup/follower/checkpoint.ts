@@ -4,14 +4,13 @@
  */
 
 import { assertKnownMark } from '../../base/peer_revision.ts';
-import { decodeCheckedFile, replaceCheckedFile } from '../../directory/checked_file.ts';
+import { readCheckedFile, replaceCheckedFile } from '../../directory/checked_file.ts';
 import { linkOrCopy } from '../../directory/file_copy.ts';
 import { shardDirectory, shardsWithDirectory } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { Index } from '../../log/entry.ts';
 import { tablePath } from '../../lsm/store_files.ts';
-import { readWhole } from '../../tools/inspect/read_around.ts';
 import type { GroupTables } from '../restore/store_writing.ts';
 import type { Reached } from './moment_log.ts';
 
@@ -33,7 +32,7 @@ export interface Checkpoint {
 export function readCheckpoint(disk: Disk, directory: string): Checkpoint | null {
   const path = `${directory}/${CHECKPOINT_FILE}`;
   if (!disk.exists(path)) return null;
-  const checkpoint = decodeCheckedFile<Checkpoint>(readWhole(disk, path), path, VERSION);
+  const checkpoint = readCheckedFile<Checkpoint>(disk, path, VERSION);
   assertKnownMark(directory, checkpoint.moment.mark);
   return checkpoint;
 }

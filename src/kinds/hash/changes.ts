@@ -3,26 +3,22 @@
 import { VARINT_BYTES_MAX } from '../../codec/varint.ts';
 import { decodeTime } from '../../kv/records/member_times.ts';
 import { toWallMs } from '../../kv/records/wall_time.ts';
-import { type Comparison, type KindChanges, lastOf, wordOf } from '../../protocol/kind_changes.ts';
+import {
+  type Comparison,
+  type KindChanges,
+  lastOf,
+  type MemberChanges,
+  type MemberFields,
+  wordOf,
+} from '../../protocol/kind_changes.ts';
 import { EXPIRY_FIELD, type Words } from '../../protocol/kind_exchange.ts';
 import { memberOf, SMALL_MEMBERS_MAX } from '../collection/hashed_members.ts';
-import { changesOfKeys, TreeComparison } from '../collection/tree_changes.ts';
+import { TreeComparison } from '../collection/tree_changes.ts';
 import { ordinalOf, withoutOrdinal } from './stored_hash.ts';
 
 export const HASH_CHANGES: KindChanges = {
-  compare(comparison) {
-    const trees = new TreeComparison(comparison);
-    const keys = isClockCorrected(comparison) ? timedKeys(trees) : inOrder(trees);
-    return changesOfKeys('field', keys, (side, key) => {
-      const [stored, version] = [trees[side].at(0).get(key), comparison[side]];
-      if (stored === null || version === null) return null;
-      const fields = { field: memberOf(key), value: withoutOrdinal(stored) };
-      const time = trees[side].at(1).get(key);
-      return time === null
-        ? fields
-        : { ...fields, [EXPIRY_FIELD]: toWallMs(version.keys.state, decodeTime(time)) };
-    });
-  },
+  compare: (comparison) => changesOf(new TreeComparison(comparison), comparison),
+  canUpdate: (before, after) => keepsOrder(new TreeComparison({ before, after, touched: null })),
   commands: ({ key, members, deadline }) =>
     members.flatMap((change): Words[] => {
       const { field, value, [EXPIRY_FIELD]: atMs } = lastOf(change);
@@ -33,6 +29,55 @@ export const HASH_CHANGES: KindChanges = {
       return [set, ['HPEXPIREAT', key, String(deadline(Number(atMs))), 'FIELDS', '1', wordOf(field)]];
     }),
 };
+
+function* changesOf(trees: TreeComparison, comparison: Comparison): MemberChanges {
+  const fieldsOf = (side: 'before' | 'after', key: Uint8Array): MemberFields | null => {
+    const [stored, version] = [trees[side].at(0).get(key), comparison[side]];
+    if (stored === null || version === null) return null;
+    const fields = { field: memberOf(key), value: withoutOrdinal(stored) };
+    const time = trees[side].at(1).get(key);
+    return time === null
+      ? fields
+      : { ...fields, [EXPIRY_FIELD]: toWallMs(version.keys.state, decodeTime(time)) };
+  };
+  for (const key of isClockCorrected(comparison) ? timedKeys(trees) : inOrder(trees)) {
+    if (typeof key === 'number') {
+      yield key;
+      continue;
+    }
+    const [before, after] = [fieldsOf('before', key), fieldsOf('after', key)];
+    // A write to a field that has expired makes a new field.
+    if (before === null || after === null || newOrdinalOf(trees, key) === null)
+      yield { part: 'field', before, after };
+    else
+      yield* [
+        { part: 'field', before, after: null },
+        { part: 'field', before: null, after },
+      ];
+  }
+}
+
+/** Null if the later version lacks the field, or has it in its old place. */
+function newOrdinalOf({ before, after }: TreeComparison, key: Uint8Array): number | null {
+  const [old, now] = [before.at(0).get(key, VARINT_BYTES_MAX), after.at(0).get(key, VARINT_BYTES_MAX)];
+  return now === null || (old !== null && ordinalOf(old) === ordinalOf(now)) ? null : ordinalOf(now);
+}
+
+/** Whether the added fields are the last ones. They need not be if the hash has come from another key. */
+function keepsOrder(trees: TreeComparison): boolean {
+  const now = trees.after.at(0);
+  if (now.size > SMALL_MEMBERS_MAX) return true;
+  const added: number[] = [];
+  for (const key of trees.changedKeys(0)) {
+    const ordinal = typeof key === 'number' ? null : newOrdinalOf(trees, key);
+    if (ordinal !== null) added.push(ordinal);
+  }
+  if (added.length === 0) return true;
+  const first = Math.min(...added);
+  let later = 0;
+  for (const at = now.cursor(); at.next();) if (ordinalOf(at.value()) >= first) later++;
+  return later === added.length;
+}
 
 /** Then the two versions are the same records, and only their Unix times differ. */
 function isClockCorrected({ before, after }: Comparison): boolean {

@@ -173,8 +173,13 @@ class StreamComparison {
     // One command adds one entry, and one group or consumer.
     if (now.entries.size > old.entries.size + 1 || now.lastNumber > old.lastNumber + 1) return false;
     if (now.groups.size > 3 * (old.groups.size + now.entries.size + 1)) return false;
-    for (const id of this.#trees.changedKeys(0))
-      if (typeof id !== 'number' && now.entries.has(id) && compareBytes(id, old.lastId) <= 0) return false;
+    for (const id of this.#trees.changedKeys(0)) {
+      if (typeof id === 'number') continue;
+      if (now.entries.has(id) && compareBytes(id, old.lastId) <= 0) return false;
+      // A removed entry was trimmed, or XDEL has counted it.
+      if (!now.entries.has(id) && !after.beginsAfter(id) && compareBytes(id, now.maxDeletedId) > 0)
+        return false;
+    }
     for (const key of this.#trees.changedKeys(1)) {
       const record = typeof key === 'number' || !now.groups.has(key) ? null : parseGroupRecord(key);
       if (record === null) continue;
