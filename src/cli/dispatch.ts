@@ -43,7 +43,14 @@ async function commandsFor(first: string): Promise<readonly Subcommand[]> {
   const { TOOL_COMMANDS } = await import('./tool_commands.ts');
   const { EXCHANGE_COMMANDS } = await import('./exchange_commands.ts');
   const { STANDBY_COMMANDS } = await import('./standby_commands.ts');
-  const tools = [...CONSOLE_COMMANDS, ...TOOL_COMMANDS, ...STANDBY_COMMANDS, ...EXCHANGE_COMMANDS];
+  const { CHANGES_COMMAND } = await import('./changes_command.ts');
+  const tools = [
+    ...CONSOLE_COMMANDS,
+    ...TOOL_COMMANDS,
+    ...STANDBY_COMMANDS,
+    ...EXCHANGE_COMMANDS,
+    CHANGES_COMMAND,
+  ];
   return tools.some(({ name }) => name === first) ? tools : [...(await nodes()), ...tools];
 }
 
