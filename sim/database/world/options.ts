@@ -64,7 +64,7 @@ export interface AuditOptions {
 
 /** Worlds with a history have followers more often, since they offer both sources. */
 export function followersPermille({ hasHistory }: AuditOptions): number {
-  return hasHistory ? 400 : 60;
+  return hasHistory ? 300 : 40;
 }
 
 export interface UpgradeOptions {

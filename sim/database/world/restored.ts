@@ -8,7 +8,7 @@ import type { Machine } from './machine.ts';
 import { PORT } from './members.ts';
 
 /** The options with which `envelopedb node` or `envelopedb server` starts a restored directory. */
-export function restoredNodeOptions({ disk, host }: Machine): Partial<NodeOptions> {
+export function restoredNodeOptions({ disk, host }: Pick<Machine, 'disk' | 'host'>): Partial<NodeOptions> {
   const listen = { host, port: PORT };
   if (!disk.files().includes('/data/identity.json'))
     return { id: 1, members: [listen], listen, identity: 0, cluster: clusterChecksum([listen]) };

@@ -10,6 +10,7 @@
 import type { Network } from '../../../../src/io/network.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import { DATABASES } from '../../model/command.ts';
+import type { Draft } from '../../model/database.ts';
 import type { Generator } from '../../model/generator.ts';
 import { bytesOf, describe, ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
 import { asResp2, levelWords, type Request, waitMsOf, wireOf } from '../../model/request.ts';
@@ -45,6 +46,8 @@ const SESSION_WINDOW = 64;
 
 export interface Audit extends Audited {
   readonly generator: Generator;
+  /** Another one with the same keys and commands, whose draws a scenario does not list. */
+  readonly newGenerator: (latest: () => Draft) => Generator;
   readonly proxy: SimProxy | null;
   readonly unknownOutcomes: UnknownOutcomes;
   /** Clients send nothing now. */
@@ -227,7 +230,7 @@ export class AuditedClient {
 
   #drawNode(random = this.#random): number {
     if (this.#line?.client.isClosed === false && !random.chance(RECONNECT_PERMILLE)) return this.#line.node;
-    if (this.#audit.proxy !== null && random.chance(PROXY_PERMILLE)) return PROXY;
+    if (this.#audit.proxy?.isStopped === false && random.chance(PROXY_PERMILLE)) return PROXY;
     return random.pick(knownMachines(this.#audit.world)).id;
   }
 

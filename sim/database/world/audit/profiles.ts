@@ -14,6 +14,7 @@ import { callThrough } from './driver_caller.ts';
 import { startCollectionCallers } from './driver_collections.ts';
 import { ChangeReader } from './follower/change_reader.ts';
 import { PlainCopy } from './follower/plain_copy.ts';
+import { Standby } from './follower/standby.ts';
 import { ContinuousBackup } from './history/continuous_backup.ts';
 import { startRepairs } from './repairs.ts';
 import { startRepeatedScripts } from './repeated_scripts.ts';
@@ -245,5 +246,7 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
     ...indexes,
     workload,
     ...indexes.map(({ pins }) => pins),
+    // A promotion retires the cluster.
+    ...(options.hasFollowers ? [new Standby(workload, history)] : []),
   ]);
 }

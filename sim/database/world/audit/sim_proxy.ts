@@ -32,6 +32,7 @@ export class SimProxy {
   readonly #proxy: RedisProxy;
   readonly #faultEveryMs: number;
   #isCalm = false;
+  isStopped = false;
 
   constructor(world: WorldState, options: Partial<ProxyOptions> = {}) {
     const { scheduler, network, addresses } = world;
@@ -87,16 +88,15 @@ export class SimProxy {
   /** Call it once its clients have left. */
   finish(): void {
     const world = this.#world;
-    let isStopped = false;
     this.#process.run(() =>
       this.#proxy.stop(() => {
-        isStopped = true;
+        this.isStopped = true;
       }),
     );
-    advanceUntil(world, this.#proxy.timeoutMs + STOP_MS, () => isStopped);
+    advanceUntil(world, this.#proxy.timeoutMs + STOP_MS, () => this.isStopped);
     world.advance(1);
     const { timers } = this.#process.holdings;
-    if (!isStopped || timers > 0) world.fail('proxy', `it has not stopped, and holds ${timers} timers`);
+    if (!this.isStopped || timers > 0) world.fail('proxy', `it has not stopped, and holds ${timers} timers`);
     const { memory, connections } = this.#proxy;
     if (connections === 0 && memory.bytes !== 0)
       world.fail('proxy', `it counts ${memory.bytes} bytes without a client`);

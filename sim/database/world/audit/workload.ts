@@ -55,18 +55,16 @@ export class AuditedWorkload implements Actor {
     if (upgrade !== undefined) without.push('newest');
     // A proxy may still execute a command in the calm, when others write.
     if (options.clients + drivers > 0 || audited.hasProxy) without.push('flushes-all');
-    const generator = new Generator({
-      random: world.random.fork('generator'),
-      latest: oracle.latest,
-      without,
-      subjects: audited.subjects,
-    });
+    const newGenerator: Audit['newGenerator'] = (latest) =>
+      new Generator({ random: world.random.fork('generator'), latest, without, subjects: audited.subjects });
+    const generator = newGenerator(oracle.latest);
     const isQuiet = quietTimes(world);
     this.audit = {
       isQuiet,
       world,
       oracle,
       generator,
+      newGenerator,
       keys: generator.keys,
       proxy: audited.hasProxy ? new SimProxy(world) : null,
       unknownOutcomes: new UnknownOutcomes(world),
@@ -87,10 +85,7 @@ export class AuditedWorkload implements Actor {
     this.messages = new Messages(this.audit);
     this.#followers = [new FeedReader(this.audit), new CursorReader(this.audit)];
     this.#stopStorm = [
-      repeat(world, Math.max(1, requestMs / 2), (nowMs) => {
-        this.audit.unknownOutcomes.look();
-        if (!isQuiet()) for (const client of this.#clients) client.step(nowMs);
-      }),
+      this.#runClients(isQuiet),
       repeat(world, Math.max(FOLLOWER_MS_MIN, FOLLOWER_REQUESTS * requestMs), () => {
         if (isQuiet()) return;
         for (const follower of this.#followers) follower.step();
@@ -124,6 +119,23 @@ export class AuditedWorkload implements Actor {
   afterBlackout(): void {
     this.#readAll();
     if (!this.audit.world.failed) checkRecords(this.audit.world);
+  }
+
+  /** Lets the clients send requests again, until the returned function is called. */
+  resume(): () => void {
+    const stop = this.#runClients(() => false);
+    return () => {
+      stop();
+      for (const client of this.#clients) client.leave();
+    };
+  }
+
+  #runClients(isQuiet: () => boolean): () => void {
+    const { world, options, unknownOutcomes } = this.audit;
+    return repeat(world, Math.max(1, options.requestMs / 2), (nowMs) => {
+      unknownOutcomes.look();
+      if (!isQuiet()) for (const client of this.#clients) client.step(nowMs);
+    });
   }
 
   /** Without faults, a message reaches the subscribers of all nodes. */

@@ -9,7 +9,7 @@ import type { SimDisk } from '../../../env/disk.ts';
 const SPARE = 'spare.tmp';
 /** The files that a stopped node may have besides its log and tables (`docs/formats.md`). A stop may interrupt a vector checkpoint. */
 const OF_NODES =
-  /^(vote-[ab]|identity-\d+|(identity|founder)\.json|odd|peer-keys(\.new)?|vectors-\d+(\.new)?|reserve\.tmp)$/;
+  /^(vote-[ab]|identity-\d+|(identity|founder)\.json|odd|retired|peer-keys(\.new)?|vectors-\d+(\.new)?|reserve\.tmp)$/;
 
 /**
  * Lists the useless files of a gracefully stopped node. Log segments are exempt, because a stop may interrupt their removal.

@@ -45,8 +45,8 @@ export interface LogWatcher {
   onApplied(group: number, index: number, term: number): void;
 }
 
-/** A session refuses the write with these words, and does not execute it. */
-const REFUSED_BY_SESSION = /is not open|is too old|was given up/;
+/** A session or a retired group refuses the write with these words, and does not execute it. */
+const REFUSED = /is not open|is too old|was given up|has retired in favour of/;
 
 export class CommitOrder implements Witness {
   /** For each named connection or driver: its calls, by the number of their command or call. */
@@ -274,9 +274,7 @@ function innerOf(request: object): object {
 }
 
 function isRefusal(result: Result): boolean {
-  return (
-    result.type === 'error' && (result.code === 'unavailable' || REFUSED_BY_SESSION.test(result.message))
-  );
+  return result.type === 'error' && (result.code === 'unavailable' || REFUSED.test(result.message));
 }
 
 function momentOf(parts: readonly Part[], chosen: readonly string[]): Moment {

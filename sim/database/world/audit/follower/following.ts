@@ -51,6 +51,7 @@ export class Following {
   #onlyContact: Machine | null = null;
   /** The history had a moment when the follower last started. */
   #hadBase = false;
+  #hasAskedToChoose = false;
 
   constructor(name: string, parts: FollowingParts) {
     const { world, oracle } = parts.audit;
@@ -114,11 +115,8 @@ export class Following {
 
   /** Users may see this moment. */
   onShown(positions: Ends): void {
-    const lacked = this.#shown?.find(
-      (earlier) => !positions.some(({ group, index }) => group === earlier.group && index >= earlier.index),
-    );
-    if (lacked !== undefined)
-      this.fail(`goes back from ${describe(this.#shown ?? [])} to ${describe(positions)}`);
+    const last = this.#shown ?? [];
+    if (!covers(positions, last)) this.fail(`goes back from ${describe(last)} to ${describe(positions)}`);
     this.#shown = positions;
   }
 
@@ -149,16 +147,19 @@ export class Following {
     const toUs = this.history === null ? world.scheduler.nowUs : this.history.caughtUpToUs;
     if (!this.isOn || toUs === null) return false;
     let problem: string | null = null;
+    const status = (): string =>
+      `${JSON.stringify(this.#parts.status(), (_name, value) => value?.stack ?? value)}`;
+    this.#hasAskedToChoose = false;
     for (let waitedMs = 0; waitedMs < PATIENCE_MS && !world.failed; waitedMs += STEP_MS) {
       this.machine.heal();
       if (this.#onlyContact !== null && !world.inService().includes(this.#onlyContact)) this.machine.start();
       world.advance(STEP_MS);
       problem = this.#shown === null ? 'is none' : this.order.problemOf(this.#shown, toUs);
       if (problem === null) return true;
+      if (this.#hasAskedToChoose || this.#asksToChoose(status())) return false;
     }
-    const status = JSON.stringify(this.#parts.status(), (_name, value) => value?.stack ?? value);
     if (!world.atlas.isAnyInjured)
-      this.fail(`has had ${PATIENCE_MS} ms of calm, but its last moment ${problem}; it says ${status}`);
+      this.fail(`has had ${PATIENCE_MS} ms of calm, but its last moment ${problem}; it says ${status()}`);
     return false;
   }
 
@@ -172,8 +173,15 @@ export class Following {
   }
 
   #explains(error: Error): boolean {
-    if (this.#parts.explains?.(error) === true) return true;
+    if (this.#parts.explains?.(error) === true || this.#asksToChoose(error.message)) return true;
     return this.history !== null && !this.#hadBase && hasCode(error, 'USAGE');
+  }
+
+  /** Only an operator can then say which line to follow. */
+  #asksToChoose(message: string): boolean {
+    const asks = this.history?.isOneLine === false && message.includes('holds several histories');
+    this.#hasAskedToChoose ||= asks;
+    return asks;
   }
 
   #abandon(): void {
@@ -191,6 +199,10 @@ export function drawTuning(random: SimRandom): Pick<ReplayOptions, 'memtableByte
     memtableBytes,
     tuning: { ...levels, blockBytes: 1 << 9, largeValueBytes: random.pick([33, 8192]) },
   };
+}
+
+export function covers(later: Ends, earlier: Ends): boolean {
+  return earlier.every((one) => later.some(({ group, index }) => group === one.group && index >= one.index));
 }
 
 export function describe(positions: Ends): string {

@@ -88,6 +88,11 @@ export class OutsideMachine {
     return this.#life !== null && this.process.alive;
   }
 
+  /** Whether a fault of its disk has struck the running program. */
+  get isInjured(): boolean {
+    return this.#injuries.size > 0;
+  }
+
   /** One step of the storm, which may end the last faults, and begin another. */
   step(faultPermille: number): void {
     if (this.#random.chance(HEALING_PERMILLE)) this.#endLastingFaults();
@@ -101,10 +106,7 @@ export class OutsideMachine {
     const after = random.between(1, random.pick([3, 30]));
     this.#parts.world.note(`fault of ${name}`);
     random.pick([
-      () => process.crash(),
-      () => this.#cutPower(),
-      () => disk.crashInsideAfter(after),
-      () => disk.crashInsideAfter(after),
+      ...Array<() => void>(4).fill(() => this.crash()),
       () => this.#askToStop(),
       () => process.pause(),
       () => disk.fill(random.pick([0, 500, 5000])),
@@ -117,6 +119,20 @@ export class OutsideMachine {
       () => routes.map(([from, to]) => network.block(from, to)),
       () => routes.map(([from, to]) => network.delay(from, to, random.below(random.pick([20_000, 200_000])))),
     ])();
+  }
+
+  /** A kill, or a power cut, now or inside one of the next operations on its disk. */
+  crash(): void {
+    const random = this.#random;
+    const inside = (): void => this.disk.crashInsideAfter(random.between(1, random.pick([3, 30])));
+    random.pick([inside, inside, () => this.#cutPower(), () => this.process.crash()])();
+  }
+
+  /** The program ends its process after an error, without closing anything. */
+  exit(error: Error): void {
+    const { generation } = this.process;
+    this.checkError(error);
+    this.#parts.world.scheduler.soon(() => this.process.generation === generation && this.process.crash());
   }
 
   /** Ends all faults, and starts the program unless it runs. */

@@ -124,7 +124,16 @@ export class ContinuousBackup implements Actor {
 
   /** The store has one chain, and all of it. */
   get isWhole(): boolean {
-    return this.#archivers.length === 1 && !this.#hasGap && this.#isOwnTime && this.#following.keepMs === 0;
+    return this.#isOneChain && this.#following.keepMs === 0;
+  }
+
+  /** With skewed clocks, pruning may delete the log that shows two chains to be one line. */
+  get isOneLine(): boolean {
+    return this.#isOneChain || (this.#isOwnTime && this.#following.keepMs === 0);
+  }
+
+  get #isOneChain(): boolean {
+    return this.#archivers.length === 1 && !this.#hasGap && this.#isOwnTime;
   }
 
   onCalm(): void {
@@ -256,12 +265,9 @@ export class ContinuousBackup implements Actor {
     const { store, outline, moments } = reading;
     const { damage } = yield* verifyHistory(store, outline, QUIET);
     // A chain may end before its first base, if another chain takes its place.
-    const isOneChain = this.#archivers.length === 1 && !this.#hasGap && this.#isOwnTime;
-    const lost = damage.filter((sentence) => isOneChain || !sentence.includes(' has no base in '));
+    const lost = damage.filter((sentence) => this.#isOneChain || !sentence.includes(' has no base in '));
     if (lost.length > 0 && !this.#isOutlived) this.#fail(`a verification finds that ${lost.join(', and ')}`);
-    // With skewed clocks, pruning may delete the log that shows two chains to be one line.
-    const isOneLine = isOneChain || (this.#isOwnTime && this.#following.keepMs === 0);
-    if (isOneLine && moments.length > 0) yield* this.#checkChoice(reading);
+    if (this.isOneLine && moments.length > 0) yield* this.#checkChoice(reading);
     for (const newest of moments.slice(-1)) yield* this.#restore(reading, newest);
     for (const kind of this.#kindsOfMoments(reading)) yield* this.#restore(reading, this.#random.pick(kind));
   }

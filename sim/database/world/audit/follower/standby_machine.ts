@@ -1,0 +1,178 @@
+/** One node of a standby, which a promotion turns into a member. Each moment that it shows must have the model's keys. */
+
+import { runStandbyNode } from '../../../../../src/backup/standby/standby_node.ts';
+import { formatAddress } from '../../../../../src/base/address.ts';
+import { sometimes } from '../../../../../src/base/rare.ts';
+import { PROMOTED_FILE, removeTree, STANDBY_DIRECTORY } from '../../../../../src/directory/paths.ts';
+import type { Disk } from '../../../../../src/io/disk.ts';
+import type { Address } from '../../../../../src/io/network.ts';
+import type { Steps } from '../../../../../src/io/steps.ts';
+import { NO_JOURNAL } from '../../../../../src/kv/journal.ts';
+import { StateMachine } from '../../../../../src/kv/state_machine.ts';
+import type { Standby } from '../../../../../src/server/cluster/standby/standby.ts';
+import { Node, type NodeOptions } from '../../../../../src/server/node/node.ts';
+import { simSecrets } from '../../../../env/secrets.ts';
+import type { Stored } from '../../../model/database.ts';
+import { DATA } from '../../lifecycle.ts';
+import { PORT } from '../../members.ts';
+import { type ShardTime, shardAt } from '../../oracle/timeline.ts';
+import { restoredNodeOptions } from '../../restored.ts';
+import type { Audited } from '../audited.ts';
+import type { ContinuousBackup } from '../history/continuous_backup.ts';
+import type { Ends } from '../history/entry_order.ts';
+import { differencesIn } from '../history/restored_keys.ts';
+import { SimWorkers } from '../sim_workers.ts';
+import { describe, Following } from './following.ts';
+import type { Life } from './outside_machine.ts';
+
+/** No address, so that a promotion must be given the primary's. */
+const SOURCE_NAME = 'simulated/primary';
+
+export interface ShownMoment {
+  readonly positions: Ends;
+  /** The time from which each shard counts times to live. */
+  readonly times: readonly ShardTime[];
+}
+
+export interface StandbyParts {
+  readonly audit: Audited;
+  readonly history: ContinuousBackup | null;
+  /** All nodes of the standby. A standalone server has none. */
+  readonly peers: readonly Address[];
+}
+
+export class StandbyMachine {
+  readonly address: Address;
+  readonly following: Following;
+  /** In all its runs, oldest first. */
+  readonly shown: ShownMoment[] = [];
+  readonly #parts: StandbyParts;
+  /** The front, or the member, and the run of the process that has opened it. */
+  #opened: { readonly node: Node; readonly generation: number } | null = null;
+
+  constructor(host: string, parts: StandbyParts) {
+    this.address = { host, port: PORT };
+    this.#parts = parts;
+    this.following = new Following(host, {
+      ...parts,
+      program: (life) => this.#run(life),
+      status: () => this.node?.standby?.following.status(),
+    });
+  }
+
+  get node(): Node | null {
+    return this.#opened?.generation === this.following.machine.process.generation ? this.#opened.node : null;
+  }
+
+  *#run(life: Life): Steps<void> {
+    const [{ disk, clock }, { peers }, { machine }] = [life, this.#parts, this.following];
+    const options = this.#optionsOf(life);
+    const onFailure = (error: Error): void => machine.exit(error);
+    disk.makeDirectory(DATA);
+    yield (done) => {
+      const onOpen = (node: Node): void => {
+        this.#opened = { node, generation: machine.process.generation };
+        life.onStop = () => node.stop((error) => (error === null ? done(null) : onFailure(error)));
+        if (life.isStopping) life.onStop();
+      };
+      runStandbyNode({
+        front: options,
+        address: peers.length === 0 ? null : formatAddress(this.address),
+        peers: peers.map(formatAddress),
+        sourceName: SOURCE_NAME,
+        openSource: (opened) => clock.later(() => opened({ ok: true, value: this.following.sourceOf(life) })),
+        compressions: [],
+        setAside: '',
+        clear: () => clear(disk),
+        onFront: (front) => {
+          if (front.standby !== null) this.#watch(front.standby);
+          onOpen(front);
+        },
+        onPromoted: () => {
+          const place = restoredNodeOptions({ disk: machine.disk, host: machine.name });
+          life.onStop = () => {};
+          Node.open({ ...options, id: 1, members: [], ...place, onFailure }, (opened) =>
+            opened.ok ? onOpen(opened.value) : onFailure(opened.error),
+          );
+        },
+        onFailure,
+      });
+    };
+  }
+
+  #optionsOf(life: Life): Omit<NodeOptions, 'id' | 'members' | 'onFailure'> & { readonly listen: Address } {
+    const [{ disk, clock, network, random }, { world }] = [life, this.#parts.audit];
+    const {
+      id: _id,
+      members: _members,
+      cluster: _cluster,
+      identity: _identity,
+      ...settings
+    } = world.lifecycle.settings(1);
+    const workers = random.chance(500) ? new SimWorkers(random.fork('workers'), clock, 'sound') : undefined;
+    return {
+      ...settings,
+      disk,
+      clock,
+      network,
+      random: random.fork('node'),
+      secrets: simSecrets(clock, random.fork('secrets')),
+      listen: this.address,
+      vectors: { workers, indexedFrom: random.pick([1, 16]), checkpointChanges: random.pick([4, 48]) },
+      logger: {
+        log: (level, event, fields) =>
+          world.trace.onLine?.(`${this.address.host} ${level} ${event} ${JSON.stringify(fields)}`),
+      },
+    };
+  }
+
+  /** The product announces only the moments that bring entries, so this looks after each call of `show`. */
+  #watch(standby: Standby): void {
+    const show = standby.show.bind(standby);
+    const compared = new WeakSet<Stored>();
+    const onShown = (positions: Ends): void => this.#onShown(standby, positions, compared);
+    const { following } = this;
+    let shows = 0;
+    standby.show = function* (copy, moment) {
+      const positions = [...copy.groups].map(([group, { store }]) => ({ group, index: store.appliedIndex }));
+      yield* show(copy, moment);
+      if (standby.moment !== moment) return;
+      // The first may come from its own disk.
+      if (++shows > 1) following.onContact();
+      onShown(positions);
+    };
+  }
+
+  #onShown({ machines }: Standby, positions: Ends, compared: WeakSet<Stored>): void {
+    const { following } = this;
+    const { order } = following;
+    this.shown.push({
+      positions,
+      times: machines.map(({ shard, nowMs }) => ({ first: shard?.first ?? 0, nowMs })),
+    });
+    following.onReached(positions);
+    following.onShown(positions);
+    if (!order.knows(positions)) return;
+    const times = order.timesAt(positions);
+    // These have no indexes to wait for, and the time of the log.
+    const groups = machines.map((machine) => {
+      const [store, { nowMs }] = [machine.draft(), shardAt(times, machine.shard?.first ?? 0)];
+      return {
+        store,
+        machine: new StateMachine(store, NO_JOURNAL, 'throw', null, { ...machine.state, nowMs }),
+      };
+    });
+    const isNew = (stored: Stored): boolean => !compared.has(stored) && !!compared.add(stored);
+    const differences = following.machine.look(() =>
+      differencesIn(groups, this.#parts.audit.keys, order.recordsAt(positions), isNew),
+    );
+    sometimes("a standby's moment is compared with the oracle");
+    if (differences.length > 0) following.fail(`shows ${describe(positions)}, and ${differences.join('; ')}`);
+  }
+}
+
+/** Deletes what an interrupted promotion has put into the directory. */
+function clear(disk: Disk): void {
+  for (const name of disk.list(DATA))
+    if (name !== STANDBY_DIRECTORY && name !== PROMOTED_FILE) removeTree(disk, `${DATA}/${name}`);
+}
