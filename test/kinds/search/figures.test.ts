@@ -1,5 +1,6 @@
 /** What FT.INFO, INFO and COMMAND tell about search. */
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { setTinySizes } from '../../../src/base/sizes.ts';
 import { ServerRig } from '../../server/rig.ts';
 import { ShardRig } from '../../shards/rig.ts';
 import { objectOf, searcher } from './searcher.ts';
@@ -21,6 +22,16 @@ it('counts each failure of indexing, and keeps the last one after its document i
     'a',
   ]);
   expect(client.ask('INFO modules')).toContain('search_fields_numeric:Numeric=1,IndexErrors=3');
+});
+
+it('quotes the value of a skipped document that lies in a table, although the read pauses', () => {
+  onTestFinished(() => setTinySizes([]));
+  setTinySizes(['read-turn-records']);
+  const { rig, client, info } = searcher();
+  client.pipeline('FT.CREATE i SCHEMA n NUMERIC', 'HSET a n many');
+  rig.machine(1).node?.store.flush(() => {});
+  rig.run(100);
+  expect(objectOf(info()['Index Errors'])['last indexing error']).toMatch(/'many'/);
 });
 
 it('estimates sizes that follow the documents', () => {

@@ -107,8 +107,9 @@ function errorOfPlace(value: Uint8Array): string {
 /** The first of the field's values. Empty if it cannot be read. */
 function* firstValueOf(view: IndexView, key: Uint8Array, { parsedPath }: Field): Steps<Uint8Array> {
   const { reading, index, schema } = view;
-  const found = reading.keys.find(index.bucket, key);
   if (reading.spend(2 * LOOKUP_WORK)) yield;
+  // It may be a view of a table, which is valid only until the next pause.
+  const found = reading.keys.find(index.bucket, key);
   try {
     const place = { bucket: index.bucket, key };
     const document =
