@@ -14,54 +14,145 @@ import { formatField } from '../tools/exchange/json_format.ts';
 export const LINE_START = '{"id":"';
 
 const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
+const ZERO = 0x30;
+/** 1 for each byte that stands between quotes as it is. */
+const IS_PLAIN = new Uint8Array(256).map((_zero, byte) =>
+  Number(/[ !#-[\]-~]/.test(String.fromCharCode(byte))),
+);
 /** Node's own functions are faster for longer values. */
 const LOOP_BYTES_MAX = 1024;
-const LINE_BYTES_GUESS = 320;
+/** Holds a usual batch. A larger buffer is not kept. */
+const BUFFER_BYTES = 2 * 1024 * 1024;
 
-/** Caches the text of what consecutive events mostly share. */
-class Piece<Value> {
-  readonly #format: (value: Value) => string;
-  #value: Value | undefined;
+/** The text for two values that consecutive events mostly share. */
+class Piece<One, Other> {
+  readonly #format: (one: One, other: Other) => string;
+  #one: One | undefined;
+  #other: Other | undefined;
   #bytes: Uint8Array = new Uint8Array(0);
 
-  constructor(format: (value: Value) => string) {
+  constructor(format: (one: One, other: Other) => string) {
     this.#format = format;
   }
 
-  of(value: Value): Uint8Array {
-    if (value !== this.#value) this.#bytes = utf8(this.#format(value));
-    this.#value = value;
+  of(one: One, other: Other): Uint8Array {
+    if (one !== this.#one || other !== this.#other) {
+      this.#bytes = utf8(this.#format(one, other));
+      this.#one = one;
+      this.#other = other;
+    }
     return this.#bytes;
   }
 }
 
-const history = new Piece<string>((name) => `","position":{"history":"${name}","shard":`);
-const time = new Piece<number>((ms) => `},"time_ms":${ms},"transaction":"`);
-const bucket = new Piece<string | null>((name) => `","bucket":${JSON.stringify(name)}`);
+const START = utf8(LINE_START);
+const [KEY, BEFORE, AFTER] = ['key', 'before', 'after'].map((name) => ({
+  name,
+  start: utf8(`,"${name}":"`),
+}));
 
 /** The server makes ids, transactions and types, of ASCII characters that JSON need not escape. */
-export function formatLines(events: readonly ChangeEvent[]): Buffer {
-  const out = new Output(events.length * LINE_BYTES_GUESS);
-  for (const event of events) {
-    const { position } = event;
-    out.ascii(LINE_START).ascii(event.id).bytes(history.of(position.history));
-    out.ascii(String(position.shard)).ascii(',"index":').ascii(String(position.index));
-    out.bytes(time.of(event.timeMs)).ascii(event.transaction);
-    out.ascii('","op":"').ascii(event.op).bytes(bucket.of(event.bucket));
-    if (event.op !== 'drop') {
-      out.field('key', event.key);
-      out.ascii(',"type":"').ascii(event.type).ascii('","cause":"').ascii(event.cause).ascii('"');
-      if (event.before !== null) out.field('before', event.before);
-      if (event.after !== null) out.field('after', event.after);
-      if (event.members.length > 0) out.ascii(',"members":').text(formatMembers(event.members));
-      if (event.expiresBeforeMs !== null) out.ascii(`,"expires_before_ms":${event.expiresBeforeMs}`);
-      if (event.expiresAtMs !== null) out.ascii(`,"expires_at_ms":${event.expiresAtMs}`);
-      if (event.continues) out.ascii(',"continues":true');
-    }
-    out.ascii('}\n');
+export class LineEncoder {
+  readonly #usual = Buffer.allocUnsafe(BUFFER_BYTES);
+  #buffer = this.#usual;
+  #length = 0;
+  readonly #shard = new Piece<string, number | null>(
+    (history, shard) => `","position":{"history":"${history}","shard":${shard},"index":`,
+  );
+  readonly #time = new Piece<number, null>((ms) => `},"time_ms":${ms},"transaction":"`);
+  /** Creates and updates alternate, so each op has its own. */
+  readonly #ops = new Map<string, Piece<string, string | null>>();
+  readonly #type = new Piece<string, string>((type, cause) => `,"type":"${type}","cause":"${cause}"`);
+
+  /** The result is valid until the next call. */
+  encode(events: readonly ChangeEvent[]): Buffer {
+    this.#length = 0;
+    for (const event of events) this.#line(event);
+    const lines = this.#buffer.subarray(0, this.#length);
+    this.#buffer = this.#usual;
+    return lines;
   }
-  return out.written;
+
+  #line(event: ChangeEvent): void {
+    const { position, op } = event;
+    this.#bytes(START);
+    this.#ascii(event.id);
+    this.#bytes(this.#shard.of(position.history, position.shard));
+    this.#digits(position.index);
+    this.#bytes(this.#time.of(event.timeMs, null));
+    this.#ascii(event.transaction);
+    this.#bytes(this.#opPiece(op).of(op, event.bucket));
+    if (op !== 'drop') {
+      this.#field(KEY, event.key);
+      this.#bytes(this.#type.of(event.type, event.cause));
+      if (event.before !== null) this.#field(BEFORE, event.before);
+      if (event.after !== null) this.#field(AFTER, event.after);
+      if (event.members.length > 0) this.#text(`,"members":${formatMembers(event.members)}`);
+      if (event.expiresBeforeMs !== null) this.#ascii(`,"expires_before_ms":${event.expiresBeforeMs}`);
+      if (event.expiresAtMs !== null) this.#ascii(`,"expires_at_ms":${event.expiresAtMs}`);
+      if (event.continues) this.#ascii(',"continues":true');
+    }
+    this.#ascii('}\n');
+  }
+
+  #opPiece(op: string): Piece<string, string | null> {
+    let piece = this.#ops.get(op);
+    if (piece === undefined) {
+      piece = new Piece((name, bucket) => `","op":"${name}","bucket":${JSON.stringify(bucket)}`);
+      this.#ops.set(op, piece);
+    }
+    return piece;
+  }
+
+  #field({ name, start }: typeof KEY, value: Uint8Array): void {
+    if (value.length <= LOOP_BYTES_MAX) {
+      const buffer = this.#reserve(start.length + value.length + 1);
+      let at = this.#length;
+      for (let from = 0; from < start.length; from++) buffer[at++] = start[from];
+      const end = at + value.length;
+      for (let from = 0; at < end && IS_PLAIN[value[from]] === 1; from++) buffer[at++] = value[from];
+      if (at === end) {
+        buffer[at] = QUOTE;
+        this.#length = at + 1;
+        return;
+      }
+    }
+    this.#text(`,${formatField(name, value)}`);
+  }
+
+  #digits(number: number): void {
+    let count = 1;
+    for (let limit = 10; limit <= number; limit *= 10) count++;
+    const buffer = this.#reserve(count);
+    this.#length += count;
+    for (let rest = number, at = this.#length - 1; count > 0; count--) {
+      const tens = Math.floor(rest / 10);
+      buffer[at--] = ZERO + (rest - 10 * tens);
+      rest = tens;
+    }
+  }
+
+  #ascii(text: string): void {
+    const buffer = this.#reserve(text.length);
+    let at = this.#length;
+    for (let unit = 0; unit < text.length; unit++) buffer[at++] = text.charCodeAt(unit);
+    this.#length = at;
+  }
+
+  #text(text: string): void {
+    this.#length += this.#reserve(Buffer.byteLength(text)).write(text, this.#length);
+  }
+
+  #bytes(bytes: Uint8Array): void {
+    this.#reserve(bytes.length).set(bytes, this.#length);
+    this.#length += bytes.length;
+  }
+
+  #reserve(bytes: number): Buffer {
+    if (this.#length + bytes > this.#buffer.length)
+      this.#buffer = Buffer.concat([this.#buffer.subarray(0, this.#length)], 2 * this.#length + bytes);
+    return this.#buffer;
+  }
 }
 
 export function formatMembers(members: readonly MemberChange[]): string {
@@ -76,56 +167,4 @@ function formatMember(fields: MemberFields | null): string {
   if (fields === null) return 'null';
   const texts = Object.entries(fields).map(([name, value]) => formatField(name, value));
   return `{${texts.join()}}`;
-}
-
-class Output {
-  #buffer: Buffer;
-  #length = 0;
-
-  constructor(bytes: number) {
-    this.#buffer = Buffer.allocUnsafe(bytes);
-  }
-
-  get written(): Buffer {
-    return this.#buffer.subarray(0, this.#length);
-  }
-
-  ascii(text: string): this {
-    const buffer = this.#reserve(text.length);
-    let at = this.#length;
-    for (let unit = 0; unit < text.length; unit++) buffer[at++] = text.charCodeAt(unit);
-    this.#length = at;
-    return this;
-  }
-
-  text(text: string): void {
-    this.#length += this.#reserve(Buffer.byteLength(text)).write(text, this.#length);
-  }
-
-  bytes(bytes: Uint8Array): this {
-    this.#reserve(bytes.length).set(bytes, this.#length);
-    this.#length += bytes.length;
-    return this;
-  }
-
-  field(name: string, value: Uint8Array): void {
-    if (isPlain(value)) this.ascii(',"').ascii(name).ascii('":"').bytes(value).ascii('"');
-    else this.ascii(',').text(formatField(name, value));
-  }
-
-  #reserve(bytes: number): Buffer {
-    if (this.#length + bytes > this.#buffer.length)
-      this.#buffer = Buffer.concat([this.written], 2 * this.#length + bytes);
-    return this.#buffer;
-  }
-}
-
-/** Whether the value is short, and stands between quotes as it is. */
-function isPlain(value: Uint8Array): boolean {
-  if (value.length > LOOP_BYTES_MAX) return false;
-  for (let at = 0; at < value.length; at++) {
-    const byte = value[at];
-    if (byte < 0x20 || byte > 0x7e || byte === QUOTE || byte === BACKSLASH) return false;
-  }
-  return true;
 }

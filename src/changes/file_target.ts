@@ -3,7 +3,7 @@
  * been confirmed, so it comes again. When the path names another file or none, as after a log rotation, the target syncs the
  * old file and opens the path anew.
  */
-import { statSync } from 'node:fs';
+import { statSync, writeFileSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { promisify } from 'node:util';
@@ -12,7 +12,7 @@ import { EnvelopeError } from '../base/errors.ts';
 import type { Disk } from '../io/disk.ts';
 import { toDiskError } from '../io/node/disk_error.ts';
 import { tryFlock } from '../io/node/flock.ts';
-import { formatLines, LINE_START } from './event_json.ts';
+import { LINE_START, LineEncoder } from './event_json.ts';
 import type { Target } from './target.ts';
 
 const SEARCH_BYTES = 64 * 1024;
@@ -25,6 +25,7 @@ interface OpenFile {
 export class FileTarget implements Target {
   readonly #path: string;
   readonly #disk: Disk;
+  readonly #encoder = new LineEncoder();
   #file: OpenFile;
 
   private constructor(path: string, disk: Disk, file: OpenFile) {
@@ -43,7 +44,8 @@ export class FileTarget implements Target {
     await this.#followRotation();
     const { handle } = this.#file;
     try {
-      await handle.appendFile(formatLines(events));
+      // Writes only reach the page cache. Waiting for a thread to make them took a fifth of the time.
+      writeFileSync(handle.fd, this.#encoder.encode(events));
     } catch (error) {
       // If this fails too, the next start cuts the line.
       await cutTornLine(handle, this.#path).catch(() => {});

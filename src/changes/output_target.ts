@@ -3,7 +3,7 @@ import { fdatasync, fstatSync } from 'node:fs';
 import { promisify } from 'node:util';
 import type { ChangeEvent } from '../backup/changes/event.ts';
 import { toDiskError } from '../io/node/disk_error.ts';
-import { formatLines } from './event_json.ts';
+import { LineEncoder } from './event_json.ts';
 import type { Target } from './target.ts';
 
 const NAME = 'standard output';
@@ -12,6 +12,7 @@ const NAME = 'standard output';
 export class ReaderGone extends Error {}
 
 export class OutputTarget implements Target {
+  readonly #encoder = new LineEncoder();
   readonly #output: typeof process.stdout;
 
   constructor(output: typeof process.stdout) {
@@ -22,7 +23,7 @@ export class OutputTarget implements Target {
 
   write(events: readonly ChangeEvent[]): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#output.write(formatLines(events), (error?: NodeJS.ErrnoException | null) => {
+      this.#output.write(this.#encoder.encode(events), (error?: NodeJS.ErrnoException | null) => {
         if (!error) resolve();
         else reject(error.code === 'EPIPE' ? new ReaderGone() : toDiskError('append', NAME, error));
       });

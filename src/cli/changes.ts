@@ -16,7 +16,7 @@ import { chooseTarget } from './changes_target.ts';
 import { NOT_ALL_COPIED } from './exit_status.ts';
 import { openFollowerSource } from './follower_source.ts';
 import { given, givenPath } from './given.ts';
-import { keepObjectsFast, spaceOutCollections } from './heap.ts';
+import { allocateYoung, keepObjectsFast, spaceOutCollections } from './heap.ts';
 import { localTime, parseTime } from './moment_time.ts';
 import { accessOf } from './security_flags.ts';
 
@@ -31,6 +31,7 @@ export async function runChanges(address: string, values: Values): Promise<void>
   if (values.force === true && values.finish !== true) throw new UsageError('--force needs --finish');
   spaceOutCollections();
   keepObjectsFast();
+  allocateYoung();
   const command = new ChangesCommand(address, values);
   const onSignal = (): void => command.onSignal();
   for (const signal of SIGNALS) process.on(signal, onSignal);

@@ -21,6 +21,14 @@ export function keepObjectsFast(): void {
   if (HAS_RECENT_FLAGS) setFlagsFromString('--fast-properties-soft-limit=128');
 }
 
+/**
+ * A change stream's events wait in a batch, so V8 takes them for long-lived and allocates them in the old generation. There each
+ * dead one keeps its strings and bytes alive through every scavenge, which cost a seventh of the processor time.
+ */
+export function allocateYoung(): void {
+  setFlagsFromString('--no-allocation-site-pretenuring');
+}
+
 /** Node 24 and 26 also run full collections for new buffers alone. On Node 24 that is a fifth of the cost of large writes. */
 function letBuffersGrow(size: 'small' | 'fast'): void {
   if (HAS_RECENT_FLAGS)

@@ -1,10 +1,11 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { formatLines } from '../../src/changes/event_json.ts';
+import { LineEncoder } from '../../src/changes/event_json.ts';
 import { parseKafkaUrl } from '../../src/changes/kafka/kafka_url.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { sampleEvent } from './sample_event.ts';
 
+const encoder = new LineEncoder();
 const bytes = fc.oneof(
   fc.uint8Array(),
   fc.string({ unit: fc.constantFrom(...'a"\\\n\0\x7fë\u2028\ufeff😀') }).map(utf8),
@@ -22,7 +23,7 @@ it('a JSON line keeps every byte of a key and a value, and every bucket and scor
       const events = all.map(({ score, ...fields }, at) =>
         sampleEvent(at, { ...fields, members: [{ part: 'member', before: null, after: { score } }] }),
       );
-      const read = String(formatLines(events))
+      const read = String(encoder.encode(events))
         .trimEnd()
         .split('\n')
         .map((text) => {
@@ -38,7 +39,7 @@ it('a JSON line keeps every byte of a key and a value, and every bucket and scor
 
 it('text stays text, and only other bytes are in base64', () => {
   const event = sampleEvent(7, { key: utf8('Zoë "1"'), before: Uint8Array.of(255), expiresAtMs: 5 });
-  expect(String(formatLines([event]))).toBe(
+  expect(String(encoder.encode([event]))).toBe(
     '{"id":"abc::7:1:0:0","position":{"history":"abc","shard":null,"index":7},"time_ms":1800000000000,"transaction":"abc::7","op":"create","bucket":"default","key":"Zoë \\"1\\"","type":"string","cause":"write","before_base64":"/w==","after":"v","expires_at_ms":5}\n',
   );
 });
