@@ -15,19 +15,17 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Command } from '@commander-js/extra-typings';
 import { parseLogName } from '../src/backup/history/names.ts';
-import { Client } from '../src/client/client.ts';
-import { textOf } from '../src/display/replies.ts';
 import { s3Environment, startMinio } from '../test/backup/s3_servers.ts';
 import { eventually, ProcessCluster } from '../test/process/cluster.ts';
 import { Follower } from '../test/process/follower.ts';
 import { DataSet } from './data_set.ts';
 import { oneOf } from './options.ts';
-import { processorUs, type Server, startCluster } from './servers.ts';
+import { PacedWrites } from './paced_writes.ts';
+import { processorUs, splitCluster, startCluster } from './servers.ts';
 import { formatTable } from './table.ts';
 
 const HOST = '127.0.0.1';
 const WRITES_PER_SECOND = 1000;
-const VALUE = 'v'.repeat(100);
 const TURNS = 4;
 const TURN_MS = 15_000;
 const IDLE_MS = 120_000;
@@ -90,8 +88,8 @@ async function steady({ address, env, answered }: Store, shards: number): Promis
   let toolUs = 0;
   try {
     for (const server of servers) {
-      if (shards > 0) await split(server, shards);
-      loads.push(await PacedWrites.start(server.ports[0]));
+      if (shards > 0) await splitCluster(server, shards);
+      loads.push(await PacedWrites.start(server.ports[0], WRITES_PER_SECOND));
     }
     await pause(TURN_MS);
     for (let turn = 0; turn < TURNS; turn++) {
@@ -173,7 +171,7 @@ async function restore({ address, env }: Store): Promise<string[][]> {
     follower = new Follower(port, address, ['--bytes-per-second', '1GiB'], env);
     await follower.says('a base is complete', 600_000);
     const baseTime = /complete as of (\S+)/.exec(follower.output)?.[1] ?? '';
-    const load = await PacedWrites.start(port, RESTORED.keys);
+    const load = await PacedWrites.start(port, WRITES_PER_SECOND, RESTORED.keys);
     await eventually(
       'ten minutes of log',
       900_000,
@@ -210,50 +208,6 @@ async function restore({ address, env }: Store): Promise<string[][]> {
     await server.stop();
     rmSync(directory, { recursive: true, force: true });
   }
-}
-
-/** Sends SETs of random keys at a fixed rate over several connections, whatever their latency. */
-class PacedWrites {
-  readonly latenciesMs: number[] = [];
-  readonly #clients: readonly Client[];
-  readonly #timer: NodeJS.Timeout;
-
-  static async start(port: number, keys = 100_000): Promise<PacedWrites> {
-    const clients = await Promise.all(Array.from({ length: 16 }, () => Client.connect({ host: HOST, port })));
-    return new PacedWrites(clients, keys);
-  }
-
-  private constructor(clients: readonly Client[], keys: number) {
-    this.#clients = clients;
-    const startedAtMs = performance.now();
-    let sent = 0;
-    this.#timer = setInterval(() => {
-      const nowMs = performance.now();
-      for (; sent < ((nowMs - startedAtMs) * WRITES_PER_SECOND) / 1000; sent++) {
-        const key = `key:${String(Math.floor(Math.random() * keys)).padStart(12, '0')}`;
-        const onReply = (): number => this.latenciesMs.push(performance.now() - nowMs);
-        clients[sent % clients.length].set(key, VALUE).then(onReply, () => {});
-      }
-    }, 1);
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-    for (const client of this.#clients) client.close();
-  }
-}
-
-async function split({ ports: [port] }: Server, shards: number): Promise<void> {
-  const client = await Client.connect({ host: HOST, port });
-  const says = (text: string, ...words: string[]) =>
-    eventually(
-      text,
-      60_000,
-      async () => textOf(await client.command('SHARD', ...words)).includes(text) || null,
-    );
-  await says('OK', 'SPLIT', 'INTO', String(shards));
-  await says('settled:yes', 'STATUS');
-  client.close();
 }
 
 function quantile(values: readonly number[], share: number): number {

@@ -12,6 +12,7 @@ import { benchDocuments } from './documents.ts';
 import { benchDrivers } from './drivers.ts';
 import { benchEngine } from './engine/main.ts';
 import { benchFailover } from './failover.ts';
+import { benchFollow } from './follow/main.ts';
 import { benchInstructions } from './instructions/main.ts';
 import { benchLevel } from './level/main.ts';
 import { benchMemory } from './memory.ts';
@@ -50,6 +51,7 @@ const BENCHES = [
   benchFailover,
   benchRebuild,
   benchBackup,
+  benchFollow,
   benchMove,
   benchMemory,
   benchSoak,

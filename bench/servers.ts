@@ -3,6 +3,8 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
+import { Client } from '../src/client/client.ts';
+import { textOf } from '../src/display/replies.ts';
 import { makeAuthority } from '../test/process/certificates.ts';
 import { eventually, ProcessCluster } from '../test/process/cluster.ts';
 import { freePorts } from '../test/process/ports.ts';
@@ -42,6 +44,19 @@ export async function startCluster(
     await cluster.stop();
     throw error;
   }
+}
+
+export async function splitCluster({ ports: [port] }: Server, shards: number): Promise<void> {
+  const client = await Client.connect({ host: '127.0.0.1', port });
+  const says = (text: string, ...words: string[]) =>
+    eventually(
+      text,
+      60_000,
+      async () => textOf(await client.command('SHARD', ...words)).includes(text) || null,
+    );
+  await says('OK', 'SPLIT', 'INTO', String(shards));
+  await says('settled:yes', 'STATUS');
+  client.close();
 }
 
 /** A cluster with mutual TLS between the nodes. It also accepts plain clients, which load its data. */

@@ -83,7 +83,8 @@ export async function measureFollowing(directory: string, options: FollowOptions
   }
 }
 
-function writeOf(key: number): CommandParts {
+/** A write of a string or a collection, by the key's number. */
+export function writeOf(key: number): CommandParts {
   return WRITES[key % WRITES.length](`key:${key}`, `member ${Math.floor(10 * Math.random())}`);
 }
 
