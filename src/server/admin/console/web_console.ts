@@ -236,11 +236,12 @@ async function indexedBuckets({ node, caller }: Call, client: LocalClient): Prom
   const { shards, commands } = node.internals;
   const { map, first } = shards;
   const groups = map.isSplit ? map.all.flatMap(({ hosted }) => hosted ?? []) : [first];
+  const machines = shards.standby?.machines ?? groups.map(({ stateMachine }) => stateMachine);
   const others = new Set<string>();
   if (mayRun(caller, 'use', commands)) {
     // Every shard knows all indexes. A node without a shard must scan, and misses the buckets that have no keys.
-    for (const { stateMachine } of groups)
-      for (const { bucket } of stateMachine.state.catalogue.searches ?? []) others.add(bucket);
+    for (const { state } of machines)
+      for (const { bucket } of state.catalogue.searches ?? []) others.add(bucket);
     if (groups.length === 0) for (const bucket of await listBuckets(client)) others.add(bucket);
   }
   return [...new Set(['default', ...[...others].sort()])].filter(
