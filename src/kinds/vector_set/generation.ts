@@ -57,6 +57,8 @@ export class Generation {
   /** The sequence number that each running search reads at. The index waits for them, or it might drop vectors they see. */
   readonly #readers: number[] = [];
   #isHeldUp = false;
+  /** The running build takes no change after this sequence number. */
+  #buildsUpTo = 0;
   #build: Build<Task> | null = null;
   #outcomes: Numbers[] = [];
   #running = 0;
@@ -103,7 +105,9 @@ export class Generation {
     const workers = this.#host.workersFor(structure.arena);
     if (this.#build === null) {
       if (this.#saveIfDue(structure)) return hasLoaded;
-      this.#build = structure.build(workers.threads, this.#readers[0] ?? Number.POSITIVE_INFINITY);
+      const limit = this.#readers.reduce((least, one) => Math.min(least, one), Number.POSITIVE_INFINITY);
+      this.#build = structure.build(workers.threads, limit);
+      if (this.#build !== null) this.#buildsUpTo = Math.min(limit, this.history.sequence);
       this.#isHeldUp = this.#build === null && this.#readers.length > 0;
       if (this.#build === null) return hasLoaded || this.load();
     }
@@ -112,6 +116,15 @@ export class Generation {
     if (next.done === true) this.#build = null;
     else for (const [at, task] of next.value.entries()) this.#run(structure.arena, task, at);
     return hasLoaded || this.#running === 0;
+  }
+
+  /** Whether it may lack vectors that were live at this sequence number. Nothing holds it for a search that begins on an old state. */
+  hasPassed(sequence: number): boolean {
+    const { structure, history } = this;
+    if (history.sequence <= sequence) return false;
+    // A checkpoint may be of any later state, and a superseded index loads only what is still live.
+    if (structure === null || history.isSuperseded) return true;
+    return Math.max(history.base, structure.built, this.#build === null ? 0 : this.#buildsUpTo) > sequence;
   }
 
   hold(sequence: number): void {

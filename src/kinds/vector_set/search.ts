@@ -98,11 +98,12 @@ export class Search {
     this.#accepts = accepts;
   }
 
-  /** Runs the search. It must start in the same event-loop turn in which the store's snapshot was taken. */
+  /** Runs the search. If the index has passed the store's snapshot by now, it reads all vectors. */
   *run(): Steps<readonly Hit[]> {
     const indexes = vectorIndexesOf(this.#reading);
     const { id, sequence } = this.#collection;
-    const generation = this.#terms.method === 'exact' ? null : indexes?.best(this.#collection);
+    const best = this.#terms.method === 'exact' ? null : indexes?.best(this.#collection);
+    const generation = best?.hasPassed(sequence) ? null : best;
     const { filter, isOverValues } = this.#terms;
     if (generation && filter !== null && this.#reading.mayWait && !this.#reading.isOutdated)
       this.#rows = generation.fields.open(new RowFilter(filter), sequence);

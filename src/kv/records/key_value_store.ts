@@ -38,7 +38,10 @@ export interface KeyValueStore {
 export type StoreView = Pick<KeyValueStore, 'get' | 'peek' | 'iterator'>;
 /** The records that a command reads and writes: the store, or a draft over it. Writes copy their keys and values. */
 export type Cells = StoreView &
-  Pick<KeyValueStore, 'put' | 'delete' | 'deleteRange' | 'keep' | 'byHandle' | 'noteChange'> & {
+  Pick<
+    KeyValueStore,
+    'put' | 'delete' | 'deleteRange' | 'keep' | 'byHandle' | 'noteChange' | 'isOutdated'
+  > & {
     /** Does in slices what the next call of `iterator` would otherwise do at once. */
     prepareIterator?(): Work<void>;
     /** Takes a keyspace event: see `events/key_events.ts`. */

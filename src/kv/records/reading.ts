@@ -31,8 +31,6 @@ export class Reading implements Holder {
   readonly indexes: DerivedIndexes | null;
   /** False in a script or transaction, which waits for no worker. */
   readonly mayWait: boolean;
-  /** See `KeyValueStore.isOutdated`. Such a read must neither trust nor fill what an index caches of the records. */
-  readonly isOutdated: boolean;
   readonly memory: HeldMemory;
   /** Nanoseconds left in this step. */
   allowance = 0;
@@ -41,6 +39,7 @@ export class Reading implements Holder {
   isBilled = true;
   /** Set while the read waits for a worker. Called when the worker has answered. */
   onAnswer: (() => void) | null = null;
+  readonly #store: Pick<KeyValueStore, 'isOutdated'>;
 
   constructor(
     store: StoreView & Pick<KeyValueStore, 'pin' | 'keep' | 'isOutdated'>,
@@ -56,7 +55,7 @@ export class Reading implements Holder {
     };
     this.view = view;
     this.mayWait = store.pin !== undefined;
-    this.isOutdated = store.isOutdated === true;
+    this.#store = store;
     this.indexes = indexes;
     this.memory = memory.open();
     this.keys = new LiveKeys(
@@ -71,6 +70,11 @@ export class Reading implements Holder {
       { ...state, drops: new Map(state.drops) },
     );
     this.keys.latest = store;
+  }
+
+  /** See `KeyValueStore.isOutdated`. Such a read must neither trust nor fill what an index caches of the records. */
+  get isOutdated(): boolean {
+    return this.#store.isOutdated === true;
   }
 
   /** Charges work to this step. True: the read must pause, which invalidates its views of the store. */

@@ -68,6 +68,10 @@ export class Upkeep implements FollowerHost {
     this.followers = [...KEY_FOLLOWERS.map((follow) => follow(this)), ...this.#followerByTag.values()];
   }
 
+  get isOutdated(): boolean {
+    return this.unwatched.isOutdated === true;
+  }
+
   get appliedIndex(): Index {
     return this.unwatched.appliedIndex;
   }

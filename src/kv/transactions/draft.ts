@@ -105,6 +105,10 @@ export class Draft implements KeyValueStore, ByHandle {
     return draft;
   }
 
+  get isOutdated(): boolean {
+    return this.#base.isOutdated === true;
+  }
+
   beginEntry(index: Index): void {
     this.appliedIndex = index;
   }
