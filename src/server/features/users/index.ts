@@ -74,7 +74,10 @@ export const USERS = feature({
   },
   on: {
     linkUp: ({ userGossip }, peer) => userGossip.announce([peer]),
-    stop: ({ userGossip }) => userGossip.stop(),
+    stop({ userGossip, users }) {
+      userGossip.stop();
+      users.stop();
+    },
     moment: ({ users }) => users.load(),
     leaderChange: ({ users }) => users.refresh(),
     stopping: ({ logins }) => logins.stop(),

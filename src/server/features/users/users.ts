@@ -24,8 +24,9 @@ import {
   type UserTable,
 } from '../../../access/user.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
-import type { Clock } from '../../../io/clock.ts';
-import type { Result } from '../../../kv/requests/result.ts';
+import type { Clock, Timer } from '../../../io/clock.ts';
+import { OK } from '../../../kv/requests/answers.ts';
+import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { FoundCommand } from '../../../protocol/command.ts';
 import { memberOf } from '../../../raft/configuration.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
@@ -83,6 +84,8 @@ export class Users {
   #isRefreshing = false;
   /** This node's own copy is damaged. */
   #isUnreadable = false;
+  /** A standby reads such a copy again, since an idle primary brings no moment. */
+  #reread: Timer | null = null;
 
   constructor(
     group: HostedGroup,
@@ -222,6 +225,12 @@ export class Users {
 
   /** After the result `ok`, the table holds every change that was acknowledged before this call. */
   confirm(done: (result: Result) => void, requester: Requester | null = null): void {
+    if (this.#standby !== null) {
+      this.load();
+      const refusal = this.refusalOf();
+      done(refusal === null ? OK : errorResult('unavailable', refusal));
+      return;
+    }
     const askedAtMs = this.#clock.monotonicMs();
     this.#stored.confirm((result) => {
       if (result.type !== 'error')
@@ -262,6 +271,10 @@ export class Users {
     });
   }
 
+  stop(): void {
+    this.#reread?.cancel();
+  }
+
   #loadShown({ system }: Standby): void {
     if (system === null) return;
     const { place } = this.#stored;
@@ -271,7 +284,9 @@ export class Users {
       result = system.read({ type: 'get-revision', ...place }, 0);
     if (result === 'due') return;
     this.#isUnreadable = result.type === 'error';
-    if (!this.#isUnreadable) this.#confirmedAtMs = this.#clock.monotonicMs();
+    this.#reread?.cancel();
+    if (this.#isUnreadable) this.#reread = this.#clock.after(REFRESH_MS, () => this.load());
+    else this.#confirmedAtMs = this.#clock.monotonicMs();
     this.#stored.take(result);
     this.review();
     // Without users, protected mode applies from now on to the clients that have waited.
