@@ -1,4 +1,5 @@
 /** A simulated cluster, and beside it a standby node that is shown a follower's moments when the test says so. */
+import { expect } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { simSecrets } from '../../../sim/env/secrets.ts';
 import { ClusterSource } from '../../../src/backup/follower/cluster_source.ts';
@@ -91,4 +92,22 @@ export class StandbyRig extends ShardRig {
     const { replay, moment } = this.following.follower;
     if (replay !== null && moment !== null) yield* this.standby.show(replay, moment);
   }
+}
+
+export function started(shards = 2, ...commands: (string | string[])[]) {
+  const rig = new StandbyRig(shards);
+  const primary = rig.client();
+  for (const reply of primary.pipeline(...commands)) expect(String(reply)).not.toMatch(/^-/);
+  rig.catchUp();
+  return { rig, primary, reader: rig.reader() };
+}
+
+/** Lets a test stop at a moment in which a transaction has committed in its home, and not in its other shard. */
+export function hasHalfApplied({ following }: StandbyRig): boolean {
+  const states = [...(following.follower.replay?.groups.values() ?? [])].flatMap(
+    ({ machine }) => machine.shard ?? [],
+  );
+  return states.some(({ intents }) =>
+    [...intents.keys()].some((txn) => states.some(({ decisions }) => decisions.has(txn))),
+  );
 }

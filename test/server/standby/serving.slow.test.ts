@@ -10,29 +10,11 @@ import type { Result } from '../../../src/kv/requests/result.ts';
 import { RedisProxy } from '../../../src/proxy/proxy.ts';
 import { keyIn, ShardClient } from '../../shards/rig.ts';
 import { command, get, put, RawDriver } from '../driver/raw_driver.ts';
-import { STANDBY, StandbyRig } from './rig.ts';
+import { hasHalfApplied, STANDBY, StandbyRig, started } from './rig.ts';
 
 const READ_ONLY = "-READONLY You can't write against a read only replica.";
 const [A, B] = [keyIn(0, 2), keyIn(1, 2)];
 const SUM = "return redis.call('GET', ARGV[1]) + redis.call('GET', ARGV[2])";
-
-function started(shards = 2, ...commands: (string | string[])[]) {
-  const rig = new StandbyRig(shards);
-  const primary = rig.client();
-  for (const reply of primary.pipeline(...commands)) expect(String(reply)).not.toMatch(/^-/);
-  rig.catchUp();
-  return { rig, primary, reader: rig.reader() };
-}
-
-/** Lets a test stop at a moment in which a transaction has committed in its home, and not in its other shard. */
-function hasHalfApplied({ following }: StandbyRig): boolean {
-  const states = [...(following.follower.replay?.groups.values() ?? [])].flatMap(
-    ({ machine }) => machine.shard ?? [],
-  );
-  return states.some(({ intents }) =>
-    [...intents.keys()].some((txn) => states.some(({ decisions }) => decisions.has(txn))),
-  );
-}
 
 describe('moments', () => {
   it('shows no half of a transaction and never goes back, also while the next moment is applied', () => {

@@ -1,6 +1,8 @@
 /** The stores that a view reads: a group's pinned state, and that state with its open transactions ended. */
 
 import { assert } from '../../../base/assert.ts';
+import { compareBytes } from '../../../codec/bytes.ts';
+import { userRange } from '../../../kv/records/key_space.ts';
 import type { PinnedView } from '../../../kv/records/key_value_store.ts';
 import { PinnedStore } from '../../../kv/shard/pinned_store.ts';
 import { Draft } from '../../../kv/transactions/draft.ts';
@@ -53,6 +55,8 @@ export class MomentStore extends PinnedStore implements ByHandle {
 export class EndedStore extends Draft {
   /** The ended transactions have changed vectors. */
   hasOwnVectors = false;
+  /** They have deleted a range of keys, which no listener hears one by one. */
+  hasErased = false;
   readonly #base: MomentStore;
 
   constructor(base: MomentStore) {
@@ -61,8 +65,13 @@ export class EndedStore extends Draft {
     this.#base = base;
   }
 
-  get isOutdated(): boolean {
+  override get isOutdated(): boolean {
     return this.hasOwnVectors || this.#base.isOutdated;
+  }
+
+  override deleteRange(gte: Uint8Array, lt: Uint8Array): void {
+    this.hasErased ||= compareBytes(gte, userRange.lt) < 0 && compareBytes(lt, userRange.gte) > 0;
+    super.deleteRange(gte, lt);
   }
 
   pin(): PinnedView {

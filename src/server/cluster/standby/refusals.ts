@@ -7,6 +7,7 @@ import { errorResult } from '../../../kv/requests/result.ts';
 /** Redis' words. */
 export const READ_ONLY = errorResult('invalid', "READONLY You can't write against a read only replica.");
 export const LOADING = 'LOADING this standby has no copy of its primary yet';
+export const BEHIND = errorResult('unavailable', 'too stale: this standby has not reached that revision yet');
 export const NO_MESSAGES = errorResult(
   'invalid',
   'a standby has only keyspace events, and no other messages: publish and subscribe at the primary',

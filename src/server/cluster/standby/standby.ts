@@ -25,8 +25,8 @@ import { type Done, type Requester, STOPPING } from '../routing/router_job.ts';
 import { isError, type Routing, type ShardCalls } from '../shards/shard_calls.ts';
 import type { Copy, Moment } from './copy.ts';
 import { Evaluations } from './evaluations.ts';
-import { BEHIND, refusalOfLevel, withoutBounds } from './read_levels.ts';
-import { changesPrimary, isOwn, LOADING, READ_ONLY, unwrapped } from './refusals.ts';
+import { isFeedAhead, needsLaterMoment, refusalOfLevel, withoutBounds } from './read_levels.ts';
+import { BEHIND, changesPrimary, isOwn, LOADING, READ_ONLY, unwrapped } from './refusals.ts';
 import { ShownCopy } from './shown_copy.ts';
 import type { View } from './view.ts';
 
@@ -146,12 +146,21 @@ export class Standby implements Routing {
     else if (view === null) done(batch.map(() => (this.#isStopped ? STOPPING : NO_COPY)));
     else {
       const again = (): void => this.route(batch, done, 'nearest', requester);
-      const end: Done = (results) =>
-        isError(results[0]) && view.parts.refusal() !== null ? again() : done(results);
+      const end: Done = (results) => {
+        if (!results.some(isError)) done(results);
+        else if (isError(results[0]) && view.parts.refusal() !== null) again();
+        else if (needsLaterMoment(results[0]) && this.#mayWait(requester ?? NOBODY))
+          this.#calls.pause(REVISION_POLL_MS, again);
+        else done(results.map((result) => (needsLaterMoment(result) ? BEHIND : result)));
+      };
       if (isWrite(first)) this.#evaluate(view, batch, end, again);
-      else if (first.readLevel === undefined) view.read(batch, end, requester ?? NOBODY);
-      else this.#readAtLevel(view, batch, first.readLevel, end, again, requester ?? NOBODY);
+      else this.#read(view, batch, first.readLevel, end, requester ?? NOBODY);
     }
+  }
+
+  #mayWait({ waitingSinceMs, hasGivenUp }: Requester): boolean {
+    const { clock, timeouts = DEFAULT_TIMEOUTS } = this.#shared.options;
+    return clock.monotonicMs() < waitingSinceMs + timeouts.noLeaderMs && !hasGivenUp;
   }
 
   #switchTo(copy: ShownCopy, view: View, moment: Moment): void {
@@ -163,7 +172,7 @@ export class Standby implements Routing {
     this.journalLimits.keyBytes = Math.ceil(DEFAULT_JOURNAL_LIMITS.keyBytes / shares);
     view.hold();
     [this.#copy, this.#coming, this.#view, this.moment, this.offset] = [copy, null, view, moment, offset];
-    for (const { pinned } of oldView?.groups ?? []) pinned.isOutdated = true;
+    for (const group of oldView?.groups ?? []) group.outdate();
     oldView?.release();
     if (isNew) {
       this.progress++;
@@ -185,20 +194,17 @@ export class Standby implements Routing {
     else this.#evaluations.run(view, request, (result) => done([result]));
   }
 
-  #readAtLevel(
+  #read(
     view: View,
     batch: RequestBatch,
-    level: ReadLevel,
+    level: ReadLevel | undefined,
     done: Done,
-    again: () => void,
     requester: Requester,
   ): void {
-    const { clock, timeouts = DEFAULT_TIMEOUTS } = this.#shared.options;
-    const refusal = refusalOfLevel(level, view, this.following.status().lagMs);
-    const mayWait =
-      clock.monotonicMs() < requester.waitingSinceMs + timeouts.noLeaderMs && !requester.hasGivenUp;
-    if (refusal === null) view.read(batch.map(withoutBounds), done, requester);
-    else if (refusal === BEHIND && mayWait) this.#calls.pause(REVISION_POLL_MS, again);
-    else done([refusal]);
+    const refusal = level === undefined ? null : refusalOfLevel(level, view, this.following.status().lagMs);
+    const aheadAt = batch.findIndex((request) => isFeedAhead(request, view));
+    const reads = aheadAt < 0 ? batch : batch.slice(0, aheadAt);
+    if (refusal !== null || aheadAt === 0) done([refusal ?? BEHIND]);
+    else view.read(level === undefined ? reads : reads.map(withoutBounds), done, requester);
   }
 }

@@ -21,6 +21,7 @@ import { reportsRevision } from '../../connection/command_class.ts';
 import type { Done, Requester } from '../routing/router_job.ts';
 import { isError, type ShardCalls } from '../shards/shard_calls.ts';
 import { ShardReads } from '../transactions/shard_reads.ts';
+import { withEarlyChanges } from './early_feed.ts';
 import type { RunReads, ViewGroup } from './view_group.ts';
 
 export interface ViewParts {
@@ -122,11 +123,17 @@ export class View {
     };
     this.hold();
     if (this.#reads !== null && machines.length === 0)
-      this.parts.calls.start(this.#reads.execute(first, requester), (result) => end([result]));
+      this.parts.calls.start(this.#reads.execute(first, requester), (result) =>
+        end([this.#completed(first, result)]),
+      );
     else {
       const reads = machines.length === batch.length ? batch : batch.slice(0, machines.length);
       this.parts.run(reads as readonly Read[], machines, end);
     }
+  }
+
+  #completed(read: Read, result: Result): Result {
+    return read.type === 'feed' ? (this.parts.refusal() ?? withEarlyChanges(this.all, read, result)) : result;
   }
 
   readonly #withRevision = (result: Result): Result =>

@@ -2,14 +2,18 @@
 
 import { SLOTS } from '../../../codec/slots.ts';
 import { LOCKED_PAUSE_MS } from '../../../kv/expiry/sweep.ts';
-import { NO_JOURNAL } from '../../../kv/journal.ts';
+import { ChangeKind, Journal, type JournalLimits, NO_JOURNAL } from '../../../kv/journal.ts';
 import type { FollowedChange } from '../../../kv/reads/change_pages.ts';
+import { readFeed } from '../../../kv/reads/feed.ts';
+import { damageGuard } from '../../../kv/reads/stepped_reads.ts';
 import { userKeyOf } from '../../../kv/records/key_space.ts';
 import type { PinnedView } from '../../../kv/records/key_value_store.ts';
 import { LiveKeys, type MachineState } from '../../../kv/records/live_keys.ts';
+import type { DerivedIndexes } from '../../../kv/records/reading.ts';
 import type { ShardState } from '../../../kv/records/shard_state.ts';
 import { fromWallMs } from '../../../kv/records/wall_time.ts';
-import type { Read, Write } from '../../../kv/requests/request.ts';
+import type { Read, RequestOf, Write } from '../../../kv/requests/request.ts';
+import type { Result } from '../../../kv/requests/result.ts';
 import { isWork } from '../../../kv/slices.ts';
 import { StateMachine } from '../../../kv/state_machine.ts';
 import type { Work } from '../../../kv/work.ts';
@@ -23,6 +27,9 @@ import { EndedStore, MomentStore } from './moment_store.ts';
 export type RunReads = (reads: readonly Read[], machines: readonly StateMachine[], done: Done) => void;
 
 const FLUSH: FollowedChange = { id: '', name: 'flush', bucket: '', key: new Uint8Array(0), channels: 0 };
+const NO_INDEXES: DerivedIndexes = { wake: () => {}, onElementWritten: () => {}, reload: () => {} };
+/** The limits of a transaction bound its changes. */
+const WHOLE: JournalLimits = { changes: Number.POSITIVE_INFINITY, keyBytes: Number.POSITIVE_INFINITY };
 
 export class ViewGroup implements ReadShard {
   readonly copied: CopiedGroup;
@@ -35,6 +42,8 @@ export class ViewGroup implements ReadShard {
   readonly machine: StateMachine;
   /** What the ended transactions have changed. The journal lacks it. */
   readonly early: FollowedChange[] = [];
+  /** The same keys, as if the last entry had written them. Null if there are none. */
+  #earlyJournal: Journal | null = null;
   readonly #held: PinnedView;
   readonly #store: MomentStore | EndedStore;
   readonly #state: MachineState;
@@ -84,6 +93,21 @@ export class ViewGroup implements ReadShard {
     this.#state.nowMs = timeOfView(this.#state, wallMs);
   }
 
+  /** The feed's page of all keys that the ended transactions have changed, or null if there are none. */
+  readEarly(read: RequestOf<'feed'>): Result | null {
+    const [journal, { appliedIndex, onDamage }] = [this.#earlyJournal, this.machine];
+    if (journal === null) return null;
+    const whole = { ...read, since: appliedIndex - 1, limit: Number.POSITIVE_INFINITY };
+    return damageGuard(onDamage)(() => readFeed(this.keys(), journal, appliedIndex, whole));
+  }
+
+  /** Call it when the indexes begin to follow a later view. */
+  outdate(): void {
+    this.pinned.isOutdated = true;
+    // The log may give the sequence numbers of these vectors to others.
+    if (this.#store instanceof EndedStore && this.#store.hasOwnVectors) this.machine.useIndexes(NO_INDEXES);
+  }
+
   release(): void {
     this.#held.release();
   }
@@ -94,14 +118,19 @@ export class ViewGroup implements ReadShard {
       store.hasOwnVectors = true;
     };
     machine.useIndexes({ wake: noteVectors, onElementWritten: noteVectors, reload: noteVectors });
-    machine.onKeyWritten = (key) => early.push({ ...FLUSH, name: 'write', ...userKeyOf(key.slice()) });
+    machine.onKeyWritten = (key) => {
+      early.push({ ...FLUSH, name: 'write', ...userKeyOf(key.slice()) });
+      this.#earlyJournal ??= new Journal(store.appliedIndex - 1, WHOLE);
+      this.#earlyJournal.add(store.appliedIndex, ChangeKind.Key, key);
+    };
     // They get no index of their own, so that positions mean the same as at the primary.
     for (const write of finishes) {
       const started = machine.begin(store.appliedIndex, { timeMs: 0, write }, 'not-wanted');
       if (isWork(started)) yield* started;
     }
     const { drops } = this.copied.machine.state;
-    if ([...this.#state.drops].some(([bucket, index]) => drops.get(bucket) !== index)) early.push(FLUSH);
+    const hasDropped = [...this.#state.drops].some(([bucket, index]) => drops.get(bucket) !== index);
+    if (hasDropped || store.hasErased) early.push(FLUSH);
     yield* store.prepareIterator();
   }
 }
