@@ -12,9 +12,13 @@ import { sometimes } from '../../base/rare.ts';
 import { readCheckedFile, replaceCheckedFile } from '../../directory/checked_file.ts';
 import { parentOf } from '../../directory/paths.ts';
 import type { Steps } from '../../io/steps.ts';
+import { encodeWrite } from '../../kv/operations/write_codec.ts';
 import { nameOf } from '../../kv/records/key_name.ts';
+import { EntryKind } from '../../log/entry.ts';
 import { printable } from '../../protocol/arguments.ts';
+import { packEntries } from '../../wire/backup/history_transfer.ts';
 import { Follower, type FollowerOptions } from '../follower/follower.ts';
+import { decidedFinishes } from './decided_finishes.ts';
 import { Deriver } from './deriver.ts';
 import type { ChangeFilter, Sink } from './event.ts';
 import { SNAPSHOT_START, Snapshot, type SnapshotCursor } from './snapshot.ts';
@@ -96,6 +100,11 @@ export class ChangeStream {
     return this.#deriver.written;
   }
 
+  /** Whether events of the snapshot are still to come. */
+  get isInSnapshot(): boolean {
+    return this.#cursor !== null;
+  }
+
   /**
    * Takes the first base, or writes a part of the snapshot or the events of one moment. It takes a checkpoint when one is due.
    * @returns `none` if no moment has come in time.
@@ -127,6 +136,25 @@ export class ChangeStream {
     if (this.#snapshot !== null) yield* this.#saveCursor(this.#snapshot.cursor);
     else if (this.#cursor === null) yield* this.follower.checkpoint();
     this.#checkpointed = { events: this.events, atMs: this.#options.clock.monotonicMs() };
+  }
+
+  /**
+   * Writes what the committed transactions across shards still lack at this moment, and has the sink confirm. It makes up those
+   * entries, and the source's own would get the same ids. So the sink must never get a later moment, and no step may follow.
+   */
+  *endTransactions(): Steps<void> {
+    const { moment, replay } = this.follower;
+    assert(moment !== null && replay !== null && !this.isInSnapshot, 'a stream ends after its snapshot');
+    assert(!this.#isInterrupted, 'a stream ends at a moment');
+    this.#isInterrupted = true;
+    this.#deriver.history = moment.history;
+    for (const { group, machine, write } of decidedFinishes(replay)) {
+      const index = machine.appliedIndex + 1;
+      const entry = { index, term: 0, kind: EntryKind.Command, payload: encodeWrite(write, machine.nowMs) };
+      yield* replay.apply({ group, firstIndex: index, entries: packEntries([entry]) }, 'the last moment');
+    }
+    yield* this.#deriver.flush();
+    yield* this.#options.sink.confirm();
   }
 
   /** @param done Called once all files are closed. */
