@@ -165,6 +165,25 @@ describe('a follower', () => {
     expect([side.run(follower.next(10_000)), follower.status().trouble]).toEqual(['none', null]);
   });
 
+  it('waits at its start for the base after a gap', () => {
+    const { rig, client, history, archiver, side, source } = prepared('history');
+    side.crash();
+    archiver?.crash();
+    fill(client, 'key', 100, 4000);
+    rig.run(10_000);
+    history.start();
+    rig.run(5000);
+    const name = history.store.names('bases/')[1];
+    const base = history.store.objects.get(name) ?? new Uint8Array();
+    history.store.objects.delete(name);
+    const follower = side.open(source(), { directory: '/other' });
+    side.run(follower.takeBase(), () => {
+      if (follower.status().trouble?.error.message.includes('has no base'))
+        history.store.objects.set(name, base);
+    });
+    expect(side.get('key99')).toHaveLength(4000);
+  });
+
   it('keeps its checkpoint if it is closed before the next', () => {
     const { side, source } = prepared('cluster');
     side.follower.close();

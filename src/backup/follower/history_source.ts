@@ -13,7 +13,8 @@ import type { Clock } from '../../io/clock.ts';
 import type { Steps } from '../../io/steps.ts';
 import { chooseMoment, type Formats, whyEmpty } from '../history/choose_moment.ts';
 import type { BaseObject, LogObject, Position } from '../history/contents.ts';
-import { HistoryStore, type NamingStore } from '../history/history_store.ts';
+import { describeUnbased, unbasedOf } from '../history/damage.ts';
+import { HistoryStore, hasCode, type NamingStore } from '../history/history_store.ts';
 import { type Line, linesNamed, linesOf, partsOf } from '../history/lines.ts';
 import {
   baseName,
@@ -158,7 +159,17 @@ export class HistorySource implements Source {
     }
     if (outline.bases.length === 0 && outline.logObjects > 0)
       throw new EnvelopeError('STORE_UNAVAILABLE', whyEmpty(this.address, outline, null));
-    return yield* chooseMoment(this.#store, outline, { ...this.#options, timeMs: this.#options.startMs });
+    const { startMs, formatTime } = this.#options;
+    try {
+      return yield* chooseMoment(this.#store, outline, { ...this.#options, timeMs: startMs });
+    } catch (error) {
+      if (Number.isFinite(startMs) || !hasCode(error, 'DAMAGED_OBJECT')) throw error;
+      // The base after a gap may still be on its way, and then serves the newest moment.
+      const unbased = (yield* unbasedOf(this.#store, outline)).at(-1);
+      throw unbased
+        ? new EnvelopeError('STORE_UNAVAILABLE', describeUnbased(this.address, unbased, formatTime))
+        : error;
+    }
   }
 
   /** After an error the plan is read again from the first object that the log lacks. */
@@ -171,7 +182,7 @@ export class HistorySource implements Source {
       if (from <= part.to) yield* this.#read(yield* namesOf(this.#store, { ...part, from }), intake);
     } catch (error) {
       // Pruning may have deleted the objects meanwhile, which the next search tells.
-      if (error instanceof EnvelopeError && error.code === 'DAMAGED_OBJECT') this.#planned = [];
+      if (hasCode(error, 'DAMAGED_OBJECT')) this.#planned = [];
       throw error;
     }
     this.#planned.pop();
