@@ -52,6 +52,8 @@ export class Rights {
   readonly user: User;
   /** No key and no bucket is hidden. */
   readonly seesAll: boolean;
+  /** It may also write all of them. */
+  readonly writesAll: boolean;
   /** Only channels may be forbidden. */
   readonly #mayAll: boolean;
   /** The patterns of the readable keys; undefined means all keys. */
@@ -74,7 +76,8 @@ export class Rights {
     this.#buckets = new Visibility(this.#bucketPatterns);
     this.#channels = new Visibility(user.channels.includes('*') ? undefined : user.channels.map(utf8));
     this.seesAll = this.#readable.isAll && this.#buckets.isAll;
-    this.#mayAll = this.seesAll && this.#writable.isAll && user.commands.join() === '+@all';
+    this.writesAll = this.seesAll && this.#writable.isAll;
+    this.#mayAll = this.writesAll && user.commands.join() === '+@all';
   }
 
   /** Returns null if the user may run the command. @param used Its row of the command table, and those of nested commands. */

@@ -1,10 +1,19 @@
 /** A **retired** cluster takes no more writes, because a standby has taken its place. These are its words to clients. */
 
 export interface Retirement {
-  /** The addresses of the standby's nodes. */
+  /** The addresses at which clients reach the standby's nodes. */
   readonly successor: readonly string[];
+  /** The random ids of those nodes' directories. Two standbys may have the same addresses. */
+  readonly ids: readonly string[];
   /** They have been promoted. Only the first group learns that. */
   readonly isServing: boolean;
+}
+
+export function isInFavourOf(
+  retirement: Pick<Retirement, 'ids'> | null | undefined,
+  ids: readonly string[],
+): boolean {
+  return retirement?.ids.some((id) => ids.includes(id)) === true;
 }
 
 /** It begins as a replica's answer does in Redis, since libraries react to that. */

@@ -55,7 +55,7 @@ import { loginOf } from './node_login.ts';
 import { checkHandshake, describeExposure, networkOf } from './node_security.ts';
 import { accessOf, securityOf } from './security_flags.ts';
 import { diskOptionsOf, tuningOf } from './settings.ts';
-import { assertNoStandby, clearStandby } from './standby_settings.ts';
+import { assertNoStandby, clearStandby, overrideStandby, standbySettingsOf } from './standby_settings.ts';
 import { receiveSignals, setStopper } from './stop_request.ts';
 import { stopperOf } from './stopping.ts';
 import { serveUserChanges } from './user.ts';
@@ -154,6 +154,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
     clearDirectory(directory);
     clearStandby(disk, directory);
   }
+  if (flags['standby-of'] && options.type !== 'standby') await overrideStandby(disk, directory, flags);
   if (anew !== null) writeIdentity(directory, anew);
   const login = loginOf(flags, namedNodesOf(options));
   const host = { ...options, logger, security, login, network, tuning, diskOptions, disk, lock, admin };
@@ -194,7 +195,7 @@ async function standBy(host: Host, { self, peers, promoted }: StandingBy): Promi
       front: { ...nodeOptionsOf(host, null), listen, address: self },
       address: peers && storedAddress(self),
       peers: peers?.map(storedAddress) ?? [],
-      sourceName: String(flags['standby-of']).trim(),
+      sourceName: standbySettingsOf(flags).source,
       openSource: (done) =>
         void standbySourceOf(flags, name).then(
           ({ source, close }) => {
@@ -204,7 +205,7 @@ async function standBy(host: Host, { self, peers, promoted }: StandingBy): Promi
           (error) => done({ ok: false, error: toError(error) }),
         ),
       compressions: nodeCompressions,
-      setAside: String(flags['set-aside'] ?? '').trim(),
+      setAside: standbySettingsOf(flags).setAside,
       clear: () => clearDirectory(directory),
       onFront: (node) => {
         front = serve(host, node, listen);

@@ -24,6 +24,7 @@ export async function runPromote(values: Values): Promise<void> {
     nodes: listOf('node'),
     without: listOf('without'),
     primary: listOf('primary'),
+    announced: listOf('announce'),
     isPrimaryLost: values['primary-is-lost'] === true,
     waitMs: Number(values['wait-ms']),
     onProgress: (text: string) => void process.stderr.write(`${text}\n`),
@@ -39,7 +40,9 @@ export async function runPromote(values: Values): Promise<void> {
   const loss =
     plan.retired === null
       ? 'Later writes of the old primary are not in it: keep that one stopped, and list them with envelopedb unfollowed'
-      : 'The old primary has retired, and no write is lost';
+      : options.isPrimaryLost
+        ? 'The old primary has retired, and it has all writes of that one. It lacks any that an earlier successor took'
+        : 'The old primary has retired, and no write is lost';
   process.stdout.write(
     `${who} takes writes\nIts last moment from the old primary is ${localTime(plan.timeMs)}, of history ${plan.history}\n${loss}\n`,
   );

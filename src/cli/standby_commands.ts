@@ -20,6 +20,10 @@ export const STANDBY_COMMANDS: readonly Subcommand[] = [
         'LIST',
         'host:port of nodes of the primary (default: the node that the standby follows)',
       ),
+      announce: textOption(
+        'LIST',
+        "host:port at which the primary's clients reach the new cluster, if not at its nodes' own addresses",
+      ),
       'primary-is-lost': {
         type: 'flag',
         description: 'The primary is stopped and stays so: give up the writes that the standby lacks',

@@ -1,11 +1,13 @@
 /** Declares and checks the options of `--standby-of`, and keeps a standby's directory from being used without it. */
 
 import { rmSync } from 'node:fs';
+import type { StandbySettings } from '../backup/standby/standby_files.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { PROMOTED_FILE, STAGE_FILE, STANDBY_DIRECTORY } from '../directory/paths.ts';
 import type { Disk } from '../io/disk.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
+import { runToEnd } from '../io/node/run_to_end.ts';
 import { UsageError, type Values } from './args.ts';
 import { bytes, type OptionSpec, textOption } from './options.ts';
 import { accessOf } from './security_flags.ts';
@@ -59,6 +61,16 @@ export function assertNoStandby(disk: Pick<Disk, 'exists'>, directory: string): 
     'USAGE',
     `${directory} holds a standby: start it with --standby-of, and make it a primary with envelopedb promote`,
   );
+}
+
+export function standbySettingsOf(flags: Values): StandbySettings {
+  return { source: String(flags['standby-of']).trim(), setAside: String(flags['set-aside'] ?? '').trim() };
+}
+
+/** For `--join`. The settings must not act at a later start without it, when the node is a member. */
+export async function overrideStandby(disk: Disk, directory: string, flags: Values): Promise<void> {
+  const { StandbyFiles } = await import('../backup/standby/standby_files.ts');
+  await runToEnd(new StandbyFiles(disk, directory).writePromoted(standbySettingsOf(flags)));
 }
 
 /** For `--clear`. Data that was set aside stays. */

@@ -16,16 +16,16 @@ export const INCOMPLETE = 'INCOMPLETE-COPY';
 export const RETIRED_FILE = 'retired';
 /** All files of a standby lie in this directory, until it is promoted. See `backup/standby/standby_files.ts`. */
 export const STANDBY_DIRECTORY = 'standby';
-export const STAGE_FILE = 'stage.json';
-export const PROMOTED_FILE = '.promoted.json';
+export const STAGE_FILE = 'STAGE';
+export const PROMOTED_FILE = '.promoted';
 
 const TOP = /^(vote-[ab]|snapshot|mend|odd|peer-keys|identity-\d+|(identity|founder|shards)\.json|BACKUP)$/;
 const SHARD = /^shard-(0|[1-9]\d{0,4})$/;
 const IN_SHARD = /^(vote-[ab]|snapshot|mend|odd)$/;
 const WITHIN = { log: /^\d{6,}\.log$/, tables: /^(table-\d+|manifest-\d+|CURRENT)$/ } as const;
-/** Files that a copy leaves out: unfinished ones, the lock, checkpoints of vector indexes, and a pending change of `envelopedb user`. */
+/** Files that a copy leaves out: unfinished ones, the lock, checkpoints of vector indexes, those of a standby's past, and a pending change of `envelopedb user`. */
 const TRANSIENT =
-  /^(LOCK.*|(spare|probe|reserve)\.tmp|user-change|retired|INCOMPLETE-COPY|MOMENT|vectors-\d+|tables\.old|.*\.new)$/;
+  /^(LOCK.*|(spare|probe|reserve)\.tmp|user-change|retired|standby|\.promoted|set-aside-\d+|INCOMPLETE-COPY|MOMENT|vectors-\d+|tables\.old|.*\.new)$/;
 
 /** Entries that file systems and desktops create in otherwise empty directories. */
 const SYSTEM_ENTRY = /^(\..*|lost\+found|System Volume Information|\$RECYCLE\.BIN)$/;

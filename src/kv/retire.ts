@@ -9,7 +9,7 @@
  */
 
 import { PeerRevision } from '../base/peer_revision.ts';
-import { type Retirement, retiredMessage } from '../base/retirement.ts';
+import { isInFavourOf, type Retirement, retiredMessage } from '../base/retirement.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { SLOTS } from '../codec/slots.ts';
 import { isPointWrite, operation } from './operations/operation.ts';
@@ -18,26 +18,42 @@ import type { Cells } from './records/key_value_store.ts';
 import { saveRetirement } from './records/retirement_record.ts';
 import * as field from './requests/field_codecs.ts';
 import { SYSTEM_BUCKET, type Write } from './requests/request.ts';
-import { type Result, refusalResult } from './requests/result.ts';
+import { errorResult, type Result, refusalResult } from './requests/result.ts';
 import { answerInLane } from './transactions/lanes.ts';
 
 declare module './requests/request.ts' {
   interface OtherWrites {
-    /** Answers the group's last slot plus one. The first successor stays, until an entry says that one is serving. */
-    retire: { readonly successor: readonly string[]; readonly isServing: boolean };
+    /**
+     * Answers the group's last slot plus one. Another successor is refused, unless it `replaces` the first. Only a retired group
+     * learns that its successor serves.
+     */
+    retire: Retirement & { readonly replaces: boolean };
   }
 }
 
 /** The keys of the system bucket that describe only this cluster. The successor need not get their changes. */
-const OWN_KEYS = ['shards', 'history', 'backup'];
+const OWN_KEYS = ['shards', 'history', 'backup', 'followers'];
+
+const NOT_RETIRED = errorResult('invalid', 'this cluster has not retired');
+
+export const RETIRE_FIELDS = {
+  successor: field.list(field.text),
+  ids: field.list(field.text),
+  isServing: field.flag,
+  replaces: field.flag,
+};
 
 export const RETIRE = operation('retire', {
   is: 'other-write',
-  fields: { successor: field.list(field.text), isServing: field.flag },
+  fields: RETIRE_FIELDS,
   peerRevision: PeerRevision.Retirement,
-  apply({ keys: { cells, state } }, { successor, isServing }) {
-    if (state.retirement === undefined || isServing) {
-      state.retirement = { successor, isServing };
+  apply({ keys: { cells, state } }, { successor, ids, isServing, replaces }) {
+    const known = state.retirement;
+    const isSame = isInFavourOf(known, ids);
+    if (known === undefined && isServing) return NOT_RETIRED;
+    if (known !== undefined && !isSame && (isServing || !replaces)) return retiredResult(known);
+    if (!isSame || isServing || known?.isServing !== true) {
+      state.retirement = { successor, ids, isServing };
       saveRetirement(cells, state.retirement);
     }
     return { type: 'count', count: state.shard?.end ?? SLOTS };

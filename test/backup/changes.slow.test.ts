@@ -269,7 +269,10 @@ it('tells nothing of a SET that a retired cluster has refused', () => {
   const { rig, client, changes } = following();
   rig
     .machine(1)
-    .node?.replica.propose({ type: 'retire', successor: ['node9:9000'], isServing: true }, () => {});
+    .node?.replica.propose(
+      { type: 'retire', successor: ['node9:9000'], ids: ['9'], isServing: false, replaces: false },
+      () => {},
+    );
   rig.run(100);
   expect(client.ask('SET k 1')).toMatch('READONLY');
   expect(changes.take()).toEqual([]);

@@ -3,21 +3,29 @@ import { PromotionLink } from '../../src/backup/standby/promotion_link.ts';
 import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { keyIn, ShardRig } from '../shards/rig.ts';
 import { QUIET, runTool, toolMachine } from '../shards/tool_rig.ts';
+import { HistoryRig } from './history_rig.ts';
 
 const READONLY = /^-READONLY .* retired in favour of other:9000$/;
 
-function retire(rig: ShardRig, meanwhile?: () => void): void {
+function retire(rig: ShardRig, changes = {}, login?: [string, string]): void {
   const machine = toolMachine(rig);
   const network = rig.network.attach(machine.process, 'tool');
-  runTool(
-    rig,
-    machine,
-    ({ clock }) =>
-      new PromotionLink([{ host: 'node2', port: 9000 }], { ...QUIET, network, clock }, 5000).ask(
-        { type: 'retire', successor: ['other:9000'], isServing: false },
-        10_000,
-      ),
-    meanwhile,
+  runTool(rig, machine, ({ clock }) =>
+    new PromotionLink(
+      [{ host: 'node2', port: 9000 }],
+      { ...QUIET, network, clock, ...(login && { login }) },
+      5000,
+    ).ask(
+      {
+        type: 'retire',
+        successor: ['other:9000'],
+        ids: ['one'],
+        isServing: false,
+        replaces: false,
+        ...changes,
+      },
+      10_000,
+    ),
   );
 }
 
@@ -81,6 +89,32 @@ describe('a retired cluster', () => {
     rig.settle();
     expect(client.shards()).toHaveLength(8);
     for (let shard = 0; shard < 8; shard++) expect(client.ask(`SET ${keyIn(shard, 8)} 1`)).toMatch(READONLY);
+  });
+
+  it('takes writes again once it is restored', () => {
+    const rig = new ShardRig(2);
+    rig.operate('SHARD SPLIT INTO 2');
+    retire(rig);
+    const history = new HistoryRig(rig);
+    history.start(null);
+    while (history.ends.length === 0) rig.run(100);
+    const writes = history
+      .restore()
+      .client()
+      .pipeline(`MSET ${keyIn(0, 2)} 1 ${keyIn(1, 2)} 1`, 'ACL SETUSER eve');
+    expect(writes).toEqual(['OK', 'OK']);
+  });
+
+  it('takes its successor only from a user who may write, and keeps it', () => {
+    const rig = new ShardRig(2);
+    expect(rig.client().ask('ACL SETUSER reader on >secret %R~* allbuckets +standby')).toBe('OK');
+    expect(() => retire(rig, {}, ['reader', 'secret'])).toThrow(/read and write all keys/);
+    expect(() => retire(rig, { isServing: true })).toThrow(/has not retired/);
+    retire(rig);
+    for (const isServing of [false, true])
+      expect(() => retire(rig, { successor: ['third:9000'], ids: ['two'], isServing })).toThrow(
+        /in favour of other/,
+      );
   });
 
   it('needs all members to be upgraded', () => {

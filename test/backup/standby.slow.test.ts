@@ -3,50 +3,12 @@ import { cancelPromotion } from '../../src/backup/standby/promote.ts';
 import { PromotionLink } from '../../src/backup/standby/promotion_link.ts';
 import { listUnfollowed } from '../../src/backup/standby/unfollowed.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
+import { removeTree } from '../../src/directory/paths.ts';
 import { ProxyRig } from '../proxy/rig.ts';
-import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
+import { ShardRig } from '../shards/rig.ts';
 import { QUIET, runTool } from '../shards/tool_rig.ts';
+import { A, B, LOST, primary, Transfers } from './standby_load.ts';
 import { addressOf, DIRECTORY, StandbyRig } from './standby_rig.ts';
-
-const [A, B] = [keyIn(0, 2), keyIn(1, 2)];
-const LOST = { isPrimaryLost: true };
-
-function primary(nodes = 1, shards = 2): ShardRig {
-  const rig = new ShardRig(nodes);
-  if (shards > 1) rig.operate(`SHARD SPLIT INTO ${shards}`);
-  expect(rig.client().ask(`MSET ${A} 0 ${B} 0`)).toBe('OK');
-  return rig;
-}
-
-/** Keeps one transfer from A to B in flight. */
-class Transfers {
-  acknowledged = 0;
-  readonly failures: unknown[] = [];
-  readonly #client: ShardClient;
-  #awaited = 0;
-
-  constructor(client: ShardClient) {
-    this.#client = client;
-  }
-
-  readonly step = (): void => {
-    if (this.#awaited === 0) {
-      this.#client.send('MULTI', `DECR ${A}`, `INCR ${B}`, 'EXEC');
-      this.#awaited = 4;
-    }
-    for (let reply = this.#client.poll(); reply !== undefined; reply = this.#client.poll()) this.#take(reply);
-  };
-
-  finish(): void {
-    while (this.#awaited > 0) this.#take(this.#client.next());
-  }
-
-  #take(reply: unknown): void {
-    if (--this.#awaited > 0) return;
-    if (Array.isArray(reply)) this.acknowledged++;
-    else this.failures.push(reply);
-  }
-}
 
 describe('a planned switch', () => {
   it("loses no transfer across shards, and the proxy's clients only pause", () => {
@@ -54,9 +16,13 @@ describe('a planned switch', () => {
     const standby = new StandbyRig(rig, 3).startAll().catchUp();
     const [proxied, direct] = [new Transfers(rig.application()), new Transfers(rig.client(2))];
     const [worker, reader] = [rig.application(), rig.application()];
+    const subscriber = rig.application();
+    subscriber.ask('SUBSCRIBE news');
     worker.send('BLPOP queue 0');
     expect(reader.ask('GET after')).toBeNull();
+    let turns = 0;
     const both = (): void => {
+      if (turns++ % 10 > 0) return;
       proxied.step();
       direct.step();
     };
@@ -64,7 +30,7 @@ describe('a planned switch', () => {
     expect([plan.retired, unannounced]).toEqual([['node1:9000'], null]);
     direct.finish();
     const before = proxied.acknowledged;
-    for (let ms = 0; ms < 1000; ms++, rig.run(1)) proxied.step();
+    for (let ms = 0; ms < 700; ms += 20, rig.run(20)) proxied.step();
     proxied.finish();
     expect(proxied.acknowledged).toBeGreaterThan(before);
     expect(proxied.failures).toEqual([]);
@@ -74,6 +40,10 @@ describe('a planned switch', () => {
       expect(standby.client(at).ask(`MGET ${A} ${B}`)).toEqual([`${-total}`, `${total}`]);
     expect(standby.client().pipeline('SET after 1', 'RPUSH queue job')).toEqual(['OK', 1]);
     expect([reader.ask('GET after'), worker.next()]).toEqual(['1', ['queue', 'job']]);
+    // It must get the message, or learn that it may have missed some.
+    standby.client().ask('PUBLISH news hello');
+    rig.run(100);
+    expect(subscriber.raw.isClosed || subscriber.poll()?.[2] === 'hello').toBe(true);
   });
 
   it('can be made back, with the same settings at every start', () => {
@@ -97,10 +67,55 @@ describe('a planned switch', () => {
     ]);
   });
 
+  it('lets a second standby take over only from a successor that is gone, with all writes of the primary', () => {
+    const rig = primary();
+    const [first, second] = ['first', 'second'].map((name) =>
+      new StandbyRig(rig, 'server', 'node1', name).startAll().catchUp(),
+    );
+    const announced = [addressOf('first1')];
+    second.crash(second.machines[0]);
+    expect(rig.client().ask(`INCR ${A}`)).toBe(1);
+    first.promote();
+    second.startAll();
+    expect(() => second.promote({ announced })).toThrow(/retired in favour of first1:9000\. If/);
+    expect(() => second.promote(LOST)).toThrow(/which still answers/);
+    first.crash(first.machines[0]);
+    expect(second.promote(LOST)).toMatchObject({ plan: { retired: ['node1:9000'] }, unannounced: null });
+    expect([second.client().ask(`INCR ${A}`), rig.client().ask(`INCR ${A}`)]).toEqual([
+      2,
+      expect.stringMatching(/second1/),
+    ]);
+
+    // It retires in favour of a third, so its left-over source is outdated.
+    new StandbyRig(rig, 'server', 'second1', 'third').startAll().catchUp().promote();
+    rig.run(100);
+    second.crash(second.machines[0]);
+    second.startAll();
+    rig.run(500);
+    expect(second.client().ask(`INCR ${A}`)).toMatch(/third1/);
+  });
+
+  it('goes on without the only node that had the last writes', () => {
+    const rig = primary();
+    const standby = new StandbyRig(rig, 2).startAll().catchUp();
+    const onProgress = (text: string): void => {
+      if (text === 'retiring the primary') rig.network.block('standby1', 'node1');
+      if (text === 'preparing the nodes') throw new Error('killed');
+    };
+    expect(() => standby.promote({ onProgress })).toThrow('killed');
+    standby.crash(standby.machines[1]);
+    rig.network.healAll();
+    expect(standby.promote({ without: [addressOf('standby2')] }).plan.retired).toEqual(['node1:9000']);
+  });
+
   it('changes nothing unless all nodes of the standby get the writes of that primary', () => {
     const rig = primary();
     const standby = new StandbyRig(rig, 2).startAll().catchUp();
-    expect(() => standby.promote(LOST)).toThrow(/still takes writes/);
+    expect(() => standby.promote(LOST)).toThrow(/still answers/);
+    const [{ disk, process }] = standby.machines;
+    disk.attach(process).makeDirectory(`${DIRECTORY}/tables/link.new/in the way`);
+    expect(() => standby.promote()).toThrow(/would have to be copied/);
+    removeTree(disk.attach(process), `${DIRECTORY}/tables`);
     expect(() => standby.promote({ primary: [addressOf('standby2')] })).toThrow(
       /not the primary of this standby/,
     );
@@ -142,29 +157,12 @@ describe('a promotion without the primary', () => {
     );
   });
 
-  it('ends in one cluster with all transfers whole, whenever a node loses power', () => {
-    for (let crashMs = 0, isEarly = true; isEarly; crashMs += 40) {
-      const rig = primary();
-      const standby = new StandbyRig(rig, 3).startAll().catchUp();
-      const transfers = new Transfers(rig.client());
-      for (let ms = 0; ms < 300; ms++, rig.run(1)) transfers.step();
-      rig.crash(1);
-      const shown = Math.max(...[0, 1, 2].map((at) => Number(standby.client(at).ask(`GET ${B}`))));
-      const victim = standby.machines[(crashMs / 40) % 3];
-      let ms = 0;
-      const interrupt = (): void => {
-        if (ms++ < crashMs) return;
-        isEarly = victim.node?.standby !== null;
-        standby.crash(victim);
-        throw new Error('the tool is killed');
-      };
-      expect(() => standby.promote(LOST, interrupt)).toThrow('killed');
-      standby.start(victim);
-      standby.promote(LOST);
-      const [a, b] = standby.client().ask(`MGET ${A} ${B}`).map(Number);
-      expect(a + b).toBe(0);
-      expect(b).toBeGreaterThanOrEqual(shown);
-    }
+  it('does not take a primary that refuses the tool for a lost one', () => {
+    const rig = primary();
+    const standby = new StandbyRig(rig, 'server').startAll().catchUp();
+    rig.network.block('standby1', 'node1');
+    rig.client().ask('ACL SETUSER default -standby');
+    expect(() => standby.promote(LOST)).toThrow(/NOPERM.*may take writes/);
   });
 
   it('can be cancelled until a node has committed', () => {

@@ -43,7 +43,12 @@ export class StandbyRig {
   #starts = 0;
 
   /** @param given How many nodes, or the stopped machines of an old primary. */
-  constructor(rig: ShardRig, given: number | 'server' | ShardRig['machines'], source = 'node1') {
+  constructor(
+    rig: ShardRig,
+    given: number | 'server' | ShardRig['machines'],
+    source = 'node1',
+    name = 'standby',
+  ) {
     const { scheduler, trace } = rig;
     this.#rig = rig;
     this.source = source;
@@ -51,7 +56,7 @@ export class StandbyRig {
     const parts = Array.isArray(given)
       ? given.map(({ id, disk, process }) => ({ host: `node${id}`, disk, process }))
       : Array.from({ length: given === 'server' ? 1 : given }, (_none, at) => {
-          const host = `standby${at + 1}`;
+          const host = `${name}${at + 1}`;
           const disk = new SimDisk({
             scheduler,
             trace,

@@ -43,10 +43,10 @@ export interface FollowingOptions extends FollowerOptions {
 
 export class Following {
   /** What the moment on show holds. */
-  shown: Pick<StandbyState, 'moment' | 'probe' | 'successor'> = {
+  shown: Pick<StandbyState, 'moment' | 'probe' | 'retirement'> = {
     moment: null,
     probe: null,
-    successor: null,
+    retirement: null,
   };
   /** Why the loop does not advance, if the follower does not know that. */
   problem: string | null = null;
@@ -224,7 +224,7 @@ export class Following {
     const shown = {
       moment: { history, timeMs, mark, positions },
       probe: probe ? fromUtf8(decodeStored(probe).value) : null,
-      successor: (isRetired && first?.machine.state.retirement?.successor) || null,
+      retirement: (isRetired && first?.machine.state.retirement) || null,
     };
     yield* front.show({ directory: indexes, groups: replay.groups }, moment);
     if (!this.#isShowing) logger.log('info', 'standby-serving', { source: source.address, history });

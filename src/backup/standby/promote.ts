@@ -11,8 +11,9 @@
  * The new cluster's number is a hash of the plan. So nodes that two tools have given different plans refuse each other.
  */
 
-import { type Address, formatAddress, isSameAddress } from '../../base/address.ts';
+import { type Address, formatAddress, isLoopback, isSameAddress } from '../../base/address.ts';
 import { EnvelopeError } from '../../base/errors.ts';
+import { isInFavourOf } from '../../base/retirement.ts';
 import type { Steps } from '../../io/steps.ts';
 import {
   type Carried,
@@ -25,11 +26,12 @@ import {
 import { titleOf } from '../cluster/log_reader.ts';
 import { PromotionLink } from './promotion_link.ts';
 import { addressesIn, inParallel, type PromoteOptions, refused, type Surveyed } from './promotion_parts.ts';
-import { announceSuccessor, assertPrimaryIsLost, retirePrimary } from './retire_primary.ts';
+import { announceSuccessor, isPrimaryLost, retirePrimary } from './retire_primary.ts';
 
 /** A node answers its state at once. */
 const SURVEY_MS = 3000;
 const POLL_MS = 20;
+const WILDCARDS = ['0.0.0.0', '::'];
 
 export interface Promoted {
   readonly plan: Plan;
@@ -49,8 +51,7 @@ export function* promote(options: PromoteOptions): Steps<Promoted> {
     yield* inParallel(options, standbys, (node) => prepare(node, others(node), plan, options));
     options.onProgress('starting the cluster');
     yield* inParallel(options, nodes, (node) => commit(node, plan, options));
-    const successor = successorOf(plan.members, nodes);
-    return { plan, unannounced: yield* announceSuccessor(plan, successor, options) };
+    return { plan, unannounced: yield* announceSuccessor(plan, options) };
   } finally {
     for (const link of links) link.close();
   }
@@ -113,29 +114,43 @@ function committedPlanOf(nodes: readonly Surveyed[]): Plan | null {
 function* makePlan(nodes: readonly Surveyed<StandbyState>[], options: PromoteOptions): Steps<Plan> {
   const { waitMs, onProgress } = options;
   const members = nodes.flatMap(({ state }) => state.address ?? []);
-  const successor = successorOf(members, nodes);
+  const heir = { successor: successorOf(nodes, options), ids: nodes.map(({ state }) => state.id) };
   // This refuses a node without a base, or of another cluster, before anything has changed.
   unionOf(nodes);
   const { source } = nodes[0].state;
   const primary = options.primary.length > 0 ? options.primary : addressesIn([source]);
   const hasSucceeded = ({ state }: Surveyed<StandbyState>): boolean =>
-    state.successor?.some((one) => successor.includes(one)) === true;
-  if (!nodes.some(hasSucceeded)) {
-    if (options.isPrimaryLost) yield* assertPrimaryIsLost(primary, nodes[0].state, options);
-    else if (primary.length === 0)
+    isInFavourOf(state.retirement, heir.ids);
+  if (
+    !nodes.some(hasSucceeded) &&
+    !(options.isPrimaryLost && (yield* isPrimaryLost(primary, nodes, options)))
+  ) {
+    if (primary.length === 0)
       throw refused(
         `the standby follows the history ${source}: name a node of the primary with --primary, or say --primary-is-lost`,
       );
-    else yield* retirePrimary(primary, nodes, successor, options);
+    const local = addressesIn(heir.successor).find(({ host }) => isLoopback(host));
+    if (local !== undefined && !options.announced?.length && !primary.some(({ host }) => isLoopback(host)))
+      throw refused(
+        `the primary would send its clients to ${formatAddress(local)}, which is their own machine: say with --announce where they reach the standby`,
+      );
+    yield* retirePrimary(primary, nodes, heir, options);
   }
   onProgress('stopping the standby');
   const held = yield* inParallel(options, nodes, function* (node) {
     return { ...node, state: yield* node.link.ask({ type: 'hold' }, waitMs) };
   });
-  return { ...unionOf(held), members, retired: held.some(hasSucceeded) ? primary.map(formatAddress) : null };
+  return {
+    ...unionOf(held),
+    ...heir,
+    members,
+    retired: held.some(hasSucceeded) ? primary.map(formatAddress) : null,
+  };
 }
 
-function unionOf(nodes: readonly Surveyed<StandbyState>[]): Omit<Plan, 'members' | 'retired'> {
+function unionOf(
+  nodes: readonly Surveyed<StandbyState>[],
+): Pick<Plan, 'history' | 'timeMs' | 'mark' | 'positions'> {
   const moments = nodes.map(({ link, state: { moment, trouble } }) => {
     if (moment !== null) return moment;
     const why = trouble === null ? '' : ` (${trouble})`;
@@ -209,9 +224,15 @@ function* commit({ link }: Surveyed, plan: Plan, { clock, waitMs }: PromoteOptio
   throw refused(`${link.name} has not started as a member: see its log, and repeat the command`);
 }
 
-/** A server does not know under which name clients reach it. */
-function successorOf(members: readonly string[], nodes: readonly Surveyed[]): readonly string[] {
-  return members.length > 0 ? members : nodes.map(({ link }) => link.name);
+/** A server that listens on all addresses does not know under which one clients reach it. */
+function successorOf(nodes: readonly Surveyed<StandbyState>[], { announced = [] }: PromoteOptions): string[] {
+  if (announced.length > 0) return announced.map(formatAddress);
+  return nodes.map(({ address: dialled, state: { address, listen } }) => {
+    const isSpecific = addressesIn([listen]).some(
+      ({ host }) => !isLoopback(host) && !WILDCARDS.includes(host),
+    );
+    return address ?? (isLoopback(dialled.host) && isSpecific ? listen : formatAddress(dialled));
+  });
 }
 
 function isStandby(node: Surveyed): node is Surveyed<StandbyState> {

@@ -17,6 +17,7 @@ import { begin } from '../waits.ts';
 
 const PAUSE_MS = 50;
 const DIAL_MS = 3000;
+const TLS_FAILURE = /certificate|\b(TLS|SSL)\b|altnames/;
 
 export interface LinkSeams extends ClientSeams {
   readonly secrets: Pick<Secrets, 'sha256'>;
@@ -24,6 +25,8 @@ export interface LinkSeams extends ClientSeams {
 
 export class PromotionLink {
   readonly name: string;
+  /** Whether any node has been there, even if it has refused the request, the login or the handshake. */
+  hasMetNode = false;
   readonly #addresses: readonly Address[];
   readonly #seams: LinkSeams;
   readonly #link: Link;
@@ -73,6 +76,7 @@ export class PromotionLink {
   }
 
   #replyIn(attempt: Attempt): ClientReply {
+    this.hasMetNode ||= attempt.ok || !isRetryable(attempt.error) || TLS_FAILURE.test(attempt.error.message);
     if (!attempt.ok)
       throw this.#failure(isRetryable(attempt.error) ? 'CONNECTION' : 'REPLY', attempt.error.message);
     const [reply] = attempt.replies;

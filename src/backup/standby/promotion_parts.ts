@@ -18,6 +18,8 @@ export interface PromoteOptions extends LinkSeams {
   readonly without: readonly Address[];
   /** Nodes of the primary. If there are none, the standby's source is one. */
   readonly primary: readonly Address[];
+  /** Where the primary's clients reach the new cluster. Default: at its members' addresses. */
+  readonly announced?: readonly Address[];
   readonly isPrimaryLost: boolean;
   /** How long each step may take. */
   readonly waitMs: number;

@@ -2,6 +2,7 @@
 
 import type { Address } from '../../base/address.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
+import { isInFavourOf, type Retirement } from '../../base/retirement.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { Plan, PrimaryState, StandbyState } from '../../wire/backup/promotion.ts';
 import { isRetryable } from '../cluster/remote_tables.ts';
@@ -12,43 +13,43 @@ import { addressesIn, inParallel, type PromoteOptions, refused, type Surveyed } 
 const NEAR_MS = 5000;
 /** The primary counts as unreachable after this time, which outlasts an election. */
 const REACH_MS = 5000;
-/** The check of `--primary-is-lost` delays a failover by at most twice this. */
-const LOST_MS = 1000;
+/** A node that is silent for this long counts as lost. One without a leader answers with an error a little sooner. */
+const LOST_MS = 2000;
 const POLL_MS = 20;
 
 type Standbys = readonly Surveyed<StandbyState>[];
 
-/** Returns once a node of the standby has a moment at which all groups have retired in its favour. */
+/**
+ * Returns once a node of the standby has a moment at which all groups have retired in its favour. With `isPrimaryLost`, it takes the
+ * place of an earlier successor.
+ */
 export function* retirePrimary(
   addresses: readonly Address[],
   nodes: Standbys,
-  successor: readonly string[],
+  heir: Pick<Retirement, 'successor' | 'ids'>,
   options: PromoteOptions,
 ): Steps<void> {
   const { waitMs, onProgress } = options;
   const link = new PromotionLink(addresses, options, REACH_MS);
-  const assertOwn = (named: readonly string[]): void => {
-    if (named.some((one) => successor.includes(one))) return;
-    throw refused(
-      `the primary has retired in favour of ${named.join()}. If that standby is gone for good, say --primary-is-lost`,
-    );
-  };
   try {
-    const primary = yield* primaryState(link, nodes[0].state);
-    if (primary.retirement === null) yield* awaitNear(link, nodes, options);
-    else assertOwn(primary.retirement.successor);
+    const { retirement } = yield* primaryState(link, nodes[0].state);
+    const replaces = retirement !== null && !isInFavourOf(retirement, heir.ids);
+    if (replaces) yield* assertGone(retirement, options);
+    // An earlier run may have stopped them, when only a node that is gone had the last writes.
+    yield* inParallel(options, nodes, (node) => node.link.ask({ type: 'resume' }, waitMs));
+    if (retirement === null) yield* awaitNear(link, nodes, options);
     onProgress('retiring the primary');
     try {
-      yield* link.ask({ type: 'retire', successor, isServing: false }, waitMs);
+      yield* link.ask({ type: 'retire', ...heir, isServing: false, replaces }, waitMs);
     } catch (error) {
       if (!isRetryable(error)) throw error;
       throw refused(`${toError(error).message}. A part of the primary may have retired: repeat the command`);
     }
     onProgress("waiting for the primary's last writes");
-    const states = yield* poll(nodes, options, waitMs, (all) => all.some((one) => one.successor !== null));
-    const named = states.find((state) => state.successor !== null)?.successor;
-    if (named) assertOwn(named);
-    else
+    const hasAll = (all: readonly StandbyState[]): boolean =>
+      all.some((one) => isInFavourOf(one.retirement, heir.ids));
+    const states = yield* poll(nodes, options, waitMs, hasAll);
+    if (!hasAll(states))
       throw refused(
         `the primary has retired, but the standby lacks its last writes${causeIn(states)}: repeat the command`,
       );
@@ -57,33 +58,54 @@ export function* retirePrimary(
   }
 }
 
-/** @throws EnvelopeError `REFUSED` if this standby's primary takes writes. */
-export function* assertPrimaryIsLost(
+/**
+ * Checks the operator's word. Returns false if the primary answers and has retired, since it then still has all writes to give.
+ * @throws EnvelopeError `REFUSED` if it may take writes.
+ */
+export function* isPrimaryLost(
   addresses: readonly Address[],
-  standby: StandbyState,
+  [{ state: standby }]: Standbys,
   options: PromoteOptions,
-): Steps<void> {
-  if (addresses.length === 0) return;
+): Steps<boolean> {
+  const state = yield* stateAt(addresses, options);
+  if (state?.role !== 'primary' || !isPrimaryOf(state, standby.moment?.history)) return true;
+  if (state.retirement !== null) return false;
+  throw refused(
+    'the primary still answers: leave out --primary-is-lost, so that no write is lost, or stop all its nodes',
+  );
+}
+
+/** Two clusters would take writes otherwise. */
+function* assertGone({ successor, ids }: Retirement, options: PromoteOptions): Steps<void> {
+  const retired = `the primary has retired in favour of ${successor.join()}`;
+  if (!options.isPrimaryLost)
+    throw refused(`${retired}. If that one is gone for good, say --primary-is-lost`);
+  const state = yield* stateAt(addressesIn(successor), options);
+  const found = state?.role === 'standby' ? { ids: [state.id] } : state?.promotion?.plan;
+  if (isInFavourOf(found, ids)) throw refused(`${retired}, which still answers: use that one, or stop it`);
+}
+
+/** Null if no node is at any of the addresses. @throws EnvelopeError `REFUSED` if one is, and does not tell its state. */
+function* stateAt(
+  addresses: readonly Address[],
+  options: PromoteOptions,
+): Steps<PrimaryState | StandbyState | null> {
+  if (addresses.length === 0) return null;
   const link = new PromotionLink(addresses, options, LOST_MS);
   try {
-    const state = yield* link.ask({ type: 'state' }, 0);
-    if (state.role !== 'primary' || !isPrimaryOf(state, standby.moment?.history)) return;
-    yield* link.ask({ type: 'probe', word: '' }, 0);
+    return yield* link.ask({ type: 'state' }, 0);
   } catch (error) {
-    if (error instanceof EnvelopeError) return;
-    throw error;
+    if (!(error instanceof EnvelopeError)) throw error;
+    if (!link.hasMetNode) return null;
+    throw refused(`${error.message}. That node runs, and may take writes: stop it, or let this tool in`);
   } finally {
     link.close();
   }
-  throw refused(
-    `the primary at ${link.name} still takes writes: leave out --primary-is-lost, so that none is lost, or stop it`,
-  );
 }
 
 /** Returns why the primary could not be told, or null. */
 export function* announceSuccessor(
-  { retired, history }: Plan,
-  successor: readonly string[],
+  { retired, history, successor, ids }: Plan,
   options: PromoteOptions,
 ): Steps<string | null> {
   if (retired === null) return null;
@@ -94,7 +116,7 @@ export function* announceSuccessor(
     const state = yield* link.ask({ type: 'state' }, REACH_MS);
     // A later repeat may find a standby or another cluster there.
     if (state.role === 'primary' && isPrimaryOf(state, history))
-      yield* link.ask({ type: 'retire', successor, isServing: true }, REACH_MS);
+      yield* link.ask({ type: 'retire', successor, ids, isServing: true, replaces: false }, REACH_MS);
     return null;
   } catch (error) {
     if (error instanceof EnvelopeError) return error.message;

@@ -1,17 +1,19 @@
 /**
  * A standby's files in the node's directory:
  *
- * - `standby/stage.json`: how far a promotion has come. The directory is a standby's exactly while this file exists;
+ * - `standby/STAGE`: how far a promotion has come. The directory is a standby's exactly while this file exists;
+ * - `standby/ID`: tells this standby from any other at its address;
  * - `standby/copy`: the follower's;
  * - `standby/front`: those of the node that serves the copy;
  * - `standby/indexes`: the checkpoints of vector indexes, laid out as in a node's directory;
  * - `standby/next`: the files of the promoted node, until they are linked into the node's directory;
- * - `.promoted.json`: the settings that made the node a standby. They have no effect any more;
+ * - `.promoted`: the settings that made the node a standby. They have no effect any more;
  * - `set-aside-N`: the data that the node had before it became a standby. Only the operator deletes it.
  */
 
-import { DiskError, EnvelopeError, toError } from '../../base/errors.ts';
-import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { DiskError, EnvelopeError } from '../../base/errors.ts';
+import { fromUtf8 } from '../../codec/bytes.ts';
+import { readCheckedFile, replaceCheckedFile } from '../../directory/checked_file.ts';
 import { linkOrCopy } from '../../directory/file_copy.ts';
 import {
   DIRECTORIES,
@@ -25,13 +27,14 @@ import {
   storeFiles,
 } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
-import { replaceFile } from '../../io/replace_file.ts';
 import type { Steps } from '../../io/steps.ts';
 import { DiscoveryFiles } from '../../server/discovery/discovery_files.ts';
-import { readWhole } from '../../tools/inspect/read_around.ts';
+import { withFile } from '../../tools/inspect/read_around.ts';
 import type { Plan } from '../../wire/backup/promotion.ts';
 import { removeInSteps } from '../follower/copy.ts';
 
+const VERSION = 1;
+const ID_FILE = 'ID';
 const SET_ASIDE = 'set-aside-';
 
 export type Stage =
@@ -40,7 +43,7 @@ export type Stage =
   /** The copy is held, and `next` is durable. Once `committed`, other nodes may serve as that cluster. */
   | { readonly name: 'prepared' | 'committed'; readonly plan: Plan };
 
-/** The operator's settings, as `.promoted.json` keeps them. */
+/** The operator's settings, as `.promoted` keeps them. */
 export interface StandbySettings {
   readonly source: string;
   /** A word that gives up the node's data, once. Empty without `--set-aside`. */
@@ -70,8 +73,39 @@ export class StandbyFiles {
     return new DiscoveryFiles(this.#disk, this.directory).hasData;
   }
 
-  get isRetired(): boolean {
-    return this.#disk.exists(`${this.directory}/${RETIRED_FILE}`);
+  /** The addresses of the cluster that has taken this node's place. Null unless that serves. */
+  readSuccessor(): string[] | null {
+    const path = `${this.directory}/${RETIRED_FILE}`;
+    if (!this.#disk.exists(path)) return null;
+    return withFile(this.#disk, path, (file) => fromUtf8(file.view(0, file.size)).trim().split(','));
+  }
+
+  readId(): string {
+    return readCheckedFile<{ id: string }>(this.#disk, `${this.#own}/${ID_FILE}`, VERSION).id;
+  }
+
+  /** Call it before the first stage. */
+  *writeId(id: string): Steps<void> {
+    this.#disk.makeDirectory(this.#own);
+    yield* replaceCheckedFile(this.#disk, `${this.#own}/${ID_FILE}`, VERSION, { id });
+  }
+
+  /** Clearing leaves `tables` if it is a mount point or a link. @throws EnvelopeError `REFUSED` if `install` would copy into it. */
+  assertLinkable(): void {
+    const tables = `${this.directory}/tables`;
+    const probe = `${tables}/link.new`;
+    if (!this.#disk.exists(tables)) return;
+    try {
+      if (this.#disk.exists(probe)) this.#disk.remove(probe);
+      this.#disk.link(`${this.#own}/${ID_FILE}`, probe);
+      this.#disk.remove(probe);
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+      throw new EnvelopeError(
+        'REFUSED',
+        `the tables would have to be copied while no cluster takes writes (${error.message}): put ${tables} and ${this.#own} on one file system`,
+      );
+    }
   }
 
   /** Null unless the directory is a standby's. */
@@ -80,8 +114,7 @@ export class StandbyFiles {
   }
 
   *writeStage(stage: Stage): Steps<void> {
-    this.#disk.makeDirectory(this.#own);
-    yield* this.#write(this.#own, STAGE_FILE, stage);
+    yield* replaceCheckedFile(this.#disk, `${this.#own}/${STAGE_FILE}`, VERSION, stage);
   }
 
   /** Makes durable what the last process has done to the stage, before anything depends on it. */
@@ -94,7 +127,10 @@ export class StandbyFiles {
   }
 
   *writePromoted({ source, setAside }: StandbySettings): Steps<void> {
-    yield* this.#write(this.directory, PROMOTED_FILE, { source, setAside });
+    yield* replaceCheckedFile(this.#disk, `${this.directory}/${PROMOTED_FILE}`, VERSION, {
+      source,
+      setAside,
+    });
   }
 
   /** Links the node's files into a new directory, and returns its path. */
@@ -141,18 +177,8 @@ export class StandbyFiles {
     }
   }
 
-  *#write(directory: string, name: string, content: object): Steps<void> {
-    yield (done) => replaceFile(this.#disk, directory, name, utf8(`${JSON.stringify(content)}\n`), done);
-  }
-
   #read<Content>(path: string): Content | null {
-    if (!this.#disk.exists(path)) return null;
-    const bytes = readWhole(this.#disk, path);
-    try {
-      return JSON.parse(fromUtf8(bytes));
-    } catch (error) {
-      throw new EnvelopeError('FORMAT', `${path} is damaged: ${toError(error).message}`);
-    }
+    return this.#disk.exists(path) ? readCheckedFile<Content>(this.#disk, path, VERSION) : null;
   }
 }
 

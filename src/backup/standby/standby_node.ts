@@ -9,7 +9,7 @@
  * Each stage is durable before the tool hears of it. One task does all this, so no request meets a half applied moment.
  */
 
-import { isSameStored } from '../../base/address.ts';
+import { isSameStored, storedAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
@@ -38,9 +38,12 @@ import { Following } from './following.ts';
 import { Preparation } from './preparation.ts';
 import { type Stage, StandbyFiles, type StandbySettings } from './standby_files.ts';
 
+const ID_BYTES = 12;
 const RETRY_MS = 2000;
 const REPORT_MS = 1000;
 const REQUESTS_MAX = 64;
+/** A promotion that has asked nothing for this long has probably been interrupted. */
+const HELD_AFTER_MS = 10_000;
 const HELD = 'a promotion holds this standby: repeat envelopedb promote, or end it with --cancel';
 
 export interface StandbyNodeOptions {
@@ -116,7 +119,12 @@ function* becomeStandby(
   const { logger } = options.front;
   const { hasNodeData, directory } = files;
   const promoted = files.readPromoted();
-  const isGivenUp = files.isRetired || ![promoted?.setAside, ''].includes(settings.setAside);
+  const successor = files.readSuccessor();
+  // A left-over source is an earlier primary, which counts only if the cluster has switched back to it.
+  const isRetired =
+    successor !== null &&
+    (promoted?.source !== settings.source || successor.some((one) => isSameStored(one, settings.source)));
+  const isGivenUp = isRetired || ![promoted?.setAside, ''].includes(settings.setAside);
   if (hasNodeData ? !isGivenUp : yield* hasPromotedPeer(options)) {
     if (!hasNodeData) yield* files.writePromoted(settings);
     else if (promoted?.source !== settings.source)
@@ -134,6 +142,7 @@ function* becomeStandby(
     logger.log('warn', 'data-set-aside', { directory: yield* files.setAside() });
   }
   const stage = { name: 'clearing' } as const;
+  yield* files.writeId(secretsOf(options.front).random(ID_BYTES));
   yield* files.writeStage(stage);
   return stage;
 }
@@ -156,6 +165,7 @@ function* hasPromotedPeer({ front, address, peers }: StandbyNodeOptions): Steps<
 class StandbyNode {
   readonly #options: StandbyNodeOptions;
   readonly #files: StandbyFiles;
+  readonly #id: string;
   readonly #waits: Waits;
   readonly #requests: Asked[] = [];
   #stage: Stage;
@@ -166,6 +176,7 @@ class StandbyNode {
   constructor(options: StandbyNodeOptions, files: StandbyFiles, stage: Stage) {
     this.#options = options;
     this.#files = files;
+    this.#id = files.readId();
     this.#stage = stage;
     this.#waits = new Waits(options.front.clock);
   }
@@ -248,8 +259,7 @@ class StandbyNode {
       else if (this.#stage.name === 'following') yield* following.advance();
       else {
         yield* following.showCheckpoint();
-        following.problem = HELD;
-        yield* this.#waits.until(isWanted);
+        if (!(yield* this.#waits.until(isWanted, HELD_AFTER_MS))) following.problem = HELD;
       }
     } catch (thrown) {
       const error = toError(thrown);
@@ -268,12 +278,24 @@ class StandbyNode {
   }
 
   #state(): StandbyState {
-    const { address, peers } = this.#options;
+    const { address, peers, front } = this.#options;
     const { source, trouble } = this.#status();
     const stage = this.#stage;
-    const { moment = null, probe = null, successor = null } = this.#following?.shown ?? {};
+    const { moment = null, probe = null, retirement = null } = this.#following?.shown ?? {};
     const committed = stage.name === 'committed' ? stage.plan : null;
-    return { role: 'standby', source, address, peers, moment, probe, successor, committed, trouble };
+    return {
+      role: 'standby',
+      id: this.#id,
+      listen: storedAddress(front.listen),
+      source,
+      address,
+      peers,
+      moment,
+      probe,
+      retirement,
+      committed,
+      trouble,
+    };
   }
 
   readonly #answer = (request: PromotionRequest, done: Asked['done']): void => {
@@ -298,6 +320,7 @@ class StandbyNode {
     const isFollowing = stage.name === 'following';
     switch (request.type) {
       case 'flush':
+        this.#files.assertLinkable();
         if (isFollowing) yield* following.settle();
         return null;
       case 'hold':

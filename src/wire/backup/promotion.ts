@@ -5,6 +5,7 @@
 
 import type { Retirement } from '../../base/retirement.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
+import { RETIRE_FIELDS } from '../../kv/retire.ts';
 import type { GroupId, Index } from '../../log/entry.ts';
 
 /** The key in the system bucket that holds a promoted cluster's `Promotion`, as JSON. */
@@ -30,6 +31,9 @@ export interface Plan {
   readonly positions: readonly GroupIndex[];
   /** The nodes' addresses, in the order of their ids. Empty for a standalone server. */
   readonly members: readonly string[];
+  /** See `Retirement`. */
+  readonly successor: readonly string[];
+  readonly ids: readonly string[];
   /** The addresses of the primary, as far as they are known, if it has retired in favour of these nodes. Otherwise null. */
   readonly retired: readonly string[] | null;
 }
@@ -66,7 +70,11 @@ export interface PrimaryState {
 
 export interface StandbyState {
   readonly role: 'standby';
+  /** Drawn when the directory became a standby's. */
+  readonly id: string;
   readonly source: string;
+  /** Where it listens. */
+  readonly listen: string;
   /** Null for a standalone server. */
   readonly address: string | null;
   readonly peers: readonly string[];
@@ -77,7 +85,7 @@ export interface StandbyState {
   /** What that moment has under `PROBE_KEY`. */
   readonly probe: string | null;
   /** Null unless all groups are retired at that moment. */
-  readonly successor: readonly string[] | null;
+  readonly retirement: Retirement | null;
   /** Null until the node is bound to a plan. */
   readonly committed: Plan | null;
   readonly trouble: string | null;
@@ -94,11 +102,11 @@ interface Exchanges {
   /** Writes the word, and succeeds only if every shard takes writes. A standby that shows it follows this very cluster, and has all earlier writes. */
   probe: [{ readonly word: string }, null];
   /** Retires all groups. With `isServing`, it sends the proxies to the successor. */
-  retire: [Retirement, null];
+  retire: [Retirement & { readonly replaces: boolean }, null];
   /** Answers 0 for a missing key. */
   revisions: [{ readonly bucket: string; readonly keys: readonly Uint8Array[] }, readonly number[]];
 
-  /** Flushes the copy, so that `hold` has little to do. */
+  /** Flushes the copy, so that `hold` has little to do. It fails if the tables could not be linked into place. */
   flush: [unknown, null];
   /** Stops following, also after a restart. */
   hold: [unknown, StandbyState];
@@ -137,6 +145,8 @@ export const PLAN = record<Plan>({
   mark: number,
   positions: field.list(record<GroupIndex>({ group: number, index: number })),
   members: field.list(text),
+  successor: field.list(text),
+  ids: field.list(text),
   retired: field.nullable(field.list(text)),
 });
 
@@ -144,7 +154,7 @@ export const PROMOTION_REQUEST = field.union<PromotionRequest>(
   {
     state: {},
     probe: { word: text },
-    retire: { successor: field.list(text), isServing: field.flag },
+    retire: RETIRE_FIELDS,
     revisions: field.ofKeys,
     flush: {},
     hold: {},

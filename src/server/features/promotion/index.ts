@@ -11,7 +11,10 @@ import { BLOCKING } from '../blocking/index.ts';
 import { feature } from '../feature.ts';
 import { Primary } from './primary.ts';
 
-const FORBIDDEN = codedReply('NOPERM', 'a promotion needs a user who may read all keys of all buckets');
+const FORBIDDEN = codedReply(
+  'NOPERM',
+  'a promotion needs a user who may read and write all keys of all buckets',
+);
 
 export const PROMOTION = feature({
   needs: ['options', 'shards'],
@@ -44,7 +47,9 @@ export const PROMOTION = feature({
       } catch (error) {
         return reply({ ok: false, error: toError(error) });
       }
-      if (options.standby === undefined) primary.answer(request, reply);
+      if (!client.rights.writesAll && request.type !== 'state' && request.type !== 'revisions')
+        done(FORBIDDEN);
+      else if (options.standby === undefined) primary.answer(request, reply);
       else if (options.standby.answer === undefined) done(errorReply('this standby cannot be promoted'));
       else options.standby.answer(request, reply);
     },

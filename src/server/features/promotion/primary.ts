@@ -96,7 +96,7 @@ export class Primary {
     return { ok: true, value };
   }
 
-  /** Each group answers where its slots end, which reveals the shards that have split from it. Later ones inherit its record. */
+  /** The first group decides between two successors. Each group answers where its slots end, which reveals the shards that have split from it. Later ones inherit its record. */
   *#retire(write: RequestOf<'retire'>): Task<Outcome<unknown>> {
     const { first, map } = this.#shards;
     const result = yield* call(first, write);
@@ -108,7 +108,10 @@ export class Primary {
       for (const end of ends) if (end < SLOTS) map.learn(end);
       const targets = ends.length === 0 ? [] : map.all.filter((shard) => !retired.has(shard));
       if (targets.length === 0) return { ok: true, value: null };
-      const results = (yield targets.map((target) => ({ target, batch: [write] }))).flat();
+      const results = (yield targets.map((target) => ({
+        target,
+        batch: [{ ...write, replaces: true }],
+      }))).flat();
       const failed = firstFailureOf(results);
       if (failed !== null) return failed;
       for (const shard of targets) retired.add(shard);
