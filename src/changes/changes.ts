@@ -7,7 +7,7 @@ import type { ChangesOptions } from './changes_options.ts';
  * closes everything.
  *
  * @example
- * for await (const change of changes({ node: '127.0.0.1:9001', data: './changes' })) console.log(change.op, change.key);
+ * for await (const change of changes({ node: '127.0.0.1:9001', data: './changes' })) await handle(change);
  */
 export async function* changes(options: ChangesOptions): AsyncGenerator<ChangeEvent, void, void> {
   const { iterateChanges } = await import('./iterate_changes.ts');
