@@ -47,13 +47,22 @@ export class UndoPrinter {
   }
 
   end(report: UndoReport): void {
-    const { keys, indexes, shortLived, earlierUndoMs, knownUntilMs } = report;
+    const { keys, indexes, shortLived, later, earlierUndoMs, knownUntilMs } = report;
     const [earlierUndo, knownUntil] = [earlierUndoMs, knownUntilMs].map((ms) => ms && localTime(ms));
     const { isDryRun, format } = this.#options;
     if (format === 'text') this.#lines.push(...this.#summary(report));
     else
       this.#lines.push(
-        JSON.stringify({ type: 'summary', isDryRun, keys, indexes, shortLived, earlierUndo, knownUntil }),
+        JSON.stringify({
+          type: 'summary',
+          isDryRun,
+          keys,
+          indexes,
+          shortLived,
+          later,
+          earlierUndo,
+          knownUntil,
+        }),
       );
     this.flush();
   }
@@ -64,7 +73,7 @@ export class UndoPrinter {
   }
 
   *#summary(report: UndoReport): Generator<string> {
-    const { keys, indexes, shortLived, earlierUndoMs, knownUntilMs } = report;
+    const { keys, indexes, shortLived, later, earlierUndoMs, knownUntilMs } = report;
     const { isDryRun, conflicts, losses } = this.#options;
     for (const outcome of OUTCOMES) {
       yield* this.#section('key', outcome, keys[outcome]);
@@ -76,8 +85,9 @@ export class UndoPrinter {
       yield '--conflicts-to PREFIX restores the lost values beside those keys, and --overwrite in their place';
     if (shortLived > 0)
       yield `left out: ${counted(shortLived, 'deletion')} of keys that were made after that time; with --until, those up to then count too`;
+    if (later > 0) yield `left out: ${counted(later, 'later deletion')} of keys that existed at that time`;
     if (earlierUndoMs !== null)
-      yield `deletions after ${localTime(earlierUndoMs)} stay, because an undo began then; give a later --at, or --until`;
+      yield `an undo began at ${localTime(earlierUndoMs)}, so later deletions stay: for those, give a later --at, or --until`;
     if (knownUntilMs !== null) yield `deletions after ${localTime(knownUntilMs)} are not known`;
     if (isDryRun) yield 'this was a dry run: nothing was written';
   }

@@ -173,7 +173,7 @@ it('keeps to its buckets, prefixes and end, through a split and without the back
   rig.operate('SHARD SPLIT INTO 4');
   ask(client, 'DEL user:3');
   const options = { atMs, untilMs, scope: new Scope(['default'], [utf8('user:')]) };
-  expect(runUndo(rig, history, options).counts).toEqual({ restored: 3 });
+  expect(runUndo(rig, history, options)).toMatchObject({ counts: { restored: 3 }, later: 1 });
   expect(client.ask('KEYS *').sort()).toEqual(['user:1', 'user:2', 'user:changed', 'user:young']);
   expect(runUndo(rig, history, { ...options, losses: 'changes' }).conflicts).toEqual([
     'user:changed written',

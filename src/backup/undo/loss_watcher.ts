@@ -97,6 +97,8 @@ const SKIPPED_MAX = 256;
 export class LossWatcher implements ReplayWatcher {
   /** How often a key that was made in the window was deleted there, and does not count as lost. */
   shortLived = 0;
+  /** How often a key from before the window was deleted after it. */
+  later = 0;
   /** If it is set, it gets the keys that an undo has revived, which then do not count as back. */
   onRevived: ((revived: Revived) => void) | null = null;
   /** This undo has read the losses up to this store key, and does not read them again. */
@@ -142,15 +144,19 @@ export class LossWatcher implements ReplayWatcher {
     const place = this.#window.placeOf({ group, machine, index: entry.index, write, wallMs, beginsUndo });
     if (place === 'before') return;
     const isInside = place === 'inside';
-    const named = isInside ? this.#namedBy(leaves, wallMs) : NO_NAMES;
+    const named = isSigned || leaves.length === 0 ? NO_NAMES : this.#namedBy(leaves, wallMs);
     const sweeps = isInside && leaves.some(deletesDocuments);
     const dropped = (isInside ? leaves : []).flatMap((leaf) =>
       leaf.type === 'drop-all' ? storedBuckets(store) : leaf.type === 'drop-bucket' ? leaf.bucket : [],
     );
     const mayDefine = leaves.some((leaf) => isOnceWrite(leaf) && !isPointWrite(leaf));
-    const before = named.size > 0 || sweeps || (isInside && mayDefine) ? machine.reading(timeMs) : null;
+    const before = isInside && (named.size > 0 || sweeps || mayDefine) ? machine.reading(timeMs) : null;
     const watches =
-      before !== null || mayDefine || this.#options.lost.count > 0 || this.#options.losses === 'changes';
+      named.size > 0 ||
+      sweeps ||
+      mayDefine ||
+      this.#options.lost.count > 0 ||
+      this.#options.losses === 'changes';
     if (!watches) return;
     this.#applying = {
       group,
@@ -259,17 +265,20 @@ export class LossWatcher implements ReplayWatcher {
     }
   }
 
-  /** @param deletion Null unless the entry is inside the window, and deletes the key on purpose. */
-  *#onWritten(written: OfKey, deletion: Deletion | null, applying: Applying, now: LiveKeys): Work<void> {
+  /** @param named Null unless the entry deletes the key on purpose. */
+  *#onWritten(written: OfKey, named: Deletion | null, applying: Applying, now: LiveKeys): Work<void> {
     const { lost, losses } = this.#options;
     const { bucket, key } = written;
     const { group, isInside, isSigned } = applying;
     const loss = lost.get(written);
+    const start = this.#window?.startOf(group)?.keys;
+    const deletion = isInside ? named : null;
+    if (!isInside && named !== null && loss === null && start?.find(bucket, key) && !now.find(bucket, key))
+      this.later++;
     if (deletion === null && (loss === null ? !isInside || losses === 'deletions' : loss.fate === 'back'))
       return;
     const found = now.find(bucket, key);
     const fate = found === null ? 'lost' : 'touched';
-    const start = this.#window?.startOf(group)?.keys;
     const first = loss === null && losses === 'changes' && !isSigned ? start?.find(bucket, key) : null;
     if (start && first)
       yield* lost.add(start, written, first, { fate, cause: deletion?.cause ?? 'single', earlier: null });

@@ -85,6 +85,7 @@ export interface UndoReport {
   readonly indexes: Readonly<Record<Outcome, number>>;
   /** See `LossWatcher`. */
   readonly shortLived: number;
+  readonly later: number;
   /** When an earlier undo began, if that has ended the window. */
   readonly earlierUndoMs: number | null;
   /** The last moment of the log that it has read, unless that is the cluster's present. */
@@ -178,6 +179,7 @@ class UndoRun {
       keys: restorer.keys,
       indexes: restorer.indexes,
       shortLived: watcher.shortLived,
+      later: watcher.later,
       earlierUndoMs: isEarlier ? closedBy.wallMs : null,
       knownUntilMs: isCurrent ? null : (follower.moment?.timeMs ?? null),
     };
