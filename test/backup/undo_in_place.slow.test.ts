@@ -1,8 +1,11 @@
 /** `undo` puts back what was lost, and rolls back no write. */
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { signingCommand } from '../../src/backup/archiver/deletions.ts';
+import { authorsIn } from '../../src/backup/undo/entry_deletions.ts';
 import { Scope } from '../../src/backup/undo/scope.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
+import type { Write } from '../../src/kv/requests/request.ts';
 import { type ShardClient, ShardRig } from '../shards/rig.ts';
 import { HistoryRig } from './history_rig.ts';
 import { runUndo } from './undo_rig.ts';
@@ -299,4 +302,40 @@ it('stops with the cause at a full disk or a damaged object, and has written not
   history.store.objects.delete(history.store.names('pieces/')[0]);
   expect(() => runUndo(rig, history, { atMs })).toThrow('is missing');
   expect(client.ask('DBSIZE')).toBe(0);
+});
+
+it('leaves a lost key away that a later DEL or flush would have deleted', () => {
+  const { rig, history, client, now } = following(2);
+  ask(client, 'MSET session 1 other 1', 'USE tenant', 'MSET a 1 b 1');
+  const atMs = now();
+  ask(client, 'DEL a b', 'USE default', 'DEL session other');
+  const untilMs = now();
+  ask(client, 'DEL session');
+  expect(runUndo(rig, history, { atMs, isDryRun: true }).conflicts).toEqual(['session deleted']);
+  ask(client, 'DROP BUCKET tenant');
+  expect(runUndo(rig, history, { atMs, untilMs }).conflicts).toEqual([
+    'session deleted',
+    'a deleted',
+    'b deleted',
+  ]);
+  expect(ask(client, 'KEYS *', 'LIST BUCKETS')).toEqual([['other'], ['default']]);
+});
+
+it("takes only the commands between its signatures for its own, if an entry has other clients' too", () => {
+  const set = (key: string): Write => ({ type: 'set', bucket: 'b', key: utf8(key), value: utf8('1') });
+  const sign = (kind: 'writes' | 'done'): Write => {
+    const [, key] = signingCommand({ kind, run: 'r' }, [0]);
+    return { type: 'delete', bucket: 'b', keys: [utf8(String(key))] };
+  };
+  const authors = authorsIn([
+    set('x'),
+    sign('writes'),
+    set('x'),
+    set('y'),
+    set('z'),
+    sign('done'),
+    set('z'),
+    set('w'),
+  ]);
+  expect([...authors.values()].map((author) => author?.run)).toEqual([undefined, 'r', undefined, undefined]);
 });

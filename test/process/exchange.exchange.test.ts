@@ -332,3 +332,21 @@ it('keeps existing keys only where the input has whole keys, and writes no part 
       ?.join(),
   ).toBe('"key":"a","key":"a","key":"c"');
 });
+
+it('keeps no part of a key of which a member is too long', async () => {
+  const string = (text: string): Buffer => {
+    const head = Buffer.from([0x80, 0, 0, 0, 0]);
+    head.writeUInt32BE(text.length, 1);
+    return Buffer.concat([head, Buffer.from(text)]);
+  };
+  const list = [
+    Buffer.from([1]),
+    string('list'),
+    Buffer.from([2]),
+    string('short'),
+    string('x'.repeat(16 * MIB + 1)),
+  ];
+  const rest = [Buffer.from([0]), string('next'), string('1'), Buffer.from([0xff]), Buffer.alloc(8)];
+  await loadKeeping('too-long', Buffer.concat([Buffer.from('REDIS0009'), ...list, ...rest]));
+  expect(String(await dump('too-long'))).toBe('{"key":"next","value":"1"}\n');
+});

@@ -1,19 +1,22 @@
 /** Which keys a write deletes on purpose. A key that loses its last member, is renamed or expires is not deleted in this sense. */
 
 import type { CommandParts } from '../../client/command_connection.ts';
-import { equalBytes, utf8 } from '../../codec/bytes.ts';
+import { byteTextOf } from '../../codec/byte_text.ts';
 import type { OfKeys, Write } from '../../kv/requests/request.ts';
 import { tagOfSlot } from '../../tools/exchange/slot_tags.ts';
 
 /**
- * An undo leaves **signatures** in the log: it deletes keys that never exist, which changes nothing. So a later undo
- * sees when this one began, and which entries hold its writes.
+ * An undo leaves **signatures** in the log: it deletes keys that never exist, which changes nothing. So a later undo sees when this
+ * one `begins`. And an entry may hold several clients' commands, of which those from `writes` or `copies` to `done` are the undo's.
  */
-const SIGNATURES = ['begins', 'writes'] as const;
-export type Signature = (typeof SIGNATURES)[number];
+export interface Signature {
+  readonly kind: 'begins' | 'writes' | 'copies' | 'done';
+  /** Each run draws its own. */
+  readonly run: string;
+}
 
-const nameOf = (signature: Signature): string => `envelopedb-undo-${signature}`;
-const ENDS = SIGNATURES.map((signature) => utf8(`}${nameOf(signature)}`));
+const SIGNATURE = /^\{\w+\}envelopedb-undo-(begins|writes|copies|done):(\w+)$/;
+const SIGNATURE_BYTES_MAX = 64;
 const OPEN_BRACE = 0x7b;
 
 /** @param wallMs The time of the entry. */
@@ -25,11 +28,11 @@ export function deletedBy(write: Write, wallMs: number): OfKeys | null {
 }
 
 /** @param slots One of each shard that shall have it. */
-export function signingCommand(signature: Signature, slots: readonly number[]): CommandParts {
-  return ['DEL', ...slots.map((slot) => tagOfSlot(slot) + nameOf(signature))];
+export function signingCommand({ kind, run }: Signature, slots: readonly number[]): CommandParts {
+  return ['DEL', ...slots.map((slot) => `${tagOfSlot(slot)}envelopedb-undo-${kind}:${run}`)];
 }
 
 export function signatureOf(key: Uint8Array): Signature | null {
-  if (key[0] !== OPEN_BRACE) return null;
-  return SIGNATURES[ENDS.findIndex((end) => equalBytes(key.subarray(-end.length), end))] ?? null;
+  const parts = key[0] === OPEN_BRACE && key.length <= SIGNATURE_BYTES_MAX && SIGNATURE.exec(byteTextOf(key));
+  return parts ? { kind: parts[1] as Signature['kind'], run: parts[2] } : null;
 }

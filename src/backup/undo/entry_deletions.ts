@@ -39,10 +39,27 @@ export function hasBranches(write: Write): boolean {
   return 'write' in write && write.write !== undefined && hasBranches(write.write);
 }
 
-export function hasSignature(leaves: readonly Write[], wanted: Signature): boolean {
-  return leaves.some(
-    (leaf) => leaf.type === 'delete' && leaf.keys.some((key) => signatureOf(key) === wanted),
+export function signaturesIn(leaves: readonly Write[]): Signature['kind'][] {
+  return leaves.flatMap((leaf) =>
+    leaf.type === 'delete' ? leaf.keys.flatMap((key) => signatureOf(key)?.kind ?? []) : [],
   );
+}
+
+/** For each key that the commands name, by its text: the signature of the undo that alone names it, or null. */
+export function authorsIn(leaves: readonly Write[]): Map<string, Signature | null> {
+  const authors = new Map<string, Signature | null>();
+  let author: Signature | null = null;
+  for (const leaf of leaves.filter(isPointWrite))
+    for (const named of keysOf(leaf)) {
+      const signature = leaf.type === 'delete' ? signatureOf(named.key) : null;
+      if (signature !== null)
+        author = signature.kind === 'writes' || signature.kind === 'copies' ? signature : null;
+      else {
+        const text = textOfKey(named);
+        authors.set(text, authors.has(text) && authors.get(text) !== author ? null : author);
+      }
+    }
+  return authors;
 }
 
 export function deletesDocuments(leaf: Write): boolean {

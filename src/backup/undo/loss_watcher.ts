@@ -10,7 +10,6 @@
  */
 
 import { byteTextOf } from '../../codec/byte_text.ts';
-import { compareBytes } from '../../codec/bytes.ts';
 import { slabCopy } from '../../codec/slab.ts';
 import { hasKey, hasSlot } from '../../codec/slots.ts';
 import type { Steps } from '../../io/steps.ts';
@@ -26,27 +25,28 @@ import { recordCost, SLICE_COST, Slices } from '../../kv/slices.ts';
 import { cancel, type Work } from '../../kv/work.ts';
 import type { Entry, GroupId, Index } from '../../log/entry.ts';
 import { hashKey } from '../../lsm/bloom_filter.ts';
-import { toBuffer } from '../../tools/exchange/record.ts';
-import { writeIn } from '../archiver/drops.ts';
+import type { Signature } from '../archiver/deletions.ts';
+import { type Buckets, droppedBy, writeIn } from '../archiver/drops.ts';
 import type { Burst } from '../history/contents.ts';
 import type { Replay, ReplayedGroup, ReplayWatcher } from '../restore/replay.ts';
 import {
+  authorsIn,
   deletesDocuments,
   draftBeforeDeletions,
   executedBy,
   hasBranches,
-  hasSignature,
   namedBy,
+  signaturesIn,
   textOfKey,
 } from './entry_deletions.ts';
 import type { LostIndexes } from './lost_indexes.ts';
 import type { Cause, Loss, LostKeys, NewLoss } from './lost_keys.ts';
 import { hasPrefix, type Scope } from './scope.ts';
-import { readStoredKey } from './stored_key.ts';
-import { isSameDigest } from './value_digest.ts';
 import type { Window } from './window.ts';
 
 export interface LossWatcherOptions {
+  /** As in this run's signatures. */
+  readonly run: string;
   readonly scope: Scope;
   readonly lost: LostKeys;
   readonly indexes: LostIndexes;
@@ -59,7 +59,7 @@ export interface LossWatcherOptions {
   readonly onProgress: () => void;
 }
 
-/** An undo has written a key that somebody had touched since its loss. */
+/** This run has written a key that somebody had touched since its loss. */
 export interface Revived extends OfKey {
   readonly revision: number;
 }
@@ -73,12 +73,15 @@ interface Applying {
   /** Its commands, if all of them are executed. */
   readonly leaves: readonly Write[];
   readonly isInside: boolean;
-  readonly isSigned: boolean;
+  /** Null unless an undo writes in it. */
+  readonly authors: ReadonlyMap<string, Signature | null> | null;
   /** The store keys that it deletes by name, as byte texts. */
   readonly named: ReadonlyMap<string, Cause>;
   /** Whether it deletes the documents of an index. */
   readonly sweeps: boolean;
+  /** The buckets that it empties inside the window, and after it. */
   readonly dropped: readonly string[];
+  readonly emptied: Buckets;
   readonly mayDefine: boolean;
   /** Null if it can lose nothing. */
   readonly before: Reading | null;
@@ -99,10 +102,8 @@ export class LossWatcher implements ReplayWatcher {
   shortLived = 0;
   /** How often a key from before the window was deleted after it. */
   later = 0;
-  /** If it is set, it gets the keys that an undo has revived, which then do not count as back. */
+  /** Gets each key that this run has revived. */
   onRevived: ((revived: Revived) => void) | null = null;
-  /** This undo has read the losses up to this store key, and does not read them again. */
-  readUpTo: Uint8Array | null = null;
   readonly #options: LossWatcherOptions;
   /** A Bloom filter of the keys that have been touched. It spares nearly all work on this undo's own writes. */
   readonly #touched = new Uint8Array(TOUCHED_BITS / 8);
@@ -133,6 +134,8 @@ export class LossWatcher implements ReplayWatcher {
 
   onApplying(group: GroupId, entry: Entry, replayed: ReplayedGroup): void {
     const { machine, store } = replayed;
+    const { lost, losses } = this.#options;
+    const { index } = entry;
     const timed = this.#window && writeIn(entry);
     this.#applying = null;
     // A tick deletes only what has expired, or is gone already.
@@ -140,37 +143,33 @@ export class LossWatcher implements ReplayWatcher {
     const { write, timeMs } = timed;
     const wallMs = toWallMs(machine.state, timeMs);
     const leaves = write.type === 'set' ? [] : executedBy(write, replayed);
-    const [beginsUndo, isSigned] = [hasSignature(leaves, 'begins'), hasSignature(leaves, 'writes')];
-    const place = this.#window.placeOf({ group, machine, index: entry.index, write, wallMs, beginsUndo });
+    const signatures = signaturesIn(leaves);
+    const beginsUndo = signatures.includes('begins');
+    const place = this.#window.placeOf({ group, machine, index, write, wallMs, beginsUndo });
     if (place === 'before') return;
     const isInside = place === 'inside';
-    const named = isSigned || leaves.length === 0 ? NO_NAMES : this.#namedBy(leaves, wallMs);
+    const named = leaves.length === 0 ? NO_NAMES : this.#namedBy(leaves, wallMs);
     const sweeps = isInside && leaves.some(deletesDocuments);
+    const mayDefine = leaves.some((leaf) => isOnceWrite(leaf) && !isPointWrite(leaf));
+    const mayLose = named.size > 0 || sweeps || mayDefine;
+    if (!mayLose && lost.count === 0 && losses === 'deletions') return;
     const dropped = (isInside ? leaves : []).flatMap((leaf) =>
       leaf.type === 'drop-all' ? storedBuckets(store) : leaf.type === 'drop-bucket' ? leaf.bucket : [],
     );
-    const mayDefine = leaves.some((leaf) => isOnceWrite(leaf) && !isPointWrite(leaf));
-    const before = isInside && (named.size > 0 || sweeps || mayDefine) ? machine.reading(timeMs) : null;
-    const watches =
-      named.size > 0 ||
-      sweeps ||
-      mayDefine ||
-      this.#options.lost.count > 0 ||
-      this.#options.losses === 'changes';
-    if (!watches) return;
     this.#applying = {
       group,
-      index: entry.index,
+      index,
       timeMs,
       wallMs,
       leaves: hasBranches(write) ? [] : leaves,
       isInside,
-      isSigned,
+      authors: signatures.includes('done') ? authorsIn(leaves) : null,
       named,
       sweeps,
       dropped,
+      emptied: isInside ? [] : leaves.flatMap(droppedBy),
       mayDefine,
-      before,
+      before: isInside && mayLose ? machine.reading(timeMs) : null,
     };
     this.#written.clear();
     machine.onKeyWritten = this.#onKeyWritten;
@@ -238,7 +237,7 @@ export class LossWatcher implements ReplayWatcher {
 
   *#examine(applying: Applying, { machine, store }: ReplayedGroup): Work<void> {
     const { scope, indexes } = this.#options;
-    const { before, dropped, named, sweeps, isSigned, mayDefine } = applying;
+    const { before, dropped, named, sweeps, authors, mayDefine } = applying;
     const now = new LiveKeys(store, machine.state);
     const draft =
       before !== null && named.size > 0
@@ -246,14 +245,15 @@ export class LossWatcher implements ReplayWatcher {
         : null;
     const views = [draft, before?.keys].filter((keys) => keys instanceof LiveKeys);
     for (const [text, name] of this.#written) {
-      yield 2 * recordCost(name.length, 0);
-      if (isSigned && this.#isSettled(name) && store.has(name)) continue;
-      const written = userKeyOf(name);
+      const author = authors?.get(text) ?? null;
       const cause = sweeps ? 'sweep' : named.get(text);
-      if (isSigned) this.#noteCopy(written);
-      if (scope.has(written.bucket, written.key))
+      const written = author === null ? userKeyOf(name) : null;
+      if (author !== null) this.#onRestored(name, author, now);
+      else if (written !== null && scope.has(written.bucket, written.key))
         yield* this.#onWritten(written, cause === undefined ? null : { cause, views }, applying, now);
+      yield 2 * recordCost(name.length, 0);
     }
+    for (const bucket of new Set(applying.emptied)) yield* this.#onEmptiedLater(bucket, now);
     if (before !== null) for (const bucket of new Set(dropped)) yield* this.#onDropped(bucket, before, now);
     if (!mayDefine || !hasDefinitions(now)) return;
     const after = machine.reading();
@@ -269,7 +269,7 @@ export class LossWatcher implements ReplayWatcher {
   *#onWritten(written: OfKey, named: Deletion | null, applying: Applying, now: LiveKeys): Work<void> {
     const { lost, losses } = this.#options;
     const { bucket, key } = written;
-    const { group, isInside, isSigned } = applying;
+    const { group, isInside } = applying;
     const loss = lost.get(written);
     const start = this.#window?.startOf(group)?.keys;
     const deletion = isInside ? named : null;
@@ -279,22 +279,22 @@ export class LossWatcher implements ReplayWatcher {
       return;
     const found = now.find(bucket, key);
     const fate = found === null ? 'lost' : 'touched';
-    const first = loss === null && losses === 'changes' && !isSigned ? start?.find(bucket, key) : null;
+    const first = loss === null && losses === 'changes' ? start?.find(bucket, key) : null;
     if (start && first)
       yield* lost.add(start, written, first, { fate, cause: deletion?.cause ?? 'single', earlier: null });
     // A key that one entry deletes and makes again is usually being replaced.
-    else if (deletion !== null && !isSigned && (found === null || deletion.cause !== 'single')) {
+    else if (deletion !== null && (found === null || deletion.cause !== 'single')) {
       const { cause, views } = deletion;
       const view = (found === null ? views : views.slice(-1)).find((one) => one.find(bucket, key) !== null);
       const last = view?.find(bucket, key);
       if (!view || !last) {
         // An accident may name a key twice. Any other deletion of a missing key says that it shall stay away.
-        if (found !== null || (cause === 'single' && loss?.cause !== 'single')) this.#touch(loss);
+        const isOfAccident = cause !== 'single' || (loss?.cause === 'single' && Boolean(this.#window?.until));
+        if (found !== null || !isOfAccident) this.#touch(loss);
       } else if (loss === null && cause === 'single' && !this.#window?.until && !start?.find(bucket, key))
         this.shortLived++;
       else yield* this.#onDeleted(view, written, last, { fate, cause, earlier: loss });
-    } else if (!isSigned || found === null) this.#touch(loss);
-    else if (loss !== null && loss.fate !== 'back') yield* this.#onSigned(loss, found, now);
+    } else this.#touch(loss);
   }
 
   *#onDeleted(before: LiveKeys, deleted: OfKey, last: StoredValue, loss: NewLoss): Work<void> {
@@ -306,16 +306,38 @@ export class LossWatcher implements ReplayWatcher {
     else this.#touch(earlier);
   }
 
-  /** An entry may hold other clients' writes beside an undo's, so the value must be the lost one too. */
-  *#onSigned(loss: Loss, found: StoredValue, now: LiveKeys): Work<void> {
-    const { bucket, key, digest, hasTimedMembers } = loss;
-    const { revision } = found;
-    const isOwn =
-      hasTimedMembers ||
-      isSameDigest(digest, (yield* readStoredKey(now, { bucket, key: toBuffer(key) }, found, null)).digest);
-    if (!isOwn) this.#touch(loss);
-    else if (loss.fate === 'touched' && this.onRevived !== null) this.onRevived({ bucket, key, revision });
-    else this.#options.lost.put({ ...loss, fate: 'back' });
+  /** An undo has written the store key, and nobody else in that entry. */
+  #onRestored(name: Uint8Array, { kind, run }: Signature, now: LiveKeys): void {
+    const { lost, copyPrefix } = this.#options;
+    const isOwn = run === this.#options.run;
+    // This run reads no loss twice, so it need not note what it has done.
+    if (isOwn && (kind === 'copies' || !this.#mayBeTouched(name))) return;
+    const { bucket, key } = userKeyOf(name);
+    const loss = lost.get({ bucket, key });
+    if (kind === 'copies') {
+      const isOfPrefix = copyPrefix !== null && hasPrefix(key, copyPrefix);
+      const copied = isOfPrefix ? lost.get({ bucket, key: key.subarray(copyPrefix.length) }) : null;
+      this.#touch(loss);
+      if (copied !== null) lost.put({ ...copied, isCopied: true });
+    } else if (!isOwn && loss !== null) lost.put({ ...loss, fate: 'back' });
+    else if (loss?.fate === 'touched') {
+      const revision = now.find(bucket, key)?.revision;
+      if (revision !== undefined) this.onRevived?.({ bucket, key, revision });
+    }
+  }
+
+  /** Whoever empties a bucket after the window wants its lost keys gone too. @param bucket Null for all. */
+  *#onEmptiedLater(bucket: string | null, { state }: LiveKeys): Work<void> {
+    const { lost } = this.#options;
+    for (
+      let page = lost.pageAfter(null, bucket);
+      page.length > 0;
+      page = lost.pageAfter(page[page.length - 1], bucket)
+    )
+      for (const loss of page) {
+        if (hasKey(state.shard, loss.key)) this.#touch(loss);
+        yield 4;
+      }
   }
 
   #touch(loss: Loss | null): void {
@@ -325,18 +347,9 @@ export class LossWatcher implements ReplayWatcher {
     this.#options.lost.put({ ...loss, fate: 'touched' });
   }
 
-  /** Whether an undo's write of this store key can tell nothing new. */
-  #isSettled(name: Uint8Array): boolean {
-    if (this.readUpTo === null || compareBytes(name, this.readUpTo) > 0) return false;
+  #mayBeTouched(name: Uint8Array): boolean {
     const bit = hashKey(name) % TOUCHED_BITS;
-    return (this.#touched[bit >> 3] & (1 << (bit & 7))) === 0;
-  }
-
-  #noteCopy({ bucket, key }: OfKey): void {
-    const { lost, copyPrefix } = this.#options;
-    if (copyPrefix === null || !hasPrefix(key, copyPrefix)) return;
-    const loss = lost.get({ bucket, key: key.subarray(copyPrefix.length) });
-    if (loss !== null) lost.put({ ...loss, isCopied: true });
+    return (this.#touched[bit >> 3] & (1 << (bit & 7))) !== 0;
   }
 
   /** @param now It still has the keys if the drop was refused, and those that the entry has made again. */

@@ -18,6 +18,7 @@ import { keyAfter } from '../../kv/records/collections.ts';
 import {
   bucketOf,
   bucketPrefix,
+  bucketRange,
   isInBucket,
   keyInStoreKey,
   lentStoreKey,
@@ -44,7 +45,7 @@ const PART_BYTES = size('lost-part-bytes', 64 * 1024, 32);
 const PAGE_KEYS = size('lost-page-keys', 4000, 2);
 const MEMTABLE_BYTES = 32 * 1024 * 1024;
 const PARTS_SPACE = new Uint8Array([userRange.lt[0]]);
-const HEAD_NUMBERS = 9;
+const HEAD_NUMBERS = 8;
 const STALL_CHECK_MS = 5;
 const EMPTY = new Uint8Array(0);
 
@@ -135,7 +136,7 @@ export class LostKeys {
     const firstPart = this.#parts;
     const onCommand = (words: Command): void => this.#append(words, key);
     this.#end = 0;
-    const { digest, endsAtMs, hasTimedMembers } = yield* readStoredKey(keys, { bucket, key }, found, {
+    const { digest, endsAtMs } = yield* readStoredKey(keys, { bucket, key }, found, {
       onCommand,
       onWarning: this.#onWarning,
     });
@@ -150,7 +151,6 @@ export class LostKeys {
       isCopied,
       digest,
       endsAtMs,
-      hasTimedMembers,
       firstPart,
       parts,
       inline,
@@ -164,9 +164,10 @@ export class LostKeys {
   }
 
   /** The next losses in the order of their keys, all of one bucket. None after the last. */
-  pageAfter(last: OfKey | null): Loss[] {
-    const gte = last === null ? userRange.gte : keyAfter(storeKey(last.bucket, last.key));
-    const iterator = this.#store.iterator({ gte, lt: userRange.lt });
+  pageAfter(last: OfKey | null, onlyBucket: string | null = null): Loss[] {
+    const range = onlyBucket === null ? userRange : bucketRange(onlyBucket);
+    const gte = last === null ? range.gte : keyAfter(storeKey(last.bucket, last.key));
+    const iterator = this.#store.iterator({ gte, lt: range.lt });
     const page: Loss[] = [];
     try {
       while (page.length < PAGE_KEYS.value && iterator.next()) {
@@ -228,10 +229,10 @@ function partKey(part: number): Uint8Array {
 
 /** A key that is back needs its value no more. */
 function encodeLoss(loss: Loss): Uint8Array {
-  const { fate, cause, isCopied, hasTimedMembers, digest, endsAtMs, firstPart, parts } = loss;
+  const { fate, cause, isCopied, digest, endsAtMs, firstPart, parts } = loss;
   const inline = fate === 'back' ? EMPTY : loss.inline;
   const bytes = slabBytes(HEAD_NUMBERS * VARINT_BYTES_MAX + inline.length);
-  const flags = [FATES.indexOf(fate), CAUSES.indexOf(cause), Number(isCopied), Number(hasTimedMembers)];
+  const flags = [FATES.indexOf(fate), CAUSES.indexOf(cause), Number(isCopied)];
   let at = 0;
   for (const number of [...flags, digest.hash, digest.bytes, endsAtMs, firstPart, parts])
     at = writeVarint(bytes, at, number);
@@ -248,7 +249,6 @@ function decodeLoss({ bucket, key }: OfKey, record: Uint8Array): Loss {
     fate: FATES[reader.read()],
     cause: CAUSES[reader.read()],
     isCopied: reader.read() === 1,
-    hasTimedMembers: reader.read() === 1,
     digest: { hash: reader.read(), bytes: reader.read() },
     endsAtMs: reader.read(),
     firstPart: reader.read(),

@@ -7,7 +7,6 @@
  */
 
 import { ClientError } from '../../client/client_error.ts';
-import type { CommandParts } from '../../client/command_connection.ts';
 import { isDenied } from '../../client/error_reason.ts';
 import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import type { Random } from '../../io/random.ts';
@@ -18,6 +17,7 @@ import type { BucketLink } from '../../tools/exchange/bucket_link.ts';
 import { ExportRun, runTogether } from '../../tools/exchange/export_run.ts';
 import { type KeyOutcome, KeyWriter, type WholeKey } from '../../tools/exchange/key_writer.ts';
 import { type NumberedWrites, reasonIn } from '../../tools/exchange/numbered_writes.ts';
+import { signingCommand } from '../archiver/deletions.ts';
 import { compareLiveKeys } from './live_key.ts';
 import type { Revived } from './loss_watcher.ts';
 import type { LostIndex } from './lost_indexes.ts';
@@ -63,7 +63,9 @@ export interface RestorerOptions {
   readonly random: Random;
   readonly conflicts: Conflicts;
   readonly isDryRun: boolean;
-  readonly signature: (keys: readonly Uint8Array[]) => CommandParts;
+  readonly run: string;
+  /** For each shard that has some of the keys, the slot of one. */
+  readonly slotsOf: (keys: readonly Uint8Array[]) => number[];
   readonly wallMs: () => number;
   readonly onFinding: (finding: Finding) => void;
 }
@@ -90,6 +92,12 @@ export class Restorer {
     this.#options = options;
     this.#writer = new KeyWriter({
       ...options,
+      signatures: (batch) => {
+        const { run, slotsOf } = options;
+        const slots = slotsOf(batch.map(({ key }) => key));
+        const kind = batch[0].key === batch[0].loss.key ? 'writes' : 'copies';
+        return [signingCommand({ kind, run }, slots), signingCommand({ kind: 'done', run }, slots)];
+      },
       onOutcome: (writing, outcome) => {
         if (typeof outcome === 'object') assertAllowed(outcome.refusal);
         writing.outcome = outcome;

@@ -29,20 +29,17 @@ export interface StoredKey {
   readonly digest: Digest;
   /** When it expires, or its last member. On the wall clocks, or `NEVER`. */
   readonly endsAtMs: number;
-  /** Some members expire, so a copy may lack them. */
-  readonly hasTimedMembers: boolean;
 }
 
-/** @param found What `keys` has just found under that name. @param receiver Null if only the digest is wanted. */
+/** @param found What `keys` has just found under that name. */
 export function* readStoredKey(
   keys: LiveKeys,
   { bucket, key }: OfKey & { readonly key: Buffer },
   found: StoredValue,
-  receiver: KeyReceiver | null,
+  receiver: KeyReceiver,
 ): Work<StoredKey> {
   const digest = new ValueDigest();
-  const hasTimedMembers = found.tag === TIMED_TAG;
-  const ends = [found.expiresAtMs, hasTimedMembers ? memberTimesOf(found).endsAtMs : NEVER];
+  const ends = [found.expiresAtMs, found.tag === TIMED_TAG ? memberTimesOf(found).endsAtMs : NEVER];
   const endsAtMs = toWallMs(keys.state, ends.includes(NEVER) ? Math.max(...ends) : Math.min(...ends));
   const exchange = exchangeOf(found, KINDS);
   keys.touchedBytes = 0;
@@ -52,22 +49,22 @@ export function* readStoredKey(
       if (value === undefined) throw cannotRead({ bucket, key }, CANNOT_READ);
       digest.add(value);
       const expiresAtMs = endsAtMs === NEVER ? null : endsAtMs;
-      if (receiver !== null)
-        for (const words of commandsOfEntry({
-          key,
-          value: toBuffer(value),
-          expiresAtMs,
-          isDocument: isDocument(found),
-        }))
-          receiver.onCommand(words);
+
+      for (const words of commandsOfEntry({
+        key,
+        value: toBuffer(value),
+        expiresAtMs,
+        isDocument: isDocument(found),
+      }))
+        receiver.onCommand(words);
       yield 2 * recordCost(key.length, value.length);
     } else {
       const reads = new OwnReads(keys, { bucket, commands: DATA_COMMANDS, cannotRead: CANNOT_READ });
       yield* runExporter(exchange.exportKey(key), reads, function* (step) {
-        if ('warning' in step) receiver?.onWarning(`bucket ${bucket}: ${step.warning}`);
+        if ('warning' in step) receiver.onWarning(`bucket ${bucket}: ${step.warning}`);
         else {
           digest.addRecords(step.records, key);
-          if (receiver !== null) for (const words of joinedCommands(step.records)) receiver.onCommand(words);
+          for (const words of joinedCommands(step.records)) receiver.onCommand(words);
         }
         keys.touchedBytes = 0;
         yield 1;
@@ -78,7 +75,7 @@ export function* readStoredKey(
     const result = wrongTypeResult(error);
     throw cannotRead({ bucket, key }, result.type === 'error' ? result.message : CANNOT_READ);
   }
-  return { digest, endsAtMs, hasTimedMembers };
+  return { digest, endsAtMs };
 }
 
 function cannotRead({ bucket, key }: OfKey, why: string): EnvelopeError {

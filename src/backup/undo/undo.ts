@@ -13,7 +13,6 @@ import { ClientError } from '../../client/client_error.ts';
 import { slotOf } from '../../codec/slots.ts';
 import type { Random } from '../../io/random.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
-import { storeKey } from '../../kv/records/key_space.ts';
 import { DEFAULT_BUCKET } from '../../kv/requests/request.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { GroupId } from '../../log/entry.ts';
@@ -30,6 +29,7 @@ import type { Gap, Source } from '../follower/source.ts';
 import type { Formats } from '../history/choose_moment.ts';
 import { HistoryStore, type NamingStore } from '../history/history_store.ts';
 import { entriesUpTo } from '../history/lines.ts';
+import { drawWriter } from '../history/names.ts';
 import type { Replay } from '../restore/replay.ts';
 import { begin, Waits } from '../waits.ts';
 import { LossWatcher, type LossWatcherOptions, type Revived } from './loss_watcher.ts';
@@ -116,6 +116,8 @@ class UndoRun {
   /** The failure that has lasted too long, for which the follower was closed. */
   trouble: Error | null = null;
   readonly #options: UndoOptions;
+  /** Names this run in its signatures. */
+  readonly #run: string;
   readonly #waits: Waits;
   readonly #link: BucketLink;
   readonly #writes: NumberedWrites;
@@ -128,6 +130,7 @@ class UndoRun {
 
   constructor(options: UndoOptions) {
     this.#options = options;
+    this.#run = drawWriter(options.random);
     this.#waits = new Waits(options.clock);
     this.#link = new BucketLink({ ...options, bucket: DEFAULT_BUCKET, access: {} }, options);
     this.#writes = new NumberedWrites(this.#link);
@@ -167,12 +170,13 @@ class UndoRun {
       lost: following.lost,
       link: this.#link,
       writes: this.#writes,
-      signature: (keys) => signingCommand('writes', oneSlotOfEach(groupsNow(), keys)),
+      run: this.#run,
+      slotsOf: (keys) => oneSlotOfEach(groupsNow(), keys),
       wallMs: () => this.#takers[0].cuts.wallMs(),
       onFinding: (finding) => onEvent({ type: 'finding', ...finding }),
     });
     if (isCurrent && !this.#options.isDryRun) yield* this.#restoreWhileFollowing(following, restorer);
-    else yield* this.#restoreKeys(following, restorer, null);
+    else yield* this.#restoreKeys(following.lost, restorer, null);
     for (const index of indexes.all) yield* restorer.restoreIndex(index);
     yield* this.#writes.close();
     return {
@@ -202,6 +206,7 @@ class UndoRun {
     const copyPrefix = typeof conflicts === 'string' ? null : conflicts.prefix;
     const watcher = new LossWatcher({
       ...this.#options,
+      run: this.#run,
       lost,
       indexes,
       bursts: start.bursts,
@@ -282,7 +287,7 @@ class UndoRun {
       assertNoGap(ending.value);
     }
     try {
-      yield* this.#restoreKeys(following, restorer, function* () {
+      yield* this.#restoreKeys(following.lost, restorer, function* () {
         while (!hasEnded && (follower.status().lagMs ?? 0) > LAG_MS_MAX) yield* waits.pause(POLL_MS);
         if (hasEnded) yield* endTask();
         yield* takeBack();
@@ -295,18 +300,13 @@ class UndoRun {
     yield* takeBack();
   }
 
-  *#restoreKeys(
-    { lost, watcher }: Following,
-    restorer: Restorer,
-    beforePage: (() => Steps<void>) | null,
-  ): Steps<void> {
+  *#restoreKeys(lost: LostKeys, restorer: Restorer, beforePage: (() => Steps<void>) | null): Steps<void> {
     let last: Loss | null = null;
     for (let keys = 0; ;) {
       yield* beforePage?.() ?? [null];
       const page = lost.pageAfter(last);
       if (page.length === 0) return;
       last = page[page.length - 1];
-      watcher.readUpTo = storeKey(last.bucket, last.key);
       yield* restorer.restore(page);
       keys += page.length;
       this.#options.onEvent({ type: 'restoring', keys, of: lost.count });
@@ -365,7 +365,9 @@ class UndoRun {
   *#sign(groups: readonly GroupId[]): Steps<void> {
     const reply = this.#options.isDryRun
       ? null
-      : yield* this.#writes.send({ words: signingCommand('begins', shardsOf(groups)) });
+      : yield* this.#writes.send({
+          words: signingCommand({ kind: 'begins', run: this.#run }, shardsOf(groups)),
+        });
     if (typeof reply === 'string') throw new ClientError('REPLY', reply);
   }
 }

@@ -14,7 +14,7 @@ import type { Warn } from './export_run.ts';
 import { Importer, type ImporterHooks, stopAt } from './importer.ts';
 import { type KeyOutcome, KeyWriter, keyPlaceOf, setsExpiry, type WholeKey } from './key_writer.ts';
 import { NumberedWrites } from './numbered_writes.ts';
-import { RecordError, toBuffer, type Write } from './record.ts';
+import { exceedsLimit, isStreamDetail, RecordError, toBuffer, type Write } from './record.ts';
 
 /** Each of these is a whole value. Only its expiry may follow. */
 const WHOLE_VERBS = ['SET', 'SETEX', 'PSETEX', 'SETNX', 'RESTORE'];
@@ -26,14 +26,21 @@ export interface Kept {
 }
 
 interface Hooks<Item extends Write> extends Pick<ImporterHooks<Item>, 'onEmptyReply'> {
-  /** Gets the first write of the key. Unless it throws, the import goes on without that key. */
+  /** Gets the key's first write, or a stream's detail, which older nodes refuse. Unless it throws, the import goes on without that key. */
   readonly onRefused?: (write: Item, refusal: string) => void;
 }
 
 interface ImportedKey<Item> extends WholeKey {
   readonly key: Buffer;
-  readonly first: Item;
+  /** The write that stands for it in a message. */
+  shown: Item;
   readonly takesMembers: boolean;
+}
+
+interface AnyImporter<Item extends Write> extends Pick<Importer<Item>, 'imported' | 'describeStop'> {
+  run(writes: AsyncIterable<Item>): Promise<void>;
+  /** The input calls it in the place of a write that it leaves out. */
+  onOmission?(bucket: string, key: Buffer, why: string): void;
 }
 
 /** @param kept Null for an import that overwrites. */
@@ -42,7 +49,7 @@ export function importerFor<Item extends Write = Write>(
   link: BucketLink,
   warn: Warn,
   hooks: Hooks<Item> = {},
-): Importer<Item> | KeepingImporter<Item> {
+): AnyImporter<Item> {
   return kept === null ? new Importer(link, warn, hooks) : new KeepingImporter(kept, link, warn, hooks);
 }
 
@@ -70,7 +77,7 @@ class KeepingImporter<Item extends Write> {
       writes: this.#writes,
       random: new NodeRandom(),
       onOutcome: (key, outcome) => this.#onOutcome(key, outcome),
-      onEmptyReply: ({ first }, words) => hooks.onEmptyReply?.({ ...first, words: words.map(toBuffer) }),
+      onEmptyReply: ({ shown }, words) => hooks.onEmptyReply?.({ ...shown, words: words.map(toBuffer) }),
     });
   }
 
@@ -83,6 +90,12 @@ class KeepingImporter<Item extends Write> {
       // After an error in the input, the open key may lack commands. Those before it are imported.
       await this.#flush().finally(() => runToEnd(this.#writes.close()));
     }
+  }
+
+  /** A repeat would keep a key that lacks a part, even after the limit has been raised. */
+  onOmission(bucket: string, key: Buffer, why: string): void {
+    if (exceedsLimit(why) && this.#open?.bucket === bucket && this.#open.key.equals(key))
+      this.#writer.abandon();
   }
 
   describeStop(error: unknown): string {
@@ -111,13 +124,14 @@ class KeepingImporter<Item extends Write> {
     const open = this.#open;
     if (key !== undefined && (takesMembers || WHOLE_VERBS.some((verb) => isWord(words[0], verb)))) {
       this.#endKey();
-      this.#open = { bucket, key, ifPresent: 'keep', first: write, takesMembers };
+      this.#open = { bucket, key, ifPresent: 'keep', shown: write, takesMembers };
       this.#writer.begin(this.#open);
     } else if (open?.bucket !== bucket || !key?.equals(open.key) || !(open.takesMembers || setsExpiry(words)))
       throw new RecordError(
         line,
         `--keep-existing needs whole keys, but this ${printable(words[0])} is no part of one: give each key one SET or RESTORE, or begin it with DEL and keep its commands together, as export does`,
       );
+    if (this.#open?.takesMembers && isStreamDetail(words)) this.#open.shown = write;
     this.#writer.add(words);
   }
 
@@ -139,9 +153,9 @@ class KeepingImporter<Item extends Write> {
     await this.#sending;
   }
 
-  #onOutcome({ first }: ImportedKey<Item>, outcome: KeyOutcome): void {
+  #onOutcome({ shown }: ImportedKey<Item>, outcome: KeyOutcome): void {
     if (outcome === 'written') this.#written++;
     else if (outcome === 'kept') this.#kept.keys++;
-    else (this.#hooks.onRefused ?? stopAt)(first, outcome.refusal);
+    else if (outcome !== 'abandoned') (this.#hooks.onRefused ?? stopAt)(shown, outcome.refusal);
   }
 }

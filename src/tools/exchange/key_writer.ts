@@ -28,7 +28,7 @@ import { tagOfSlot } from './slot_tags.ts';
 export const BATCH_BYTES = 1024 * 1024;
 /** Each argument counts as this many extra bytes, so that a batch of tiny ones stays below the argument limit. */
 const WORD_BYTES = 16;
-/** Leaves room for the guards, the signature and the commands on a temporary key. */
+/** Leaves room for the guards, the signatures and the commands on a temporary key. */
 const COMMANDS_MAX = size('whole-key-commands', TRANSACTION_COMMANDS_MAX - 8, 3);
 const TEMPORARY_NAME = 'envelopedb-part:';
 const TEMPORARY_MS = String(10 * 60_000);
@@ -37,8 +37,8 @@ const EXPIRY_VERBS = ['PEXPIREAT', 'EXPIREAT', 'PEXPIRE', 'EXPIRE', 'PERSIST'];
 
 export type Command = readonly Uint8Array[];
 
-/** `kept`: the key existed. After a refusal nothing of it is written. */
-export type KeyOutcome = 'written' | 'kept' | { readonly refusal: string };
+/** `kept`: the key existed. Unless it is `written`, nothing of it is. */
+export type KeyOutcome = 'written' | 'kept' | 'abandoned' | { readonly refusal: string };
 
 export interface WholeKey {
   readonly bucket: string;
@@ -53,8 +53,8 @@ export interface KeyWriterOptions<Key extends WholeKey> {
   readonly onOutcome: (key: Key, outcome: KeyOutcome) => void;
   /** Gets each command that was answered an empty array. */
   readonly onEmptyReply?: (key: Key, command: Command) => void;
-  /** A command for each transaction in which keys appear. It must touch only their shards. */
-  readonly signature?: (keys: readonly Uint8Array[]) => CommandParts;
+  /** Commands before and after those that make these keys appear. They must touch only the keys' shards. */
+  readonly signatures?: (keys: readonly Key[]) => readonly [CommandParts, CommandParts];
 }
 
 interface Pending<Key> {
@@ -133,6 +133,11 @@ export class KeyWriter<Key extends WholeKey> {
     open.bytes += bytes;
   }
 
+  /** The key lacks a command, and shall not be written. It must still end. */
+  abandon(): void {
+    if (this.#open !== null) this.#open.outcome ??= 'abandoned';
+  }
+
   end(): void {
     const open = this.#open;
     assert(open !== null, 'a key ends once');
@@ -188,11 +193,15 @@ export class KeyWriter<Key extends WholeKey> {
   *#tryBatch(batch: readonly Pending<Key>[]): Steps<string | null> {
     const guarded = batch.filter((one) => one.whole.ifPresent === 'keep' && !isPlainString(one));
     const commands = batch.map(commandsOf);
-    const reply = yield* this.#transact(batch[0].whole.bucket, {
-      guards: guarded.map(({ whole }) => ['ABSENT', whole.key]),
-      success: [...commands.flat(), ...this.#signature(batch)],
-      failure: guarded.map(({ whole }) => ['EXISTS', whole.key]),
-    });
+    const reply = yield* this.#transact(
+      batch[0].whole.bucket,
+      batch.map(({ whole }) => whole),
+      {
+        guards: guarded.map(({ whole }) => ['ABSENT', whole.key]),
+        success: commands.flat(),
+        failure: guarded.map(({ whole }) => ['EXISTS', whole.key]),
+      },
+    );
     if (typeof reply === 'string') return reply;
     const { holds, results } = reply;
     if (!holds) {
@@ -220,7 +229,7 @@ export class KeyWriter<Key extends WholeKey> {
       assert(place !== null, 'a command of a whole key has one key');
       return words.map((word, at) => (at === place ? name : word));
     });
-    const results = yield* this.#tryPart(pending, [...renamed, ['PEXPIRE', name, TEMPORARY_MS]]);
+    const results = yield* this.#tryPart(pending, [...renamed, ['PEXPIRE', name, TEMPORARY_MS]], []);
     if (results === null) return;
     temporary.isBuilt = integerOf(results[part.length]) === 1;
     this.#reportEmpty(pending, part, results, 0);
@@ -234,19 +243,20 @@ export class KeyWriter<Key extends WholeKey> {
           ['RENAME', temporary.name, whole.key],
         ]
       : [['DEL', whole.key]];
-    const results = yield* this.#tryPart(pending, [
-      ...rename,
-      ...commands,
-      ...expiries,
-      ...this.#signature([pending]),
-    ]);
+    const results = yield* this.#tryPart(pending, [...rename, ...commands, ...expiries], [whole]);
     if (results !== null) this.#reportEmpty(pending, commands, results, rename.length);
+    else if (temporary?.isBuilt)
+      yield* this.#options.writes.send({ bucket: whole.bucket, words: ['DEL', temporary.name] });
     pending.outcome ??= 'written';
     this.#report(pending);
   }
 
-  /** Returns null if the key has got its outcome instead, now or before. Its temporary key is then deleted. */
-  *#tryPart(pending: Pending<Key>, success: readonly CommandParts[]): Steps<readonly ReadReply[] | null> {
+  /** Returns null if the key has got its outcome instead, now or before. */
+  *#tryPart(
+    pending: Pending<Key>,
+    success: readonly CommandParts[],
+    appearing: readonly Key[],
+  ): Steps<readonly ReadReply[] | null> {
     const { temporary, whole } = pending;
     if (temporary === null || pending.outcome !== null) return null;
     const { bucket, key } = whole;
@@ -255,16 +265,16 @@ export class KeyWriter<Key extends WholeKey> {
       ...(keeps ? [['ABSENT', key]] : []),
       ...(temporary.isBuilt ? [['EXISTS', temporary.name]] : []),
     ];
-    const reply = yield* this.#transact(bucket, { guards, success, failure: [['EXISTS', key]] });
+    const reply = yield* this.#transact(bucket, appearing, { guards, success, failure: [['EXISTS', key]] });
     if (typeof reply === 'string') pending.outcome = { refusal: reply };
     else if (reply.holds) return reply.results;
     else pending.outcome = keeps && integerOf(reply.results[0]) > 0 ? 'kept' : { refusal: TEMPORARY_GONE };
-    if (temporary.isBuilt) yield* this.#options.writes.send({ bucket, words: ['DEL', temporary.name] });
     return null;
   }
 
   *#transact(
     bucket: string,
+    appearing: readonly Key[],
     { guards, success, failure }: Readonly<Record<'guards' | 'success' | 'failure', readonly CommandParts[]>>,
   ): Steps<{ readonly holds: boolean; readonly results: readonly ReadReply[] } | string> {
     const words: (string | Uint8Array)[] = ['TXN'];
@@ -276,17 +286,14 @@ export class KeyWriter<Key extends WholeKey> {
       }
     };
     for (const [at, guard] of guards.entries()) words.push(at === 0 ? 'IF' : 'AND', ...guard);
-    append('THEN', success);
+    const signed = appearing.length === 0 ? undefined : this.#options.signatures?.(appearing);
+    append('THEN', signed === undefined ? success : [signed[0], ...success, signed[1]]);
     if (guards.length > 0) append('ELSE', failure);
     const reply: ClientReply | string = yield* this.#options.writes.send({ bucket, words });
     if (typeof reply === 'string') return reasonIn(reply);
     const [branch, results] = itemsOf(reply);
-    return { holds: integerOf(branch) === 1, results: itemsOf(results) };
-  }
-
-  #signature(batch: readonly Pending<Key>[]): CommandParts[] {
-    const { signature } = this.#options;
-    return signature === undefined ? [] : [signature(batch.map(({ whole }) => whole.key))];
+    const holds = integerOf(branch) === 1;
+    return { holds, results: itemsOf(results).slice(holds && signed !== undefined ? 1 : 0) };
   }
 
   #temporaryName(key: Uint8Array): Uint8Array {

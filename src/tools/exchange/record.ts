@@ -55,6 +55,14 @@ const LIMIT = /\(max [a-z ]+\)$/;
 /** If a node refuses one of these, the stream's entries still arrive. */
 const STREAM_DETAILS = /^(XNACK|XCFGSET|XIDMPRECORD)$/;
 
+export function exceedsLimit(why: string): boolean {
+  return LIMIT.test(why);
+}
+
+export function isStreamDetail(words: readonly Buffer[]): boolean {
+  return STREAM_DETAILS.test(String(words[0]));
+}
+
 export function notWhole(key: Uint8Array, why: string): string {
   return `the key '${printable(key)}' is not copied whole: ${why}`;
 }
@@ -65,7 +73,7 @@ export function leaveOutExcess(
   refusal: string,
   warn: (message: string) => void,
 ): void {
-  if (!LIMIT.test(refusal) && !STREAM_DETAILS.test(String(words[0])))
+  if (!exceedsLimit(refusal) && !isStreamDetail(words))
     throw new Error(`the key '${printable(key)}' was refused: ${refusal}`);
   warn(notWhole(key, refusal));
 }

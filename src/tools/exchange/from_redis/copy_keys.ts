@@ -8,6 +8,8 @@ import { importerFor, type Kept } from '../keeping_importer.ts';
 import { leaveOutExcess, notWhole, type Write } from '../record.ts';
 import { isSupported, type KeyWarn, readKeys, scanKeys } from './read_keys.ts';
 
+const TOO_LONG = `a value has over ${DEFAULT_LIMITS.valueBytes} bytes (max value bytes)`;
+
 interface KeyWrite extends Write {
   readonly key: Buffer;
 }
@@ -35,11 +37,10 @@ export async function copyKeys(
             // A node closes the connection at such a word.
             if (words.every(({ length }) => length <= DEFAULT_LIMITS.valueBytes))
               yield { line: 0, words, key };
-            else
-              warn(
-                notWhole(key, `a value has over ${DEFAULT_LIMITS.valueBytes} bytes (max value bytes)`),
-                key,
-              );
+            else {
+              warn(notWhole(key, TOO_LONG), key);
+              importer.onOmission?.(target.bucket, key, TOO_LONG);
+            }
           }
           onKeys(copied);
         }

@@ -58,8 +58,10 @@ export async function importRdb(
         else if (part.type === 'auxiliary' && part.name === 'aof-base' && String(part.value) === '1')
           onBase();
         else if (part.type === 'auxiliary' || database === null) continue;
-        else if (part.type === 'omission') warn(`bucket ${database.bucket}: ${notWhole(part.key, part.why)}`);
-        else yield { line: 0, words: part.words, key: part.key, bucket: database.bucket };
+        else if (part.type === 'omission') {
+          warn(`bucket ${database.bucket}: ${notWhole(part.key, part.why)}`);
+          importer.onOmission?.(database.bucket, part.key, part.why);
+        } else yield { line: 0, words: part.words, key: part.key, bucket: database.bucket };
       }
     }
   }
