@@ -1,8 +1,8 @@
 /** JSON Lines on standard output. A slow reader makes the stream wait. */
-import { fdatasync, fstatSync } from 'node:fs';
+import { fdatasync, fstatSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import type { ChangeEvent } from '../backup/changes/event.ts';
-import { toDiskError } from '../io/node/disk_error.ts';
+import { attempt, toDiskError } from '../io/node/disk_error.ts';
 import { LineEncoder } from './event_json.ts';
 import type { Target } from './target.ts';
 
@@ -14,16 +14,21 @@ export class ReaderGone extends Error {}
 export class OutputTarget implements Target {
   readonly #encoder = new LineEncoder();
   readonly #output: typeof process.stdout;
+  readonly #isFile: boolean;
 
   constructor(output: typeof process.stdout) {
     this.#output = output;
+    this.#isFile = fstatSync(output.fd).isFile();
     // Each write's callback gets the error too.
     output.on('error', () => {});
   }
 
-  write(events: readonly ChangeEvent[]): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#output.write(this.#encoder.encode(events), (error?: NodeJS.ErrnoException | null) => {
+  async write(events: readonly ChangeEvent[]): Promise<void> {
+    const lines = this.#encoder.encode(events);
+    // Node's stream for a file takes a short write, as on a full disk, for a whole one.
+    if (this.#isFile) return attempt('append', NAME, () => writeFileSync(this.#output.fd, lines));
+    await new Promise<void>((resolve, reject) => {
+      this.#output.write(lines, (error?: NodeJS.ErrnoException | null) => {
         if (!error) resolve();
         else reject(error.code === 'EPIPE' ? new ReaderGone() : toDiskError('append', NAME, error));
       });
@@ -31,9 +36,8 @@ export class OutputTarget implements Target {
   }
 
   async confirm(): Promise<void> {
-    const { fd } = this.#output;
-    if (!fstatSync(fd).isFile()) return;
-    await promisify(fdatasync)(fd).catch((error: unknown) => {
+    if (!this.#isFile) return;
+    await promisify(fdatasync)(this.#output.fd).catch((error: unknown) => {
       throw toDiskError('sync', NAME, error);
     });
   }
