@@ -110,6 +110,11 @@ describe.runIf(HAS_JAVA)('a change stream to Kafka', () => {
     await ask(['HSET', 'compact hash', 'b', '2']);
     const errors = expect.stringContaining('cleanup.policy to delete');
     expect(await runChanges(...wordsFor('compact'))).toEqual({ code: 1, errors });
+
+    await broker.configure('pieces', 'cleanup.policy', 'compact');
+    await ask(['SADD', 'pieces', ...range(300).map(String)]);
+    expect(await runChanges(...wordsFor('pieces'))).toEqual({ code: 1, errors });
+    expect(await broker.read('pieces')).toEqual([]);
   });
 
   it.runIf(HAS_NODE_RELEASES && IS_BUILT)('works on the oldest Node, with the bundled client', async () => {

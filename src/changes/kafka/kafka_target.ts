@@ -40,6 +40,8 @@ const ACKS_OF_ALL = -1;
 /** How long a leader waits for its replicas. The client waits longer, so that it hears the outcome. */
 const REPLICATION_MS = 30_000;
 const REQUEST_MS = 40_000;
+/** An operator may change the topic's settings while the stream runs. */
+const SETTINGS_MS = 60_000;
 /** Below Kafka's default for `max.message.bytes`, which limits a whole batch. */
 const BATCH_BYTES_MAX = 1_000_000;
 /** At least the header of a batch and the framing of one record. */
@@ -57,6 +59,8 @@ export class KafkaTarget implements Target {
   #messageBytesMax = Number.POSITIVE_INFINITY;
   #batchBytesMax = BATCH_BYTES_MAX;
   #isCompacted = false;
+  /** When to read the topic's settings again. Infinite if the user may not. */
+  #settingsDueMs = 0;
 
   private constructor(options: KafkaOptions, context: TargetContext) {
     this.#options = options;
@@ -71,6 +75,7 @@ export class KafkaTarget implements Target {
   }
 
   async write(events: readonly ChangeEvent[]): Promise<void> {
+    if (performance.now() > this.#settingsDueMs) await retrying(this.#context, () => this.#readSettings());
     const messages = events.flatMap((event) => (event.op === 'drop' ? [] : this.#messagesOf(event)));
     for (let sent = 0; sent < messages.length;)
       sent += await retrying(this.#context, () => this.#sendBatch(messages, sent));
@@ -86,9 +91,9 @@ export class KafkaTarget implements Target {
 
   #messagesOf(event: KeyEvent): Message[] {
     const { topic, version } = this.#options;
-    if (this.#isCompacted && event.op === 'update' && event.after === null)
+    if (this.#isCompacted && (event.continues || (event.op === 'update' && event.after === null)))
       throw this.#error(
-        `the topic is compacted, which keeps only a key's last message, but an event of ${describeKey(event)} has only the changed part of a ${event.type}: set the topic's cleanup.policy to delete`,
+        `the topic is compacted, which keeps only a key's last message, but an event of ${describeKey(event)} has only a part of a ${event.type}: set the topic's cleanup.policy to delete`,
       );
     const key = Buffer.from(formatMessageKey(event));
     const value = Buffer.from(formatEnvelope(event, { version, name: topic }, Date.now()));
@@ -132,7 +137,7 @@ export class KafkaTarget implements Target {
     this.#context.signal.addEventListener('abort', close);
     let exists = false;
     try {
-      await admin.metadata({ topics: [topic], autocreateTopics: true });
+      await admin.metadata({ topics: [topic], autocreateTopics: this.#settingsDueMs === 0 });
       exists = true;
       const resource = { resourceType: ConfigResourceTypes.TOPIC, resourceName: topic };
       const [{ configs }] = await admin.describeConfigs({ resources: [resource] });
@@ -140,9 +145,11 @@ export class KafkaTarget implements Target {
       this.#isCompacted = setting('cleanup.policy')?.includes('compact') === true;
       this.#messageBytesMax = Number(setting('max.message.bytes') ?? Number.POSITIVE_INFINITY);
       this.#batchBytesMax = Math.min(BATCH_BYTES_MAX, this.#messageBytesMax);
+      this.#settingsDueMs = performance.now() + SETTINGS_MS;
     } catch (error) {
       const causes = causesOf(error);
       if (!exists || !hasError(causes, /_AUTHORIZATION_FAILED$/)) throw this.#failure(causes);
+      this.#settingsDueMs = Infinity;
       this.#context.warn(
         `the user may not read the settings of the topic ${topic}: make sure that its cleanup.policy is delete, or allow DescribeConfigs`,
       );
