@@ -16,10 +16,6 @@ export class Handled {
     return Object.fromEntries(this.#last);
   }
 
-  get isEmpty(): boolean {
-    return this.#last.size === 0;
-  }
-
   has({ position, id }: ChangeEvent): boolean {
     return this.#reaches(String(position.shard), id);
   }

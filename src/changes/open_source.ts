@@ -3,7 +3,9 @@ import { ClusterSource } from '../backup/follower/cluster_source.ts';
 import type { Follower } from '../backup/follower/follower.ts';
 import { HistorySource, type HistorySourceOptions } from '../backup/follower/history_source.ts';
 import type { Source } from '../backup/follower/source.ts';
+import { Waits } from '../backup/waits.ts';
 import type { Address } from '../base/address.ts';
+import { EnvelopeError } from '../base/errors.ts';
 import type { FollowerName } from '../base/follower_report.ts';
 import { type AccessOptions, seamsFor } from '../client/seams.ts';
 import { NodeClock } from '../io/node/clock.ts';
@@ -46,4 +48,24 @@ export async function openHistory(
   const source = new HistorySource({ ...options, objects, clock: new NodeClock() });
   // Another machine's clock names these moments, so their age proves nothing.
   return { source, isCaughtUp: ({ isDrained }) => isDrained, close: () => objects.close() };
+}
+
+/**
+ * Takes the place of a source that is lost or no longer wanted.
+ * @param stored Whether the follower is to apply the moments that it has fetched earlier.
+ */
+export function openNoSource(stored: 'apply' | 'leave'): OpenSource {
+  const waits = new Waits(new NodeClock());
+  const source: Source = {
+    address: 'the lost source',
+    wallMs: () => Date.now(),
+    openBase() {
+      throw new EnvelopeError('USAGE', 'the stream has no copy yet, so it has written nothing');
+    },
+    *follow() {
+      for (;;) yield* waits.pause(Infinity);
+    },
+    interrupt: () => waits.wake(),
+  };
+  return { source, isCaughtUp: (follower) => stored === 'leave' || !follower.hasStoredMoments, close() {} };
 }

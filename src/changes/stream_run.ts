@@ -27,6 +27,13 @@ export interface RunOptions {
   readonly onEvent: (event: FollowerEvent) => void;
   /** Without one, this thread writes the tables. */
   readonly runBuilder?: RunBuilder;
+  /** Asked before each step. The run ends when it says so. */
+  readonly isDone?: (stream: ChangeStream) => boolean;
+  /**
+   * If set, a run that is done also writes the rest of its half-written transactions. This is called first, and must make sure
+   * that no later run follows the source.
+   */
+  readonly endForGood?: () => Promise<void>;
   /** Called after each step. */
   readonly onStep?: (step: 'moment' | 'snapshot' | 'none', stream: ChangeStream) => void;
 }
@@ -43,9 +50,21 @@ export class StreamRun {
     this.#options = options;
   }
 
-  /** Returns after `stop`. The caller closes the target, the source and the directory. */
+  /** Returns when it is done, or after `stop`. The caller closes the target, the source and the directory. */
   async run(): Promise<void> {
-    const { source, directory, target, filter, start, signal, onEvent, onStep, runBuilder } = this.#options;
+    const {
+      source,
+      directory,
+      target,
+      filter,
+      start,
+      signal,
+      onEvent,
+      onStep,
+      runBuilder,
+      isDone,
+      endForGood,
+    } = this.#options;
     const run = <Value>(steps: Steps<Value>): Promise<Value> =>
       runToEnd(steps, () => (signal.aborted || this.#isStoppedEarly ? new Error('stopped') : null));
     const sink: Sink = {
@@ -62,12 +81,12 @@ export class StreamRun {
         ChangeStream.open({ ...seams, directory: directory.path, source, sink, filter, start, onEvent }),
       );
       this.stream = stream;
-      while (!this.#isStopped) {
+      while (!this.#isStopped && !isDone?.(stream)) {
         signal.throwIfAborted();
         const step = await run(stream.next(WAIT_MS));
         if (step !== 'none') await run(awaiting(async () => target.flush?.(), signal));
         onStep?.(step, stream);
-        const successor = step === 'snapshot' || this.#isStopped ? null : successorOf(stream);
+        const successor = stream.isInSnapshot || isDone !== undefined ? null : successorOf(stream);
         if (successor === null) continue;
         await run(stream.checkpoint());
         throw new EnvelopeError(
@@ -76,6 +95,9 @@ export class StreamRun {
         );
       }
       await run(stream.checkpoint());
+      if (this.#isStopped || endForGood === undefined) return;
+      await endForGood();
+      await run(stream.endTransactions());
     } catch (error) {
       signal.throwIfAborted();
       if (!this.#isStoppedEarly) throw error;

@@ -2,7 +2,8 @@
 import { parseHost } from '../base/address.ts';
 import { counted } from '../base/counted.ts';
 import { EnvelopeError } from '../base/errors.ts';
-import type { OpenSource } from '../changes/open_source.ts';
+import { Goal } from '../changes/goal.ts';
+import { type OpenSource, openNoSource } from '../changes/open_source.ts';
 import { ReaderGone } from '../changes/output_target.ts';
 import { RedisTarget } from '../changes/redis/redis_target.ts';
 import { StreamDirectory } from '../changes/stream_directory.ts';
@@ -70,19 +71,21 @@ class ChangesCommand {
     const directory = await StreamDirectory.open(data, chosen.sort);
     let source: OpenSource | null = null;
     try {
-      if (values.finish === true && directory.state === null)
+      const stage = RedisTarget.stageIn(directory);
+      if (values.finish === true && stage === null)
         throw new UsageError(`--finish ends a stream to Redis, and ${data} has none: name its directory`);
-      source = values.force === true ? null : await this.#openSource(directory, startMs);
+      if (values.finish !== true && (stage ?? 'following') !== 'following')
+        throw new UsageError(`${data} has a stream that --finish has ended: repeat that, or begin anew`);
+      if (stage === 'ending' || stage === 'finished') source = openNoSource('leave');
+      else
+        source = values.force === true ? openNoSource('apply') : await this.#openSource(directory, startMs);
       await this.#listen();
       const onTrouble = (error: Error | null): void => report.target.note(error);
       const target = await chosen.open({ directory, signal, onTrouble, warn: (text) => report.say(text) });
       this.#target = target;
-      const redis = target instanceof RedisTarget ? target : null;
-      if (redis?.isFinished && values.finish !== true)
-        throw new EnvelopeError('USAGE', `${data} has a stream that --finish has ended: begin anew`);
-      if (source !== null && !redis?.isFinished) await this.#follow(source, directory, target);
+      if (stage !== 'finished') await this.#follow(source, directory, target);
       if (this.#isSignalled) this.#onInterrupted();
-      else if (redis !== null) await this.#conclude(redis);
+      else if (target instanceof RedisTarget) await this.#conclude(target);
     } catch (error) {
       if (signal.aborted) {
         if (data !== null && this.#run?.stream?.events)
@@ -113,14 +116,12 @@ class ChangesCommand {
     process.exitCode = INTERRUPTED;
   }
 
-  async #follow(
-    { source, isCaughtUp }: OpenSource,
-    directory: StreamDirectory,
-    target: Target,
-  ): Promise<void> {
+  async #follow(source: OpenSource, directory: StreamDirectory, target: Target): Promise<void> {
     const [values, report] = [this.#values, this.#report];
-    const run: StreamRun = new StreamRun({
-      source,
+    const finished = values.finish === true && target instanceof RedisTarget ? target : null;
+    const goal = new Goal(source, finished ? 'ignore' : 'wait');
+    const run = new StreamRun({
+      source: source.source,
       directory,
       target,
       filter: {
@@ -131,10 +132,9 @@ class ChangesCommand {
       signal: this.#ending.signal,
       runBuilder: new ThreadRunBuilder('auto'),
       onEvent: report.onEvent,
-      onStep: (step, stream) => {
-        report.onStep(step, stream);
-        if (this.#endsByItself && step !== 'snapshot' && isCaughtUp(stream.follower)) run.stop();
-      },
+      onStep: (step, stream) => report.onStep(step, stream),
+      ...(this.#endsByItself && { isDone: (stream) => goal.isReached(stream) }),
+      ...(finished && { endForGood: () => finished.beginEnding() }),
     });
     this.#run = run;
     this.#isFollowing = true;
@@ -145,6 +145,10 @@ class ChangesCommand {
       report.say(
         `wrote ${counted(stream.events, 'event')}, up to ${localTime(stream.follower.moment.timeMs)}`,
       );
+    if (goal.halves.length === 0 || this.#isSignalled) return;
+    const names = goal.halves.map((txn) => `${stream?.follower.moment?.history}:${txn}`);
+    report.say(`the source ends before all shards have written their parts of: ${names.join(' ')}`);
+    process.exitCode = NOT_ALL_COPIED;
   }
 
   async #conclude(redis: RedisTarget): Promise<void> {

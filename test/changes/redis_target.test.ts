@@ -62,14 +62,14 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
   });
 
   it('keeps a key past its expiry until the stream is finished', async () => {
-    const { redis, open } = await start();
+    const { redis, open, context } = await start();
     const target = await open();
     await send(target, push(1, { expiresAtMs: 1 }), sampleEvent(2, { key: utf8('gone'), expiresAtMs: 1 }));
     await send(target, push(3, { expiresBeforeMs: 1, expiresAtMs: Number(EXPIRY) }));
     await target.finish(() => {});
     expect(await redis.text('LRANGE', 'k', '0', '-1')).toBe('1 3');
     expect([await redis.text('KEYS', '*'), await redis.text('PEXPIRETIME', 'k')]).toEqual(['k', EXPIRY]);
-    expect((await open()).isFinished).toBe(true);
+    expect(RedisTarget.stageIn(context.directory)).toBe('finished');
   });
 
   it('is refused with keys, unless they may be overwritten', async () => {
@@ -78,6 +78,18 @@ describe.runIf(HAS_REDIS_8)('a Redis that is kept in step', () => {
     await expect(open()).rejects.toThrow('its database 0 is not empty');
     await send(await open({ overwrites: true }), sampleEvent(1));
     expect(await redis.text('MGET', 'k', 'other')).toBe('v stays');
+  });
+
+  it('gets no key into a database that somebody else has filled since the start', async () => {
+    const { redis, open } = await start();
+    const target = await open();
+    await send(target, sampleEvent(1));
+    await redis.link.ask([
+      ['SELECT', '3'],
+      ['SET', 'k', 'theirs'],
+    ]);
+    await expect(send(target, sampleEvent(2, { bucket: 'db3' }))).rejects.toThrow('database 3 is not empty');
+    expect(await redis.text('GET', 'k')).toBe('theirs');
   });
 
   it.each([

@@ -19,6 +19,7 @@ import type { RedisPlace } from '../../tools/exchange/from_redis/redis_url.ts';
 import { bulkOf } from '../../tools/exchange/record.ts';
 import { describeKey } from '../describe_key.ts';
 import { Handled, type LastIds } from '../handled.ts';
+import type { StreamDirectory } from '../stream_directory.ts';
 import { retrying, type Target, type TargetContext } from '../target.ts';
 import { RedisLink } from './redis_link.ts';
 import { releaseExpiries } from './release_expiries.ts';
@@ -35,11 +36,14 @@ interface Mark {
   readonly databases: readonly number[];
 }
 
+/** While `ending`, Redis gets only the rest of its half-written transactions. Once `finished`, it gets no event. */
+type Stage = 'following' | 'ending' | 'finished';
+
 /** What the stream's directory remembers: the confirmed mark, and more. */
 interface Saved extends Mark {
   /** The first key of each type and command that Redis has refused. */
   readonly omissions: Readonly<Record<string, string>>;
-  readonly isFinished: boolean;
+  readonly stage: Stage;
 }
 
 interface Write {
@@ -79,7 +83,13 @@ export class RedisTarget implements Target {
     this.#link = new RedisLink(options);
     context.signal.addEventListener('abort', () => this.#link.close());
     this.#home = options.database ?? 0;
-    const fresh = { stream: randomUUID(), last: {}, databases: [], omissions: {}, isFinished: false };
+    const fresh = {
+      stream: randomUUID(),
+      last: {},
+      databases: [],
+      omissions: {},
+      stage: 'following' as const,
+    };
     this.#saved = (context.directory.state as Saved | null) ?? fresh;
     const { stream, last, databases, omissions } = this.#saved;
     this.#mark = { stream, last, databases };
@@ -89,7 +99,7 @@ export class RedisTarget implements Target {
   /** @throws EnvelopeError `TARGET` */
   static async open(options: RedisOptions, context: TargetContext): Promise<RedisTarget> {
     const target = new RedisTarget(options, context);
-    if (target.isFinished) return target;
+    if (target.#saved.stage === 'finished') return target;
     try {
       await context.directory.save(target.#saved);
       await target.flush();
@@ -100,9 +110,9 @@ export class RedisTarget implements Target {
     }
   }
 
-  /** Whether `finish` has begun, in any run. No event may be written then. */
-  get isFinished(): boolean {
-    return this.#saved.isFinished;
+  /** As the directory has it, before the target is open. Null if no stream to Redis has begun there. */
+  static stageIn({ state }: StreamDirectory): Stage | null {
+    return (state as Saved | null)?.stage ?? null;
   }
 
   /** One line for each type and command that Redis has refused, in any run. */
@@ -140,10 +150,15 @@ export class RedisTarget implements Target {
     await this.#save({ ...this.#saved, ...this.#mark, omissions: Object.fromEntries(this.#omissions) });
   }
 
+  /** Call it after `confirm`. */
+  beginEnding(): Promise<void> {
+    return this.#save({ ...this.#saved, stage: 'ending' });
+  }
+
   /** Makes Redis fit for clients: its keys get their true expiries, and the marks go. It may be repeated. */
   async finish(onProgress: (keys: number) => void): Promise<void> {
     await this.confirm();
-    await this.#save({ ...this.#saved, isFinished: true });
+    await this.#save({ ...this.#saved, stage: 'finished' });
     await retrying(this.#context, async () => {
       await this.#link.connect();
       const { databases } = this.#saved;
@@ -234,38 +249,50 @@ export class RedisTarget implements Target {
     const replies = await this.#link.ask([['UNWATCH'], ...reads]);
     const texts = databases.map((_database, at) => bulkOf(replies[3 * at + 3])?.toString());
     const mark = parseMark(texts[0]);
-    const known = new Handled(this.#mark.last);
-    if (mark?.stream !== this.#mark.stream) {
-      if (known.isEmpty) await this.#assertMayBegin();
-      else
-        throw this.#link.error(
-          `${mark ? 'another stream has taken it over' : 'it has lost its data'}. ${ANEW}`,
-        );
-      return databases;
+    const { stream } = this.#mark;
+    if (mark?.stream === stream) {
+      this.#adopt(mark);
+      if (mark.databases.some((database) => !databases.includes(database))) return await this.#watch(needed);
+    } else if (this.#mark.databases.length > 0)
+      throw this.#link.error(
+        `${mark ? 'another stream has taken it over' : 'it has lost its data'}. ${ANEW}`,
+      );
+    const used = this.#mark.databases;
+    for (const [at, database] of databases.entries()) {
+      if (at === 0 || !used.includes(database) || texts[at] === stream) continue;
+      const why = texts[at] ? 'was taken over by another stream' : 'has lost its data';
+      throw this.#link.error(`its database ${database} ${why}. ${ANEW}`);
     }
+    // A new stream to all databases checks them all. Later, another stream may have begun in one that this one did not need.
+    const isWhole = used.length === 0 && this.#options.database === null;
+    if (databases.length > used.length)
+      await this.#assertEmpty(
+        (database) => isWhole || (databases.includes(database) && !used.includes(database)),
+      );
+    return databases;
+  }
+
+  /** Redis may be ahead, since it executes a MULTI whose reply gets lost. */
+  #adopt(mark: Mark): void {
     const found = new Handled(mark.last);
-    if (!found.hasAllOf(known)) {
+    if (!found.hasAllOf(new Handled(this.#mark.last))) {
       const mayRepeat = found.hasAllOf(new Handled(this.#saved.last));
       throw this.#link.error(
         `it has gone back to an earlier state. ${mayRepeat ? 'Start again to repeat the lost writes' : ANEW}`,
       );
     }
-    const isNew = mark.databases.some((database) => !databases.includes(database));
     this.#mark = mark;
-    if (isNew) return await this.#watch(needed);
-    const emptied = databases.find((database, at) => mark.databases.includes(database) && !texts[at]);
-    if (emptied !== undefined) throw this.#link.error(`its database ${emptied} has lost its data. ${ANEW}`);
-    return databases;
   }
 
-  async #assertMayBegin(): Promise<void> {
-    const { overwrites, database } = this.#options;
-    if (overwrites) return;
+  async #assertEmpty(isNew: (database: number) => boolean): Promise<void> {
+    if (this.#options.overwrites) return;
     const [reply] = await this.#link.ask([['INFO', 'keyspace']]);
-    const used = new RegExp(`^db(${database ?? '\\d+'}):keys=(\\d+)`, 'm').exec(String(bulkOf(reply)));
-    if (used !== null)
+    const filled = [...String(bulkOf(reply)).matchAll(/^db(\d+):keys=/gm)].find(([, at]) =>
+      isNew(Number(at)),
+    );
+    if (filled !== undefined)
       throw this.#link.error(
-        `its database ${used[1]} is not empty. Empty it, or add --overwrite, which replaces the keys that both sides have and leaves the others`,
+        `its database ${filled[1]} is not empty. Empty it, or add --overwrite, which replaces the keys that both sides have and leaves the others`,
       );
   }
 
