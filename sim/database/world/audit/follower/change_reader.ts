@@ -10,6 +10,7 @@ import { hasCode } from '../../../../../src/backup/history/history_store.ts';
 import { sometimes } from '../../../../../src/base/rare.ts';
 import { hasKey } from '../../../../../src/codec/slots.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
+import { storeKey } from '../../../../../src/kv/records/key_space.ts';
 import { isLocked, lockName } from '../../../../../src/kv/records/shard_state.ts';
 import { shardOfGroup } from '../../../../../src/kv/shard/shard_group.ts';
 import type { StateMachine } from '../../../../../src/kv/state_machine.ts';
@@ -166,7 +167,8 @@ export class ChangeReader implements Actor {
     if (shard !== null && isLocked(shard, lockName({ bucket, key: bytesOf(key) }))) return null;
     const toWallMs = (ms: number): number => (ms === 0 ? 0 : Math.max(0, ms - wallOffsetMs));
     // An expiry gives its event when it is swept.
-    const rebuilt = found && (machine.hasBacklog ? withoutExpired(found, toWallMs(nowMs)) : found);
+    const isStored = this.#following.machine.look(() => machine.draft().has(storeKey(bucket, bytesOf(key))));
+    const rebuilt = found && (isStored ? withoutExpired(found, toWallMs(nowMs)) : found);
     if (!isLive(stored, nowMs)) return rebuilt === undefined ? null : 'although it is gone';
     if (rebuilt === undefined) return `not at all, though it is a ${typeOf(stored)}`;
     return differenceOf(rebuilt, visibleAt(stored, nowMs), toWallMs, this.#clocks);
