@@ -72,6 +72,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
     configuration-not-in-the-store earlier-ids-of-a-new-life leaving-members-unlisted newcomers-unheard
     no-links-to-new-members removal-told-while-joint`,
   'one-node profile': `
+    follower-checkpoint-unsynced standby-shows-its-checkpoint standby-reads-past-its-moment
+    standby-shows-half-a-transaction retired-group-commits changes-checkpoint-unconfirmed
     carried-writes-not-repeated expired-field-is-read relay-outside-its-lane proxy-drops-watches
     round-keeps-a-stopped-script answered-prefix-resumed intent-kept-only-by-leader own-write-of-another-entry
     aborted-script-publishes aborted-transaction-publishes acknowledgement-unsaved

@@ -6,6 +6,7 @@ import { DISCOVERY_MUTANTS } from './planted/discovery.ts';
 import { DRIVER_MUTANTS } from './planted/drivers.ts';
 import { EMBEDDED_MUTANTS } from './planted/embedded.ts';
 import { FAILOVER_MUTANTS } from './planted/failover.ts';
+import { FOLLOWER_MUTANTS } from './planted/followers.ts';
 import { HISTORY_MUTANTS } from './planted/history.ts';
 import { KV_MUTANTS } from './planted/kv.ts';
 import { LARGE_VALUE_MUTANTS } from './planted/large_values.ts';
@@ -42,4 +43,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...SEARCH_MUTANTS,
   ...TOOLS_MUTANTS,
   ...HISTORY_MUTANTS,
+  ...FOLLOWER_MUTANTS,
 ];
