@@ -29,6 +29,8 @@ export const PeerRevision = {
   MemberLanes: 21,
   /** Unions, intersections and differences of sets are built in order, into full leaves. */
   LoadedTrees: 21,
+  /** Filters, sketches and time series. */
+  Sketches: 21,
   /** A primary retires in favour of its standby. */
   Retirement: 21,
   /** A node takes a cut through all groups on behalf of a tool. */

@@ -27,7 +27,10 @@ import { SCRIPT_COMMANDS } from '../protocol/script_commands.ts';
 import { SESSION_COMMAND } from '../protocol/session_commands.ts';
 import { STAMP } from '../protocol/stamp.ts';
 import { TRANSACTION_COMMANDS } from '../protocol/transaction_commands.ts';
+import { BLOOM } from './bloom/index.ts';
 import { ACROSS_SHARDS } from './collection/across_shards.ts';
+import { COUNT_MIN } from './count_min/index.ts';
+import { CUCKOO } from './cuckoo/index.ts';
 import { GEO } from './geo/index.ts';
 import { HASH, TIMED_HASH } from './hash/index.ts';
 import { JSON_DOCUMENT, JSON_PATHS } from './json/index.ts';
@@ -52,6 +55,10 @@ import { STREAM } from './stream/index.ts';
 import { CHUNKED_STRING, STRING } from './string/index.ts';
 import { STRING_VIEWS } from './string_views/index.ts';
 import { SUGGESTIONS } from './suggestions/index.ts';
+import { T_DIGEST } from './t_digest/index.ts';
+import { TIME_SERIES } from './time_series/index.ts';
+import { SERIES_LABELS } from './time_series/labels/index.ts';
+import { TOP_K } from './top_k/index.ts';
 import { VECTOR_SET } from './vector_set/index.ts';
 
 const BUILT_IN = [
@@ -99,6 +106,13 @@ const ALL: readonly Kind[] = [
   },
   SEARCH,
   SUGGESTIONS,
+  BLOOM,
+  CUCKOO,
+  COUNT_MIN,
+  TOP_K,
+  T_DIGEST,
+  TIME_SERIES,
+  SERIES_LABELS,
 ];
 
 /** The commands that make requests, without those of a connection or a feature. `server/features/command_table.ts` has them all. */

@@ -39,6 +39,12 @@ export const LAYOUTS = {
   timedHash: { tag: TIMED_TAG, trees: 3, mayBeEmpty: false },
   bitmap: { tag: CHUNKED_TAG, trees: 1, mayBeEmpty: true },
   trietype0: { tag: 10, trees: 3, mayBeEmpty: false },
+  'MBbloom--': { tag: 11, trees: 1, mayBeEmpty: true },
+  MBbloomCF: { tag: 12, trees: 1, mayBeEmpty: true },
+  'CMSk-TYPE': { tag: 13, trees: 1, mayBeEmpty: true },
+  'TopK-TYPE': { tag: 14, trees: 3, mayBeEmpty: true },
+  'TDIS-TYPE': { tag: 15, trees: 2, mayBeEmpty: true },
+  'TSDB-TYPE': { tag: 16, trees: 2, mayBeEmpty: true },
 } as const satisfies Record<string, Layout>;
 
 export class StoredCollection {
