@@ -10,6 +10,7 @@ import { VarintReader } from '../codec/varint.ts';
 import { decodeOwner, emptyCatalogue, encodeOwner, ownerKey, recordsIn } from '../kv/records/collections.ts';
 import { userKeyOf, userRange } from '../kv/records/key_space.ts';
 import type { KeyValueStore } from '../kv/records/key_value_store.ts';
+import { kindOfValue } from '../kv/records/kind.ts';
 import { LiveKeys } from '../kv/records/live_keys.ts';
 import { decodeStored, isTagged, type StoredValue } from '../kv/records/stored_value.ts';
 import { memberOf } from './collection/hashed_members.ts';
@@ -21,7 +22,6 @@ import { TreeRecords } from './collection/tree_records.ts';
 import { FieldExpiries } from './hash/field_expiries.ts';
 import { isSoundStream } from './stream/soundness.ts';
 import { Stream } from './stream/stream.ts';
-import { Dictionary } from './suggestions/dictionary.ts';
 
 export interface CheckedCollections {
   /** The ids of the sound collections that have records. */
@@ -76,7 +76,7 @@ function isSound(keys: LiveKeys, storeKey: Uint8Array, found: StoredValue): bool
     if (bytes !== records.bytes) return false;
     if (layout !== LAYOUTS.list && !trees.every(isOrdered)) return false;
     if (layout === LAYOUTS.stream) return isSoundStream(Stream.open(keys, userKeyOf(storeKey)));
-    if (layout === LAYOUTS.trietype0) return Dictionary.open(keys, userKeyOf(storeKey)).isSound();
+    if (kindOfValue(found).isSound?.(keys, userKeyOf(storeKey)) === false) return false;
     if (layout === LAYOUTS.timedHash) return new FieldExpiries(trees).isSound();
     return layout !== LAYOUTS.zset || scoresAgree(trees);
   } catch (error) {

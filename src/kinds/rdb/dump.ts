@@ -17,11 +17,12 @@ import { checkKeys } from '../../protocol/arguments.ts';
 import { ask } from '../../protocol/command.ts';
 import { type Definition, define, readsKey } from '../../protocol/definition.ts';
 import type { KindExchange, ReadReply } from '../../protocol/kind_exchange.ts';
+import type { ByteQueue } from './byte_queue.ts';
 import * as encode from './encode.ts';
 import { encodeDocument } from './json_value.ts';
 import { Checksum, ValueType } from './layout.ts';
 import { type Installed, OwnReads } from './own_reads.ts';
-import { type ByteQueue, VALUE_WRITERS } from './value_writers.ts';
+import { newValueWriter, type ValueWriter } from './value_writers.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -90,14 +91,10 @@ function* dump(
     value = [ValueType.string, encode.length(reply.value.length), reply.value];
   } else {
     const exchange = kinds.find((kind) => kind.value?.name === name)?.exchange;
-    if (exchange === undefined || !(exchange.marker in VALUE_WRITERS))
-      throw new Refused(`DUMP cannot write a ${name}; use envelopedb export`);
-    value = yield* encodeCollection(
-      exchange,
-      read,
-      toWallMs(keys.state, Math.floor(Math.max(keys.asOfMs, keys.state.nowMs))),
-      reads,
-    );
+    const nowMs = toWallMs(keys.state, Math.floor(Math.max(keys.asOfMs, keys.state.nowMs)));
+    const writer = exchange && newValueWriter(exchange.marker, { nowMs, newQueue });
+    if (!exchange || !writer) throw new Refused(`DUMP cannot write a ${name}; use envelopedb export`);
+    value = yield* encodeCollection(exchange, read, writer, reads);
   }
   if (value === null) return NO_VALUE;
   const [type, ...chunks] = value;
@@ -114,10 +111,9 @@ function* dump(
 function* encodeCollection(
   { marker, exportKey }: KindExchange,
   { key, isWhole }: RequestOf<'dump-payload'>,
-  nowMs: number,
+  writer: ValueWriter,
   reads: OwnReads,
 ): Work<[type: number, ...chunks: Uint8Array[]] | null> {
-  const writer = VALUE_WRITERS[marker]({ nowMs, newQueue });
   const exporting = exportKey(key);
   let bytes = 0;
   for (let next = exporting.next([]); next.done !== true;) {
@@ -140,7 +136,17 @@ function* encodeCollection(
     next = reads.resume(exporting, replies);
   }
   const value = writer.finish();
-  return value && [value.type, ...value.chunks];
+  if (value?.module === undefined) return value && [value.type, ...value.chunks];
+  // The records leave out zeros, so they do not bound the value.
+  const chunks: Buffer[] = [];
+  bytes = 0;
+  for (const chunk of value.chunks) {
+    bytes += chunk.length;
+    if (bytes > VALUE_BYTES_MAX) throw new Refused(TOO_LARGE);
+    chunks.push(chunk);
+    yield recordCost(0, chunk.length);
+  }
+  return [value.type, ...chunks];
 }
 
 function newQueue(): ByteQueue {

@@ -8,7 +8,7 @@
 import { EnvelopeError } from '../../base/errors.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { Checksum, LENGTH_32, LENGTH_64 } from './layout.ts';
-import { expandLzf } from './lzf.ts';
+import { expandLzf, LzfExpander } from './lzf.ts';
 
 export const MORE = Symbol('more input');
 export type Reading<Result = void, Found = never> = Generator<Found | typeof MORE, Result, void>;
@@ -28,8 +28,21 @@ export interface ReadBudget {
 
 export const OVER_BUDGET = 'it is too large';
 
+export const DAMAGED = 'a compressed string is damaged';
+
+/** What precedes the bytes of a string. */
+export interface StringHead {
+  readonly storedBytes: number;
+  readonly plainBytes: number;
+  readonly isPacked: boolean;
+  /** The whole string, if it was stored as an integer. */
+  readonly digits?: Buffer;
+}
+
 const ENCODED = 0xc0;
 const LZF = 0xc3;
+/** So much of a long compressed string is read at once. */
+const PACKED_BYTES = 16 * 1024;
 
 /** Input that no Redis would have written. */
 export class RdbError extends EnvelopeError {
@@ -119,18 +132,41 @@ export class RdbInput {
     this.#spend('items', 1);
     const first = yield* this.byte();
     if (first < ENCODED) return yield* this.bounded(Number(yield* this.#lengthAfter(first)));
-    if (first < LZF) {
-      const width = 1 << (first - ENCODED);
-      return Buffer.from(String((yield* this.bytes(width)).readIntLE(0, width)));
-    }
-    if (first > LZF) throw new RdbError(`a string has the unknown encoding ${first}`);
-    const [packedBytes, plainBytes] = [yield* this.#number(), yield* this.#number()];
-    const packed = yield* this.bounded(packedBytes);
+    const { storedBytes, plainBytes, digits } = yield* this.#encodedHead(first);
+    if (digits !== undefined) return digits;
+    const packed = yield* this.bounded(storedBytes);
     this.#spend('expandedBytes', plainBytes);
     if (packed === TOO_LONG || plainBytes > STRING_BYTES_MAX) return TOO_LONG;
     const plain = expandLzf(packed, plainBytes);
-    if (plain === null) throw new RdbError('a compressed string is damaged');
+    if (plain === null) throw new RdbError(DAMAGED);
     return plain;
+  }
+
+  /** Begins a string of any length. `pieces` reads the rest. */
+  *stringHead(): Reading<StringHead> {
+    this.#spend('items', 1);
+    const first = yield* this.byte();
+    if (first >= ENCODED) return yield* this.#encodedHead(first);
+    const bytes = Number(yield* this.#lengthAfter(first));
+    return { storedBytes: bytes, plainBytes: bytes, isPacked: false };
+  }
+
+  /** Only the last piece may be shorter. Little more than a piece is held, even if the string is compressed. */
+  *pieces(
+    { storedBytes, plainBytes, isPacked, digits }: StringHead,
+    pieceBytes: number,
+  ): Reading<void, Buffer> {
+    if (!isPacked) {
+      for (let at = 0; at < plainBytes; at += pieceBytes)
+        yield digits?.subarray(at, at + pieceBytes) ??
+          (yield* this.bytes(Math.min(plainBytes - at, pieceBytes)));
+      return;
+    }
+    this.#spend('expandedBytes', plainBytes);
+    const expander = new LzfExpander(plainBytes, pieceBytes);
+    for (let left = storedBytes; left > 0 && !expander.isDamaged; left -= PACKED_BYTES)
+      yield* expander.push(yield* this.bytes(Math.min(left, PACKED_BYTES)));
+    if (!expander.isComplete) throw new RdbError(DAMAGED);
   }
 
   /** Like `bytes`, but may return `TOO_LONG`. */
@@ -156,6 +192,15 @@ export class RdbInput {
     if (this.#budget === undefined) return;
     this.#budget[what] -= count;
     if (this.#budget[what] < 0) throw new RdbError(OVER_BUDGET);
+  }
+
+  *#encodedHead(first: number): Reading<StringHead> {
+    if (first > LZF) throw new RdbError(`a string has the unknown encoding ${first}`);
+    if (first === LZF)
+      return { storedBytes: yield* this.#number(), plainBytes: yield* this.#number(), isPacked: true };
+    const width = 1 << (first - ENCODED);
+    const digits = Buffer.from(String((yield* this.bytes(width)).readIntLE(0, width)));
+    return { storedBytes: width, plainBytes: digits.length, isPacked: false, digits };
   }
 
   *#number(): Reading<number> {

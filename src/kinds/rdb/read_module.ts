@@ -1,17 +1,16 @@
 /**
  * Reads the values of Redis' modules. Their items are tagged (`module_items.ts`), so the value of an unknown module can be skipped.
- * JSON values, vector sets and dictionaries of suggestions are carried over.
+ * JSON values, vector sets and the kinds that have a `ModuleFormat` are carried over.
  */
 
 import { knows, PEER_REVISION, PeerRevision } from '../../base/peer_revision.ts';
 import { fewerLinks, LINKS_MAX } from '../../vector/spec.ts';
 import { JSON_TYPE } from '../json/document_type.ts';
-import { SUGGESTIONS_TYPE } from '../suggestions/entry.ts';
 import { JSON_VERSIONS, readDocument } from './json_value.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
+import { formatOfType } from './module_format.ts';
 import { string, Tag, unsigned } from './module_items.ts';
 import { RdbError, type RdbInput, type Reading, TOO_LONG } from './rdb_input.ts';
-import { readSuggestions, SUGGESTIONS_VERSIONS } from './suggestions_value.ts';
 
 export const OTHER_PROJECTION =
   'it was made with REDUCE: its vectors are copied, but new vectors and queries are projected differently';
@@ -30,20 +29,13 @@ export function* readModuleValue(
 ): KeyReading {
   const id = yield* input.exactLength();
   const [name, version] = [moduleName(id), Number(id & 1023n)];
+  const format = formatOfType(name, version, revision);
   if (name === JSON_TYPE && JSON_VERSIONS.includes(version))
     yield* readDocument(yield* string(input), version, input, writes);
   else if (name === 'vectorset' && version === 0) yield* readVectorSet(input, writes, revision);
-  else if (isReadAsSuggestions(name, version, revision)) yield* readSuggestions(input, version, writes);
+  else if (format !== undefined) yield* format.read(input, version, writes);
   else yield* writes.omit(`its type ${name} (version ${version}) is not supported`);
   yield* skipModuleItems(input);
-}
-
-export function isReadAsSuggestions(name: string, version: number, revision: number): boolean {
-  return (
-    name === SUGGESTIONS_TYPE &&
-    SUGGESTIONS_VERSIONS.includes(version) &&
-    knows(revision, PeerRevision.SearchChanges)
-  );
 }
 
 /** The characters are those of base64url. */

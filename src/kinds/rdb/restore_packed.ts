@@ -27,9 +27,10 @@ import { type Definition, define } from '../../protocol/definition.ts';
 import { withoutAnswers } from '../json/command_parts.ts';
 import { type KeyPart, KeyWrites, toBuffer } from './key_writes.ts';
 import { CHECKSUM_BYTES, Checksum, LENGTH_64, ValueType } from './layout.ts';
+import { formatOfType } from './module_format.ts';
 import { ENDS_EARLY, openPayload } from './payload.ts';
 import { MORE, OVER_BUDGET, RdbError, RdbInput } from './rdb_input.ts';
-import { isReadAsSuggestions, moduleName } from './read_module.ts';
+import { moduleName } from './read_module.ts';
 import { readValue } from './read_value.ts';
 import { BAD_FORMAT, describeDamage, notWhole, replaceKey, writeOf } from './restored_key.ts';
 
@@ -102,7 +103,7 @@ export function checkType(payload: Uint8Array, context: CommandContext): Invalid
   const id = toBuffer(payload).readBigUInt64BE(2);
   const [name, version] = [moduleName(id), Number(id & 1023n)];
   return MODULES.includes(`${name} ${version}`) ||
-    isReadAsSuggestions(name, version, context.commonRevision?.() ?? 0)
+    formatOfType(name, version, context.commonRevision?.() ?? 0) !== undefined
     ? null
     : invalid(notWhole(`its type ${name} (version ${version}) is not supported`));
 }

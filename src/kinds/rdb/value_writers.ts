@@ -1,22 +1,15 @@
-/**
- * Turns the export records of one collection or long string into a value of an RDB file. A value begins with its number of members, which is known
- * only after its last record, so the members wait in a queue.
- */
+/** Turns the export records of one collection or long string into a value of an RDB file. */
 
 import { size } from '../../base/sizes.ts';
 import { EXPIRY_FIELD, type ExportRecord } from '../../protocol/kind_exchange.ts';
 import { DEFAULT_RETENTION } from '../stream/producers.ts';
+import { type ByteQueue, Members, SparseString } from './byte_queue.ts';
 import * as encode from './encode.ts';
 import { ValueType } from './layout.ts';
-import { encodeSuggestion, SUGGESTIONS_END, SUGGESTIONS_START } from './suggestions_value.ts';
+import { formatOfMarker, type ModuleFormat } from './module_format.ts';
+import { moduleId, Tag } from './module_items.ts';
 
 type Fields = ExportRecord['fields'];
-
-export interface ByteQueue {
-  push(chunk: Buffer): void;
-  drain(): Iterable<Buffer>;
-  clear(): void;
-}
 
 export interface Writing {
   /** The time from which the idle times of a stream's records count back. */
@@ -39,6 +32,8 @@ export interface WrittenValue {
   readonly chunks: Iterable<Buffer>;
   /** It has a listpack that only some servers read: see `isDisputed`. */
   readonly isDisputed?: boolean;
+  /** What a Redis needs to load it. */
+  readonly module?: string;
 }
 
 /** By the field that marks a kind's records. */
@@ -52,61 +47,25 @@ export const VALUE_WRITERS: Readonly<Record<string, (writing: Writing) => ValueW
     ]),
   hash: (writing) => new HashWriter(writing),
   stream: (writing) => new StreamWriter(writing),
-  suggestions: (writing) =>
-    plainWriter(writing, ValueType.module, encodeSuggestion, [SUGGESTIONS_START, SUGGESTIONS_END]),
-  bitmap: (writing) => new LongStringWriter(writing),
+  bitmap: longStringWriter,
 };
 
-const BLOCK_BYTES = size('payload-block-bytes', 64 * 1024, 32);
-const ZERO_BYTES = 64 * 1024;
+/** Null if no RDB file can hold the values whose records have that marker. */
+export function newValueWriter(marker: string, writing: Writing): ValueWriter | null {
+  const format = formatOfMarker(marker);
+  return format === undefined ? (VALUE_WRITERS[marker]?.(writing) ?? null) : moduleWriter(format, writing);
+}
+
 const NODE_ENTRIES = 100;
 const NODE_BYTES = size('payload-node-bytes', 4096, 30);
 const UNKNOWN_COUNT = 2n ** 64n - 1n;
 const LASTING = encode.length(0);
 
-/** A count, and then the members. */
-class Members {
-  count = 0;
-  readonly #queue: ByteQueue;
-  readonly #block: Buffer[] = [];
-  #blockBytes = 0;
-
-  constructor({ newQueue }: Writing) {
-    this.#queue = newQueue();
-  }
-
-  add(pieces: readonly Buffer[]): void {
-    this.count++;
-    for (const piece of pieces) this.#blockBytes += piece.length;
-    this.#block.push(...pieces);
-    if (this.#blockBytes < BLOCK_BYTES.value) return;
-    this.#queue.push(Buffer.concat(this.#block.splice(0)));
-    this.#blockBytes = 0;
-  }
-
-  *chunks(before: readonly Buffer[] = [], after: readonly Buffer[] = []): Generator<Buffer> {
-    yield* before;
-    yield encode.length(this.count);
-    yield* this.#queue.drain();
-    yield Buffer.concat(this.#block);
-    yield* after;
-  }
-
-  discard(): void {
-    this.#queue.clear();
-  }
-}
-
-function plainWriter(
-  writing: Writing,
-  type: number,
-  piecesOf: (fields: Fields) => Buffer[],
-  [before, after]: readonly (readonly Buffer[])[] = [],
-): ValueWriter {
-  const members = new Members(writing);
+function plainWriter(writing: Writing, type: number, piecesOf: (fields: Fields) => Buffer[]): ValueWriter {
+  const members = new Members(writing.newQueue);
   return {
     add: (_part, fields) => members.add(piecesOf(fields)),
-    finish: () => (members.count === 0 ? null : { type, chunks: members.chunks(before, after) }),
+    finish: () => (members.count === 0 ? null : { type, chunks: members.chunks() }),
     discard: () => members.discard(),
   };
 }
@@ -119,8 +78,8 @@ class HashWriter implements ValueWriter {
   readonly #page = new Map<string, { readonly pair: Buffer[]; expiresAtMs: number }>();
 
   constructor(writing: Writing) {
-    this.#plain = new Members(writing);
-    this.#expiring = new Members(writing);
+    this.#plain = new Members(writing.newQueue);
+    this.#expiring = new Members(writing.newQueue);
   }
 
   add(part: string, fields: Fields): void {
@@ -157,55 +116,39 @@ class HashWriter implements ValueWriter {
   }
 }
 
-/** The records leave out runs of zeros, and so does the queue. The key's expiry comes last, but precedes it in a file. */
-class LongStringWriter implements ValueWriter {
-  readonly #queue: ByteQueue;
-  /** Where the queue's bytes belong, in ascending order. There is at most one range for each 4 KiB. */
-  readonly #ranges: { readonly start: number; end: number }[] = [];
-  #length = 0;
-
-  constructor({ newQueue }: Writing) {
-    this.#queue = newQueue();
-  }
-
-  add(part: string, fields: Fields): void {
-    if (part === 'extend') {
-      this.#length = (Number(fields.last_bit) + 1) / 8;
-      return;
-    }
-    const [start, bytes] = [Number(fields.offset), Buffer.from(fields.value as Uint8Array)];
-    const [last, end] = [this.#ranges.at(-1), start + bytes.length];
-    if (last?.end === start) last.end = end;
-    else this.#ranges.push({ start, end });
-    this.#queue.push(bytes);
+/** The records leave out runs of zeros. The key's expiry comes last, but precedes it in a file. */
+function longStringWriter({ newQueue }: Writing): ValueWriter {
+  const string = new SparseString(newQueue);
+  let length = 0;
+  return {
+    add(part, fields) {
+      if (part === 'extend') length = (Number(fields.last_bit) + 1) / 8;
+      else string.add(Number(fields.offset), fields.value as Uint8Array);
+    },
     // The string may have grown while it was read.
-    this.#length = Math.max(this.#length, end);
-  }
+    finish: () => ({ type: ValueType.string, chunks: string.chunks(Math.max(length, string.end)) }),
+    discard: () => string.discard(),
+  };
+}
 
-  finish(): WrittenValue {
-    return { type: ValueType.string, chunks: this.#chunks() };
+export function moduleWriter(format: ModuleFormat, { newQueue }: Writing): ValueWriter {
+  const queues: ByteQueue[] = [];
+  const writer = format.write(() => queues[queues.push(newQueue()) - 1]);
+  function* framed(items: Iterable<Buffer>): Generator<Buffer> {
+    yield encode.length(moduleId(format.name, BigInt(format.writtenVersion)));
+    yield* items;
+    yield Buffer.of(Tag.end);
   }
-
-  discard(): void {
-    this.#queue.clear();
-  }
-
-  *#chunks(): Generator<Buffer> {
-    yield encode.length(this.#length);
-    const zeros = Buffer.alloc(ZERO_BYTES);
-    const queued = this.#queue.drain()[Symbol.iterator]();
-    let chunk: Buffer = Buffer.alloc(0);
-    let at = 0;
-    for (const { start, end } of [...this.#ranges, { start: this.#length, end: this.#length }]) {
-      while (at < end) {
-        if (at >= start && chunk.length === 0) chunk = queued.next().value;
-        const piece = at < start ? zeros.subarray(0, start - at) : chunk.subarray(0, end - at);
-        if (at >= start) chunk = chunk.subarray(piece.length);
-        at += piece.length;
-        yield piece;
-      }
-    }
-  }
+  return {
+    add: (part, fields) => writer.add(part, fields),
+    finish() {
+      const items = writer.finish();
+      return items && { type: ValueType.module, chunks: framed(items), module: format.module };
+    },
+    discard() {
+      for (const queue of queues) queue.clear();
+    },
+  };
 }
 
 interface Group {
@@ -237,7 +180,7 @@ class StreamWriter implements ValueWriter {
   readonly #groups: Group[] = [];
 
   constructor(writing: Writing) {
-    this.#nodes = new Members(writing);
+    this.#nodes = new Members(writing.newQueue);
     this.#nowMs = writing.nowMs;
   }
 

@@ -109,6 +109,7 @@ export const SUGGESTION_COMMANDS = [
       },
     },
     is: 'point-write',
+    freesSpace: true,
     ...NEW,
     label: 'ft.sugdel',
     fields: { ...field.ofKey, text: field.bytes },

@@ -8,7 +8,7 @@ import {
   type Write,
 } from '../requests/request.ts';
 import { BatchReader, EditKind } from '../requests/write_batch.ts';
-import { isPointWrite } from './operation.ts';
+import { isPointWrite, operationOf } from './operation.ts';
 
 /** These remove data, or lead to its removal: a key is given an expiry, and a consumer reads what it then acknowledges. */
 const FREEING: ReadonlySet<string> = new Set<PointWrite['type']>([
@@ -35,7 +35,6 @@ const FREEING: ReadonlySet<string> = new Set<PointWrite['type']>([
   'zset-remove-range',
   'zset-pop',
   'zset-pop-first',
-  'suggestion-delete',
   'stream-trim',
   'stream-trim-by-policy',
   'stream-delete',
@@ -110,5 +109,5 @@ function needSpace(points: readonly Point[], edits?: Uint8Array): boolean {
 
 /** Users and the settings of shards can always be changed. */
 function grows(write: PointWrite): boolean {
-  return !FREEING.has(write.type) && write.bucket !== SYSTEM_BUCKET;
+  return !FREEING.has(write.type) && !operationOf(write).freesSpace && write.bucket !== SYSTEM_BUCKET;
 }

@@ -123,6 +123,8 @@ export interface Traits<R> {
   readonly anchor?: (request: R) => Anchor | null;
   /** The answer reveals nothing about stored data, so the write needs no read permission. */
   readonly isBlind?: (request: R) => boolean;
+  /** The point write removes data or leads to its removal, so it may use the reserve of a full disk. */
+  readonly freesSpace?: boolean;
   /** The answer counts keys that a user may not see, so the read needs permission for all keys. */
   readonly countsAllKeys?: boolean;
   /** The point request reads keys that it does not name, so it needs permission to read all keys. */
@@ -172,6 +174,7 @@ const DEFAULTS = {
   onlyWritesFirstKey: false,
   anchor: (_point: Point): Anchor | null => null,
   isBlind: (_point: Point): boolean => false,
+  freesSpace: false,
   countsAllKeys: false,
   readsUnnamedKeys: (_point: Point): boolean => false,
   wholeValueBytes: (_keys: LiveKeys, _point: Point): number => 0,

@@ -48,6 +48,8 @@ export interface ValueKind {
    * the kind, in which nothing has expired.
    */
   readonly shiftTimes?: (keys: LiveKeys, key: OfKey, byMs: number, jumpedMs: number) => Work<void>;
+  /** For a repair, which has checked each tree of the collection: whether they agree with each other and with the head. */
+  readonly isSound?: (keys: LiveKeys, key: OfKey) => boolean;
   /** The initial values of the fields that the kind adds to `Catalogue`. */
   readonly catalogue?: Partial<Catalogue>;
   /** Creates hooks, once per state machine, for a type that needs more than deleting its members with their key. */

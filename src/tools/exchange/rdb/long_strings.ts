@@ -5,7 +5,7 @@
 
 import { KeyWrites } from '../../../kinds/rdb/key_writes.ts';
 import { expandLzf } from '../../../kinds/rdb/lzf.ts';
-import { MORE, RdbError, RdbInput, type Reading, TOO_LONG } from '../../../kinds/rdb/rdb_input.ts';
+import { DAMAGED, MORE, RdbError, RdbInput, type Reading, TOO_LONG } from '../../../kinds/rdb/rdb_input.ts';
 import { type RdbPart, readRdb } from '../../../kinds/rdb/read_rdb.ts';
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import { fitsHere } from '../from_redis/read_keys.ts';
@@ -17,9 +17,6 @@ const ZEROS = Buffer.alloc(PIECE_BYTES);
 /** The first byte of a string is below this, unless the string is an integer or compressed. */
 const ENCODED = 0xc0;
 const LZF = 0xc3;
-/** How far back a match of LZF reaches, its greatest length, and the most input that a match or a literal run takes. */
-const [WINDOW_BYTES, MATCH_BYTES_MAX, TOKEN_BYTES_MAX] = [8192, 264, 33];
-const DAMAGED = 'a compressed string is damaged';
 /** Stands for a value whose pieces were yielded. Compare it by identity. */
 const IN_PIECES = Buffer.alloc(0);
 
@@ -92,52 +89,17 @@ export class RdbFileInput extends RdbInput {
     ];
     yield MORE;
     let offset = 0;
-    for (const piece of first === LZF ? expandedPieces(this, storedBytes) : plainPieces(this, storedBytes)) {
+    for (const piece of this.pieces({ storedBytes, plainBytes, isPacked: first === LZF }, PIECE_BYTES)) {
       if (piece === MORE) {
         yield MORE;
         continue;
       }
       const start = offset;
       offset += piece.length;
-      if (offset > plainBytes) break;
       if (piece.equals(ZEROS.subarray(0, piece.length))) continue;
       this.#ready = writes.command('SETRANGE', key, String(start), piece);
       yield MORE;
     }
-    if (offset !== plainBytes) throw new RdbError(DAMAGED);
     return IN_PIECES;
   }
-}
-
-function* plainPieces(input: RdbInput, bytes: number): Reading<void, Buffer> {
-  for (let left = bytes; left > 0; left -= PIECE_BYTES) yield yield* input.bytes(Math.min(left, PIECE_BYTES));
-}
-
-/** Like `expandLzf`, but it keeps only the window before the current piece. */
-function* expandedPieces(input: RdbInput, packedBytes: number): Reading<void, Buffer> {
-  const newPlain = (): Buffer => Buffer.allocUnsafe(WINDOW_BYTES + PIECE_BYTES + MATCH_BYTES_MAX);
-  let [packed, plain] = [Buffer.alloc(0), newPlain()];
-  let [from, start, to] = [0, 0, 0];
-  for (let left = packedBytes; left > 0 || from < packed.length;) {
-    if (left > 0 && packed.length - from < TOKEN_BYTES_MAX) {
-      const more = yield* input.bytes(Math.min(left, PIECE_BYTES));
-      [packed, from, left] = [Buffer.concat([packed.subarray(from), more]), 0, left - more.length];
-    }
-    const control = packed[from++];
-    let count = control >> 5;
-    if (count === 0) for (const end = from + control + 1; from < end;) plain[to++] = packed[from++];
-    else {
-      if (count === 7) count += packed[from++];
-      let source = to - ((control & 0x1f) << 8) - packed[from++] - 1;
-      if (source < 0) throw new RdbError(DAMAGED);
-      for (const end = to + count + 2; to < end;) plain[to++] = plain[source++];
-    }
-    if (from > packed.length) throw new RdbError(DAMAGED);
-    if (to - start < PIECE_BYTES) continue;
-    const [full, kept] = [plain, start + PIECE_BYTES - WINDOW_BYTES];
-    yield full.subarray(start, start + PIECE_BYTES);
-    plain = newPlain();
-    [start, to] = [WINDOW_BYTES, full.copy(plain, 0, kept, to)];
-  }
-  yield plain.subarray(start, to);
 }

@@ -8,7 +8,7 @@ import * as encode from '../../../kinds/rdb/encode.ts';
 import { encodeDocument } from '../../../kinds/rdb/json_value.ts';
 import { Checksum, Opcode, ValueType } from '../../../kinds/rdb/layout.ts';
 import { encodeLibraries } from '../../../kinds/rdb/payload.ts';
-import { VALUE_WRITERS, type ValueWriter } from '../../../kinds/rdb/value_writers.ts';
+import { newValueWriter, type ValueWriter } from '../../../kinds/rdb/value_writers.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { EXPIRY_FIELD } from '../../../protocol/kind_exchange.ts';
 import { redisCanLoad } from '../documents.ts';
@@ -80,7 +80,7 @@ class KeyWriter {
   #documents = 0;
   #jsonKeys = 0;
   #expiringHashes = 0;
-  #dictionaries = 0;
+  readonly #modules = new Set<string>();
 
   constructor(content: RdbContent) {
     this.#content = content;
@@ -112,7 +112,7 @@ class KeyWriter {
     const value = writer.finish();
     if (value !== null) {
       if (value.type === ValueType.expiringHash) this.#expiringHashes++;
-      if (value.type === ValueType.module) this.#dictionaries++;
+      if (value.module !== undefined) this.#modules.add(value.module);
       if (value.type === ValueType.stream5)
         this.#content.note(
           `the stream '${printable(key)}' has released entries or settings (XNACK, XCFGSET), so the file needs Redis 8.8`,
@@ -135,8 +135,8 @@ class KeyWriter {
       note(
         'the file has JSON documents, so it needs a Redis with RedisJSON; --documents none makes them strings',
       );
-    if (this.#dictionaries > 0)
-      note('the file has dictionaries of suggestions, so it needs a Redis with RediSearch');
+    for (const module of this.#modules)
+      note(`the file has values of ${module}, so it needs a Redis with that module`);
     if (this.#expiringHashes > 0)
       note('some hashes have fields with an expiry, so the file needs Redis 7.4 or later');
   }
@@ -145,15 +145,8 @@ class KeyWriter {
   #begin({ key, fields }: KindRecord): void {
     this.#collection?.writer.discard();
     const [marker] = Object.keys(fields);
-    this.#collection =
-      marker in VALUE_WRITERS
-        ? {
-            key,
-            marker,
-            writer: VALUE_WRITERS[marker]({ nowMs: Date.now(), newQueue: () => new Spool() }),
-            expiresAtMs: null,
-          }
-        : null;
+    const writer = newValueWriter(marker, { nowMs: Date.now(), newQueue: () => new Spool() });
+    this.#collection = writer && { key, marker, writer, expiresAtMs: null };
     if (this.#collection === null)
       this.#content.warn(
         `the ${marker.replace('_', ' ')} '${printable(key)}' is left out: move it with --format redis --prefix`,
