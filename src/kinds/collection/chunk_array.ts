@@ -11,7 +11,7 @@ import { copyRange } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
 import { lastUint32, UINT32_BYTES } from '../../kv/records/chunked_strings.ts';
 import type { Work } from '../../kv/work.ts';
-import type { Tree } from './tree.ts';
+import type { Cursor, Tree } from './tree.ts';
 
 /** It decides what a log entry writes, so its normal value must never change. */
 export const ARRAY_CHUNK_BYTES = size('array-chunk-bytes', 256, 8);
@@ -37,6 +37,8 @@ export class ChunkArray {
   /** A copy of its value, which may have zeros at its ends while it is changed. */
   #value: Uint8Array = ZEROS;
   #isChanged = false;
+  /** Counts the changes of the tree, after which a cursor is invalid. */
+  #version = 0;
 
   constructor(tree: Tree) {
     this.#tree = tree;
@@ -102,6 +104,7 @@ export class ChunkArray {
     const next = Math.ceil(offset / this.#chunkBytes);
     yield* this.write(offset, new Uint8Array(next * this.#chunkBytes - offset));
     this.flush();
+    this.#version++;
     yield* this.#tree.removeRange(this.#rankOf(next), this.#tree.size);
   }
 
@@ -110,9 +113,12 @@ export class ChunkArray {
    * and may change the array: it then gets the chunks after the last one as they are now.
    */
   *runs(from = 0, to = ARRAY_BYTES_MAX): Generator<Run, void, void> {
+    let cursor: Cursor | null = null;
+    let version = this.#version;
     for (let number = Math.floor(from / this.#chunkBytes); number * this.#chunkBytes < to; number++) {
       this.flush();
-      const cursor = this.#tree.cursor(this.#rankOf(number));
+      if (cursor === null || version !== this.#version) cursor = this.#tree.cursor(this.#rankOf(number));
+      version = this.#version;
       if (!cursor.next()) return;
       number = lastUint32(cursor.key());
       const { offset, bytes } = runOf(number, cursor.value());
@@ -128,6 +134,7 @@ export class ChunkArray {
       if (value === null) this.#tree.delete(this.#key);
       else this.#tree.set(this.#key, value);
       this.#isChanged = false;
+      this.#version++;
     }
     this.#start = Number.NEGATIVE_INFINITY;
   }
@@ -163,7 +170,7 @@ export class ChunkArray {
     const end = start + old.length - 1;
     if (from >= start && to <= end) return;
     const first = Math.min(from, start);
-    this.#value = slabBytes(1 + Math.max(to, end) - first).fill(0);
+    this.#value = slabBytes(1 + Math.max(to, end) - first);
     this.#value[0] = first;
     copyRange(this.#value, 1 + start - first, old, 1, old.length);
   }

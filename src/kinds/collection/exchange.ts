@@ -40,7 +40,7 @@ export interface CollectionFormat<Name extends string> {
   /** A cheap read that refuses keys of other types. */
   readonly sizeVerb: string;
   readonly parts: Readonly<Record<Name, Part>>;
-  /** @param size The answer of `sizeVerb`. */
+  /** @param size The answer of `sizeVerb`, if that is a number. */
   exportMembers(key: Uint8Array, record: MakeRecord<Name>, size: number): Exporting;
 }
 
@@ -70,7 +70,7 @@ export function collectionExchange<Name extends string>(format: CollectionFormat
       const expiresAtMs = integerOf(expiry);
       if (expiresAtMs === MISSING) return;
       yield { records: [record('begin', {})] };
-      yield* exportMembers(key, record, integerOf(size));
+      yield* exportMembers(key, record, size.type === 'integer' ? size.value : 0);
       if (expiresAtMs >= 0) yield { records: [record('expire', { [EXPIRY_FIELD]: expiresAtMs })] };
     },
     importCommand: (object) => importCommand(object, marker, parts),
