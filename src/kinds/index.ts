@@ -43,6 +43,7 @@ import { NOTIFICATIONS } from './keyspace/notifications.ts';
 import { SCANS } from './keyspace/scans.ts';
 import { LIST } from './list/index.ts';
 import { dumpCommand } from './rdb/dump.ts';
+import { installModuleFormat } from './rdb/module_format.ts';
 import { RESTORE } from './rdb/restore.ts';
 import { restorePacked } from './rdb/restore_packed.ts';
 import { RESTORE_PENDING } from './rdb/restored_pending.ts';
@@ -145,5 +146,6 @@ export function addKind(kind: Kind): void {
   if (kind.value !== undefined) installValueKind(kind.value);
   if (kind.follow !== undefined) installFollower(kind.follow);
   for (const { operation } of kind.definitions) if (operation !== null) installOperation(operation);
+  installModuleFormat(kind);
   KINDS.push(kind);
 }

@@ -2,7 +2,6 @@
 
 import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
-import { installModuleFormat } from '../rdb/module_format.ts';
 import { SUGGESTIONS_CHANGES } from './changes.ts';
 import { SUGGESTION_COMMANDS } from './commands.ts';
 import { Dictionary } from './dictionary.ts';
@@ -20,5 +19,3 @@ export const SUGGESTIONS: Kind = {
   rdb: SUGGESTIONS_RDB,
   changes: SUGGESTIONS_CHANGES,
 };
-
-installModuleFormat(SUGGESTIONS);
