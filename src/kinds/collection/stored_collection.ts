@@ -122,8 +122,8 @@ export class StoredCollection {
   }
 
   /** For commands that build a collection from others. @throws Refused once they have added too much. */
-  checkBuiltBytes(): void {
-    if (this.#records.addedBytes > BUILT_BYTES_MAX * this.#layout.trees) throw resultTooLarge();
+  checkBuiltBytes(bytesMax = BUILT_BYTES_MAX): void {
+    if (this.#records.addedBytes > bytesMax * this.#layout.trees) throw resultTooLarge(bytesMax);
   }
 
   /** Deletes the key instead of saving it. This takes constant time. */
@@ -163,8 +163,8 @@ export class StoredCollection {
   }
 }
 
-export function resultTooLarge(): Refused {
-  return new Refused(`the result has more than ${BUILT_BYTES_MAX} bytes (max built collection bytes)`);
+export function resultTooLarge(bytesMax = BUILT_BYTES_MAX): Refused {
+  return new Refused(`the result has more than ${bytesMax} bytes (max built collection bytes)`);
 }
 
 function rootOf({ root }: Tree): TreeNode {
