@@ -1,0 +1,201 @@
+/**
+ * Aggregates samples by buckets of time, in either direction. EMPTY adds the buckets without samples that lie between two others.
+ * With `twa` it adds all buckets of the range through which the series' line passes.
+ */
+
+import type { Range } from './range.ts';
+import { noSamples, type Sample, type Samples, TIME_MAX } from './samples.ts';
+import type { Series } from './series.ts';
+import { bucketStart, interpolate, Summary } from './summary.ts';
+
+/** Rows, and between them empty batches at which the caller may pause. */
+type Batches<T = void> = Generator<Samples, T, void>;
+
+const BATCH_ROWS = 512;
+/** As `Work` yields it. */
+const ROW_COST = 0.2;
+const NO_SAMPLES = new Summary();
+
+export function aggregate(series: Series, range: Range, source: Iterable<Samples>): Batches {
+  return new Buckets(series, range).run(source);
+}
+
+class Buckets {
+  readonly #series: Series;
+  readonly #range: Range;
+  readonly #isWeighted: boolean;
+  #rows = noSamples();
+  /** The open bucket. Its start is NaN before the first sample. */
+  #startMs = Number.NaN;
+  #summary = new Summary();
+  /** `last` repeats it in a bucket without samples. */
+  #lastValue = Number.NaN;
+
+  constructor(series: Series, range: Range) {
+    this.#series = series;
+    this.#range = range;
+    this.#isWeighted = range.aggregators.includes('twa');
+  }
+
+  *run(source: Iterable<Samples>): Batches {
+    const { showsEmpty, direction, bucketMs, fromMs, toMs } = this.#range;
+    for (const samples of source) {
+      const { times, values } = samples;
+      for (let at = this.#fill(samples, 0); at < times.length; at = this.#fill(samples, at)) {
+        const next = { ms: times[at], value: values[at] };
+        if (Number.isNaN(this.#startMs)) yield* this.#openFirst(next.ms);
+        else if (showsEmpty || this.#isWeighted) yield* this.#advance(next);
+        else {
+          this.#close(Number.NaN);
+          this.#open(next.ms, null);
+        }
+      }
+      yield this.#take();
+    }
+    const { last } = this.#summary;
+    const isOpen = !Number.isNaN(this.#startMs);
+    if (this.#isWeighted && last !== null) {
+      const [next = null] = yield* this.#neighbours(last.ms + direction, direction, 1);
+      this.#summary.leave(this.#edge(direction), next);
+    }
+    if (isOpen) this.#close(yield* this.#lineOfOpen());
+    if (showsEmpty && this.#isWeighted) {
+      const [firstMs, lastMs] = (direction === 1 ? [fromMs, toMs] : [toMs, fromMs]).map((ms) =>
+        this.#startOf(ms),
+      );
+      yield* this.#addEmpty(isOpen ? this.#startMs + direction * bucketMs : firstMs, lastMs);
+    }
+    yield this.#take();
+  }
+
+  /** Adds the samples from a position on that lie in the open bucket, and returns the position after them. */
+  #fill({ times, values }: Samples, from: number): number {
+    const summary = this.#summary;
+    const startMs = this.#startMs;
+    const endMs = startMs + this.#range.bucketMs;
+    let at = from;
+    for (; at < times.length && times[at] >= startMs && times[at] < endMs; at++)
+      summary.add(times[at], values[at]);
+    return at;
+  }
+
+  *#openFirst(ms: number): Batches {
+    const { showsEmpty, direction, bucketMs, fromMs, toMs } = this.#range;
+    if (showsEmpty && this.#isWeighted)
+      yield* this.#addEmpty(
+        this.#startOf(direction === 1 ? fromMs : toMs),
+        this.#startOf(ms) - direction * bucketMs,
+      );
+    const back = direction === 1 ? -1 : 1;
+    const [before = null] = this.#isWeighted ? yield* this.#neighbours(ms + back, back, 1) : [];
+    this.#open(ms, before);
+  }
+
+  *#advance(next: Sample): Batches {
+    const { showsEmpty, direction, bucketMs } = this.#range;
+    const { last } = this.#summary;
+    this.#summary.leave(this.#edge(direction), next);
+    this.#close(yield* this.#lineOfOpen());
+    const stepMs = direction * bucketMs;
+    if (showsEmpty) yield* this.#addEmpty(this.#startMs + stepMs, this.#startOf(next.ms) - stepMs);
+    this.#open(next.ms, last);
+  }
+
+  #open(ms: number, before: Sample | null): void {
+    this.#startMs = this.#startOf(ms);
+    this.#summary = new Summary();
+    this.#summary.enter(this.#edge(-this.#range.direction), before);
+  }
+
+  /** @param line The `twa` of the bucket if it has only NaN. */
+  #close(line: number): void {
+    const summary = this.#summary;
+    if (summary.count > 0) this.#lastValue = summary.lastValue;
+    if (this.#isShown()) this.#addRow(this.#startMs, summary, line);
+  }
+
+  #isShown(): boolean {
+    const { showsEmpty, aggregators } = this.#range;
+    return showsEmpty || aggregators.some((aggregator) => this.#summary.has(aggregator));
+  }
+
+  #addRow(startMs: number, summary: Summary, line: number): void {
+    const { aggregators, stamp, bucketMs } = this.#range;
+    const offsetMs = stamp === 'start' ? 0 : stamp === 'end' ? bucketMs : Math.floor(bucketMs / 2);
+    this.#rows.times.push(Math.min(TIME_MAX, Math.max(0, startMs) + offsetMs));
+    for (const aggregator of aggregators) {
+      if (aggregator === 'last') this.#rows.values.push(this.#lastValue);
+      else
+        this.#rows.values.push(
+          aggregator === 'twa' && summary.count === 0 ? line : summary.result(aggregator),
+        );
+    }
+  }
+
+  /** Adds the buckets with these starts and those between, which have no samples. */
+  *#addEmpty(firstMs: number, lastMs: number): Batches {
+    const { direction, bucketMs } = this.#range;
+    if (direction * (lastMs - firstMs) < 0) return;
+    const [lowMs] = this.#spanOf(firstMs);
+    const [before] = this.#isWeighted ? yield* this.#neighbours(lowMs - 1, -1, 1) : [];
+    const [after] = before === undefined ? [] : yield* this.#neighbours(lowMs, 1, 1);
+    if (this.#isWeighted && after === undefined) return;
+    for (let ms = firstMs; direction * (lastMs - ms) >= 0; ms += direction * bucketMs) {
+      this.#addRow(ms, NO_SAMPLES, before && after ? this.#meanOfLine(ms, before, after) : Number.NaN);
+      if (this.#rows.times.length >= BATCH_ROWS) yield this.#take();
+    }
+  }
+
+  /** The `twa` of an open bucket that has only NaN. Beyond an end of the series, the last value holds for half of the last step. */
+  *#lineOfOpen(): Batches<number> {
+    if (!this.#isWeighted || this.#summary.count > 0 || !this.#isShown()) return Number.NaN;
+    const [lowMs, highMs] = this.#spanOf(this.#startMs);
+    const before = yield* this.#neighbours(lowMs - 1, -1, 2);
+    const after = yield* this.#neighbours(highMs, 1, 2);
+    if (before.length > 0 && after.length > 0) return this.#meanOfLine(this.#startMs, before[0], after[0]);
+    const [near, far] = [...before, ...after];
+    if (far === undefined) return Number.NaN;
+    const distanceMs = before.length > 0 ? lowMs - near.ms : near.ms - highMs;
+    return distanceMs < Math.floor(Math.abs(far.ms - near.ms) / 2) ? near.value : Number.NaN;
+  }
+
+  #meanOfLine(startMs: number, before: Sample, after: Sample): number {
+    const [lowMs, highMs] = this.#spanOf(startMs);
+    return (interpolate(before, after, lowMs) + interpolate(before, after, highMs)) / 2;
+  }
+
+  /** The nearest samples from a time on that are not NaN. The range and its filters do not apply. */
+  *#neighbours(ms: number, direction: 1 | -1, count: number): Batches<Sample[]> {
+    const found: Sample[] = [];
+    const series = this.#series;
+    for (const { times, values } of direction === 1 ? series.read(ms, TIME_MAX) : series.read(0, ms, -1)) {
+      for (let at = 0; at < times.length; at++)
+        if (!Number.isNaN(values[at]) && found.push({ ms: times[at], value: values[at] }) === count)
+          return found;
+      yield this.#take();
+    }
+    return found;
+  }
+
+  #startOf(ms: number): number {
+    return bucketStart(ms, this.#range.bucketMs, this.#range.alignMs);
+  }
+
+  /** The part of a bucket that lies in the range. */
+  #spanOf(startMs: number): [lowMs: number, highMs: number] {
+    const { fromMs, toMs, bucketMs } = this.#range;
+    return [Math.max(startMs, fromMs), Math.min(startMs + bucketMs, toMs)];
+  }
+
+  /** The later (1) or earlier (-1) end of the open bucket. */
+  #edge(side: number): number {
+    return this.#spanOf(this.#startMs)[side === 1 ? 1 : 0];
+  }
+
+  #take(): Samples {
+    const rows = this.#rows;
+    this.#rows = noSamples();
+    this.#series.chunks.tree.addCost(ROW_COST * rows.values.length);
+    return rows;
+  }
+}

@@ -1,0 +1,44 @@
+/** Reads the stored bytes of a time series. Every method throws `CorruptionError` if they end early. */
+
+import { CorruptionError } from '../../../base/errors.ts';
+import { VarintReader } from '../../../codec/varint.ts';
+import { DOUBLE_BYTES, doubleAt } from './samples.ts';
+
+export class FieldReader extends VarintReader {
+  readonly bytes: Uint8Array;
+
+  constructor(bytes: Uint8Array) {
+    super(bytes);
+    this.bytes = bytes;
+  }
+
+  get isAtEnd(): boolean {
+    return this.offset === this.bytes.length;
+  }
+
+  varint(): number {
+    const value = this.read();
+    if (value < 0) throw cutShort();
+    return value;
+  }
+
+  /** Passes so many bytes, and returns their offset. */
+  skip(length: number): number {
+    this.offset += length;
+    if (this.offset > this.bytes.length) throw cutShort();
+    return this.offset - length;
+  }
+
+  double(): number {
+    return doubleAt(this.bytes, this.skip(DOUBLE_BYTES));
+  }
+
+  /** A view of bytes after their length. */
+  sized(): Uint8Array {
+    return this.bytes.subarray(this.skip(this.varint()), this.offset);
+  }
+}
+
+function cutShort(): CorruptionError {
+  return new CorruptionError('a time series', 0, 'a field passes its end');
+}

@@ -1,0 +1,335 @@
+/**
+ * A time series, opened for one command. Its first tree has the chunks (`chunks.ts`), and its second the labels, rules and source
+ * (`properties.ts`), each under one letter. The latest samples are the **tail** (`tail.ts`), which is empty only if the series is. The
+ * `extra` of the head is:
+ *
+ *     varint  4 * policy + (2 if a double follows) + (1 if uncompressed); then perhaps the double `ignoredChange`
+ *     varint  retention, chunk size, `ignoredMs`, stored samples, `#trimMs`, samples in the tail, last time
+ *     rest    the tail
+ *
+ * Retention sets a **horizon**. Samples before it are hidden at once, and each write frees a few of their chunks. Before the horizon
+ * moves back they are all deleted, so what a series shows never depends on where its chunks begin.
+ */
+
+import { size } from '../../../base/sizes.ts';
+import { ByteWriter } from '../../../codec/byte_writer.ts';
+import { utf8 } from '../../../codec/bytes.ts';
+import { type LiveKeys, Refused } from '../../../kv/records/live_keys.ts';
+import type { StoredValue } from '../../../kv/records/stored_value.ts';
+import type { OfKey } from '../../../kv/requests/request.ts';
+import type { Work } from '../../../kv/work.ts';
+import { extraOf } from '../../collection/collection_head.ts';
+import { LAYOUTS, StoredCollection } from '../../collection/stored_collection.ts';
+import { Chunks, deleteSamples } from './chunks.ts';
+import { FieldReader } from './field_reader.ts';
+import { decodeLabels, decodeRules, encodeLabels, encodeRules, type Label, type Rule } from './properties.ts';
+import { countBefore, type Sample, type Samples, sliceOf, writeDouble } from './samples.ts';
+import { DEFAULT_SETTINGS, POLICIES, type Policy, resolveDuplicate, type Settings } from './settings.ts';
+import { Tail } from './tail.ts';
+
+/** The answer of TYPE, and the name of the type in Redis' files. */
+export const SERIES_TYPE = 'TSDB-TYPE';
+export const SERIES_LAYOUT = LAYOUTS[SERIES_TYPE];
+
+// These decide what a log entry writes, so their normal values must never change.
+const TAIL_SAMPLES = size('series-tail-samples', 32, 3);
+const TRIMMED_CHUNKS = size('series-trimmed-chunks', 64, 2);
+const TRIMMED_CHUNKS_BY_ALTER = size('series-altered-chunks', 4096, 3);
+
+const [LABELS, RULES, SOURCE] = ['l', 'r', 's'].map(utf8);
+const EMPTY: Uint8Array = new Uint8Array(0);
+
+export type Outcome = 'appended' | 'upserted' | 'ignored' | 'too-old' | 'blocked';
+
+/** What a write has done to the samples. */
+export type Change =
+  | ({ readonly type: 'appended' | 'upserted' } & Sample)
+  | { readonly type: 'deleted'; readonly fromMs: number; readonly toMs: number };
+
+export class Series {
+  readonly chunks: Chunks;
+  readonly #keys: LiveKeys;
+  readonly #stored: StoredCollection;
+  readonly #tail: Tail;
+  #settings = DEFAULT_SETTINGS;
+  /** With the hidden ones. */
+  #count = 0;
+  /** The start of what follows the first chunk, which can go once the horizon is there. 0 without chunks. */
+  #trimMs = 0;
+  /** Whether `#trimMs` may be out of date. */
+  #isRearranged = false;
+
+  constructor(keys: LiveKeys, stored: StoredCollection) {
+    this.#keys = keys;
+    this.#stored = stored;
+    this.chunks = new Chunks(stored.members);
+    if (stored.extra.length === 0) {
+      this.#tail = new Tail(EMPTY, 0, 0, 0);
+      return;
+    }
+    const reader = new FieldReader(stored.extra);
+    const flags = reader.varint();
+    this.#settings = {
+      policy: POLICIES[flags >> 2],
+      isCompressed: (flags & 1) === 0,
+      ignoredChange: flags & 2 ? reader.double() : 0,
+      retentionMs: reader.varint(),
+      chunkBytes: reader.varint(),
+      ignoredMs: reader.varint(),
+    };
+    this.#count = reader.varint();
+    this.#trimMs = reader.varint();
+    const tailCount = reader.varint();
+    const lastMs = reader.varint();
+    this.#tail = new Tail(stored.extra, reader.offset, tailCount, lastMs);
+  }
+
+  /** Null if the key is missing. @throws WrongType */
+  static find(keys: LiveKeys, key: OfKey): Series | null {
+    const stored = StoredCollection.find(keys, key, SERIES_LAYOUT);
+    return stored && new Series(keys, stored);
+  }
+
+  /** @throws Refused if the key is missing, WrongType */
+  static existing(keys: LiveKeys, key: OfKey): Series {
+    const series = Series.find(keys, key);
+    if (series === null) throw new Refused('TSDB: the key does not exist');
+    return series;
+  }
+
+  /** @param found The key's value, which is a series. */
+  static of(keys: LiveKeys, key: OfKey, found: StoredValue): Series {
+    return new Series(keys, new StoredCollection(keys, key, SERIES_LAYOUT, found));
+  }
+
+  /** Saving it replaces whatever the key holds. */
+  static create(keys: LiveKeys, key: OfKey, settings: Settings): Series {
+    const series = new Series(keys, StoredCollection.create(keys, key, SERIES_LAYOUT));
+    series.#settings = settings;
+    return series;
+  }
+
+  get settings(): Settings {
+    return this.#settings;
+  }
+
+  *alter(settings: Settings): Work<void> {
+    const { horizonMs } = this;
+    this.#settings = settings;
+    if (this.horizonMs < horizonMs) yield* this.#deleteStored(0, horizonMs - 1);
+    else yield* this.#trim(TRIMMED_CHUNKS_BY_ALTER.value);
+  }
+
+  get labels(): readonly Label[] {
+    return decodeLabels(this.labelBytes);
+  }
+
+  set labels(labels: readonly Label[]) {
+    this.#setProperty(LABELS, labels.length === 0 ? null : encodeLabels(labels));
+  }
+
+  get labelBytes(): Uint8Array {
+    return this.#stored.trees[1].get(LABELS) ?? EMPTY;
+  }
+
+  get hasRules(): boolean {
+    const properties = this.#stored.trees[1];
+    return properties.size > 0 && properties.has(RULES);
+  }
+
+  /** Each call decodes them anew. */
+  get rules(): readonly Rule[] {
+    return decodeRules(this.#stored.trees[1].get(RULES) ?? EMPTY);
+  }
+
+  set rules(rules: readonly Rule[]) {
+    this.#setProperty(RULES, rules.length === 0 ? null : encodeRules(rules));
+  }
+
+  /** The key of the series whose rule writes this one. */
+  get source(): Uint8Array | null {
+    return this.#stored.trees[1].get(SOURCE);
+  }
+
+  set source(key: Uint8Array | null) {
+    this.#setProperty(SOURCE, key);
+  }
+
+  #setProperty(name: Uint8Array, value: Uint8Array | null): void {
+    if (value === null) this.#stored.trees[1].delete(name);
+    else this.#stored.trees[1].set(name, value);
+  }
+
+  get last(): Sample | null {
+    return this.#tail.last;
+  }
+
+  /** The earliest time that a sample may have. */
+  get horizonMs(): number {
+    const { retentionMs } = this.#settings;
+    return retentionMs === 0 ? 0 : Math.max(0, (this.last?.ms ?? 0) - retentionMs);
+  }
+
+  /** The samples that are in no chunk, with hidden ones. The caller must not change them. */
+  get tail(): Samples {
+    return this.#tail.samples;
+  }
+
+  /** The number of samples from the horizon on. */
+  *count(): Work<number> {
+    const { horizonMs, chunks } = this;
+    if (horizonMs === 0) return this.#count;
+    const rank = chunks.rankAt(horizonMs);
+    const inChunks =
+      rank < 0 ? 0 : (yield* chunks.countIn(0, rank)) + countBefore(chunks.samplesOf(rank), horizonMs);
+    return this.#count - inChunks - countBefore(this.tail, horizonMs);
+  }
+
+  add(ms: number, value: number, policy = this.#settings.policy): Outcome {
+    const { last } = this;
+    if (last !== null && policy === 'last' && this.#isNegligible(last, ms, value)) return 'ignored';
+    if (last !== null && ms <= last.ms)
+      return ms < this.horizonMs ? 'too-old' : this.#upsert(ms, value, policy);
+    if (this.#tail.count >= TAIL_SAMPLES.value) this.#compressTail(this.#tail.count);
+    this.#tail.append(ms, value);
+    this.#count++;
+    return 'appended';
+  }
+
+  /** Appends many samples at once. They must be in order, and later than all others. */
+  load(samples: Samples): void {
+    for (let at = 0; at < samples.times.length; at++)
+      this.#tail.append(samples.times[at], samples.values[at]);
+    this.#count += samples.times.length;
+    if (this.#tail.count > TAIL_SAMPLES.value) this.#compressTail(this.#tail.count - 1);
+  }
+
+  #isNegligible(last: Sample, ms: number, value: number): boolean {
+    const { ignoredMs, ignoredChange } = this.#settings;
+    return ms >= last.ms && ms - last.ms <= ignoredMs && Math.abs(value - last.value) <= ignoredChange;
+  }
+
+  #upsert(ms: number, value: number, policy: Policy): Outcome {
+    const { chunks, tail } = this;
+    const isInTail = ms >= tail.times[0] || chunks.size === 0;
+    const rank = isInTail ? -1 : Math.max(0, chunks.rankAt(ms));
+    const samples = isInTail ? tail : chunks.samplesOf(rank);
+    const at = countBefore(samples, ms);
+    if (samples.times[at] === ms) {
+      const resolved = resolveDuplicate(policy, samples.values[at], value);
+      if (resolved === null) return 'blocked';
+      samples.values[at] = resolved;
+    } else {
+      samples.times.splice(at, 0, ms);
+      samples.values.splice(at, 0, value);
+      this.#count++;
+    }
+    if (!isInTail) {
+      chunks.replace(rank, samples);
+      this.#isRearranged = true;
+    } else if (this.#tail.count > TAIL_SAMPLES.value) this.#compressTail(TAIL_SAMPLES.value);
+    return 'upserted';
+  }
+
+  /** Moves the first so many samples of the tail into chunks. */
+  #compressTail(count: number): void {
+    const { tail, chunks } = this;
+    this.#isRearranged ||= chunks.size < 2;
+    chunks.append(sliceOf(tail, 0, count));
+    this.#tail.samples = sliceOf(tail, count);
+  }
+
+  /** Returns the number of deleted samples. Both times are included. */
+  *delete(fromMs: number, toMs: number): Work<number> {
+    const { horizonMs } = this;
+    const count = yield* this.#deleteStored(Math.max(fromMs, horizonMs), toMs);
+    if (this.horizonMs < horizonMs) yield* this.#deleteStored(0, horizonMs - 1);
+    return count;
+  }
+
+  *#deleteStored(fromMs: number, toMs: number): Work<number> {
+    if (fromMs > toMs) return 0;
+    const { chunks } = this;
+    const count = deleteSamples(this.tail, fromMs, toMs) + (yield* chunks.delete(fromMs, toMs));
+    this.#count -= count;
+    this.#isRearranged = true;
+    if (this.#tail.count === 0 && chunks.size > 0) {
+      const samples = chunks.samplesOf(chunks.size - 1);
+      chunks.replace(chunks.size - 1, sliceOf(samples, 0, -1));
+      this.#tail.samples = sliceOf(samples, -1);
+    }
+    return count;
+  }
+
+  /** The samples between two times, both included, a chunk at a time. The caller owns them, and must not change the series meanwhile. */
+  *read(fromMs: number, toMs: number, direction: 1 | -1 = 1): Generator<Samples, void, void> {
+    const { chunks, tail } = this;
+    const startMs = Math.max(fromMs, this.horizonMs);
+    if (tail.times.length === 0 || startMs > toMs) return;
+    // The tail has the rank after the last chunk.
+    const rankAt = (ms: number): number => (ms >= tail.times[0] ? chunks.size : chunks.rankAt(ms));
+    const [first, last] = [Math.max(0, rankAt(startMs)), rankAt(toMs)];
+    for (let rank = direction === 1 ? first : last; rank >= first && rank <= last; rank += direction) {
+      let samples = rank === chunks.size ? tail : chunks.samplesOf(rank);
+      if (rank === first || rank === last)
+        samples = sliceOf(samples, countBefore(samples, startMs), countBefore(samples, toMs + 1));
+      if (direction === -1) for (const column of [samples.times, samples.values]) column.reverse();
+      // A read in pieces has its own view of the store, so nothing waits for it, and it may pass any number of chunks.
+      if (this.#keys.listing !== null) this.#keys.touchedBytes = 0;
+      else this.#keys.touchedBytes += samples.times.length;
+      if (samples.times.length > 0) yield samples;
+    }
+  }
+
+  takeCost(): number {
+    return this.chunks.tree.takeCost();
+  }
+
+  /** Call it once, after all checks. */
+  save(): Work<void> {
+    this.#updateTrimTime();
+    return this.#trimMs > 0 && this.#trimMs <= this.horizonMs ? this.#trimAndWrite() : this.#write();
+  }
+
+  *#trimAndWrite(): Work<void> {
+    yield* this.#trim(TRIMMED_CHUNKS.value);
+    this.#updateTrimTime();
+    yield* this.#write();
+  }
+
+  /** Frees chunks that lie before the horizon. */
+  *#trim(chunksMax: number): Work<void> {
+    const { chunks, horizonMs } = this;
+    if (chunks.size === 0) return;
+    const passed = this.tail.times[0] <= horizonMs ? chunks.size : Math.max(0, chunks.rankAt(horizonMs));
+    const freed = Math.min(passed, chunksMax);
+    this.#count -= yield* chunks.countIn(0, freed);
+    yield* chunks.tree.removeRange(0, freed);
+    this.#isRearranged = true;
+  }
+
+  #updateTrimTime(): void {
+    if (!this.#isRearranged) return;
+    const { chunks } = this;
+    if (chunks.size === 0) this.#trimMs = 0;
+    else this.#trimMs = chunks.size === 1 ? this.tail.times[0] : chunks.startOf(1);
+    this.#isRearranged = false;
+  }
+
+  #write(): Work<void> {
+    const { policy, isCompressed, ignoredChange, retentionMs, chunkBytes, ignoredMs } = this.#settings;
+    const writer = new ByteWriter(this.#stored.extra.length + 48);
+    writer.varint(4 * POLICIES.indexOf(policy) + (ignoredChange === 0 ? 0 : 2) + (isCompressed ? 0 : 1));
+    if (ignoredChange !== 0) writeDouble(writer, ignoredChange);
+    writer.varint(retentionMs);
+    writer.varint(chunkBytes);
+    writer.varint(ignoredMs);
+    writer.varint(this.#count);
+    writer.varint(this.#trimMs);
+    writer.varint(this.#tail.count);
+    writer.varint(this.last?.ms ?? 0);
+    this.#tail.write(writer);
+    this.#stored.extra = extraOf(writer.view(), 0, writer.length);
+    return this.#stored.save();
+  }
+}
