@@ -19,7 +19,10 @@ const OTHER_FLAGS = byName({
     restore sadd sunionstore sinterstore sdiffstore zadd zincrby zrangestore zunionstore zinterstore zdiffstore
     xadd xidmprecord xsetid xgroup|create xgroup|createconsumer sort setbit bitop bitfield pfadd pfmerge vadd
     json.set json.mset json.merge json.strappend json.arrappend json.arrinsert
-    hsetex geoadd georadius georadiusbymember geosearchstore`,
+    hsetex geoadd georadius georadiusbymember geosearchstore
+    bf.reserve bf.add bf.madd bf.insert bf.loadchunk cf.reserve cf.add cf.addnx cf.insert cf.insertnx cf.loadchunk
+    cms.initbydim cms.initbyprob cms.incrby cms.merge topk.reserve topk.add topk.incrby
+    tdigest.create tdigest.add tdigest.merge tdigest.reset ts.create ts.alter ts.add ts.madd ts.incrby ts.decrby`,
   blocking: 'wait',
   'loading stale': `
     select info time lastsave echo readonly readwrite publish spublish command command| cluster| slowlog| pubsub| traffic|

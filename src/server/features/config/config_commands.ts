@@ -6,6 +6,7 @@ import { EVENTS_SETTING } from '../../../kv/events/event_flags.ts';
 import { Glob } from '../../../kv/reads/glob.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { DATABASES } from '../../../protocol/databases.ts';
+import { MODULE_SETTINGS } from '../../../protocol/redis_version.ts';
 import { errorReply, failureReply, OK, replyOf } from '../../../protocol/reply.ts';
 import { CONNECTIONS_MAX } from '../../options/node_options.ts';
 import { WARY } from '../../peers/peer_trust.ts';
@@ -34,6 +35,9 @@ function settingsOf({ options, clients, limits, reports }: ConfigParts): Map<str
       appendonly: fixedSetting('yes'),
       appendfsync: fixedSetting('always'),
       save: fixedSetting(''),
+      ...Object.fromEntries(
+        Object.entries(MODULE_SETTINGS).map(([name, value]) => [name, fixedSetting(value)]),
+      ),
       ...Object.assign({ [EVENTS_SETTING]: fixedSetting('') }, ...reports.settings()),
     }),
   );
