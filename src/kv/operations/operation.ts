@@ -129,6 +129,8 @@ export interface Traits<R> {
   readonly countsAllKeys?: boolean;
   /** The point request reads keys that it does not name, so it needs permission to read all keys. */
   readonly readsUnnamedKeys?: (request: R) => boolean;
+  /** The point request may read or write keys that it does not name, through `transactions/reach.ts`. */
+  readonly mayReach?: (request: R) => boolean;
   /** Bytes of the value that the request rewrites or parses as a whole: see `TRANSACTION_VALUE_BYTES_MAX`. */
   readonly wholeValueBytes?: (keys: LiveKeys, request: R) => number;
   /** The read parses the value, which costs much more than copying it. */
@@ -177,6 +179,7 @@ const DEFAULTS = {
   freesSpace: false,
   countsAllKeys: false,
   readsUnnamedKeys: (_point: Point): boolean => false,
+  mayReach: (_point: Point): boolean => false,
   wholeValueBytes: (_keys: LiveKeys, _point: Point): number => 0,
   parsesValue: false,
   cannotPause: false as Required<Traits<Request>>['cannotPause'],

@@ -4,7 +4,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import type { OfKey } from '../requests/request.ts';
+import type { OfKey, PointWrite } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
 import type { Work } from '../work.ts';
 import type { KeyRange, KeyValueStore } from './key_value_store.ts';
@@ -30,6 +30,8 @@ export interface ValueKind {
   readonly copy?: ((keys: LiveKeys, found: StoredValue) => Head) | string;
   /** Takes the place of `size` and `copy`. */
   readonly members?: Members;
+  /** For values that name each other's keys: the write that follows a RENAME. */
+  readonly afterRename?: (from: OfKey, to: Uint8Array) => PointWrite;
   /** How many keys the sweep counts for a value with members, if that is not `COLLECTION_KEYS`. It must never change. */
   readonly sweptKeys?: (found: StoredValue) => number;
   /** For the kind with the `TIMED_TAG`: deletes up to so many expired members, and returns their number. Some member remains. */
@@ -78,6 +80,8 @@ export interface Members {
 
 /** Hooks that keep a data type's own records consistent with the keys while an entry is applied. Not a Raft follower. */
 export interface Follower {
+  /** If set, `settle` gets the keys that have gained or lost a value of this kind, and perhaps others that have one. */
+  readonly tag?: number;
   /** Whether `settle` must see a write of this user key. Called for every write, so it must be cheap. */
   watches?(key: Uint8Array): boolean;
   /** The store keys that it watches in a range, which is about to be deleted. */
