@@ -1,5 +1,6 @@
 /** The follower, on a simulated cluster. The simulator's world has it amid all faults. */
 import { describe, expect, it } from 'vitest';
+import type { FollowerEvent } from '../../src/backup/follower/follower.ts';
 import type { NodeOptions } from '../../src/server/options/node_options.ts';
 import { unpackEntries } from '../../src/wire/backup/history_transfer.ts';
 import { type ShardClient, ShardRig } from '../shards/rig.ts';
@@ -163,6 +164,20 @@ describe('a follower', () => {
     history.store.objects.delete(name);
     const follower = side.open(source());
     expect([side.run(follower.next(10_000)), follower.status().trouble]).toEqual(['none', null]);
+  });
+
+  it('applies a long log while it fetches the rest, and shows its progress', () => {
+    const { rig, client, side, source } = prepared('cluster', {});
+    side.crash();
+    fill(client, 'key', 8, 500_000);
+    rig.run(6000);
+    const shares: number[] = [];
+    const onEvent = (event: FollowerEvent) => event.type === 'progress' && shares.push(event.done / event.of);
+    const follower = side.open(source(), { onEvent });
+    side.run(follower.next());
+    expect([side.get('key0')?.length, side.get('key7')]).toEqual([500_000, null]);
+    side.catchUp();
+    expect([shares.some((share) => share > 0), follower.status().progress]).toEqual([true, null]);
   });
 
   it('waits at its start for the base after a gap', () => {

@@ -101,7 +101,7 @@ export class ClusterSource implements Source {
       const cut = yield* this.#cuts.take(isKnown);
       if (cut === 'unchanged') intake.onDrained(timeMs);
       else {
-        intake.onBehind();
+        intake.onBehind(cut.entries);
         const gap = yield* this.#fetch(cut, intake);
         if (gap !== null) return gap;
         intake.onFetched();
@@ -123,8 +123,9 @@ export class ClusterSource implements Source {
     this.#waits.wake();
   }
 
-  *#fetch({ history, timeMs, mark, entries }: Cut, { log }: Intake): Steps<Gap | null> {
+  *#fetch({ history, timeMs, mark, entries }: Cut, intake: Intake): Steps<Gap | null> {
     const { address } = this;
+    const { log } = intake;
     if (history !== log.history) throw otherHistory(address, log.history, history);
     const ends = new Map(entries.map(({ group, index }) => [group, index]));
     // A cut has every committed entry, unless the nodes have gone back to earlier copies of their directories.
@@ -137,6 +138,13 @@ export class ClusterSource implements Source {
       const known = due.filter(({ group }) => log.positions.has(group));
       const gap = yield* this.#readPieces(known.length > 0 ? known.slice(0, READS_MAX) : [due[0]], log);
       if (gap !== null) return gap;
+      // Any index of a single group is a moment, so a long log is applied while the rest is fetched. Its time is not known.
+      const { timeMs: lastMs } = log.last;
+      const [reached] = log.positions.values();
+      if (entries.length === 1 && lastMs !== undefined && reached.index < entries[0].index) {
+        yield* log.addMoment({ history, timeMs: lastMs, mark, positions: [reached] }, address);
+        yield* intake.awaitApplied(UNAPPLIED_BYTES_MAX);
+      }
     }
     const positions = entries.map(({ group, index, term }) => ({ group, index, term, checksum: null }));
     yield* log.addMoment({ history, timeMs, mark, positions }, address);

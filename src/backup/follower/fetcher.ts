@@ -33,6 +33,8 @@ export class Fetcher {
   lasting: Error | null = null;
   /** Null unless the source had no later moment when it last answered. Then as in `Intake.onDrained`, or 0. */
   currentAtMs: number | null = null;
+  /** See `Intake.onBehind`. */
+  ends: Parameters<Intake['onBehind']>[0];
   readonly #parts: FetcherParts;
   #whyStop: Error | null = null;
   #pauseMs = RETRY_MS.first;
@@ -46,7 +48,8 @@ export class Fetcher {
       *awaitApplied(bytesMax) {
         yield* waits.until(() => log.addedBytes - copy.appliedBytes < bytesMax || !copy.hasStoredMoments);
       },
-      onBehind: () => {
+      onBehind: (ends) => {
+        this.ends = ends;
         this.currentAtMs = null;
       },
       onFetched: () => this.#onAnswer(null),

@@ -35,7 +35,7 @@ const REPORT_MS = 1000;
 const COPY_NAME = /^copy-(\d+)$/;
 
 export interface Progress {
-  /** The first counts the bytes of a base, and the second the milliseconds of the source's time. */
+  /** The first counts the bytes of a base. The second counts a history's milliseconds, or a cluster's entries to fetch and apply. */
   readonly what: 'downloading' | 'catching up';
   readonly done: number;
   readonly of: number;
@@ -354,7 +354,27 @@ export class Follower {
     return isApplied && copy.moment !== null ? (this.#fetcher?.currentAtMs ?? null) : null;
   }
 
+  /** A cluster gives all that the copy lacks as one cut, so its entries are counted. */
+  #countEntries(): void {
+    const copy = this.#next ?? this.#copy;
+    const ends = this.#fetcher?.ends;
+    if (copy === null || ends === undefined || this.#progress?.what === 'downloading') return;
+    let left = 0;
+    for (const { group, index } of ends) {
+      const applied = copy.replay.groups.get(group)?.store.appliedIndex ?? index;
+      left += 2 * index - applied - (copy.log.positions.get(group)?.index ?? index);
+    }
+    const isFar = this.#options.source.wallMs() - (copy.moment?.timeMs ?? 0) >= CATCHING_UP_MS;
+    const of = Math.max(left, this.#progress?.of ?? 0);
+    if (isFar && left > 0) this.#onProgress({ what: 'catching up', done: of - left, of });
+    else this.#progress = null;
+  }
+
   #noteCatchingUp(timeMs: number, goalMs: number): void {
+    if (this.#fetcher?.ends !== undefined) {
+      this.#countEntries();
+      return;
+    }
     const untilMs = goalMs > timeMs ? goalMs : this.#options.source.wallMs();
     const hasMore = (this.#next ?? this.#copy)?.hasStoredMoments === true;
     if (!hasMore || untilMs - timeMs < CATCHING_UP_MS) this.#progress = null;
@@ -384,6 +404,7 @@ export class Follower {
 
   #report(): void {
     const { source, clock } = this.#options;
+    this.#countEntries();
     const { lagMs, progress } = this.status();
     // A user that is stuck, as on a sink, asks for no idle moments either.
     const unaskedMs = Math.round(source.wallMs() - (this.moment?.timeMs ?? 0)) - 2 * IDLE_STEP_MS;

@@ -51,6 +51,8 @@ export type MomentRecord = { readonly run: EntryRun } | { readonly moment: Reach
 /** The place in the log that a copy's tables cover, and what they hold. */
 export interface LogStart extends Pick<Reached, 'history' | 'positions' | 'logObject'> {
   readonly index: Index;
+  /** A base has none before its first moment. */
+  readonly timeMs?: number;
 }
 
 interface MomentLogOptions {

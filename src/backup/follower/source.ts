@@ -6,6 +6,7 @@ import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { GroupId, Index } from '../../log/entry.ts';
 import type { TableEntry } from '../../lsm/manifest.ts';
+import type { Position } from '../history/contents.ts';
 import type { MomentLog } from './moment_log.ts';
 
 /** The source no longer has the entries that come next. */
@@ -36,8 +37,8 @@ export interface Intake {
   readonly log: MomentLog;
   /** Waits while so many bytes are fetched and not applied. */
   awaitApplied(bytesMax: number): Steps<void>;
-  /** The source has a later moment. */
-  onBehind(): void;
+  /** The source has a later moment. @param ends Where its latest ends, if that is known. */
+  onBehind(ends?: readonly Pick<Position, 'group' | 'index'>[]): void;
   /** The source has sent entries, and may have more. */
   onFetched(): void;
   /** The source has no later moment. With a time, nothing was written until then that the log lacks. */

@@ -63,8 +63,7 @@ export class HistorySource {
 
   constructor(shards: ShardContext) {
     this.#shards = shards;
-    const { lastIndex } = shards.first.log;
-    shards.options.clock.later(() => this.#keepLogIfAwaited(lastIndex));
+    shards.options.clock.later(() => this.#keepLogIfAwaited(shards.first.log.lastIndex));
   }
 
   onReport(): void {
