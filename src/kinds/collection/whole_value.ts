@@ -20,7 +20,7 @@ import {
   pack,
 } from '../../kv/records/collections.ts';
 import { movedStamp } from '../../kv/records/deadline_stamp.ts';
-import { kindOfValue, type ValueKind } from '../../kv/records/kind.ts';
+import { kindOfValue, type Members, type ValueKind } from '../../kv/records/kind.ts';
 import { LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
 import { memberTimesOf, TIMED_TAG } from '../../kv/records/member_times.ts';
 import { type Head, NEVER, PLAIN, type StoredValue, storedTag } from '../../kv/records/stored_value.ts';
@@ -36,9 +36,17 @@ const STEP_RECORDS = size('collection-step-records', 16, 2);
 
 const Flag = { HasId: 1, IsAhead: 2, IsBehind: 4, HasStamp: 8 } as const;
 
+export const MEMBERS: Members = {
+  *size(keys, key) {
+    yield 0;
+    return bytesOf(keys, key);
+  },
+  copy: copyRecords,
+  copiedBytes: bytesOf,
+};
+
 /** @param encodings What OBJECT ENCODING answers while the collection fits into its key's record, and afterwards. */
 export function collectionKind(name: keyof typeof LAYOUTS, encodings: readonly [string, string]): ValueKind {
-  const bytesOf = (keys: LiveKeys, key: OfKey): number => storedBytes(existing(keys, key));
   return {
     tag: LAYOUTS[name].tag,
     name,
@@ -46,21 +54,18 @@ export function collectionKind(name: keyof typeof LAYOUTS, encodings: readonly [
     encoding: (found) => encodings[storedBytes(found) === found.length ? 0 : 1],
     // The head begins with the number of records that it has had. A drop leaves an empty one.
     sweptKeys: ({ value }) => (value.length === 0 ? 4 : 1 + Math.floor(leadingVarint(value) / 16)),
-    members: {
-      *size(keys, key) {
-        yield 0;
-        return bytesOf(keys, key);
-      },
-      copy: copyRecords,
-      copiedBytes: bytesOf,
-    },
+    members: MEMBERS,
   };
 }
 
-function* copyRecords(keys: LiveKeys, key: OfKey): Work<Head> {
+function bytesOf(keys: LiveKeys, key: OfKey): number {
+  return storedBytes(existing(keys, key));
+}
+
+export function* copyRecords(keys: LiveKeys, key: OfKey, bytesMax = BUILT_BYTES_MAX): Work<Head> {
   const found = existing(keys, key);
-  if (storedBytes(found) > BUILT_BYTES_MAX)
-    throw new Refused(`the value has more than ${BUILT_BYTES_MAX} bytes (max built collection bytes)`);
+  if (storedBytes(found) > bytesMax)
+    throw new Refused(`the value has more than ${bytesMax} bytes (max built collection bytes)`);
   const records = yield* packRecords(keys, found.collection);
   return { tag: found.tag, collection: yield* restoreRecords(keys, records, found.collection !== 0) };
 }

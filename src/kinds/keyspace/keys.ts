@@ -29,6 +29,7 @@ import {
   writesKey,
 } from '../../protocol/definition.ts';
 import { redisTypeOf } from '../json/document_type.ts';
+import { longIn, MAY_BE_LONG, type MayBeLong, peerRevisionOfLong } from '../string/long_bitmaps.ts';
 import { divideCopy, divideRename } from './across_shards.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -58,7 +59,7 @@ interface Target {
   readonly target: 'any' | 'absent';
 }
 
-type Copy = OfKey & Target & { readonly toBucket: string };
+type Copy = OfKey & Target & MayBeLong & { readonly toBucket: string };
 
 const READS = readsKey('keyspace', 'keyspace');
 const WRITES = writesKey('keyspace', 'keyspace');
@@ -151,7 +152,8 @@ export const KEYS = [
       },
     },
     is: 'point-write',
-    fields: { ...field.ofKey, toBucket: field.text, ...targetFields },
+    fields: { ...field.ofKey, toBucket: field.text, ...targetFields, ...MAY_BE_LONG },
+    peerRevision: peerRevisionOfLong,
     keys: (write) => [write, { bucket: write.toBucket, key: write.to }],
     onlyReadsFirstKey: true,
     divide: divideCopy,
@@ -310,7 +312,7 @@ function parseCopy([key, to, ...options]: readonly Uint8Array[], context: Comman
     return invalid('source and destination objects are the same');
   return (
     checkKeys([key, to], context) ??
-    ask({ type: 'copy', bucket, key, toBucket, to, target, ...DIVISION_FLAGS })
+    ask({ type: 'copy', bucket, key, toBucket, to, target, ...DIVISION_FLAGS, ...longIn(context) })
   );
 }
 

@@ -17,6 +17,7 @@ import type { OfKey } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import { CHUNK_BYTES, CHUNK_COST, decodeChunk, encodeChunk, NO_CHUNK, rewrittenBytes } from './chunks.ts';
+import { type BitmapLimits, USUAL_LIMITS } from './long_bitmaps.ts';
 
 export const BITMAP_TOO_LONG = `string exceeds maximum allowed size of ${BITMAP_BYTES_MAX} bytes (max bitmap bytes)`;
 
@@ -43,11 +44,20 @@ export class ChunkedString {
   /** The tree does not have the decoded chunk's bytes yet. */
   #isChunkChanged = false;
   #cost = 0;
+  #limits = USUAL_LIMITS;
 
   /** @param found The key's value, which has the `CHUNKED_TAG`. Null begins an empty string, which replaces the key's value. */
   constructor(keys: LiveKeys, key: OfKey, found: StoredValue | null, expiresAtMs = found?.expiresAtMs) {
     this.#length = found === null ? 0 : stringLength(found);
     this.#stored = new StoredCollection(keys, key, LAYOUTS.bitmap, found, expiresAtMs ?? NEVER);
+  }
+
+  /** Begins a string of zeros, which replaces the key's value. @throws Refused */
+  static zeros(keys: LiveKeys, key: OfKey, length: number, limits: BitmapLimits): ChunkedString {
+    const string = new ChunkedString(keys, key, null);
+    string.#limits = limits;
+    string.extend(length);
+    return string;
   }
 
   /** Opens a string of either form. A plain one is cut into chunks. */
@@ -134,6 +144,6 @@ export class ChunkedString {
     const [name, stored] = [encodeUint32(this.#number), encodeChunk(this.#chunk)];
     if (stored === null) this.#stored.members.delete(name);
     else this.#stored.members.set(name, stored);
-    this.#stored.checkBuiltBytes();
+    this.#stored.checkBuiltBytes(this.#limits.builtBytesMax);
   }
 }

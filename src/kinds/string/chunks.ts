@@ -19,6 +19,7 @@ import { finish, type Work } from '../../kv/work.ts';
 import { readHead } from '../collection/collection_head.ts';
 import { type Cursor, Tree } from '../collection/tree.ts';
 import { TreeRecords } from '../collection/tree_records.ts';
+import { USUAL_LIMITS } from './long_bitmaps.ts';
 
 /** It decides what a log entry writes, so its normal value must never change. */
 export const CHUNK_BYTES = size('bitmap-chunk-bytes', 2048, 7);
@@ -28,8 +29,6 @@ export const CHUNK_COST = 8;
 export const NO_CHUNK = Number.POSITIVE_INFINITY;
 
 export const SPARSE_ITEM_BYTES = 3;
-/** A pass over chunks counts only one in so many bytes as met, so that the longest bitmap stays below `MET_BYTES_MAX`. */
-const BYTES_PER_MET_BYTE = 4;
 /** The end of the refusal to read a long bitmap whole. An export knows such a key by it. */
 export const READ_IN_PARTS = 'read it in parts with GETRANGE (max value bytes)';
 
@@ -90,11 +89,13 @@ export class ChunkReader {
   readonly #keys: LiveKeys;
   readonly #tree: Tree;
   readonly #cursor: Cursor;
+  readonly #bytesPerMetByte: number;
 
   /** Starts at the first chunk whose number is at least `first`. */
-  constructor(keys: LiveKeys, found: StoredValue, first = 0) {
+  constructor(keys: LiveKeys, found: StoredValue, first = 0, { bytesPerMetByte } = USUAL_LIMITS) {
     const { last, bytes, roots } = readHead(found, 1);
     this.#keys = keys;
+    this.#bytesPerMetByte = bytesPerMetByte;
     this.#tree = new Tree(new TreeRecords(keys, found.collection, last, bytes), roots[0]);
     this.#cursor = this.#tree.cursor(this.#tree.rankOf(encodeUint32(first)));
     this.advance();
@@ -114,7 +115,7 @@ export class ChunkReader {
     const keys = this.#keys;
     const before = keys.touchedBytes;
     const stored = this.#cursor.value();
-    keys.touchedBytes = before + Math.ceil((keys.touchedBytes - before) / BYTES_PER_MET_BYTE);
+    keys.touchedBytes = before + Math.ceil((keys.touchedBytes - before) / this.#bytesPerMetByte);
     return stored;
   }
 

@@ -16,6 +16,7 @@ import { divideByCopying } from '../collection/across_shards.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { ChunkReader, findString } from '../string/chunks.ts';
+import { limitsOf, longIn, MAY_BE_LONG, type MayBeLong, peerRevisionOfLong } from '../string/long_bitmaps.ts';
 import { WRITES } from './bit_offsets.ts';
 import { SELECTORS } from './bit_selection.ts';
 import {
@@ -32,7 +33,7 @@ import { EMPTY, inSlices } from './in_slices.ts';
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** The first key is the destination. Answers its length. */
-    'bit-combine': OfKeys & { readonly operator: Operator };
+    'bit-combine': OfKeys & MayBeLong & { readonly operator: Operator };
   }
 }
 
@@ -47,7 +48,8 @@ export const BIT_OPERATIONS = define('bit-combine', {
     },
   },
   is: 'point-write',
-  fields: { ...field.ofKeys, operator: field.oneOf(...OPERATORS) },
+  fields: { ...field.ofKeys, operator: field.oneOf(...OPERATORS), ...MAY_BE_LONG },
+  peerRevision: peerRevisionOfLong,
   onlyWritesFirstKey: true,
   // Only the first source counts, since this trait cannot pause. `MET_BYTES_MAX` bounds the others.
   wholeValueBytes: (keys, write) => valueLength(keys, { bucket: write.bucket, key: write.keys[1] }),
@@ -60,7 +62,10 @@ function parse([word, ...keys]: readonly Uint8Array[], context: CommandContext):
   if (operator === undefined) return parseSelection(word, keys, context);
   if (operator === 'not' && keys.length > 2)
     return invalid('BITOP NOT must be called with a single source key.');
-  return checkKeys(keys, context) ?? ask({ type: 'bit-combine', bucket: context.bucket, keys, operator });
+  return (
+    checkKeys(keys, context) ??
+    ask({ type: 'bit-combine', bucket: context.bucket, keys, operator, ...longIn(context) })
+  );
 }
 
 function parseSelection(word: Uint8Array, keys: Uint8Array[], context: CommandContext): ClientCommand {
@@ -68,10 +73,15 @@ function parseSelection(word: Uint8Array, keys: Uint8Array[], context: CommandCo
   if (operator === undefined) return SYNTAX_ERROR;
   if (operator !== 'one' && keys.length < 3)
     return invalid(`BITOP ${operator.toUpperCase()} must be called with at least two source keys.`);
-  return checkKeys(keys, context) ?? ask({ type: 'bit-select', bucket: context.bucket, keys, operator });
+  return (
+    checkKeys(keys, context) ??
+    ask({ type: 'bit-select', bucket: context.bucket, keys, operator, ...longIn(context) })
+  );
 }
 
-function* combine(keys: LiveKeys, { bucket, keys: names, operator }: RequestOf<'bit-combine'>): Work<Result> {
+function* combine(keys: LiveKeys, write: RequestOf<'bit-combine'>): Work<Result> {
+  const { bucket, keys: names, operator } = write;
+  const limits = limitsOf(write);
   const bytesMax = keys.touchedBytes + MET_BYTES_MAX;
   let result = EMPTY;
   let shortest = Number.POSITIVE_INFINITY;
@@ -82,7 +92,7 @@ function* combine(keys: LiveKeys, { bucket, keys: names, operator }: RequestOf<'
     if (keys.touchedBytes > bytesMax) return tooManyBytesRead();
     if (found?.tag === CHUNKED_TAG) {
       keys.touchedBytes += OPEN_SOURCE_BYTES;
-      const reader = new ChunkReader(keys, found);
+      const reader = new ChunkReader(keys, found, 0, limits);
       chunked.push(reader);
       chunkedLength = Math.max(chunkedLength, stringLength(found));
       yield recordCost(names[at].length, found.length) + reader.takeCost();
@@ -102,7 +112,7 @@ function* combine(keys: LiveKeys, { bucket, keys: names, operator }: RequestOf<'
     const length = Math.max(chunkedLength, result.length);
     // The plain sources are folded already, and count as one.
     if (chunked.length < names.length - 1) chunked.push(new PlainSource(result));
-    yield* combineChunks(keys, { bucket, key: names[0] }, operator, chunked, length);
+    yield* combineChunks(keys, { bucket, key: names[0] }, operator, chunked, length, limits);
     return countResult(length);
   }
   if (result.length > 0) keys.put(bucket, names[0], result, NEVER);

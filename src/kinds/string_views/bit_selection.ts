@@ -23,6 +23,7 @@ import { divideByCopying } from '../collection/across_shards.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { ChunkedString } from '../string/chunked_string.ts';
 import { CHUNK_BYTES, CHUNK_COST, ChunkReader, findString, NO_CHUNK } from '../string/chunks.ts';
+import { limitsOf, MAY_BE_LONG, type MayBeLong, peerRevisionOfLong } from '../string/long_bitmaps.ts';
 import { type ChunkSource, fold, OPEN_SOURCE_BYTES, PlainSource, SOURCE_COST } from './chunk_operations.ts';
 import { EMPTY, inSlices } from './in_slices.ts';
 
@@ -32,7 +33,7 @@ type Selector = (typeof SELECTORS)[number];
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** The first key is the destination. Answers its length. */
-    'bit-select': OfKeys & { readonly operator: Selector };
+    'bit-select': OfKeys & MayBeLong & { readonly operator: Selector };
   }
 }
 
@@ -41,7 +42,8 @@ type Role = 'one' | 'other' | 'both';
 
 export const BIT_SELECTION = define('bit-select', {
   is: 'point-write',
-  fields: { ...field.ofKeys, operator: field.oneOf(...SELECTORS) },
+  fields: { ...field.ofKeys, operator: field.oneOf(...SELECTORS), ...MAY_BE_LONG },
+  peerRevision: peerRevisionOfLong,
   onlyWritesFirstKey: true,
   wholeValueBytes: (keys, write) => valueLength(keys, { bucket: write.bucket, key: write.keys[1] }),
   divide: divideByCopying,
@@ -92,7 +94,7 @@ function* select(keys: LiveKeys, write: RequestOf<'bit-select'>): Work<Result> {
     length = Math.max(length, found === null ? 0 : stringLength(found));
     if (found?.tag === CHUNKED_TAG) {
       keys.touchedBytes += OPEN_SOURCE_BYTES;
-      const reader = new ChunkReader(keys, found);
+      const reader = new ChunkReader(keys, found, 0, limitsOf(write));
       chunked.push([role, reader]);
       yield recordCost(names[at].length, found.length) + reader.takeCost();
       continue;
@@ -116,12 +118,12 @@ function* select(keys: LiveKeys, write: RequestOf<'bit-select'>): Work<Result> {
 /** No operator sets a bit that no source has, so runs of zeros cost nothing. @throws Refused */
 function* selectChunks(
   keys: LiveKeys,
-  { bucket, keys: [key], operator }: RequestOf<'bit-select'>,
+  write: RequestOf<'bit-select'>,
   sources: readonly (readonly [Role, ChunkSource])[],
   length: number,
 ): Work<void> {
-  const result = new ChunkedString(keys, { bucket, key }, null);
-  result.extend(length);
+  const { bucket, keys: names, operator } = write;
+  const result = ChunkedString.zeros(keys, { bucket, key: names[0] }, length, limitsOf(write));
   const chunkBytes = CHUNK_BYTES.value;
   const next = (): number => sources.reduce((least, [, source]) => Math.min(least, source.number), NO_CHUNK);
   for (let number = next(); number !== NO_CHUNK; number = next()) {

@@ -9,6 +9,7 @@ import type { OfKey } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
 import { ChunkedString } from '../string/chunked_string.ts';
 import { CHUNK_BYTES, CHUNK_COST, type ChunkReader, decodeChunk, NO_CHUNK } from '../string/chunks.ts';
+import type { BitmapLimits } from '../string/long_bitmaps.ts';
 
 export const OPERATORS = ['and', 'or', 'xor', 'not'] as const;
 export type Operator = (typeof OPERATORS)[number];
@@ -55,10 +56,10 @@ export function* combineChunks(
   operator: Operator,
   sources: readonly ChunkSource[],
   length: number,
+  limits: BitmapLimits,
 ): Work<void> {
   sometimes('BITOP combines chunks');
-  const result = new ChunkedString(keys, destination, null);
-  result.extend(length);
+  const result = ChunkedString.zeros(keys, destination, length, limits);
   const chunkBytes = CHUNK_BYTES.value;
   // Only NOT makes something of a chunk that no source has.
   const after = (number: number): number =>

@@ -3,17 +3,15 @@
 import { CorruptionError, DiskError } from '../../base/errors.ts';
 import { PACKED_TALLIES } from '../operations/needs_space.ts';
 import { keysOf } from '../operations/operation.ts';
-import { CHUNKED_TAG, PLAIN_BITMAP_BYTES_MAX, stringLength } from '../records/chunked_strings.ts';
+import {
+  BUILT_BITMAP_BYTES_MAX,
+  CHUNKED_TAG,
+  PLAIN_BITMAP_BYTES_MAX,
+  stringLength,
+} from '../records/chunked_strings.ts';
 import { kindOfValue } from '../records/kind.ts';
 import type { LiveKeys } from '../records/live_keys.ts';
-import {
-  type OfKey,
-  type Point,
-  type PointWrite,
-  type RequestOf,
-  TRANSACTION_VALUE_BYTES_MAX,
-  type Write,
-} from '../requests/request.ts';
+import type { OfKey, Point, PointWrite, RequestOf, Write } from '../requests/request.ts';
 import type { StateMachine } from '../state_machine.ts';
 
 /** These build a value from other keys. Each has the position of its destination among its keys. */
@@ -108,7 +106,7 @@ function bytesOfSources(point: Point, machine: StateMachine): number {
 function readBytes(machine: StateMachine, count: (keys: LiveKeys) => number): number {
   const { keys, view } = machine.reading();
   try {
-    return Math.min(count(keys), TRANSACTION_VALUE_BYTES_MAX);
+    return Math.min(count(keys), BUILT_BITMAP_BYTES_MAX);
   } catch (error) {
     // Applying the write meets the same damage, and has it repaired.
     if (error instanceof CorruptionError || error instanceof DiskError) return 0;

@@ -14,6 +14,8 @@ export const CHUNKED_TAG = 8;
 export const PLAIN_BITMAP_BYTES_MAX = size('plain-bitmap-bytes', 16 * 1024, 48);
 /** Redis' longest string, which has 2^32 bits. */
 export const BITMAP_BYTES_MAX = 2 ** 29;
+/** The stored bytes of a bitmap that COPY or BITOP builds. No other command builds more. */
+export const BUILT_BITMAP_BYTES_MAX = 128 * 1024 * 1024;
 
 export const UINT32_BYTES = 4;
 

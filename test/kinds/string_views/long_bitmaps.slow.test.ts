@@ -1,6 +1,7 @@
 /** Bitmaps that are stored in chunks: their limits and costs, and the commands that know only strings. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { problemOfRecords } from '../../../sim/database/world/audit/records.ts';
+import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { isPoint, runPoint } from '../../../src/kv/operations/operation.ts';
@@ -45,6 +46,17 @@ describe('a bitmap', () => {
       expect.stringContaining('max built collection bytes'),
       2,
     ]);
+  });
+
+  it('of 300 million dense bits is built and copied, but not by the requests of 1.2.0', () => {
+    const { run } = opened();
+    run('SETBIT one 299999999 1');
+    expect(() => run('BITOP NOT all one', OLDEST_PEER_REVISION)).toThrow('max built collection bytes');
+    run('BITOP NOT all one');
+    expect(() => run('COPY all copy', OLDEST_PEER_REVISION)).toThrow('max transaction value bytes');
+    run('COPY all copy');
+    run('BITOP ONE all copy one');
+    expect(run('BITCOUNT all')).toEqual({ type: 'count', count: 300_000_000 });
   });
 
   it('writes as little for a change at any size, and frees its chunks with its key', () => {
