@@ -1,6 +1,8 @@
 /** The keys that the shapes use, and the words that stand for their arguments. A collection has `size` members. */
 
 import { createHash } from 'node:crypto';
+import { encode } from '@msgpack/msgpack';
+import { PROMOTION_REQUEST } from '../../src/wire/backup/promotion.ts';
 import { memberOf, randomBelow } from '../types/commands.ts';
 import type { Words } from './connection.ts';
 
@@ -17,6 +19,7 @@ const LIMITER = `local count = redis.call('INCR', KEYS[1])
 if count == 1 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end
 return count`;
 const READER = "return redis.call('GET', KEYS[1])";
+const STATE_QUESTION = Buffer.from(encode(PROMOTION_REQUEST.encode({ type: 'state' })));
 const digestOf = (source: string): string => createHash('sha1').update(source).digest('hex');
 
 const TEXTS: Readonly<Record<string, string>> = {
@@ -26,6 +29,8 @@ const TEXTS: Readonly<Record<string, string>> = {
   limiterDigest: digestOf(LIMITER),
   reader: READER,
   readerDigest: digestOf(READER),
+  stateQuestion: STATE_QUESTION.toString('latin1'),
+  stateDigest: createHash('sha256').update(STATE_QUESTION).digest('hex'),
 };
 
 /** Each server is asked for these words before a shape. */

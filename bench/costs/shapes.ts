@@ -396,6 +396,7 @@ const LONE = `
   MONITOR; RESET
   QUIT
   BACKUP KEEP - 1
+  STANDBY $stateDigest $stateQuestion
   SAVE
   BGSAVE
   BGREWRITEAOF
