@@ -31,6 +31,7 @@ import type { Following } from './following.ts';
 import { asIfReleased, releases } from './held_expiry.ts';
 import { KeySets } from './key_sets.ts';
 import { LargeKeys } from './large_keys.ts';
+import { ruleTargetsOf, writesSeries } from './rule_targets.ts';
 
 export interface VerifierOptions extends RedisImportOptions {
   readonly buckets: ReadonlyMap<number, string>;
@@ -60,6 +61,8 @@ export class Verifier {
   due = new KeySets();
   readonly #options: VerifierOptions;
   readonly #following: Following;
+  /** The time series among the due keys. The next round adds the targets of their rules. */
+  #dueSeries = new KeySets();
   /** The keys that cannot be carried over whole. The last round names them. */
   #forLastRound = new KeySets();
   /** How long it took to find that out, which the last round repeats. */
@@ -86,6 +89,7 @@ export class Verifier {
   /** @param words As they were applied; none if the write was skipped. */
   onWrite(database: number, key: Buffer, words: readonly Buffer[]): void {
     this.due.add(database, key);
+    if (writesSeries(words)) this.#dueSeries.add(database, key);
     this.#large.onWrite(database, key, words);
   }
 
@@ -184,8 +188,8 @@ export class Verifier {
     onServer?: (source: RedisSource, target: BucketLink) => Promise<void>,
   ): Promise<CopiedDatabase[]> {
     const options = this.#options;
-    const keys = this.due;
-    this.due = new KeySets();
+    const [keys, series] = [this.due, this.#dueSeries];
+    [this.due, this.#dueSeries] = [new KeySets(), new KeySets()];
     const source = new RedisSource(options.from, options.timeoutMs, this.#following.topology().seeds);
     const databases: CopiedDatabase[] = [];
     try {
@@ -200,6 +204,8 @@ export class Verifier {
           if (!isUsed && integerOf((await target.ask([['DBSIZE']]))[0]) === 0) continue;
           const database = { number, bucket, keys: await source.select(number) };
           databases.push(database);
+          for (const page of keys.isAll ? [] : series.drain(number))
+            for (const key of await ruleTargetsOf(source, page)) keys.add(number, key);
           const visit = { database, source, target, toleranceMs: source.toleranceMs };
           await onDatabase(visit, this.#pagesOf(visit, keys));
         } finally {
@@ -210,6 +216,7 @@ export class Verifier {
     } finally {
       source.close();
       keys.clear();
+      series.clear();
     }
   }
 
