@@ -63,6 +63,8 @@ export interface KindExchange {
   /** The first `ask` must be answered WRONGTYPE if the key is of another kind. */
   exportKey(key: Uint8Array): Exporting;
   importCommand(object: ImportedObject): Words;
+  /** For a kind that has an EVAL as `redisWords`, which an import refuses: the command that it stands for. Null for another script. */
+  readonly ownWords?: (words: readonly Uint8Array[]) => Words | null;
 }
 
 /** Data of a bucket that belongs to no key, such as an index. Its records follow those of the keys, and are imported one by one. */

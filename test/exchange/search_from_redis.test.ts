@@ -202,15 +202,13 @@ it("changes no index that has only the same name, and none in another database's
   expect(client.ask('FT.SYNDUMP i')).toEqual([]);
 });
 
-it('reads the same records of a dictionary from its dump in Redis and from a node', async () => {
-  const redis = redisWith({
-    'TYPE d': '+trietype0',
-    'FT.SUGLEN d': 1,
-    'PEXPIRETIME d': -1,
-    'DUMP d': DUMP_OF_REDIS,
-  });
+it('reads the same records of a dictionary from its dump in Redis, and from a node that cannot dump it', async () => {
+  const redis = redisWith({ 'TYPE d': '+trietype0', 'PEXPIRETIME d': -1, 'DUMP d': DUMP_OF_REDIS });
+  const full = linkOf((command) =>
+    command[0] === 'DUMP' ? '-ERR too large (max value bytes)' : client.ask([...command]),
+  );
   client.ask('FT.SUGADD d hello 2 PAYLOAD p');
-  for (const link of [redis, node]) {
+  for (const link of [redis, full]) {
     const lines: string[] = [];
     for await (const { pages } of readKeys(link, [Buffer.from('d')], null))
       for await (const records of pages) lines.push(...records.map((record) => record.words.join(' ')));

@@ -22,6 +22,7 @@ import * as encode from './encode.ts';
 import { encodeDocument } from './json_value.ts';
 import { Checksum, ValueType } from './layout.ts';
 import { type Installed, OwnReads } from './own_reads.ts';
+import { versionOfPayload } from './payload.ts';
 import { newValueWriter, type ValueWriter } from './value_writers.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -34,12 +35,6 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-/** The first version of the format that has the type; 9, of Redis 5, for the others. Redis refuses a later version than its own. */
-const VERSIONS: Readonly<Record<number, number>> = {
-  [ValueType.stream2]: 10,
-  [ValueType.expiringHash]: 12,
-  [ValueType.stream5]: 14,
-};
 const SLICE_BYTES = size('payload-slice-bytes', 16 * 1024, 64);
 const CHECKSUM_BYTES_PER_STEP = 64;
 const CANNOT_READ = 'DUMP cannot read this value; use envelopedb export';
@@ -98,7 +93,7 @@ function* dump(
   }
   if (value === null) return NO_VALUE;
   const [type, ...chunks] = value;
-  const body = concatBytes([Uint8Array.of(type), ...chunks, Uint8Array.of(VERSIONS[type] ?? 9, 0)]);
+  const body = concatBytes([Uint8Array.of(type), ...chunks, versionOfPayload(type)]);
   const checksum = new Checksum();
   for (let at = 0; at < body.length; at += SLICE_BYTES.value) {
     const slice = body.subarray(at, at + SLICE_BYTES.value);

@@ -27,6 +27,8 @@ export interface ModuleFormat {
   readonly peerRevision: Parameters<typeof knows>[1];
   /** What a Redis needs to load the value, such as 'RedisBloom'. */
   readonly module: string;
+  /** Redis builds the value from its records' `words` or `redisWords`. Otherwise a file of Redis commands has one RESTORE. */
+  readonly hasRedisCommands?: true;
   /**
    * Turns the items into commands. The key was deleted before, its expiry follows, and items that are left over are skipped.
    *

@@ -1,7 +1,7 @@
 /** The frame of what DUMP and FUNCTION DUMP answer, and the body of the latter: an opcode and a string for each library. */
 
 import * as encode from './encode.ts';
-import { CHECKSUM_BYTES, Checksum, Opcode } from './layout.ts';
+import { CHECKSUM_BYTES, Checksum, Opcode, ValueType } from './layout.ts';
 import { RdbError, RdbInput, type ReadBudget } from './rdb_input.ts';
 
 export const WRONG_PAYLOAD = 'DUMP payload version or checksum are wrong';
@@ -9,6 +9,18 @@ export const ENDS_EARLY = 'the payload ends too early';
 const VERSION_BYTES = 2;
 /** That of Redis 7.0, which added functions. */
 const LIBRARIES_VERSION = 10;
+
+/** The first version of the format that has the type; 9, of Redis 5, for the others. Redis refuses a later version than its own. */
+const VERSIONS: Readonly<Record<number, number>> = {
+  [ValueType.stream2]: 10,
+  [ValueType.expiringHash]: 12,
+  [ValueType.stream5]: 14,
+};
+
+/** What stands between a value of that type and its checksum. */
+export function versionOfPayload(type: number): Buffer {
+  return Buffer.of(VERSIONS[type] ?? 9, 0);
+}
 
 /** @param checksum Of all bytes before the stored one. @throws RdbError */
 export function openPayload(

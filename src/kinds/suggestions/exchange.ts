@@ -15,7 +15,7 @@ import {
   Pager,
 } from '../collection/exchange.ts';
 
-export const SUGGESTIONS_FORMAT: CollectionFormat<'suggestion'> = {
+const SUGGESTIONS_FORMAT: CollectionFormat<'suggestion'> = {
   marker: 'suggestions',
   sizeVerb: 'FT.SUGLEN',
   parts: {
@@ -47,7 +47,7 @@ function* exportMembers(key: Uint8Array, record: MakeRecord<'suggestion'>): Expo
 }
 
 /** JSON has no infinite numbers, so `inf` and `-inf` stay text. */
-export function recordOf(
+function recordOf(
   record: MakeRecord<'suggestion'>,
   [text, spelled, payload]: readonly Uint8Array[],
 ): ExportRecord {

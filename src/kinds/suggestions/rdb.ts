@@ -21,6 +21,7 @@ export const SUGGESTIONS_RDB: ModuleFormat = {
   writtenVersion: 1,
   peerRevision: PeerRevision.SearchChanges,
   module: 'RediSearch',
+  hasRedisCommands: true,
   read: readSuggestions,
   write(newQueue) {
     const members = new Members(newQueue);

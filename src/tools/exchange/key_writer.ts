@@ -14,7 +14,7 @@ import { size } from '../../base/sizes.ts';
 import type { CommandParts } from '../../client/command_connection.ts';
 import type { ClientReply } from '../../client/reply_reader.ts';
 import { byteTextOf } from '../../codec/byte_text.ts';
-import { utf8 } from '../../codec/bytes.ts';
+import { equalBytes, utf8 } from '../../codec/bytes.ts';
 import { slotOf } from '../../codec/slots.ts';
 import type { Random } from '../../io/random.ts';
 import type { Steps } from '../../io/steps.ts';
@@ -75,14 +75,23 @@ export function bytesOfCommand(words: CommandParts): number {
   return bytes;
 }
 
-/** Where the command has its key. Null unless it has exactly one. */
+/** Where the command first has its key. Null unless it has exactly one, which TS.MADD may repeat. */
 export function keyPlaceOf(words: Command): number | null {
   const command = DATA_COMMANDS.find(words[0]);
   const subcommand = words.length > 1 ? (command?.subcommands?.find(words[1]) ?? null) : null;
   const keys = (subcommand ?? command)?.keys;
   const first = subcommand === null ? 1 : 2;
   if (keys === 'second') return 2;
+  if (keys === 'triples')
+    return words.every((word, at) => at % 3 !== 1 || equalBytes(word, words[1])) ? 1 : null;
   return keys === 'first' || (keys === 'all' && words.length === first + 1) ? first : null;
+}
+
+function withKey(words: Command, key: Uint8Array): Command {
+  const place = keyPlaceOf(words);
+  assert(place !== null, 'a command of a whole key has one key');
+  const isRepeated = DATA_COMMANDS.find(words[0])?.keys === 'triples';
+  return words.map((word, at) => ((isRepeated ? at % 3 : at) === place ? key : word));
 }
 
 export function setsExpiry([verb]: Command): boolean {
@@ -224,11 +233,7 @@ export class KeyWriter<Key extends WholeKey> {
     const { temporary } = pending;
     assert(temporary !== null, 'a key in parts has a temporary name');
     const { name } = temporary;
-    const renamed = part.map((words) => {
-      const place = keyPlaceOf(words);
-      assert(place !== null, 'a command of a whole key has one key');
-      return words.map((word, at) => (at === place ? name : word));
-    });
+    const renamed = part.map((words) => withKey(words, name));
     const results = yield* this.#tryPart(pending, [...renamed, ['PEXPIRE', name, TEMPORARY_MS]], []);
     if (results === null) return;
     temporary.isBuilt = integerOf(results[part.length]) === 1;

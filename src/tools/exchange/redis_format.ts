@@ -10,7 +10,7 @@ import type { ExportRecord } from '../../protocol/kind_exchange.ts';
 import { unknownWord } from '../../protocol/quoted_word.ts';
 import { COMMAND_TABLE } from '../../server/features/command_table.ts';
 import type { Input } from './input.ts';
-import { definitionExchanges } from './read_kinds.ts';
+import { definitionExchanges, exchanges } from './read_kinds.ts';
 import { commandsOfEntry, type Entry, RecordError, requireUtf8, toBuffer, type Write } from './record.ts';
 
 const CRLF = Buffer.from('\r\n');
@@ -34,8 +34,13 @@ function forAnyRedis(words: Buffer[]): Buffer[] {
   return verb.equals(JSON_SET) ? [...SET_DOCUMENT, key, value] : words;
 }
 
-/** Undoes `forAnyRedis`. */
+/** Undoes `forAnyRedis`, and the scripts among `redisWords`. */
 function withoutScript(words: Buffer[]): Buffer[] {
+  if (!isWord(words[0], 'EVAL')) return words;
+  for (const { ownWords } of exchanges()) {
+    const own = ownWords?.(words);
+    if (own) return own.map(toBuffer);
+  }
   if (words.length !== SET_DOCUMENT.length + 2 || !SET_DOCUMENT.every((word, at) => word.equals(words[at])))
     return words;
   const [key, value] = words.slice(SET_DOCUMENT.length);
@@ -146,7 +151,8 @@ function refusalOf(words: readonly Buffer[]): string | null {
     return namesBucket(verb);
   }
   const writesKeys =
-    access === 'write' && ['first', 'second', 'two', 'pairs', 'all', 'all-but-first'].includes(keys);
+    access === 'write' &&
+    ['first', 'second', 'two', 'pairs', 'triples', 'all', 'all-but-first'].includes(keys);
   return writesKeys ? null : `import takes only writes of named keys, not ${verb}`;
 }
 

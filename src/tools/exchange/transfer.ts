@@ -18,6 +18,8 @@ import { type ImportedDatabase, INCOMPLETE_RDB, importRdb, verifyRdb } from './r
 import { readBucket } from './read_bucket.ts';
 import { readDefinitions } from './read_kinds.ts';
 import { readWrites } from './read_writes.ts';
+import type { Entry, KindRecord } from './record.ts';
+import { redisCommands } from './redis_commands.ts';
 import { formatRedis } from './redis_format.ts';
 import { Spool } from './spool.ts';
 import { writeWhole } from './write_whole.ts';
@@ -57,11 +59,15 @@ export async function exportBucket(options: ExportOptions): Promise<number | nul
   const link = new BucketLink(options);
   const formatRecord = format === 'redis' ? formatRedis : formatJson;
   let keys = 0;
-  async function* lines(): AsyncGenerator<Buffer> {
+  async function* pages(): AsyncGenerator<readonly (Entry | KindRecord)[]> {
     for await (const entries of readBucket(link, Buffer.from(prefix), warn, options.documents)) {
-      yield Buffer.concat(entries.map(formatRecord));
+      yield entries;
       keys += entries.filter((entry) => !('words' in entry) || entry.isFirst).length;
     }
+  }
+  async function* lines(): AsyncGenerator<Buffer> {
+    if (format === 'redis') yield* redisCommands(pages(), note);
+    else for await (const entries of pages()) yield Buffer.concat(entries.map(formatJson));
     for await (const { records } of readDefinitions(link, options.bucket, Buffer.from(prefix), warn))
       yield Buffer.concat(records.map(formatRecord));
   }

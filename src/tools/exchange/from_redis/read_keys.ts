@@ -9,7 +9,6 @@ import { KINDS } from '../../../kinds/index.ts';
 import { JSON_TYPE } from '../../../kinds/json/document_type.ts';
 import { comparableText } from '../../../kinds/json/whole_texts.ts';
 import { BITMAP_EXCHANGE } from '../../../kinds/string/exchange.ts';
-import { SUGGESTIONS_TYPE } from '../../../kinds/suggestions/entry.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import {
@@ -23,8 +22,8 @@ import { requireSuccess } from '../bucket_link.ts';
 import { ExportRun, type Link, startTogether } from '../export_run.ts';
 import { isWrongTypeError } from '../read_kinds.ts';
 import { bulkOf, commandsOfEntry, type Entry, notWhole, setCommand } from '../record.ts';
+import { exportModuleValue } from './module_values.ts';
 import { withOmissions } from './omissions.ts';
-import { SUGGESTIONS_OF_EITHER } from './suggestions.ts';
 
 export interface ReadKey {
   readonly key: Buffer;
@@ -105,19 +104,23 @@ export async function* readKeys(
 
 function* exportKey(key: Buffer, type: string, wrap: typeof withOmissions): Exporting {
   if (!isSupported(type)) return;
+  const { exchange, rdb } = (type !== 'string' && KINDS.find(({ value }) => value?.name === type)) || {};
   try {
     if (type === 'string') yield* exportString(key);
     if (type === JSON_TYPE) yield* exportValue('JSON.GET', key);
-    const own = type === 'string' ? null : KINDS.find(({ value }) => value?.name === type)?.exchange;
-    const exchange = type === SUGGESTIONS_TYPE ? SUGGESTIONS_OF_EITHER : own;
-    if (exchange) yield* wrap(key, exchange.exportKey(key));
+    if (exchange === undefined) return;
+    if (rdb === undefined) yield* wrap(key, exchange.exportKey(key));
+    else yield* rdb.exportFromEither?.(key) ?? exportModuleValue(key, exchange);
   } catch (error) {
     if (type === VECTOR_SET && /unknown command .VRANGE/i.test(toError(error).message))
       yield {
         warning: `the vector set '${printable(key)}' cannot be listed without VRANGE: import an RDB file`,
       };
     // The commands of a module may be outside the category `@read`.
-    else if ([VECTOR_SET, JSON_TYPE, SUGGESTIONS_TYPE].includes(type) && isDenied(toError(error).message))
+    else if (
+      (rdb !== undefined || [VECTOR_SET, JSON_TYPE].includes(type)) &&
+      isDenied(toError(error).message)
+    )
       yield { warning: notWhole(key, toError(error).message) };
     else if (!isWrongTypeError(error)) throw error;
     else yield { warning: `the key '${printable(key)}' changed its type while it was read` };
