@@ -53,12 +53,28 @@ const EVERYTHING = {
     encryptionKeySecret: 'null',
     serviceAccountAnnotations: { 'eks.amazonaws.com/role-arn': 'arn:aws:iam::1:role/backup' },
   },
+  changes: {
+    123: {
+      to: 'kafka+tls://user@kafka:9093/shop',
+      options: [`--prefix=${ODD_TEXT}`],
+      secret: 'no',
+      secretKeys: ['password', 'ca.crt'],
+    },
+    ['c'.repeat(32)]: { to: '/data/events.jsonl', source: 's3://bucket/shop', storage: { size: '1Ti' } },
+  },
   monitoring: { podMonitor: true, rules: true, labels: { release: 'on' } },
 };
 const EXISTING_SECRETS = {
   auth: { existingSecret: 'auth' },
   tls: { existingSecret: 'tls' },
   proxy: { enabled: true, existingSecret: 'proxy' },
+};
+const STANDBY_OF_HISTORY = {
+  ...EVERYTHING,
+  replicas: 3,
+  auth: EXISTING_SECRETS.auth,
+  restore: {},
+  standby: { of: `s3://bucket/${ODD_TEXT}`, history: '123456789012' },
 };
 
 describe.skipIf(!HAS_KUBERNETES)(`the chart${NO_KUBERNETES}`, () => {
@@ -150,6 +166,13 @@ describe.skipIf(!HAS_KUBERNETES)(`the chart${NO_KUBERNETES}`, () => {
     ['a release whose name suits no service', '1.0', EVERYTHING],
     ['existing secrets', 'existing', EXISTING_SECRETS],
     ['one node', 'one', { replicas: 1, founders: 1, shards: 2, settings: { answers: 'redis' } }],
+    ['a standby', 'near', { ...EXISTING_SECRETS, standby: { of: 'db:9001', setAside: 'true' } }],
+    [
+      'a standby with a login of its own',
+      'login',
+      { ...EXISTING_SECRETS, standby: { of: '[::1]:9001', secret: '1', secretKeys: ['tls.crt', 'tls.key'] } },
+    ],
+    ['a standby of a history', 'far', STANDBY_OF_HISTORY],
     [
       'an issuer of the user',
       'issuer',
@@ -193,6 +216,27 @@ describe.skipIf(!HAS_KUBERNETES)(`the chart${NO_KUBERNETES}`, () => {
       ]),
     );
     expect(expanded(backup.args)).toContain(EVERYTHING.backup.to);
+    const [stream] = templateOf(resources, 'Deployment', 'db-envelopedb-changes-123').spec.containers;
+    expect(expanded(stream.args)).toEqual(
+      expect.arrayContaining([`--prefix=${ODD_TEXT}`, '--to-tls-ca=/etc/envelopedb/login/ca.crt']),
+    );
+  });
+
+  it('gives a standby its source and its key, and runs nothing beside it that needs a primary', async () => {
+    const resources = await render(STANDBY_OF_HISTORY);
+    const [{ args = [] }] = templateOf(resources, 'StatefulSet', 'db-envelopedb').spec.containers;
+    expect(args.map((text) => expand(text, {}))).toEqual(
+      expect.arrayContaining([
+        `--standby-of=${STANDBY_OF_HISTORY.standby.of}`,
+        '--encryption-key-file=/etc/envelopedb/encryption/encryption-key',
+      ]),
+    );
+    const others = resources.filter(({ kind }) => kind === 'Deployment' || kind === 'Job');
+    expect(others.map(({ metadata }) => metadata.name.replace('db-envelopedb-', '')).sort()).toEqual([
+      `changes-${'c'.repeat(32)}`,
+      'proxy',
+      'shrink',
+    ]);
   });
 
   it("has the manual's alerts as rules", async () => {
@@ -219,6 +263,10 @@ describe.skipIf(!HAS_KUBERNETES)(`the chart${NO_KUBERNETES}`, () => {
     [{ backup: { to: 'bucket/prefix' } }, /backup.to/],
     [{ backup: { to: '/backups' } }, 'needs a volume'],
     [{ restore: { at: 'noon' } }, 'needs restore.from'],
+    [{ standby: { of: 'db:9001' } }, 'auth.existingSecret'],
+    [{ ...EXISTING_SECRETS, standby: { of: 'db:9001' }, replicas: 5 }, 'exactly its founders'],
+    [{ tls: { authoritySecret: 'missing' } }, 'this namespace lacks'],
+    [{ changes: { shop: { to: 'redis://:secret@redis:6379' } } }, 'put it into a secret'],
     [{ tls: { existingSecret: 'tls', certManager: { enabled: true } } }, 'only one of'],
     [{ tls: { existingSecret: 'tls' }, proxy: { enabled: true } }, 'proxy.existingSecret'],
   ])('refuses %j', async (values, message) => {

@@ -223,8 +223,32 @@ describe.skipIf(!HAS_SITE)(`a release${NO_SITE}`, () => {
     expect(site.kubelet.failures).toEqual([]);
   });
 
+  it('streams its changes, and switches to a standby, whose standby it becomes', async () => {
+    // Both clusters and Kubernetes share this machine, so the switch may outlast the proxy's default of 10 s.
+    const site = await install('shards=2,proxy.settings.timeout-ms=1min');
+    await site.manual('changes.warehouse.to', '--set changes.warehouse.to=/data/events.jsonl');
+    await site.manual('helm install standby');
+    await site.settle();
+    const endLoad = await site.startLoad();
+    await eventually(async () => {
+      const lags = (await site.metrics()).match(/^envelopedb_(standby|changes)_lag_seconds\{.*\} \d/gm);
+      expect(lags).toHaveLength(4);
+    });
+    await site.kubelet.pod('envelopedb-changes-warehouse').exec(['test', '-s', '/data/events.jsonl']);
+    await expect(site.manual('helm upgrade standby', '--timeout 30s')).rejects.toThrow();
+    expect(await site.manual('admin promote')).toContain('no write is lost');
+    const report = await endLoad('standby-envelopedb-0');
+
+    await site.manual('helm upgrade standby');
+    await site.manual('standby.of=standby-envelopedb');
+    await site.settle();
+    await site.admin('cli SET switched yes', 'standby-envelopedb-0');
+    await eventually(async () => expect(await site.admin('cli GET switched')).toBe('yes\n'));
+    for (const pod of ['envelopedb-0', 'standby-envelopedb-0']) await site.expectCounts(report, pod);
+  });
+
   it.skipIf(!hasProgram('minio'))(
-    'is backed up, and a new release starts from before a FLUSHALL (needs minio)',
+    'is backed up, a new release starts from before a FLUSHALL, and the first undoes it (needs minio)',
     async () => {
       const site = await install('shards=2');
       const login = { KEY_ID: 'test-access-key', KEY: 'test-secret-key' };
@@ -261,6 +285,20 @@ describe.skipIf(!HAS_SITE)(`a release${NO_SITE}`, () => {
       await site.fetchLogin(notes);
       const count = `envelopedb cli restored-envelopedb.${NAMESPACE}.svc:9001 --tls-ca ca.crt --password-file password DBSIZE`;
       expect(Number(await site.lab.shell(site.outside, count))).toBe(Object.keys(report.counts).length);
+
+      const { 'envelopedb-auth': passwords } = await site.plane.secrets(NAMESPACE);
+      const inBackupPod = (words: string): Promise<string> => {
+        const command = (/ -- ([^<]*)/.exec(documented('Helm', words))?.[1] ?? '').replace(
+          /\S+Z/,
+          moment.toISOString(),
+        );
+        return site.kubelet
+          .pod('envelopedb-backup')
+          .exec(['sh', '-c', `echo ${passwords.password} | ${command}`]);
+      };
+      expect(await inBackupPod('history inspect')).toContain('emptied');
+      await inBackupPod('history undo');
+      await site.expectCounts(report);
       expect(site.kubelet.failures).toEqual([]);
     },
   );

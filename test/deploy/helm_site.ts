@@ -149,15 +149,15 @@ export class HelmSite {
   }
 
   /** Starts writing through the proxy. The result ends that, and checks that there was no error and nothing is lost. */
-  async startLoad(): Promise<() => Promise<LoadReport>> {
+  async startLoad(): Promise<(pod?: string) => Promise<LoadReport>> {
     const client = this.#startClient('proxy_load.ts', [PROXY_HOST]);
     await eventually(() => expect(client.output()).toMatch(/writing|errors/));
-    return async () => {
+    return async (pod) => {
       void client.finish();
       await eventually(() => expect(client.output()).toContain('errors'));
       const report: LoadReport = JSON.parse(client.output().trim().split('\n').at(-1) ?? '');
       expect(report.errors).toEqual([]);
-      await this.expectCounts(report);
+      await this.expectCounts(report, pod);
       return report;
     };
   }

@@ -1,12 +1,14 @@
 /** Runs the commands of the units in deploy/systemd in a `Lab`, and has systemd check the files. */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, utimesSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
+import { basename } from 'node:path';
+import { parseEnv } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { PROGRAM } from '../loader.ts';
 import { asUser, deployFile, documented, expectProxyWorks, labOfTest, until } from './files.ts';
-import { HAS_LAB, type Lab, LEFT_OUT, type Mount, type Program } from './lab.ts';
+import { HAS_LAB, type Lab, LEFT_OUT, type Mount, type Program, type Running } from './lab.ts';
 
 const UNITS = [
   'envelopedb.service',
@@ -14,6 +16,7 @@ const UNITS = [
   'envelopedb-backup.timer',
   'envelopedb-proxy.service',
   'envelopedb-history.service',
+  'envelopedb-changes@.service',
 ];
 const DAY_SECONDS = 86_400;
 
@@ -22,7 +25,7 @@ const DAY_SECONDS = 86_400;
  * /tmp.
  */
 function programsOf(lab: Lab, unit: string, machine: string): Program[] {
-  const text = deployFile(`systemd/${unit}`).replaceAll('\\\n', ' ');
+  const text = deployFile(`systemd/${unit}`).replaceAll('\\\n', ' ').replaceAll('%i', 'warehouse');
   const values = (name: string) =>
     [...text.matchAll(new RegExp(`^${name}=(.*)$`, 'gm'))].map(([, value]) => value);
   const mounts: Mount[] = [
@@ -36,17 +39,35 @@ function programsOf(lab: Lab, unit: string, machine: string): Program[] {
     ),
     { source: lab.makeDirectory(`${machine}/etc`), target: '/etc/envelopedb', access: 'ro' },
   ];
+  const files = values('EnvironmentFile')
+    .map((path) => `${lab.makeDirectory(`${machine}/etc`)}/${basename(path)}`)
+    .filter((path) => existsSync(path));
+  const environment = Object.assign({}, ...files.map((path) => parseEnv(readFileSync(path, 'utf8'))));
+  const expand = (line: string): string =>
+    line.replace(/ \$\{?([A-Z]+)\}?/g, (_all, name) => ` ${environment[name]}`).replace(/([$%])\1/g, '$1');
   return values('ExecStart').map((line) => ({
-    command: [...line.replace(/([$%])\1/g, '$1').matchAll(/'([^']*)'|\S+/g)].map(
-      ([word, inner]) => inner ?? word,
-    ),
+    command: [...expand(line).matchAll(/'([^']*)'|\S+/g)].map(([word, inner]) => inner ?? word),
+    environment,
     mounts,
     directory: values('WorkingDirectory')[0] ?? '/',
   }));
 }
 
+/** A standby of one machine. */
+async function startStandby(lab: Lab, certificates: readonly string[]): Promise<Running> {
+  const [machine, host] = ['standby.example', await lab.addHost()];
+  const etc = lab.makeDirectory(`${machine}/etc`);
+  lab.setName(machine, host.address);
+  await lab.shell(host, `cp ${certificates.join(' ')} deploy/systemd/standby.env ${machine}/etc`);
+  const settings = deployFile('systemd/envelopedb.toml')
+    .replace(/^host = .*/m, `host = "${machine}"`)
+    .replace(/^peers = .*/m, `peers = ["${machine}:9001"]`);
+  writeFileSync(`${etc}/envelopedb.toml`, settings);
+  return lab.start(host, programsOf(lab, UNITS[0], machine)[0]);
+}
+
 it.skipIf(!HAS_LAB)(
-  `the unit forms a cluster, and the timer's service keeps two weeks of backups${LEFT_OUT}`,
+  `the units form a cluster, keep two weeks of backups, and follow it${LEFT_OUT}`,
   async () => {
     const lab = labOfTest();
     const machines = ['db1.example', 'db2.example', 'db3.example'];
@@ -100,11 +121,31 @@ it.skipIf(!HAS_LAB)(
     );
 
     await lab.shell(hosts[0], `openssl rand -hex 32 > ${machines[0]}/etc/history.key`);
+    await lab.shell(hosts[0], `echo ADDRESS=/tmp/history > ${machines[0]}/etc/history.env`);
+    await lab.shell(hosts[0], `cp deploy/systemd/changes.env ${machines[0]}/etc/changes-warehouse.env`);
     const [history] = programsOf(lab, UNITS[4], machines[0]);
-    const command = history.command.map((word) => word.replace(/^\$\{ADDRESS\}$/, '/tmp/history'));
-    const follower = lab.start(hosts[0], { ...history, command });
-    await until(() => expect(follower.output()).toContain('a base is complete'));
-    expect(await follower.stop()).toBe(0);
+    const followers = [history, ...programsOf(lab, UNITS[5], machines[0])].map((one) =>
+      lab.start(hosts[0], one),
+    );
+    followers.push(await startStandby(lab, files));
+    await until(() => expect(followers[0].output()).toContain('a base is complete'));
+    const cli = (words: string) =>
+      lab.shell(hosts[0], `envelopedb cli db2.example:9001 ${asUser('admin')} ${words}`);
+    const events = `${lab.directory}/${machines[0]}/envelopedb-changes/warehouse/changes.jsonl`;
+    await until(() => expect(readFileSync(events, 'utf8')).toContain('proxied'));
+    await until(async () =>
+      expect((await cli('INFO replication')).match(/name=[^,]+(?=,silent=0,lag_ms=\d)/g)?.sort()).toEqual([
+        'name=standby.example:9001',
+        'name=warehouse',
+      ]),
+    );
+
+    const undo = documented('systemd', 'envelopedb undo').replace('14:05', new Date().toISOString());
+    await cli('DEL key');
+    const asRoot = lab.inDirectory(['sh', '-ec', undo]);
+    await lab.run(hosts[0], { ...asRoot, mounts: [...(history.mounts ?? []), ...(asRoot.mounts ?? [])] });
+    expect(await cli('GET key')).toBe('value\n');
+    expect(await Promise.all(followers.map((one) => one.stop()))).toEqual([0, 0, 0]);
     expect(await Promise.all(nodes.map((node) => node.stop()))).toEqual([0, 0, 0]);
     expect(lab.log).not.toContain('unprotected');
   },

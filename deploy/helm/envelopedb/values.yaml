@@ -67,6 +67,8 @@ auth:
 tls:
   # A secret with ca.crt, tls.crt and tls.key. Its common name is envelopedb-node.
   existingSecret: ""
+  # A secret with the tls.crt and tls.key of an authority that exists, such as a copy of the primary's envelopedb-ca.
+  authoritySecret: ""
   # Further DNS names for the certificates.
   extraNames: []
   certManager:
@@ -98,12 +100,13 @@ backup:
   to: ""
   keepDays: 7
   baseEvery: 6h
+  # Half of the limit is for an undo, which runs in this pod.
   resources:
     requests:
       cpu: 100m
       memory: 512Mi
     limits:
-      memory: 1Gi
+      memory: 2Gi
 
 # A new cluster starts from this backup. A cluster that exists ignores it.
 restore:
@@ -113,7 +116,46 @@ restore:
   # Needed only if two clusters were backed up to that address at that time.
   history: ""
 
-# How `backup` and `restore` reach their addresses.
+# The nodes follow another cluster and serve its reads, until they are promoted. Clear `of` afterwards.
+# It needs auth.existingSecret with the primary's passwords, since the users come from there.
+standby:
+  # host:port of the primary, or its history: s3://bucket/prefix or a folder below /backups. Empty: a normal cluster.
+  of: ""
+  # Needed only if several clusters were backed up to that address.
+  history: ""
+  user: envelopedb-backup
+  # A secret with the login at the primary. Default: the release's own backup-password and authority.
+  secret: ""
+  # The keys that this secret has, of password, ca.crt, tls.crt and tls.key.
+  secretKeys: [password, ca.crt]
+  # A new word gives up the data of a primary that has not retired, and keeps it aside on each volume.
+  setAside: ""
+
+# Change streams, by their names. Each has the values of `changesDefaults`, unless it sets its own:
+#   warehouse: { to: "kafka://kafka:9092/shop", options: [--prefix=order:] }
+changes: {}
+changesDefaults:
+  # A URL of Kafka or Redis without a password, or a file below /data.
+  to: ""
+  # A history to follow in place of this release's nodes.
+  source: ""
+  # Further options of `envelopedb changes`.
+  options: []
+  # A secret with the login at the target, and its keys as for `standby`.
+  secret: ""
+  secretKeys: [password]
+  # For a copy of all data, also with a filter. The claim stays when the stream is removed.
+  storage:
+    size: 10Gi
+    className: ""
+  resources:
+    requests:
+      cpu: 250m
+      memory: 512Mi
+    limits:
+      memory: 1Gi
+
+# How `backup`, `restore`, `standby` and `changes` reach a history.
 backupStore:
   # For another store than Amazon's.
   endpoint: ""

@@ -188,6 +188,55 @@ resources:
         path: ca.crt
 {{- end }}
 
+{{/* A volume with the password of the user envelopedb-backup alone. */}}
+{{- define "envelopedb.backupLoginVolume" -}}
+- name: backup-login
+  secret:
+    secretName: {{ include "envelopedb.authSecret" . | toJson }}
+    items:
+      - key: backup-password
+        path: backup-password
+{{- end }}
+
+{{/* (list prefix table): the options that name the files of a table's `secret`, which is mounted as `login`. */}}
+{{- define "envelopedb.loginFlags" -}}
+{{- $options := dict "password" "password-file" "ca.crt" "tls-ca" "tls.crt" "tls-cert" "tls.key" "tls-key" }}
+{{- range $key := (last .).secretKeys }}
+- --{{ first $ }}-{{ get $options $key }}=/etc/envelopedb/login/{{ $key }}
+{{- end }}
+{{- end }}
+
+{{/* Not empty if the release is a standby that follows a history. */}}
+{{- define "envelopedb.followsHistory" -}}
+{{ regexFind "^(s3:/)?/" .Values.standby.of }}
+{{- end }}
+
+{{/* The probes of a tool's admin port. */}}
+{{- define "envelopedb.toolProbes" -}}
+ports:
+  - name: admin
+    containerPort: 9101
+readinessProbe:
+  httpGet:
+    path: /readyz
+    port: admin
+  periodSeconds: 5
+  timeoutSeconds: 5
+  failureThreshold: 3
+livenessProbe:
+  httpGet:
+    path: /livez
+    port: admin
+  periodSeconds: 10
+  timeoutSeconds: 5
+  failureThreshold: 6
+{{- end }}
+
+{{/* Tools read their password at their start, so an upgrade after a change of the secret restarts them. */}}
+{{- define "envelopedb.passwordsAnnotation" -}}
+envelopedb/passwords: {{ dig "metadata" "resourceVersion" "" (lookup "v1" "Secret" .Release.Namespace (include "envelopedb.authSecret" .)) | quote }}
+{{- end }}
+
 {{/* The next three give a container the store of the backups. This one continues its `env`, and adds `envFrom`. */}}
 {{- define "envelopedb.storeEnv" }}
   # The AWS SDK fails without a home.
@@ -228,6 +277,12 @@ envFrom:
 - name: backups
   persistentVolumeClaim:
     claimName: {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- define "envelopedb.keyFlag" -}}
+{{- if .Values.backupStore.encryptionKeySecret }}
+- --encryption-key-file=/etc/envelopedb/encryption/encryption-key
 {{- end }}
 {{- end }}
 

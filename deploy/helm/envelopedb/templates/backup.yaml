@@ -1,5 +1,5 @@
 {{- $name := printf "%s-backup" (include "envelopedb.name" .) }}
-{{- if or .Values.backup.to .Values.restore.from }}
+{{- if or .Values.backup.to .Values.restore.from .Values.changes (include "envelopedb.followsHistory" .) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -9,7 +9,8 @@ metadata:
   {{- end }}
 automountServiceAccountToken: false
 {{- end }}
-{{- if .Values.backup.to }}
+{{- /* A standby serves no backup. */}}
+{{- if and .Values.backup.to (not .Values.standby.of) }}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -30,9 +31,8 @@ spec:
     metadata:
       labels:
         {{- include "envelopedb.podLabels" (list . "backup") | nindent 8 }}
-      # The backup reads its password at its start, so an upgrade after a change of the secret restarts it.
       annotations:
-        envelopedb/passwords: {{ dig "metadata" "resourceVersion" "" (lookup "v1" "Secret" .Release.Namespace (include "envelopedb.authSecret" .)) | quote }}
+        {{- include "envelopedb.passwordsAnnotation" . | nindent 8 }}
     spec:
       {{- include "envelopedb.pod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
@@ -50,43 +50,28 @@ spec:
             {{- include "envelopedb.flags" (dict "keep-days" .Values.backup.keepDays "base-every-ms" .Values.backup.baseEvery) | indent 12 }}
             - --tls-ca=/etc/envelopedb/authority/ca.crt
             - --user=envelopedb-backup
-            - --password-file=/etc/envelopedb/auth/backup-password
-            {{- if .Values.backupStore.encryptionKeySecret }}
-            - --encryption-key-file=/etc/envelopedb/encryption/encryption-key
-            {{- end }}
-          ports:
-            - name: admin
-              containerPort: 9101
-          readinessProbe:
-            httpGet:
-              path: /readyz
-              port: admin
-            periodSeconds: 5
-            timeoutSeconds: 5
-            failureThreshold: 3
-          livenessProbe:
-            httpGet:
-              path: /livez
-              port: admin
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
+            - --password-file=/etc/envelopedb/backup-login/backup-password
+            {{- include "envelopedb.keyFlag" . | indent 12 }}
+          {{- include "envelopedb.toolProbes" . | nindent 10 }}
           env:
+            # These two are for scripts/history.
+            - name: HISTORY
+              value: {{ include "envelopedb.literal" .Values.backup.to }}
+            - name: CLUSTER
+              value: {{ include "envelopedb.host" . }}:9001
           {{- include "envelopedb.storeEnv" . | indent 10 }}
           volumeMounts:
             - name: tmp
               mountPath: /tmp
-            {{- include "envelopedb.mounts" (list "authority" "auth") | indent 12 }}
+            {{- include "envelopedb.mounts" (list "authority" "backup-login" "scripts") | indent 12 }}
             {{- include "envelopedb.storeMounts" . | indent 12 }}
       volumes:
         - name: tmp
           emptyDir: {}
         {{- include "envelopedb.authorityVolume" . | nindent 8 }}
-        - name: auth
-          secret:
-            secretName: {{ include "envelopedb.authSecret" . | toJson }}
-            items:
-              - key: backup-password
-                path: backup-password
+        {{- include "envelopedb.backupLoginVolume" . | nindent 8 }}
+        - name: scripts
+          configMap:
+            name: {{ include "envelopedb.name" . }}-scripts
         {{- include "envelopedb.storeVolumes" . | indent 8 }}
 {{- end }}

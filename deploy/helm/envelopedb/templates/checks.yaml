@@ -19,11 +19,25 @@
 {{- if and .Values.tls.existingSecret .Values.proxy.enabled (not .Values.proxy.existingSecret) }}
 {{- fail "with tls.existingSecret, the proxy needs its certificate in proxy.existingSecret" }}
 {{- end }}
-{{- range $name, $address := dict "backup.to" .Values.backup.to "restore.from" .Values.restore.from }}
+{{- range $name, $address := dict "backup.to" .Values.backup.to "restore.from" .Values.restore.from "standby.of" .Values.standby.of }}
 {{- if and (hasPrefix "/" $address) (not $.Values.backupStore.existingClaim) }}
 {{- fail (printf "%s is a folder, so it needs a volume: set backupStore.existingClaim" $name) }}
 {{- end }}
 {{- end }}
 {{- if and .Values.restore.at (not .Values.restore.from) }}
 {{- fail "restore.at needs restore.from" }}
+{{- end }}
+{{- if and .Values.tls.authoritySecret (or .Values.tls.existingSecret .Values.tls.certManager.enabled) }}
+{{- fail "tls.authoritySecret is only for the certificates that the chart makes" }}
+{{- end }}
+{{- if .Values.standby.of }}
+{{- if .Values.restore.from }}
+{{- fail "a standby takes its data from standby.of: clear restore.from" }}
+{{- end }}
+{{- if not .Values.auth.existingSecret }}
+{{- fail "a standby has its primary's users, and would change their passwords after its promotion: name a copy of the primary's secret as auth.existingSecret" }}
+{{- end }}
+{{- if ne $replicas $founders }}
+{{- fail (printf "a standby has exactly its founders: set replicas to %d, and raise it after the promotion" $founders) }}
+{{- end }}
 {{- end }}

@@ -38,18 +38,20 @@ spec:
         password:
           name: {{ include "envelopedb.authSecret" . | toJson }}
           key: metrics-password
-{{- if .Values.proxy.enabled }}
+{{- range $component, $isThere := dict "proxy" .Values.proxy.enabled "changes" .Values.changes }}
+{{- if $isThere }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  {{- include "envelopedb.monitoringMetadata" (list . "proxy" (printf "%s-proxy" $name)) | nindent 2 }}
+  {{- include "envelopedb.monitoringMetadata" (list $ $component (printf "%s-%s" $name $component)) | nindent 2 }}
 spec:
   selector:
     matchLabels:
-      {{- include "envelopedb.selector" (list . "proxy") | nindent 6 }}
+      {{- include "envelopedb.selector" (list $ $component) | nindent 6 }}
   podMetricsEndpoints:
     - port: admin
+{{- end }}
 {{- end }}
 {{- end }}
 {{- if .Values.monitoring.rules }}

@@ -1,5 +1,36 @@
 {{- $name := include "envelopedb.name" . }}
 
+{{- $followsHistory := include "envelopedb.followsHistory" . }}
+{{- $usesStore := or .Values.restore.from $followsHistory }}
+{{- $login := ternary "login" "backup-login" (ne .Values.standby.secret "") }}
+
+{{- /* A node that has been promoted ignores these. */}}
+{{- define "envelopedb.standbyFlags" -}}
+{{- with .Values.standby }}
+{{- if .of }}
+{{- include "envelopedb.flags" (dict "standby-of" .of) }}
+{{- with .setAside }}
+{{- include "envelopedb.flags" (dict "set-aside" .) }}
+{{- end }}
+{{- with .history }}
+{{- include "envelopedb.flags" (dict "standby-history" .) }}
+{{- end }}
+{{- if include "envelopedb.followsHistory" $ }}
+{{- include "envelopedb.keyFlag" $ }}
+{{- else if .secret }}
+{{- if has "password" .secretKeys }}
+{{- include "envelopedb.flags" (dict "standby-user" .user) }}
+{{- end }}
+{{- include "envelopedb.loginFlags" (list "standby" .) }}
+{{- else }}
+{{- include "envelopedb.flags" (dict "standby-user" .user) }}
+- --standby-password-file=/etc/envelopedb/backup-login/backup-password
+- --standby-tls-ca=/etc/envelopedb/tls/ca.crt
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- /* Both containers run the same node. */}}
 {{- define "envelopedb.node" -}}
 {{ include "envelopedb.container" . }}
@@ -8,6 +39,7 @@ args:
   - node
   - "9001"
   {{- include "envelopedb.flags" .Values.settings | indent 2 }}
+  {{- include "envelopedb.standbyFlags" . | indent 2 }}
 env:
   - name: POD
     valueFrom:
@@ -133,7 +165,7 @@ spec:
       {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints: {{ toJson . }}
       {{- end }}
-      {{- if .Values.restore.from }}
+      {{- if $usesStore }}
       serviceAccountName: {{ $name }}-backup
       {{- end }}
       terminationGracePeriodSeconds: 100
@@ -166,6 +198,9 @@ spec:
       containers:
         - name: envelopedb
           {{- include "envelopedb.node" . | nindent 10 }}
+          {{- if $followsHistory }}
+          {{- include "envelopedb.storeEnv" . | indent 10 }}
+          {{- end }}
           ports:
             - name: db
               containerPort: 9001
@@ -204,12 +239,23 @@ spec:
                   - sleep 5; sh /etc/envelopedb/scripts/pre_stop
           volumeMounts:
             {{- include "envelopedb.nodeMounts" . | nindent 12 }}
+            {{- if $followsHistory }}
+            {{- include "envelopedb.storeMounts" . | indent 12 }}
+            {{- else if .Values.standby.of }}
+            {{- include "envelopedb.mounts" (list $login) | indent 12 }}
+            {{- end }}
       volumes:
         - name: tmp
           emptyDir: {}
         {{- include "envelopedb.adminVolumes" . | nindent 8 }}
-        {{- if .Values.restore.from }}
+        {{- if $usesStore }}
         {{- include "envelopedb.storeVolumes" . | indent 8 }}
+        {{- else if and .Values.standby.of .Values.standby.secret }}
+        - name: login
+          secret:
+            secretName: {{ toJson .Values.standby.secret }}
+        {{- else if .Values.standby.of }}
+        {{- include "envelopedb.backupLoginVolume" . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1

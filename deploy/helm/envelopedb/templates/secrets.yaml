@@ -21,8 +21,11 @@ uninstallation changes a secret that exists. They come before the hook that shri
 {{- end }}
 
 {{- if $makesCertificates }}
-{{- $authority := (lookup "v1" "Secret" .Release.Namespace (printf "%s-ca" $name)).data }}
+{{- $authority := (lookup "v1" "Secret" .Release.Namespace (.Values.tls.authoritySecret | default (printf "%s-ca" $name))).data }}
 {{- if not $authority }}
+{{- with .Values.tls.authoritySecret }}
+{{- fail (printf "tls.authoritySecret names %s, which this namespace lacks" .) }}
+{{- end }}
 {{- range $secret, $_ := include "envelopedb.certificates" . | fromYaml }}
 {{- if lookup "v1" "Secret" $.Release.Namespace $secret }}
 {{- fail (printf "the secret %s exists without its authority %s-ca: bring that back, or name the first as an existingSecret" $secret $name) }}

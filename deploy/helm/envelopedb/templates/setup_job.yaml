@@ -1,6 +1,7 @@
 {{- /*
 Founds the cluster at the installation, sets the passwords and splits the keys. It is no hook, so that Helm does not wait for a
 restore that takes hours. A job cannot be changed, so each revision has one of another name.
+A standby has none: its users and shards come from its primary.
 */ -}}
 {{- define "envelopedb.setupPod" -}}
 metadata:
@@ -30,6 +31,7 @@ spec:
   volumes:
     {{- include "envelopedb.adminVolumes" . | nindent 4 }}
 {{- end }}
+{{- if not .Values.standby.of }}
 {{- $pod := include "envelopedb.setupPod" . }}
 {{- $hash := printf "%d %s" .Release.Revision $pod | sha256sum | trunc 8 }}
 apiVersion: batch/v1
@@ -61,4 +63,5 @@ metadata:
     helm.sh/hook-weight: "-1"
 data:
   founder: {{ ternary (printf "%s-0.%s" $name (include "envelopedb.domain" .)) "" $mayFound | quote }}
+{{- end }}
 {{- end }}

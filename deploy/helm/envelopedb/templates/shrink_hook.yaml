@@ -30,6 +30,8 @@ spec:
           env:
             - name: REPLICAS
               value: {{ int .Values.replicas | quote }}
+            - name: IS_STANDBY
+              value: {{ ne .Values.standby.of "" | quote }}
             - name: FOUNDERS
               value: {{ include "envelopedb.founders" . | replace "," " " }}
             - name: FIRST_LEAVING
