@@ -180,23 +180,28 @@ describe('a follower', () => {
     expect([shares.some((share) => share > 0), follower.status().progress]).toEqual([true, null]);
   });
 
-  it('waits at its start for the base after a gap', () => {
+  it.each([
+    ['waits at its start for the base after a gap', 'runs', 4000],
+    ['begins before a gap whose backup has ended without a base', 'ends', undefined],
+  ])('%s', (_name, backup, bytes) => {
     const { rig, client, history, archiver, side, source } = prepared('history');
     side.crash();
     archiver?.crash();
     fill(client, 'key', 100, 4000);
     rig.run(10_000);
-    history.start();
+    const second = history.start();
     rig.run(5000);
+    if (backup === 'ends') second.crash();
     const name = history.store.names('bases/')[1];
     const base = history.store.objects.get(name) ?? new Uint8Array();
     history.store.objects.delete(name);
+    if (backup === 'ends') rig.run(76_000);
     const follower = side.open(source(), { directory: '/other' });
     side.run(follower.takeBase(), () => {
       if (follower.status().trouble?.error.message.includes('has no base'))
         history.store.objects.set(name, base);
     });
-    expect(side.get('key99')).toHaveLength(4000);
+    expect([side.get('first'), side.get('key99')?.length]).toEqual(['1', bytes]);
   });
 
   it('keeps its checkpoint if it is closed before the next', () => {

@@ -164,11 +164,12 @@ export class HistorySource implements Source {
       return yield* chooseMoment(this.#store, outline, { ...this.#options, timeMs: startMs });
     } catch (error) {
       if (Number.isFinite(startMs) || !hasCode(error, 'DAMAGED_OBJECT')) throw error;
-      // The base after a gap may still be on its way, and then serves the newest moment.
       const unbased = (yield* unbasedOf(this.#store, outline)).at(-1);
-      throw unbased
-        ? new EnvelopeError('STORE_UNAVAILABLE', describeUnbased(this.address, unbased, formatTime))
-        : error;
+      if (unbased === undefined) throw error;
+      // The base after a gap is on its way while its backup runs. Otherwise the lag and the trouble show what is missing.
+      if (unbased.toMs > this.wallMs() - SPAN_BREAK_MS)
+        throw new EnvelopeError('STORE_UNAVAILABLE', describeUnbased(this.address, unbased, formatTime));
+      return yield* chooseMoment(this.#store, outline, { ...this.#options, timeMs: unbased.fromMs - 1 });
     }
   }
 
