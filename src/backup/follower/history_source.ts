@@ -74,6 +74,7 @@ export class HistorySource implements Source {
   #intake: Intake | 'of-new-base' | null = null;
   /** On the monotonic clock. */
   #seekAtMs = 0;
+  #awaited: { readonly timeMs: number; readonly sinceMs: number } | null = null;
 
   constructor(options: HistorySourceOptions) {
     this.address = options.objects.address;
@@ -167,10 +168,21 @@ export class HistorySource implements Source {
       const unbased = (yield* unbasedOf(this.#store, outline)).at(-1);
       if (unbased === undefined) throw error;
       // The base after a gap is on its way while its backup runs. Otherwise the lag and the trouble show what is missing.
-      if (unbased.toMs > this.wallMs() - SPAN_BREAK_MS)
+      if (this.#silentMs(unbased.toMs) < SPAN_BREAK_MS)
         throw new EnvelopeError('STORE_UNAVAILABLE', describeUnbased(this.address, unbased, formatTime));
-      return yield* chooseMoment(this.#store, outline, { ...this.#options, timeMs: unbased.fromMs - 1 });
+      const lines = yield* linesOf(this.#store, outline);
+      const { history: name } = this.#options;
+      const last = (name === null ? lines : linesNamed(lines, name)).at(-1)?.end.lastMoment;
+      if (last === undefined || last.timeMs > unbased.fromMs) throw error;
+      return yield* chooseMoment(this.#store, outline, { ...this.#options, timeMs: last.timeMs });
     }
+  }
+
+  /** For how long no object has followed the one of that time. This machine's clock may be behind the backup's. */
+  #silentMs(timeMs: number): number {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (this.#awaited?.timeMs !== timeMs) this.#awaited = { timeMs, sinceMs: nowMs };
+    return Math.max(this.wallMs() - timeMs, nowMs - this.#awaited.sinceMs);
   }
 
   /** After an error the plan is read again from the first object that the log lacks. */
