@@ -16,3 +16,11 @@ export function formatDouble(value: number): string {
   const zeros = Number(exponent) - fraction.length;
   return zeros > ZEROS_MAX ? text : whole + fraction + '0'.repeat(zeros);
 }
+
+/** As Redis' time series write a value in RESP2: `21.5`, but `5E-1` and `1E16`. */
+export function formatSampleValue(value: number): string {
+  const size = Math.abs(value);
+  if (size === 0 || (size >= 1 && size < 1e16)) return String(value);
+  const isPlain = !Number.isFinite(value) || (size > 1 && size < 1e17 && !String(value).endsWith('0'));
+  return isPlain ? String(value) : value.toExponential().replace(/e\+?/, 'E');
+}

@@ -23,8 +23,8 @@ export type Reply =
   | { readonly type: 'verbatim'; readonly text: string | Uint8Array; readonly format?: string }
   /** An integer of any length. RESP2 sends it as a bulk string. */
   | { readonly type: 'big-number'; readonly text: string }
-  /** RESP2 has no doubles, so there it is sent as a bulk string. */
-  | { readonly type: 'double'; readonly value: number }
+  /** RESP2 has no doubles, so there it is sent as a bulk string, or as a simple one if it is the value of a sample. */
+  | { readonly type: 'double'; readonly value: number; readonly isSample?: boolean | undefined }
   /** Several pushes that answer one command, as SUBSCRIBE's confirmations do. RESP2 sends each as an array. */
   | { readonly type: 'pushes'; readonly pushes: readonly (readonly Reply[])[] }
   /** Only the header of a list, whose items are sent after it. */

@@ -7,7 +7,7 @@ import { copyRange, utf8 } from '../codec/bytes.ts';
 import { joinInSlab, slabBytes, slabCopy } from '../codec/slab.ts';
 import { mapValues, type ValueRun } from '../codec/value_run.ts';
 import type { ListShape } from '../kv/requests/result.ts';
-import { formatDouble } from './double_text.ts';
+import { formatDouble, formatSampleValue } from './double_text.ts';
 import {
   BulkArray,
   bulkReply,
@@ -65,6 +65,7 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
     case 'no-array':
       return protocol === 2 ? NO_ARRAY_BYTES : NULL_BYTES;
     case 'double': {
+      if (protocol === 2 && reply.isSample === true) return utf8(`+${formatSampleValue(reply.value)}\r\n`);
       const text = formatDouble(reply.value);
       return protocol === 2 ? writeBulk(utf8(text)) : utf8(`,${text}\r\n`);
     }

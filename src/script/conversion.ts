@@ -4,7 +4,7 @@ import { fromUtf8, utf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/requests/result.ts';
 import { decodeScriptError } from '../kv/requests/result_codec.ts';
 import type { Work } from '../kv/work.ts';
-import { formatDouble } from '../protocol/double_text.ts';
+import { formatDouble, formatSampleValue } from '../protocol/double_text.ts';
 import { inResp3, itemsInScript, OK, type Reply } from '../protocol/reply.ts';
 import { inForm } from '../protocol/script_forms.ts';
 import type { RunningScript } from './running_script.ts';
@@ -35,6 +35,7 @@ export function valueOfReply(reply: Reply, script: RunningScript): Value {
     case 'boolean':
       return isResp2 ? Number(reply.value) : reply.value;
     case 'double':
+      if (isResp2 && reply.isSample === true) return tagged('ok', formatSampleValue(reply.value));
       return isResp2 ? formatDouble(reply.value) : tagged('double', reply.value);
     case 'big-number':
       return isResp2 ? reply.text : tagged('big_number', reply.text);

@@ -1,5 +1,20 @@
 /** Time series: numbers by their time, compressed in chunks. */
 
 import type { Kind } from '../../protocol/definition.ts';
+import { collectionKind } from '../collection/whole_value.ts';
+import { SERIES_CHANGES } from './changes.ts';
+import { SERIES_EXCHANGE } from './exchange.ts';
+import { SERIES_READS } from './reads.ts';
+import { SERIES_TYPE, Series } from './series/series.ts';
+import { SERIES_TRANSFER } from './transfer.ts';
+import { SERIES_WRITES } from './writes.ts';
 
-export const TIME_SERIES: Kind = { definitions: [] };
+export const TIME_SERIES: Kind = {
+  value: {
+    ...collectionKind(SERIES_TYPE, ['raw', 'raw']),
+    isSound: (keys, key) => Series.existing(keys, key).isSound(),
+  },
+  definitions: [...SERIES_WRITES, ...SERIES_READS, ...SERIES_TRANSFER],
+  exchange: SERIES_EXCHANGE,
+  changes: SERIES_CHANGES,
+};

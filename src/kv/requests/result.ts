@@ -14,7 +14,8 @@ export type Result =
   | { readonly type: 'list'; readonly items: readonly Result[] }
   /** Names and values, alternating. */
   | { readonly type: 'map'; readonly items: readonly Result[] }
-  | { readonly type: 'double'; readonly value: number }
+  /** RESP2 has another notation for the value of a sample. */
+  | { readonly type: 'double'; readonly value: number; readonly isSample?: boolean | undefined }
   | { readonly type: 'flag'; readonly value: boolean }
   /** A null array, as opposed to an empty one. */
   | { readonly type: 'nothing' }

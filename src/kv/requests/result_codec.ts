@@ -13,6 +13,7 @@ import {
   list,
   number,
   oneOf,
+  optional,
   text,
   union,
 } from './field_codecs.ts';
@@ -47,7 +48,7 @@ const result = union<Encoded<Result>>(
     names: { names: list(text) },
     list: { items: list(someResult) },
     map: { items: list(someResult) },
-    double: { value: double },
+    double: { value: double, isSample: optional(flag) },
     flag: { value: flag },
     nothing: {},
     pieces: {

@@ -115,7 +115,7 @@ function describeWrite(write: Write, options: InspectOptions): Fields {
     else fields.bucket = write.bucket;
   }
   if ('session' in write) fields.session = write.session;
-  if ('value' in write) {
+  if ('value' in write && typeof write.value !== 'number') {
     fields.valueBytes = write.value.length;
     if (values === 'shown') fields.value = write.value;
   }

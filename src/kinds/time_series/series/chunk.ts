@@ -45,7 +45,7 @@ export function decodeChunk(bytes: Uint8Array): Samples {
   const reader = new FieldReader(bytes);
   const count = reader.varint();
   const times = readColumn(reader, count);
-  const form = reader.varint();
+  const form = reader.varint(HALVES);
   const values = readColumn(reader, count);
   if (form === HALVES) {
     const lows = readColumn(reader, count);
@@ -53,7 +53,7 @@ export function decodeChunk(bytes: Uint8Array): Samples {
   } else {
     const scale = SCALES[form];
     if (scale !== 1) for (let at = 0; at < count; at++) values[at] /= scale;
-    while (!reader.isAtEnd) values[reader.varint()] = reader.double();
+    while (!reader.isAtEnd) values[reader.varint(count - 1)] = reader.double();
   }
   return { times, values };
 }

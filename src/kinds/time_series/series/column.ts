@@ -14,6 +14,7 @@ import type { ByteWriter } from '../../../codec/byte_writer.ts';
 import type { FieldReader } from './field_reader.ts';
 
 const GROUP_STEPS = 16;
+const MARK_MAX = 2 * 53 + 1;
 /** Wider numbers are moved in parts, so that the pending bits fit into a small integer. */
 const PART_BITS = 22;
 const PART = 2 ** PART_BITS;
@@ -52,7 +53,7 @@ export function readColumn(reader: FieldReader, length: number): number[] {
   let least = 0;
   for (let start = 1; start < length; start += GROUP_STEPS) {
     const count = Math.min(GROUP_STEPS, length - start);
-    const mark = reader.varint();
+    const mark = reader.varint(MARK_MAX);
     const bits = mark >> 1;
     least += mark & 1 ? -reader.varint() : reader.varint();
     unpackSteps(reader.bytes, reader.skip((count * bits + 7) >> 3), count, bits);

@@ -1,4 +1,4 @@
-/** Reads the stored bytes of a time series. Every method throws `CorruptionError` if they end early. */
+/** Reads the stored bytes of a time series. Every method throws `CorruptionError` if they are damaged. */
 
 import { CorruptionError } from '../../../base/errors.ts';
 import { VarintReader } from '../../../codec/varint.ts';
@@ -16,16 +16,16 @@ export class FieldReader extends VarintReader {
     return this.offset === this.bytes.length;
   }
 
-  varint(): number {
+  varint(max = Number.MAX_SAFE_INTEGER): number {
     const value = this.read();
-    if (value < 0) throw cutShort();
+    if (value < 0 || value > max) throw damaged();
     return value;
   }
 
   /** Passes so many bytes, and returns their offset. */
   skip(length: number): number {
     this.offset += length;
-    if (this.offset > this.bytes.length) throw cutShort();
+    if (this.offset > this.bytes.length) throw damaged();
     return this.offset - length;
   }
 
@@ -39,6 +39,6 @@ export class FieldReader extends VarintReader {
   }
 }
 
-function cutShort(): CorruptionError {
-  return new CorruptionError('a time series', 0, 'a field passes its end');
+function damaged(): CorruptionError {
+  return new CorruptionError('a time series', 0, 'a field is out of its bounds');
 }

@@ -73,7 +73,7 @@ function filtered(samples: Samples, range: Range): Samples {
 }
 
 export function valueOfSample(value: number): Result {
-  return { type: 'double', value };
+  return { type: 'double', value, isSample: true };
 }
 
 export function sampleResult(ms: number, value: number): Result {

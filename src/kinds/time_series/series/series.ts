@@ -30,6 +30,7 @@ import { Tail } from './tail.ts';
 /** The answer of TYPE, and the name of the type in Redis' files. */
 export const SERIES_TYPE = 'TSDB-TYPE';
 export const SERIES_LAYOUT = LAYOUTS[SERIES_TYPE];
+export const NO_SERIES = 'TSDB: the key does not exist';
 
 // These decide what a log entry writes, so their normal values must never change.
 const TAIL_SAMPLES = size('series-tail-samples', 32, 3);
@@ -93,7 +94,7 @@ export class Series {
   /** @throws Refused if the key is missing, WrongType */
   static existing(keys: LiveKeys, key: OfKey): Series {
     const series = Series.find(keys, key);
-    if (series === null) throw new Refused('TSDB: the key does not exist');
+    if (series === null) throw new Refused(NO_SERIES);
     return series;
   }
 
@@ -185,7 +186,9 @@ export class Series {
     return this.#count - inChunks - countBefore(this.tail, horizonMs);
   }
 
-  add(ms: number, value: number, policy = this.#settings.policy): Outcome {
+  add(ms: number, given: number, policy = this.#settings.policy): Outcome {
+    // A request loses the sign of -0 on its way through the log, so no replica may keep it.
+    const value = given + 0;
     const { last } = this;
     if (last !== null && policy === 'last' && this.#isNegligible(last, ms, value)) return 'ignored';
     if (last !== null && ms <= last.ms)
@@ -196,11 +199,12 @@ export class Series {
     return 'appended';
   }
 
-  /** Appends many samples at once. They must be in order, and later than all others. */
+  /** Appends those of the samples that are later than the last one. They must be in order. */
   load(samples: Samples): void {
-    for (let at = 0; at < samples.times.length; at++)
-      this.#tail.append(samples.times[at], samples.values[at]);
-    this.#count += samples.times.length;
+    const from = countBefore(samples, (this.last?.ms ?? -1) + 1);
+    for (let at = from; at < samples.times.length; at++)
+      this.#tail.append(samples.times[at], samples.values[at] + 0);
+    this.#count += samples.times.length - from;
     if (this.#tail.count > TAIL_SAMPLES.value) this.#compressTail(this.#tail.count - 1);
   }
 
@@ -279,6 +283,18 @@ export class Series {
       else this.#keys.touchedBytes += samples.times.length;
       if (samples.times.length > 0) yield samples;
     }
+  }
+
+  /** Whether the chunks agree with the head, after a repair may have brought older nodes back. */
+  isSound(): boolean {
+    let [count, lastMs] = [0, -1];
+    for (let rank = 0; rank <= this.chunks.size; rank++) {
+      const { times } = rank < this.chunks.size ? this.chunks.samplesOf(rank) : this.tail;
+      if (times[0] <= lastMs) return false;
+      count += times.length;
+      lastMs = times[times.length - 1];
+    }
+    return count === this.#count;
   }
 
   takeCost(): number {

@@ -7,6 +7,10 @@ import { AGGREGATORS, type Aggregator } from './summary.ts';
 
 export type Words = readonly Uint8Array[];
 
+const VALUE_BYTES_MAX = 1024;
+/** As in JSON. */
+const DECIMAL = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/;
+
 export function refusal(why: string): Invalid {
   return invalid(`TSDB: ${why}`);
 }
@@ -40,4 +44,13 @@ export function nameIn<Name extends string>(names: readonly Name[], word: Uint8A
 
 export function parseAggregator(word: Uint8Array): Aggregator | null {
   return nameIn(AGGREGATORS, word);
+}
+
+/** The value of a sample. Redis takes no infinite one, though its sums can reach one, which an export must be able to restore. */
+export function parseValue(word: Uint8Array): number | null {
+  if (word.length > VALUE_BYTES_MAX) return null;
+  const text = byteTextOf(word);
+  if (DECIMAL.test(text)) return Number.isFinite(Number(text)) ? Number(text) : null;
+  if (/^[+-]?nan$/i.test(text)) return Number.NaN;
+  return /^-?inf(inity)?$/i.test(text) ? Number(text.replace(/inf.*/i, 'Infinity')) : null;
 }

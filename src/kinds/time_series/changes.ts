@@ -1,0 +1,165 @@
+/**
+ * The changes of a series: its `settings` with the labels, each `sample` that was added, deleted or given another value, and its
+ * `links`, which are its rules and source. A sample that retention has passed is no change, since it passes in a copy too. Nor is the
+ * open bucket of a rule, which the copy fills from the same samples.
+ *
+ * Deletions come first: under the new retention, a last sample that is about to go could push out samples that stay.
+ */
+
+import { equalBytes } from '../../codec/bytes.ts';
+import {
+  type ChangedMembers,
+  type Comparison,
+  type KindChanges,
+  type MemberChange,
+  type MemberChanges,
+  type MemberFields,
+  wordOf,
+} from '../../protocol/kind_changes.ts';
+import type { Words } from '../../protocol/kind_exchange.ts';
+import { TreeComparison } from '../collection/tree_changes.ts';
+import { fieldOfValue, linkWords, settingsFields, settingsWords, valueOfField } from './fields.ts';
+import { wordsOfRules } from './links.ts';
+import { timeOfKey } from './series/chunks.ts';
+import { encodeRules } from './series/properties.ts';
+import type { Span } from './series/range.ts';
+import { type Sample, TIME_MAX } from './series/samples.ts';
+import { Series } from './series/series.ts';
+import { Summary } from './series/summary.ts';
+
+export const SERIES_CHANGES: KindChanges = {
+  *compare(comparison) {
+    const [before, after] = [comparison.before, comparison.after].map(
+      (version) => version && Series.of(version.keys, version.key, version.found),
+    );
+    const spans = yield* changedSpans(comparison, before, after);
+    if (before !== null) yield* changedSamples(spans, before, after, 'deleted');
+    if (before === null || after === null || !hasSameSettings(before, after))
+      yield { part: 'settings', before: before && fieldsOf(before), after: after && fieldsOf(after) };
+    if (after !== null) yield* changedSamples(spans, before, after, 'set');
+    if (!equalLinks(before, after)) yield { part: 'links', before: linksOf(before), after: linksOf(after) };
+  },
+  // TS.ALTER keeps the encoding.
+  canUpdate: (...versions) =>
+    new Set(versions.map(({ keys, key, found }) => Series.of(keys, key, found).settings.isCompressed))
+      .size === 1,
+  commands: (changed) => changed.members.flatMap((change) => commandsOf(changed, change)),
+};
+
+function fieldsOf({ settings, labels }: Series): MemberFields {
+  return settingsFields(settings, labels.flat());
+}
+
+function hasSameSettings(before: Series, after: Series): boolean {
+  const now = Object.values(after.settings);
+  return (
+    Object.values(before.settings).every((old, at) => old === now[at]) &&
+    equalBytes(before.labelBytes, after.labelBytes)
+  );
+}
+
+function linksOf(series: Series | null): MemberFields | null {
+  if (series === null || (series.source === null && !series.hasRules)) return null;
+  return { ...(series.source !== null && { source: series.source }), rules: wordsOfRules(series.rules) };
+}
+
+function equalLinks(before: Series | null, after: Series | null): boolean {
+  const [oldSource, source] = [before?.source ?? null, after?.source ?? null];
+  const [oldRules, rules] = [before, after].map((series) =>
+    encodeRules((series?.rules ?? []).map((rule) => ({ ...rule, openMs: null, open: new Summary() }))),
+  );
+  return (
+    (oldSource && source ? equalBytes(oldSource, source) : oldSource === source) &&
+    equalBytes(oldRules, rules)
+  );
+}
+
+/** The times outside of which both versions show the same samples, in order. */
+function* changedSpans(
+  comparison: Comparison,
+  before: Series | null,
+  after: Series | null,
+): Generator<number, Span[], void> {
+  const horizonMs = after?.horizonMs ?? 0;
+  if (before === null || after === null || comparison.touched === null)
+    return [{ fromMs: horizonMs, toMs: TIME_MAX }];
+  const spans: Span[] = [];
+  const add = (fromMs: number, toMs: number): void => {
+    if (toMs < Math.max(fromMs, horizonMs)) return;
+    const last = spans.at(-1);
+    if (last === undefined || fromMs > last.toMs + 1)
+      spans.push({ fromMs: Math.max(fromMs, horizonMs), toMs });
+    else spans[spans.length - 1] = { fromMs: last.fromMs, toMs: Math.max(last.toMs, toMs) };
+  };
+  const tailMs = Math.min(before.tail.times[0] ?? TIME_MAX, after.tail.times[0] ?? TIME_MAX);
+  add(horizonMs, Math.min(tailMs, before.horizonMs - 1));
+  for (const key of new TreeComparison(comparison).changedKeys(0)) {
+    if (typeof key === 'number') yield key;
+    else {
+      const ms = timeOfKey(key);
+      if (ms < tailMs) add(ms, Math.max(chunkEnd(before, ms), chunkEnd(after, ms)));
+      yield 1 + before.takeCost() + after.takeCost();
+    }
+  }
+  add(tailMs, TIME_MAX);
+  return spans;
+}
+
+/** The last time before the chunk that follows a time. */
+function chunkEnd({ chunks }: Series, ms: number): number {
+  const next = chunks.rankAt(ms) + 1;
+  return next < chunks.size ? chunks.startOf(next) - 1 : TIME_MAX;
+}
+
+function* changedSamples(
+  spans: readonly Span[],
+  before: Series | null,
+  after: Series | null,
+  wanted: 'deleted' | 'set',
+): MemberChanges {
+  let steps = 0;
+  for (const span of spans) {
+    const [olds, news] = [eachSample(before, span), eachSample(after, span)];
+    for (let old = olds.next().value, now = news.next().value; old !== null || now !== null;) {
+      const ms = Math.min(old?.ms ?? Number.POSITIVE_INFINITY, now?.ms ?? Number.POSITIVE_INFINITY);
+      const [was, is] = [old?.ms === ms ? old : null, now?.ms === ms ? now : null];
+      if ((is === null) === (wanted === 'deleted') && !Object.is(was?.value, is?.value))
+        yield { part: 'sample', before: was && sampleFields(was), after: is && sampleFields(is) };
+      if (was !== null) old = olds.next().value;
+      if (is !== null) now = news.next().value;
+      if (++steps % 256 === 0) yield 32 + (before?.takeCost() ?? 0) + (after?.takeCost() ?? 0);
+    }
+  }
+}
+
+function* eachSample(series: Series | null, { fromMs, toMs }: Span): Generator<Sample, null, void> {
+  for (const { times, values } of series?.read(fromMs, toMs) ?? [])
+    for (let at = 0; at < times.length; at++) yield { ms: times[at], value: values[at] };
+  return null;
+}
+
+function sampleFields({ ms, value }: Sample): MemberFields {
+  return { time: ms, value: fieldOfValue(value) };
+}
+
+function commandsOf({ key }: ChangedMembers, { part, before, after }: MemberChange): Words[] {
+  if (part === 'sample') return sampleCommands(key, before, after);
+  const fields = {
+    word: (name: string) => wordOf(after?.[name] ?? ''),
+    list: (name: string) => (after?.[name] ?? []) as Words,
+    option: (word: string, name: string) => (after?.[name] === undefined ? [] : [word, wordOf(after[name])]),
+  };
+  if (part === 'links') return [linkWords(key, fields)];
+  return after === null ? [] : [settingsWords(before === null ? 'TS.CREATE' : 'TS.ALTER', key, fields)];
+}
+
+/** The policy LAST would be subject to IGNORE, and no policy replaces a number by NaN. */
+function sampleCommands(key: Uint8Array, before: MemberFields | null, after: MemberFields | null): Words[] {
+  const time = String((after ?? before)?.time);
+  const remove = ['TS.DEL', key, time, time];
+  if (after === null) return [remove];
+  const add = (policy: string): Words => ['TS.ADD', key, time, String(after.value), 'ON_DUPLICATE', policy];
+  const [old, now] = [valueOfField(before?.value ?? 'nan'), valueOfField(after.value)];
+  if (Number.isNaN(old)) return [add('FIRST')];
+  return now > old ? [add('MAX')] : now < old ? [add('MIN')] : [remove, add('FIRST')];
+}

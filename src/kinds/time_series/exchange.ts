@@ -1,0 +1,162 @@
+/**
+ * Export and import of time series. It reads a Redis too. The series is created without retention and IGNORE, and gets them after its
+ * samples, none of which is then refused.
+ *
+ *     {"key":"t","series":"create","encoding":"compressed"}
+ *     {"key":"t","series":"samples","samples":["1000","21.5","2000","21.6"]}
+ *     {"key":"t","series":"settings","retention_ms":0,"encoding":"compressed","chunk_size":4096,…,"labels":["room","1"]}
+ *     {"key":"t","series":"links","rules":["t:hourly","avg","3600000","0","*"]}
+ */
+
+import { toError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
+import { equalBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { formatDouble } from '../../protocol/double_text.ts';
+import {
+  bulkBytesOf,
+  type Exporting,
+  type ExportRecord,
+  integerOf,
+  itemsOf,
+  type KindExchange,
+  type ReadReply,
+  type Words,
+} from '../../protocol/kind_exchange.ts';
+import { bytesOfReply, collectionExchange, type MakeRecord } from '../collection/exchange.ts';
+import { linkWords, settingsFields, settingsWords, valueOfField } from './fields.ts';
+import { LAST_BUCKET } from './links.ts';
+import { NO_SERIES } from './series/series.ts';
+import { POLICIES } from './series/settings.ts';
+
+type Part = 'create' | 'samples' | 'settings' | 'links';
+type Info = Readonly<Record<string, ReadReply>>;
+
+const RECORD_SAMPLES = size('export-record-samples', 256, 2);
+const PAGE_RECORDS = 16;
+/** TS.MADD repeats the key. */
+const KEY_BYTES_PER_RECORD = 256 * 1024;
+/** Redis creates a rule only once both keys exist, so each of them tries. */
+const CREATE_RULES =
+  "for i=1,#ARGV,5 do redis.pcall('TS.CREATERULE',ARGV[i],ARGV[i+1],'AGGREGATION',ARGV[i+2],ARGV[i+3],ARGV[i+4]) end";
+
+const EXCHANGE = collectionExchange<Part>({
+  marker: 'series',
+  sizeVerb: 'TS.GET',
+  parts: {
+    create: (key, { word }) => ['TS.CREATE', key, 'ENCODING', word('encoding')],
+    samples: (key, { list }) => [
+      'TS.MADD',
+      ...list('samples').flatMap((word, at) => (at % 2 === 0 ? [key, word] : [word])),
+    ],
+    settings: (key, fields) => settingsWords('TS.ALTER', key, fields),
+    links: linkWords,
+  },
+  exportMembers,
+});
+
+export const SERIES_EXCHANGE: KindExchange = {
+  ...EXCHANGE,
+  *exportKey(key) {
+    try {
+      yield* EXCHANGE.exportKey(key);
+    } catch (error) {
+      // Unlike other collections, a series that has gone meanwhile does not read as empty.
+      if (!toError(error).message.includes(NO_SERIES)) throw error;
+    }
+  },
+};
+
+function* exportMembers(key: Uint8Array, record: MakeRecord<Part>): Exporting {
+  const [reply] = yield { ask: [['TS.INFO', key]] };
+  const info = infoOf(reply);
+  const settings = settingsOf(info);
+  yield { records: [record('create', { encoding: settings.encoding })] };
+  yield* exportSamples(key, record);
+  yield { records: [record('settings', settings)] };
+  const source = bulkBytesOf(info.sourceKey);
+  if (source !== null || itemsOf(info.rules).length > 0)
+    yield { records: [yield* linksRecord(key, record, info, source)] };
+}
+
+function* exportSamples(key: Uint8Array, record: MakeRecord<Part>): Exporting {
+  const perRecord = Math.min(RECORD_SAMPLES.value, Math.ceil(KEY_BYTES_PER_RECORD / (1 + key.length)));
+  const count = PAGE_RECORDS * perRecord;
+  for (let from = 0n; ;) {
+    const [page] = yield { ask: [['TS.RANGE', key, `${from}`, '+', 'COUNT', `${count}`]] };
+    const rows = itemsOf(page).map(itemsOf);
+    const words = rows.flatMap(([time, value]) =>
+      [textOf(time), formatDouble(valueOfField(textOf(value)))].map(utf8),
+    );
+    const records: ExportRecord[] = [];
+    for (let at = 0; at < words.length; at += 2 * perRecord)
+      records.push(record('samples', { samples: words.slice(at, at + 2 * perRecord) }));
+    yield { records };
+    if (rows.length < count) return;
+    from = BigInt(textOf(rows[count - 1][0])) + 1n;
+  }
+}
+
+function* linksRecord(
+  key: Uint8Array,
+  record: MakeRecord<Part>,
+  info: Info,
+  source: Uint8Array | null,
+): Exporting<ExportRecord> {
+  const [links, ofSource] = yield {
+    send: [
+      ['TS.GETLINKS', key],
+      ['TS.INFO', source ?? key],
+    ],
+  };
+  const outgoing = rulesOf(info);
+  const incoming = source === null || ofSource.type === 'error' ? [] : rulesOf(infoOf(ofSource));
+  const unopened = outgoing.flatMap((rule) => [...rule, LAST_BUCKET]);
+  const make = (rules: readonly Uint8Array[]) =>
+    record('links', { ...(source !== null && { source }), rules });
+  const creations: Words = [
+    ...outgoing.flatMap((rule) => [key, ...rule]),
+    ...incoming.flatMap((rule) => (source !== null && equalBytes(rule[0], key) ? [source, ...rule] : [])),
+  ];
+  return {
+    // Redis does not show the open buckets.
+    ...make(links.type === 'error' ? unopened : itemsOf(links).slice(1).map(bytesOfReply)),
+    compared: make(unopened).words,
+    redisWords: ['EVAL', CREATE_RULES, '0', ...creations],
+  };
+}
+
+/** The words of each rule, without its open bucket. */
+function rulesOf(info: Info): Uint8Array[][] {
+  return itemsOf(info.rules)
+    .map(itemsOf)
+    .map(([target, bucket, aggregator, alignment]) => [
+      bytesOfReply(target),
+      ...[aggregator, bucket, alignment].map((item) => utf8(textOf(item).toLowerCase())),
+    ]);
+}
+
+function infoOf(reply: ReadReply): Info {
+  const items = itemsOf(reply);
+  return Object.fromEntries(
+    items.flatMap((name, at) => (at % 2 === 0 ? [[textOf(name), items[at + 1]]] : [])),
+  );
+}
+
+/** Earlier releases of Redis lack some of the fields. */
+function settingsOf(info: Info): ReturnType<typeof settingsFields> {
+  const settings = {
+    retentionMs: integerOf(info.retentionTime),
+    chunkBytes: integerOf(info.chunkSize),
+    isCompressed: textOf(info.chunkType) === 'compressed',
+    policy: POLICIES.find((policy) => policy === textOf(info.duplicatePolicy)) ?? 'block',
+    ignoredMs: Number(textOf(info.ignoreMaxTimeDiff)),
+    ignoredChange: valueOfField(textOf(info.ignoreMaxValDiff) || 0),
+  };
+  return settingsFields(settings, itemsOf(info.labels).flatMap(itemsOf).map(bytesOfReply));
+}
+
+function textOf(reply: ReadReply | undefined): string {
+  if (reply === undefined || reply.type === 'array') return '';
+  if (reply.type === 'bulk') return fromUtf8(bytesOfReply(reply));
+  return 'text' in reply ? reply.text : String(reply.value);
+}

@@ -1,0 +1,186 @@
+/** TS.GET, TS.RANGE, TS.REVRANGE and TS.INFO. */
+
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import type { Work } from '../../kv/work.ts';
+import { checkKeys, isInvalid, isWord } from '../../protocol/arguments.ts';
+import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
+import { ANY, define, fast, readsKey } from '../../protocol/definition.ts';
+import { byProtocol } from '../../protocol/script_forms.ts';
+import { AnswerList, countResult, doubleResult, listResult, valueResult } from '../collection/answer_list.ts';
+import { storedBytes } from '../collection/stored_collection.ts';
+import { decodeChunk } from './series/chunk.ts';
+import type { Rule } from './series/properties.ts';
+import { parseRange, RANGE, type Range } from './series/range.ts';
+import { labelsResult, rowResult, rowsOf, sampleResult } from './series/rows.ts';
+import { DOUBLE_BYTES, type Samples, TIME_MAX } from './series/samples.ts';
+import { Series } from './series/series.ts';
+import { refusal, type Words } from './series/words.ts';
+
+declare module '../../kv/requests/request.ts' {
+  interface PointReads {
+    'series-get': OfKey & { readonly showsLatest: boolean };
+    'series-range': OfKey & { readonly range: Range; readonly inPieces?: boolean | undefined };
+    'series-info': OfKey & { readonly showsChunks: boolean };
+  }
+}
+
+export const READS = readsKey('timeseries', 'timeseries');
+export const READ = { is: 'point-read', peerRevision: PeerRevision.Sketches } as const;
+const RANGE_HELP =
+  'key from to [LATEST] [FILTER_BY_TS time...] [FILTER_BY_VALUE min max] [COUNT count] [[ALIGN time] AGGREGATION aggregators ms [BUCKETTIMESTAMP which] [EMPTY]]';
+const RANGES = { ...READS, args: [3, ANY], parse: parseRangeCommand } as const;
+/** The cost of answering a row, as `Work` yields it. */
+const ROW_COST = 0.3;
+
+export const SERIES_READS = [
+  define('series-get', {
+    commands: {
+      'TS.GET': {
+        ...fast(READS),
+        help: ['key [LATEST]', 'The last sample of a time series'],
+        args: [1, 2],
+        parse([key, option], context) {
+          const showsLatest = option !== undefined;
+          if (showsLatest && !isWord(option, 'LATEST')) return refusal('wrong 3rd argument');
+          return (
+            checkKeys([key], context) ?? ask({ type: 'series-get', bucket: context.bucket, key, showsLatest })
+          );
+        },
+      },
+    },
+    ...READ,
+    label: 'ts.get',
+    fields: { ...field.ofKey, showsLatest: field.flag },
+    run(keys, read) {
+      const { last } = Series.existing(keys, read);
+      return last === null ? listResult([]) : sampleResult(last.ms, last.value);
+    },
+  }),
+  define('series-range', {
+    commands: {
+      'TS.RANGE': { ...RANGES, help: [RANGE_HELP, 'The samples between two times, or their aggregates'] },
+      'TS.REVRANGE': { ...RANGES, help: [RANGE_HELP, 'Like TS.RANGE, latest first'] },
+    },
+    ...READ,
+    label: 'ts.range',
+    fields: { ...field.ofKey, range: RANGE, ...IN_PIECES },
+    answersValues: true,
+    run: readRange,
+    list: readRange,
+  }),
+  define('series-info', {
+    commands: {
+      'TS.INFO': {
+        ...fast(READS),
+        help: ['key [DEBUG]', 'The size, settings, labels and rules of a time series'],
+        args: [1, 2],
+        parse([key, option], context) {
+          const showsChunks = option !== undefined && isWord(option, 'DEBUG');
+          return (
+            checkKeys([key], context) ??
+            ask({ type: 'series-info', bucket: context.bucket, key, showsChunks })
+          );
+        },
+      },
+    },
+    ...READ,
+    label: 'ts.info',
+    fields: { ...field.ofKey, showsChunks: field.flag },
+    answersValues: true,
+    run: info,
+  }),
+];
+
+function parseRangeCommand([key, ...words]: Words, context: CommandContext, verb: string): ClientCommand {
+  const range = parseRange(words, verb === 'TS.RANGE' ? 1 : -1, verb);
+  if (isInvalid(range)) return range;
+  return checkKeys([key], context) ?? ask({ type: 'series-range', bucket: context.bucket, key, range });
+}
+
+function* readRange(keys: LiveKeys, read: RequestOf<'series-range'>): Work<Result> {
+  const series = Series.existing(keys, read);
+  const answer = AnswerList.whole(keys, null);
+  for (const rows of rowsOf(series, read.range, null)) {
+    for (let at = 0; at < rows.times.length; at++) answer.add(rowResult(rows, at));
+    yield 1 + series.takeCost() + ROW_COST * rows.values.length;
+  }
+  return answer.result();
+}
+
+function* info(keys: LiveKeys, read: RequestOf<'series-info'>): Work<Result> {
+  const series = Series.existing(keys, read);
+  const { settings, rules, source } = series;
+  const found = keys.find(read.bucket, read.key);
+  const bytes = found === null ? 0 : storedBytes(found);
+  const [first] = series.read(0, TIME_MAX);
+  return mapOf({
+    totalSamples: countResult(yield* series.count()),
+    memoryUsage: countResult(bytes),
+    firstTimestamp: countResult(first?.times[0] ?? 0),
+    lastTimestamp: countResult(series.last?.ms ?? 0),
+    retentionTime: countResult(settings.retentionMs),
+    chunkCount: countResult(series.chunks.size + 1),
+    chunkSize: countResult(settings.chunkBytes),
+    chunkType: wordResult(settings.isCompressed ? 'compressed' : 'uncompressed'),
+    duplicatePolicy: wordResult(settings.policy),
+    labels: labelsResult(series.labels),
+    sourceKey: valueResult(source),
+    rules: rulesResult(rules),
+    ignoreMaxTimeDiff: countResult(settings.ignoredMs),
+    ignoreMaxValDiff: doubleResult(settings.ignoredChange),
+    ...(read.showsChunks && { keySelfName: valueResult(read.key), Chunks: yield* chunksResult(series) }),
+  });
+}
+
+function rulesResult(rules: readonly Rule[]): Result {
+  const rows = rules.map(({ target, bucketMs, aggregator, alignMs }) => [
+    valueResult(target),
+    countResult(bucketMs),
+    wordResult(aggregator.toUpperCase()),
+    countResult(alignMs),
+  ]);
+  return byProtocol(
+    listResult(rows.map((row) => listResult(row))),
+    listResult(
+      rows.flatMap(([target, ...rest]) => [target, listResult(rest)]),
+      'map',
+    ),
+  );
+}
+
+/** The tail counts as the last chunk. */
+function* chunksResult(series: Series): Work<Result> {
+  const answer = new AnswerList();
+  for (const cursor = series.chunks.tree.cursor(); cursor.next();) {
+    const samples = decodeChunk(cursor.value());
+    answer.add(chunkResult(samples, cursor.valueLength));
+    yield series.takeCost() + samples.times.length / 16;
+  }
+  answer.add(chunkResult(series.tail, 2 * DOUBLE_BYTES * series.tail.times.length));
+  return answer.result();
+}
+
+function chunkResult({ times }: Samples, bytes: number): Result {
+  return mapOf({
+    startTimestamp: countResult(times.at(0) ?? -1),
+    endTimestamp: countResult(times.at(-1) ?? -1),
+    samples: countResult(times.length),
+    size: countResult(bytes),
+    bytesPerSample: doubleResult(bytes / Math.max(1, times.length)),
+  });
+}
+
+function wordResult(word: string): Result {
+  return { type: 'word', word };
+}
+
+function mapOf(fields: Readonly<Record<string, Result>>): Result {
+  const items: Result[] = [];
+  for (const name in fields) items.push(wordResult(name), fields[name]);
+  return listResult(items, 'map');
+}

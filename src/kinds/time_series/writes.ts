@@ -1,0 +1,416 @@
+/** TS.CREATE, TS.ALTER, TS.ADD, TS.MADD, TS.INCRBY, TS.DECRBY and TS.DEL. */
+
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { byteTextOf } from '../../codec/byte_text.ts';
+import { equalBytes } from '../../codec/bytes.ts';
+import { type LiveKeys, Refused, wrongTypeResult } from '../../kv/records/live_keys.ts';
+import { toWallMs } from '../../kv/records/wall_time.ts';
+import { OK } from '../../kv/requests/answers.ts';
+import { type Division, type Grouping, itemsOf, pick } from '../../kv/requests/division.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { OfKey, RequestOf } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
+import { recordCost } from '../../kv/slices.ts';
+import { DONE, type Work } from '../../kv/work.ts';
+import { checkKeys, type Invalid, isInvalid, isWord, wrongCount } from '../../protocol/arguments.ts';
+import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
+import { ANY, define, fast, writesKey } from '../../protocol/definition.ts';
+import { countResult, listResult } from '../collection/answer_list.ts';
+import { parseDouble } from '../collection/member_arguments.ts';
+import {
+  beforeLabels,
+  isRefusal,
+  labelsIn,
+  OPTIONS,
+  type Options,
+  POLICY,
+  parseOptions,
+  parsePolicy,
+  withOptions,
+} from './options.ts';
+import { parseSpan, type Span } from './series/range.ts';
+import { TIME_MAX } from './series/samples.ts';
+import { SERIES_LAYOUT, Series } from './series/series.ts';
+import { DEFAULT_SETTINGS, type Policy } from './series/settings.ts';
+import { indexOfWord, parseTime, parseValue, refusal, type Words } from './series/words.ts';
+
+/** `options` are for a missing key. A time of null is that of the log entry. */
+type Addition = OfKey & {
+  readonly ms: number | null;
+  readonly value: number;
+  readonly options: Options | null;
+};
+
+declare module '../../kv/requests/request.ts' {
+  interface PointWrites {
+    'series-create': OfKey & { readonly options: Options };
+    'series-alter': OfKey & { readonly options: Options };
+    'series-add': Addition & { readonly policy: Policy | null };
+    'series-increment': Addition & { readonly isDecrement: boolean };
+    'series-add-many': {
+      readonly bucket: string;
+      readonly keys: readonly Uint8Array[];
+      /** A text is the error to answer for that sample. */
+      readonly times: readonly (number | null | string)[];
+      readonly values: readonly number[];
+    };
+    'series-delete': OfKey & Span;
+  }
+}
+
+export const WRITES = writesKey('timeseries', 'timeseries');
+export const WRITE = { is: 'point-write', peerRevision: PeerRevision.Sketches } as const;
+const SETTINGS_HELP = '[RETENTION ms] [DUPLICATE_POLICY policy] [IGNORE ms change] [LABELS name value...]';
+const ADDITION = {
+  ...field.ofKey,
+  ms: field.numberOrNull,
+  value: field.double,
+  options: field.nullable(OPTIONS),
+};
+const TIME_OR_ERROR: field.Codec<number | null | string> = {
+  encode: field.numberOrNull.encode as (time: unknown) => unknown,
+  decode: (raw) => (typeof raw === 'string' ? raw : field.numberOrNull.decode(raw)),
+};
+const INCREMENT = { ...WRITES, args: [2, ANY], parse: parseIncrement } as const;
+
+const BAD_VALUE = refusal('invalid value');
+const NOT_A_SERIES = errorResult('invalid', 'TSDB: the key is not a TSDB key');
+const TOO_OLD = errorResult('invalid', 'TSDB: Timestamp is older than retention');
+const BLOCKED = errorResult(
+  'invalid',
+  'TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode, or either current or new value is NaN and DUPLICATE_POLICY is MAX/MIN/SUM',
+);
+
+export const SERIES_WRITES = [
+  define('series-create', {
+    commands: {
+      'TS.CREATE': {
+        ...fast(WRITES),
+        help: [`key ${SETTINGS_HELP}`, 'Creates a time series'],
+        args: [1, ANY],
+        parse: parserOfOptions('series-create'),
+      },
+    },
+    ...WRITE,
+    label: 'ts.create',
+    fields: { ...field.ofKey, options: OPTIONS },
+    *run(keys, write) {
+      if (keys.find(write.bucket, write.key) !== null) throw new Refused('TSDB: key already exists');
+      yield* create(keys, write).save();
+      return OK;
+    },
+  }),
+  define('series-alter', {
+    commands: {
+      'TS.ALTER': {
+        ...WRITES,
+        help: [`key ${SETTINGS_HELP}`, 'Changes the settings or the labels of a time series'],
+        args: [1, ANY],
+        parse: parserOfOptions('series-alter'),
+      },
+    },
+    ...WRITE,
+    label: 'ts.alter',
+    fields: { ...field.ofKey, options: OPTIONS },
+    run: alter,
+  }),
+  define('series-add', {
+    commands: {
+      'TS.ADD': {
+        ...WRITES,
+        help: [
+          `key time|* value [ON_DUPLICATE policy] ${SETTINGS_HELP}`,
+          'Adds a sample, and answers its time',
+        ],
+        args: [3, ANY],
+        parse: parseAdd,
+      },
+    },
+    ...WRITE,
+    label: 'ts.add',
+    fields: { ...ADDITION, policy: field.nullable(POLICY) },
+    run: add,
+  }),
+  define('series-increment', {
+    commands: {
+      'TS.INCRBY': {
+        ...INCREMENT,
+        help: [
+          `key amount [TIMESTAMP time] ${SETTINGS_HELP}`,
+          'Adds a sample that is so much above the last one',
+        ],
+      },
+      'TS.DECRBY': {
+        ...INCREMENT,
+        help: [
+          `key amount [TIMESTAMP time] ${SETTINGS_HELP}`,
+          'Adds a sample that is so much below the last one',
+        ],
+      },
+    },
+    ...WRITE,
+    label: 'ts.incrby',
+    fields: { ...ADDITION, isDecrement: field.flag },
+    run: increment,
+  }),
+  define('series-add-many', {
+    commands: {
+      'TS.MADD': {
+        ...WRITES,
+        keys: 'triples',
+        help: [
+          'key time|* value...',
+          'Adds samples to existing series, and answers a time or an error for each',
+        ],
+        args: [3, ANY],
+        parse: parseAddMany,
+      },
+    },
+    ...WRITE,
+    label: 'ts.madd',
+    fields: { ...field.ofKeys, times: field.list(TIME_OR_ERROR), values: field.list(field.double) },
+    divide: divideAddMany,
+    run: addMany,
+  }),
+  define('series-delete', {
+    commands: {
+      'TS.DEL': {
+        ...WRITES,
+        help: ['key from to', 'Deletes the samples between two times, and answers their number'],
+        args: [3, 3],
+        parse([key, ...times], context) {
+          const span = parseSpan(times);
+          if (isInvalid(span)) return span;
+          return (
+            checkKeys([key], context) ?? ask({ type: 'series-delete', bucket: context.bucket, key, ...span })
+          );
+        },
+      },
+    },
+    ...WRITE,
+    label: 'ts.del',
+    freesSpace: true,
+    fields: { ...field.ofKey, fromMs: field.number, toMs: field.number },
+    run: deleteSpan,
+  }),
+];
+
+function parserOfOptions(type: 'series-create' | 'series-alter') {
+  return ([key, ...words]: Words, context: CommandContext, verb: string): ClientCommand => {
+    const options = parseOptions(words, verb);
+    if (isInvalid(options)) return options;
+    return checkKeys([key], context) ?? ask({ type, bucket: context.bucket, key, options });
+  };
+}
+
+/** Null for `*`. */
+function parseSampleTime(word: Uint8Array): number | null | Invalid {
+  const ms = parseTime(word);
+  if (ms !== null || isWord(word, '*')) return ms;
+  const text = word.length <= 20 ? byteTextOf(word) : '';
+  if (/^-\d+$/.test(text)) return refusal('invalid timestamp, must be a nonnegative integer');
+  return refusal(
+    /^\d+$/.test(text)
+      ? `invalid timestamp, the limit is ${TIME_MAX} (max sample time)`
+      : 'invalid timestamp',
+  );
+}
+
+function parseAdd(args: Words, context: CommandContext, verb: string): ClientCommand {
+  const key = args[0];
+  const value = parseValue(args[2]);
+  if (value === null) return BAD_VALUE;
+  const ms = parseSampleTime(args[1]);
+  if (isRefusal(ms)) return ms;
+  const words = args.slice(3);
+  const options = words.length === 0 ? null : parseOptions(words, verb);
+  if (isRefusal(options)) return options;
+  const policy = options && parsePolicy(beforeLabels(words), 'ON_DUPLICATE');
+  if (isRefusal(policy)) return policy;
+  return (
+    checkKeys([key], context) ??
+    ask({ type: 'series-add', bucket: context.bucket, key, ms, value, options, policy })
+  );
+}
+
+function parseIncrement(
+  [key, amount, ...words]: Words,
+  context: CommandContext,
+  verb: string,
+): ClientCommand {
+  const value = parseDouble(amount);
+  if (value === null) return refusal('invalid increase/decrease value');
+  const at = indexOfWord(beforeLabels(words), 'TIMESTAMP');
+  if (at >= 0 && at + 1 === words.length) return wrongCount(verb);
+  const ms = at < 0 ? null : parseSampleTime(words[at + 1]);
+  if (isRefusal(ms)) return ms;
+  const options = words.length === (at < 0 ? 0 : 2) ? null : parseOptions(words, verb);
+  if (isRefusal(options)) return options;
+  const isDecrement = verb === 'TS.DECRBY';
+  return (
+    checkKeys([key], context) ??
+    ask({ type: 'series-increment', bucket: context.bucket, key, ms, value, options, isDecrement })
+  );
+}
+
+function parseAddMany(args: Words, context: CommandContext, verb: string): ClientCommand {
+  if (args.length % 3 !== 0) return wrongCount(verb);
+  const keys: Uint8Array[] = [];
+  const times: (number | null | string)[] = [];
+  const values: number[] = [];
+  for (let at = 0; at < args.length; at += 3) {
+    const value = parseValue(args[at + 2]);
+    const ms = value === null ? BAD_VALUE : parseSampleTime(args[at + 1]);
+    keys.push(args[at]);
+    times.push(isRefusal(ms) ? ms.message : ms);
+    values.push(value ?? 0);
+  }
+  return (
+    checkKeys(keys, context) ?? ask({ type: 'series-add-many', bucket: context.bucket, keys, times, values })
+  );
+}
+
+function divideAddMany(write: RequestOf<'series-add-many'>, group: Grouping): Division {
+  const groups = group(write.keys);
+  return {
+    parts: groups.map((at) => ({
+      ...write,
+      keys: pick(write.keys, at),
+      times: pick(write.times, at),
+      values: pick(write.values, at),
+    })),
+    join(results) {
+      const items = new Array<Result>(write.keys.length);
+      for (const [part, positions] of groups.entries())
+        for (const [at, item] of itemsOf(results[part]).entries()) items[positions[at]] = item;
+      return listResult(items);
+    },
+  };
+}
+
+function create(keys: LiveKeys, write: OfKey & { readonly options: Options | null }): Series {
+  const { options } = write;
+  const series = Series.create(
+    keys,
+    write,
+    options === null ? DEFAULT_SETTINGS : withOptions(DEFAULT_SETTINGS, options),
+  );
+  if (options?.labels) series.labels = labelsIn(options.labels);
+  return series;
+}
+
+/** As in Redis, the encoding stays. */
+function* alter(keys: LiveKeys, write: RequestOf<'series-alter'>): Work<Result> {
+  const { options } = write;
+  const series = Series.existing(keys, write);
+  yield* series.alter(withOptions(series.settings, { ...options, isCompressed: null }));
+  if (options.labels !== null) series.labels = labelsIn(options.labels);
+  yield* series.save();
+  return OK;
+}
+
+function entryTime({ state }: LiveKeys): number {
+  return Math.floor(toWallMs(state, state.nowMs));
+}
+
+/** Null if the key is missing. Redis has its own error here for another type. @throws Refused */
+function findForAdding(keys: LiveKeys, key: OfKey): Series | null {
+  const found = keys.find(key.bucket, key.key);
+  if (found !== null && found.tag !== SERIES_LAYOUT.tag) throw new Refused(NOT_A_SERIES);
+  return found && Series.of(keys, key, found);
+}
+
+/** Adds samples to one series, and saves it if one was taken. */
+class Adder {
+  readonly #series: Series;
+  #isChanged = false;
+
+  constructor(_keys: LiveKeys, _key: OfKey, series: Series) {
+    this.#series = series;
+  }
+
+  /** Returns the answer for the sample. */
+  *add(ms: number, value: number, policy?: Policy): Work<Result> {
+    const series = this.#series;
+    const outcome = series.add(ms, value, policy);
+    if (outcome === 'too-old') return TOO_OLD;
+    if (outcome === 'blocked') return BLOCKED;
+    if (outcome === 'ignored') return countResult(series.last?.ms ?? 0);
+    this.#isChanged = true;
+    if (series.chunks.tree.isCostDue) yield series.takeCost();
+    return countResult(ms);
+  }
+
+  save(): Work<void> {
+    return this.#isChanged ? this.#series.save() : DONE;
+  }
+}
+
+function* add(keys: LiveKeys, write: RequestOf<'series-add'>): Work<Result> {
+  const adder = new Adder(keys, write, findForAdding(keys, write) ?? create(keys, write));
+  const result = yield* adder.add(write.ms ?? entryTime(keys), write.value, write.policy ?? undefined);
+  yield* adder.save();
+  return result;
+}
+
+function* increment(keys: LiveKeys, write: RequestOf<'series-increment'>): Work<Result> {
+  const series = Series.find(keys, write) ?? create(keys, write);
+  const ms = write.ms ?? entryTime(keys);
+  const last = series.last ?? { ms: 0, value: 0 };
+  if (ms < last.ms)
+    throw new Refused('TSDB: timestamp must be equal to or higher than the maximum existing timestamp');
+  if (Number.isNaN(last.value)) throw new Refused('TSDB: cannot increment/decrement NaN value');
+  const adder = new Adder(keys, write, series);
+  const result = yield* adder.add(
+    ms,
+    write.isDecrement ? last.value - write.value : last.value + write.value,
+    'last',
+  );
+  yield* adder.save();
+  return result;
+}
+
+function* addMany(keys: LiveKeys, write: RequestOf<'series-add-many'>): Work<Result> {
+  const results = new Array<Result>(write.keys.length);
+  for (let from = 0, to = 1; from < results.length; from = to++) {
+    while (to < results.length && equalBytes(write.keys[to], write.keys[from])) to++;
+    try {
+      yield* addRun(keys, write, from, to, results);
+    } catch (error) {
+      // The earlier runs are saved, so the command as a whole must not fail.
+      results.fill(wrongTypeResult(error), from, to);
+    }
+    for (let at = from; at < to; at++) {
+      const time = write.times[at];
+      if (typeof time === 'string') results[at] = errorResult('invalid', time);
+    }
+    yield 2 * recordCost(write.keys[from].length, 0) + (to - from) / 4;
+  }
+  return listResult(results);
+}
+
+/** Adds the samples `[from, to)`, which have one key. */
+function* addRun(
+  keys: LiveKeys,
+  write: RequestOf<'series-add-many'>,
+  from: number,
+  to: number,
+  results: Result[],
+): Work<void> {
+  const key = { bucket: write.bucket, key: write.keys[from] };
+  const series = findForAdding(keys, key);
+  if (series === null) throw new Refused(NOT_A_SERIES);
+  const adder = new Adder(keys, key, series);
+  for (let at = from; at < to; at++) {
+    const time = write.times[at];
+    if (typeof time !== 'string') results[at] = yield* adder.add(time ?? entryTime(keys), write.values[at]);
+  }
+  yield* adder.save();
+}
+
+function* deleteSpan(keys: LiveKeys, write: RequestOf<'series-delete'>): Work<Result> {
+  const series = Series.existing(keys, write);
+  const count = yield* series.delete(write.fromMs, write.toMs);
+  yield* series.save();
+  return countResult(count);
+}
