@@ -179,5 +179,5 @@ export function storedBytes(found: StoredValue): number {
 }
 
 export function isCollectionTag(tag: number): boolean {
-  return (tag >= LAYOUTS.hash.tag && tag <= LAYOUTS.bitmap.tag) || tag === LAYOUTS.trietype0.tag;
+  return Object.values(LAYOUTS).some((layout) => layout.tag === tag);
 }
