@@ -57,7 +57,7 @@ export interface ArrayType {
 const RECORD_BYTES = 4096;
 const PAGE_RECORDS = size('array-page-records', 64, 1);
 const CHUNK_COST = 2;
-const OK: Result = { type: 'ok' };
+export const OK: Result = { type: 'ok' };
 
 export function arrayTransfer(type: ArrayType) {
   const format = formatOf(type);

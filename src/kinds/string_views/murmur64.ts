@@ -1,5 +1,6 @@
-/** Austin Appleby's MurmurHash64A, with the seed of Redis' HyperLogLog. It computes on 32-bit halves, since bigints allocate. */
+/** Austin Appleby's MurmurHash64A. It computes on 32-bit halves, since bigints allocate. */
 
+/** That of Redis' HyperLogLog. */
 const SEED = 0xadc83b19 | 0;
 const MULTIPLIER_HIGH = 0xc6a4a793 | 0;
 const MULTIPLIER_LOW = 0x5bd1e995;
@@ -13,9 +14,10 @@ export class Murmur64 {
   low = 0;
 
   /** Begins the hash of an input of that length. */
-  start(length: number): void {
+  start(length: number, seedHigh = 0, seedLow = SEED): void {
     this.#setProduct(0, length);
-    this.low ^= SEED;
+    this.high ^= seedHigh;
+    this.low ^= seedLow;
   }
 
   /** Takes the next part of the input. Only the last part may have a length that is no multiple of 8. */

@@ -150,6 +150,24 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
   'stream-deliver': noted,
   'stream-claim': noted,
   'stream-auto-claim': noted,
+
+  'bloom-reserve': noted,
+  'bloom-add': noted,
+  'bloom-load': noted,
+  'bloom-set-head': noted,
+  'cuckoo-reserve': noted,
+  'cuckoo-add': noted,
+  'cuckoo-load': noted,
+  'cuckoo-set-head': noted,
+
+  'series-create': edits('d', 'ts.create'),
+  'series-alter': edits('d', 'ts.alter'),
+  'series-add': edits('d', 'ts.add'),
+  'series-add-many': edits('d', 'ts.add'),
+  'series-load': edits('d', 'ts.add'),
+  'series-set-links': edits('d', 'ts.alter'),
+  'series-increment': edits('g', ({ isDecrement }) => (isDecrement ? 'ts.decrby' : 'ts.incrby')),
+  'series-delete': edits('d', 'ts.del'),
 };
 
 export function ruleOf(write: PointWrite): Rule<PointWrite> | undefined {
@@ -169,6 +187,7 @@ const MANNERS: { readonly [Type in PointWrite['type']]?: Manner } = {
   'list-move': 'target-first',
   'set-many': 'each-mention',
   'set-many-expiring': 'each-mention',
+  'series-add-many': 'each-mention',
   rename: 'recreates',
   move: 'recreates',
   copy: 'recreates',

@@ -21,6 +21,7 @@ export const FOLDED_GROUPS = [
   'json',
   'geo',
   'search',
+  'sketches',
 ];
 
 /** Lists the commands by group. */
