@@ -3,7 +3,7 @@
  * notes what is written, so no command has to free anything. It also runs the followers of the kinds (`kind.ts`).
  *
  * An owner record says which collection a key held, so the old value is never read. While the store has no collection, a write
- * looks nothing up.
+ * looks nothing up. A value of a kind that a follower asks for by its `tag` has an owner record even without a collection.
  */
 
 import { equalBytes } from '../../codec/bytes.ts';
@@ -32,7 +32,7 @@ import type { Catalogue, MachineState } from './live_keys.ts';
 import type { DerivedIndexes } from './reading.ts';
 import type { RecordCounts } from './record_counts.ts';
 import type { Head } from './stored_value.ts';
-import { collectionOf, DecodedValue, decodeStored, PLAIN } from './stored_value.ts';
+import { DecodedValue, decodeStored, isTagged, PLAIN } from './stored_value.ts';
 
 /** Freeing a collection may pass a thousand tombstones, or add a range tombstone. */
 const ERASE_COST = 200;
@@ -52,6 +52,7 @@ export class Upkeep implements FollowerHost {
   readonly pin?: () => PinnedView;
   readonly watcher: CommandWatcher | undefined;
   readonly #followerByTag = new Map<number, Follower>();
+  readonly #followedTags: readonly number[];
   /** The user keys that this entry has written and that `settle` must check. */
   #keys: Uint8Array[] = [];
   /** The collections that this entry has created or released. They are freed unless a key holds them when it ends. */
@@ -66,6 +67,7 @@ export class Upkeep implements FollowerHost {
     for (const { tag, follow } of valueKinds())
       if (follow !== undefined) this.#followerByTag.set(tag, follow(this));
     this.followers = [...KEY_FOLLOWERS.map((follow) => follow(this)), ...this.#followerByTag.values()];
+    this.#followedTags = this.followers.flatMap(({ tag }) => tag ?? []);
   }
 
   get isOutdated(): boolean {
@@ -153,8 +155,12 @@ export class Upkeep implements FollowerHost {
 
   /** Ends an entry for which `needsSettling` is set. @throws CorruptionError, DiskError */
   *settle(): Work<void> {
-    const held = yield* this.#updateOwners();
-    for (const follower of this.followers) yield* follower.settle(this.#keys, held);
+    const followed: Uint8Array[] = [];
+    const held = yield* this.#updateOwners(followed);
+    for (const follower of this.followers) {
+      if (follower.tag === undefined) yield* follower.settle(this.#keys, held);
+      else if (followed.length > 0) yield* follower.settle(followed, held);
+    }
     for (const id of this.#loose) {
       if (held.has(id)) continue;
       yield* eraseCollection(this.unwatched, id);
@@ -174,7 +180,13 @@ export class Upkeep implements FollowerHost {
       const before = this.byHandle?.peekAt(value.handle);
       if (before instanceof DecodedValue && before.collection === value.collection) return;
     }
-    if (collectionOf(value) !== 0 || this.#hasOwner(key)) this.#noteKey(key);
+    const needsOwner =
+      isTagged(value) && this.#needsOwner(value instanceof DecodedValue ? value : decodeStored(value));
+    if (needsOwner || this.#hasOwner(key)) this.#noteKey(key);
+  }
+
+  #needsOwner({ tag, collection }: Head): boolean {
+    return collection !== 0 || this.#followedTags.includes(tag);
   }
 
   #hasOwner(key: Uint8Array): boolean {
@@ -195,8 +207,11 @@ export class Upkeep implements FollowerHost {
     this.needsSettling = true;
   }
 
-  /** Updates the owner records of the written keys, and returns the collections that those keys hold now. */
-  *#updateOwners(): Work<Set<number>> {
+  /**
+   * Updates the owner records of the written keys, and returns the collections that those keys hold now.
+   * @param followed Gets the keys that have or had a followed tag.
+   */
+  *#updateOwners(followed: Uint8Array[]): Work<Set<number>> {
     const store = this.unwatched;
     const held = new Set<number>();
     let { sets } = this.state.catalogue;
@@ -206,10 +221,12 @@ export class Upkeep implements FollowerHost {
       const before = sets === 0 ? PLAIN : decodeOwner(store.get(ownerKey(key)));
       held.add(now.collection);
       yield 2 * recordCost(key.length, bytes?.length ?? 0);
-      if (now.collection === before.collection) continue;
-      sets += Math.sign(now.collection) - Math.sign(before.collection);
+      if (this.#followedTags.includes(now.tag) || this.#followedTags.includes(before.tag)) followed.push(key);
+      const added = Number(this.#needsOwner(now)) - Number(this.#needsOwner(before));
+      if (now.collection === before.collection && added === 0) continue;
+      sets += added;
       if (before.collection !== 0) this.#release(before);
-      if (now.collection === 0) store.delete(ownerKey(key));
+      if (!this.#needsOwner(now)) store.delete(ownerKey(key));
       else store.put(ownerKey(key), encodeOwner(now));
     }
     if (sets !== this.state.catalogue.sets) this.updateCatalogue({ sets });
