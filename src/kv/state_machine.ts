@@ -25,7 +25,7 @@ import { decodeWrite, type TimedWrite } from './operations/write_codec.ts';
 import { readFeed } from './reads/feed.ts';
 import { damageGuard, GuardedRead, PinnedRead, scanCollection } from './reads/stepped_reads.ts';
 import { emptyCatalogue } from './records/collections.ts';
-import { configurationKey, laneKey, lentStoreKey } from './records/key_space.ts';
+import { configurationKey, laneKey, lentStoreKey, reachKey } from './records/key_space.ts';
 import type { KeyValueStore } from './records/key_value_store.ts';
 import { hasRemains, LiveKeys, type MachineState } from './records/live_keys.ts';
 import type { ReadMemory } from './records/read_memory.ts';
@@ -248,6 +248,11 @@ export class StateMachine {
   shardRefusal(request: Request): Result | null {
     const { shard } = this.#state;
     return shard === null ? null : shardRefusal(shard, request);
+  }
+
+  /** Whether a value here has ever named another key. Damage counts as yes. */
+  get hasLinkedKeys(): boolean {
+    return this.#guarded(() => (this.#base.has(reachKey) ? OK : null)) !== null;
   }
 
   /** The session, if it is open in this group. @throws CorruptionError, DiskError */

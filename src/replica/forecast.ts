@@ -13,8 +13,10 @@ import { maybe, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import type { EntryToApply } from '../kv/adopt.ts';
 import { type Effects, evaluate } from '../kv/evaluation/evaluation.ts';
+import { LEAVES_SHARD } from '../kv/operations/footprint.ts';
 import { decodeWrite } from '../kv/operations/write_codec.ts';
-import type { Evaluated, PointRead, Write } from '../kv/requests/request.ts';
+import { OK } from '../kv/requests/answers.ts';
+import { type Evaluated, isEvaluated, type PointRead, type Write } from '../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../kv/requests/result.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
@@ -63,6 +65,9 @@ export interface Prediction {
   readonly needsTime: boolean;
 }
 
+/** A write is only **rehearsed**: its prediction tells nothing but that its shard would not send it to a round. */
+export type Foreseen = Evaluated | Write;
+
 export type Evaluating = Prediction | Result | Work<Prediction | Result>;
 
 /** The entry that the effects of an evaluation would be. */
@@ -100,7 +105,7 @@ export class Forecast {
    * meanwhile. Work that it returns has begun, so the caller must take its first step at once.
    * @param arrivedAtMs The wait for the store counts from here.
    */
-  evaluate(request: Evaluated, term: Term, timeMs: number, arrivedAtMs: number): Evaluating {
+  evaluate(request: Foreseen, term: Term, timeMs: number, arrivedAtMs: number): Evaluating {
     const fork = this.isReady(term) ? this.#fork : null;
     return fork === null
       ? this.#evaluateLater(request, term, timeMs, arrivedAtMs)
@@ -108,7 +113,7 @@ export class Forecast {
   }
 
   *#evaluateLater(
-    request: Evaluated,
+    request: Foreseen,
     term: Term,
     timeMs: number,
     arrivedAtMs: number,
@@ -123,16 +128,27 @@ export class Forecast {
     return isWork(started) ? yield* started : started;
   }
 
-  #evaluateOn(fork: Fork, request: Evaluated, timeMs: number): Evaluating {
+  #evaluateOn(fork: Fork, request: Foreseen, timeMs: number): Evaluating {
     const { interpret, clock, scriptLimits: limits = DEFAULT_SCRIPT_LIMITS } = this.#options;
     const { machine, term } = fork;
     const index = fork.index + 1;
     const place: EntryPlace = { index, term, timeMs, needsTime: machine.mayMeetDue(timeMs) };
+    if (!isEvaluated(request)) return this.#rehearse(machine, request, place);
     try {
       const started = evaluate(machine, request, { index, timeMs, interpret, clock, limits });
       if (isWork(started)) return this.#finish(started, place);
       this.onBusy();
       return this.#predictionOf(started, place);
+    } catch (error) {
+      return this.#failureOf(error);
+    }
+  }
+
+  *#rehearse(machine: StateMachine, write: Write, { index, timeMs }: EntryPlace): Work<Prediction | Result> {
+    try {
+      const started = machine.fork().begin(index, { timeMs, write }, 'wanted');
+      const result = isWork(started) ? yield* started : started;
+      return hasReason(result, 'leaves-shard') ? LEAVES_SHARD : { result: OK, write: null, needsTime: false };
     } catch (error) {
       return this.#failureOf(error);
     }

@@ -29,15 +29,16 @@ import {
 } from '../kv/operations/request_batch.ts';
 import { entryTimeOf } from '../kv/operations/write_codec.ts';
 import type { EntryOrigin } from '../kv/requests/origin.ts';
-import { type Evaluated, isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
-import { errorResult, type Result } from '../kv/requests/result.ts';
+import { isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
+import { errorResult, hasReason, type Result } from '../kv/requests/result.ts';
 import { isWork } from '../kv/slices.ts';
+import { mayReach } from '../kv/transactions/reach.ts';
 import { cancel, type Work } from '../kv/work.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { BatchAnswers, type HeldResult } from './batch_answers.ts';
 import { isTooMuchToLog, originOfEntry } from './entry_origin.ts';
 import type { ExecutedEntries } from './executed_entries.ts';
-import { Forecast, type Prediction } from './forecast.ts';
+import { Forecast, type Foreseen, type Prediction } from './forecast.ts';
 import { CALLER_GONE, DISK_FULL, NOT_LEADER } from './refusal.ts';
 import type { Done, ReplicaOptions } from './replica_options.ts';
 import type { Decided } from './watch_guards.ts';
@@ -46,7 +47,9 @@ export interface MixedBatchesOptions extends ReplicaOptions {
   /** The error for writes and scripts while this node cannot run them; otherwise null. */
   readonly refusal: () => Result | null;
   /** Decides the guards of missing keys, for a request that follows the whole log. */
-  readonly decide: (request: Evaluated) => Decided<Evaluated>;
+  readonly decide: (request: Foreseen) => Decided<Foreseen>;
+  /** Whether the write may answer `leaves-shard`. It must do so before it is proposed, or the batch's later writes would overtake it. */
+  readonly mustRehearse: (write: Write) => boolean;
   readonly term: () => Term;
   readonly timeMs: () => number;
   /** Calls `done` before it returns only if no entry was appended. */
@@ -177,7 +180,11 @@ export class MixedBatches {
       this.#options.read(unmixedPrefix(batch) as readonly Read[], done);
       return;
     }
-    const hasScripts = batch.some(isEvaluated);
+    // A rehearsal may pause, as a script does.
+    const hasScripts = batch.some(
+      (request) =>
+        isEvaluated(request) || (this.#options.shard !== undefined && isWrite(request) && mayReach(request)),
+    );
     if (hasScripts && this.#withScripts.size >= WAITING_MAX) {
       done({ results: batch.map(() => OVERLOADED), refusal: null });
       return;
@@ -361,21 +368,25 @@ export class MixedBatches {
     this.#sliceSteps += REQUEST_STEPS;
     if (!isWrite(request)) this.#read(job, request);
     else if (isTooMuchToLog(job.caller, job.unconfirmed)) this.#endJob(job, null);
-    else if (!isEvaluated(request)) this.#write(job, request as Write, timeMs(), null);
+    else if (!isEvaluated(request) && !this.#options.mustRehearse(request as Write))
+      this.#write(job, request as Write, timeMs(), null);
     else {
+      const foreseen = request as Foreseen;
       const decided =
-        this.#options.refusal() === null ? this.#options.decide(request) : { request, refusal: null };
+        this.#options.refusal() === null
+          ? this.#options.decide(foreseen)
+          : { request: foreseen, refusal: null };
       if (decided.refusal === null) this.#evaluate(job, decided.request);
       else this.#fail(job, decided.refusal);
     }
   }
 
-  #evaluate(job: Job, request: Evaluated): void {
+  #evaluate(job: Job, request: Foreseen): void {
     const { log, refusal, timeMs } = this.#options;
     const refused = refusal();
     // Later reads of the batch must not see an earlier time than this script.
     job.timeMs = entryTimeOf(timeMs());
-    witness?.onEvaluated(job.batch[job.count], job.timeMs);
+    if (isEvaluated(request)) witness?.onEvaluated(job.batch[job.count], job.timeMs);
     if (refused !== null) this.#fail(job, refused);
     // Waiting for the store would hold up all writers, perhaps for this batch's own large write.
     else if (job.count > 0 && !this.#forecast.isReady(job.term)) this.#endJob(job, null);
@@ -391,7 +402,8 @@ export class MixedBatches {
     const hasRoom = this.#predictedBytes < PREDICTED_BYTES.value && !maybe('unpredicted-read');
     const mayPredict = hasRoom && isRider(read) && this.#options.refusal() === null;
     const predicted = mayPredict ? this.#forecast.read(read, job.term, job.timeMs) : null;
-    if (predicted !== null) this.#addPrediction(job, predicted);
+    if (predicted !== null && hasReason(predicted.result, 'leaves-shard')) this.#fail(job, predicted.result);
+    else if (predicted !== null) this.#addPrediction(job, predicted);
     else if (job.count > 0) this.#endJob(job, null);
     else {
       sometimes('the first reads of a mixed batch are not predicted');
@@ -403,6 +415,8 @@ export class MixedBatches {
   /** Takes the outcome of a script's evaluation. */
   #conclude(job: Job, evaluated: Prediction | Result): void {
     if ('type' in evaluated) this.#fail(job, evaluated);
+    else if (!isEvaluated(job.batch[job.count]))
+      this.#write(job, job.batch[job.count] as Write, job.timeMs, null);
     else if (evaluated.write === null) this.#addPrediction(job, evaluated);
     else {
       witness?.onDerived(evaluated.write, job.batch[job.count]);

@@ -263,7 +263,10 @@ export class ReadBatches {
     batch.bytes += bytes;
     this.cost += recordCost(0, bytes);
     batch.results.push(result);
-    return true;
+    if (result.type !== 'error' || result.reason !== 'leaves-shard') return true;
+    // No later read may overtake this one while it runs across shards.
+    batch.done({ results: batch.results, refusal: null });
+    return false;
   }
 
   readonly #startQueued = (): void => {

@@ -15,6 +15,7 @@ import { lendEncodedWrite } from '../kv/operations/write_codec.ts';
 import type { EntryOrigin } from '../kv/requests/origin.ts';
 import { bytesOfFields, type Request, type Write } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
+import { mayReach } from '../kv/transactions/reach.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { GroupTime } from './group_time.ts';
@@ -68,6 +69,7 @@ export class ReplicaWrites {
       planTurn: parts.planTurn,
       decide: (request) =>
         hasMissingGuards(request) ? this.#decide(request, []) : { request, refusal: null },
+      mustRehearse: (write) => mayReach(write) && this.#admission.mayBeOutOfReach(),
       term: () => parts.raft.term,
       timeMs: () => parts.time.nowMs(),
       propose: (write, timeMs, origin, done) => this.#proposeBatch([write], done, origin, timeMs),
@@ -89,8 +91,17 @@ export class ReplicaWrites {
 
   /** Proposes a batch of writes. It waits while a script runs, because the script's effects must be the next entry. */
   propose(writes: readonly Write[], done: BatchDone, caller: Caller | null): void {
+    const mayWait = this.queue.isRunning;
+    if (
+      this.#options.shard !== undefined &&
+      writes.some(mayReach) &&
+      (mayWait || this.#admission.mayBeOutOfReach())
+    ) {
+      this.queue.add(writes, done, caller);
+      return;
+    }
     const origin = caller?.origin ? { origin: caller.origin, place: null } : null;
-    if (!this.queue.isRunning) {
+    if (!mayWait) {
       this.#proposeBatch(writes, done, origin);
       return;
     }

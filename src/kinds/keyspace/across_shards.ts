@@ -2,6 +2,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { PLAIN_BITMAP_BYTES_MAX } from '../../kv/records/chunked_strings.ts';
+import { valueKinds } from '../../kv/records/kind.ts';
 import { OK, ONE, ZERO } from '../../kv/requests/answers.ts';
 import { bytesOf, countOf, crossSlot, type Division, itemsOf, settled } from '../../kv/requests/division.ts';
 import type { Expiry, OfKey, PointWrite, RequestOf } from '../../kv/requests/request.ts';
@@ -17,8 +18,12 @@ const [MISSING, LASTING] = [-2, -1];
 export function divideRename(write: RequestOf<'rename'>): Division {
   const { bucket, key, to, target } = write;
   const removal: PointWrite = { type: 'delete', bucket, keys: [key] };
-  return transfer(write, { bucket, key: to }, target, NO_SUCH_KEY, (set) => ({
-    parts: [named('rename_from', write, removal), named('rename_to', { bucket, key: to }, set)],
+  return transfer(write, { bucket, key: to }, target, NO_SUCH_KEY, (set, kind) => ({
+    parts: [
+      named('rename_from', write, removal),
+      named('rename_to', { bucket, key: to }, set),
+      ...valueKinds().flatMap(({ name, afterRename }) => (name === kind && afterRename?.(write, to)) || []),
+    ],
     join: () => (target === 'absent' ? ONE : OK),
   }));
 }
@@ -41,7 +46,7 @@ function transfer(
   to: OfKey,
   target: 'any' | 'absent',
   ifMissing: Result,
-  write: (set: PointWrite) => Division,
+  write: (set: PointWrite, kind?: string) => Division,
 ): Division {
   return {
     parts: [
@@ -62,7 +67,7 @@ function transfer(
         next: ([result]) => {
           const dump = bytesOf(result);
           assert(dump !== null, 'a locked key stays');
-          return write({ type: 'restore', ...to, dump });
+          return write({ type: 'restore', ...to, dump }, kind.type === 'word' ? kind.word : undefined);
         },
       };
       if (value === null || (kind.type === 'word' && kind.word === JSON_TYPE)) return dumped;

@@ -96,7 +96,12 @@ export class LockedShard {
     slots?: SlotRange,
   ) {
     const { stateMachine } = replica;
-    const shard = stateMachine.shard && { ...stateMachine.shard, ...slots, intents: new Map() };
+    const shard = stateMachine.shard && {
+      ...stateMachine.shard,
+      ...slots,
+      intents: new Map(),
+      isInRound: true as const,
+    };
     this.#replica = replica;
     this.#isValid = isValid;
     this.#options = { index, timeMs, limits, isPart: true };

@@ -12,7 +12,7 @@ import { SLOTS, slotOf } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
 import type { ForkWrites } from '../adopt.ts';
 import { Journal, NO_JOURNAL } from '../journal.ts';
-import { type Footprint, footprintOf, LOCKED, shardRefusal } from '../operations/footprint.ts';
+import { type Footprint, footprintOf, LEAVES_SHARD, LOCKED, shardRefusal } from '../operations/footprint.ts';
 import {
   formOf,
   isLongRead,
@@ -46,7 +46,7 @@ import {
   type Step,
   TRANSACTION_VALUE_BYTES_MAX,
 } from '../requests/request.ts';
-import { failure, hasReason, type Result } from '../requests/result.ts';
+import { hasReason, type Result } from '../requests/result.ts';
 import { finished, isWork, type ResultOrWork, recordCost } from '../slices.ts';
 import type { StateMachine } from '../state_machine.ts';
 import { Draft } from '../transactions/draft.ts';
@@ -107,9 +107,23 @@ const INDEXED_AT_ONCE = 64;
 /** Each does the work of a tick, while all other writes wait. */
 const CATCH_UPS_MAX = 256;
 
+/** After these a key may hold a time series that the index of labels lacks. */
+const MAY_PLACE_SERIES: ReadonlySet<string> = new Set([
+  'series-create',
+  'series-add',
+  'series-increment',
+  'rename',
+  'copy',
+  'move',
+  'restore',
+  'restore-payload',
+  'restore-packed',
+  'named-write',
+  'write-apart',
+]);
+
 /** No command of a workspace adds to it. */
 const NO_DROPS = new Map<string, Index>();
-export const LEAVES_SHARD = failure('leaves-shard');
 
 /** A script has touched a key that its shard does not have, or that is locked. */
 export class OutsideShard extends Error {
@@ -133,7 +147,7 @@ export class Workspace {
   #effects: ScriptEffects;
   #sequence: SequencePart[] | null = null;
   #sequenceBytes = 0;
-  /** See `Indexing`. It stays empty while there is no index. */
+  /** See `Indexing`. Without a search index it has only keys that may have got labels. */
   #written: Uint8Array[];
   /** The draft has records of indexes, which applying the entry writes in its own way. */
   #hasIndexed = false;
@@ -275,6 +289,7 @@ export class Workspace {
 
   /** @param measuredBytes What `wholeValueBytes` has looked up. A transaction counts that too. */
   #account(operation: Operation, point: Point, result: Result, measuredBytes: number): void {
+    if (!this.#isPart && hasReason(result, 'leaves-shard')) throw new OutsideShard(result);
     const { touchedBytes } = this.#keys;
     this.#metered(result);
     this.#steps += KEY_STEPS + touchedBytes / BYTES_PER_STEP;
@@ -295,7 +310,7 @@ export class Workspace {
     });
     this.#mustPack = this.#effects.mustPack;
     if (this.#sequence !== null) checkEntryBytes(this.#sequenceBytes + this.#effects.entryBytes);
-    if (this.#keys.state.catalogue.searches === undefined) return;
+    if (this.#keys.state.catalogue.searches === undefined && !MAY_PLACE_SERIES.has(point.type)) return;
     for (const { bucket, key } of keysOf(point)) this.#written.push(storeKey(bucket, key));
   }
 

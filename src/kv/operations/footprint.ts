@@ -14,6 +14,7 @@ export type Footprint = readonly OfKey[] | 'all';
 
 export const WRONG_SHARD = failure('wrong-shard');
 export const LOCKED = failure('locked');
+export const LEAVES_SHARD = failure('leaves-shard');
 const LOCKS_LATE = failure('locks-late');
 const NONE: Footprint = [];
 

@@ -11,6 +11,8 @@
  * - `00 'e'`: the group has retired, see `retirement_record.ts`;
  * - `00 'i'`, `00 'j'`, `00 'o'`, `00 'r'`: a shard's records, see `records/shard_state.ts`;
  * - `00 'l' session lane`: the number and the answer of a lane's last write, see `lanes.ts`;
+ * - `00 'm'`: the index of labels, see `kinds/time_series/labels`;
+ * - `00 'n'`: empty. A value here has named another key, so writes may reach keys that they do not name;
  * - `00 's' session`: a session;
  * - `00 't'`: the time of the state machine;
  * - `00 'u'`, `00 'v'`, `00 'w'`: collections, see `collections.ts`;
@@ -145,6 +147,8 @@ export const Owner = {
   Intent: 0x69,
   IntentWrites: 0x6a,
   Lane: 0x6c,
+  Labels: 0x6d,
+  Reach: 0x6e,
   Decision: 0x6f,
   Shard: 0x72,
   Session: 0x73,
@@ -158,6 +162,7 @@ const NUMBER_BYTES = 8;
 const TWO_TO_32 = 2 ** 32;
 
 export const timeKey: Uint8Array = new Uint8Array([SYSTEM_SPACE, Owner.Time]);
+export const reachKey: Uint8Array = new Uint8Array([SYSTEM_SPACE, Owner.Reach]);
 export const configurationKey: Uint8Array = new Uint8Array([SYSTEM_SPACE, Owner.Configuration]);
 export const expiryRange: Required<KeyRange> = rangeOf(Owner.Expiry);
 export const sessionRange: Required<KeyRange> = rangeOf(Owner.Session);

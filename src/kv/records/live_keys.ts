@@ -11,7 +11,7 @@ import type { Retirement } from '../../base/retirement.ts';
 import type { Index } from '../../log/entry.ts';
 import type { AnyValue } from '../../lsm/large_value.ts';
 import type { Listing } from '../requests/listing.ts';
-import type { OfKey } from '../requests/request.ts';
+import type { OfKey, PointRead, PointWrite } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
 import { errorResult, FAILURES, failure } from '../requests/result.ts';
 import { currentStamp, type Jumps } from './deadline_stamp.ts';
@@ -114,6 +114,14 @@ export class LiveKeys {
   written: Set<string> | null = null;
   /** Set with `written`: the events that only the write's execution knows of, under the same names. */
   sideEvents: Map<string, readonly [eventClass: 't', name: string]> | null = null;
+  /** The writes that follow the running one: see `transactions/reach.ts`. */
+  followUps: PointWrite[] | null = null;
+  /** Set while a command runs apart: what it knows of other keys, and the reads that it lacks. */
+  apart: {
+    readonly consulted: readonly Uint8Array[];
+    readonly answers: readonly Result[];
+    needed: readonly PointRead[];
+  } | null = null;
 
   constructor(cells: Cells, state: MachineState) {
     this.cells = cells;

@@ -58,6 +58,8 @@ export interface ShardState extends ShardRecord {
   readonly intents: ReadonlyMap<string, Intent>;
   /** The transactions that this shard has committed as their home. */
   readonly decisions: ReadonlyMap<string, Decision>;
+  /** Never stored. The commands of a round run on this state, and hold only the keys that they name. */
+  readonly isInRound?: true;
 }
 
 /** The part of the state that decides whether a request may execute. */

@@ -328,7 +328,8 @@ function* draftPoints(
   saveWrites(keys, txn, [...earlier, ...points.filter(isPointWrite)]);
   if (!isResultWanted) return OK;
   if (earlier.length + points.length === 0) return { type: 'transaction', branch: 'success', results: [] };
-  const drafted = new LiveKeys(new Draft(keys.cells), stateAt(intent, keys));
+  const shard: ShardState = { ...shardOf(keys), isInRound: true };
+  const drafted = new LiveKeys(new Draft(keys.cells), { ...stateAt(intent, keys), shard });
   drafted.revision = intent.revision;
   // All rounds together may pass a limit that none did alone. The points would then miss some of the earlier writes.
   const replayed = (yield* runPoints(drafted, earlier)).at(-1);

@@ -15,7 +15,7 @@ import { NEVER } from '../records/stored_value.ts';
 import * as field from '../requests/field_codecs.ts';
 import { isPlainPut } from '../requests/plain_put.ts';
 import type { RequestOf, ScriptLane } from '../requests/request.ts';
-import { errorResult, failure, type Result } from '../requests/result.ts';
+import { errorResult, failure, hasReason, type Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
 import { addLane, answerInLane, lendLaneRecord } from '../transactions/lanes.ts';
 import { hasMessages } from '../transactions/messages.ts';
@@ -88,7 +88,7 @@ export function* writeInLane(
   const known = enterLane(keys, once, key);
   if (known !== null) return known;
   const result = yield* execute();
-  if (once.isTrial === true && isEmptyAnswer(result)) return result;
+  if ((once.isTrial === true && isEmptyAnswer(result)) || hasReason(result, 'leaves-shard')) return result;
   keys.cells.put(
     key,
     lendLaneRecord(once.number, result.type === 'transaction' ? (answer ?? result) : result),

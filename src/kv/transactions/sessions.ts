@@ -95,6 +95,7 @@ export function* writeNumbered(
     );
   }
   const result = yield* execute();
+  if (hasReason(result, 'leaves-shard')) return result;
   const last = Math.max(record.last, number);
   forgetAnswers(keys.cells, session, record.last - WINDOW + 1, Math.min(record.last, last - WINDOW));
   keys.cells.put(answerKey(session, number), encoder.encode(encodeResult(result)));

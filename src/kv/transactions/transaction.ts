@@ -40,6 +40,7 @@ export function* runTransaction(
   // An aborted transaction still counts the bytes that it has read.
   keys.touchedBytes += drafted.touchedBytes;
   const last = results.at(-1);
+  if (last?.type === 'error' && last.reason === 'leaves-shard') return last;
   if (last?.type === 'error') return aborted(results.length - 1, last.message);
   if (watcher !== undefined && results.length > 1) yield* watcher.beforeCommit(keys, transaction[branch]);
   yield* draft.commit();

@@ -61,6 +61,18 @@ export class ShardAdmission {
     return shardRefusal({ ...state, intents }, write);
   }
 
+  /**
+   * Whether a write may reach a key that the shard will not hold when it applies the write. Such a write is rehearsed first. A rule
+   * that is not applied yet has its keys here, unless a split or a transaction over shards is pending too.
+   */
+  mayBeOutOfReach(): boolean {
+    const { stateMachine, shard } = this.#options;
+    if (shard === undefined) return false;
+    const { appliedIndex } = stateMachine;
+    const isPending = appliedIndex < Math.max(this.#unknownThrough, this.#changes.at(-1)?.index ?? 0);
+    return isPending || this.#term !== this.#raft.term || stateMachine.hasLinkedKeys;
+  }
+
   onProposed(write: Write, index: Index): void {
     if (write.type === 'txn-prepare')
       this.#changes.push({ index, txn: write.txn, locks: { names: lockNamesOf(write) } });

@@ -77,7 +77,7 @@ export class Pipeline {
   #refusedAtMs: number | null = null;
   /** How many shards this node knew then. */
   #knownShards = 0;
-  /** The batch's scripts that have turned out to need other shards than those of their keys. Null until there is one. */
+  /** The batch's requests that have turned out to need other shards than those of their keys. Null until there is one. */
   #leaving: Set<Request> | null = null;
   /** The outcome of deleting documents ahead of the first request. Null unless that request drops an index with them. */
   #lots: Lots | null = null;
@@ -287,7 +287,7 @@ export class Pipeline {
       perform(sessions.prove(request), (proof) => {
         if ('type' in proof) return onResult(proof);
         const proven = { type: 'shard-session-write', ...proof, write: request.write } as const;
-        const target = targetOf(this.#shards, request);
+        const target = this.#targetOf(request);
         if (target === null) this.#runInRound([proven]);
         else this.#runParts(new Map([[target, [{ at: 0, request: proven }]]]));
       });

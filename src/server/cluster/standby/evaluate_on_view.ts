@@ -23,6 +23,7 @@ import {
 import type { Result } from '../../../kv/requests/result.ts';
 import { isWork } from '../../../kv/slices.ts';
 import { hasMessages } from '../../../kv/transactions/messages.ts';
+import { mayReach } from '../../../kv/transactions/reach.ts';
 import { type ScriptLimits, TooLarge } from '../../../kv/transactions/script_limits.ts';
 import { branchOf, runPoints } from '../../../kv/transactions/transaction.ts';
 import type { Work } from '../../../kv/work.ts';
@@ -42,6 +43,14 @@ export function* evaluateOnView(
 ): Work<Result> {
   const branch = request.type === 'script' ? 'success' : yield* branchOnView(view, request.guards);
   if (typeof branch !== 'string') return branch;
+  if (request.type === 'transaction' && view.isSplit && mayReach(request)) {
+    const result = yield* evaluateOnView(
+      view,
+      { type: 'program', guards: [], steps: request[branch] },
+      options,
+    );
+    return result.type === 'transaction' ? { ...result, branch } : result;
+  }
   if (request.type === 'transaction') return yield* runCommands(view, request, branch);
   if (branch === 'failure') return { type: 'transaction', branch, results: [] };
   for (let place: Place = 'in-place'; ; place = 'thread') {

@@ -16,6 +16,7 @@ import type { Read, Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { finishOf } from '../../../kv/shard/intents.ts';
 import type { StateMachine } from '../../../kv/state_machine.ts';
+import { mayReach } from '../../../kv/transactions/reach.ts';
 import type { Work } from '../../../kv/work.ts';
 import { reportsRevision } from '../../connection/command_class.ts';
 import type { Done, Requester } from '../routing/router_job.ts';
@@ -99,7 +100,7 @@ export class View {
   groupOf(request: Request): ViewGroup | null {
     if (this.#reads === null) return this.system;
     const footprint = footprintOf(request);
-    if (footprint === 'all') return null;
+    if (footprint === 'all' || mayReach(request)) return null;
     if (footprint.length === 0) return this.system;
     const group = this.ofKey(footprint[0].key);
     for (let at = 1; at < footprint.length; at++) if (this.ofKey(footprint[at].key) !== group) return null;

@@ -10,11 +10,12 @@ import type { Footprint } from '../../../kv/operations/footprint.ts';
 import { footprintOf } from '../../../kv/operations/footprint.ts';
 import { isLongRead, isPoint, isWrite, keysOf, operationOf } from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
+import { inOnePiece } from '../../../kv/reads/long_answer.ts';
 import { wrongTypeResult } from '../../../kv/records/live_keys.ts';
 import type { Holder, ReadMemory } from '../../../kv/records/read_memory.ts';
 import { lockName } from '../../../kv/records/shard_state.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
-import { itemsOf } from '../../../kv/requests/division.ts';
+import { type Division, itemsOf } from '../../../kv/requests/division.ts';
 import type { OfKey, Request } from '../../../kv/requests/request.ts';
 import {
   bytesOfFields,
@@ -23,10 +24,11 @@ import {
   type ScriptLane,
   type Step,
 } from '../../../kv/requests/request.ts';
-import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { errorResult, hasReason, type Result } from '../../../kv/requests/result.ts';
 import type { IntentWrite } from '../../../kv/shard/intents.ts';
 import { recordOfScript } from '../../../kv/shard/lane_writes.ts';
 import { givenUp } from '../../../kv/transactions/lanes.ts';
+import { divideApart, mayReach } from '../../../kv/transactions/reach.ts';
 import type { Work } from '../../../kv/work.ts';
 import type { OutdatedMember } from '../../peers/member_versions.ts';
 import { upgradeRefusal } from '../routing/batch_frames.ts';
@@ -99,10 +101,9 @@ export class LockedShards<Part extends { readonly first: number } = Shard> imple
     if (refusal !== null) return refusal;
     const footprint = footprintOf(step);
     if (footprint === 'all') return yield* this.#callAll(step);
-    const missing = footprint.filter((key) => !this.has(key));
-    if (missing.length > 0) throw new NotLocked(missing);
+    this.#checkLocks(footprint);
     noteFilled(step, this.filled);
-    if (footprint.length > 1 && isPoint(step)) return yield* this.#callParts(step);
+    if (isPoint(step) && (footprint.length > 1 || mayReach(step))) return yield* this.#callParts(step);
     return yield* this.#call(footprint.length === 0 ? this.#all[0] : this.#of(footprint[0].key), step);
   }
 
@@ -187,22 +188,41 @@ export class LockedShards<Part extends { readonly first: number } = Shard> imple
   /** A command that fails changes nothing, so the parts before a failed one are undone. */
   *#callParts(point: Point): Work<Result> {
     const written: Locked<Part>[] = [];
-    for (let division = divide(point, (key) => this.#of(key).shard); ;) {
+    const result = yield* this.#callDivision(
+      divide(point, (key) => this.#of(key).shard),
+      written,
+    );
+    if (!isError(result)) return result;
+    if (written.length > 0) rarely('a script undoes a part of a command');
+    for (const earlier of written.reverse()) yield* earlier.access({ action: 'undo' });
+    return result;
+  }
+
+  /** @param written Gets the shard of each write that has succeeded. */
+  *#callDivision(first: Division, written: Locked<Part>[]): Work<Result> {
+    for (let division = first; ;) {
       const results: Result[] = [];
       for (const part of division.parts) {
         const locked = this.#of(keysOf(part)[0].key);
-        const result = yield* this.#call(locked, part);
-        if (isError(result)) {
-          if (written.length > 0) rarely('a script undoes a part of a command');
-          for (const earlier of written.reverse()) yield* earlier.access({ action: 'undo' });
-          return result;
-        }
-        if (isWrite(part)) written.push(locked);
+        let result = yield* this.#call(locked, part);
+        if (hasReason(result, 'leaves-shard')) result = yield* this.#callApart(part, written);
+        else if (isWrite(part) && !isError(result)) written.push(locked);
+        if (isError(result)) return result;
         results.push(result);
       }
       if ('join' in division) return division.join(results);
       division = division.next(results);
+      this.#checkLocks(division.parts.flatMap(keysOf));
     }
+  }
+
+  #callApart(part: Point, written: Locked<Part>[]): Work<Result> {
+    return this.#callDivision(divideApart(inOnePiece(part)), written);
+  }
+
+  #checkLocks(keys: readonly OfKey[]): void {
+    const missing = keys.filter((key) => !this.has(key));
+    if (missing.length > 0) throw new NotLocked(missing);
   }
 
   /** Scans or empties a bucket, or uses an index. Its memory makes other joins wait, but under the locks it waits for none. */

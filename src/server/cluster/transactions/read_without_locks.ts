@@ -16,6 +16,7 @@ import type { Read, Request } from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX, bytesOfFields } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { hasReason } from '../../../kv/requests/result.ts';
+import { mayReach } from '../../../kv/transactions/reach.ts';
 import type { Index } from '../../../log/entry.ts';
 import type { Requester } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';
@@ -46,7 +47,7 @@ export function* readWithoutLocks(
   requests: readonly Request[],
   requester: Requester,
 ): Task<readonly Result[] | null> {
-  if (bytesOfFields(requests) > REQUEST_BYTES_MAX) return null;
+  if (bytesOfFields(requests) > REQUEST_BYTES_MAX || requests.some(mayReach)) return null;
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const outcome = yield* tryToRead(map, requests.map(commandOf), attempt === 0 ? requester : null);
     if (outcome !== 'changed') return outcome;

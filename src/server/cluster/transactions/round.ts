@@ -24,14 +24,15 @@ import { answerBytes, isUnavailable } from '../../../kv/operations/request_batch
 import { inOnePiece } from '../../../kv/reads/long_answer.ts';
 import { toWallMs } from '../../../kv/records/wall_time.ts';
 import { answerTooLong, OK } from '../../../kv/requests/answers.ts';
-import { countOf } from '../../../kv/requests/division.ts';
+import { countOf, crossSlot } from '../../../kv/requests/division.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX, isEvaluated } from '../../../kv/requests/request.ts';
-import type { Result } from '../../../kv/requests/result.ts';
+import { hasReason, type Result } from '../../../kv/requests/result.ts';
 import { encodeIntentWrites } from '../../../kv/shard/intents.ts';
 import { Slices } from '../../../kv/slices.ts';
 import { isGivenUp } from '../../../kv/transactions/lanes.ts';
 import { hasMessages } from '../../../kv/transactions/messages.ts';
+import { mayReach } from '../../../kv/transactions/reach.ts';
 import { DEFAULT_SCRIPT_LIMITS, TooLarge } from '../../../kv/transactions/script_limits.ts';
 import type { Work } from '../../../kv/work.ts';
 import { cancel } from '../../../kv/work.ts';
@@ -54,7 +55,7 @@ import { asUnknown, type RoundMember } from './round_member.ts';
 import type { RoundParts } from './round_parts.ts';
 import { commandOf, guardsOf, laneOf, laneSlotOf, mayRunInShards, onceOf } from './round_request.ts';
 import { runInShards } from './run_in_shards.ts';
-import { pointsOf } from './transaction_plan.ts';
+import { type Branch, pointsOf } from './transaction_plan.ts';
 import { AGAIN, type Attempt, branchOf, type Commit } from './two_phase_commit.ts';
 
 /** A round starts no further request after this many, or this time, or these bytes of writes and answers. Others wait for its locks. */
@@ -68,6 +69,9 @@ const PATIENCE_FACTOR = 4;
 /** A script that runs longer starts again in a round of its own, and frees the keys of the others. */
 const SHARED_SCRIPT_MS = 200;
 const WAIT_MS = 1;
+const NOT_IN_SESSION = crossSlot(
+  'a write in a SESSION cannot follow this compaction rule into another shard',
+);
 const GUARD_FAILED: Result = { type: 'transaction', branch: 'failure', results: [] };
 
 /** What a round tells and asks the node's queue of members. */
@@ -101,10 +105,15 @@ export class Round {
     this.members = members;
     this.locks = new LockSet(parts.map);
     this.startedAtMs = this.#nowMs;
-    const [{ requests, needsShards }] = members;
-    this.isInShards =
-      members.length === 1 && (needsShards || (mayRunInShards(requests) && !maybe('lone-round')));
+    const [first] = members;
+    const { requests, needsShards } = first;
     for (const { locks } of members) this.locks.add(locks);
+    // Requests of one shard are mostly here because they have left it.
+    first.needsForks ||= !needsShards && first.locks.shards.size === 1 && requests.some(mayReach);
+    this.isInShards =
+      members.length === 1 &&
+      !first.needsForks &&
+      (needsShards || (mayRunInShards(requests) && !maybe('lone-round')));
   }
 
   /** Answers the members that it has run. Returns why it has failed without effect, or null. */
@@ -145,6 +154,12 @@ export class Round {
   *#runInShards(attempt: Attempt, member: RoundMember): Task<Commit | Result> {
     const { requests, requester, lane } = member;
     const run = yield* runInShards(this.#parts.commits, attempt, member);
+    if ('type' in run && hasReason(run, 'leaves-shard')) {
+      member.needsForks = true;
+      member.needsShards = false;
+      this.#host.planner.plan(member);
+      return AGAIN;
+    }
     if ('type' in run) return run;
     if (requester.hasGivenUp) return CALLER_GONE;
     const { results, hasWrites } = run;
@@ -173,17 +188,28 @@ export class Round {
     }));
     const prepared = yield* commits.lock(attempt, {
       keys: [...locks.keys.values()].filter(({ key }) => !whole.has(map.ofKey(key))),
-      guards: guardsOf(members[0].requests[0]),
+      guards: guardsOf(commandOf(members[0].requests[0])),
       patienceMs: Math.max(...members.map(({ patienceMs }) => patienceMs)),
     });
     if (!(prepared instanceof Map)) return prepared;
     for (const [{ hosted }, { results }] of prepared)
       hosted?.replica.learnCommit(countOf(results[0]), countOf(results[1]));
     const store = yield* this.#open(attempt, locked);
-    return (
+    const commit =
       (yield* this.#drive(this.#runMembers(store, branchOf(prepared)))) ??
-      (yield* this.#write(attempt, store))
-    );
+      (yield* this.#write(attempt, store));
+    return 'type' in commit ? commit : this.#inSession(attempt, commit);
+  }
+
+  /** A write in a SESSION is its round's only request. Its shard keeps the answer, which it can do only as the home. */
+  #inSession({ shards }: Attempt, commit: Commit): Commit | Result {
+    const [member] = this.members;
+    const [request] = member.requests;
+    const [result] = this.#results.get(member) ?? [];
+    const once = request.type === 'shard-session-write' ? onceOf(request) : undefined;
+    if (once === undefined || result === undefined) return commit;
+    const isAtHome = laneSlotOf(request) >= shards[shards.length - 1].first;
+    return isAtHome ? { ...commit, result, once } : NOT_IN_SESSION;
   }
 
   *#open({ txn, shards }: Attempt, locked: readonly Omit<Locked, 'access'>[]): Task<LockedShards> {
@@ -244,7 +270,7 @@ export class Round {
     }
   }
 
-  *#runMembers(store: LockedShards, branch: 'success' | 'failure'): Work<null> {
+  *#runMembers(store: LockedShards, branch: Branch): Work<null> {
     this.#used.untilMs = this.#nowMs + ROUND_MS;
     for (const member of this.members) {
       const { lane } = member;
@@ -267,7 +293,7 @@ export class Round {
   }
 
   /** Returns the results of a prefix, which may be empty. */
-  *#runMember(member: RoundMember, store: LockedShards, branch: 'success' | 'failure'): Work<Result[]> {
+  *#runMember(member: RoundMember, store: LockedShards, branch: Branch): Work<Result[]> {
     const results = member.requests.length > 1 ? yield* this.#runCommands(member, store) : [];
     if (results === null) return [];
     for (const request of member.requests.slice(results.length)) {
@@ -300,7 +326,9 @@ export class Round {
     } catch (error) {
       if (!(error instanceof TooLarge || error instanceof NotLocked)) throw error;
       yield* store.discard();
-      this.#host.planner.plan(member, 1);
+      const request = member.requests[results.length];
+      if (error instanceof NotLocked && mayReach(request)) this.#onMiss(member, request, error);
+      else this.#host.planner.plan(member, 1);
       return null;
     }
     yield* store.keep();
@@ -324,24 +352,21 @@ export class Round {
   }
 
   /** Runs the request, unless its lane has the answer. Returns null if it needs another round. */
-  *#runOnce(
-    member: RoundMember,
-    request: Request,
-    store: LockedShards,
-    branch: 'success' | 'failure',
-  ): Work<Result | null> {
+  *#runOnce(member: RoundMember, request: Request, store: LockedShards, branch: Branch): Work<Result | null> {
     const once = laneOf(request);
     const slot = once === undefined ? 0 : laneSlotOf(request);
     const known = once === undefined ? null : yield* store.answerInLane(once, slot);
     if (known !== null) return known;
     const refusal =
-      branch === 'failure'
+      branch === 'failure' && pointsOf(commandOf(request), branch).length === 0
         ? GUARD_FAILED
         : member.killed === request
           ? failedEvaluation(request, KILLED)
           : null;
     const ending: ScriptEnding | null =
-      refusal === null ? yield* this.#evaluate(member, request, store) : { end: 'failed', result: refusal };
+      refusal === null
+        ? yield* this.#evaluate(member, request, store, branch)
+        : { end: 'failed', result: refusal };
     if (member.running?.request === request) member.running = null;
     if (ending?.end !== 'returned') yield* store.discard();
     if (ending === null) return null;
@@ -351,19 +376,24 @@ export class Round {
     return ending.result;
   }
 
-  *#evaluate(member: RoundMember, request: Request, store: LockedShards): Work<ScriptEnding | null> {
+  *#evaluate(
+    member: RoundMember,
+    request: Request,
+    store: LockedShards,
+    branch: Branch,
+  ): Work<ScriptEnding | null> {
     if (isEvaluated(request)) member.running ??= { request, sinceMs: this.#nowMs };
     for (let place: Place = 'in-place'; ; place = 'thread') {
       try {
-        return yield* this.#execute(commandOf(request), store, place);
+        return yield* this.#execute(commandOf(request), store, place, branch);
       } catch (error) {
         if (error instanceof NotLocked) {
           sometimes('a script needs a key that its round has not locked');
-          this.#host.planner.onMiss(member, request, error.keys);
+          this.#onMiss(member, request, error);
           return null;
         }
         if (error instanceof TooLarge) {
-          if (isEvaluated(request))
+          if (isEvaluated(request) || (member.needsForks && member.requests.length === 1))
             return { end: 'failed', result: failedEvaluation(request, error.message) };
           if (request !== member.requests[0]) return null;
           member.isSolitary = member.needsShards = true;
@@ -376,7 +406,12 @@ export class Round {
     }
   }
 
-  *#execute(request: Request, store: LockedShards, place: Place): Work<ScriptEnding> {
+  #onMiss(member: RoundMember, request: Request, { keys }: NotLocked): void {
+    member.needsForks ||= mayReach(request);
+    this.#host.planner.onMiss(member, request, keys);
+  }
+
+  *#execute(request: Request, store: LockedShards, place: Place, branch: Branch): Work<ScriptEnding> {
     if (isPoint(request)) {
       const result = yield* store.call(inOnePiece(request));
       if (answerBytes(result) > ANSWER_BYTES_MAX) return { end: 'failed', result: answerTooLong() };
@@ -385,9 +420,10 @@ export class Round {
     const { interpret, options } = this.#parts;
     const { clock, scriptLimits: limits = DEFAULT_SCRIPT_LIMITS } = options;
     const evaluation = new Evaluation(store, { interpret, clock, limits }, place);
-    return yield* evaluation.run(
-      isEvaluated(request) ? request : { type: 'program', guards: [], steps: pointsOf(request) },
-    );
+    if (isEvaluated(request)) return yield* evaluation.run(request);
+    const ending = yield* evaluation.run({ type: 'program', guards: [], steps: pointsOf(request, branch) });
+    const { result } = ending;
+    return result.type === 'transaction' ? { ...ending, result: { ...result, branch } } : ending;
   }
 
   /** Sends the shards the writes that the commit cannot carry. Returns what is to be committed, or why the round has failed. */

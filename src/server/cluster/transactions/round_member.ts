@@ -49,6 +49,8 @@ export class RoundMember {
   isSolitary: boolean;
   /** It cannot run on forks. */
   needsShards = false;
+  /** It reaches keys that it does not name, which it can do only on forks. */
+  needsForks = false;
   /** How often its rounds have failed, and how often its first script has touched a key that was not locked. */
   failures = 0;
   misses = 0;

@@ -4,6 +4,7 @@
  * large values, revisions, writes of whole shards, and a large cluster.
  */
 
+import { LEAVES_SHARD } from '../../../kv/operations/footprint.ts';
 import { isOnceWrite, isWrite } from '../../../kv/operations/operation.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import { isError, type Task } from '../shards/shard_calls.ts';
@@ -63,6 +64,7 @@ export function* runInShards(
     if (!(prepared instanceof Map)) return prepared === TOO_LARGE ? refuse(prepared) : prepared;
     plan.take(prepared);
   }
+  if (plan.leavesShard) return LEAVES_SHARD;
   const results = plan.answers();
   return { results, hasWrites: !isError(results[0]) && plan.points.some(isWrite) };
 }

@@ -20,6 +20,7 @@ import {
   operationOf,
 } from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
+import { inOnePiece } from '../../../kv/reads/long_answer.ts';
 import type { ReadMemory } from '../../../kv/records/read_memory.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
 import { bytesOf, countOf, type Division, itemsOf } from '../../../kv/requests/division.ts';
@@ -36,6 +37,7 @@ import type {
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import { errorResult, type Result, refusalResult } from '../../../kv/requests/result.ts';
 import { Slices } from '../../../kv/slices.ts';
+import { divideApart, mayReach } from '../../../kv/transactions/reach.ts';
 import { isClusterFailure, isStaleRead, type Requester } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';
 import { type Call, isError, type Routing, type ShardCalls, type Task } from '../shards/shard_calls.ts';
@@ -172,9 +174,8 @@ export class ShardReads<Some extends ReadShard = Shard> {
 
   *#readKeys(read: Read, marks: Mark[], requester: Requester): Task<Result> {
     const shardOf = (key: Uint8Array): Some => this.#map.ofKey(key);
-    let division: Division = isPoint(read)
-      ? divide(read, shardOf)
-      : { parts: [read as Read as PointRead], join: ([one]) => one };
+    let division: Division = { parts: [read as Read as PointRead], join: ([one]) => one };
+    if (isPoint(read)) division = mayReach(read) ? divideApart(inOnePiece(read)) : divide(read, shardOf);
     for (;;) {
       const parts = division.parts.map((part) =>
         partOf(shardOf(keysOf(part)[0].key), {

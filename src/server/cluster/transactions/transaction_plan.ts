@@ -11,12 +11,12 @@ import { answerTooLong } from '../../../kv/requests/answers.ts';
 import type { Division, Grouping } from '../../../kv/requests/division.ts';
 import type { Point, Request } from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
-import type { Result } from '../../../kv/requests/result.ts';
+import { hasReason, type Result } from '../../../kv/requests/result.ts';
 import { aborted } from '../../../kv/transactions/transaction.ts';
 import { isError } from '../shards/shard_calls.ts';
 
 export type ShardOf<Shard> = (key: Uint8Array) => Shard;
-type Branch = 'success' | 'failure';
+export type Branch = 'success' | 'failure';
 
 /** Stands for the keys of a command that names none. */
 const NO_KEY = new Uint8Array(0);
@@ -62,6 +62,11 @@ export class TransactionPlan<Shard> {
     this.#requests = requests;
     this.#branch = branch;
     this.#shardOf = shardOf;
+  }
+
+  /** A command needs keys that it does not name. */
+  get leavesShard(): boolean {
+    return hasReason(this.#results.at(-1), 'leaves-shard');
   }
 
   get isDone(): boolean {
