@@ -13,6 +13,7 @@ import { ANY, define, fast, readsKey } from '../../protocol/definition.ts';
 import { byProtocol } from '../../protocol/script_forms.ts';
 import { AnswerList, countResult, doubleResult, listResult, valueResult } from '../collection/answer_list.ts';
 import { storedBytes } from '../collection/stored_collection.ts';
+import { latestOf, liveLinks } from './rules/links.ts';
 import { decodeChunk } from './series/chunk.ts';
 import type { Rule } from './series/properties.ts';
 import { parseRange, RANGE, type Range } from './series/range.ts';
@@ -56,8 +57,10 @@ export const SERIES_READS = [
     ...READ,
     label: 'ts.get',
     fields: { ...field.ofKey, showsLatest: field.flag },
+    mayReach: ({ showsLatest }) => showsLatest,
     run(keys, read) {
-      const { last } = Series.existing(keys, read);
+      const series = Series.existing(keys, read);
+      const last = (read.showsLatest ? latestOf(keys, read, series) : null) ?? series.last;
       return last === null ? listResult([]) : sampleResult(last.ms, last.value);
     },
   }),
@@ -70,6 +73,7 @@ export const SERIES_READS = [
     label: 'ts.range',
     fields: { ...field.ofKey, range: RANGE, ...IN_PIECES },
     answersValues: true,
+    mayReach: ({ range }) => range.showsLatest,
     run: readRange,
     list: readRange,
   }),
@@ -92,6 +96,7 @@ export const SERIES_READS = [
     label: 'ts.info',
     fields: { ...field.ofKey, showsChunks: field.flag },
     answersValues: true,
+    mayReach: () => true,
     run: info,
   }),
 ];
@@ -104,8 +109,9 @@ function parseRangeCommand([key, ...words]: Words, context: CommandContext, verb
 
 function* readRange(keys: LiveKeys, read: RequestOf<'series-range'>): Work<Result> {
   const series = Series.existing(keys, read);
+  const latest = read.range.showsLatest ? latestOf(keys, read, series) : null;
   const answer = AnswerList.whole(keys, null);
-  for (const rows of rowsOf(series, read.range, null)) {
+  for (const rows of rowsOf(series, read.range, latest)) {
     for (let at = 0; at < rows.times.length; at++) answer.add(rowResult(rows, at));
     yield 1 + series.takeCost() + ROW_COST * rows.values.length;
   }
@@ -114,7 +120,8 @@ function* readRange(keys: LiveKeys, read: RequestOf<'series-range'>): Work<Resul
 
 function* info(keys: LiveKeys, read: RequestOf<'series-info'>): Work<Result> {
   const series = Series.existing(keys, read);
-  const { settings, rules, source } = series;
+  const { settings } = series;
+  const { rules, source } = liveLinks(keys, read, series);
   const found = keys.find(read.bucket, read.key);
   const bytes = found === null ? 0 : storedBytes(found);
   const [first] = series.read(0, TIME_MAX);

@@ -11,12 +11,14 @@ import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey, RequestOf } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
+import { reaching } from '../../kv/transactions/reach.ts';
 import { DONE, type Work } from '../../kv/work.ts';
 import { checkKeys, type Invalid, isInvalid, isWord, wrongCount } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define, fast, writesKey } from '../../protocol/definition.ts';
 import { countResult, listResult } from '../collection/answer_list.ts';
 import { parseDouble } from '../collection/member_arguments.ts';
+import { indexSeries } from './labels/label_index.ts';
 import {
   beforeLabels,
   isRefusal,
@@ -28,6 +30,7 @@ import {
   parsePolicy,
   withOptions,
 } from './options.ts';
+import { checkDeletion, compact } from './rules/compaction.ts';
 import { parseSpan, type Span } from './series/range.ts';
 import { TIME_MAX } from './series/samples.ts';
 import { SERIES_LAYOUT, Series } from './series/series.ts';
@@ -129,7 +132,8 @@ export const SERIES_WRITES = [
     ...WRITE,
     label: 'ts.add',
     fields: { ...ADDITION, policy: field.nullable(POLICY) },
-    run: add,
+    mayReach: () => true,
+    run: reaching(add),
   }),
   define('series-increment', {
     commands: {
@@ -151,7 +155,8 @@ export const SERIES_WRITES = [
     ...WRITE,
     label: 'ts.incrby',
     fields: { ...ADDITION, isDecrement: field.flag },
-    run: increment,
+    mayReach: () => true,
+    run: reaching(increment),
   }),
   define('series-add-many', {
     commands: {
@@ -170,7 +175,8 @@ export const SERIES_WRITES = [
     label: 'ts.madd',
     fields: { ...field.ofKeys, times: field.list(TIME_OR_ERROR), values: field.list(field.double) },
     divide: divideAddMany,
-    run: addMany,
+    mayReach: () => true,
+    run: reaching(addMany),
   }),
   define('series-delete', {
     commands: {
@@ -191,7 +197,8 @@ export const SERIES_WRITES = [
     label: 'ts.del',
     freesSpace: true,
     fields: { ...field.ofKey, fromMs: field.number, toMs: field.number },
-    run: deleteSpan,
+    mayReach: () => true,
+    run: reaching(deleteSpan),
   }),
 ];
 
@@ -304,7 +311,10 @@ function* alter(keys: LiveKeys, write: RequestOf<'series-alter'>): Work<Result> 
   const { options } = write;
   const series = Series.existing(keys, write);
   yield* series.alter(withOptions(series.settings, { ...options, isCompressed: null }));
-  if (options.labels !== null) series.labels = labelsIn(options.labels);
+  if (options.labels !== null) {
+    series.labels = labelsIn(options.labels);
+    yield* indexSeries(keys.cells, write, series);
+  }
   yield* series.save();
   return OK;
 }
@@ -322,10 +332,14 @@ function findForAdding(keys: LiveKeys, key: OfKey): Series | null {
 
 /** Adds samples to one series, and saves it if one was taken. */
 class Adder {
+  readonly #keys: LiveKeys;
+  readonly #key: OfKey;
   readonly #series: Series;
   #isChanged = false;
 
-  constructor(_keys: LiveKeys, _key: OfKey, series: Series) {
+  constructor(keys: LiveKeys, key: OfKey, series: Series) {
+    this.#keys = keys;
+    this.#key = key;
     this.#series = series;
   }
 
@@ -337,6 +351,7 @@ class Adder {
     if (outcome === 'blocked') return BLOCKED;
     if (outcome === 'ignored') return countResult(series.last?.ms ?? 0);
     this.#isChanged = true;
+    if (series.hasRules) yield* compact(this.#keys, this.#key, series, { type: outcome, ms, value });
     if (series.chunks.tree.isCostDue) yield series.takeCost();
     return countResult(ms);
   }
@@ -410,7 +425,10 @@ function* addRun(
 
 function* deleteSpan(keys: LiveKeys, write: RequestOf<'series-delete'>): Work<Result> {
   const series = Series.existing(keys, write);
-  const count = yield* series.delete(write.fromMs, write.toMs);
+  const { fromMs, toMs } = write;
+  checkDeletion(series, fromMs);
+  const count = yield* series.delete(fromMs, toMs);
+  if (series.hasRules) yield* compact(keys, write, series, { type: 'deleted', fromMs, toMs });
   yield* series.save();
   return countResult(count);
 }

@@ -238,7 +238,7 @@ export interface Script extends OfKeys {
 export type Step =
   | Point
   | Exclude<KeyScan, { type: 'feed' }>
-  | Extract<CollectionScan, OfKey | { type: 'search' }>
+  | Extract<CollectionScan, OfKey | { type: 'search' | 'series-query' }>
   | Extract<LargeWrite, { type: 'drop-bucket' | 'search-define' }>
   | Script;
 

@@ -4,6 +4,7 @@ import { fromUtf8 } from '../../codec/bytes.ts';
 import { resultOf, type Steps } from '../../io/steps.ts';
 import { repairCollections } from '../../kinds/repair_collections.ts';
 import { damageOfIndexes, definedIndexes, restartIndexes, titleOf } from '../../kinds/search/repair.ts';
+import { repairLabels } from '../../kinds/time_series/labels/repair.ts';
 import { repairVectorSets } from '../../kinds/vector_set/repair.ts';
 import { userKeyOf } from '../../kv/records/key_space.ts';
 import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
@@ -51,7 +52,8 @@ export function repairRecords(store: KeyValueStore, revision: number): string[] 
   const restartListed = keepListedIndexes(store);
   const { ids, deleted } = repairCollections(store);
   const repaired = repairVectorSets(store, revision, ids);
-  if (repaired === null && deleted.length === 0) return null;
+  const hasSeries = repairLabels(store);
+  if (repaired === null && deleted.length === 0 && !hasSeries) return null;
   restartIndexes(store, searches);
   notes.push(...restartListed());
   for (const index of searches) notes.push(`${titleOf(index)} is built again from its keys`);

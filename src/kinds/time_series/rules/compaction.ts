@@ -1,0 +1,187 @@
+/**
+ * Keeps the targets of a series' rules up to date. Each rule sums up its **open** bucket in the source, so most samples write no other
+ * key. A sample of a later bucket closes it, and a follow-up (`kv/transactions/reach.ts`) adds it to the target. A late sample or a
+ * deletion has the buckets that it touches summed up again.
+ */
+
+import { PeerRevision } from '../../../base/peer_revision.ts';
+import { notify } from '../../../kv/events/key_events.ts';
+import { storeKey } from '../../../kv/records/key_space.ts';
+import { type LiveKeys, Refused } from '../../../kv/records/live_keys.ts';
+import { OK } from '../../../kv/requests/answers.ts';
+import * as field from '../../../kv/requests/field_codecs.ts';
+import type { OfKey, RequestOf } from '../../../kv/requests/request.ts';
+import type { Result } from '../../../kv/requests/result.ts';
+import { follow, reaching } from '../../../kv/transactions/reach.ts';
+import type { Work } from '../../../kv/work.ts';
+import { define } from '../../../protocol/definition.ts';
+import type { Rule } from '../series/properties.ts';
+import { type Sample, TIME_MAX } from '../series/samples.ts';
+import type { Change, Series } from '../series/series.ts';
+import { bucketStart, Summary } from '../series/summary.ts';
+import { isKey, seriesAt } from './links.ts';
+
+declare module '../../../kv/requests/request.ts' {
+  interface PointWrites {
+    /** Changes the target of a rule, unless that rule is dead. */
+    'series-compact': OfKey & TargetChange & { readonly source: Uint8Array };
+  }
+}
+
+interface TargetChange {
+  /** Whether the rule has closed a bucket, as opposed to correcting earlier ones. */
+  readonly isClosing: boolean;
+  /** Pairs of times. The samples from one through the other are deleted first. */
+  readonly deleted: readonly number[];
+  readonly times: readonly number[];
+  readonly values: readonly number[];
+}
+
+/** A `TargetChange` that is being built. */
+interface Corrections {
+  readonly isClosing: boolean;
+  readonly deleted: number[];
+  readonly times: number[];
+  readonly values: number[];
+}
+
+/** As `Work` yields it. */
+const SAMPLE_COST = 0.02;
+
+export const COMPACTION = define('series-compact', {
+  is: 'point-write',
+  fields: {
+    ...field.ofKey,
+    source: field.bytes,
+    isClosing: field.flag,
+    deleted: field.list(field.number),
+    times: field.list(field.number),
+    values: field.list(field.double),
+  },
+  peerRevision: PeerRevision.Sketches,
+  mayReach: () => true,
+  run: reaching(changeTarget),
+});
+
+/** Call it after each change of a series that has rules, before `save`, in a write that is `reaching`. */
+export function* compact(keys: LiveKeys, { bucket, key }: OfKey, series: Series, change: Change): Work<void> {
+  const rules: Rule[] = [];
+  for (const rule of series.rules) {
+    const target: Corrections = { isClosing: change.type === 'appended', deleted: [], times: [], values: [] };
+    if (change.type === 'deleted') rules.push(yield* onDeleted(series, rule, change, target));
+    else if (change.type === 'upserted') rules.push(yield* onUpserted(series, rule, change.ms, target));
+    else rules.push(onAppended(rule, change, target));
+    if (target.times.length + target.deleted.length > 0)
+      follow(keys, { type: 'series-compact', bucket, key: rule.target, source: key, ...target });
+  }
+  series.rules = rules;
+}
+
+/** A bucket that has lost samples to the retention cannot be summed up again. @throws Refused */
+export function checkDeletion(series: Series, fromMs: number): void {
+  const { horizonMs, rules } = series;
+  if (rules.every((rule) => startOf(rule, fromMs) >= horizonMs)) return;
+  throw new Refused(
+    'TSDB: When a series has compactions, deleting samples or compaction buckets beyond the series retention period is not possible',
+  );
+}
+
+function onAppended(rule: Rule, sample: Sample, target: Corrections): Rule {
+  const { openMs, aggregator } = rule;
+  const startMs = startOf(rule, sample.ms);
+  let { open } = rule;
+  if (openMs !== null && startMs > openMs) {
+    const { last } = open;
+    if (aggregator === 'twa') open.leave(endOf(rule, openMs), sample);
+    if (open.has(aggregator)) put(target, openMs, open.result(aggregator));
+    open = new Summary();
+    if (aggregator === 'twa') open.enter(startMs, last);
+  }
+  open.add(sample.ms, sample.value);
+  return { ...rule, openMs: startMs, open };
+}
+
+function* onUpserted(series: Series, rule: Rule, ms: number, target: Corrections): Work<Rule> {
+  if (startOf(rule, ms) === startOf(rule, series.last?.ms ?? ms)) return yield* reopen(series, rule);
+  yield* correct(series, rule, ms, target);
+  return rule;
+}
+
+function* onDeleted(
+  series: Series,
+  rule: Rule,
+  { fromMs, toMs }: Extract<Change, { type: 'deleted' }>,
+  target: Corrections,
+): Work<Rule> {
+  if (fromMs > toMs) return rule;
+  const { last } = series;
+  // The bucket of the last sample is open, also if the deletion has emptied a later one.
+  const openMs = last === null ? TIME_MAX : startOf(rule, last.ms);
+  const [firstMs, lastMs] = [startOf(rule, fromMs), startOf(rule, toMs)];
+  const wasClosed = last !== null && rule.openMs !== null && openMs < rule.openMs;
+  if (wasClosed) target.deleted.push(openMs, rule.openMs);
+  if (firstMs < Math.max(openMs, rule.openMs ?? 0)) target.deleted.push(firstMs, lastMs);
+  if (last === null) return { ...rule, openMs: null, open: new Summary() };
+  for (const ms of new Set([firstMs, lastMs])) if (ms < openMs) yield* correct(series, rule, ms, target);
+  return wasClosed || lastMs >= openMs ? yield* reopen(series, rule) : rule;
+}
+
+/** The series has a sample. */
+function* reopen(series: Series, rule: Rule): Work<Rule> {
+  const openMs = startOf(rule, series.last?.ms ?? 0);
+  return { ...rule, openMs, open: yield* summaryOf(series, rule, openMs) };
+}
+
+/** Sums up the closed bucket of that time again. */
+function* correct(series: Series, rule: Rule, ms: number, target: Corrections): Work<void> {
+  const { aggregator } = rule;
+  const [startMs, endMs] = [startOf(rule, ms), endOf(rule, ms)];
+  const summary = yield* summaryOf(series, rule, startMs);
+  if (aggregator === 'twa') summary.leave(endMs, firstOf(series, endMs, TIME_MAX, 1));
+  if (summary.has(aggregator)) put(target, startMs, summary.result(aggregator));
+  else target.deleted.push(startMs, startMs);
+}
+
+function* summaryOf(series: Series, rule: Rule, startMs: number): Work<Summary> {
+  const summary = new Summary();
+  if (rule.aggregator === 'twa') summary.enter(startMs, firstOf(series, 0, startMs - 1, -1));
+  for (const { times, values } of series.read(startMs, endOf(rule, startMs) - 1)) {
+    for (let at = 0; at < times.length; at++) summary.add(times[at], values[at]);
+    yield series.takeCost() + SAMPLE_COST * times.length;
+  }
+  return summary;
+}
+
+function firstOf(series: Series, fromMs: number, toMs: number, direction: 1 | -1): Sample | null {
+  const [samples] = series.read(fromMs, toMs, direction);
+  return samples === undefined ? null : { ms: samples.times[0], value: samples.values[0] };
+}
+
+function put({ times, values }: Corrections, ms: number, value: number): void {
+  times.push(ms);
+  values.push(value);
+}
+
+/** The first bucket may begin before 0, and is written at 0. */
+function startOf({ bucketMs, alignMs }: Rule, ms: number): number {
+  return Math.max(0, bucketStart(ms, bucketMs, alignMs));
+}
+
+/** The time after the bucket. */
+function endOf({ bucketMs, alignMs }: Rule, ms: number): number {
+  return bucketStart(ms, bucketMs, alignMs) + bucketMs;
+}
+
+function* changeTarget(keys: LiveKeys, write: RequestOf<'series-compact'>): Work<Result> {
+  const { bucket, key, source, deleted, times, values } = write;
+  const series = seriesAt(keys, write);
+  if (series === null || !isKey(series.source, source)) {
+    follow(keys, { type: 'series-relink', bucket, key: source, from: key, to: null });
+    return OK;
+  }
+  for (let at = 0; at < deleted.length; at += 2) yield* series.delete(deleted[at], deleted[at + 1]);
+  for (const [at, ms] of times.entries()) series.add(ms, values[at], 'last');
+  yield* series.save();
+  if (write.isClosing) notify(keys, ['d', 'ts.add:dest'], storeKey(bucket, key));
+  return OK;
+}
