@@ -14,6 +14,7 @@ import { countResult, listResult } from '../collection/answer_list.ts';
 import { parseDouble, parseIndex } from '../collection/member_arguments.ts';
 import { StoredCollection } from '../collection/stored_collection.ts';
 import { COUNT_MAX, type Grid, gridRefusal } from './grid.ts';
+import { logarithm } from './logarithm.ts';
 import { merge } from './merge.ts';
 import { namedResult } from './named_result.ts';
 import { encodeHead, SKETCH_LAYOUT, Sketch } from './sketch.ts';
@@ -165,9 +166,10 @@ function parseByProbability([key, ...words]: readonly Uint8Array[], context: Com
   if (error <= 0 || error >= 1) return invalid('CMS: invalid overestimation value');
   if (probability <= 0 || probability >= 1) return invalid('CMS: invalid prob value');
   // Redis computes the depth with floats of 32 bits, and a sketch merges only with one of its own size.
-  const logarithm = (number: number): number => Math.fround(Math.log10(Math.fround(number)));
-  const depth = Math.ceil(Math.fround(logarithm(probability) / logarithm(0.5)));
-  if (!(depth >= 1 && Number.isFinite(depth))) return invalid('CMS: invalid init arguments');
+  const rounded = Math.fround(probability);
+  if (rounded === 0 || rounded === 1) return invalid('CMS: invalid init arguments');
+  const digitsOf = (number: number): number => Math.fround(logarithm(number) / Math.LN10);
+  const depth = Math.ceil(Math.fround(digitsOf(1 / rounded) / digitsOf(2)));
   return create(key, { width: Math.ceil(2 / error), depth }, context);
 }
 

@@ -8,6 +8,7 @@
 
 import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
+import { logarithm } from '../count_min/logarithm.ts';
 import { NODES_PER_COST, sortNodes } from './sort_nodes.ts';
 
 /** A full digest fits into one argument, and DUMP compresses it in some tens of milliseconds. */
@@ -153,16 +154,6 @@ function movedMean(mean: number, higher: number, weight: number, joined: number)
   const moved = mean + ((higher - mean) * weight) / joined;
   if (moved <= higher) return moved;
   return Math.max(mean, Math.min(higher, mean * (1 - weight / joined) + higher * (weight / joined)));
-}
-
-/** The natural logarithm of a number from 1, by the series of artanh. The last bit of `Math.log` may differ between machines. */
-function logarithm(number: number): number {
-  let [rest, halvings] = [number, 0];
-  for (; rest > Math.SQRT2; halvings++) rest /= 2;
-  const ratio = (rest - 1) / (rest + 1);
-  let sum = 0;
-  for (let odd = 23; odd > 0; odd -= 2) sum = sum * ratio * ratio + 1 / odd;
-  return halvings * Math.LN2 + 2 * ratio * sum;
 }
 
 function overflow(): Refused {
