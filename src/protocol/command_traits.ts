@@ -22,7 +22,9 @@ const OTHER_FLAGS = byName({
     hsetex geoadd georadius georadiusbymember geosearchstore
     bf.reserve bf.add bf.madd bf.insert bf.loadchunk cf.reserve cf.add cf.addnx cf.insert cf.insertnx cf.loadchunk
     cms.initbydim cms.initbyprob cms.incrby cms.merge topk.reserve topk.add topk.incrby
-    tdigest.create tdigest.add tdigest.merge tdigest.reset ts.create ts.alter ts.add ts.madd ts.incrby ts.decrby`,
+    tdigest.create tdigest.add tdigest.merge tdigest.reset ts.create ts.alter ts.add ts.madd ts.incrby ts.decrby
+    bf.sethead bf.setbytes cf.sethead cf.setbytes cms.sethead cms.setbytes topk.sethead topk.setbytes topk.setitem
+    tdigest.setstate ts.setlinks`,
   blocking: 'wait',
   'loading stale': `
     select info time lastsave echo readonly readwrite publish spublish command command| cluster| slowlog| pubsub| traffic|
@@ -119,7 +121,7 @@ const FIRST_KEY_FLAGS = byName({
 /** What a command does to its other keys, if that differs. */
 const OTHER_KEY_FLAGS = byName({
   'RO access':
-    'zunionstore zinterstore zdiffstore sunionstore sinterstore sdiffstore zrangestore geosearchstore bitop pfmerge',
+    'zunionstore zinterstore zdiffstore sunionstore sinterstore sdiffstore zrangestore geosearchstore bitop pfmerge cms.merge tdigest.merge',
   'OW insert': 'renamenx',
   'OW update': 'copy rename sort',
   'RW insert': 'lmove blmove rpoplpush brpoplpush smove',
@@ -154,7 +156,7 @@ const RANGES = {
 /** The position of the number of keys. */
 const KEY_COUNT_AT = byName({
   1: 'sintercard zunion zinter zdiff zintercard lmpop zmpop msetex',
-  2: 'eval evalsha eval_ro evalsha_ro fcall fcall_ro blmpop bzmpop zunionstore zinterstore zdiffstore',
+  2: 'eval evalsha eval_ro evalsha_ro fcall fcall_ro blmpop bzmpop zunionstore zinterstore zdiffstore cms.merge tdigest.merge',
 });
 const STREAMS_FROM = byName({ 1: 'xread', 4: 'xreadgroup' });
 

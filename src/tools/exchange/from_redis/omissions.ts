@@ -7,6 +7,7 @@ import { counted } from '../../../base/counted.ts';
 import { OTHER_PROJECTION } from '../../../kinds/rdb/read_module.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { type Exporting, itemsOf, type ReadReply } from '../../../protocol/kind_exchange.ts';
+import { MODULE_SETTINGS } from '../../../protocol/redis_version.ts';
 import { bulkOf, notWhole } from '../record.ts';
 import type { RedisSource } from './redis_source.ts';
 import type { RedisPlace } from './redis_url.ts';
@@ -39,13 +40,29 @@ export async function setupOf(source: RedisSource, { access }: RedisPlace): Prom
       ? 'users'
       : `users (${names.slice(0, USERS_NAMED).join(', ')}${names.length > USERS_NAMED ? ', ...' : ''})`;
   const policy = /^maxmemory_policy:(?!noeviction)(\S+)/m.exec(info)?.[1];
-  const settings = policy === undefined ? 'settings' : `settings (such as maxmemory-policy ${policy})`;
+  const hasModules = access.user === undefined && /^module:name=(bf|timeseries),/m.test(info);
+  const changed = [
+    ...(policy === undefined ? [] : [`maxmemory-policy ${policy}`]),
+    ...(hasModules ? await changedModuleSettings(source) : []),
+  ];
+  const settings = changed.length === 0 ? 'settings' : `settings (such as ${changed.join(', ')})`;
   const scripts = Number(/^number_of_cached_scripts:(\d+)/m.exec(info)?.[1] ?? 0);
   const cached =
     scripts === 0
       ? ''
       : `. Clients must load its ${counted(scripts, 'cached script')} here, as after a restart of Redis`;
   return `Redis' ${users}, passwords and ${settings} are not copied: set up those that you need${cached}`;
+}
+
+/** These decide what a write gets that creates a filter or a series, and here they are fixed. */
+async function changedModuleSettings(source: RedisSource): Promise<string[]> {
+  const [reply] = await source.masterLinks[0].send([['CONFIG', 'GET', ...Object.keys(MODULE_SETTINGS)]]);
+  const texts =
+    reply.type === 'array' ? itemsOf(reply).map((item) => printable(bulkOf(item) ?? Buffer.alloc(0))) : [];
+  return Object.entries(MODULE_SETTINGS).flatMap(([name, ours]) => {
+    const theirs = texts.includes(name) ? texts[texts.indexOf(name) + 1] : ours;
+    return theirs === ours ? [] : `${name} ${theirs}`;
+  });
 }
 
 /** Runs the export of a key in Redis, and adds a warning if its records leave out a projection. */
