@@ -87,7 +87,7 @@ function* dump(
   } else {
     const exchange = kinds.find((kind) => kind.value?.name === name)?.exchange;
     const nowMs = toWallMs(keys.state, Math.floor(Math.max(keys.asOfMs, keys.state.nowMs)));
-    const writer = exchange && newValueWriter(exchange.marker, { nowMs, newQueue });
+    const writer = exchange && newValueWriter(exchange.marker, { key: read.key, nowMs, newQueue });
     if (!exchange || !writer) throw new Refused(`DUMP cannot write a ${name}; use envelopedb export`);
     value = yield* encodeCollection(exchange, read, writer, reads);
   }

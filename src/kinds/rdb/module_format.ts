@@ -38,7 +38,7 @@ export interface ModuleFormat {
    */
   read(input: RdbInput, version: number, writes: KeyWrites): KeyReading;
   /** @param newQueue For bytes that must wait. A tool keeps them on disk, and clears them afterwards. */
-  write(newQueue: () => ByteQueue): ModuleWriter;
+  write(newQueue: () => ByteQueue, key: Uint8Array): ModuleWriter;
   /**
    * Reads a key of Redis or of a node in pages, for `import --from` and its comparison. Equal values must give equal records on
    * both. Without it the key is read from its DUMP, which Redis builds and sends in one piece.

@@ -12,6 +12,7 @@ import { moduleId, Tag } from './module_items.ts';
 type Fields = ExportRecord['fields'];
 
 export interface Writing {
+  readonly key: Uint8Array;
   /** The time from which the idle times of a stream's records count back. */
   readonly nowMs: number;
   readonly newQueue: () => ByteQueue;
@@ -131,9 +132,9 @@ function longStringWriter({ newQueue }: Writing): ValueWriter {
   };
 }
 
-export function moduleWriter(format: ModuleFormat, { newQueue }: Writing): ValueWriter {
+export function moduleWriter(format: ModuleFormat, { key, newQueue }: Writing): ValueWriter {
   const queues: ByteQueue[] = [];
-  const writer = format.write(() => queues[queues.push(newQueue()) - 1]);
+  const writer = format.write(() => queues[queues.push(newQueue()) - 1], key);
   function* framed(items: Iterable<Buffer>): Generator<Buffer> {
     yield encode.length(moduleId(format.name, BigInt(format.writtenVersion)));
     yield* items;

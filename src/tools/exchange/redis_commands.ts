@@ -36,7 +36,10 @@ export async function* redisCommands(
       open =
         format === undefined || format.hasRedisCommands
           ? null
-          : { key: record.key, writer: moduleWriter(format, { nowMs: 0, newQueue: () => new Spool() }) };
+          : {
+              key: record.key,
+              writer: moduleWriter(format, { key: record.key, nowMs: 0, newQueue: () => new Spool() }),
+            };
       if (open === null) commands.push(formatRedis(record));
     }
     yield Buffer.concat(commands);

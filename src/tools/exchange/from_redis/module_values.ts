@@ -46,7 +46,7 @@ export function* exportModuleValue(key: Uint8Array, exchange: KindExchange): Exp
 
 /** A node's DUMP has a limit, so this builds the value from the node's export. */
 function* exportLargeValue(key: Uint8Array, { marker, exportKey }: KindExchange): Exporting {
-  const writer = newValueWriter(marker, { nowMs: 0, newQueue: () => new Spool() });
+  const writer = newValueWriter(marker, { key, nowMs: 0, newQueue: () => new Spool() });
   if (writer === null) return;
   try {
     const exporting = exportKey(key);

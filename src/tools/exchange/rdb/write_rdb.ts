@@ -145,7 +145,7 @@ class KeyWriter {
   #begin({ key, fields }: KindRecord): void {
     this.#collection?.writer.discard();
     const [marker] = Object.keys(fields);
-    const writer = newValueWriter(marker, { nowMs: Date.now(), newQueue: () => new Spool() });
+    const writer = newValueWriter(marker, { key, nowMs: Date.now(), newQueue: () => new Spool() });
     this.#collection = writer && { key, marker, writer, expiresAtMs: null };
     if (this.#collection === null)
       this.#content.warn(
