@@ -21,7 +21,7 @@ import type {
 } from '../../protocol/kind_exchange.ts';
 import { bulkBytesOf, EXPIRY_FIELD, integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
 
-type Values = Readonly<Record<string, Uint8Array | readonly Uint8Array[] | string | number>>;
+export type Values = Readonly<Record<string, Uint8Array | readonly Uint8Array[] | string | number>>;
 
 /** The fields of a record that is being exported or imported. */
 export interface Fields {
@@ -77,7 +77,7 @@ export function collectionExchange<Name extends string>(format: CollectionFormat
   };
 }
 
-function exportedFields(values: Values): Fields {
+export function exportedFields(values: Values): Fields {
   const word = (name: string): Words[number] => {
     const value = values[name];
     return value instanceof Uint8Array ? value : String(value);

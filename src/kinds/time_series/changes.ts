@@ -7,16 +7,16 @@
  */
 
 import { equalBytes } from '../../codec/bytes.ts';
-import {
-  type ChangedMembers,
-  type Comparison,
-  type KindChanges,
-  type MemberChange,
-  type MemberChanges,
-  type MemberFields,
-  wordOf,
+import type {
+  ChangedMembers,
+  Comparison,
+  KindChanges,
+  MemberChange,
+  MemberChanges,
+  MemberFields,
 } from '../../protocol/kind_changes.ts';
 import type { Words } from '../../protocol/kind_exchange.ts';
+import { exportedFields, type Values } from '../collection/exchange.ts';
 import { TreeComparison } from '../collection/tree_changes.ts';
 import { fieldOfValue, linkWords, settingsFields, settingsWords, valueOfField } from './fields.ts';
 import { wordsOfRules } from './links.ts';
@@ -144,11 +144,7 @@ function sampleFields({ ms, value }: Sample): MemberFields {
 
 function commandsOf({ key }: ChangedMembers, { part, before, after }: MemberChange): Words[] {
   if (part === 'sample') return sampleCommands(key, before, after);
-  const fields = {
-    word: (name: string) => wordOf(after?.[name] ?? ''),
-    list: (name: string) => (after?.[name] ?? []) as Words,
-    option: (word: string, name: string) => (after?.[name] === undefined ? [] : [word, wordOf(after[name])]),
-  };
+  const fields = exportedFields((after ?? { rules: [] }) as Values);
   if (part === 'links') return [linkWords(key, fields)];
   return after === null ? [] : [settingsWords(before === null ? 'TS.CREATE' : 'TS.ALTER', key, fields)];
 }

@@ -11,6 +11,7 @@
 import { toError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
 import { equalBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { isWord } from '../../protocol/arguments.ts';
 import { formatDouble } from '../../protocol/double_text.ts';
 import {
   bulkBytesOf,
@@ -20,7 +21,6 @@ import {
   itemsOf,
   type KindExchange,
   type ReadReply,
-  type Words,
 } from '../../protocol/kind_exchange.ts';
 import { bytesOfReply, collectionExchange, type MakeRecord } from '../collection/exchange.ts';
 import { linkWords, settingsFields, settingsWords, valueOfField } from './fields.ts';
@@ -35,9 +35,15 @@ const RECORD_SAMPLES = size('export-record-samples', 256, 2);
 const PAGE_RECORDS = 16;
 /** TS.MADD repeats the key. */
 const KEY_BYTES_PER_RECORD = 256 * 1024;
-/** Redis creates a rule only once both keys exist, so each of them tries. */
-const CREATE_RULES =
-  "for i=1,#ARGV,5 do redis.pcall('TS.CREATERULE',ARGV[i],ARGV[i+1],'AGGREGATION',ARGV[i+2],ARGV[i+3],ARGV[i+4]) end";
+/**
+ * Redis creates a rule only once both keys exist, so each of them tries. The arguments are the aggregator, bucket length and alignment
+ * of the rule that writes the key, or three empty words, and then those of TS.SETLINKS.
+ */
+const CREATE_RULES = [
+  'local function try(from,to,i) redis.pcall("TS.CREATERULE",from,to,"AGGREGATION",ARGV[i],ARGV[i+1],ARGV[i+2]) end',
+  'local first=5 if ARGV[4]=="SOURCE" then try(ARGV[5],KEYS[1],1) first=7 end',
+  'for i=first,#ARGV,5 do try(KEYS[1],ARGV[i],i+1) end',
+].join(' ');
 
 const EXCHANGE = collectionExchange<Part>({
   marker: 'series',
@@ -56,6 +62,10 @@ const EXCHANGE = collectionExchange<Part>({
 
 export const SERIES_EXCHANGE: KindExchange = {
   ...EXCHANGE,
+  ownWords: (words) =>
+    words.length > 7 && isWord(words[0], 'EVAL') && equalBytes(words[1], utf8(CREATE_RULES))
+      ? ['TS.SETLINKS', words[3], ...words.slice(7)]
+      : null,
   *exportKey(key) {
     try {
       yield* EXCHANGE.exportKey(key);
@@ -108,20 +118,17 @@ function* linksRecord(
       ['TS.INFO', source ?? key],
     ],
   };
-  const outgoing = rulesOf(info);
-  const incoming = source === null || ofSource.type === 'error' ? [] : rulesOf(infoOf(ofSource));
-  const unopened = outgoing.flatMap((rule) => [...rule, LAST_BUCKET]);
+  const ofKey = source === null || ofSource.type === 'error' ? [] : rulesOf(infoOf(ofSource));
+  const incoming = ofKey.find(([target]) => equalBytes(target, key))?.slice(1) ?? ['', '', ''];
+  const unopened = rulesOf(info).flatMap((rule) => [...rule, LAST_BUCKET]);
   const make = (rules: readonly Uint8Array[]) =>
     record('links', { ...(source !== null && { source }), rules });
-  const creations: Words = [
-    ...outgoing.flatMap((rule) => [key, ...rule]),
-    ...incoming.flatMap((rule) => (source !== null && equalBytes(rule[0], key) ? [source, ...rule] : [])),
-  ];
+  // Redis does not show the open buckets.
+  const made = make(links.type === 'error' ? unopened : itemsOf(links).slice(1).map(bytesOfReply));
   return {
-    // Redis does not show the open buckets.
-    ...make(links.type === 'error' ? unopened : itemsOf(links).slice(1).map(bytesOfReply)),
+    ...made,
     compared: make(unopened).words,
-    redisWords: ['EVAL', CREATE_RULES, '0', ...creations],
+    redisWords: ['EVAL', CREATE_RULES, '1', key, ...incoming, ...made.words.slice(2)],
   };
 }
 

@@ -5,6 +5,7 @@ import { collectionKind } from '../collection/whole_value.ts';
 import { SERIES_CHANGES } from './changes.ts';
 import { SERIES_EXCHANGE } from './exchange.ts';
 import { SERIES_READS } from './reads.ts';
+import { afterRename } from './rules/links.ts';
 import { SERIES_TYPE, Series } from './series/series.ts';
 import { SERIES_TRANSFER } from './transfer.ts';
 import { SERIES_WRITES } from './writes.ts';
@@ -12,6 +13,7 @@ import { SERIES_WRITES } from './writes.ts';
 export const TIME_SERIES: Kind = {
   value: {
     ...collectionKind(SERIES_TYPE, ['raw', 'raw']),
+    afterRename,
     isSound: (keys, key) => Series.existing(keys, key).isSound(),
   },
   definitions: [...SERIES_WRITES, ...SERIES_READS, ...SERIES_TRANSFER],

@@ -30,6 +30,7 @@ class Buckets {
   #summary = new Summary();
   /** `last` repeats it in a bucket without samples. */
   #lastValue = Number.NaN;
+  #knownExtent: readonly number[] | null = null;
 
   constructor(series: Series, range: Range) {
     this.#series = series;
@@ -54,10 +55,8 @@ class Buckets {
     }
     const { last } = this.#summary;
     const isOpen = !Number.isNaN(this.#startMs);
-    if (this.#isWeighted && last !== null) {
-      const [next = null] = yield* this.#neighbours(last.ms + direction, direction, 1);
-      this.#summary.leave(this.#edge(direction), next);
-    }
+    if (this.#isWeighted && last !== null)
+      this.#summary.leave(this.#edge(direction), yield* this.#outside(last.ms, direction));
     if (isOpen) this.#close(yield* this.#lineOfOpen());
     if (showsEmpty && this.#isWeighted) {
       const [firstMs, lastMs] = (direction === 1 ? [fromMs, toMs] : [toMs, fromMs]).map((ms) =>
@@ -86,9 +85,7 @@ class Buckets {
         this.#startOf(direction === 1 ? fromMs : toMs),
         this.#startOf(ms) - direction * bucketMs,
       );
-    const back = direction === 1 ? -1 : 1;
-    const [before = null] = this.#isWeighted ? yield* this.#neighbours(ms + back, back, 1) : [];
-    this.#open(ms, before);
+    this.#open(ms, this.#isWeighted ? yield* this.#outside(ms, direction === 1 ? -1 : 1) : null);
   }
 
   *#advance(next: Sample): Batches {
@@ -140,7 +137,13 @@ class Buckets {
     const [before] = this.#isWeighted ? yield* this.#neighbours(lowMs - 1, -1, 1) : [];
     const [after] = before === undefined ? [] : yield* this.#neighbours(lowMs, 1, 1);
     if (this.#isWeighted && after === undefined) return;
-    for (let ms = firstMs; direction * (lastMs - ms) >= 0; ms += direction * bucketMs) {
+    // If a filter has dropped the samples at an end of the series, the range may reach far beyond it.
+    const [leastMs, greatestMs] = this.#isWeighted ? this.#extent() : [-TIME_MAX, TIME_MAX];
+    for (
+      let ms = firstMs;
+      direction * (lastMs - ms) >= 0 && ms >= leastMs && ms <= greatestMs;
+      ms += direction * bucketMs
+    ) {
       this.#addRow(ms, NO_SAMPLES, before && after ? this.#meanOfLine(ms, before, after) : Number.NaN);
       if (this.#rows.times.length >= BATCH_ROWS) yield this.#take();
     }
@@ -164,6 +167,14 @@ class Buckets {
     return (interpolate(before, after, lowMs) + interpolate(before, after, highMs)) / 2;
   }
 
+  /** The nearest sample on one side of a sample that is not within its bucket, where a filter may have dropped some. */
+  *#outside(ms: number, side: 1 | -1): Batches<Sample | null> {
+    const [lowMs, highMs] = this.#spanOf(this.#startOf(ms));
+    const fromMs = side === 1 ? Math.max(ms + 1, highMs) : Math.min(ms - 1, lowMs);
+    const [found = null] = yield* this.#neighbours(fromMs, side, 1);
+    return found;
+  }
+
   /** The nearest samples from a time on that are not NaN. The range and its filters do not apply. */
   *#neighbours(ms: number, direction: 1 | -1, count: number): Batches<Sample[]> {
     const found: Sample[] = [];
@@ -175,6 +186,15 @@ class Buckets {
       yield this.#take();
     }
     return found;
+  }
+
+  /** The starts of the series' first and last bucket. */
+  #extent(): readonly number[] {
+    if (this.#knownExtent === null) {
+      const [oldest] = this.#series.read(0, TIME_MAX);
+      this.#knownExtent = [oldest?.times[0] ?? 0, this.#series.last?.ms ?? 0].map((ms) => this.#startOf(ms));
+    }
+    return this.#knownExtent;
   }
 
   #startOf(ms: number): number {

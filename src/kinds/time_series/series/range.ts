@@ -18,6 +18,7 @@ import {
 } from './words.ts';
 
 const STAMPS = ['start', 'mid', 'end'] as const;
+const STAMP_SIGNS = ['-', '~', '+'];
 /** The limit of Redis. */
 const AGGREGATORS_MAX = 16;
 
@@ -164,7 +165,8 @@ function parseAggregators(list: Uint8Array): Aggregator[] | Invalid {
 }
 
 function parseStamp(word: Uint8Array): Aggregation['stamp'] | null {
-  return nameIn(STAMPS, word) ?? STAMPS[['-', '~', '+'].findIndex((sign) => isWord(word, sign))] ?? null;
+  const sign = nameIn(STAMP_SIGNS, word);
+  return sign === null ? nameIn(STAMPS, word) : STAMPS[STAMP_SIGNS.indexOf(sign)];
 }
 
 function parseAlignment(

@@ -22,6 +22,7 @@ export const FOLDED_GROUPS = [
   'geo',
   'search',
   'sketches',
+  'timeseries',
 ];
 
 /** Lists the commands by group. */
