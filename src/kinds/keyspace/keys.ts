@@ -31,6 +31,7 @@ import {
 import { redisTypeOf } from '../json/document_type.ts';
 import { longIn, MAY_BE_LONG, type MayBeLong, peerRevisionOfLong } from '../string/long_bitmaps.ts';
 import { divideCopy, divideRename } from './across_shards.ts';
+import { linkedRename } from './linked_rename.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -138,7 +139,7 @@ export const KEYS = [
     keys: (write) => [write, { bucket: write.bucket, key: write.to }],
     wholeValueBytes: valueLength,
     divide: divideRename,
-    run: rename,
+    ...linkedRename(rename),
   }),
   define('copy', {
     tag: 'copy-any',
