@@ -77,8 +77,11 @@ export const PONG: Reply = { type: 'simple', text: 'PONG' };
 /** The error codes that clients see: see `ErrorCode`. Errors in the command itself have none. */
 export type FailureCode = Exclude<ErrorCode, 'invalid' | 'aborted'>;
 
+/** Redis' modules send these errors without a code. */
+const UNCODED = /^(CMS: |TopK: |WITHCOUNT keyword expected$)/;
+
 export function errorReply(message: string): Reply {
-  return { type: 'error', text: `ERR ${message}` };
+  return { type: 'error', text: UNCODED.test(message) ? message : `ERR ${message}` };
 }
 
 /** Redis' clients wait and try again after LOADING, so that word stays the first. */

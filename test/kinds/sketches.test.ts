@@ -137,7 +137,7 @@ describe('in two shards', () => {
   it('a counter stops at its highest value', () => {
     all('CMS.INITBYPROB c 0.01 0.01', 'CMS.INCRBY c a 4294967290');
     expect(all('CMS.INCRBY c a 9 b 1', 'CMS.QUERY c a', 'CMS.INFO c')).toMatchObject([
-      [refusal('CMS: INCRBY overflow'), 1],
+      [{ text: 'CMS: INCRBY overflow' }, 1],
       [4_294_967_295],
       ['width', 200, 'depth', 7, 'count', 4_294_967_300],
     ]);
