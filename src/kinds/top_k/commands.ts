@@ -241,17 +241,21 @@ function* listItems(keys: LiveKeys, read: RequestOf<'top-list'>): Work<Result> {
   for (const ranked of heap.from(0)) {
     if (ranked.count > 0) {
       unsorted.add(ranked.item);
+      unsorted.add(countResult(ranked.count));
       found.push(ranked);
     }
     if (buckets.isCostDue) yield buckets.takeCost();
   }
   // Numbers sort several times faster than objects do.
-  const order = Float64Array.from(found, ({ count }, at) => (COUNT_MAX - count) * K_MAX + at).sort();
+  const order = new Float64Array(found.length);
+  for (let at = 0; at < order.length; at++) order[at] = (COUNT_MAX - found[at].count) * K_MAX + at;
+  order.sort();
   yield buckets.takeCost() + found.length / SORTED_PER_COST;
-  const answer = new AnswerList();
+  const items: Result[] = [];
   for (const number of order) {
-    answer.add(unsorted.items[number % K_MAX]);
-    if (read.withCounts) answer.add(countResult(found[number % K_MAX].count));
+    const at = (number % K_MAX) | 0;
+    items.push(unsorted.items[2 * at]);
+    if (read.withCounts) items.push(unsorted.items[2 * at + 1]);
   }
-  return answer.result();
+  return listResult(items);
 }
