@@ -74,6 +74,30 @@ export type {
   SearchWorkOptions,
   SortKey,
 } from './embedded/search_types.ts';
+export type { Bitmap, BitOperator } from './embedded/sketches/bitmap.ts';
+export type {
+  BloomFilter,
+  BloomFilterOptions,
+  CuckooFilter,
+  CuckooFilterOptions,
+} from './embedded/sketches/filters.ts';
+export type {
+  CountMinSketch,
+  CountMinSketchOptions,
+  TDigest,
+  TDigestOptions,
+  TopK,
+  TopKOptions,
+} from './embedded/sketches/summaries.ts';
+export type {
+  AddSampleOptions,
+  Aggregation,
+  Sample,
+  SampleRange,
+  TimeSeries,
+  TimeSeriesOptions,
+} from './embedded/sketches/time_series.ts';
+export type { Info, InfoValue } from './embedded/sketches/typed_key.ts';
 export type {
   AddSuggestionOptions,
   CompleteOptions,

@@ -46,6 +46,10 @@ import type { Moment } from './moment.ts';
 import { checkOpenOptions, type OpenOptions } from './open_options.ts';
 import { type SearchHost, SearchIndex } from './search_index.ts';
 import { SearchTicks } from './search_ticks.ts';
+import { Bitmap } from './sketches/bitmap.ts';
+import { BloomFilter, CuckooFilter } from './sketches/filters.ts';
+import { CountMinSketch, TDigest, TopK } from './sketches/summaries.ts';
+import { TimeSeries } from './sketches/time_series.ts';
 import { Suggestions } from './suggestions.ts';
 import { type Synchronous, type Transaction, transact } from './transaction.ts';
 import { VectorReads } from './vector_reads.ts';
@@ -231,8 +235,47 @@ export class Database {
 
   /** A handle to the dictionary of suggestions under a key, which need not exist. */
   suggestions<K, V>(bucket: Bucket<K, V>, key: K): Suggestions<V> {
+    return new Suggestions(this.#keyIn(bucket, key) as CollectionKey<unknown, V>);
+  }
+
+  /** A handle to the Bloom filter under a key, which need not exist. */
+  bloomFilter<K, V>(bucket: Bucket<K, V>, key: K): BloomFilter<V> {
+    return new BloomFilter(this.#keyIn(bucket, key) as CollectionKey<unknown, V>);
+  }
+
+  /** A handle to the cuckoo filter under a key, which need not exist. */
+  cuckooFilter<K, V>(bucket: Bucket<K, V>, key: K): CuckooFilter<V> {
+    return new CuckooFilter(this.#keyIn(bucket, key) as CollectionKey<unknown, V>);
+  }
+
+  /** A handle to the count-min sketch under a key, which need not exist. */
+  countMinSketch<K, V>(bucket: Bucket<K, V>, key: K): CountMinSketch<K, V> {
+    return new CountMinSketch(this.#keyIn(bucket, key));
+  }
+
+  /** A handle to the top-k list under a key, which need not exist. */
+  topK<K, V>(bucket: Bucket<K, V>, key: K): TopK<V> {
+    return new TopK(this.#keyIn(bucket, key) as CollectionKey<unknown, V>);
+  }
+
+  /** A handle to the t-digest under a key, which need not exist. */
+  tDigest<K, V>(bucket: Bucket<K, V>, key: K): TDigest<K> {
+    return new TDigest(this.#keyIn(bucket, key) as CollectionKey<K, unknown>);
+  }
+
+  /** A handle to the time series under a key, which need not exist. */
+  timeSeries<K, V>(bucket: Bucket<K, V>, key: K): TimeSeries<K> {
+    return new TimeSeries(this.#keyIn(bucket, key) as CollectionKey<K, unknown>);
+  }
+
+  /** A handle to the bitmap under a key, which need not exist. */
+  bitmap<K, V>(bucket: Bucket<K, V>, key: K): Bitmap<K> {
+    return new Bitmap(this.#keyIn(bucket, key) as CollectionKey<K, unknown>);
+  }
+
+  #keyIn<K, V>(bucket: Bucket<K, V>, key: K): CollectionKey<K, V> {
     Bucket.checkWritable(bucket, this.#engine);
-    return new Suggestions(Bucket.collectionKeyOf(bucket, key) as CollectionKey<unknown, V>);
+    return Bucket.collectionKeyOf(bucket, key);
   }
 
   /** Creates a batch of writes that are applied atomically. */

@@ -42,7 +42,7 @@ import type { PinnedStoreState } from './live_copy.ts';
 import type { Moment } from './moment.ts';
 import { ownedWrite, releaseWrite } from './owned_write.ts';
 import { openFiles, replay } from './recovery.ts';
-import { isServerType, joinedString } from './server_types.ts';
+import { isOfNewType, isServerType, joinedString } from './server_types.ts';
 import { fitToDisk, StoreReserve } from './store_reserve.ts';
 import { Waiters } from './waiters.ts';
 import { type Done, WriteAheadLog } from './write_ahead_log.ts';
@@ -88,7 +88,7 @@ export class Engine {
   readonly #wal: WriteAheadLog;
   readonly #store: Store;
   #markAsked = 0;
-  /** Since it was opened, it has applied a write of suggestions or synonyms. The catalogue shows neither. */
+  /** Since it was opened, it has applied a write of suggestions, synonyms, sketches or series. The catalogue shows none. */
   #hasNewRecords = false;
   /** True from the call of `close` on. The log stays open until the queued writes have executed. */
   #isClosing = false;
@@ -396,7 +396,7 @@ export class Engine {
   }
 
   /**
-   * A reader must know search indexes, suggestions and corrections of the time, or it would leave an index behind, or misread deadlines. One that
+   * A reader must know search indexes, suggestions, sketches and corrections of the time, or it would leave an index behind, or misread deadlines. One that
    * does not refuses a log that has those entries, and the mark reaches the manifest before the flush that makes them needless.
    */
   #markIfNew(): void {
@@ -412,10 +412,7 @@ export class Engine {
   }
 
   #onApplied(write: Write): void {
-    if (
-      write.type === 'suggestion-add' ||
-      (write.type === 'search-define' && write.action === 'add-synonyms')
-    )
+    if (isOfNewType(write) || (write.type === 'search-define' && write.action === 'add-synonyms'))
       this.#hasNewRecords = true;
   }
 

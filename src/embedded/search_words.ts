@@ -258,13 +258,13 @@ export function isSet(what: string, value: unknown): boolean {
   return invalid(`${what} must be true or false, got ${describeValue(value)}`);
 }
 
-function list<T>(what: string, value: readonly T[]): readonly T[] {
+export function list<T>(what: string, value: readonly T[]): readonly T[] {
   return Array.isArray(value)
     ? Array.from(value)
     : invalid(`${what} must be an array, got ${describeValue(value)}`);
 }
 
-function entriesOf<T>(what: string, value: Readonly<Record<string, T>>): [string, T][] {
+export function entriesOf<T>(what: string, value: Readonly<Record<string, T>>): [string, T][] {
   if (Object.prototype.toString.call(value) !== '[object Object]') invalid(`${what} must be a plain object`);
   return Object.entries(value).map(([name, one]) => [text(`a name in ${what}`, name), one]);
 }
