@@ -14,7 +14,7 @@ import { currentPalette, type Palette } from '../src/display/page/palette.js';
 import { FIGURES, type Figure, type Plots } from '../src/server/admin/console/views.ts';
 import { linkTo } from './address.ts';
 import { useCall } from './api.ts';
-import { Chart } from './chart.tsx';
+import { Chart, frameOf } from './chart.tsx';
 import { Await, Forbidden, Grid, Panel, Tabs } from './parts.tsx';
 
 const REFRESH_MS = 5000;
@@ -106,20 +106,6 @@ function highestOf({ nodes }: Plots, figure: Figure): string {
 function colourOf(id: number, { isDark }: Palette): string {
   const hue = [214, 28, 165, 318][id - 1] ?? Math.round((id * 137.508) % 360);
   return `hsl(${hue}, ${isDark ? '75%, 63%' : '80%, 43%'})`;
-}
-
-function frameOf({ paper, line, ink, faint }: Palette) {
-  return {
-    label: { color: faint, fontSize: 11, hideOverlap: true },
-    axis: { axisLine: { lineStyle: { color: line } }, axisTick: { show: false } },
-    tooltip: {
-      renderMode: 'richText',
-      confine: true,
-      backgroundColor: paper,
-      borderColor: line,
-      textStyle: { color: ink, fontSize: 12 },
-    },
-  };
 }
 
 /** Seconds are shown only while the plot is short. */

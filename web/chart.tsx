@@ -9,6 +9,7 @@ import {
 import { type EChartsCoreOption, type EChartsType, init, use } from 'echarts/core';
 import { CanvasRenderer } from 'echarts/renderers';
 import { useEffect, useRef } from 'preact/hooks';
+import type { Palette } from '../src/display/page/palette.js';
 
 use([
   LineChart,
@@ -27,6 +28,21 @@ use([
   createHTML: (text: string) => (text === '' ? text : null),
 });
 
+/** The colours of the parts that all charts have. */
+export function frameOf({ paper, line, ink, faint }: Palette) {
+  return {
+    label: { color: faint, fontSize: 11, hideOverlap: true },
+    axis: { axisLine: { lineStyle: { color: line } }, axisTick: { show: false } },
+    tooltip: {
+      renderMode: 'richText',
+      confine: true,
+      backgroundColor: paper,
+      borderColor: line,
+      textStyle: { color: ink, fontSize: 12 },
+    },
+  };
+}
+
 export function Chart({
   option,
   label,
@@ -34,7 +50,7 @@ export function Chart({
 }: {
   option: EChartsCoreOption;
   label: string;
-  kind: 'line' | 'heat';
+  kind: 'line' | 'heat' | 'series';
 }) {
   const element = useRef<HTMLDivElement>(null);
   const chart = useRef<EChartsType | null>(null);

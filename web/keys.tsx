@@ -1,12 +1,13 @@
 /** What is in the cluster? Buckets, keys by prefix, and one key's value, each a page at a time. */
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { formatBytes, formatMs } from '../src/display/figures.ts';
+import { formatBytes, formatMs, formatPercent } from '../src/display/figures.ts';
 import type { CutCell, KeyList, Table, ValuePage } from '../src/server/admin/console/views.ts';
 import { type Fields, go, linkHere, linkTo, useField } from './address.ts';
 import { bytesOf, call, useCall } from './api.ts';
 import { usePages } from './pager.tsx';
-import { Await, Grid, Panel } from './parts.tsx';
+import { Await, Bar, Grid, Panel } from './parts.tsx';
 import { Rows } from './rows.tsx';
+import { Series } from './series.tsx';
 import { useWordsForNone } from './user.ts';
 
 const WILDCARD = /[*?[]/;
@@ -172,6 +173,13 @@ function Value({ place }: { place: Fields }) {
           </div>
         )}
         {pager(value?.next)}
+        {value?.plot && <Series plot={value.plot} />}
+        {value?.fullness !== undefined && (
+          <figure class="sketch">
+            <Bar share={value.fullness} />
+            <figcaption class="faint">{formatPercent(value.fullness)} full</figcaption>
+          </figure>
+        )}
         <Await loaded={loaded}>{({ content }) => <Content content={content} page={page} />}</Await>
       </section>
       {value?.groups && (

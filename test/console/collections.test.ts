@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Ask } from '../../src/display/replies.ts';
+import { readSketchPage } from '../../src/display/sketch_page.ts';
 import type { ClusterMonitor } from '../../src/tools/console/top/cluster_monitor.ts';
 import { FeedScreen } from '../../src/tools/console/top/feed_screen.ts';
 import { KeyTree } from '../../src/tools/console/top/key_tree.ts';
@@ -22,6 +23,40 @@ function askNewNode(): Ask {
     return reply;
   };
 }
+
+it('the console describes a filter or a sketch', async () => {
+  const ask = askNewNode();
+  const cases = [
+    ['BF.INSERT b CAPACITY 4 ITEMS a b c', 'Bloom filter of 3 items, 75% full', 'Capacity: 4'],
+    ['CF.INSERT c CAPACITY 16 ITEMS a b c d', 'cuckoo filter of 4 items, 25% full', 'Bucket size: 2'],
+    ['CMS.INITBYDIM m 10 3', 'count-min sketch of 0 occurrences', 'width: 10'],
+    ['TOPK.RESERVE k 5', 'top-k list of 5 places', 'depth: 7'],
+    ['TDIGEST.CREATE d', 't-digest of 0 values', 'Compression: 100'],
+    ['TS.CREATE e', 'time series of 0 samples', 'labels: none'],
+    ['TS.ADD s 1 5 LABELS room a\nb floor 2', 'time series of 1 sample', 'labels: room "a\\nb", floor 2'],
+  ];
+  for (const [line, summary, field] of cases) {
+    const [verb, key, ...args] = line.split(' ');
+    await ask(verb, key, ...args);
+    const { kind, head } = (await readValue(ask, utf8(key), 'preview')) ?? expect.fail('no value');
+    expect([kind?.summary, fromUtf8(head).split('\n')]).toEqual([summary, expect.arrayContaining([field])]);
+  }
+});
+
+it('the consoles plot a long series by its means', async () => {
+  const ask = askNewNode();
+  await ask('TS.CREATE', 's');
+  await ask('TS.MADD', ...Array.from({ length: 1000 }, (_none, at) => ['s', `${1000 * at}`, `${at}`]).flat());
+  const { plot, next } = (await readSketchPage({ ask, key: utf8('s'), from: '' }, 'TSDB-TYPE')) ?? {};
+  expect([plot?.bucketMs, plot?.points.length, plot?.points.at(-1), next]).toEqual([
+    10_000,
+    100,
+    [990_000, 994.5],
+    null,
+  ]);
+  const { head } = (await readValue(ask, utf8('s'), 'preview')) ?? expect.fail('no value');
+  expect(fromUtf8(head)).toMatch(/^▁+▂+▃+▄+▅+▆+▇+█+\nbetween 4.5 and 994.5\n/);
+});
 
 it('the console shows the type, the size and the first members of a collection', async () => {
   const ask = askNewNode();

@@ -8,6 +8,7 @@ import { prettyJson } from '../../../display/json.ts';
 import { type KeyQuery, readKeyPage } from '../../../display/key_page.ts';
 import type { Ask } from '../../../display/replies.ts';
 import { bytesOf, fieldsOf, inRows, itemsOf, numberOf, textOf } from '../../../display/replies.ts';
+import { readSketchPage } from '../../../display/sketch_page.ts';
 import { checksumOf, headOf, keyName, SHOWN_BYTES, shownExactly } from './names.ts';
 import type { KeyList, Table, ValuePage } from './views.ts';
 
@@ -47,6 +48,11 @@ export async function readValuePage(place: Place): Promise<ValuePage> {
   const type = textOf(await ask('TYPE', key));
   const head = { name: escapeName(key), type, ttlMs: numberOf(await ask('PTTL', key)) };
   if (type === 'string' || type === 'ReJSON-RL') return { ...head, ...(await readString(place)) };
+  const sketch = await readSketchPage(place, type);
+  if (sketch !== null) {
+    const { name: _name, fields, ...shown } = sketch;
+    return { ...head, ...shown, content: { titles: ['Field', 'Value'], rows: fields } };
+  }
   const page = await readCollectionPage(place, type, PAGE_BYTES);
   if (page === null) return { ...head, summary: '', content: 'There is no such key.', next: null };
   const { rows, next, titles, size, bytes, noun } = page;

@@ -1,5 +1,7 @@
 /** What the console's page asks and is answered, as JSON. The page is in `web/`. */
 
+import type { SketchPage } from '../../../display/sketch_page.ts';
+
 export interface Problem {
   readonly severity: 'bad' | 'warn';
   readonly text: string;
@@ -121,7 +123,7 @@ export interface Table {
   readonly rows: readonly (readonly (string | CutCell)[])[];
 }
 
-export interface ValuePage {
+export interface ValuePage extends Pick<SketchPage, 'fullness' | 'plot'> {
   readonly name: string;
   /** The answer of TYPE. */
   readonly type: string;
