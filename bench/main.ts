@@ -27,6 +27,7 @@ import { benchRig } from './rig.ts';
 import { benchScale } from './scale.ts';
 import { benchSearch } from './search/main.ts';
 import { benchShards } from './shards/main.ts';
+import { benchSketches } from './sketches.ts';
 import { benchSoak } from './soak.ts';
 import { benchTypes } from './types/main.ts';
 import { benchVectors } from './vectors/main.ts';
@@ -58,6 +59,7 @@ const BENCHES = [
   benchMetrics,
   benchVectors,
   benchSearch,
+  benchSketches,
   benchRig,
 ];
 

@@ -67,10 +67,10 @@ export async function startTlsCluster(): Promise<Server> {
 }
 
 /** One Redis server that syncs before each reply. */
-export async function startRedis(directory: string): Promise<Server> {
+export async function startRedis(directory: string, flags: readonly string[] = []): Promise<Server> {
   const ports = await freePorts(1);
   const durable = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
-  const args = ['--bind', '127.0.0.1', '--port', `${ports[0]}`, '--dir', directory, ...durable];
+  const args = ['--bind', '127.0.0.1', '--port', `${ports[0]}`, '--dir', directory, ...durable, ...flags];
   const server = serverOf(ports, [spawn('redis-server', args, { stdio: 'ignore' })]);
   return await eventually('Redis listens', START_MS, () =>
     withLoad(ports, 1, async () => server).catch(() => null),

@@ -5,6 +5,7 @@ import { encode } from '@msgpack/msgpack';
 import { PROMOTION_REQUEST } from '../../src/wire/backup/promotion.ts';
 import { memberOf, randomBelow } from '../types/commands.ts';
 import type { Words } from './connection.ts';
+import { PREPARED_HEADS, SKETCH_TEXTS } from './sketch_shapes.ts';
 
 /** There are this many strings for each member of a collection. */
 const KEYS_PER_MEMBER = 11;
@@ -31,12 +32,14 @@ const TEXTS: Readonly<Record<string, string>> = {
   readerDigest: digestOf(READER),
   stateQuestion: STATE_QUESTION.toString('latin1'),
   stateDigest: createHash('sha256').update(STATE_QUESTION).digest('hex'),
+  ...SKETCH_TEXTS,
 };
 
 /** Each server is asked for these words before a shape. */
 export const PREPARED: Readonly<Record<string, Words>> = {
   dump: ['DUMP', 'hash:small'],
   revision: ['SET', 'fed', 'v', 'REV'],
+  ...PREPARED_HEADS,
 };
 
 /** What the words of a shape depend on. */

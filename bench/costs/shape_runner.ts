@@ -1,8 +1,8 @@
 /** Gives a server the data of one size, and measures shapes on it. */
 
 import type { Server } from '../servers.ts';
-import { Connection, withConnections } from './connection.ts';
-import { dataOf, fillIn, PREPARED } from './data.ts';
+import { Connection, type Words, withConnections } from './connection.ts';
+import { fillIn, PREPARED } from './data.ts';
 import { awaitIdle, type Cost, costOf } from './meter.ts';
 import type { Shape } from './shapes.ts';
 
@@ -20,10 +20,10 @@ export class ShapeRunner {
     this.#size = size;
   }
 
-  static async start(server: Server, size: number): Promise<ShapeRunner> {
+  static async start(server: Server, size: number, data: readonly Words[]): Promise<ShapeRunner> {
     const runner = new ShapeRunner(server, size);
     await withConnections(server.ports[0], 1, async ([connection]) => {
-      const commands = [...dataOf(size)];
+      const commands = [...data];
       while (commands.length > 0) await connection.pipeline(commands.splice(0, PIPELINE));
     });
     return runner;
@@ -51,7 +51,8 @@ export class ShapeRunner {
   #prepare(): Promise<void> {
     return withConnections(this.#server.ports[0], 1, async ([connection]) => {
       for (const [name, words] of Object.entries(PREPARED)) {
-        const reply = (await connection.send(words)).toString('latin1');
+        // SCANDUMP answers a cursor first.
+        const reply = (await connection.send(words)).toString('latin1').replace(/^\*2\r\n:\d+\r\n/, '');
         this.#prepared[name] = reply.slice(reply.startsWith('$') ? reply.indexOf('\n') + 1 : 1, -2);
       }
     });

@@ -13,11 +13,15 @@
  * | any other | its row in `TEXTS` or `PREPARED` of `data.ts` |
  */
 
+import { FILTERS_AND_SKETCHES, SERIES } from './sketch_shapes.ts';
+
 export interface Shape {
   readonly name: string;
   readonly commands: readonly (readonly string[])[];
   /** Its connection cannot run beside others, or ends. */
   readonly isLone: boolean;
+  /** For a shape that needs Redis' modules: what a Redis without them runs in place of each command. */
+  readonly standIn?: readonly string[];
 }
 
 const STRINGS = `
@@ -424,15 +428,21 @@ export const SHAPES: readonly Shape[] = [
   ]
     .flatMap(linesOf)
     .map((line) => ({ ...parse(line), isLone: false })),
+  ...ofModules(FILTERS_AND_SKETCHES, 'SETBIT bitmap $bit 1'),
+  ...ofModules(SERIES, 'XADD $own:stream * value $index'),
   ...linesOf(LONE).map((line) => ({ ...parse(line), isLone: true })),
 ];
+
+function ofModules(table: string, standIn: string): Shape[] {
+  return linesOf(table).map((line) => ({ ...parse(line), isLone: false, standIn: standIn.split(' ') }));
+}
 
 function linesOf(table: string): string[] {
   return table.trim().split(/\s*\n\s*/);
 }
 
 /** A line without a name has that of its first command. */
-function parse(line: string): Omit<Shape, 'isLone'> {
+function parse(line: string): Pick<Shape, 'name' | 'commands'> {
   const [, name, rest] = /^(?:([\w. ]+): )?(.*)$/.exec(line) ?? [];
   const commands = rest.split('; ').map((command) => command.split(' ').flatMap(repeat));
   return { name: name ?? commands[0][0], commands };

@@ -1,0 +1,283 @@
+/** `npm run bench -- sketches`: the accuracy of Bloom filters, and what filters and series cost as they grow. It needs Linux. */
+
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Argument, Command } from '@commander-js/extra-typings';
+import { open } from '../src/index.ts';
+import { type Connection, type Words, withConnections } from './costs/connection.ts';
+import { awaitIdle, costOf } from './costs/meter.ts';
+import { atLeast, positive } from './options.ts';
+import { memoryBytes, type Server, startCluster } from './servers.ts';
+import { formatTable } from './table.ts';
+
+const MIB = 1024 * 1024;
+const AT_ONCE = 1000;
+const CONNECTIONS = 20;
+const GROWTH = 100;
+const STEP_MS = 1000;
+const HOUR_MS = 3_600_000;
+const START_MS = Date.UTC(2026, 0, 1);
+const SAMPLE_MS = 10;
+
+interface Options {
+  readonly size: number;
+  readonly ms: number;
+  readonly memoryMib: number;
+  readonly times: number;
+}
+
+type Table = string[][];
+
+const PARTS = { accuracy, growth, disk, memory };
+const NAMES = Object.keys(PARTS) as (keyof typeof PARTS)[];
+
+export const benchSketches = new Command('sketches')
+  .description('false positives, costs at 100 times the size, bytes of a sample, and memory with many series')
+  .addArgument(new Argument('[PART...]', 'by default all').choices(NAMES))
+  .option(
+    '--size <N>',
+    'the items of the small filter and series; other parts take ten times as many',
+    atLeast(100),
+    10_000,
+  )
+  .option('--ms <MS>', 'of each cost, after as much warm-up', atLeast(1), 1000)
+  .option('--memory-mib <N>', "the node's budget in the part `memory`", atLeast(200), 512)
+  .option('--times <N>', 'the bytes of the series in that part, in budgets', positive, 10)
+  .action(async (chosen, options) => {
+    for (const name of chosen.length > 0 ? chosen : NAMES)
+      process.stdout.write(`${formatTable(await PARTS[name](options))}\n`);
+  });
+
+/** Fills filters to their capacity, and asks for their items and for as many others as give 400 false positives. */
+function accuracy({ size }: Options): Promise<Table> {
+  const capacity = 10 * size;
+  return withNode([], async (_server, connection) => {
+    const table = [['Bloom filter', 'items', 'false negatives', 'false positives', 'times the rate']];
+    for (const [name, rate, reserved] of [
+      ['1 %', 0.01, [`${capacity}`, 'NONSCALING']],
+      ['0.1 %', 0.001, [`${capacity}`, 'NONSCALING']],
+      // Its four parts are full.
+      ['1 %, grown three times', 0.01, [`${Math.ceil(capacity / 15)}`]],
+    ] as const) {
+      const known = (prefix: string, count: number) =>
+        inParts(connection, ['BF.MEXISTS', name], count, (at) => [`${prefix}:${at}`]);
+      await connection.call(['BF.RESERVE', name, `${rate}`, ...reserved]);
+      await inParts(connection, ['BF.MADD', name], capacity, (at) => [`item:${at}`]);
+      const others = Math.ceil(Math.min(400 / rate, 4 * capacity));
+      const share = (await known('other', others)) / others;
+      const missing = capacity - (await known('item', capacity));
+      table.push([
+        name,
+        `${capacity}`,
+        `${missing}`,
+        `${(100 * share).toFixed(3)} %`,
+        (share / rate).toFixed(2),
+      ]);
+    }
+    return table;
+  });
+}
+
+function growth({ size, ms }: Options): Promise<Table> {
+  return withNode([], async (server, connection) => {
+    const sizes = [size, GROWTH * size];
+    for (const count of sizes) {
+      // Half full. It grows no further while it is measured, since each round adds to a fresh copy.
+      await connection.call(['BF.RESERVE', `filter:${count}`, '0.01', `${2 * count}`]);
+      await inParts(connection, ['BF.MADD', `filter:${count}`], count, (at) => [`item:${at}`]);
+      await connection.call(['TS.CREATE', `series:${count}`, 'DUPLICATE_POLICY', 'LAST']);
+      await inParts(connection, ['TS.MADD'], count, (at) => [
+        `series:${count}`,
+        `${timeOf(at)}`,
+        `${slowValue(at)}`,
+      ]);
+    }
+    const lastHour = (count: number): Words => {
+      const endMs = timeOf(count - 1);
+      return ['TS.RANGE', `series:${count}`, `${endMs - HOUR_MS}`, `${endMs}`];
+    };
+    const shapes: Record<string, (count: number, round: number) => Words> = {
+      'BF.EXISTS': (count, round) => ['BF.EXISTS', `filter:${count}`, `item:${(7919 * round) % count}`],
+      'BF.ADD': (_count, round) => ['BF.ADD', 'copy', `new:${round}`],
+      'TS.RANGE of the last hour': lastHour,
+      'the same in minutes': (count) => [...lastHour(count), 'AGGREGATION', 'avg', '60000'],
+      'TS.ADD': (count, round) => [
+        'TS.ADD',
+        `series:${count}`,
+        `${timeOf(count + round)}`,
+        `${slowValue(round)}`,
+      ],
+    };
+    const table = [['processor time, us', ...sizes.map((count) => `${count} items`), 'ratio']];
+    for (const [name, wordsOf] of Object.entries(shapes)) {
+      const costs: number[] = [];
+      for (const count of sizes) {
+        const renew = async (): Promise<void> => {
+          if (name === 'BF.ADD') await connection.call(['COPY', `filter:${count}`, 'copy', 'REPLACE']);
+        };
+        const roundsMax = name === 'BF.ADD' ? size : Number.POSITIVE_INFINITY;
+        costs.push(await usOf(server, { ms, roundsMax, renew, wordsOf: (round) => wordsOf(count, round) }));
+      }
+      table.push([name, ...costs.map((us) => us.toFixed(1)), (costs[1] / costs[0]).toFixed(2)]);
+    }
+    return table;
+  });
+}
+
+interface Load {
+  readonly ms: number;
+  /** Of the warm-up, and of the measurement. */
+  readonly roundsMax: number;
+  /** It comes before each of the two. */
+  renew(): Promise<void>;
+  wordsOf(round: number): Words;
+}
+
+function usOf(server: Server, { ms, roundsMax, renew, wordsOf }: Load): Promise<number> {
+  return withConnections(server.ports[0], CONNECTIONS, async (connections) => {
+    let round = 0;
+    const repeat = async (): Promise<number> => {
+      const [first, endMs] = [round, performance.now() + ms];
+      const send = async (connection: Connection): Promise<void> => {
+        while (performance.now() < endMs && round - first < roundsMax)
+          await connection.call(wordsOf(round++));
+      };
+      await Promise.all(connections.map(send));
+      return round - first;
+    };
+    await renew();
+    await repeat();
+    await renew();
+    await awaitIdle(server);
+    return (await costOf(server, repeat)).us;
+  });
+}
+
+/** The tables of a store that holds one series, after a compaction. A node stores the same records. */
+async function disk({ size }: Options): Promise<Table> {
+  const samples = 10 * size;
+  const table = [['a sample each second', 'samples', 'bytes on disk for each']];
+  for (const [name, sampleAt] of Object.entries({
+    'a temperature with one decimal': slowValue,
+    'a counter': (at: number) => 3 * at + (at % 3),
+    'random doubles': Math.random,
+  })) {
+    const directory = mkdtempSync(join(tmpdir(), 'envelopedb-bench-'));
+    const db = await open(directory, { background: 'steps' });
+    try {
+      const series = db.timeSeries(db.bucket('bench'), 'series');
+      const add = (at: number) => series.add(sampleAt(at), { timeMs: timeOf(at), durability: 'buffered' });
+      for (let first = 0; first < samples; first += AT_ONCE)
+        await Promise.all(partFrom(first, samples).map(add));
+      await db.flush();
+      await db.compact();
+      table.push([name, `${samples}`, (db.stats().tableBytes / samples).toFixed(2)]);
+    } finally {
+      await db.close();
+      rmSync(directory, { recursive: true, force: true });
+    }
+  }
+  return table;
+}
+
+/** The series are copies of one with random values, since adding a billion samples would take long. Each is then added to and read. */
+function memory({ size, memoryMib, times }: Options): Promise<Table> {
+  return withNode(['--memory-bytes', `${memoryMib}MiB`], async (server, connection) => {
+    const samples = 10 * size;
+    await connection.call(['TS.CREATE', 'series']);
+    await inParts(connection, ['TS.MADD'], samples, (at) => ['series', `${timeOf(at)}`, `${Math.random()}`]);
+    const bytes = Number((await connection.call(['MEMORY', 'USAGE', 'series'])).toString('latin1', 1));
+    const count = Math.ceil((times * memoryMib * MIB) / bytes);
+    const table = [
+      [
+        `${count} series of ${samples} samples, ${Math.round((count * bytes) / MIB)} MiB`,
+        'seconds',
+        'peak MiB',
+        'budget MiB',
+      ],
+    ];
+    const endMs = timeOf(samples);
+    for (const [name, wordsOf] of Object.entries<(key: string) => Words>({
+      'copy them': (key) => ['COPY', 'series', key],
+      'add to each': (key) => ['TS.ADD', key, `${endMs}`, '1'],
+      'read the last hour of each': (key) => [
+        'TS.RANGE',
+        key,
+        `${endMs - HOUR_MS}`,
+        '+',
+        'AGGREGATION',
+        'avg',
+        '60000',
+      ],
+      'read the first hour of each': (key) => [
+        'TS.RANGE',
+        key,
+        '-',
+        `${START_MS + HOUR_MS}`,
+        'AGGREGATION',
+        'avg',
+        '60000',
+      ],
+    })) {
+      let [peakBytes, next] = [0, 0];
+      const sample = (): void => {
+        peakBytes = Math.max(peakBytes, memoryBytes(server.pids[0]));
+      };
+      const [sampler, startMs] = [setInterval(sample, SAMPLE_MS), performance.now()];
+      const send = async (one: Connection): Promise<void> => {
+        while (next < count) await one.call(wordsOf(`series:${next++}`));
+      };
+      await withConnections(server.ports[0], 4, (all) => Promise.all(all.map(send))).finally(() =>
+        clearInterval(sampler),
+      );
+      sample();
+      const seconds = (performance.now() - startMs) / 1000;
+      table.push([name, seconds.toFixed(1), `${Math.round(peakBytes / MIB)}`, `${memoryMib}`]);
+    }
+    return table;
+  });
+}
+
+async function withNode<T>(
+  flags: readonly string[],
+  use: (server: Server, connection: Connection) => Promise<T>,
+): Promise<T> {
+  const server = await startCluster(1, flags);
+  try {
+    return await withConnections(server.ports[0], 1, ([connection]) => use(server, connection));
+  } finally {
+    await server.stop();
+  }
+}
+
+/** Sends the words of all items, some in each command. Returns how many were answered with 1. @throws if one was refused. */
+async function inParts(
+  connection: Connection,
+  start: Words,
+  count: number,
+  wordsOf: (at: number) => Words,
+): Promise<number> {
+  let ones = 0;
+  for (let first = 0; first < count; first += AT_ONCE) {
+    const reply = await connection.call([...start, ...partFrom(first, count).flatMap(wordsOf)]);
+    const lines = reply.toString('latin1').split('\r\n');
+    const error = lines.find((line) => line.startsWith('-'));
+    if (error !== undefined) throw new Error(`${start[0]}: ${error}`);
+    ones += lines.filter((line) => line === ':1').length;
+  }
+  return ones;
+}
+
+function partFrom(first: number, count: number): number[] {
+  return Array.from({ length: Math.min(AT_ONCE, count - first) }, (_none, at) => first + at);
+}
+
+function timeOf(sample: number): number {
+  return START_MS + STEP_MS * sample;
+}
+
+/** It swings by five degrees in about ten minutes, so the last digit changes at about every third sample. */
+function slowValue(sample: number): number {
+  return Math.round(200 + 50 * Math.sin(sample / 100)) / 10;
+}
