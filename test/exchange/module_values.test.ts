@@ -1,10 +1,16 @@
 /** The ways of a module's value through RDB strings, whole keys and files of Redis commands. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { encodeHead } from '../../src/kinds/count_min/sketch.ts';
 import * as encode from '../../src/kinds/rdb/encode.ts';
 import { expandLzf } from '../../src/kinds/rdb/lzf.ts';
 import { longString, Tag } from '../../src/kinds/rdb/module_items.ts';
 import { MORE, RdbInput } from '../../src/kinds/rdb/rdb_input.ts';
+import { Input } from '../../src/tools/exchange/input.ts';
+import { keyPlaceOf } from '../../src/tools/exchange/key_writer.ts';
+import type { KindRecord } from '../../src/tools/exchange/record.ts';
+import { redisCommands } from '../../src/tools/exchange/redis_commands.ts';
+import { redisWrites } from '../../src/tools/exchange/redis_format.ts';
 import { bytesOf } from './payloads.ts';
 
 const LZF = 0xc3;
@@ -67,4 +73,31 @@ it.each([
   ['copies from before its start', [0, 7, 0x20, 1], 4],
 ])('refuses a long string that %s', (_name, packed, bytes) => {
   expect(() => readInPieces(packedItem(Buffer.from(packed), bytes), bytes, 2, 3)).toThrow(/damaged/);
+});
+
+/** The verbs that an import reads from the Redis commands of a sketch with one counter set. */
+async function verbsOfSketch(width: number): Promise<string[]> {
+  const key = Buffer.from('k');
+  async function* pages(): AsyncGenerator<KindRecord[]> {
+    yield [
+      { count_min: 'begin' },
+      { count_min: 'head', head: encodeHead({ width, depth: 1, count: 1n }) },
+      { count_min: 'bytes', offset: 4 * width - 4, value: Uint8Array.of(1) },
+      { count_min: 'expire' },
+    ].map((fields, at) => ({ key, fields, words: ['PEXPIREAT', key, '1'], isFirst: at === 0 }) as KindRecord);
+  }
+  const verbs: string[] = [];
+  for await (const { words } of redisWrites(new Input(redisCommands(pages(), expect.fail))))
+    verbs.push(String(words[0]));
+  return verbs;
+}
+
+it('exports a sketch as one RESTORE, which an import takes apart if it is too long for a node', async () => {
+  expect(await verbsOfSketch(10)).toEqual(['RESTORE', 'PEXPIREAT']);
+  expect(await verbsOfSketch(2 ** 22)).toEqual(['DEL', 'CMS.SETHEAD', 'CMS.SETBYTES', 'PEXPIREAT']);
+});
+
+it('takes a TS.MADD for a part of a whole key only if it names no other key', () => {
+  const placeOf = (command: string) => keyPlaceOf(command.split(' ').map((word) => Buffer.from(word)));
+  expect(['TS.MADD a 1 1 a 2 2', 'TS.MADD a 1 1 b 2 2'].map(placeOf)).toEqual([1, null]);
 });

@@ -56,7 +56,7 @@ it('says what to use instead of a command that is missing on purpose', () => {
   // These two begin a request of HTTP.
   const known = new Set(['host:', 'post', ...leafCommands(COMMAND_TABLE).map(({ name }) => name)]);
   const unexplained = [...OTHER_REDIS_COMMANDS, ...MODULE_COMMANDS]
-    .filter((name) => !known.has(name) && !/^(bf|cf|cms|topk|tdigest|ts)\./.test(name))
+    .filter((name) => !known.has(name))
     .filter((name) =>
       /^-ERR unknown (sub)?command '[^']*'$/.test(String(client.ask(name.replace('|', ' ')))),
     );

@@ -5,8 +5,8 @@ import { formatOfMarker } from '../../kinds/rdb/module_format.ts';
 import { versionOfPayload } from '../../kinds/rdb/payload.ts';
 import { moduleWriter, type ValueWriter } from '../../kinds/rdb/value_writers.ts';
 import { printable } from '../../protocol/arguments.ts';
-import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import type { Warn } from './export_run.ts';
+import { RESTORE_END } from './long_restore.ts';
 import { type Entry, type KindRecord, toBuffer } from './record.ts';
 import { formatRedis } from './redis_format.ts';
 import { Spool } from './spool.ts';
@@ -14,7 +14,7 @@ import { Spool } from './spool.ts';
 /** The default of Redis' `proto-max-bulk-len`. */
 const REDIS_WORD_BYTES_MAX = 512 * 1024 * 1024;
 
-/** @param note Gets each key that is too large for some servers. */
+/** @param note Gets each key that is too large for Redis' defaults. */
 export async function* redisCommands(
   pages: AsyncIterable<readonly (Entry | KindRecord)[]>,
   note: Warn,
@@ -74,17 +74,14 @@ function* restoreOf({ key, writer }: OpenValue, note: Warn): Generator<Buffer> {
       }
     }
     push(checksum.finish());
-    if (bytes > DEFAULT_LIMITS.valueBytes) {
-      const redis =
-        bytes > REDIS_WORD_BYTES_MAX ? 'Redis takes it with a higher proto-max-bulk-len' : 'Redis takes it';
+    if (bytes > REDIS_WORD_BYTES_MAX)
       note(
-        `the key '${printable(key)}' is one RESTORE of ${bytes} bytes: ${redis}, but a node needs --format jsonl or rdb`,
+        `the key '${printable(key)}' is one RESTORE of ${bytes} bytes, so Redis needs a higher proto-max-bulk-len and client-query-buffer-limit`,
       );
-    }
     const head = [`*5\r\n$7\r\nRESTORE\r\n$${key.length}\r\n`, key, `\r\n$1\r\n0\r\n$${bytes}\r\n`];
     yield Buffer.concat(head.map(toBuffer));
     yield* spool.drain();
-    yield Buffer.from('\r\n$7\r\nREPLACE\r\n');
+    yield Buffer.from(RESTORE_END);
   } finally {
     writer.discard();
     spool.clear();

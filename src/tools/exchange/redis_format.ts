@@ -10,6 +10,7 @@ import type { ExportRecord } from '../../protocol/kind_exchange.ts';
 import { unknownWord } from '../../protocol/quoted_word.ts';
 import { COMMAND_TABLE } from '../../server/features/command_table.ts';
 import type { Input } from './input.ts';
+import { longRestoreWrites } from './long_restore.ts';
 import { definitionExchanges, exchanges } from './read_kinds.ts';
 import { commandsOfEntry, type Entry, RecordError, requireUtf8, toBuffer, type Write } from './record.ts';
 
@@ -60,7 +61,12 @@ export async function* redisWrites(input: Input): AsyncGenerator<Write> {
       await readLine(input);
       continue;
     }
-    const words = first === '*' ? withoutScript(await readResp(input)) : await readInline(input);
+    const read = first === '*' ? await readResp(input) : await readInline(input);
+    if (!Array.isArray(read)) {
+      yield* longRestoreWrites(input, line, read.key, read.payloadBytes);
+      continue;
+    }
+    const words = first === '*' ? withoutScript(read) : read;
     const definitions = definitionExchanges().find(({ isCommand }) => isCommand(words));
     if (definitions?.namesBucket(words)) throw new RecordError(line, namesBucket(printable(words[0])));
     const refusal = definitions === undefined ? refusalOf(words) : null;
@@ -91,7 +97,8 @@ async function readInline(input: Input): Promise<Buffer[]> {
   return split.value;
 }
 
-async function readResp(input: Input): Promise<Buffer[]> {
+/** It stops before the payload of an export's RESTORE, if that is too long for a node. */
+async function readResp(input: Input): Promise<Buffer[] | { key: Buffer; payloadBytes: number }> {
   const { line } = input;
   const { size: count } = await readHeader(input, '*');
   if (count < 1 || count > WORDS_MAX)
@@ -100,6 +107,9 @@ async function readResp(input: Input): Promise<Buffer[]> {
   for (let bytes = 0; words.length < count;) {
     const headerLine = input.line;
     const { size, lineEnd } = await readHeader(input, '$');
+    const isPayload =
+      count === 5 && words.length === 3 && isWord(words[0], 'RESTORE') && isWord(words[2], '0');
+    if (isPayload && size > DEFAULT_LIMITS.valueBytes) return { key: words[1], payloadBytes: size };
     bytes += size;
     if (bytes > COMMAND_BYTES_MAX) {
       throw new RecordError(

@@ -5,12 +5,9 @@
 
 import { ClientError } from '../../../client/client_error.ts';
 import { MISSING } from '../../../kinds/collection/exchange.ts';
-import { type KeyPart, KeyWrites, toBuffer } from '../../../kinds/rdb/key_writes.ts';
-import { ValueType } from '../../../kinds/rdb/layout.ts';
-import { ENDS_EARLY } from '../../../kinds/rdb/payload.ts';
-import { MORE, RdbError, RdbInput } from '../../../kinds/rdb/rdb_input.ts';
+import { type KeyPart, toBuffer } from '../../../kinds/rdb/key_writes.ts';
+import { RdbError } from '../../../kinds/rdb/rdb_input.ts';
 import { readPayload } from '../../../kinds/rdb/read_rdb.ts';
-import { readValue } from '../../../kinds/rdb/read_value.ts';
 import { newValueWriter } from '../../../kinds/rdb/value_writers.ts';
 import {
   bulkBytesOf,
@@ -21,6 +18,7 @@ import {
   type KindExchange,
 } from '../../../protocol/kind_exchange.ts';
 import { bytesOfCommand } from '../key_writer.ts';
+import { moduleValueParts } from '../long_restore.ts';
 import { exceedsLimit, notWhole } from '../record.ts';
 import { Spool } from '../spool.ts';
 
@@ -59,22 +57,9 @@ function* exportLargeValue(key: Uint8Array, { marker, exportKey }: KindExchange)
       next = exporting.next('records' in step ? [] : yield step);
     }
     const value = writer.finish();
-    if (value !== null) yield* exportParts(key, partsOf(key, value.chunks[Symbol.iterator]()));
+    if (value !== null) yield* exportParts(key, moduleValueParts(toBuffer(key), value.chunks));
   } finally {
     writer.discard();
-  }
-}
-
-function* partsOf(key: Uint8Array, chunks: Iterator<Buffer>): Generator<KeyPart> {
-  const input = new RdbInput();
-  const head = { type: ValueType.module, version: 0, ...LASTING };
-  for (const part of readValue(input, head, new KeyWrites(toBuffer(key)))) {
-    if (part !== MORE) yield part;
-    else {
-      const next = chunks.next();
-      if (next.done === true) throw new RdbError(ENDS_EARLY);
-      input.push(next.value);
-    }
   }
 }
 
