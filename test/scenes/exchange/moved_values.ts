@@ -302,6 +302,7 @@ function written(marker: string, { records }: Exported<void>): { body: string; i
   const chunks: Buffer[] = [];
   const drain = (): Buffer[] => [Buffer.concat(chunks).subarray(0, 3), Buffer.concat(chunks).subarray(3)];
   const writer = VALUE_WRITERS[marker]({
+    key: new Uint8Array(0),
     nowMs: 0,
     newQueue: () => ({ push: (chunk) => chunks.push(chunk), drain, clear() {} }),
   });
