@@ -1,9 +1,12 @@
 /** Time series: numbers by their time, compressed in chunks. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { SERIES_CHANGES } from './changes.ts';
 import { SERIES_EXCHANGE } from './exchange.ts';
+import { readSeries } from './rdb_reader.ts';
+import { SeriesWriter } from './rdb_writer.ts';
 import { SERIES_READS } from './reads.ts';
 import { afterRename } from './rules/links.ts';
 import { SERIES_TYPE, Series } from './series/series.ts';
@@ -18,5 +21,16 @@ export const TIME_SERIES: Kind = {
   },
   definitions: [...SERIES_WRITES, ...SERIES_READS, ...SERIES_TRANSFER],
   exchange: SERIES_EXCHANGE,
+  rdb: {
+    name: SERIES_TYPE,
+    versions: [7, 8, 9],
+    writtenVersion: 9,
+    peerRevision: PeerRevision.Sketches,
+    module: 'RedisTimeSeries',
+    hasRedisCommands: true,
+    read: readSeries,
+    write: (newQueue, key) => new SeriesWriter(newQueue, key),
+    exportFromEither: SERIES_EXCHANGE.exportKey,
+  },
   changes: SERIES_CHANGES,
 };

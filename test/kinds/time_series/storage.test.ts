@@ -1,0 +1,167 @@
+/** How a time series stores its samples, and what its changes are. */
+import fc from 'fast-check';
+import { afterEach, expect, it } from 'vitest';
+import { setTinySizes } from '../../../src/base/sizes.ts';
+import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
+import { SERIES_CHANGES } from '../../../src/kinds/time_series/changes.ts';
+import { decodeGorilla, GorillaWriter } from '../../../src/kinds/time_series/gorilla.ts';
+import { decodeChunk, encodeChunk } from '../../../src/kinds/time_series/series/chunk.ts';
+import { Series } from '../../../src/kinds/time_series/series/series.ts';
+import { LiveKeys } from '../../../src/kv/records/live_keys.ts';
+import { finish } from '../../../src/kv/work.ts';
+import { runs } from '../../long.ts';
+import { CONTEXT } from '../../protocol/readable.ts';
+import { loneMachine } from '../lone_machine.ts';
+
+type Machine = ReturnType<typeof loneMachine>;
+
+const KEY = { bucket: CONTEXT.bucket, key: utf8('t') };
+const TIME_MAX = Number.MAX_SAFE_INTEGER;
+
+afterEach(() => setTinySizes([]));
+
+function versionIn({ store, machine }: Machine) {
+  const keys = new LiveKeys(store, { ...machine.state });
+  return { keys, key: KEY, found: keys.find(KEY.bucket, KEY.key) ?? expect.fail('the series is missing') };
+}
+
+function seriesIn(machine: Machine): Series {
+  return Series.existing(versionIn(machine).keys, KEY);
+}
+
+function samplesIn(machine: Machine): number[][] {
+  return [...seriesIn(machine).read(0, TIME_MAX)].flatMap(({ times, values }) =>
+    times.map((ms, at) => [ms, values[at]]),
+  );
+}
+
+it('a chunk gives back every time and every bit of a value, in our form and in that of Redis', () => {
+  const decimal = fc
+    .tuple(fc.maxSafeInteger(), fc.nat(14), fc.nat(14))
+    .map(([n, cut, digits]) => Math.round(n / 10 ** cut) / 10 ** digits);
+  const smooth = fc.integer({ min: -300, max: 300 }).map((n) => n / 100);
+  const mostlySmooth = fc.oneof({ arbitrary: smooth, weight: 12 }, { arbitrary: fc.double(), weight: 1 });
+  const time = fc.oneof(fc.nat(5000), fc.maxSafeNat());
+  const samplesOf = (value: fc.Arbitrary<number>) =>
+    fc.uniqueArray(fc.tuple(time, value), {
+      selector: ([ms]) => ms,
+      minLength: 1,
+      maxLength: 70,
+      size: 'max',
+    });
+  fc.assert(
+    fc.property(
+      fc.oneof(...[decimal, mostlySmooth, fc.double(), fc.maxSafeInteger()].map(samplesOf)),
+      (pairs) => {
+        const samples = pairs.sort(([a], [b]) => a - b).map(([ms, value]) => ({ ms, value }));
+        const columns = { times: samples.map(({ ms }) => ms), values: samples.map(({ value }) => value) };
+        expect(decodeChunk(encodeChunk(columns))).toEqual(columns);
+        const writer = new GorillaWriter(samples[0], 4096);
+        for (const sample of samples.slice(1)) writer.add(sample);
+        expect([...decodeGorilla(writer.bytes, writer.count, writer.first)]).toEqual(samples);
+      },
+    ),
+    { numRuns: runs(200) },
+  );
+});
+
+it.each([
+  ['a temperature', (at: number) => Math.round(2000 + 300 * Math.sin(at / 500) + ((at * 7919) % 11)) / 100],
+  ['a counter', (at: number) => 1e9 + 100 * at + ((at * 7919) % 61)],
+])(
+  'stores %s in less than 2 bytes a sample, and an append or a late sample writes little',
+  (_name, valueAt) => {
+    const machine = loneMachine();
+    const sample = (at: number): string => `t ${1.8e12 + 1000 * at + (at % 3)} ${valueAt(at)}`;
+    machine.run('TS.CREATE t');
+    machine.run(`TS.MADD ${Array.from({ length: 10_000 }, (_none, at) => sample(at)).join(' ')}`);
+    expect(machine.run('MEMORY USAGE t')).toSatisfy(({ count }: { count: number }) => count < 2 * 10_000);
+    expect(machine.writtenBy(`TS.ADD ${sample(10_000)}`)).toBeLessThan(1500);
+    expect(machine.writtenBy(`TS.ADD t ${1.8e12 + 500} 1`)).toBeLessThan(4000);
+  },
+);
+
+it('frees the chunks that retention has passed, a few with each write', () => {
+  setTinySizes([
+    'series-chunk-samples',
+    'series-tail-samples',
+    'series-trimmed-chunks',
+    'series-altered-chunks',
+  ]);
+  const machine = loneMachine();
+  machine.run('TS.CREATE t');
+  for (let ms = 0; ms < 120; ms++) machine.run(`TS.ADD t ${ms} 1`);
+  expect(seriesIn(machine).chunks.size).toBe(20);
+  machine.run('TS.ALTER t RETENTION 1');
+  expect([seriesIn(machine).chunks.size, samplesIn(machine).length]).toEqual([15, 2]);
+  for (let ms = 120; ms < 130; ms++) machine.run(`TS.ADD t ${ms} 1`);
+  expect(seriesIn(machine).chunks.size).toBeLessThanOrEqual(1);
+});
+
+it('shows what a map of its samples would, and so does a copy that follows its changes', () => {
+  setTinySizes([
+    'series-chunk-samples',
+    'series-tail-samples',
+    'series-trimmed-chunks',
+    'series-altered-chunks',
+    'tree-node-bytes',
+  ]);
+  const step = fc.tuple(fc.nat(19), fc.nat(60), fc.nat(30));
+  const touched = Array.from({ length: 2000 }, (_none, number) =>
+    String.fromCharCode(2, number >> 8, number & 255),
+  );
+  fc.assert(
+    fc.property(
+      fc.noShrink(
+        fc.noBias(fc.array(fc.array(step, { minLength: 1, maxLength: 4 }), { minLength: 60, maxLength: 60 })),
+      ),
+      (groups) => {
+        const [now, earlier, copy] = [loneMachine(), loneMachine(), loneMachine()];
+        for (const { run } of [now, earlier, copy]) run('TS.CREATE t DUPLICATE_POLICY SUM');
+        const expected = new Map<number, number>();
+        let retentionMs = 0;
+        const lastMs = (): number => Math.max(0, ...expected.keys());
+        const apply = ([kind, back, amount]: number[]): string => {
+          const ms = Math.max(0, kind < 11 ? lastMs() + 1 + (back % 4) : lastMs() - back);
+          if (kind < 17) expected.set(ms, (expected.get(ms) ?? 0) + amount - 9);
+          else if (kind < 19) for (let at = ms; at <= ms + amount; at++) expected.delete(at);
+          else retentionMs = amount < 12 ? 0 : 2 * back;
+          for (const at of expected.keys())
+            if (retentionMs > 0 && at < lastMs() - retentionMs) expected.delete(at);
+          if (kind < 17) return `TS.MADD t ${ms} ${amount - 9}`;
+          return kind < 19
+            ? `TS.DEL t ${ms} ${ms + amount}`
+            : `TS.ALTER t RETENTION ${retentionMs} IGNORE 9 9`;
+        };
+        for (const group of groups) {
+          const lines = group.map(apply);
+          for (const line of lines) now.run(line);
+          const changes = [
+            ...SERIES_CHANGES.compare({ before: versionIn(earlier), after: versionIn(now), touched }),
+          ];
+          const members = changes.filter((change) => typeof change !== 'number');
+          for (const words of SERIES_CHANGES.commands({
+            id: '',
+            key: KEY.key,
+            members,
+            isNew: false,
+            deadline: Number,
+          }))
+            copy.run(words.map((word) => (typeof word === 'string' ? word : fromUtf8(word))).join(' '));
+          expect(members.length).toBeLessThanOrEqual(
+            lines.length + 31 * lines.filter((line) => line.includes('DEL')).length,
+          );
+          const sorted = [...expected].sort(([a], [b]) => a - b);
+          expect([samplesIn(now), samplesIn(copy), finish(seriesIn(now).count())]).toEqual([
+            sorted,
+            sorted,
+            sorted.length,
+          ]);
+          expect(seriesIn(now).isSound()).toBe(true);
+          for (const line of lines) earlier.run(line);
+        }
+      },
+    ),
+    { numRuns: runs(6) },
+  );
+});
