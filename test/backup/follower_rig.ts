@@ -52,10 +52,10 @@ export class FollowerRig {
   }
 
   /** Applies moments until one is of now, or there is a gap. */
-  catchUp(): 'current' | 'gap' {
+  catchUp(waitMs = 60_000): 'current' | 'gap' {
     const nowMs = this.clock.wallMs();
     while ((this.follower.moment?.timeMs ?? 0) < nowMs) {
-      const outcome = this.run(this.follower.next(60_000));
+      const outcome = this.run(this.follower.next(waitMs));
       if (outcome === 'none') throw new Error(`no moment: ${this.follower.status().trouble?.error}`);
       if (outcome !== 'moment') return 'gap';
     }

@@ -126,6 +126,16 @@ describe('a follower', () => {
     }
   });
 
+  it('finds the chain that a backup has begun after the clocks were set back', () => {
+    const { rig, client, history, archiver, side } = prepared('history');
+    archiver?.crash();
+    rig.run(1000);
+    client.ask('SET a 1');
+    for (const { clock } of rig.machines) clock.jumpWallMs(-3_600_000);
+    history.start({}, -3_600_000);
+    expect(() => side.catchUp(100_000)).toThrow('several histories of this cluster');
+  });
+
   it('begins at a moment of the past, and then has each later one', () => {
     const { rig, client, history, side } = prepared('history');
     const times = ['1', '2', '3'].map((value) => {

@@ -72,8 +72,9 @@ export class HistorySource implements Source {
   #last: LogName | null = null;
   /** The intake that those two are about. */
   #intake: Intake | 'of-new-base' | null = null;
-  /** On the monotonic clock. */
+  /** Both are on the monotonic clock. By the second, a backup that runs has stored another moment. */
   #seekAtMs = 0;
+  #silentAtMs = 0;
   #awaited: { readonly timeMs: number; readonly sinceMs: number } | null = null;
 
   constructor(options: HistorySourceOptions) {
@@ -115,6 +116,7 @@ export class HistorySource implements Source {
         history === null || (last !== null && history.split('-')[0] === last.history) ? last : null;
       this.#intake = intake;
       this.#seekAtMs = 0;
+      this.#silentAtMs = clock.monotonicMs() + SPAN_BREAK_MS;
     }
     for (;;) {
       while (this.#planned.length > 0) yield* this.#readPlanned(intake);
@@ -128,6 +130,12 @@ export class HistorySource implements Source {
       if (whole.length > 0) {
         yield* this.#read(whole, intake);
         this.#seekAtMs = clock.monotonicMs() + SEEK_AFTER_POLLS * intervalMs;
+        this.#silentAtMs = clock.monotonicMs() + SPAN_BREAK_MS;
+      } else if (last !== null && later.length === chain.length && beganAtMs >= this.#silentAtMs) {
+        const gap = yield* this.#searchEarlier(intake);
+        if (gap !== null) return gap;
+        const nowMs = clock.monotonicMs();
+        this.#silentAtMs = nowMs + Math.max(SPAN_BREAK_MS, SEEK_AFTER_POLLS * (nowMs - beganAtMs));
       } else if (last !== null && later.length === chain.length) intake.onDrained();
       else if (clock.monotonicMs() >= this.#seekAtMs) {
         try {
@@ -248,10 +256,33 @@ export class HistorySource implements Source {
     }
     intake.onBehind();
     const line = yield* this.#lineOf(yield* readOutline(this.#store), log.history);
+    const outcome = yield* this.#planAlong(line, end === null ? 'any' : 'ahead', intake);
+    if (outcome !== 'nothing') return outcome;
+    if (end !== null && hasHole)
+      throw this.#store.missing(`${FOLDERS.log}*-${end.history}-${end.writer}-${end.sequence + 1}-*`);
+    throw new EnvelopeError('STORE_UNAVAILABLE', `${this.address} has a gap, and no base after it yet`);
+  }
+
+  /** After the backup's clock was set back, its next chain has earlier names, which no listing from the last object shows. */
+  *#searchEarlier(intake: Intake): Steps<Gap | null> {
+    const { log } = intake;
+    const outline = yield* readOutline(this.#store);
+    const line = yield* this.#lineOf(outline, log.history);
+    const outcome = yield* this.#planAlong(line, 'ahead', intake);
+    if (outcome !== 'nothing') return outcome;
+    const lines = yield* this.#linesOf(outline, log.history);
+    for (const { end } of lines)
+      if (!covers(log.last.positions, yield* this.#positionsOf(end.lastMoment))) throw this.#ambiguous(lines);
+    return null;
+  }
+
+  /** @param tips Whether a chain must have more entries than the copy. @returns null if there is a plan. */
+  *#planAlong(line: Line, tips: 'ahead' | 'any', { log }: Intake): Steps<Gap | 'nothing' | null> {
+    const own = log.last.positions;
     let isBehind = false;
     for (const tip of new Set([line.end, ...line.tips.toReversed()])) {
       const isAhead = !covers(own, yield* this.#positionsOf(tip.lastMoment));
-      if (!isAhead && end !== null) continue;
+      if (!isAhead && tips === 'ahead') continue;
       isBehind ||= isAhead;
       const plan = yield* this.#planFrom(own, pathTo(tip, tip.lastMoment.sequence));
       if (plan === null) continue;
@@ -260,10 +291,7 @@ export class HistorySource implements Source {
       log.rewind();
       return null;
     }
-    if (isBehind) return { gap: `${this.address} lacks the log that follows this copy` };
-    if (end !== null && hasHole)
-      throw this.#store.missing(`${FOLDERS.log}*-${end.history}-${end.writer}-${end.sequence + 1}-*`);
-    throw new EnvelopeError('STORE_UNAVAILABLE', `${this.address} has a gap, and no base after it yet`);
+    return isBehind ? { gap: `${this.address} lacks the log that follows this copy` } : 'nothing';
   }
 
   /** The cluster's nodes may have gone back to earlier directories, or a copy of them may have taken its place. */
@@ -298,7 +326,16 @@ export class HistorySource implements Source {
 
   /** A copied data directory has the name of its original, so one cluster's name may stand for several lines. */
   *#lineOf(outline: Outline, cluster: string): Steps<Line> {
-    const { history, historyOption } = this.#options;
+    const lines = yield* this.#linesOf(outline, cluster);
+    const followed = this.#last && outline.stretchOf(this.#last);
+    const own = lines.filter((line) => followed && partsOf(line).has(followed));
+    if (lines.length === 1 || own.length === 1) return own[0] ?? lines[0];
+    throw this.#ambiguous(lines);
+  }
+
+  /** There is at least one. */
+  *#linesOf(outline: Outline, cluster: string): Steps<Line[]> {
+    const { history } = this.#options;
     const all = yield* linesOf(this.#store, outline);
     const named = history === null ? all : linesNamed(all, history);
     const lines = named.filter(({ end }) => clusterOf(end.first.history) === cluster);
@@ -311,13 +348,14 @@ export class HistorySource implements Source {
         whyEmpty(this.address, outline, history),
       );
     }
-    const followed = this.#last && outline.stretchOf(this.#last);
-    const own = lines.filter((line) => followed && partsOf(line).has(followed));
-    if (lines.length === 1 || own.length === 1) return own[0] ?? lines[0];
+    return lines;
+  }
+
+  #ambiguous(lines: readonly Line[]): Error {
     const names = lines.map(({ name }) => name).join(', ');
-    throw new EnvelopeError(
+    return new EnvelopeError(
       'USAGE',
-      `${this.address} holds several histories of this cluster: choose one of ${names} with ${historyOption}`,
+      `${this.address} holds several histories of this cluster: choose one of ${names} with ${this.#options.historyOption}`,
     );
   }
 
