@@ -75,7 +75,7 @@ describe('the RDB reader', () => {
         bytesOf(
           ValueType.module,
           string('filter'),
-          moduleId('MBbloom--', 4),
+          moduleId('graphdata', 4),
           2,
           7,
           3,
@@ -90,7 +90,7 @@ describe('the RDB reader', () => {
       ),
     );
     expect(linesOf(parts)).toEqual(['DEL filter', 'DEL doc', 'JSON.SET doc $ {"a":1}']);
-    expect(omissionsOf(parts)).toEqual(['filter: its type MBbloom-- (version 4) is not supported']);
+    expect(omissionsOf(parts)).toEqual(['filter: its type graphdata (version 4) is not supported']);
   });
 
   it('allocates nothing for a claimed length, and skips a value that is too long', async () => {

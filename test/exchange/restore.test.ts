@@ -100,7 +100,7 @@ describe('RESTORE', () => {
       ['RESTORE', 'k', '0', large],
       ['RESTORE', 'k', '0', cut, 'REPLACE'],
       ['RESTORE', 'k', '0', large.subarray(0, -1), 'REPLACE'],
-      ['RESTORE', 'k', '0', payloadOf(ValueType.module, moduleId('MBbloom--', 4), elements), 'REPLACE'],
+      ['RESTORE', 'k', '0', payloadOf(ValueType.module, moduleId('graphdata', 4), elements), 'REPLACE'],
       'MULTI',
       ['RESTORE', 'queued', '900000', large],
       'TTL queued',
@@ -108,7 +108,7 @@ describe('RESTORE', () => {
       ['EVAL', "return redis.call('RESTORE', 'called', 0, ARGV[1])", '0', large],
       ...['k', 'queued', 'called'].map((key) => ['LLEN', key]),
     );
-    const refusals = ['BUSYKEY', 'ends too early', 'checksum are wrong', 'MBbloom'].map((why) =>
+    const refusals = ['BUSYKEY', 'ends too early', 'checksum are wrong', 'graphdata'].map((why) =>
       expect.stringContaining(why),
     );
     expect(replies).toEqual([

@@ -93,9 +93,9 @@ describe.skipIf(!HAS_REDIS_8)('an import', () => {
     expect(await run('import', file('base'))).toMatchObject({ code: 3, stderr: onlyPart });
     expect(await run('import', file('incr'))).toMatchObject({ code: 1, stderr: onlyPart });
 
-    appendFileSync(file('incr'), appended('BF.ADD filter x; FT.DROPINDEX i DD; MULTI; INCR n'));
+    appendFileSync(file('incr'), appended('GRAPH.QUERY filter x; FT.DROPINDEX i DD; MULTI; INCR n'));
     const said = expect.stringMatching(
-      /skipped 'BF.ADD filter'.*search indexes are not copied.*an unfinished write/s,
+      /skipped 'GRAPH.QUERY filter'.*search indexes are not copied.*an unfinished write/s,
     );
     expect(await run('import', directory, '--bucket', 'one')).toMatchObject({ code: 3, stderr: said });
     rmSync(file('incr'));

@@ -42,7 +42,7 @@ const table: readonly (readonly [readonly string[], unknown])[] = [
   [['DBSIZE'], { type: 'count' }],
   [['JGET', 'k', 'a b'], { type: 'json-get', key: 'k', path: 'a b' }],
   [['LIST', 'BUCKETS'], { type: 'list-buckets' }],
-  [['BF.ADD'], invalid("unknown command 'BF.ADD'")],
+  [['GRAPH.QUERY'], invalid("unknown command 'GRAPH.QUERY'")],
 ];
 
 describe('RESP', () => {

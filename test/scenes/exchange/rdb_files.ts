@@ -109,7 +109,7 @@ function samples(): Sample[] {
   const disputed = '_'.repeat(16_378);
   return [
     // Unknown modules and versions, and arrays, are skipped.
-    [`\x07${moduleIdOf('MBbloom--', 4)}${MODULE_ITEMS}`, 1, { 'EXISTS k': 0 }],
+    [`\x07${moduleIdOf('graphdata', 4)}${MODULE_ITEMS}`, 1, { 'EXISTS k': 0 }],
     [`\x07${moduleIdOf('ReJSON-RL', 515)}\x05\x011${MODULE_ITEMS}`, 1, { 'EXISTS k': 0 }],
     [`\x07${moduleIdOf('ReJSON-RL', 2)}\x05\x02[]${MODULE_ITEMS}`, 0, { 'JSON.DEBUG TYPE k': 'ReJSON-RL' }],
     [

@@ -1,0 +1,142 @@
+/** Bloom and cuckoo filters, and the array of bytes below them. */
+import fc from 'fast-check';
+import { afterEach, describe, expect, it } from 'vitest';
+import { commandsOf } from '../../src/backup/changes/event_commands.ts';
+import { setTinySizes } from '../../src/base/sizes.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
+import { ChunkArray } from '../../src/kinds/collection/chunk_array.ts';
+import { LAYOUTS, StoredCollection } from '../../src/kinds/collection/stored_collection.ts';
+import { Reading } from '../../src/kv/records/reading.ts';
+import type { Result } from '../../src/kv/requests/result.ts';
+import { finish } from '../../src/kv/work.ts';
+import { ByteClient, ChangesRig } from '../backup/changes_rig.ts';
+import { ShardRig } from '../shards/rig.ts';
+import { BLOOM_DUMP, CUCKOO_DUMP } from './filter_dumps.ts';
+import { loneMachine } from './lone_machine.ts';
+
+afterEach(() => setTinySizes([]));
+
+const items = (count: number, prefix = 'item number '): string[] =>
+  Array.from({ length: count }, (_none, at) => prefix + at);
+const yesesIn = (result: Result): number =>
+  result.type === 'list' ? result.items.filter((one) => one.type === 'flag' && one.value).length : -1;
+
+it('an array in chunks holds what a plain one does, and stores no zeros', () => {
+  setTinySizes(['array-chunk-bytes', 'tree-node-bytes']);
+  const { store, machine } = loneMachine();
+  const { keys } = new Reading(store, machine.state, null);
+  const writes = fc.array(fc.tuple(fc.nat(180), fc.uint8Array({ max: 2, maxLength: 20 })), {
+    size: 'medium',
+  });
+  fc.assert(
+    fc.property(writes, fc.nat(200), (written, end) => {
+      const { members } = StoredCollection.create(keys, { bucket: 'b', key: utf8('k') }, LAYOUTS.MBbloomCF);
+      const [array, plain] = [new ChunkArray(members), new Uint8Array(200)];
+      for (const [offset, bytes] of written) {
+        if (bytes.length === 1) array.setByte(offset, bytes[0]);
+        else finish(array.write(offset, bytes));
+        plain.set(bytes, offset);
+      }
+      finish(array.clearFrom(end));
+      expect(finish(array.read(0, 200))).toEqual(plain.fill(0, end));
+      finish(array.write(0, new Uint8Array(end)));
+      array.flush();
+      expect(members.size).toBe(0);
+    }),
+    { numRuns: 40 },
+  );
+});
+
+describe.each([
+  {
+    prefix: 'BF',
+    dump: BLOOM_DUMP,
+    held: items(30),
+    commands: [
+      ['BF.RESERVE', 'k', '0.01', '5'],
+      ['BF.MADD', 'k', ...items(30)],
+    ],
+  },
+  {
+    prefix: 'CF',
+    dump: CUCKOO_DUMP,
+    held: items(60).slice(25),
+    commands: [
+      ['CF.RESERVE', 'k', '16', 'EXPANSION', '2'],
+      ['CF.INSERT', 'k', 'ITEMS', ...items(60)],
+      ...items(25).map((item) => ['CF.DEL', 'k', item]),
+    ],
+  },
+])('$prefix', ({ prefix, dump, held, commands }) => {
+  const restored = (client: ByteClient) => client.ask([['RESTORE', 'r', '0', dump.toString('latin1')]]);
+  const dumpOf = (client: ByteClient, key: string) => client.ask([['DUMP', key]])[0];
+
+  it('has the bytes that Redis has after the same commands, and carries them by SCANDUMP', () => {
+    const client = new ByteClient(new ShardRig(1));
+    client.ask(commands);
+    restored(client);
+    expect(dumpOf(client, 'k')).toEqual(dumpOf(client, 'r'));
+    for (let cursor = '0'; ;) {
+      const [next, bytes] = client.ask([[`${prefix}.SCANDUMP`, 'r', cursor]])[0] as [number, string];
+      if (next === 0) break;
+      cursor = String(next);
+      client.ask([[`${prefix}.LOADCHUNK`, 'loaded', cursor, bytes]]);
+    }
+    expect(dumpOf(client, 'loaded')).toEqual(dumpOf(client, 'r'));
+    expect(client.ask([[`${prefix}.MEXISTS`, 'loaded', ...held]])).toEqual([held.map(() => 1)]);
+  });
+
+  it('is copied by the change stream while it grows and shrinks', () => {
+    const rig = new ShardRig(1);
+    const [client, changes, copy] = [
+      new ByteClient(rig),
+      new ChangesRig(rig).start(),
+      new ByteClient(new ShardRig(1)),
+    ];
+    for (const command of commands) client.ask([command]);
+    for (const event of changes.take().filter((one) => one.op !== 'drop'))
+      copy.ask(
+        commandsOf(event, (atMs) => atMs).map((words) =>
+          words.map((word) => Buffer.from(word).toString('latin1')),
+        ),
+      );
+    expect(dumpOf(copy, 'k')).toEqual(dumpOf(client, 'k'));
+  });
+
+  it('refuses a head that is none, and bytes after its end', () => {
+    const client = new ShardRig(1).client();
+    client.ask(`${prefix}.ADD k a`);
+    const replies = client.pipeline(
+      `${prefix}.SETHEAD k ${'x'.repeat(38)}`,
+      `${prefix}.SETBYTES k 5000 x`,
+      `${prefix}.LOADCHUNK k 5000 x`,
+      `${prefix}.EXISTS k a`,
+    );
+    expect(replies).toEqual([...Array(3).fill(expect.stringMatching(/^-ERR/)), 1]);
+  });
+});
+
+describe('a Bloom filter', () => {
+  it.each([
+    ['at its capacity', '0.05 3000 NONSCALING'],
+    ['after it has grown', '0.05 200'],
+  ])('knows every item, and keeps its error rate %s', (_when, settings) => {
+    const { run } = loneMachine();
+    const [added, others] = [items(3000, 'a').join(' '), items(10_000, 'b').join(' ')];
+    run(`BF.RESERVE k ${settings}`);
+    run(`BF.MADD k ${added}`);
+    expect(yesesIn(run(`BF.MEXISTS k ${added}`))).toBe(3000);
+    expect(yesesIn(run(`BF.MEXISTS k ${others}`))).toBeLessThan(1.2 * 0.05 * 10_000);
+  });
+
+  it('for 500 million items writes only what an addition changes', () => {
+    const { run, writtenBy } = loneMachine();
+    const added = items(200, 'a').join(' ');
+    expect(writtenBy('BF.RESERVE k 0.001 500000000')).toBeLessThan(200);
+    run(`BF.MADD k ${added}`);
+    expect(yesesIn(run(`BF.MEXISTS k ${added} b`))).toBe(200);
+    expect(run(`BF.GETBYTES k ${2 ** 32 / 8}`)).toMatchObject({ items: { length: 128 } });
+    expect(writtenBy('BF.ADD k new')).toBeLessThan(16_000);
+    expect(writtenBy('BF.ADD k new')).toBe(0);
+  });
+});
