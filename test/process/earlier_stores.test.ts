@@ -39,6 +39,7 @@ import { HELD as SECOND_VERSIONS } from '../fixtures/with_second_versions.ts';
 import { HELD as SHARDED_COLLECTIONS } from '../fixtures/with_sharded_collections.ts';
 import { HELD as SHARDS } from '../fixtures/with_shards.ts';
 import { HELD as SHARED_ROUNDS } from '../fixtures/with_shared_rounds.ts';
+import { HELD as SKETCHES } from '../fixtures/with_sketches.ts';
 import { HELD as SPANNING_SCRIPTS } from '../fixtures/with_spanning_scripts.ts';
 import { HELD } from '../fixtures/with_users.ts';
 import { HELD as VECTORS } from '../fixtures/with_vectors.ts';
@@ -143,6 +144,7 @@ it.each([
   ['with-runs', '88b5c37b', RUNS],
   ['with-arrays', '8fd42c24', ARRAYS],
   ['with-loaded-trees', '122c0964', LOADED_TREES],
+  ['with-sketches', '00ec1599', SKETCHES],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
