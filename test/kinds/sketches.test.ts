@@ -181,6 +181,15 @@ describe('in two shards', () => {
   });
 });
 
+it('a new key sends the event `new`, as in Redis', () => {
+  const rig = new ShardRig(1);
+  const [client, listener] = [rig.client(), rig.connect(1)];
+  client.ask('CONFIG SET notify-keyspace-events En');
+  listener.ask('SUBSCRIBE __keyevent@0__:new\r\n');
+  client.pipeline('CMS.INITBYDIM k1 1 1', 'TOPK.RESERVE k2 1', 'TDIGEST.CREATE k3', 'TDIGEST.MERGE k4 1 k3');
+  expect(listener.ask('PING\r\n').match(/k\d/g)).toEqual(['k1', 'k2', 'k3', 'k4']);
+});
+
 it('the commands of the change stream keep a copy equal', () => {
   setTinySizes(TINY);
   const rig = new ShardRig(1);

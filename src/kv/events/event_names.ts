@@ -159,6 +159,13 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
   'cuckoo-add': noted,
   'cuckoo-load': noted,
   'cuckoo-set-head': noted,
+  'cms-create': noted,
+  'count_min-set-head': noted,
+  'top-create': noted,
+  'top_k-set-head': noted,
+  'digest-create': noted,
+  'digest-merge': noted,
+  'digest-set-state': noted,
 
   'series-create': edits('d', 'ts.create'),
   'series-alter': edits('d', 'ts.alter'),
