@@ -141,6 +141,17 @@ export class ByteClient {
           ask('VGETATTR', key, name),
         ]),
       ],
+      ...Object.fromEntries(
+        ['MBbloom--', 'MBbloomCF', 'CMSk-TYPE', 'TopK-TYPE', 'TDIS-TYPE'].map((type) => [
+          type,
+          () => ask('DUMP', key),
+        ]),
+      ),
+      'TSDB-TYPE': () => [
+        ask('TS.RANGE', key, '-', '+'),
+        fields(ask('TS.INFO', key), 'retentionTime', 'chunkSize', 'chunkType', 'duplicatePolicy', 'labels'),
+        fields(ask('TS.INFO', key), 'ignoreMaxTimeDiff', 'ignoreMaxValDiff', 'sourceKey', 'rules'),
+      ],
       stream() {
         const info = ask('XINFO', 'STREAM', key);
         const [added] = fields(info, 'entries-added') as number[];

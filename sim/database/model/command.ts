@@ -79,6 +79,8 @@ export interface Family {
   readonly commands: readonly Command[];
   /** The reads that show a key of its type whole. One family of each type has it. */
   readonly dump?: (stored: Stored) => readonly Words[];
+  /** Whether a value that can grow exponentially has become too large. No command is drawn that would write such a value. */
+  readonly isOvergrown?: (stored: Stored) => boolean;
 }
 
 /** The databases that the generator uses. Other clients keep to the default bucket and named ones. */
@@ -87,6 +89,8 @@ export const DATABASES = [1, 2] as const;
 /** The generator adds `value`, a unique string of a length that suits the run. */
 export const COMMON_SLOTS: Slots = {
   member: ({ random, membersMax }) => `m${random.below(membersMax)}`,
+  /** What a filter or sketch takes in. Some come again and again, and some only once. */
+  item: (draws) => draws.word(draws.random.pick(['member', 'member', 'value'])),
   /** From 1. */
   count: ({ random, membersMax }) => `${random.between(1, random.pick([2, 5, membersMax + 2]))}`,
   /** A position from either end, perhaps outside the collection. */

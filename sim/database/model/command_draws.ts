@@ -56,7 +56,7 @@ interface Candidate {
 
 /** A family's name and a slot. */
 const TAKES_ANY_BYTES =
-  /^(.* anyMember|string text|.*hash content|list element|stream (field|value)|vector member)$/;
+  /^(.* anyMember|.* item|string text|.*hash content|list element|stream (field|value)|vector member)$/;
 const EDGE_PERMILLE = 200;
 const ECHO_PERMILLE = 120;
 const CANDIDATES_MAX = 3;
@@ -145,6 +145,8 @@ export class CommandDraws implements Draws, WordSource {
       const { words, before, answer, changes } = this.#unusual(row);
       // The words may fit an earlier row of the same verb.
       if (answer === UNPARSABLE || hasAny(parse(words).row, without)) continue;
+      const { isOvergrown } = row.family;
+      if (isOvergrown && [...changes.values()].some((stored) => stored && isOvergrown(stored))) continue;
       if (!isAllowed(words, Rights.of(this.#terms.rules))) {
         if (random.chance(REDRAW_PERMILLE)) continue;
         return words;

@@ -185,6 +185,13 @@ export class Database {
     return stored?.content as Contents[Some] | undefined;
   }
 
+  /** @throws Refusal with this phrase if the key is missing. */
+  existing<Some extends Type>(key: string, type: Some, ifMissing: string): Contents[Some] {
+    const content = this.get(key, type);
+    if (content === undefined) throw new Refusal(ifMissing);
+    return content;
+  }
+
   /** Gives the key a new revision, so WATCH sees a change. An expiry in the past deletes the key. */
   put(key: string, { type, content, isDocument }: Value, expiry: number | null | 'keep' = 'keep'): void {
     const expiresAtMs = expiry === 'keep' ? (this.find(key)?.expiresAtMs ?? null) : expiry;

@@ -50,6 +50,16 @@ const RULES: readonly Rule[] = [
   [/^JSET$/, 'json.set'],
   [/^(JDEL|JSON\.FORGET)$/, 'json.del'],
   [/^JINCR$/, 'json.numincrby'],
+  [
+    /^TS\.MADD$/,
+    ({ args, key }) =>
+      args
+        .all('key')
+        .map((one) => (one === key ? 'ts.add' : ''))
+        .join(' '),
+  ],
+  [/^TS\..*RULE$/, ({ args, key }, verb) => `${verb}:${key === args.one('source') ? 'src' : 'dest'}`],
+  [/^(BF|CF|CMS|TOPK|TDIGEST)\./, ''],
   [/^(HMSET|HSETNX)$/, 'hset'],
   [/^HGETDEL$/, 'hdel'],
   [/^(HP?EXPIRE|HGETEX)/, (change) => fieldExpiryOf(change) || 'hpersist'],
@@ -80,9 +90,9 @@ const RULES: readonly Rule[] = [
 
 const FLAGS: readonly (readonly [names: RegExp, flag: string])[] = [
   [/^new$/, 'n'],
-  [/^(del|expire|persist|restore|.*_(to|from))$/, 'g'],
+  [/^(del|expire|persist|restore|ts\.(in|de)crby|.*_(to|from))$/, 'g'],
   [/^(set|append|incr|pf)/, '$'],
-  [/^json/, 'd'],
+  [/^(json|ts)/, 'd'],
   [/^([lr]|sort)/, 'l'],
   [/^geo/, 'z'],
   [/^x/, 't'],

@@ -7,7 +7,7 @@ import { parse, tryToParse } from './table.ts';
 const NUMBERS =
   /^(count|countOrZero|signedCount|index|seconds|ms|anyMs|anySeconds|atMs|atSeconds|timeout|database)$/;
 /** These take more forms than the model knows. */
-const LENIENT = /^(JSON\.|GEO(POS|HASH)$)/;
+const LENIENT = /^(JSON\.|TS\.|(GEO(POS|HASH)|CF\.RESERVE|TDIGEST\.MERGE)$)/;
 const NO_NUMBERS = ['x', '', '1 ', '0x1g', '1,5'];
 const ANSWERS: Readonly<Record<string, string>> = {
   PING: 'PONG',

@@ -60,12 +60,37 @@ export function matches(expected: Expected, reply: Reply): boolean {
 }
 
 /** A flat list of these groups of strings, such as fields with their values, in any order of the groups. */
-export function inAnyOrder(groups: readonly (readonly string[])[]): Matcher {
+export function inAnyOrder(groups: readonly (readonly Reply[])[]): Matcher {
   const width = groups[0]?.length ?? 1;
   const sorted = (all: readonly (readonly Reply[])[]): string => `${all.map(describeWhole).sort()}`;
   return new Matcher(
     () => `${describe(groups.flat())} in any order`,
     (reply) => Array.isArray(reply) && sorted(groupsOf(reply, width)) === sorted(groups),
+  );
+}
+
+/** A double in any spelling, or with `most` any in that range. */
+export function numeral(least: number, most = least): Matcher {
+  return new Matcher(
+    () => (Object.is(least, most) ? `${least}` : `${least} to ${most}`),
+    (reply) => {
+      if (typeof reply !== 'string') return false;
+      const value = Number(reply.replace('inf', 'Infinity'));
+      return Number.isNaN(least) ? /^-?nan$/i.test(reply) : value >= least && value <= most;
+    },
+  );
+}
+
+/** The order of a sum decides its last digits. */
+export function roughly(least: number, most = least): Matcher {
+  const marginOf = (value: number): number => (Number.isFinite(value) ? 1e-9 * (1 + Math.abs(value)) : 0);
+  return numeral(least - marginOf(least), most + marginOf(most));
+}
+
+export function integerIn(least: number, most = Number.POSITIVE_INFINITY): Matcher {
+  return new Matcher(
+    () => `${least} to ${most}`,
+    (reply) => typeof reply === 'number' && reply >= least && reply <= most,
   );
 }
 

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { Trait } from './command.ts';
 import { resultsAsResp2 } from './commands/search_scan.ts';
+import { seriesAsResp2 } from './commands/series_ranges.ts';
 import { groupsOf, type Reply } from './reply.ts';
 import type { Words } from './syntax.ts';
 import { parse } from './table.ts';
@@ -176,6 +177,9 @@ export function asResp2(action: Action, reply: Reply): Reply {
       : reply;
   if (action[0].startsWith('XREAD')) return groupsOf(reply, 2);
   if (/^FT\.(SEARCH|AGGREGATE)$/.test(action[0])) return resultsAsResp2(reply);
+  if (/^TS\.(INFO|MGET|M(REV)?RANGE)$/.test(action[0])) return seriesAsResp2(action, reply);
+  if (action[0] === 'BF.INFO' && action.length > 2) return reply.slice(1);
+  if (action[0] === 'CF.INSERT') return reply.map((isAdded) => (isAdded === 0 ? -1 : isAdded));
   if (action[0] === 'VLINKS') return reply;
   return action.some((word) => /^(WITHSCORES|WITHVALUES|ZPOPMIN|ZPOPMAX)$/.test(word)) ? reply.flat() : reply;
 }

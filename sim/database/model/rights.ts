@@ -6,7 +6,7 @@ import { type Arguments, KEY_SLOTS, type Words } from './syntax.ts';
 const PATTERNS = ['*', '{t}*', '*[0-2]', '*[^1]', '*s*', '?t?*[03]', 's*', 'st*', '{t}s*', '[h-z]*', 'j*'];
 /** They write, and answer no content. */
 const BLIND =
-  /^(P?SETEX|MSET|H(M?SET|SETNX|SETEX|DEL|P?EXPIRE(AT)?|PERSIST)|GEOADD|[LR]PUSHX?|L(SET|INSERT|REM|TRIM)|S(ADD|REM)|Z(ADD|REM.*)|X(ADD|TRIM|DEL(EX)?|SETID|N?ACK|ACKDEL|GROUP|CFGSET|IDMPRECORD)|PFADD)$/;
+  /^(P?SETEX|MSET|H(M?SET|SETNX|SETEX|DEL|P?EXPIRE(AT)?|PERSIST)|GEOADD|[LR]PUSHX?|L(SET|INSERT|REM|TRIM)|S(ADD|REM)|Z(ADD|REM.*)|X(ADD|TRIM|DEL(EX)?|SETID|N?ACK|ACKDEL|GROUP|CFGSET|IDMPRECORD)|PFADD|TDIGEST\.(ADD|RESET))$/;
 /** They change their source. */
 const MOVING = /^(RENAME(NX)?|B?LMOVE|B?RPOPLPUSH|SMOVE)$/;
 const REVEALING_OPTIONS = ['NX', 'XX', 'IFEQ', 'IFNE', 'IFDEQ', 'IFDNE', 'IFREV', 'GET'];
@@ -102,6 +102,7 @@ export class Rights {
 /** @param at The key's place among the keys. */
 function needsOfWrite(args: Arguments, name: string, at: number): 'R' | 'W' | 'RW' {
   const verb = args.list[0].word;
+  if (/^TS\..*RULE$/.test(verb)) return 'RW';
   if (name === 'destination') return 'W';
   if (args.has('destination')) return MOVING.test(verb) ? 'RW' : 'R';
   if (/^(SETX?|MSETEX)$/.test(verb)) return REVEALING_OPTIONS.some((word) => args.has(word)) ? 'RW' : 'W';

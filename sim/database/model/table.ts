@@ -1,6 +1,9 @@
 /** All commands of the model. */
 import type { Command, Family } from './command.ts';
 import { BITS } from './commands/bits.ts';
+import { BLOOM } from './commands/bloom.ts';
+import { COUNT_MIN } from './commands/count_min.ts';
+import { CUCKOO } from './commands/cuckoo.ts';
 import { DOCUMENTS } from './commands/documents.ts';
 import { FIELD_EXPIRY } from './commands/field_expiry.ts';
 import { GEO } from './commands/geo.ts';
@@ -13,6 +16,7 @@ import { MESSAGES } from './commands/messages.ts';
 import { NUMBERS } from './commands/numbers.ts';
 import { SCANS } from './commands/scans.ts';
 import { SEARCH } from './commands/search.ts';
+import { SERIES } from './commands/series.ts';
 import { SETS } from './commands/sets.ts';
 import { SKETCHES } from './commands/sketches.ts';
 import { SORT } from './commands/sort.ts';
@@ -20,6 +24,8 @@ import { SORTED_SETS } from './commands/sorted_sets.ts';
 import { STREAMS } from './commands/streams.ts';
 import { STRINGS } from './commands/strings.ts';
 import { SUGGESTIONS } from './commands/suggestions.ts';
+import { T_DIGEST } from './commands/t_digest.ts';
+import { TOP_K } from './commands/top_k.ts';
 import { VECTORS } from './commands/vectors.ts';
 import type { Stored } from './database.ts';
 import { type Arguments, KEY_SLOTS, Syntax, type Words } from './syntax.ts';
@@ -46,6 +52,12 @@ export const FAMILIES: readonly Family[] = [
   GEO,
   SEARCH,
   SUGGESTIONS,
+  BLOOM,
+  CUCKOO,
+  COUNT_MIN,
+  TOP_K,
+  T_DIGEST,
+  SERIES,
 ];
 
 export interface Row extends Command {

@@ -22,6 +22,8 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
   'a talk sends it: it is about functions': /^(FCALL_RO|FUNCTION )/,
   'the model has neither cursors of aggregations nor fused ranks': /^FT\.(CURSOR |HYBRID$)/,
   'only the export tool reads its answer': /^EXPORT$/,
+  'a talk sends it: it exports or imports a value':
+    /^((BF|CF|CMS|TOPK)\.[GS]ET(HEAD|BYTES|ITEMS?)|TDIGEST\.[GS]ETSTATE|TS\.([GS]ETLINKS|LOAD))$/,
   'it does not touch the records of an index': /^FT\.(DEL|EXPLAIN|EXPLAINCLI)$/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
   'a scene or a trial sends it':
@@ -42,7 +44,7 @@ function draw(seed: number, count: number): Request[] {
 }
 
 describe('the generator', () => {
-  const requests = Array.from({ length: 120 }, (_none, seed) => draw(seed, 400)).flat();
+  const requests = Array.from({ length: 140 }, (_none, seed) => draw(seed, 400)).flat();
   const commands = requests.flatMap(({ action }) => commandsIn(action));
 
   it('sends every command of the server that no reason excuses', () => {

@@ -6,11 +6,12 @@ import { type Expected, Matcher, Refusal, UNPARSABLE } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
 import { drawPayload, PAYLOADS } from './payloads.ts';
 import { parseInteger } from './scalars.ts';
+import { onRenamed } from './series_rules.ts';
 
 const EMBEDDED_BYTES_MAX = 44;
 /** With tiny sizes, a longer string may be stored in chunks, which leave out its zeros. */
 const PLAIN_BYTES_MAX = 48;
-/** Which one applies depends on stored bytes that the model does not know. */
+/** Which one applies depends on stored bytes that the model does not know. The types of Redis' modules are `raw`. */
 const ENCODINGS: Readonly<Record<string, readonly string[]>> = {
   sketch: ['embstr', 'raw'],
   hash: ['listpack', 'listpackex', 'hashtable'],
@@ -18,8 +19,6 @@ const ENCODINGS: Readonly<Record<string, readonly string[]>> = {
   set: ['listpack', 'hashtable'],
   zset: ['listpack', 'skiplist'],
   stream: ['stream'],
-  vectorset: ['raw'],
-  trietype0: ['raw'],
 };
 
 /** All are positive, as SET requires. The absolute ones may have passed, or equal the key's expiry. */
@@ -140,7 +139,7 @@ function encodingOf(stored: Stored): Expected {
     if (parseInteger(stored.content) !== null) return 'int';
     return stored.content.length <= EMBEDDED_BYTES_MAX ? 'embstr' : 'raw';
   }
-  const encodings = ENCODINGS[stored.type];
+  const encodings = ENCODINGS[stored.type] ?? ['raw'];
   return new Matcher(
     () => encodings.join(' or '),
     (reply) => typeof reply === 'string' && encodings.includes(reply),
@@ -199,6 +198,7 @@ function rename(args: Arguments, db: Database): void {
   if (stored.key === destination) return;
   db.delete(stored.key);
   putMoved(db, destination, stored);
+  onRenamed(db, stored.key, destination);
 }
 
 function copy(args: Arguments, db: Database): number {

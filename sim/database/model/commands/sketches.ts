@@ -3,6 +3,7 @@ import { type Family, read, write } from '../command.ts';
 import type { Database } from '../database.ts';
 import type { Arguments } from '../syntax.ts';
 import { TRANSFERS } from './keys.ts';
+import { murmur64 } from './murmur.ts';
 
 /** The rank of each register that is not zero. */
 export type Registers = ReadonlyMap<number, number>;
@@ -15,6 +16,7 @@ declare module '../database.ts' {
 
 export const REGISTERS = 2 ** 14;
 const RANK_BITS = 50;
+const SEED = 0xadc83b19n;
 
 export const SKETCHES: Family = {
   name: 'sketch',
@@ -57,22 +59,9 @@ function highest(ranks: readonly (readonly [index: number, rank: number])[]): Re
 }
 
 function registerOf(element: string): [index: number, rank: number] {
-  const hash = murmur64(element);
+  const hash = murmur64(element, SEED);
   const rest = ((hash / BigInt(REGISTERS)) | (1n << BigInt(RANK_BITS))).toString(2);
   return [Number(hash % BigInt(REGISTERS)), rest.length - rest.lastIndexOf('1')];
-}
-
-/** MurmurHash64A, with Redis' seed. */
-function murmur64(text: string): bigint {
-  const multiply = (word: bigint): bigint => BigInt.asUintN(64, word * 0xc6a4a7935bd1e995n);
-  const shift = (word: bigint): bigint => word ^ (word >> 47n);
-  const bytes = Buffer.from(text + '\0'.repeat(7), 'latin1');
-  let hash = 0xadc83b19n ^ multiply(BigInt(text.length));
-  for (let at = 0; at < text.length; at += 8) {
-    const word = bytes.readBigUInt64LE(at);
-    hash = multiply(hash ^ (at + 8 <= text.length ? multiply(shift(multiply(word))) : word));
-  }
-  return shift(multiply(shift(hash)));
 }
 
 /** Ertl 2017, "New cardinality estimation algorithms for HyperLogLog sketches", without the term for full registers. */

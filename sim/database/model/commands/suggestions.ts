@@ -1,7 +1,7 @@
 /** Dictionaries of suggestions. The model scores every suggestion for each prefix. Its texts are ASCII. */
 import { type Draws, type Family, read, write } from '../command.ts';
 import type { Database } from '../database.ts';
-import { type Expected, Matcher } from '../reply.ts';
+import { type Expected, numeral } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
 
 interface Suggestion {
@@ -115,11 +115,4 @@ function sorted(dictionary: ReadonlyMap<string, Suggestion>): [string, Suggestio
 /** Texts sort without their letter case, and among equals the one in lower case comes first. */
 function placeOf(text: string): string {
   return `${text.toLowerCase()} ${text === text.toLowerCase() ? '' : text}`;
-}
-
-function numeral(value: number): Matcher {
-  return new Matcher(
-    () => `${value}`,
-    (reply) => typeof reply === 'string' && Number(reply) === value,
-  );
 }

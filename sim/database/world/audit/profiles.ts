@@ -75,6 +75,15 @@ const WEIGHTS: readonly Weights[] = [
     splitPermille: 500,
     subjects: ['search', 'suggestions', 'keys', 'scans'],
   },
+  {
+    ...USUAL,
+    name: 'sketches',
+    permille: 150,
+    stormMs: 2000,
+    nodes: [1, 3, 3],
+    splitPermille: 600,
+    subjects: ['bloom', 'cuckoo', 'count-min', 'top-k', 't-digest', 'series', 'keys', 'scans'],
+  },
 ];
 const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, diskLostEveryMs: 0 };
 /** The longest interval that a node allows for this timeout, because heartbeats dominate a run with shards. */

@@ -43,7 +43,7 @@ export function checkRecords(world: WorldState): void {
 
 export function problemOfRecords(store: Store): string | null {
   const unused = new Set(keysIn(store, rangeOf(Owner.Members)).map(String));
-  let owners = 0;
+  let [owners, hasSeries] = [0, false];
   const { indexes, searches = [] } = loadCatalogue(store);
   let vectorSets = indexes.length + searches.flatMap(({ graphs }) => graphs.filter((id) => id !== 0)).length;
   const claimAll = (id: number): string[] => {
@@ -56,7 +56,10 @@ export function problemOfRecords(store: Store): string | null {
     const name = fromUtf8(keyInStoreKey(key));
     const owned = decodeOwner(store.get(ownerKey(key))).collection;
     if (owned !== found.collection) return `${name} holds collection ${found.collection}, and owns ${owned}`;
-    owners += Math.sign(owned);
+    // A series has an owner record even without a collection, so that the index of labels hears of its end.
+    const isSeries = found.tag === LAYOUTS['TSDB-TYPE'].tag;
+    hasSeries ||= isSeries;
+    owners += Number(owned > 0 || isSeries);
     if (owned > 0 && !isCollectionTag(found.tag)) vectorSets++;
     const problem = isCollectionTag(found.tag) ? claimRecords(store, found, unused) : null;
     if (problem !== null) return `${name} ${problem}`;
@@ -70,6 +73,7 @@ export function problemOfRecords(store: Store): string | null {
   }
   if (vectorSets !== 0) return `${-vectorSets} vector collections belong to no key or index`;
   if (unused.size > 0) return `${unused.size} member records belong to no key, such as [${[...unused][0]}]`;
+  if (!hasSeries && keysIn(store, rangeOf(Owner.Labels)).length > 0) return 'labels are listed for no series';
   const ownerRecords = keysIn(store, { gte: keyAfter(catalogueKey), lt: rangeOf(Owner.Catalogue).lt }).length;
   const { sets } = loadCatalogue(store);
   if (ownerRecords === owners && sets === owners) return null;

@@ -24,7 +24,7 @@ import { liveIn, shardAt, slotOfKey, type Timeline, timeIn, wallOffsetIn } from 
 /** A read of several shards is left unchecked if their states can be combined in more ways than this. */
 const COMBINATIONS_MAX = 2000;
 const ONE_INSTANT =
-  /^(KEYS|DBSIZE|RANGE|RANDOMKEY|LIST|VSEARCH|FT\.(SEARCH|AGGREGATE|HYBRID|TAGVALS|_LIST))$/;
+  /^(KEYS|DBSIZE|RANGE|RANDOMKEY|LIST|VSEARCH|TS\.(QUERYINDEX|MGET|M(REV)?RANGE)|FT\.(SEARCH|AGGREGATE|HYBRID|TAGVALS|_LIST))$/;
 /** The revision of what a script has written before it failed. It is above all others. */
 const UNLOGGED = Number.MAX_SAFE_INTEGER;
 

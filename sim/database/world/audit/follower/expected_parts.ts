@@ -1,13 +1,27 @@
 /** The parts that the events of a key must have built, from the model's record. A new type adds one entry to `PARTS`. */
 
+import { packed } from '../../../model/commands/filter_dumps.ts';
 import { typeOf } from '../../../model/commands/keys.ts';
+import type { Series } from '../../../model/commands/series_content.ts';
 import { sketchWith } from '../../../model/commands/sketch_bytes.ts';
 import { idText, type Stream } from '../../../model/commands/stream_content.ts';
+import type { Digest } from '../../../model/commands/t_digest.ts';
+import type { TopK } from '../../../model/commands/top_k.ts';
 import { about, type VectorSet } from '../../../model/commands/vector_search.ts';
 import { FORMATS } from '../../../model/commands/vectors.ts';
 import { type Contents, type Stored, TimedFields, type Type } from '../../../model/database.ts';
-import { describe, type Expected, matches, type Reply } from '../../../model/reply.ts';
-import { type RebuiltKey, type Row, rowName, STREAM_TIMES } from './rebuilt_keys.ts';
+import {
+  bytesOf,
+  describe,
+  type Expected,
+  groupsOf,
+  Matcher,
+  matches,
+  type Reply,
+  roughly,
+  textOf,
+} from '../../../model/reply.ts';
+import { type RebuiltKey, type Row, rowName, STREAM_TIMES, withoutLastZeros } from './rebuilt_keys.ts';
 
 type Part = readonly [part: string, fields: Readonly<Record<string, Expected>>];
 type ToWallMs = (ms: number) => number;
@@ -17,6 +31,11 @@ interface Parts {
   readonly elements?: readonly string[];
   readonly rows?: readonly Part[];
 }
+
+const ANY_BYTES = new Matcher(
+  () => 'any bytes',
+  (reply) => typeof reply === 'string',
+);
 
 const PARTS: { readonly [Some in Type]: (content: Contents[Some], toWallMs: ToWallMs) => Parts } = {
   string: (value) => ({ value }),
@@ -40,6 +59,16 @@ const PARTS: { readonly [Some in Type]: (content: Contents[Some], toWallMs: ToWa
   }),
   stream: (stream, toWallMs) => ({ rows: partsOfStream(stream, toWallMs) }),
   vectorset: (set) => ({ rows: partsOfVectorSet(set) }),
+  'MBbloom--': ({ layers }) => partsOfArray(Buffer.concat(layers.map(({ bits }) => bits))),
+  MBbloomCF: ({ layers }) => partsOfArray(Buffer.concat(layers)),
+  'CMSk-TYPE': ({ width, depth, count, cells }) =>
+    partsOfArray(wordsAt([...cells]), packed([4, width], [4, depth], [8, count])),
+  'TopK-TYPE': partsOfTopK,
+  'TDIS-TYPE': (digest) => ({
+    value: nodesOf(digest),
+    rows: [['state', { compression: digest.compression }]],
+  }),
+  'TSDB-TYPE': (series) => ({ rows: partsOfSeries(series) }),
   // Definitions of indexes are no keys.
   index: () => ({}),
   search: () => ({}),
@@ -118,7 +147,74 @@ function partsOfVectorSet({ elements, inputDimensions, settings }: VectorSet): P
   return inputDimensions === 0 ? parts : [...parts, ['projection', { input_dimensions: inputDimensions }]];
 }
 
+/** @param head Default: any. The events of other tests rebuild the key from it. */
+function partsOfArray(bytes: Uint8Array, head: Expected = ANY_BYTES): Required<Omit<Parts, 'elements'>> {
+  return { value: withoutLastZeros(textOf(bytes)), rows: [['head', { head }]] };
+}
+
+/** An array of little-endian words of 32 bits. */
+function wordsAt(words: readonly (readonly [at: number, word: number])[]): Uint8Array {
+  const bytes = Buffer.alloc(4 * Math.max(0, ...words.map(([at]) => at + 1)));
+  for (const [at, word] of words) bytes.writeUInt32LE(word, 4 * at);
+  return bytes;
+}
+
+function partsOfTopK({ cells, heap }: TopK): Parts {
+  const words = [...cells].flatMap(([at, { fingerprint, count }]) => [
+    [2 * at, fingerprint] as const,
+    [2 * at + 1, count] as const,
+  ]);
+  const { value, rows } = partsOfArray(wordsAt(words));
+  const items = heap.flatMap(({ item, count }, place): Part[] =>
+    item === null ? [] : [['item', { place, item, count }]],
+  );
+  return { value, rows: [...rows, ...items] };
+}
+
+/** However a digest joins its observations, its nodes keep their number and their sum. */
+function nodesOf({ values }: Digest): Matcher {
+  const sum = values.reduce((total, value) => total + value, 0);
+  return new Matcher(
+    () => `nodes of ${values.length} observations with the sum ${sum}`,
+    (reply) => {
+      const nodes = groupsOf([...new Float64Array(Uint8Array.from(bytesOf(`${reply}`)).buffer)], 2);
+      const [count, total] = nodes.reduce(
+        ([all, part], [mean, weight]) => [all + weight, part + mean * weight],
+        [0, 0],
+      );
+      return count === values.length && roughly(sum).test(`${total}`);
+    },
+  );
+}
+
+function partsOfSeries(series: Series): Part[] {
+  const { source, samples } = series;
+  const settings = {
+    retention_ms: series.retentionMs,
+    encoding: series.encoding,
+    chunk_size: series.chunkBytes,
+    duplicate_policy: series.policy,
+    ignore_ms: series.ignoredMs,
+    ignore_change: series.ignoredChange,
+    labels: series.labels.flat(),
+  };
+  const rules = series.rules.flatMap((rule) => [
+    rule.target,
+    rule.aggregator,
+    `${rule.bucketMs}`,
+    `${rule.alignMs}`,
+  ]);
+  const parts: Part[] = [
+    ['settings', settings],
+    ...samples.map(([time, value]): Part => ['sample', { time, value: numberField(value) }]),
+  ];
+  return source === null && rules.length === 0
+    ? parts
+    : [...parts, ['links', { ...(source !== null && { source }), rules }]];
+}
+
 function numberField(number: number): Expected {
+  if (Number.isNaN(number)) return 'nan';
   return Number.isFinite(number) ? number : number > 0 ? 'inf' : '-inf';
 }
 

@@ -13,7 +13,7 @@ export type Row = Readonly<Record<string, Reply>>;
 export interface RebuiltKey {
   readonly type: string;
   expiresAtMs: number | null;
-  /** That of a string or JSON document. */
+  /** That of a string or JSON document, the array of a filter or sketch, or the nodes of a digest. */
   value: string;
   readonly elements: Reply[];
   /** All other parts, by `rowName`. */
@@ -23,7 +23,18 @@ export interface RebuiltKey {
 }
 
 /** These fields tell a part from the others of its sort. */
-const NAMING_FIELDS = ['field', 'member', 'name', 'text', 'group', 'id', 'producer', 'idempotency_id'];
+const NAMING_FIELDS = [
+  'field',
+  'member',
+  'name',
+  'text',
+  'group',
+  'id',
+  'producer',
+  'idempotency_id',
+  'place',
+  'time',
+];
 /** These only help to apply a change. */
 const HINTS = ['trimmed', 'entry'];
 const COUNTERS = 'counters';
@@ -74,7 +85,11 @@ function applyChange(key: RebuiltKey, change: MemberChange): void {
   if (row === null) throw new WrongEvent(`a ${change.part} is neither there before nor after`);
   if (key.type === 'list') changeList(key.elements, Number(row.index), before, after);
   else if (key.type === 'string') key.value = changedString(key.value, change.part, before, row);
+  else if (change.part === 'bytes') key.value = changedArray(key.value, before, after);
+  else if (key.type === 'TDIS-TYPE') changeDigest(key, change.part, after);
+  else if (change.part === 'links') changeRow(key.rows, 'links', 'links', closed(before), closed(after));
   else changeRow(key.rows, change.part, rowName(change.part, row), before, after);
+  if (key.type === 'TSDB-TYPE') applyRetention(key.rows);
 }
 
 function changeList(elements: Reply[], index: number, before: Row | null, after: Row | null): void {
@@ -96,6 +111,45 @@ function changedString(value: string, part: string, before: Row | null, after: R
   const [from, to] = [Number(after.offset), Number(after.offset) + `${after.value}`.length];
   if (before !== null) expectSame(`the bytes at ${from} before`, before.value, value.slice(from, to));
   return value.slice(0, from) + after.value + value.slice(to);
+}
+
+/** An array is zeros where nothing has been set. The result does not end with any. */
+function changedArray(value: string, before: Row | null, after: Row | null): string {
+  const row = after ?? before;
+  const [from, to] = [Number(row?.offset), Number(row?.offset) + `${row?.value}`.length];
+  const [padded, zeros] = [value.padEnd(to, '\0'), '\0'.repeat(to - from)];
+  expectSame(`the bytes at ${from} before`, before?.value ?? zeros, padded.slice(from, to));
+  return withoutLastZeros(padded.slice(0, from) + (after?.value ?? zeros) + padded.slice(to));
+}
+
+export function withoutLastZeros(bytes: string): string {
+  let end = bytes.length;
+  while (bytes[end - 1] === '\0') end--;
+  return bytes.slice(0, end);
+}
+
+/** A node is a mean and a weight. */
+function changeDigest(key: RebuiltKey, part: string, after: Row | null): void {
+  if (after === null) return;
+  if (part === 'observation')
+    key.value += textOf(new Uint8Array(Float64Array.of(Number(after.value), 1).buffer));
+  else {
+    key.value = `${after.centroids}${after.buffer}`;
+    key.rows.set(part, { compression: after.compression });
+  }
+}
+
+/** The last of a rule's five words is its open bucket, whose changes give no event. */
+function closed(links: Row | null): Row | null {
+  return links && { ...links, rules: (links.rules as Reply[]).filter((_word, at) => at % 5 < 4) };
+}
+
+/** The samples that retention ends give no event. */
+function applyRetention(rows: Map<string, Row>): void {
+  const retentionMs = Number(rows.get('settings')?.retention_ms ?? 0);
+  if (retentionMs === 0) return;
+  const lastMs = Math.max(...Array.from(rows.values(), ({ time }) => Number(time ?? 0)));
+  for (const [name, { time }] of rows) if (Number(time) < lastMs - retentionMs) rows.delete(name);
 }
 
 function changeRow(

@@ -1,0 +1,133 @@
+/** What a time series holds, and what a new sample does to it. */
+import type { Database } from '../database.ts';
+import { Refusal } from '../reply.ts';
+
+export type Sample = readonly [ms: number, value: number];
+
+export interface Buckets {
+  readonly bucketMs: number;
+  readonly alignMs: number;
+}
+
+/** It writes one sample for each bucket to its target, once a later bucket has begun. */
+export interface Rule extends Buckets {
+  readonly target: string;
+  readonly aggregator: string;
+  /** The start of the open bucket. Null until a sample has been appended. */
+  readonly openMs: number | null;
+  readonly openValues: readonly number[];
+}
+
+export interface Series {
+  readonly retentionMs: number;
+  readonly chunkBytes: number;
+  readonly encoding: string;
+  readonly policy: string;
+  readonly ignoredMs: number;
+  readonly ignoredChange: number;
+  readonly labels: readonly (readonly [name: string, value: string])[];
+  /** By time, and none before the horizon. */
+  readonly samples: readonly Sample[];
+  readonly rules: readonly Rule[];
+  /** The series whose rule writes this one. */
+  readonly source: string | null;
+}
+
+declare module '../database.ts' {
+  interface Contents {
+    'TSDB-TYPE': Series;
+  }
+}
+
+export const SERIES_TYPE = 'TSDB-TYPE';
+
+const DUPLICATES: Readonly<Record<string, (old: number, added: number) => number>> = {
+  first: (old, added) => (Number.isNaN(old) ? added : old),
+  last: (old, added) => (Number.isNaN(added) ? old : added),
+  min: Math.min,
+  max: Math.max,
+  sum: (old, added) => old + added,
+};
+
+export function existingSeries(db: Database, key: string): Series {
+  return db.existing(key, SERIES_TYPE, 'the key does not exist');
+}
+
+export function putSeries(db: Database, key: string, series: Series): void {
+  db.put(key, { type: SERIES_TYPE, content: { ...series, samples: samplesIn(series, horizonOf(series)) } });
+}
+
+export function lastMsOf({ samples }: Series): number {
+  return samples.at(-1)?.[0] ?? 0;
+}
+
+/** Retention ends what lies before this time. */
+export function horizonOf(series: Series): number {
+  return series.retentionMs === 0 ? 0 : lastMsOf(series) - series.retentionMs;
+}
+
+/** Both times are included. */
+export function samplesIn({ samples }: Series, fromMs: number, toMs = Number.POSITIVE_INFINITY): Sample[] {
+  return samples.filter(([ms]) => ms >= fromMs && ms <= toMs);
+}
+
+export function withoutSamples(series: Series, fromMs: number, toMs: number): Series {
+  return { ...series, samples: series.samples.filter(([ms]) => ms < fromMs || ms > toMs) };
+}
+
+/** Replaces a sample of the same time. */
+export function withSample(series: Series, sample: Sample): Series {
+  const [ms] = sample;
+  return { ...series, samples: [...samplesIn(series, 0, ms - 1), sample, ...samplesIn(series, ms + 1)] };
+}
+
+/** Null if the sample is ignored, as too close to the last one. @throws Refusal */
+export function withAdded(series: Series, [ms, value]: Sample, policy: string): Series | null {
+  if (ms < horizonOf(series)) throw new Refusal('older than retention');
+  const [lastMs, lastValue] = series.samples.at(-1) ?? [0, Number.NaN];
+  const isClose = ms - lastMs <= series.ignoredMs && Math.abs(value - lastValue) <= series.ignoredChange;
+  if (policy === 'last' && ms >= lastMs && isClose) return null;
+  const old = samplesIn(series, ms, ms).at(0)?.[1];
+  if (old === undefined) return withSample(series, [ms, value]);
+  const isUndefined = /^(min|max|sum)$/.test(policy) && Number.isNaN(old) !== Number.isNaN(value);
+  if (policy === 'block' || isUndefined) throw new Refusal('Error at upsert');
+  return withSample(series, [ms, DUPLICATES[policy](old, value)]);
+}
+
+/** The first bucket may begin before 0. */
+export function bucketOf(ms: number, { bucketMs, alignMs }: Buckets): number {
+  return alignMs + bucketMs * Math.floor((ms - alignMs) / bucketMs);
+}
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((total, one) => total + one, 0);
+const variance = (numbers: readonly number[], lost: number): number =>
+  sum(numbers.map((one) => (one - sum(numbers) / numbers.length) ** 2)) / Math.max(1, numbers.length - lost);
+
+/** Each gets at least one number, and no NaN. */
+const STATISTICS: Readonly<Record<string, (numbers: readonly number[]) => number>> = {
+  sum,
+  avg: (numbers) => sum(numbers) / numbers.length,
+  min: (numbers) => Math.min(...numbers),
+  max: (numbers) => Math.max(...numbers),
+  range: (numbers) => Math.max(...numbers) - Math.min(...numbers),
+  first: (numbers) => numbers[0],
+  last: (numbers) => numbers[numbers.length - 1],
+  'var.p': (numbers) => variance(numbers, 0),
+  'var.s': (numbers) => variance(numbers, 1),
+  'std.p': (numbers) => Math.sqrt(variance(numbers, 0)),
+  'std.s': (numbers) => Math.sqrt(variance(numbers, 1)),
+};
+
+export const AGGREGATORS = [...Object.keys(STATISTICS), 'count', 'countnan', 'countall'];
+
+export function takenBy(aggregator: string, values: readonly number[]): number[] {
+  return values.filter(
+    (value) => aggregator === 'countall' || Number.isNaN(value) === (aggregator === 'countnan'),
+  );
+}
+
+export function aggregated(aggregator: string, values: readonly number[]): number {
+  const taken = takenBy(aggregator, values);
+  if (aggregator.startsWith('count')) return taken.length;
+  return taken.length > 0 || aggregator === 'sum' ? STATISTICS[aggregator](taken) : Number.NaN;
+}
