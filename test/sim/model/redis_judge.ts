@@ -7,7 +7,9 @@
 import { connect } from 'node:net';
 import { RespReader } from '../../../sim/database/explore/run/resp_reader.ts';
 import { DATABASES, type Family } from '../../../sim/database/model/command.ts';
+import { cursorsOf } from '../../../sim/database/model/commands/filter_dumps.ts';
 import { membersOf } from '../../../sim/database/model/commands/members.ts';
+import { lastMsOf } from '../../../sim/database/model/commands/series_content.ts';
 import { Draft, nameOf, type Records, type Stored } from '../../../sim/database/model/database.ts';
 import { execute } from '../../../sim/database/model/execute.ts';
 import { Generator } from '../../../sim/database/model/generator.ts';
@@ -28,14 +30,14 @@ import { parse } from '../../../sim/database/model/table.ts';
 import { encode } from '../../../sim/database/world/audit/wire.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
 
-type Test = (text: string, stored: Stored | undefined) => boolean;
+type Test = (text: string, ...stored: (Stored | undefined)[]) => boolean;
 
 const like =
   (pattern: RegExp): Test =>
   (text) =>
     pattern.test(text);
 
-/** The commands that are not sent, by the reason. The manual lists each difference. `stored` is the command's first key. */
+/** The commands that are not sent, by the reason. The manual lists each difference. `stored` are the command's keys. */
 const LEFT_OUT: Readonly<Record<string, Test>> = {
   'it is our own': like(/^(GETREV|SETX|RANGE|LIST|DROP|J[A-Z]+|XGROUP SETCONSUMER) |^SET .* (IF)?REV\b/s),
   'it shows how a value is stored': like(/^(DUMP|OBJECT|MEMORY) /),
@@ -48,6 +50,46 @@ const LEFT_OUT: Readonly<Record<string, Test>> = {
     /^SORT/.test(text) && membersOf(stored).some((element) => /^(\s|$)/.test(element)),
   'Redis wraps an index beyond 32 bits': like(/^LSET .* -?\d{10,} /s),
   'Redis misses places near a pole': like(/^GEOADD .* -?8\d\.\d+ /s),
+  'Redis copies no filter or sketch': (text, stored) =>
+    /^COPY /.test(text) && /^(MBbloom|CMSk|TopK|TDIS)/.test(stored?.type ?? ''),
+  'Redis takes a piece beyond the end of a filter': (text, stored) =>
+    stored?.type === 'MBbloomCF' &&
+    Number(/^CF.LOADCHUNK .* (\d+) \0{4}$/s.exec(text)?.[1]) > Math.max(...cursorsOf(stored.content.layers)),
+  'Redis overlooks the only observation of a digest': (text, stored) =>
+    /^TDIGEST.(QUANT|CDF|TRIM|(REV)?RANK)/.test(text) &&
+    stored?.type === 'TDIS-TYPE' &&
+    stored.content.values.length === 1,
+  'Redis may divide by 0 after it has merged coarse digests': (text, stored) =>
+    /^TDIGEST.(QUANT|BY)/.test(text) && stored?.type === 'TDIS-TYPE' && stored.content.coarsest <= 10,
+  "a module's clock goes on during a MULTI": like(/^TS.ADD .* \* |^TS.(IN|DE)CRBY (?!.* TIMESTAMP \d)/s),
+  "Redis' index of labels mixes up the databases": (text, stored) =>
+    /^(MOVE|COPY .* DB) /s.test(text) && stored?.type === 'TSDB-TYPE',
+  'Redis shows or counts samples that retention has ended': (text, stored) =>
+    /^TS.(DEL|ALTER .* RETENTION) /s.test(text) &&
+    stored?.type === 'TSDB-TYPE' &&
+    stored.content.retentionMs > 0,
+  'EMPTY fills all memory of Redis with the buckets of a long gap': like(
+    /^TS.(M?ADD|(IN|DE)CRBY) .* \d{12}/s,
+  ),
+  "Redis sends a second reply if a rule's target refuses its sample": (text, ...stored) =>
+    stored.some(
+      (one, at) =>
+        one?.type === 'TSDB-TYPE' &&
+        (/^TS.CREATERULE/.test(text)
+          ? at === 1 && one.content.samples.length + one.content.retentionMs + one.content.ignoredMs > 0
+          : /^TS.(M?ADD|ALTER|(IN|DE)CRBY|DEL) /.test(text) && one.content.source !== null),
+    ),
+  'Redis misplaces a corrected bucket that is later than all in the target': (text, ...stored) =>
+    stored.some(
+      (one) =>
+        one?.type === 'TSDB-TYPE' &&
+        one.content.rules.length > 0 &&
+        (/^TS.(MADD|DEL) /.test(text) ||
+          Number(/^TS.ADD .*? (\d+) /s.exec(text)?.[1]) < lastMsOf(one.content)),
+    ),
+  "Redis' index keeps the labels of a series that another key replaces": (text, ...stored) =>
+    /^(RENAME|COPY|RESTORE)/.test(text) && stored.at(-1)?.type === 'TSDB-TYPE',
+  'Redis loses samples once its chunks must shrink': like(/^TS.ALTER .* CHUNK_SIZE /s),
   'a set has no order': (text, stored) => /^SORT.* BY (#|nosort)/s.test(text) && stored?.type === 'set',
   'the scores differ, so a range of names is undefined': (text, stored) =>
     /LEX/.test(text) && stored?.type === 'zset' && new Set(stored.content.values()).size > 1,
@@ -62,6 +104,15 @@ const UNORDERED: Readonly<Record<string, number>> = {
 /** Absolute times are drawn around one of these, so it is certain whether they have passed. */
 const DRAWN_AT_MS = [1e12, 4e12];
 const SHOWN_COMMANDS = 6;
+
+/** False if the family's commands are those of a module that the server has not loaded. */
+export async function hasCommandsOf(path: string, { commands }: Family): Promise<boolean> {
+  const [prefix] = /^[A-Z]+\./.exec(commands[0].syntax) ?? [];
+  if (prefix === undefined) return true;
+  const socket = connect(path).setEncoding('latin1');
+  socket.write(`COMMAND LIST FILTERBY PATTERN ${prefix}*\r\nQUIT\r\n`);
+  return !(await socket.toArray()).join('').startsWith('*0');
+}
 
 /** Returns the first difference, or null. */
 export async function differenceFromRedis(
@@ -123,8 +174,8 @@ function draw(family: Family, seed: number, count: number): Words[] {
   while (commands.length < count) {
     for (const { action } of [generator.request('store'), ...generator.inspection()]) {
       for (const words of commandsIn(action)) {
-        const stored = model.draft().find(nameOf(DATABASES[0], parse(words).keys[0]));
-        if (Object.values(LEFT_OUT).some((test) => test(words.join(' '), stored))) continue;
+        const stored = parse(words).keys.map((key) => model.draft().find(nameOf(DATABASES[0], key)));
+        if (Object.values(LEFT_OUT).some((test) => test(words.join(' '), ...stored))) continue;
         commands.push(words);
         model.execute(words);
       }
@@ -142,15 +193,7 @@ async function askRedis(
     ['PEXPIRETIME', 'clock'],
     ['DEL', 'clock'],
   ];
-  const all = [
-    ['FLUSHALL'],
-    ['SELECT', `${DATABASES[0]}`],
-    ['MULTI'],
-    ...clock,
-    ...commands,
-    ['EXEC'],
-    ['QUIT'],
-  ];
+  const all = [['FLUSHALL'], ['MULTI'], ...clock, ...commands.map(inFirstDatabase), ['EXEC'], ['QUIT']];
   const socket = connect(path);
   socket.write(bytesOf(encode(all)));
   const reader = new RespReader();
@@ -162,6 +205,13 @@ async function askRedis(
   });
   const replies = answers.at(-2) as Reply[];
   return { nowMs: Number(replies[1]) - 1, replies: replies.slice(clock.length) };
+}
+
+/** Redis' compaction rules work only in database 0, which therefore stands for the model's. */
+function inFirstDatabase(words: Words): Words {
+  return parse(words).args.list.map(({ slot, word }) =>
+    slot === 'database' && word === `${DATABASES[0]}` ? '0' : word,
+  );
 }
 
 /** The texts of errors are our own. */
