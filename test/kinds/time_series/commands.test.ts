@@ -159,6 +159,12 @@ it('answers a long range in pieces, also one of empty buckets', () => {
   expect([rows.length, rows[0], rows[600], rows.at(-1)]).toEqual([691, [10, '1'], [610, '0'], [700, '1']]);
 });
 
+it('refuses countless empty buckets at once, unless COUNT limits them', () => {
+  client.ask('TS.ADD t 1800000000000 1');
+  expect(client.ask('TS.RANGE t - + AGGREGATION avg 1 EMPTY')).toContain('(max empty buckets)');
+  expect(client.ask('TS.REVRANGE t - + COUNT 3 AGGREGATION twa 1 EMPTY')).toHaveLength(3);
+});
+
 it.each([
   [['TS.ADD', 't', '9007199254740992', '1'], /limit is 9007199254740991/],
   [['TS.LOAD', 't', Buffer.from(encodeChunk({ times: [90, 80], values: [1, 2] }))], /invalid chunk/],

@@ -1,13 +1,15 @@
 /** How a time series stores its samples, and what its changes are. */
 import fc from 'fast-check';
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import { SERIES_CHANGES } from '../../../src/kinds/time_series/changes.ts';
 import { decodeGorilla, GorillaWriter } from '../../../src/kinds/time_series/gorilla.ts';
 import { decodeChunk, encodeChunk } from '../../../src/kinds/time_series/series/chunk.ts';
+import { Chunks } from '../../../src/kinds/time_series/series/chunks.ts';
 import { Series } from '../../../src/kinds/time_series/series/series.ts';
 import { LiveKeys } from '../../../src/kv/records/live_keys.ts';
+import { itemsOf } from '../../../src/kv/requests/division.ts';
 import { finish } from '../../../src/kv/work.ts';
 import { runs } from '../../long.ts';
 import { CONTEXT } from '../../protocol/readable.ts';
@@ -81,6 +83,19 @@ it.each([
   },
 );
 
+it('draws the line of twa through a run of NaN without reading the run for each bucket', () => {
+  const machine = loneMachine();
+  machine.run('TS.CREATE t');
+  machine.run(
+    `TS.MADD t 0 0 ${Array.from({ length: 8000 }, (_none, at) => `t ${at + 1} nan`).join(' ')} t 9000 9000`,
+  );
+  const decodings = vi.spyOn(Chunks.prototype, 'samplesOf');
+  onTestFinished(() => decodings.mockRestore());
+  const rows = itemsOf(machine.run('TS.RANGE t 0 8999 AGGREGATION twa 100 EMPTY'));
+  expect(itemsOf(rows[50])).toMatchObject([{ count: 5000 }, { value: 5050 }]);
+  expect(decodings.mock.calls.length).toBeLessThan(3 * rows.length);
+});
+
 it('frees the chunks that retention has passed, a few with each write', () => {
   setTinySizes([
     'series-chunk-samples',
@@ -148,9 +163,9 @@ it('shows what a map of its samples would, and so does a copy that follows its c
             deadline: Number,
           }))
             copy.run(words.map((word) => (typeof word === 'string' ? word : fromUtf8(word))).join(' '));
-          expect(members.length).toBeLessThanOrEqual(
-            lines.length + 31 * lines.filter((line) => line.includes('DEL')).length,
-          );
+          // A retention that shrinks and grows again deletes samples too.
+          if (lines.every((line) => line.includes('MADD')))
+            expect(members.length).toBeLessThanOrEqual(lines.length);
           const sorted = [...expected].sort(([a], [b]) => a - b);
           expect([samplesIn(now), samplesIn(copy), finish(seriesIn(now).count())]).toEqual([
             sorted,

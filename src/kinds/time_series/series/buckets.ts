@@ -3,6 +3,7 @@
  * With `twa` it adds all buckets of the range through which the series' line passes.
  */
 
+import { Refused } from '../../../kv/records/live_keys.ts';
 import type { Range } from './range.ts';
 import { noSamples, type Sample, type Samples, TIME_MAX } from './samples.ts';
 import type { Series } from './series.ts';
@@ -12,6 +13,8 @@ import { bucketStart, interpolate, Summary } from './summary.ts';
 type Batches<T = void> = Generator<Samples, T, void>;
 
 const BATCH_ROWS = 512;
+/** Two samples far apart would otherwise keep a node busy for days. */
+const EMPTY_BUCKETS_MAX = 10_000_000;
 /** As `Work` yields it. */
 const ROW_COST = 0.2;
 const NO_SAMPLES = new Summary();
@@ -25,6 +28,10 @@ class Buckets {
   readonly #range: Range;
   readonly #isWeighted: boolean;
   #rows = noSamples();
+  #rowCount = 0;
+  #emptyCount = 0;
+  /** The last search of `#neighbours` in each direction. Without it each bucket in a run of NaN would read the whole run. */
+  readonly #searches = new Map<number, { readonly fromMs: number; readonly found: readonly Sample[] }>();
   /** The open bucket. Its start is NaN before the first sample. */
   #startMs = Number.NaN;
   #summary = new Summary();
@@ -119,6 +126,7 @@ class Buckets {
   #addRow(startMs: number, summary: Summary, line: number): void {
     const { aggregators, stamp, bucketMs } = this.#range;
     const offsetMs = stamp === 'start' ? 0 : stamp === 'end' ? bucketMs : Math.floor(bucketMs / 2);
+    this.#rowCount++;
     this.#rows.times.push(Math.min(TIME_MAX, Math.max(0, startMs) + offsetMs));
     for (const aggregator of aggregators) {
       if (aggregator === 'last') this.#rows.values.push(this.#lastValue);
@@ -134,16 +142,19 @@ class Buckets {
     const { direction, bucketMs } = this.#range;
     if (direction * (lastMs - firstMs) < 0) return;
     const [lowMs] = this.#spanOf(firstMs);
-    const [before] = this.#isWeighted ? yield* this.#neighbours(lowMs - 1, -1, 1) : [];
-    const [after] = before === undefined ? [] : yield* this.#neighbours(lowMs, 1, 1);
+    const [before] = this.#isWeighted ? yield* this.#neighbours(lowMs - 1, -1) : [];
+    const [after] = before === undefined ? [] : yield* this.#neighbours(lowMs, 1);
     if (this.#isWeighted && after === undefined) return;
     // If a filter has dropped the samples at an end of the series, the range may reach far beyond it.
     const [leastMs, greatestMs] = this.#isWeighted ? this.#extent() : [-TIME_MAX, TIME_MAX];
-    for (
-      let ms = firstMs;
-      direction * (lastMs - ms) >= 0 && ms >= leastMs && ms <= greatestMs;
-      ms += direction * bucketMs
-    ) {
+    const endMs = Math.max(leastMs, Math.min(lastMs, greatestMs));
+    const count = Math.min(Math.abs(endMs - firstMs) / bucketMs + 1, this.#range.count - this.#rowCount);
+    this.#emptyCount += Math.max(0, count);
+    if (this.#emptyCount > EMPTY_BUCKETS_MAX)
+      throw new Refused(
+        `TSDB: the range has more than ${EMPTY_BUCKETS_MAX} empty buckets (max empty buckets): use longer ones, or COUNT`,
+      );
+    for (let at = 0, ms = firstMs; at < count; at++, ms += direction * bucketMs) {
       this.#addRow(ms, NO_SAMPLES, before && after ? this.#meanOfLine(ms, before, after) : Number.NaN);
       if (this.#rows.times.length >= BATCH_ROWS) yield this.#take();
     }
@@ -153,8 +164,8 @@ class Buckets {
   *#lineOfOpen(): Batches<number> {
     if (!this.#isWeighted || this.#summary.count > 0 || !this.#isShown()) return Number.NaN;
     const [lowMs, highMs] = this.#spanOf(this.#startMs);
-    const before = yield* this.#neighbours(lowMs - 1, -1, 2);
-    const after = yield* this.#neighbours(highMs, 1, 2);
+    const before = yield* this.#neighbours(lowMs - 1, -1);
+    const after = yield* this.#neighbours(highMs, 1);
     if (before.length > 0 && after.length > 0) return this.#meanOfLine(this.#startMs, before[0], after[0]);
     const [near, far] = [...before, ...after];
     if (far === undefined) return Number.NaN;
@@ -171,20 +182,27 @@ class Buckets {
   *#outside(ms: number, side: 1 | -1): Batches<Sample | null> {
     const [lowMs, highMs] = this.#spanOf(this.#startOf(ms));
     const fromMs = side === 1 ? Math.max(ms + 1, highMs) : Math.min(ms - 1, lowMs);
-    const [found = null] = yield* this.#neighbours(fromMs, side, 1);
+    const [found = null] = yield* this.#neighbours(fromMs, side);
     return found;
   }
 
-  /** The nearest samples from a time on that are not NaN. The range and its filters do not apply. */
-  *#neighbours(ms: number, direction: 1 | -1, count: number): Batches<Sample[]> {
+  /** The two nearest samples from a time on that are not NaN. The range and its filters do not apply. */
+  *#neighbours(ms: number, direction: 1 | -1): Batches<readonly Sample[]> {
+    const known = this.#searches.get(direction);
+    const leadsToKnown = known !== undefined && direction * (known.fromMs - ms) > 0;
+    if (known !== undefined && !leadsToKnown && known.found.every((one) => direction * (one.ms - ms) >= 0))
+      return known.found;
+    const endMs = leadsToKnown ? known.fromMs - direction : direction === 1 ? TIME_MAX : 0;
     const found: Sample[] = [];
-    const series = this.#series;
-    for (const { times, values } of direction === 1 ? series.read(ms, TIME_MAX) : series.read(0, ms, -1)) {
-      for (let at = 0; at < times.length; at++)
-        if (!Number.isNaN(values[at]) && found.push({ ms: times[at], value: values[at] }) === count)
-          return found;
+    const chunks = direction === 1 ? this.#series.read(ms, endMs) : this.#series.read(endMs, ms, -1);
+    for (const { times, values } of chunks) {
+      for (let at = 0; at < times.length && found.length < 2; at++)
+        if (!Number.isNaN(values[at])) found.push({ ms: times[at], value: values[at] });
+      if (found.length === 2) break;
       yield this.#take();
     }
+    if (leadsToKnown) found.push(...known.found.slice(0, 2 - found.length));
+    this.#searches.set(direction, { fromMs: ms, found });
     return found;
   }
 
