@@ -36,6 +36,7 @@ export function parseScore(word: string): number {
 
 /** Integers up to 2^62 have all their digits. Other numbers have the fewest that give the same double, and up to 7 zeros. */
 export function formatScore(value: number): string {
+  if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   if (Math.abs(value) <= 2 ** 62) return `${Number.isInteger(value) ? BigInt(value) : value}`;
   const [mantissa, exponent] = value.toExponential().split('e');
