@@ -249,6 +249,26 @@ it.each([
 });
 
 it.each([
+  ['CMS.INITBYDIM k 1 1024', `CMS.INCRBY k ${'x'.repeat(300_000)} 1`, 'CMS.INFO k'],
+  ['TOPK.RESERVE k 1 1 1024 0.9', `TOPK.ADD k ${'x'.repeat(300_000)}`, 'TOPK.LIST k'],
+])('refuses a write that would hold up the log after %s', (create, write, read) => {
+  const { run } = loneMachine();
+  run(create);
+  const before = run(read);
+  expect(() => run(write)).toThrow('max met bytes');
+  expect(run(read)).toEqual(before);
+});
+
+it('draws nothing for a bucket of a top-k list that cannot decay any more', () => {
+  const { run } = loneMachine();
+  run('TOPK.RESERVE k 1 1 1024 0.9');
+  run('TOPK.INCRBY k heavy 100000');
+  const before = run('TOPK.LIST k WITHCOUNT');
+  run(`TOPK.INCRBY k ${each(3, (at) => `${at} 100000`)}`);
+  expect(run('TOPK.LIST k WITHCOUNT')).toEqual(before);
+});
+
+it.each([
   ['equal', () => 1],
   ['rising and then falling', (at: number) => Math.min(at, 20_000 - at)],
   ['equal but for one', (at: number) => (at === 3 ? 2 : 1)],

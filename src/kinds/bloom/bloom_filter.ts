@@ -126,6 +126,7 @@ export class BloomFilter {
       const offset = start + Math.floor(bit / 8);
       const [byte, mask] = [array.byte(offset), 1 << (bit & 7)];
       this.#stored.members.addCost(PROBE_COST);
+      this.#stored.members.touch(1);
       if ((byte & mask) === 0) {
         if (action === 'test') return false;
         hadAll = false;

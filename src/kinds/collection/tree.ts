@@ -189,6 +189,11 @@ export class Tree {
     this.#records.cost += cost;
   }
 
+  /** Counts work that reads no member as reading so many bytes, which bounds a log entry. @throws Refused if that is too much. */
+  touch(bytes: number): void {
+    this.#records.touch(bytes);
+  }
+
   /** Whether `takeCost` is worth a yield, which passes through all generators above. A loop that asks must end with one. */
   get isCostDue(): boolean {
     return this.#records.isCostDue;

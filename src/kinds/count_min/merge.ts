@@ -65,6 +65,7 @@ export function* merge(
         // An open sketch holds the nodes that it has read, so only one is open at a time.
         const array = new Sketch(keys, { bucket, key: source.key }).counters;
         yield sums.add(new Uint32Array((yield* array.read(from, to)).buffer), source.weight);
+        merged.members.touch((to - from) / COUNTER_BYTES);
         const [run] = array.runs(to);
         source.next = run?.offset ?? length;
       }

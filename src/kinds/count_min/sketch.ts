@@ -80,6 +80,7 @@ export class Sketch {
         if (increment > 0) counters.setUint32(offset, count);
         least = Math.min(least, count);
         this.#stored.members.addCost(hashCost(items[at]));
+        this.#stored.members.touch(items[at].length);
         if (counters.isCostDue) yield counters.takeCost();
       }
       estimates.push(least);

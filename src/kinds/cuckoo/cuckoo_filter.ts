@@ -154,6 +154,7 @@ export class CuckooFilter {
     const start = this.#bounds[table];
     const buckets = (this.#bounds[table + 1] - start) / bucketSize;
     this.#stored.members.addCost(SLOT_COST * bucketSize);
+    this.#stored.members.touch(bucketSize);
     return start + ((place & (buckets - 1)) >>> 0) * bucketSize;
   }
 

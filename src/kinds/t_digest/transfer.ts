@@ -141,6 +141,8 @@ export function nodesOf({ compression, compressions, min, max, centroids, buffer
   const counts = { centroids: centroids.length / NODE_BYTES, buffered: buffer.length / NODE_BYTES };
   if (!Object.values(counts).every(Number.isInteger)) return null;
   if (counts.centroids + counts.buffered > capacityOf(compression)) return null;
+  // No compression would make space in such a digest.
+  if (counts.centroids === capacityOf(compression)) return null;
   const nodes = new Nodes({ ...emptySummary(compression), compressions, min, max, ...counts });
   const { summary, pairs, count } = nodes;
   nodes.bytes().set(centroids);

@@ -30,6 +30,9 @@ const BUCKET_BYTES = 8;
 const COUNT_OFFSET = 4;
 const FINGERPRINT_SEED = 1919;
 const DRAWS_PER_COST = 100;
+const RANDOM_STEP = 0x9e3779b9;
+/** No random number is lower, so a bucket with a smaller chance never decays. */
+const DRAW_MIN = 0.5 / 2 ** 32;
 const HEAD = new Uint8Array(24);
 const VIEW = new DataView(HEAD.buffer);
 
@@ -140,6 +143,7 @@ export class TopList {
 
   #bucketOf(item: Uint8Array, row: number): number {
     this.#stored.members.addCost(hashCost(item));
+    this.#stored.members.touch(item.length);
     return BUCKET_BYTES * cellOf(item, row, this.shape.width);
   }
 
@@ -150,13 +154,19 @@ export class TopList {
     let left = increment;
     if (count > 0 && buckets.uint32(offset) !== fingerprint) {
       const { decay } = this.shape;
+      let chance = power(decay, count);
+      if (chance <= DRAW_MIN) {
+        this.#random = (this.#random + Math.imul(increment, RANDOM_STEP)) | 0;
+        return 0;
+      }
       // The addition that empties the bucket is also the first that it counts.
-      for (let chance = power(decay, count); left > 0; left--) {
+      for (; left > 0; left--) {
         if (chance < 1 && this.#draw() >= chance) continue;
         if (--count === 0) break;
         chance = power(decay, count);
       }
       this.#stored.members.addCost((increment - left) / DRAWS_PER_COST);
+      this.#stored.members.touch(increment - left);
       if (count > 0) {
         buckets.setUint32(offset + COUNT_OFFSET, count);
         return 0;
@@ -170,7 +180,7 @@ export class TopList {
 
   /** A random number above 0 and below 1: a Weyl sequence through the finalizer of MurmurHash3. */
   #draw(): number {
-    this.#random = (this.#random + 0x9e3779b9) | 0;
+    this.#random = (this.#random + RANDOM_STEP) | 0;
     let bits = Math.imul(this.#random ^ (this.#random >>> 16), 0x85ebca6b);
     bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);
     return (((bits ^ (bits >>> 16)) >>> 0) + 0.5) / 2 ** 32;
