@@ -55,6 +55,10 @@ const LEFT_OUT: Readonly<Record<string, Test>> = {
   'Redis takes a piece beyond the end of a filter': (text, stored) =>
     stored?.type === 'MBbloomCF' &&
     Number(/^CF.LOADCHUNK .* (\d+) \0{4}$/s.exec(text)?.[1]) > Math.max(...cursorsOf(stored.content.layers)),
+  'Redis dumps a whole layer from any cursor in it': (text, stored) =>
+    /^CF.SCANDUMP/.test(text) &&
+    stored?.type === 'MBbloomCF' &&
+    ![0, ...cursorsOf(stored.content.layers)].some((cursor) => text.endsWith(` ${cursor}`)),
   'Redis overlooks the only observation of a digest': (text, stored) =>
     /^TDIGEST.(QUANT|CDF|TRIM|(REV)?RANK)/.test(text) &&
     stored?.type === 'TDIS-TYPE' &&
@@ -125,6 +129,8 @@ export async function differenceFromRedis(
   const { nowMs, replies } = await askRedis(socket, commands);
   const model = new Model(nowMs);
   for (const [at, words] of commands.entries()) {
+    // At Redis' time other keys have expired than when the command was drawn.
+    if (parse(words).row.access === 'read' && model.leavesOut(words)) continue;
     const reply = replies[at];
     const expected = model.execute(words, reply);
     if (agrees(words, expected, reply)) continue;
@@ -153,6 +159,11 @@ class Model {
     return new Draft(this.#records, { nowMs, expiredThroughMs: nowMs, revision: () => 1, chosen });
   }
 
+  leavesOut(words: Words): boolean {
+    const stored = parse(words).keys.map((key) => this.draft().find(nameOf(DATABASES[0], key)));
+    return Object.values(LEFT_OUT).some((test) => test(words.join(' '), ...stored));
+  }
+
   /** @param reply Tells a write that picks at random what it has picked. */
   execute(words: Words, reply: Reply = null): Expected {
     const draft = this.draft([reply].flat().filter((item) => typeof item === 'string'));
@@ -174,8 +185,7 @@ function draw(family: Family, seed: number, count: number): Words[] {
   while (commands.length < count) {
     for (const { action } of [generator.request('store'), ...generator.inspection()]) {
       for (const words of commandsIn(action)) {
-        const stored = parse(words).keys.map((key) => model.draft().find(nameOf(DATABASES[0], key)));
-        if (Object.values(LEFT_OUT).some((test) => test(words.join(' '), ...stored))) continue;
+        if (model.leavesOut(words)) continue;
         commands.push(words);
         model.execute(words);
       }
