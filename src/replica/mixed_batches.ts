@@ -32,7 +32,6 @@ import type { EntryOrigin } from '../kv/requests/origin.ts';
 import { isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../kv/requests/result.ts';
 import { isWork } from '../kv/slices.ts';
-import { mayReach } from '../kv/transactions/reach.ts';
 import { cancel, type Work } from '../kv/work.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { BatchAnswers, type HeldResult } from './batch_answers.ts';
@@ -64,7 +63,7 @@ export interface MixedBatchesOptions extends ReplicaOptions {
 /** A batch, and how far its execution has come. */
 interface Job {
   readonly batch: RequestBatch;
-  readonly queue: Queue<Job>;
+  queue: Queue<Job>;
   readonly caller: Caller | null;
   readonly done: BatchDone;
   readonly answers: BatchAnswers;
@@ -182,8 +181,7 @@ export class MixedBatches {
     }
     // A rehearsal may pause, as a script does.
     const hasScripts = batch.some(
-      (request) =>
-        isEvaluated(request) || (this.#options.shard !== undefined && isWrite(request) && mayReach(request)),
+      (request) => isEvaluated(request) || (isWrite(request) && this.#options.mustRehearse(request as Write)),
     );
     if (hasScripts && this.#withScripts.size >= WAITING_MAX) {
       done({ results: batch.map(() => OVERLOADED), refusal: null });
@@ -370,6 +368,7 @@ export class MixedBatches {
     else if (isTooMuchToLog(job.caller, job.unconfirmed)) this.#endJob(job, null);
     else if (!isEvaluated(request) && !this.#options.mustRehearse(request as Write))
       this.#write(job, request as Write, timeMs(), null);
+    else if (job.queue !== this.#withScripts) this.#requeue(job);
     else {
       const foreseen = request as Foreseen;
       const decided =
@@ -378,6 +377,16 @@ export class MixedBatches {
           : { request: foreseen, refusal: null };
       if (decided.refusal === null) this.#evaluate(job, decided.request);
       else this.#fail(job, decided.refusal);
+    }
+  }
+
+  /** A write has come to need a rehearsal since its batch arrived. Only the first job with scripts may be evaluated. */
+  #requeue(job: Job): void {
+    if (job.count > 0) this.#endJob(job, null);
+    else {
+      job.queue.shift();
+      job.queue = this.#withScripts;
+      job.queue.push(job);
     }
   }
 
