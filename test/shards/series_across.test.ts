@@ -62,6 +62,14 @@ describe.each([
     expect([range(B), client.ask(`TS.GET ${B} LATEST`)]).toEqual([samples(0, 6, 10, 1), [30, '1']]);
   });
 
+  it('a target keeps the buckets that its IGNORE would drop', () => {
+    client.pipeline(
+      `TS.ALTER ${B} DUPLICATE_POLICY LAST IGNORE 100 100`,
+      `TS.MADD ${A} 1 1 ${A} 11 2 ${A} 21 3`,
+    );
+    expect(range(B)).toEqual(samples(0, 1, 10, 2));
+  });
+
   it('transactions and scripts follow the rules', () => {
     const add = (ms: number) => `TS.ADD ${A} ${ms} 1`;
     expect(client.pipeline('MULTI', add(1), add(11), 'EXEC')[3]).toEqual([1, 11]);
@@ -148,6 +156,22 @@ describe.each([
     expect(found()).toEqual([]);
     const { stateMachine, store } = rig.shardsOf(1).map.all[0]?.hosted ?? rig.shardsOf(1).first;
     expect([stateMachine.state.catalogue.sets, keysIn(store, rangeOf(Owner.Labels))]).toEqual([0, []]);
+  });
+
+  it('a series that one transaction creates, alters and deletes leaves no postings', () => {
+    const relabel = [`TS.CREATE ${C}`, `TS.ALTER ${C} LABELS a b`];
+    const postings = () => {
+      const { store } = rig.shardsOf(1).map.all[0]?.hosted ?? rig.shardsOf(1).first;
+      rig.run(200);
+      return keysIn(store, rangeOf(Owner.Labels));
+    };
+    const before = postings();
+    const near = relabel.map((line) => line.replace(C, `{${A}}brief`));
+    expect(client.pipeline('MULTI', ...near, `DEL {${A}}brief`, 'EXEC')[4]).toEqual(['OK', 'OK', 1]);
+    expect(postings()).toEqual(before);
+    const queried = relabel.flatMap((line) => [line, 'TS.QUERYINDEX a=b']);
+    expect(client.pipeline('MULTI', ...queried, 'EXEC')[5]).toEqual(['OK', [], 'OK', [C]]);
+    expect(client.ask('TS.QUERYINDEX a=b')).toEqual([C]);
   });
 
   it('a restricted user finds only its keys', () => {

@@ -11,7 +11,7 @@ import { checkKeys, isWord, syntaxError } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define, oneKey } from '../../protocol/definition.ts';
 import { listResult, valueResult } from '../collection/answer_list.ts';
-import { indexSeries } from './labels/label_index.ts';
+import { reindexSeries } from './labels/label_index.ts';
 import { parseRules, RULE_WORDS, withLastBucket, wordsOfRules } from './links.ts';
 import { READ, READS } from './reads.ts';
 import { countOfChunk, decodeChunk } from './series/chunk.ts';
@@ -137,7 +137,7 @@ function* setLinks(keys: LiveKeys, write: RequestOf<'series-set-links'>): Work<R
     );
   series.rules = rules;
   series.source = write.source;
-  yield* indexSeries(keys.cells, write, series);
+  yield* reindexSeries(keys.cells, write, series);
   yield* series.save();
   return OK;
 }

@@ -11,14 +11,14 @@ import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey, RequestOf } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
-import { reaching } from '../../kv/transactions/reach.ts';
+import { reaching, reachingOnDraft } from '../../kv/transactions/reach.ts';
 import { DONE, type Work } from '../../kv/work.ts';
 import { checkKeys, type Invalid, isInvalid, isWord, wrongCount } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define, fast, writesKey } from '../../protocol/definition.ts';
 import { countResult, listResult } from '../collection/answer_list.ts';
 import { parseDouble } from '../collection/member_arguments.ts';
-import { indexSeries } from './labels/label_index.ts';
+import { reindexSeries } from './labels/label_index.ts';
 import {
   beforeLabels,
   isRefusal,
@@ -30,7 +30,7 @@ import {
   parsePolicy,
   withOptions,
 } from './options.ts';
-import { checkDeletion, compact } from './rules/compaction.ts';
+import { Compactor, checkDeletion, TargetWrites } from './rules/compaction.ts';
 import { parseSpan, type Span } from './series/range.ts';
 import { TIME_MAX } from './series/samples.ts';
 import { SERIES_LAYOUT, Series } from './series/series.ts';
@@ -198,7 +198,7 @@ export const SERIES_WRITES = [
     freesSpace: true,
     fields: { ...field.ofKey, fromMs: field.number, toMs: field.number },
     mayReach: () => true,
-    run: reaching(deleteSpan),
+    run: reachingOnDraft(deleteSpan),
   }),
 ];
 
@@ -313,7 +313,7 @@ function* alter(keys: LiveKeys, write: RequestOf<'series-alter'>): Work<Result> 
   yield* series.alter(withOptions(series.settings, { ...options, isCompressed: null }));
   if (options.labels !== null) {
     series.labels = labelsIn(options.labels);
-    yield* indexSeries(keys.cells, write, series);
+    yield* reindexSeries(keys.cells, write, series);
   }
   yield* series.save();
   return OK;
@@ -332,14 +332,13 @@ function findForAdding(keys: LiveKeys, key: OfKey): Series | null {
 
 /** Adds samples to one series, and saves it if one was taken. */
 class Adder {
-  readonly #keys: LiveKeys;
-  readonly #key: OfKey;
+  /** Null if the series has no rules. */
+  readonly compactor: Compactor | null;
   readonly #series: Series;
   #isChanged = false;
 
-  constructor(keys: LiveKeys, key: OfKey, series: Series) {
-    this.#keys = keys;
-    this.#key = key;
+  constructor(key: OfKey, series: Series) {
+    this.compactor = series.hasRules ? new Compactor(key, series) : null;
     this.#series = series;
   }
 
@@ -351,20 +350,21 @@ class Adder {
     if (outcome === 'blocked') return BLOCKED;
     if (outcome === 'ignored') return countResult(series.last?.ms ?? 0);
     this.#isChanged = true;
-    if (series.hasRules) yield* compact(this.#keys, this.#key, series, { type: outcome, ms, value });
+    if (this.compactor !== null) yield* this.compactor.onChange({ type: outcome, ms, value });
     if (series.chunks.tree.isCostDue) yield series.takeCost();
     return countResult(ms);
   }
 
   save(): Work<void> {
-    return this.#isChanged ? this.#series.save() : DONE;
+    return this.#isChanged ? (this.compactor ?? this.#series).save() : DONE;
   }
 }
 
 function* add(keys: LiveKeys, write: RequestOf<'series-add'>): Work<Result> {
-  const adder = new Adder(keys, write, findForAdding(keys, write) ?? create(keys, write));
+  const adder = new Adder(write, findForAdding(keys, write) ?? create(keys, write));
   const result = yield* adder.add(write.ms ?? entryTime(keys), write.value, write.policy ?? undefined);
   yield* adder.save();
+  adder.compactor?.writes.follow(keys);
   return result;
 }
 
@@ -375,22 +375,24 @@ function* increment(keys: LiveKeys, write: RequestOf<'series-increment'>): Work<
   if (ms < last.ms)
     throw new Refused('TSDB: timestamp must be equal to or higher than the maximum existing timestamp');
   if (Number.isNaN(last.value)) throw new Refused('TSDB: cannot increment/decrement NaN value');
-  const adder = new Adder(keys, write, series);
+  const adder = new Adder(write, series);
   const result = yield* adder.add(
     ms,
     write.isDecrement ? last.value - write.value : last.value + write.value,
     'last',
   );
   yield* adder.save();
+  adder.compactor?.writes.follow(keys);
   return result;
 }
 
 function* addMany(keys: LiveKeys, write: RequestOf<'series-add-many'>): Work<Result> {
   const results = new Array<Result>(write.keys.length);
+  const targets = new TargetWrites();
   for (let from = 0, to = 1; from < results.length; from = to++) {
     while (to < results.length && equalBytes(write.keys[to], write.keys[from])) to++;
     try {
-      yield* addRun(keys, write, from, to, results);
+      yield* addRun(keys, write, from, to, results, targets);
     } catch (error) {
       // The earlier runs are saved, so the command as a whole must not fail.
       results.fill(wrongTypeResult(error), from, to);
@@ -401,26 +403,31 @@ function* addMany(keys: LiveKeys, write: RequestOf<'series-add-many'>): Work<Res
     }
     yield 2 * recordCost(write.keys[from].length, 0) + (to - from) / 4;
   }
+  targets.follow(keys);
   return listResult(results);
 }
 
-/** Adds the samples `[from, to)`, which have one key. */
+/** Adds the samples `[from, to)`, which have one key. A run that fails adds nothing to `targets`. */
 function* addRun(
   keys: LiveKeys,
   write: RequestOf<'series-add-many'>,
   from: number,
   to: number,
   results: Result[],
+  targets: TargetWrites,
 ): Work<void> {
   const key = { bucket: write.bucket, key: write.keys[from] };
   const series = findForAdding(keys, key);
   if (series === null) throw new Refused(NOT_A_SERIES);
-  const adder = new Adder(keys, key, series);
+  const adder = new Adder(key, series);
+  const { compactor } = adder;
+  if (compactor !== null) targets.reserve(to - from, compactor.ruleCount);
   for (let at = from; at < to; at++) {
     const time = write.times[at];
     if (typeof time !== 'string') results[at] = yield* adder.add(time ?? entryTime(keys), write.values[at]);
   }
   yield* adder.save();
+  if (compactor !== null) targets.addAll(compactor.writes);
 }
 
 function* deleteSpan(keys: LiveKeys, write: RequestOf<'series-delete'>): Work<Result> {
@@ -428,7 +435,9 @@ function* deleteSpan(keys: LiveKeys, write: RequestOf<'series-delete'>): Work<Re
   const { fromMs, toMs } = write;
   checkDeletion(series, fromMs);
   const count = yield* series.delete(fromMs, toMs);
-  if (series.hasRules) yield* compact(keys, write, series, { type: 'deleted', fromMs, toMs });
-  yield* series.save();
+  const compactor = series.hasRules ? new Compactor(write, series) : null;
+  if (compactor !== null) yield* compactor.onChange({ type: 'deleted', fromMs, toMs });
+  yield* (compactor ?? series).save();
+  compactor?.writes.follow(keys);
   return countResult(count);
 }

@@ -110,6 +110,7 @@ const CATCH_UPS_MAX = 256;
 /** After these a key may hold a time series that the index of labels lacks. */
 const MAY_PLACE_SERIES: ReadonlySet<string> = new Set([
   'series-create',
+  'series-alter',
   'series-add',
   'series-increment',
   'rename',

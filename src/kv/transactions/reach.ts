@@ -27,7 +27,7 @@ import { encodeRecord, isLocked, lockName } from '../records/shard_state.ts';
 import { bytesOf, type Division, itemsOf, settled } from '../requests/division.ts';
 import * as field from '../requests/field_codecs.ts';
 import type { OfKey, Point, PointRead, PointWrite, Request } from '../requests/request.ts';
-import { hasReason, type Result } from '../requests/result.ts';
+import type { Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
 import { finished, isWork, type ResultOrWork } from '../slices.ts';
 import type { Work } from '../work.ts';
@@ -93,7 +93,10 @@ export function consult(keys: LiveKeys, reads: readonly (PointRead & OfKey)[]): 
   return places.map((at) => apart.answers[at]);
 }
 
-/** Has the write executed after the running one, which must be `reaching`. It must neither fail nor consult. */
+/**
+ * Has the write executed after the running one, which must be `reaching`. It must not consult, and may fail only after a write that
+ * is `reachingOnDraft`.
+ */
 export function follow(keys: LiveKeys, write: PointWrite): void {
   keys.followUps ??= [];
   keys.followUps.push(write);
@@ -110,6 +113,14 @@ export function reaching<Write>(
     const started = run(keys, write);
     return isWork(started) || keys.followUps !== null ? withFollowUps(keys, started) : started;
   };
+}
+
+/** As `reaching`, for a write whose follow-ups may fail. Then it changes nothing. */
+export function reachingOnDraft<Write>(
+  run: (keys: LiveKeys, write: Write) => ResultOrWork,
+): (keys: LiveKeys, write: Write) => ResultOrWork {
+  return (keys, write) =>
+    keys.apart === null ? runOnDraft(keys, (drafted) => run(drafted, write)) : run(keys, write);
 }
 
 function* runOnDraft(keys: LiveKeys, run: (drafted: LiveKeys) => ResultOrWork): Work<Result> {
@@ -131,8 +142,13 @@ function* withFollowUps(keys: LiveKeys, started: ResultOrWork): Work<Result> {
   const result = isWork(started) ? yield* started : started;
   for (const write of takeFollowUps(keys)) {
     if (!keysOf(write).every((key) => isWithinReach(keys, key))) return LEAVES_SHARD;
+    // What the command has read must not fail its follow-up, since the command is saved.
+    const { touchedBytes } = keys;
+    keys.touchedBytes = 0;
     const next = runPoint(keys, write);
-    if (hasReason(isWork(next) ? yield* next : next, 'leaves-shard')) return LEAVES_SHARD;
+    const answer = isWork(next) ? yield* next : next;
+    keys.touchedBytes += touchedBytes;
+    if (answer.type === 'error') return answer;
   }
   return result;
 }

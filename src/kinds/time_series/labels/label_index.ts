@@ -13,6 +13,7 @@
  */
 
 import { concatBytes, equalBytes, utf8 } from '../../../codec/bytes.ts';
+import { decodeOwner, ownerKey } from '../../../kv/records/collections.ts';
 import { Owner, storeKey, systemKey, userKeyOf } from '../../../kv/records/key_space.ts';
 import type { Cells, KeyRange } from '../../../kv/records/key_value_store.ts';
 import type { Follower, FollowerHost } from '../../../kv/records/kind.ts';
@@ -54,8 +55,16 @@ export function* indexKey(keys: LiveKeys, name: Uint8Array): Work<void> {
   yield* indexSeries(keys.cells, key, isSeries ? Series.of(keys, key, found) : null);
 }
 
-/** The follower does not hear of a series that stays in its key, so a command that changes labels or links calls this. */
-export function* indexSeries(cells: Cells, { bucket, key }: OfKey, series: Series | null): Work<void> {
+/**
+ * The follower may not hear of a series that stays in its key, so a command that changes labels or links calls this. A series that is
+ * new in its key is left to the follower, which would not remove the postings if the same entry deleted it again.
+ */
+export function* reindexSeries(cells: Cells, key: OfKey, series: Series): Work<void> {
+  const owner = decodeOwner(cells.get(ownerKey(storeKey(key.bucket, key.key))));
+  if (owner.tag === SERIES_LAYOUT.tag) yield* indexSeries(cells, key, series);
+}
+
+function* indexSeries(cells: Cells, { bucket, key }: OfKey, series: Series | null): Work<void> {
   if (series !== null && (series.hasRules || series.source !== null)) markLinked(cells);
   const labels = series?.labelBytes ?? EMPTY;
   const listedKey = concatBytes([LISTED, storeKey(bucket, key)]);

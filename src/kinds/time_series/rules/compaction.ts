@@ -5,6 +5,7 @@
  */
 
 import { PeerRevision } from '../../../base/peer_revision.ts';
+import { byteTextOf } from '../../../codec/byte_text.ts';
 import { notify } from '../../../kv/events/key_events.ts';
 import { storeKey } from '../../../kv/records/key_space.ts';
 import { type LiveKeys, Refused } from '../../../kv/records/live_keys.ts';
@@ -45,8 +46,15 @@ interface Corrections {
   readonly values: number[];
 }
 
-/** As `Work` yields it. */
+type TargetWrite = RequestOf<'series-compact'> & Corrections;
+
+/** As `Work` yields them. */
 const SAMPLE_COST = 0.02;
+const RULE_COST = 0.25;
+/** So few samples stay far below the limits of one command, even if each rewrites another chunk. */
+const MERGED_SAMPLES_MAX = 1024;
+/** For one command: its samples, each times the rules of its series. */
+const RULE_SAMPLES_MAX = 262_144;
 
 export const COMPACTION = define('series-compact', {
   is: 'point-write',
@@ -63,18 +71,89 @@ export const COMPACTION = define('series-compact', {
   run: reaching(changeTarget),
 });
 
-/** Call it after each change of a series that has rules, before `save`, in a write that is `reaching`. */
-export function* compact(keys: LiveKeys, { bucket, key }: OfKey, series: Series, change: Change): Work<void> {
-  const rules: Rule[] = [];
-  for (const rule of series.rules) {
-    const target: Corrections = { isClosing: change.type === 'appended', deleted: [], times: [], values: [] };
-    if (change.type === 'deleted') rules.push(yield* onDeleted(series, rule, change, target));
-    else if (change.type === 'upserted') rules.push(yield* onUpserted(series, rule, change.ms, target));
-    else rules.push(onAppended(rule, change, target));
-    if (target.times.length + target.deleted.length > 0)
-      follow(keys, { type: 'series-compact', bucket, key: rule.target, source: key, ...target });
+/** What one command writes to targets, in few follow-ups. */
+export class TargetWrites {
+  readonly #writes: TargetWrite[] = [];
+  /** By source and target. */
+  readonly #latest = new Map<string, TargetWrite>();
+  #ruleSamples = 0;
+
+  /** Call it before the samples are added. @throws Refused */
+  reserve(samples: number, rules: number): void {
+    if (this.#ruleSamples + samples * rules > RULE_SAMPLES_MAX)
+      throw new Refused(
+        `TSDB: the samples of a command times their compaction rules are more than ${RULE_SAMPLES_MAX} (max rule samples)`,
+      );
+    this.#ruleSamples += samples * rules;
   }
-  series.rules = rules;
+
+  add(write: TargetWrite): void {
+    const ends = `${write.source.length} ${byteTextOf(write.source)}${byteTextOf(write.key)}`;
+    const latest = this.#latest.get(ends);
+    if (
+      latest?.isClosing === write.isClosing &&
+      write.deleted.length === 0 &&
+      latest.times.length + write.times.length <= MERGED_SAMPLES_MAX
+    ) {
+      latest.times.push(...write.times);
+      latest.values.push(...write.values);
+      return;
+    }
+    this.#writes.push(write);
+    this.#latest.set(ends, write);
+  }
+
+  addAll(other: TargetWrites): void {
+    for (const write of other.#writes) this.add(write);
+  }
+
+  /** Call it once the sources are saved, in a write that is `reaching`. */
+  follow(keys: LiveKeys): void {
+    for (const write of this.#writes) follow(keys, write);
+  }
+}
+
+/** Applies the rules of one series to its changes. */
+export class Compactor {
+  readonly writes = new TargetWrites();
+  readonly #key: OfKey;
+  readonly #series: Series;
+  readonly #rules: Rule[];
+
+  constructor(key: OfKey, series: Series) {
+    this.#key = key;
+    this.#series = series;
+    this.#rules = [...series.rules];
+  }
+
+  get ruleCount(): number {
+    return this.#rules.length;
+  }
+
+  /** Call it after each change of the series. */
+  *onChange(change: Change): Work<void> {
+    const [{ bucket, key }, series, rules] = [this.#key, this.#series, this.#rules];
+    for (const [at, rule] of rules.entries()) {
+      const target: Corrections = {
+        isClosing: change.type === 'appended',
+        deleted: [],
+        times: [],
+        values: [],
+      };
+      if (change.type === 'deleted') rules[at] = yield* onDeleted(series, rule, change, target);
+      else if (change.type === 'upserted') rules[at] = yield* onUpserted(series, rule, change.ms, target);
+      else rules[at] = onAppended(rule, change, target);
+      if (target.times.length + target.deleted.length > 0)
+        this.writes.add({ type: 'series-compact', bucket, key: rule.target, source: key, ...target });
+    }
+    yield RULE_COST * rules.length;
+  }
+
+  /** Saves the series with its open buckets. */
+  save(): Work<void> {
+    this.#series.rules = this.#rules;
+    return this.#series.save();
+  }
 }
 
 /** A bucket that has lost samples to the retention cannot be summed up again. @throws Refused */
@@ -180,8 +259,11 @@ function* changeTarget(keys: LiveKeys, write: RequestOf<'series-compact'>): Work
     return OK;
   }
   for (let at = 0; at < deleted.length; at += 2) yield* series.delete(deleted[at], deleted[at + 1]);
-  for (const [at, ms] of times.entries()) series.add(ms, values[at], 'last');
+  for (const [at, ms] of times.entries()) {
+    series.put(ms, values[at], 'last');
+    if (series.chunks.tree.isCostDue) yield series.takeCost();
+  }
   yield* series.save();
-  if (write.isClosing) notify(keys, ['d', 'ts.add:dest'], storeKey(bucket, key));
+  if (write.isClosing) for (const _ms of times) notify(keys, ['d', 'ts.add:dest'], storeKey(bucket, key));
   return OK;
 }

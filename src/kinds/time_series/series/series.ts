@@ -187,10 +187,16 @@ export class Series {
   }
 
   add(ms: number, given: number, policy = this.#settings.policy): Outcome {
+    const { last } = this;
+    if (last !== null && policy === 'last' && this.#isNegligible(last, ms, given)) return 'ignored';
+    return this.put(ms, given, policy);
+  }
+
+  /** Adds a sample whatever IGNORE says. */
+  put(ms: number, given: number, policy: Policy): Outcome {
     // A request loses the sign of -0 on its way through the log, so no replica may keep it.
     const value = given + 0;
     const { last } = this;
-    if (last !== null && policy === 'last' && this.#isNegligible(last, ms, value)) return 'ignored';
     if (last !== null && ms <= last.ms)
       return ms < this.horizonMs ? 'too-old' : this.#upsert(ms, value, policy);
     if (this.#tail.count >= TAIL_SAMPLES.value) this.#compressTail(this.#tail.count);
