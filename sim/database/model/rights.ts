@@ -103,7 +103,8 @@ export class Rights {
 function needsOfWrite(args: Arguments, name: string, at: number): 'R' | 'W' | 'RW' {
   const verb = args.list[0].word;
   if (/^TS\..*RULE$/.test(verb)) return 'RW';
-  if (name === 'destination') return 'W';
+  // A merge depends on what its destination holds.
+  if (name === 'destination') return verb.endsWith('.MERGE') ? 'RW' : 'W';
   if (args.has('destination')) return MOVING.test(verb) ? 'RW' : 'R';
   if (/^(SETX?|MSETEX)$/.test(verb)) return REVEALING_OPTIONS.some((word) => args.has(word)) ? 'RW' : 'W';
   if (verb === 'SORT' || (verb === 'PFMERGE' && at > 0)) return 'R';
