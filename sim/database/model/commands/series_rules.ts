@@ -15,8 +15,8 @@ import {
   type Series,
   samplesIn,
   takenBy,
-  withAdded,
   withoutSamples,
+  withSample,
 } from './series_content.ts';
 
 function seriesAt(db: Database, key: string | null): Series | undefined {
@@ -98,8 +98,7 @@ function applyRules(
       return [];
     }
     for (const span of deleted) changed = withoutSamples(changed, ...span);
-    for (const sample of added)
-      if (sample[0] >= horizonOf(changed)) changed = withAdded(changed, sample, 'last') ?? changed;
+    for (const sample of added) if (sample[0] >= horizonOf(changed)) changed = withSample(changed, sample);
     putSeries(db, target, changed);
     return target;
   });
