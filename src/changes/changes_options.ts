@@ -1,4 +1,5 @@
 /** The options of the library's `changes`. */
+import type { Signal } from '../base/node_types.ts';
 import type { AccessOptions } from '../client/seams.ts';
 
 /** Give either `node` or `backup`. */
@@ -18,7 +19,7 @@ export interface ChangesOptions extends AccessOptions {
   readonly buckets?: readonly string[];
   readonly prefixes?: readonly (string | Uint8Array)[];
   /** Closes everything. The iterator then throws the signal's reason. */
-  readonly signal?: AbortSignal;
+  readonly signal?: Signal;
   /** Gets each failure to reach the source, which is retried. By default, one that lasts becomes a warning of the process. */
   readonly onTrouble?: (error: Error) => void;
 }
