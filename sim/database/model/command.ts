@@ -26,6 +26,8 @@ export type Trait =
   | 'not-in-session'
   /** MULTI treats it as it does a script, so all its keys must lie in one shard. */
   | 'evaluated'
+  /** Its parser refuses a source that is also the destination. */
+  | 'two-keys'
   /** Only runs without shards send it. */
   | 'unsplit'
   /** It came with the newest peer revision. Runs with an upgrade do not send it. */

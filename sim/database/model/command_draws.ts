@@ -83,6 +83,7 @@ export class CommandDraws implements Draws, WordSource {
   #family = FAMILIES[0];
   #key = '';
   #onlyKey: string | null = null;
+  #destination: string | null = null;
 
   constructor(series: Series, draft: Draft, terms: Terms) {
     this.#series = series;
@@ -166,15 +167,15 @@ export class CommandDraws implements Draws, WordSource {
     }
   }
 
-  /** A command of one of these rows that names no other key, whatever its answer. */
-  commandOn(key: string, rows: readonly Row[], without: readonly Trait[]): Candidate {
-    this.#onlyKey = key;
+  /** A command of one of these rows that names no other key than these, whatever its answer. */
+  commandOn(key: string, rows: readonly Row[], without: readonly Trait[], destination = key): Candidate {
+    [this.#onlyKey, this.#destination] = [key, destination];
     for (let left = DRAWS_MAX; ; left--) {
       if (left === 0) throw new Error(`no command like ${rows[0].syntax} can be drawn for ${key}`);
       const candidate = this.#candidate(this.random.pick(rows));
       if (candidate.answer === UNPARSABLE || hasAny(parse(candidate.words).row, without)) continue;
       this.db.draft.changes = candidate.changes;
-      this.#onlyKey = null;
+      [this.#onlyKey, this.#destination] = [null, null];
       return candidate;
     }
   }
@@ -222,7 +223,7 @@ export class CommandDraws implements Draws, WordSource {
   }
 
   #drawKey(slot: string): string {
-    this.#key = this.#onlyKey ?? this.#anyKey(slot);
+    this.#key = (slot === 'destination' ? this.#destination : this.#onlyKey) ?? this.#anyKey(slot);
     return this.#key;
   }
 

@@ -256,6 +256,10 @@ export class Generator {
   /** A command of the row on some of these keys, whatever the families of the run. */
   commandOf(row: Row, keys: readonly string[]): Words {
     const draws = this.#begin('clients', { database: DATABASES[0] });
+    if (hasAny(row, ['two-keys'])) {
+      const source = draws.random.pick(keys);
+      return draws.commandOn(source, [row], [], keys.find((key) => key !== source) ?? `${source}+`).words;
+    }
     const { list } = parse(draws.commandOn(keys[0], [row], []).words).args;
     return list.map(({ slot, word }) => (KEY_SLOTS.has(slot) ? draws.random.pick(keys) : word));
   }

@@ -163,7 +163,8 @@ export const RECOVERIES: readonly Recovery[] = [
   },
   {
     name: 'dropped-snapshot',
-    setups: [{ nodes: 3, settings: ['short-log'] }],
+    // A restarted sender would serve the entries from a segment that is still there.
+    setups: [{ nodes: 3, settings: ['short-log', 'small-files'] }],
     marks: ['a snapshot is installed'],
     *cause(traffic, world, random) {
       yield* fallBehind(traffic);

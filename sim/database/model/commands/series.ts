@@ -49,6 +49,7 @@ const RULE_COMMANDS: readonly Command[] = [
     'TS.CREATERULE source destination AGGREGATION aggregator:ruleAggregator bucketMs [alignMs]',
     createRule,
     'newest',
+    'two-keys',
   ),
   write('TS.DELETERULE source destination', deleteRule, 'newest', 'rare'),
 ];
