@@ -43,12 +43,13 @@ export const REDIS_7 = ['redis-server', 'redis-check-rdb'].find((program) =>
 const SEEDS = runs(4);
 
 /** Starts Redis 8 for the tests of the enclosing block. Returns the path of its socket. */
-export function useRedis(): () => string {
+export function useRedis(modules: readonly string[] = []): () => string {
   let directory: string;
   let stop: () => Promise<unknown>;
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'redis-'));
     const args = ['--port', '0', '--unixsocket', join(directory, 'socket'), '--save', ''];
+    for (const file of modules) args.push('--loadmodule', file);
     const server = spawn('redis-server', args, { cwd: directory });
     const exit = once(server, 'exit');
     stop = () => (server.kill() ? exit : Promise.resolve());

@@ -109,15 +109,6 @@ const UNORDERED: Readonly<Record<string, number>> = {
 const DRAWN_AT_MS = [1e12, 4e12];
 const SHOWN_COMMANDS = 6;
 
-/** False if the family's commands are those of a module that the server has not loaded. */
-export async function hasCommandsOf(path: string, { commands }: Family): Promise<boolean> {
-  const [prefix] = /^[A-Z]+\./.exec(commands[0].syntax) ?? [];
-  if (prefix === undefined) return true;
-  const socket = connect(path).setEncoding('latin1');
-  socket.write(`COMMAND LIST FILTERBY PATTERN ${prefix}*\r\nQUIT\r\n`);
-  return !(await socket.toArray()).join('').startsWith('*0');
-}
-
 /** Returns the first difference, or null. */
 export async function differenceFromRedis(
   socket: string,
