@@ -1,7 +1,7 @@
 /** Builds the playground's static files. The production code is bundled unchanged, with `browser/` in place of Node. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { build, type Plugin } from 'esbuild';
+import { build, type Plugin, transform } from 'esbuild';
 import { licencesOf } from '../licences_of.ts';
 import { ROOT } from '../root.ts';
 
@@ -24,6 +24,17 @@ const FOR_BROWSER: Plugin = {
   },
 };
 
+/** An error takes its name from its class. Keeping the names in all files would add 60 kB, compressed. */
+const ERROR_NAMES: Plugin = {
+  name: 'names of errors',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /\.ts$/ }, async ({ path }) => {
+      const source = readFileSync(path, 'utf8');
+      if (!/\bextends \w*Error\b/.test(source)) return null;
+      return { contents: (await transform(source, { loader: 'ts', keepNames: true })).code };
+    }),
+};
+
 /** The contents of each file, by its name. */
 export async function buildPlayground(): Promise<Map<string, string>> {
   const { metafile, outputFiles } = await build({
@@ -37,8 +48,6 @@ export async function buildPlayground(): Promise<Map<string, string>> {
     metafile: true,
     bundle: true,
     minify: true,
-    // An error takes its name from its class.
-    keepNames: true,
     // Unlike a module, a plain script also loads from a file: address.
     format: 'iife',
     target: 'es2022',
@@ -46,7 +55,7 @@ export async function buildPlayground(): Promise<Map<string, string>> {
     define: { 'import.meta.url': '""' },
     banner: { js: '"use strict";' },
     logLevel: 'silent',
-    plugins: [FOR_BROWSER],
+    plugins: [FOR_BROWSER, ERROR_NAMES],
   });
   const licences = licencesOf(Object.keys(metafile.inputs));
   return new Map([
