@@ -32,7 +32,8 @@ function writesOf(round: number): Words[] {
   ];
 }
 
-describe.runIf(HAS_JAVA)('a change stream to Kafka', () => {
+// Under tsx the Kafka client's classes are loaded twice, and it cannot send.
+describe.runIf(HAS_JAVA && IS_BUILT)('a change stream to Kafka', () => {
   let broker: Broker;
   let cluster: ProcessCluster;
   let node: string;
@@ -117,7 +118,7 @@ describe.runIf(HAS_JAVA)('a change stream to Kafka', () => {
     expect(await broker.read('pieces')).toEqual([]);
   });
 
-  it.runIf(HAS_NODE_RELEASES && IS_BUILT)('works on the oldest Node, with the bundled client', async () => {
+  it.runIf(HAS_NODE_RELEASES)('works on the oldest Node, with the bundled client', async () => {
     await ask(['SET', 'old', '1']);
     const words = wordsFor('old', `kafka+tls://ann:${encodeURIComponent(PASSWORD)}@${broker.secureAddress}`);
     const command = [await nodeRelease('20.15.0'), ...UNBUNDLED_PROGRAM];

@@ -217,7 +217,7 @@ describe.skipIf(SERVER === undefined)("the tools, with Redis' data types", () =>
     const send = async (commands: readonly Words[]) =>
       (await redis.send(commands)).map(
         (reply, at): ClientReply =>
-          commands[at].join() === 'TYPE,small' ? { type: 'simple', text: 'TSDB-TYPE' } : reply,
+          commands[at].join() === 'TYPE,small' ? { type: 'simple', text: 'graphdata' } : reply,
       );
     const sides = { source: { send, ask: redis.ask.bind(redis) }, target: changed, toleranceMs: 0 };
     const found: string[] = [];
@@ -227,7 +227,7 @@ describe.skipIf(SERVER === undefined)("the tools, with Redis' data types", () =>
       'hash: its content differs',
       'list: its content differs',
       'set: it is a set in Redis, and a string in the copy',
-      'small: its type TSDB-TYPE is not supported',
+      'small: its type graphdata is not supported',
       'stream: its content differs',
       'string: its expiry differs',
       'zset: it is missing in the copy',
