@@ -127,9 +127,9 @@ function growth({ size, ms }: Options): Promise<Table> {
 
 interface Load {
   readonly ms: number;
-  /** Of the warm-up, and of the measurement. */
+  /** The warm-up and the measurement each run at most this many rounds. */
   readonly roundsMax: number;
-  /** It comes before each of the two. */
+  /** Runs before the warm-up, and again before the measurement. */
   renew(): Promise<void>;
   wordsOf(round: number): Words;
 }

@@ -239,7 +239,7 @@ function versionOf(keys: LiveKeys | null, key: OfKey): ValueVersion | null {
   return found && { keys, key, found };
 }
 
-/** Whether the change is told as an update. A collection under another id has come from elsewhere. */
+/** Whether the event is an update. A collection with another id has replaced the old one, so that is no update. */
 function continues(before: ValueVersion, after: ValueVersion): boolean {
   const [old, now] = [before.found, after.found];
   if (old.tag === PLAIN.tag || now.tag === PLAIN.tag)

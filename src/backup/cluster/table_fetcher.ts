@@ -30,7 +30,7 @@ export interface TableFetcherOptions extends Pick<RemoteOptions, 'secrets'> {
 }
 
 export class TableFetcher {
-  /** Of the last call's tables. */
+  /** The size of all tables in the last call. */
   totalBytes = 0;
   /** Bytes of tables that have crossed the network, in all calls. */
   fetchedBytes = 0;

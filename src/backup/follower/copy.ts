@@ -58,7 +58,7 @@ export class Copy {
   readonly replay: Replay;
   /** The last moment that has been applied. Null until a base has reached its first. */
   moment: Reached | null = null;
-  /** Of the runs that this process has applied. */
+  /** The size of the runs that this process has applied. */
   appliedBytes = 0;
   readonly #options: CopyOptions;
   readonly #directory: string;

@@ -89,7 +89,7 @@ export class MomentLog {
   readonly history: string;
   /** The last entry of each group that has been added. */
   readonly positions = new Map<GroupId, Position>();
-  /** Of the runs that this process has added. */
+  /** The size of the runs that this process has added. */
   addedBytes = 0;
   readonly #log: Log;
   readonly #records: GroupLog;

@@ -64,7 +64,7 @@ export interface Revived extends OfKey {
   readonly revision: number;
 }
 
-/** What is known of an entry before it is applied. */
+/** The entry that is about to be applied. */
 interface Applying {
   readonly group: GroupId;
   readonly index: Index;

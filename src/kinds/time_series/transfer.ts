@@ -127,7 +127,7 @@ function parseSetLinks([key, ...words]: Words, context: CommandContext, verb: st
   );
 }
 
-/** A rule works only while both its ends name each other, so this gives no access to another key. */
+/** A rule works only while both its ends name each other, so this can only reconnect a key that already names this one. */
 function* setLinks(keys: LiveKeys, write: RequestOf<'series-set-links'>): Work<Result> {
   const series = Series.existing(keys, write);
   const rules: Rule[] = [];
