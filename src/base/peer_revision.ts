@@ -35,6 +35,8 @@ export const PeerRevision = {
   Retirement: 21,
   /** A node takes a cut through all groups on behalf of a tool. */
   NearCuts: 21,
+  /** `ABSENT key SINCE revision` in a transaction. */
+  AbsentSince: 21,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];

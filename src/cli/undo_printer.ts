@@ -14,7 +14,6 @@ const BUFFERED_LINES_MAX = 1000;
 const SINCE = {
   written: 'written since',
   deleted: 'deleted again since',
-  revived: 'deleted during this undo, but it came back and has been written since',
 };
 
 export interface UndoPrinterOptions extends Pick<UndoOptions, 'isDryRun' | 'conflicts' | 'losses'> {

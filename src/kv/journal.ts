@@ -6,7 +6,7 @@
  * key and allocates nothing.
  */
 import { assert } from '../base/assert.ts';
-import { compareBytes } from '../codec/bytes.ts';
+import { commonPrefixLength, compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { KeyMap } from './records/key_map.ts';
 import type { KeyRange } from './records/key_value_store.ts';
@@ -151,6 +151,15 @@ export class Journal {
 
   /** Whether an entry after its `since` has put one of the store keys, or the journal does not reach back that far. */
   mayHavePut(keys: readonly KeySince[]): boolean {
+    return this.#mayHaveNamed(keys, 'puts');
+  }
+
+  /** The same for any change: also a deletion that has found no key, and a drop of the key's bucket. */
+  mayHaveTouched(keys: readonly KeySince[]): boolean {
+    return this.#mayHaveNamed(keys, 'all');
+  }
+
+  #mayHaveNamed(keys: readonly KeySince[], changes: CountedChanges): boolean {
     const wanted = new KeyMap<KeySince>();
     const signatures = new Set<number>();
     let first = Number.POSITIVE_INFINITY;
@@ -160,13 +169,21 @@ export class Journal {
       first = Math.min(first, one.since);
     }
     if (first < this.#start) return true;
-    return [this.#older, this.#newer].some((part) => part?.hasPut(first, signatures, wanted) === true);
+    return [this.#older, this.#newer].some(
+      (part) => part?.hasNamed(first, signatures, wanted, changes) === true,
+    );
   }
 }
+
+type CountedChanges = 'puts' | 'all';
 
 interface KeySince {
   readonly key: Uint8Array;
   readonly since: Index;
+}
+
+function isDropped(keys: readonly KeySince[], prefix: Uint8Array, revision: Index): boolean {
+  return keys.some(({ key, since }) => revision > since && commonPrefixLength(key, prefix) === prefix.length);
 }
 
 /** Tells most keys apart without hashing them. */
@@ -242,12 +259,21 @@ class Part {
     return 'more';
   }
 
-  hasPut(revision: Index, signatures: ReadonlySet<number>, wanted: KeyMap<KeySince>): boolean {
+  hasNamed(
+    revision: Index,
+    signatures: ReadonlySet<number>,
+    wanted: KeyMap<KeySince>,
+    changes: CountedChanges,
+  ): boolean {
     for (let at = this.#firstAbove(revision); at < this.#count; at++) {
       const start = at === 0 ? 0 : this.#ends[at - 1];
       const end = this.#ends[at];
-      if (this.#kinds[at] !== ChangeKind.Key || !signatures.has(signatureOf(this.#bytes, start, end)))
+      if (changes === 'puts' && this.#kinds[at] !== ChangeKind.Key) continue;
+      if (this.#kinds[at] === ChangeKind.Drop) {
+        if (isDropped(wanted.items, this.#bytes.subarray(start, end), this.#revisions[at])) return true;
         continue;
+      }
+      if (!signatures.has(signatureOf(this.#bytes, start, end))) continue;
       const found = wanted.get(this.#bytes.subarray(start, end));
       if (found !== undefined && this.#revisions[at] > found.since) return true;
     }

@@ -4,14 +4,14 @@
  *     TXN IF VALUE account:1 = open AND REV account:2 = 17 THEN 3 SET account:1 closed 2 INCR closed ELSE 2 GET account:1
  *
  * A comparison is `VALUE key = value`, `VALUE key != value`, `REV key = n` (also `!=`, `<`, `>`; 0 is a missing key),
- * `EXISTS key` or `ABSENT key`. A command is preceded by the number of its words, so that a value may hold anything. IF
- * may be left out, as may ELSE, and both lists may be empty.
+ * `EXISTS key` or `ABSENT key [SINCE n]`. A command is preceded by the number of its words, so that a value may hold anything.
+ * IF may be left out, as may ELSE, and both lists may be empty.
  */
 
 import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { isPoint } from '../kv/operations/operation.ts';
-import type { Guard, Point } from '../kv/requests/request.ts';
+import type { Guard, OfKey, Point } from '../kv/requests/request.ts';
 import {
   badRevision,
   checkKeys,
@@ -155,7 +155,7 @@ function parseGuard(words: Words, context: CommandContext): Guard | Invalid {
   const badKey = checkKeys([key], context);
   if (badKey !== null) return badKey;
   if (isWord(kind, 'EXISTS')) return { type: 'revision', bucket, key, is: '!=', revision: 0 };
-  if (isWord(kind, 'ABSENT')) return { type: 'revision', bucket, key, is: '=', revision: 0 };
+  if (isWord(kind, 'ABSENT')) return parseAbsent(words, { bucket, key });
   const comparison = words.take();
   const operand = words.take();
   if (comparison === undefined || operand === undefined) return syntaxError('TXN', undefined);
@@ -168,6 +168,14 @@ function parseGuard(words: Words, context: CommandContext): Guard | Invalid {
   if (is !== '=' && is !== '!=' && is !== '<' && is !== '>') return syntaxError('TXN', comparison);
   const revision = integerIn(operand, 0, Number.MAX_SAFE_INTEGER);
   return revision === null ? badRevision(operand) : { type: 'revision', bucket, key, is, revision };
+}
+
+function parseAbsent(words: Words, ofKey: OfKey): Guard | Invalid {
+  if (!words.takeWord('SINCE')) return { type: 'revision', ...ofKey, is: '=', revision: 0 };
+  const operand = words.take();
+  if (operand === undefined) return syntaxError('TXN', undefined);
+  const since = integerIn(operand, 0, Number.MAX_SAFE_INTEGER);
+  return since === null ? badRevision(operand) : { type: 'missing', ...ofKey, since, seesDeletions: true };
 }
 
 function parseCommands(words: Words, parse: ParseCommand): Point[] | Invalid {

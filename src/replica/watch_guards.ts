@@ -2,7 +2,7 @@
  * Decides the `missing` guards of a request at the leader (`kv/transactions/watch.ts`), directly before the request enters the log. The journal
  * covers the applied entries, and the leader's proposals cover the rest.
  *
- * Each such guard becomes a comparison of the key's revision: `= 0` if nothing has created the keys, otherwise `< 0`, which never
+ * Each such guard becomes a comparison of the key's revision: `= 0` if nothing has changed the keys, otherwise `< 0`, which never
  * holds. So replicas need no journal, and the log has no new kind of entry. Any doubt makes the transaction fail.
  */
 
@@ -21,11 +21,10 @@ type MissingGuard = Extract<Guard, { type: 'missing' }>;
 export type Decided<R> = { readonly request: R; readonly refusal: null } | { readonly refusal: Result };
 
 const CATCHING_UP = errorResult('unavailable', 'the leader is catching up with its log');
-/** Frequent writes that never create a key. Any other write of a key counts as creating it. */
+/** Frequent writes that leave a missing key alone. Any other write of a key but its deletion counts as creating it. */
 const NEVER_CREATING: ReadonlySet<string> = new Set([
-  'flush-keys',
   'delete-compared',
-  ...['delete', 'get-delete', 'get-expire', 'expire', 'persist', 'hash-delete', 'set-remove', 'set-pop'],
+  ...['get-delete', 'get-expire', 'expire', 'persist', 'hash-delete', 'set-remove', 'set-pop'],
   ...['list-pop', 'list-pop-first', 'list-remove', 'list-trim'],
   ...['zset-pop', 'zset-pop-first', 'zset-remove', 'zset-remove-range'],
 ]);
@@ -53,12 +52,18 @@ export function decideGuards<R extends Request>(
   // The pending end of a transaction over shards does not name its keys, but they are still locked.
   const locked = machine.shardRefusal({ type: 'transaction', guards: missing, success: [], failure: [] });
   if (locked === LOCKED) return { refusal: LOCKED };
-  const isCreated = wasCreated(missing, machine) || willBeCreated(missing, pending);
-  if (isCreated) sometimes('a watched key was missing and may have been created');
+  // One guard that fails decides for all.
+  const [strict, plain] = [missing.filter(seesDeletions), missing.filter((guard) => !seesDeletions(guard))];
+  const { journal } = machine;
+  const isChanged =
+    journal.mayHavePut(storeKeysOf(plain)) ||
+    journal.mayHaveTouched(storeKeysOf(strict)) ||
+    willChange(missing, pending);
+  if (isChanged) sometimes('a watched key was missing and may have been created');
   const guards = known.guards.map(
     (guard): Guard =>
       isMissing(guard)
-        ? { type: 'revision', bucket: guard.bucket, key: guard.key, is: isCreated ? '<' : '=', revision: 0 }
+        ? { type: 'revision', bucket: guard.bucket, key: guard.key, is: isChanged ? '<' : '=', revision: 0 }
         : guard,
   );
   return { request: { ...request, guards }, refusal: null };
@@ -75,19 +80,28 @@ function isSessionWrite(
   return type === 'session-write' || type === 'shard-session-write' || type === 'lane-write';
 }
 
-function wasCreated(guards: readonly MissingGuard[], { journal }: StateMachine): boolean {
-  return journal.mayHavePut(guards.map(({ bucket, key, since }) => ({ key: storeKey(bucket, key), since })));
+function seesDeletions(guard: MissingGuard): boolean {
+  return guard.seesDeletions === true;
 }
 
-function willBeCreated(guards: readonly MissingGuard[], pending: readonly Write[]): boolean {
+function storeKeysOf(guards: readonly MissingGuard[]): { key: Uint8Array; since: number }[] {
+  return guards.map(({ bucket, key, since }) => ({ key: storeKey(bucket, key), since }));
+}
+
+function willChange(guards: readonly MissingGuard[], pending: readonly Write[]): boolean {
   if (pending.length === 0) return false;
   const watched = new KeyMap<{ readonly key: Uint8Array }>();
   for (const { bucket, key } of guards) watched.set({ key: storeKey(bucket, key) });
   const isWatched = ({ bucket, key }: OfKey): boolean =>
     watched.get(lentStoreKey(bucket, key, 0, key.length)) !== undefined;
-  const creates = (write: Request): boolean => {
-    if (isSessionWrite(write)) return creates(write.write);
-    if (write.type === 'transaction') return write.success.some(creates) || write.failure.some(creates);
+  const isStrict = guards.some(seesDeletions);
+  const changes = (write: Request): boolean => {
+    if (isSessionWrite(write)) return changes(write.write);
+    if (write.type === 'transaction') return write.success.some(changes) || write.failure.some(changes);
+    if (write.type === 'delete' || write.type === 'flush-keys')
+      return isStrict && keysOf(write).some(isWatched);
+    if (write.type === 'drop-bucket') return isStrict && guards.some(({ bucket }) => bucket === write.bucket);
+    if (write.type === 'drop-all') return isStrict;
     // These do not show their keys.
     if (write.type === 'packed-writes' || write.type === 'write-sequence' || write.type === 'batch')
       return true;
@@ -98,5 +112,5 @@ function willBeCreated(guards: readonly MissingGuard[], pending: readonly Write[
       .slice(start, onlyWritesFirstKey ? 1 : undefined)
       .some(isWatched);
   };
-  return pending.some(creates);
+  return pending.some(changes);
 }

@@ -1,8 +1,10 @@
 /** `undo` puts back what was lost, and rolls back no write. */
 import { describe, expect, it, onTestFinished } from 'vitest';
+import type { SimProcess } from '../../sim/env/process.ts';
 import { signingCommand } from '../../src/backup/archiver/deletions.ts';
 import { authorsIn } from '../../src/backup/undo/entry_deletions.ts';
 import { Scope } from '../../src/backup/undo/scope.ts';
+import type { UndoEvent } from '../../src/backup/undo/undo.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Write } from '../../src/kv/requests/request.ts';
@@ -153,6 +155,40 @@ describe.each([1, 3])('with %i shards', (shards) => {
     expect(runUndo(rig, history, { atMs, conflicts: 'overwrite' }).keys.overwritten).toBe(4);
     expect(ask(client, 'MGET balance again', 'INCR balance')[0]).toEqual(['100', '1']);
     expect(runUndo(rig, history, { atMs, conflicts: 'overwrite' }).keys.overwritten).toBe(0);
+  });
+
+  it('a key that a client deletes just before its turn never comes back, also if the undo is killed', () => {
+    setTinySizes(['lost-page-keys']);
+    onTestFinished(() => setTinySizes([]));
+    const { rig, history, client, now } = following(shards);
+    ask(client, 'MSET a 1 b 1 c 1 d 1 e 1 f 1 made 1 missing 1 n 1', 'SADD set a');
+    ask(client, 'USE flushed', 'SET a 1', 'USE the-last', 'SET a 1', 'USE default');
+    const atMs = now();
+    ask(client, 'FLUSHALL');
+    const [reader, writer] = [rig.client(), rig.client()];
+    const onEvent = (event: UndoEvent): void => {
+      if (event.type !== 'restoring' || event.keys !== 2) return;
+      writer.send('SET made 2', 'DEL made missing set', 'DROP BUCKET flushed');
+    };
+    const killAtLastKey = (tool: SimProcess): void => {
+      const reply = reader.poll();
+      if (reply === undefined) return;
+      reader.send('GET a');
+      if (reply !== '1') return;
+      tool.crash();
+      throw new Error('killed');
+    };
+    ask(reader, 'USE the-last');
+    reader.send('GET a');
+    expect(() => runUndo(rig, history, { atMs, onEvent }, killAtLastKey)).toThrow('killed');
+    const left = [
+      ['a', 'b', 'c', 'd', 'e', 'f', 'n'],
+      ['default', 'the-last'],
+    ];
+    expect([client.ask('KEYS *').sort(), client.ask('LIST BUCKETS')]).toEqual(left);
+    const { counts, conflicts } = runUndo(rig, history, { atMs });
+    expect(conflicts).toEqual(['made deleted', 'missing deleted', 'set deleted', 'a deleted']);
+    expect(counts).toEqual({ earlier: 8, conflict: 4 });
   });
 });
 

@@ -1,4 +1,5 @@
 /** Runs an undo on a machine beside a simulated cluster. */
+import type { SimProcess } from '../../sim/env/process.ts';
 import { SimRandom } from '../../sim/env/random.ts';
 import type { Finding } from '../../src/backup/undo/restorer.ts';
 import { Scope } from '../../src/backup/undo/scope.ts';
@@ -15,7 +16,7 @@ export function runUndo(
   rig: ShardRig,
   history: HistoryRig,
   options: Partial<UndoOptions> & Pick<UndoOptions, 'atMs'> & { readonly diskBytes?: number },
-  meanwhile?: () => void,
+  meanwhile?: (tool: SimProcess) => void,
 ) {
   const machine = toolMachine(rig);
   if (options.diskBytes !== undefined) machine.disk.setCapacity(options.diskBytes);
@@ -47,7 +48,7 @@ export function runUndo(
           options.onEvent?.(event);
         },
       }),
-    meanwhile,
+    () => meanwhile?.(machine.process),
   );
   const conflicts = findings.flatMap(({ name, since, refusal }) =>
     (since ?? refusal) ? `${fromUtf8(name)} ${[since, refusal].filter(Boolean).join(': ')}` : [],

@@ -110,6 +110,26 @@ describe('WATCH of a missing key', () => {
   });
 });
 
+it.each([1, 2])(
+  'ABSENT SINCE also sees a deletion that finds no key, applied or not, with %i shards',
+  (shards) => {
+    const rig = new ShardRig(3);
+    if (shards > 1) rig.operate(`SHARD SPLIT INTO ${shards}`);
+    const client = rig.client(rig.leader());
+    const changes = [...CHANGES, [`DEL ${K}`], ['FLUSHDB'], ['FLUSHALL']];
+    const others = [[`DEL ${NEAR}`, `LPOP ${K}`], ['DROP BUCKET other']];
+    for (const [at, commands] of [...changes, ...others].entries())
+      for (const how of ['applied', 'pending']) {
+        const since = /\d+/.exec(String(client.ask('FEED $')[0]).replace(/^.*?@/, ''));
+        const guarded = `TXN IF ABSENT ${K} SINCE ${since} THEN 3 SET ${FAR} 1`;
+        if (how === 'applied') client.pipeline(...commands);
+        const [branch] = client.pipeline(...(how === 'applied' ? [] : commands), guarded).at(-1);
+        expect(branch, `${commands.join()} ${how}`).toBe(at < changes.length ? 0 : 1);
+        rig.run(5);
+      }
+  },
+);
+
 it('WATCH sees a missing key come and go at a node that restarted while a member is down', () => {
   const rig = new ShardRig(3);
   const restarted = (rig.leader() % 3) + 1;

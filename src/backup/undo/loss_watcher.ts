@@ -11,11 +11,11 @@
 
 import { byteTextOf } from '../../codec/byte_text.ts';
 import { slabCopy } from '../../codec/slab.ts';
-import { hasKey, hasSlot } from '../../codec/slots.ts';
+import { hasKey, hasSlot, type SlotRange, slotOf } from '../../codec/slots.ts';
 import type { Steps } from '../../io/steps.ts';
 import { storedBuckets } from '../../kv/expiry/sweep.ts';
 import { isOnceWrite, isPointWrite } from '../../kv/operations/operation.ts';
-import { keyInStoreKey, lentStoreKey, prefixRange, storeKey, userKeyOf } from '../../kv/records/key_space.ts';
+import { keyInStoreKey, lentStoreKey, prefixRange, userKeyOf } from '../../kv/records/key_space.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
 import type { Reading } from '../../kv/records/reading.ts';
 import type { StoredValue } from '../../kv/records/stored_value.ts';
@@ -24,7 +24,6 @@ import type { OfKey, Write } from '../../kv/requests/request.ts';
 import { recordCost, SLICE_COST, Slices } from '../../kv/slices.ts';
 import { cancel, type Work } from '../../kv/work.ts';
 import type { Entry, GroupId, Index } from '../../log/entry.ts';
-import { hashKey } from '../../lsm/bloom_filter.ts';
 import type { Signature } from '../archiver/deletions.ts';
 import { type Buckets, droppedBy, writeIn } from '../archiver/drops.ts';
 import type { Burst } from '../history/contents.ts';
@@ -59,11 +58,6 @@ export interface LossWatcherOptions {
   readonly onProgress: () => void;
 }
 
-/** This run has written a key that somebody had touched since its loss. */
-export interface Revived extends OfKey {
-  readonly revision: number;
-}
-
 /** The entry that is about to be applied. */
 interface Applying {
   readonly group: GroupId;
@@ -93,7 +87,6 @@ interface Deletion {
   readonly views: readonly LiveKeys[];
 }
 
-const TOUCHED_BITS = 2 ** 24;
 const NO_NAMES: ReadonlyMap<string, Cause> = new Map();
 const SKIPPED_MAX = 256;
 
@@ -102,11 +95,9 @@ export class LossWatcher implements ReplayWatcher {
   shortLived = 0;
   /** How often a key from before the window was deleted after it. */
   later = 0;
-  /** Gets each key that this run has revived. */
-  onRevived: ((revived: Revived) => void) | null = null;
   readonly #options: LossWatcherOptions;
-  /** A Bloom filter of the keys that have been touched. It spares nearly all work on this undo's own writes. */
-  readonly #touched = new Uint8Array(TOUCHED_BITS / 8);
+  /** How far each group had come at the last moment. A group's machine is ahead of what has been noted of its entries. */
+  #seen: readonly { readonly group: GroupId; readonly slots: SlotRange | null; readonly index: Index }[] = [];
   /** Null while the base is built. */
   #window: Window | null = null;
   /** The bursts that the entries up to the next moment may belong to. */
@@ -125,11 +116,28 @@ export class LossWatcher implements ReplayWatcher {
   onMoment(timeMs: number, replay: Replay, window: Window): void {
     this.#window = window;
     window.onMoment(timeMs, replay);
+    this.#seen = [...replay.groups].map(([group, { machine }]) => ({
+      group,
+      slots: machine.shard,
+      index: machine.appliedIndex,
+    }));
     // A burst is reported again when it has doubled.
     this.#bursts = this.#options.bursts.filter(
       ({ beforeMs, afterMs, isOpen }) =>
         beforeMs <= timeMs && timeMs < afterMs + (isOpen ? afterMs - beforeMs : 0),
     );
+  }
+
+  /** The index up to which all entries of the group have been noted. */
+  seenIndex(group: GroupId): Index {
+    return this.#seen.find((one) => one.group === group)?.index ?? 0;
+  }
+
+  /** See `FollowedLog`. */
+  untouchedUntil(lost: OfKey): Index | 'touched' {
+    if (this.#options.lost.get(lost)?.fate !== 'lost') return 'touched';
+    const slot = slotOf(lost.key);
+    return this.#seen.find(({ slots }) => slots === null || hasSlot(slots, slot))?.index ?? 0;
   }
 
   onApplying(group: GroupId, entry: Entry, replayed: ReplayedGroup): void {
@@ -248,7 +256,7 @@ export class LossWatcher implements ReplayWatcher {
       const author = authors?.get(text) ?? null;
       const cause = sweeps ? 'sweep' : named.get(text);
       const written = author === null ? userKeyOf(name) : null;
-      if (author !== null) this.#onRestored(name, author, now);
+      if (author !== null) this.#onRestored(name, author);
       else if (written !== null && scope.has(written.bucket, written.key))
         yield* this.#onWritten(written, cause === undefined ? null : { cause, views }, applying, now);
       yield 2 * recordCost(name.length, 0);
@@ -307,11 +315,10 @@ export class LossWatcher implements ReplayWatcher {
   }
 
   /** An undo has written the store key, and nobody else in that entry. */
-  #onRestored(name: Uint8Array, { kind, run }: Signature, now: LiveKeys): void {
+  #onRestored(name: Uint8Array, { kind, run }: Signature): void {
     const { lost, copyPrefix } = this.#options;
-    const isOwn = run === this.#options.run;
     // This run reads no loss twice, so it need not note what it has done.
-    if (isOwn && (kind === 'copies' || !this.#mayBeTouched(name))) return;
+    if (run === this.#options.run) return;
     const { bucket, key } = userKeyOf(name);
     const loss = lost.get({ bucket, key });
     if (kind === 'copies') {
@@ -319,11 +326,7 @@ export class LossWatcher implements ReplayWatcher {
       const copied = isOfPrefix ? lost.get({ bucket, key: key.subarray(copyPrefix.length) }) : null;
       this.#touch(loss);
       if (copied !== null) lost.put({ ...copied, isCopied: true });
-    } else if (!isOwn && loss !== null) lost.put({ ...loss, fate: 'back' });
-    else if (loss?.fate === 'touched') {
-      const revision = now.find(bucket, key)?.revision;
-      if (revision !== undefined) this.onRevived?.({ bucket, key, revision });
-    }
+    } else if (loss !== null) lost.put({ ...loss, fate: 'back' });
   }
 
   /** Whoever empties a bucket after the window wants its lost keys gone too. @param bucket Null for all. */
@@ -341,15 +344,7 @@ export class LossWatcher implements ReplayWatcher {
   }
 
   #touch(loss: Loss | null): void {
-    if (loss?.fate !== 'lost') return;
-    const bit = hashKey(storeKey(loss.bucket, loss.key)) % TOUCHED_BITS;
-    this.#touched[bit >> 3] |= 1 << (bit & 7);
-    this.#options.lost.put({ ...loss, fate: 'touched' });
-  }
-
-  #mayBeTouched(name: Uint8Array): boolean {
-    const bit = hashKey(name) % TOUCHED_BITS;
-    return (this.#touched[bit >> 3] & (1 << (bit & 7))) !== 0;
+    if (loss?.fate === 'lost') this.#options.lost.put({ ...loss, fate: 'touched' });
   }
 
   /** @param now It still has the keys if the drop was refused, and those that the entry has made again. */

@@ -1,9 +1,8 @@
 /**
  * Writes the lost keys and indexes into the cluster, and reports what has become of each.
  *
- * A key is written only if it is absent, so a writer that has made it meanwhile wins. That leaves one race: a client makes and deletes
- * the key just before, and the replay has not shown that yet. The replay then shows the revived key too, and it is deleted again
- * unless somebody has written it since.
+ * A key is written only if it is absent, so a writer that has made it meanwhile wins. While the undo follows the cluster, the write
+ * also fails if a later entry than the replay's has made or deleted the key. So no write ever has to be taken back.
  */
 
 import { ClientError } from '../../client/client_error.ts';
@@ -12,14 +11,18 @@ import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import type { Random } from '../../io/random.ts';
 import type { Steps } from '../../io/steps.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
-import { integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
 import type { BucketLink } from '../../tools/exchange/bucket_link.ts';
 import { ExportRun, runTogether } from '../../tools/exchange/export_run.ts';
-import { type KeyOutcome, KeyWriter, type WholeKey } from '../../tools/exchange/key_writer.ts';
+import {
+  type FollowedLog,
+  type KeyOutcome,
+  KeyWriter,
+  type WholeKey,
+} from '../../tools/exchange/key_writer.ts';
 import { type NumberedWrites, reasonIn } from '../../tools/exchange/numbered_writes.ts';
 import { signingCommand } from '../archiver/deletions.ts';
 import { compareLiveKeys } from './live_key.ts';
-import type { Revived } from './loss_watcher.ts';
 import type { LostIndex } from './lost_indexes.ts';
 import type { Loss, LostKeys } from './lost_keys.ts';
 
@@ -45,8 +48,8 @@ export interface Finding {
   readonly bucket: string;
   readonly name: Uint8Array;
   readonly outcome: Outcome;
-  /** For a conflict: what has happened since the loss. `revived`: it was deleted during the undo, came back, and is in use. */
-  readonly since?: 'written' | 'deleted' | 'revived';
+  /** For a conflict: what has happened since the loss. */
+  readonly since?: 'written' | 'deleted';
   /** For a conflict: the key that holds the lost value. */
   readonly copy?: Uint8Array;
   /** Why the key or its copy is not written. */
@@ -64,6 +67,8 @@ export interface RestorerOptions {
   readonly conflicts: Conflicts;
   readonly isDryRun: boolean;
   readonly run: string;
+  /** Null unless the undo follows the cluster's present. */
+  readonly log: FollowedLog<OfKey> | null;
   /** For each shard that has some of the keys, the slot of one. */
   readonly slotsOf: (keys: readonly Uint8Array[]) => number[];
   readonly wallMs: () => number;
@@ -89,13 +94,18 @@ export class Restorer {
   readonly #writer: KeyWriter<Writing>;
 
   constructor(options: RestorerOptions) {
+    const log = options.conflicts === 'overwrite' ? null : options.log;
     this.#options = options;
-    this.#writer = new KeyWriter({
+    this.#writer = new KeyWriter<Writing>({
       ...options,
+      log:
+        log === null
+          ? undefined
+          : { ...log, untouchedUntil: (writing) => (isCopy(writing) ? null : log.untouchedUntil(writing)) },
       signatures: (batch) => {
         const { run, slotsOf } = options;
         const slots = slotsOf(batch.map(({ key }) => key));
-        const kind = batch[0].key === batch[0].loss.key ? 'writes' : 'copies';
+        const kind = isCopy(batch[0]) ? 'copies' : 'writes';
         return [signingCommand({ kind, run }, slots), signingCommand({ kind: 'done', run }, slots)];
       },
       onOutcome: (writing, outcome) => {
@@ -130,34 +140,6 @@ export class Restorer {
     for (const { loss, outcome } of yield* this.#write(overwritten, 'replace'))
       this.#reportWritten(loss, outcome, 'overwritten');
     yield* this.#onConflicts(found);
-  }
-
-  /** Takes back the restoration of a key that somebody had deleted just before. */
-  *takeBack({ bucket, key, revision }: Revived): Steps<void> {
-    const { writes, lost } = this.#options;
-    const words = [
-      'TXN',
-      'IF',
-      'REV',
-      key,
-      '=',
-      String(revision),
-      'THEN',
-      '2',
-      'DEL',
-      key,
-      'ELSE',
-      '2',
-      'EXISTS',
-      key,
-    ];
-    const reply = yield* writes.send({ bucket, words });
-    if (typeof reply === 'string') throw new ClientError('REPLY', reply);
-    const [branch, results] = itemsOf(reply);
-    const isGone = integerOf(branch) === 1 || integerOf(itemsOf(results)[0]) === 0;
-    const loss = lost.get({ bucket, key });
-    this.keys.restored--;
-    if (loss !== null) yield* this.#onConflicts([{ loss, since: isGone ? 'deleted' : 'revived' }]);
   }
 
   /** An index of that name is never replaced. If it has the lost definition, it gets the aliases and synonyms that it never had. */
@@ -253,6 +235,10 @@ export class Restorer {
     this.keys[outcome]++;
     this.#options.onFinding({ of: 'key', bucket, name: key, outcome, ...more });
   }
+}
+
+function isCopy({ key, loss }: Writing): boolean {
+  return key !== loss.key;
 }
 
 function noCounts(): Record<Outcome, number> {

@@ -13,10 +13,11 @@ import { ClientError } from '../../client/client_error.ts';
 import { slotOf } from '../../codec/slots.ts';
 import type { Random } from '../../io/random.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
-import { DEFAULT_BUCKET } from '../../kv/requests/request.ts';
+import { DEFAULT_BUCKET, type OfKey } from '../../kv/requests/request.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { BucketLink, requireSuccess } from '../../tools/exchange/bucket_link.ts';
+import type { FollowedLog } from '../../tools/exchange/key_writer.ts';
 import { NumberedWrites } from '../../tools/exchange/numbered_writes.ts';
 import { signingCommand } from '../archiver/deletions.ts';
 import { type Cut, CutTaker } from '../cluster/cut_taker.ts';
@@ -32,7 +33,7 @@ import { entriesUpTo } from '../history/lines.ts';
 import { drawWriter } from '../history/names.ts';
 import type { Replay } from '../restore/replay.ts';
 import { begin, Waits } from '../waits.ts';
-import { LossWatcher, type LossWatcherOptions, type Revived } from './loss_watcher.ts';
+import { LossWatcher, type LossWatcherOptions } from './loss_watcher.ts';
 import { LostIndexes } from './lost_indexes.ts';
 import { type Loss, LostKeys } from './lost_keys.ts';
 import { type Conflicts, type Finding, type Outcome, Restorer } from './restorer.ts';
@@ -165,18 +166,22 @@ class UndoRun {
       ...replayOf(follower).groups.keys(),
       ...(cut?.entries ?? []).map(({ group }) => group),
     ];
-    const restorer = new Restorer({
-      ...this.#options,
-      lost: following.lost,
-      link: this.#link,
-      writes: this.#writes,
-      run: this.#run,
-      slotsOf: (keys) => oneSlotOfEach(groupsNow(), keys),
-      wallMs: () => this.#takers[0].cuts.wallMs(),
-      onFinding: (finding) => onEvent({ type: 'finding', ...finding }),
-    });
-    if (isCurrent && !this.#options.isDryRun) yield* this.#restoreWhileFollowing(following, restorer);
-    else yield* this.#restoreKeys(following.lost, restorer, null);
+    const restorerOf = (log: FollowedLog<OfKey> | null): Restorer =>
+      new Restorer({
+        ...this.#options,
+        log,
+        lost: following.lost,
+        link: this.#link,
+        writes: this.#writes,
+        run: this.#run,
+        slotsOf: (keys) => oneSlotOfEach(groupsNow(), keys),
+        wallMs: () => this.#takers[0].cuts.wallMs(),
+        onFinding: (finding) => onEvent({ type: 'finding', ...finding }),
+      });
+    const follows = isCurrent && !this.#options.isDryRun;
+    const restorer = follows ? yield* this.#restoreWhileFollowing(following, restorerOf) : restorerOf(null);
+    if (!follows) yield* this.#restoreKeys(following.lost, restorer, null);
+    else if (indexes.all.length > 0) assertNoGap(yield* this.#followToPresent(following));
     for (const index of indexes.all) yield* restorer.restoreIndex(index);
     yield* this.#writes.close();
     return {
@@ -259,12 +264,13 @@ class UndoRun {
     return false;
   }
 
-  *#restoreWhileFollowing(following: Following, restorer: Restorer): Steps<void> {
+  *#restoreWhileFollowing(
+    following: Following,
+    restorerOf: (log: FollowedLog<OfKey>) => Restorer,
+  ): Steps<Restorer> {
     const { follower, watcher } = following;
-    const { clock, conflicts } = this.#options;
+    const { clock, timeoutMs } = this.#options;
     const waits = this.#waits;
-    const revived: Revived[] = [];
-    if (conflicts !== 'overwrite') watcher.onRevived = (key) => revived.push(key);
     let [isWritten, hasEnded] = [false, false];
     const task = begin<Ending<Gap | null>>((done) =>
       runSteps(
@@ -278,26 +284,35 @@ class UndoRun {
         },
       ),
     );
-    function* takeBack(): Steps<void> {
-      for (const key of revived.splice(0)) yield* restorer.takeBack(key);
-    }
     function* endTask(): Steps<void> {
       const ending = yield* task;
       if (!ending.ok) throw ending.error;
       assertNoGap(ending.value);
     }
+    function* pauseUntil(isDone: () => boolean): Steps<void> {
+      while (!hasEnded && !isDone()) yield* waits.pause(POLL_MS);
+      if (hasEnded) yield* endTask();
+    }
+    const takeCut = (): Steps<Cut> => this.#takeCut();
+    const restorer = restorerOf({
+      untouchedUntil: (key) => watcher.untouchedUntil(key),
+      nowMs: () => clock.monotonicMs(),
+      *catchUp(startMs) {
+        if (clock.monotonicMs() > startMs + timeoutMs) return false;
+        const { entries } = yield* takeCut();
+        yield* pauseUntil(() => entries.every(({ group, index }) => index <= watcher.seenIndex(group)));
+        return true;
+      },
+    });
     try {
-      yield* this.#restoreKeys(following.lost, restorer, function* () {
-        while (!hasEnded && (follower.status().lagMs ?? 0) > LAG_MS_MAX) yield* waits.pause(POLL_MS);
-        if (hasEnded) yield* endTask();
-        yield* takeBack();
-      });
+      yield* this.#restoreKeys(following.lost, restorer, () =>
+        pauseUntil(() => (follower.status().lagMs ?? 0) <= LAG_MS_MAX),
+      );
     } finally {
       isWritten = true;
     }
     yield* endTask();
-    if (restorer.keys.restored > 0) assertNoGap(yield* this.#followToPresent(following));
-    yield* takeBack();
+    return restorer;
   }
 
   *#restoreKeys(lost: LostKeys, restorer: Restorer, beforePage: (() => Steps<void>) | null): Steps<void> {

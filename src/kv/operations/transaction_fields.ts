@@ -11,7 +11,7 @@ export const guardsField = field.list(
       value: { ...field.ofKey, is: field.oneOf('=', '!='), value: field.bytes },
       revision: { ...field.ofKey, is: field.oneOf('=', '!=', '<', '>'), revision: field.number },
       timed: { ...field.ofKey, revision: field.number, untilMs: field.number },
-      missing: { ...field.ofKey, since: field.number },
+      missing: { ...field.ofKey, since: field.number, seesDeletions: field.optional(field.flag) },
     },
     'guard',
   ),

@@ -50,8 +50,11 @@ export type Guard =
   | ({ readonly type: 'revision'; readonly is: '=' | '!=' | '<' | '>'; readonly revision: number } & OfKey)
   /** The key has that revision, and the time is before `untilMs`, at which one of its members expires. */
   | ({ readonly type: 'timed'; readonly revision: number; readonly untilMs: number } & OfKey)
-  /** The key was missing at index `since`, and nothing has created it. Never in the log: see `watch.ts`. */
-  | ({ readonly type: 'missing'; readonly since: number } & OfKey);
+  /**
+   * The key is missing, and nothing after index `since` has created it. With `seesDeletions`, nothing has deleted it or emptied its
+   * bucket either, though it was missing. Never in the log: see `watch.ts`.
+   */
+  | ({ readonly type: 'missing'; readonly since: number; readonly seesDeletions?: boolean } & OfKey);
 
 export interface OfKey {
   readonly bucket: string;

@@ -79,5 +79,7 @@ export function guardOfWatch({ bucket, key }: OfKey, found: Result): Guard {
 
 /** The peer revision that understands the guards. */
 export function peerRevisionOfGuards(guards: readonly Guard[]): number {
+  if (guards.some((guard) => guard.type === 'missing' && guard.seesDeletions))
+    return PeerRevision.AbsentSince;
   return guards.some(({ type }) => type === 'timed') ? PeerRevision.WatchedFields : 0;
 }

@@ -5,6 +5,9 @@
  * Small keys share a transaction. A string has `NX`, and any other key a guard. If guards fail, the reply names the keys that exist,
  * and the others are sent again. A refused batch is retried in halves, which finds the key at fault.
  *
+ * A caller that follows the cluster's log can ask for more: that nobody has made or deleted the key since an entry that it has seen.
+ * If such a guard fails and no key exists, only the log tells why. The caller catches up, and the rest is sent in smaller batches.
+ *
  * A key that outgrows a transaction is built under a temporary name in its slot, and renamed together with its last commands.
  * Each part renews the temporary key's expiry, so a crash leaves nothing for long.
  */
@@ -33,11 +36,14 @@ const COMMANDS_MAX = size('whole-key-commands', TRANSACTION_COMMANDS_MAX - 8, 3)
 const TEMPORARY_NAME = 'envelopedb-part:';
 const TEMPORARY_MS = String(10 * 60_000);
 const TEMPORARY_GONE = 'its temporary key was deleted, or has expired';
+const OUTDATED = 'the cluster changes faster than its log can be read, or a client keeps writing this key';
+/** So few rounds part the keys of a batch from those that clients keep deleting. */
+const OUTDATED_SHARES = 8;
 const EXPIRY_VERBS = ['PEXPIREAT', 'EXPIREAT', 'PEXPIRE', 'EXPIRE', 'PERSIST'];
 
 export type Command = readonly Uint8Array[];
 
-/** `kept`: the key existed. Unless it is `written`, nothing of it is. */
+/** `kept`: the key existed, or has been touched. Unless it is `written`, nothing of it is. */
 export type KeyOutcome = 'written' | 'kept' | 'abandoned' | { readonly refusal: string };
 
 export interface WholeKey {
@@ -46,10 +52,20 @@ export interface WholeKey {
   readonly ifPresent: 'keep' | 'replace';
 }
 
+/** What a caller knows that follows the cluster's log. */
+export interface FollowedLog<Key> {
+  /** The index in the key's shard up to which nobody has touched the key. Null if only its absence counts. */
+  untouchedUntil(key: Key): number | 'touched' | null;
+  /** Waits until it knows all writes so far. Returns false once `startMs` is too long ago. */
+  catchUp(startMs: number): Steps<boolean>;
+  nowMs(): number;
+}
+
 export interface KeyWriterOptions<Key extends WholeKey> {
   readonly writes: NumberedWrites;
   readonly random: Random;
-  /** Gets the keys in their order. If it throws, no later batch is sent. */
+  readonly log?: FollowedLog<Key> | undefined;
+  /** Without `log` it gets the keys in their order. If it throws, no later batch is sent. */
   readonly onOutcome: (key: Key, outcome: KeyOutcome) => void;
   /** Gets each command that was answered an empty array. */
   readonly onEmptyReply?: (key: Key, command: Command) => void;
@@ -157,7 +173,8 @@ export class KeyWriter<Key extends WholeKey> {
     }
     const name = byteTextOf(open.whole.key);
     // A guard and its answer count as commands.
-    const commands = isPlainString(open) ? 1 : open.commands.length + open.expiries.length + 2;
+    const hasGuard = !isPlainString(open) || this.#options.log !== undefined;
+    const commands = !hasGuard ? 1 : open.commands.length + open.expiries.length + 2;
     const fits =
       this.#commands + commands <= COMMANDS_MAX.value &&
       this.#bytes + open.bytes <= BATCH_BYTES &&
@@ -175,7 +192,7 @@ export class KeyWriter<Key extends WholeKey> {
   /** Makes work of the keys that have ended. */
   endBatch(): void {
     if (this.#batch.length === 0) return;
-    this.#work.push(this.#writeBatch(this.#batch));
+    this.#work.push(this.#writeInRounds(this.#batch));
     [this.#batch, this.#commands, this.#bytes] = [[], 0, 0];
     this.#names.clear();
   }
@@ -185,8 +202,32 @@ export class KeyWriter<Key extends WholeKey> {
     return inTurn(this.#work.splice(0));
   }
 
+  *#writeInRounds(batch: readonly Pending<Key>[]): Steps<void> {
+    const startMs = this.#options.log?.nowMs() ?? 0;
+    for (let [left, most] = [batch, batch.length]; ; most = Math.ceil(most / OUTDATED_SHARES)) {
+      for (let at = 0; at < left.length; at += most) yield* this.#writeBatch(left.slice(at, at + most));
+      left = withoutOutcome(left);
+      if (left.length === 0) return;
+      yield* this.#catchUp(left, startMs);
+    }
+  }
+
+  /** Call it for keys whose guards have failed though they are absent. It refuses them if that has gone on for too long. */
+  *#catchUp(outdated: readonly Pending<Key>[], startMs: number): Steps<void> {
+    const { log } = this.#options;
+    assert(log !== undefined, 'a failed guard has a key that exists');
+    if (yield* log.catchUp(startMs)) return;
+    for (const pending of outdated) pending.outcome = { refusal: OUTDATED };
+  }
+
+  /** Reports the keys that have an outcome afterwards. Only outdated ones have none. */
   *#writeBatch(batch: readonly Pending<Key>[]): Steps<void> {
-    for (let left = withoutOutcome(batch); left.length > 0; left = withoutOutcome(left)) {
+    for (
+      let left = withoutOutcome(batch), tried = 0;
+      left.length > 0 && left.length !== tried;
+      left = withoutOutcome(left)
+    ) {
+      tried = left.length;
       const refusal = yield* this.#tryBatch(left);
       if (refusal === null) continue;
       if (left.length === 1) left[0].outcome = { refusal };
@@ -195,18 +236,33 @@ export class KeyWriter<Key extends WholeKey> {
         return yield* this.#writeBatch(batch.slice(batch.length >> 1));
       }
     }
-    for (const pending of batch) this.#report(pending);
+    for (const pending of batch) if (pending.outcome !== null) this.#report(pending);
   }
 
-  /** Gives at least one key its outcome, or returns the refusal. */
-  *#tryBatch(batch: readonly Pending<Key>[]): Steps<string | null> {
-    const guarded = batch.filter((one) => one.whole.ifPresent === 'keep' && !isPlainString(one));
+  /** The guard that lets the key appear now, or null if it needs none. A key that has been touched gets its outcome. */
+  #guardOf(pending: Pending<Key>): CommandParts | null {
+    const { whole } = pending;
+    if (whole.ifPresent === 'replace') return null;
+    const index = this.#options.log?.untouchedUntil(whole) ?? null;
+    if (typeof index === 'number') return ['ABSENT', whole.key, 'SINCE', String(index)];
+    if (index === 'touched') pending.outcome = 'kept';
+    return index === 'touched' || (isPlainString(pending) && pending.temporary === null)
+      ? null
+      : ['ABSENT', whole.key];
+  }
+
+  /** Gives at least one key its outcome unless a guard is outdated, or returns the refusal. */
+  *#tryBatch(tried: readonly Pending<Key>[]): Steps<string | null> {
+    const guards = tried.map((pending) => this.#guardOf(pending));
+    const guarded = tried.filter((_pending, at) => guards[at] !== null);
+    const batch = withoutOutcome(tried);
+    if (batch.length === 0) return null;
     const commands = batch.map(commandsOf);
     const reply = yield* this.#transact(
       batch[0].whole.bucket,
       batch.map(({ whole }) => whole),
       {
-        guards: guarded.map(({ whole }) => ['ABSENT', whole.key]),
+        guards: guards.filter((guard) => guard !== null),
         success: commands.flat(),
         failure: guarded.map(({ whole }) => ['EXISTS', whole.key]),
       },
@@ -215,7 +271,6 @@ export class KeyWriter<Key extends WholeKey> {
     const { holds, results } = reply;
     if (!holds) {
       for (const [at, pending] of guarded.entries()) if (integerOf(results[at]) > 0) pending.outcome = 'kept';
-      assert(withoutOutcome(guarded).length < guarded.length, 'a failed guard has a key that exists');
       return null;
     }
     let at = 0;
@@ -263,17 +318,24 @@ export class KeyWriter<Key extends WholeKey> {
     appearing: readonly Key[],
   ): Steps<readonly ReadReply[] | null> {
     const { temporary, whole } = pending;
-    if (temporary === null || pending.outcome !== null) return null;
+    if (temporary === null) return null;
     const { bucket, key } = whole;
     const keeps = whole.ifPresent === 'keep';
-    const guards = [
-      ...(keeps ? [['ABSENT', key]] : []),
-      ...(temporary.isBuilt ? [['EXISTS', temporary.name]] : []),
-    ];
-    const reply = yield* this.#transact(bucket, appearing, { guards, success, failure: [['EXISTS', key]] });
-    if (typeof reply === 'string') pending.outcome = { refusal: reply };
-    else if (reply.holds) return reply.results;
-    else pending.outcome = keeps && integerOf(reply.results[0]) > 0 ? 'kept' : { refusal: TEMPORARY_GONE };
+    const built = temporary.isBuilt ? [['EXISTS', temporary.name]] : [];
+    const failure = [['EXISTS', key], ...built];
+    for (const startMs = this.#options.log?.nowMs() ?? 0; pending.outcome === null;) {
+      // An earlier part only saves work by its guard.
+      const guard = appearing.length === 0 && keeps ? ['ABSENT', key] : this.#guardOf(pending);
+      if (pending.outcome !== null) break;
+      const guards = guard === null ? built : [guard, ...built];
+      const reply = yield* this.#transact(bucket, appearing, { guards, success, failure });
+      if (typeof reply === 'string') pending.outcome = { refusal: reply };
+      else if (reply.holds) return reply.results;
+      else if (keeps && integerOf(reply.results[0]) > 0) pending.outcome = 'kept';
+      else if (temporary.isBuilt && integerOf(reply.results[1]) === 0)
+        pending.outcome = { refusal: TEMPORARY_GONE };
+      else yield* this.#catchUp([pending], startMs);
+    }
     return null;
   }
 
