@@ -102,12 +102,16 @@ export class Search {
   *run(): Steps<readonly Hit[]> {
     const indexes = vectorIndexesOf(this.#reading);
     const { id, sequence } = this.#collection;
-    const best = this.#terms.method === 'exact' ? null : indexes?.best(this.#collection);
-    const generation = best?.hasPassed(sequence) ? null : best;
+    const { logged } = this.#reading;
+    // The index may give any later sequence number to another vector, also while this search runs.
+    const shared = logged === undefined ? this.#collection : Collection.find(logged, id);
+    const best = this.#terms.method === 'exact' || shared === null ? null : indexes?.best(shared);
+    const agreed = shared?.sequence ?? 0;
+    const generation = best?.hasPassed(agreed) ? null : best;
     const { filter, isOverValues } = this.#terms;
     if (generation && filter !== null && this.#reading.mayWait && !this.#reading.isOutdated)
       this.#rows = generation.fields.open(new RowFilter(filter), sequence);
-    const covered = indexes && generation ? yield* this.#searchIndex(indexes, generation) : 0;
+    const covered = indexes && generation ? yield* this.#searchIndex(indexes, generation, agreed) : 0;
     if (covered >= sequence || (!generation && (yield* this.#searchCopy()))) return this.hits;
     const filled = this.#rows !== null && covered <= this.#rows.covered ? this.#rows : null;
     yield* this.#reading.each(liveRange(id, covered), (at) => {
@@ -192,9 +196,12 @@ export class Search {
     return hit.distance;
   }
 
-  /** Returns the last sequence number that the index search has covered. The caller scans the later ones. */
-  *#searchIndex(indexes: VectorIndexes, generation: Generation): Steps<number> {
-    const { sequence, size } = this.#collection;
+  /**
+   * Returns the last sequence number that the index search has covered. The caller scans the later ones.
+   * @param sequence Up to it, the index has the changes of the pinned state.
+   */
+  *#searchIndex(indexes: VectorIndexes, generation: Generation, sequence: number): Steps<number> {
+    const { size } = this.#collection;
     const { count, filterEffort } = this.#terms;
     generation.hold(sequence);
     try {
@@ -218,7 +225,7 @@ export class Search {
       )
         return sequence;
       while (structure !== null && effort <= CANDIDATES_MAX) {
-        const { loaded } = structure;
+        const loaded = Math.min(structure.loaded, sequence);
         const candidates = yield* this.#propose(
           indexes,
           structure,

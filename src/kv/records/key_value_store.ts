@@ -30,6 +30,8 @@ export interface KeyValueStore {
   pin?(): PinnedView;
   /** It is a pinned state that is not the one which the derived indexes follow. */
   readonly isOutdated?: boolean;
+  /** Set if it has vectors that the log may yet number differently: the state before them. Only that is sure to agree with the indexes. */
+  readonly logged?: StoreView | undefined;
   /** Estimates from the tables. They differ between replicas, so applying an entry must not use them. */
   approximateBytes?(gte: Uint8Array, lt: Uint8Array): number;
   sampleKeys?(gte: Uint8Array, lt: Uint8Array, count: number): Uint8Array[];
@@ -40,7 +42,7 @@ export type StoreView = Pick<KeyValueStore, 'get' | 'peek' | 'iterator'>;
 export type Cells = StoreView &
   Pick<
     KeyValueStore,
-    'put' | 'delete' | 'deleteRange' | 'keep' | 'byHandle' | 'noteChange' | 'isOutdated'
+    'put' | 'delete' | 'deleteRange' | 'keep' | 'byHandle' | 'noteChange' | 'isOutdated' | 'logged'
   > & {
     /** Does in slices what the next call of `iterator` would otherwise do at once. */
     prepareIterator?(): Work<void>;

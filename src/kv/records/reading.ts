@@ -39,10 +39,10 @@ export class Reading implements Holder {
   isBilled = true;
   /** Set while the read waits for a worker. Called when the worker has answered. */
   onAnswer: (() => void) | null = null;
-  readonly #store: Pick<KeyValueStore, 'isOutdated'>;
+  readonly #store: Pick<KeyValueStore, 'isOutdated' | 'logged'>;
 
   constructor(
-    store: StoreView & Pick<KeyValueStore, 'pin' | 'keep' | 'isOutdated'>,
+    store: StoreView & Pick<KeyValueStore, 'pin' | 'keep' | 'isOutdated' | 'logged'>,
     state: MachineState,
     indexes: DerivedIndexes | null,
     memory = new ReadMemory(OWN_ROOM),
@@ -75,6 +75,11 @@ export class Reading implements Holder {
   /** See `KeyValueStore.isOutdated`. Such a read must neither trust nor fill what an index caches of the records. */
   get isOutdated(): boolean {
     return this.#store.isOutdated === true;
+  }
+
+  /** See `KeyValueStore.logged`. */
+  get logged(): StoreView | undefined {
+    return this.#store.logged;
   }
 
   /** Charges work to this step. True: the read must pause, which invalidates its views of the store. */

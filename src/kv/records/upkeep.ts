@@ -25,7 +25,7 @@ import {
 } from './collections.ts';
 import type { CommandWatcher } from './command_watcher.ts';
 import { isUserKey } from './key_space.ts';
-import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView } from './key_value_store.ts';
+import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView, StoreView } from './key_value_store.ts';
 import type { Follower, FollowerHost } from './kind.ts';
 import { KEY_FOLLOWERS, valueKinds } from './kind.ts';
 import type { Catalogue, MachineState } from './live_keys.ts';
@@ -72,6 +72,10 @@ export class Upkeep implements FollowerHost {
 
   get isOutdated(): boolean {
     return this.unwatched.isOutdated === true;
+  }
+
+  get logged(): StoreView | undefined {
+    return this.unwatched.logged;
   }
 
   get appliedIndex(): Index {

@@ -16,7 +16,13 @@ import { hashKey } from '../../lsm/bloom_filter.ts';
 import { type ByHandle, DecodedRecord, type Handle, shortHash } from '../../lsm/decoded_record.ts';
 import { type AnyValue, LargeValue, wholeOf } from '../../lsm/large_value.ts';
 import { KeyMap } from '../records/key_map.ts';
-import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from '../records/key_value_store.ts';
+import type {
+  Cells,
+  IteratorRange,
+  KeyValueIterator,
+  KeyValueStore,
+  StoreView,
+} from '../records/key_value_store.ts';
 import { DecodedValue } from '../records/stored_value.ts';
 import { recordCost, UNREPORTED_COST } from '../slices.ts';
 import { finish, type Work } from '../work.ts';
@@ -107,6 +113,10 @@ export class Draft implements KeyValueStore, ByHandle {
 
   get isOutdated(): boolean {
     return this.#base.isOutdated === true;
+  }
+
+  get logged(): StoreView | undefined {
+    return this.#base.logged;
   }
 
   beginEntry(index: Index): void {

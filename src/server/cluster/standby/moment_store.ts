@@ -69,6 +69,10 @@ export class EndedStore extends Draft {
     return this.hasOwnVectors || this.#base.isOutdated;
   }
 
+  override get logged(): MomentStore | undefined {
+    return this.hasOwnVectors ? this.#base : undefined;
+  }
+
   override deleteRange(gte: Uint8Array, lt: Uint8Array): void {
     this.hasErased ||= compareBytes(gte, userRange.lt) < 0 && compareBytes(lt, userRange.gte) > 0;
     super.deleteRange(gte, lt);
