@@ -6,7 +6,7 @@
  * key and allocates nothing.
  */
 import { assert } from '../base/assert.ts';
-import { commonPrefixLength, compareBytes } from '../codec/bytes.ts';
+import { commonPrefixLength, compareBytes, utf8 } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { KeyMap } from './records/key_map.ts';
 import type { KeyRange } from './records/key_value_store.ts';
@@ -14,8 +14,9 @@ import type { KeyRange } from './records/key_value_store.ts';
 /**
  * `Key`: the entry has put the key, and may have deleted it again. `Delete`: it has only deleted it, even if it was missing.
  * `Sweep`: it has deleted expired members, and the key has kept its revision.
+ * `Finish`, only among events: the rest of the entry's are of a transaction across shards. Its key is the intent's revision, in digits.
  */
-export const ChangeKind = { Key: 0, Drop: 1, Delete: 2, Sweep: 3 } as const;
+export const ChangeKind = { Key: 0, Drop: 1, Delete: 2, Sweep: 3, Finish: 4 } as const;
 export type ChangeKind = (typeof ChangeKind)[keyof typeof ChangeKind];
 
 export interface Change {
@@ -30,6 +31,8 @@ export interface Change {
 export interface JournalLimits {
   readonly changes: number;
   readonly keyBytes: number;
+  /** Whether the events have `Finish`. A standby needs it, since it sends a transaction's events before some shards finish it. */
+  readonly marksFinishes?: boolean;
 }
 
 export const NO_JOURNAL: JournalLimits = { changes: 0, keyBytes: 0 };
@@ -83,6 +86,12 @@ export class Journal {
       const fits = this.#newer.add(revision, kind, key);
       assert(fits, 'an empty part takes any key', { bytes: key.length });
     }
+  }
+
+  /** The entry is about to execute the writes of the intent with that revision. */
+  onFinishing(revision: Index, intentRevision: Index): void {
+    if (this.#limits.marksFinishes)
+      this.events.add(revision, ChangeKind.Finish, utf8(String(intentRevision)));
   }
 
   /** The entry may have changed the definition of an index. */

@@ -132,7 +132,7 @@ export class StateMachine {
     this.#indexes?.reload();
     this.#store.counts = null;
     this.#state = loadState(this.#store);
-    this.#useJournal(new Journal(this.#store.appliedIndex, this.#journalLimits));
+    this.useJournal(new Journal(this.#store.appliedIndex, this.#journalLimits));
     this.#store.state = this.#state;
     this.onSystemChange();
     if (this.#state.retirement !== undefined) this.onRetirement();
@@ -268,7 +268,7 @@ export class StateMachine {
 
   /** Lets a new shard's feeds continue from positions in its parent, which must be at the same index. */
   inheritJournal(parent: StateMachine): void {
-    this.#useJournal(parent.#journal.fork(this.#journalLimits));
+    this.useJournal(parent.#journal.fork(this.#journalLimits));
   }
 
   /** For a machine over a pinned copy of the parent's present state. @param isSame See `RecordCounts.fork`. */
@@ -277,7 +277,7 @@ export class StateMachine {
     this.#store.counts = parent.#store.counts.fork(this.#store, parent.#state, isSame);
   }
 
-  #useJournal(journal: Journal): void {
+  useJournal(journal: Journal): void {
     this.#journal = journal;
     this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal, this), this.#state);
   }
@@ -526,7 +526,7 @@ export class StateMachine {
   /** The journal cannot list the keys of a deleted range, so feed readers must read all keys again. */
   readonly #restartJournal = (): void => {
     const { revision } = this.#keys;
-    this.#useJournal(new Journal(revision, this.#journalLimits));
+    this.useJournal(new Journal(revision, this.#journalLimits));
     this.#keys.revision = revision;
   };
 

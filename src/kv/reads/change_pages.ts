@@ -4,6 +4,7 @@
  */
 
 import { size } from '../../base/sizes.ts';
+import { fromUtf8 } from '../../codec/bytes.ts';
 import { hasKey, SLOTS, slotOf } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
 import { ADDED, decodeEvent, EARLY, OVERTAKEN } from '../events/key_events.ts';
@@ -44,9 +45,11 @@ export function readChangePage(
   /** The `EARLY` events that still lack their ids. */
   const unnumbered: { readonly id: { word: string }; readonly slot: number }[] = [];
   let hasOvertaken = false;
+  /** The entry's index. The events of a marked finish have their intent's, which a standby knows before that entry. */
+  let idStart = '';
   const nextId = (slot: number): string => {
     counts.set(slot, (counts.get(slot) ?? 0) + 1);
-    return `${last}.${slot}.${counts.get(slot)}`;
+    return `${idStart}.${slot}.${counts.get(slot)}`;
   };
   const numberEarly = (): void => {
     for (const { id, slot } of unnumbered.splice(0)) id.word = nextId(slot);
@@ -58,11 +61,14 @@ export function readChangePage(
       through = last;
       return 'end';
     }
-    if (revision > last) {
+    const isFinish = change.kind === ChangeKind.Finish;
+    if (revision > last || isFinish) {
       numberEarly();
       counts.clear();
+      idStart = isFinish ? fromUtf8(change.key) : String(revision);
     }
     last = revision;
+    if (isFinish) return 'more';
     const isDrop = change.kind === ChangeKind.Drop;
     const event =
       of === 'events'

@@ -207,6 +207,7 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
     *apply(applying, { txn, commits, writes }): Work<Result> {
       const intent = shardOf(applying.keys).intents.get(txn);
       if (intent === undefined) return OK;
+      if (commits) applying.journal.onFinishing(applying.keys.revision, intent.revision);
       if (commits) yield* executeWrites(applying, txn, intent, writes);
       release(applying.keys, txn);
       return OK;

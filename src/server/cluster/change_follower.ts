@@ -49,6 +49,8 @@ export class ChangeFollower {
   #joining: Done[] = [];
   /** The callers of `catchUp`, oldest first. Empty while there is no place. */
   readonly #catchingUp: Done[] = [];
+  /** The ids of the changes that a standby has shown before their shard's journal has them (`standby/early_feed.ts`). */
+  readonly #early = new Set<string>();
   #timer: Timer | null = null;
   #isReading = false;
   #isStopped = false;
@@ -125,17 +127,35 @@ export class ChangeFollower {
     }
     // Only now, or a key could be cached again and then change before the new position.
     if (this.#place === NOW && result.type !== 'error') this.#options.onUnknownChanges?.();
-    if (this.#place === null) this.#readAtMs = this.#options.clock.monotonicMs();
+    const isFirst = this.#place === null;
+    if (isFirst) this.#readAtMs = this.#options.clock.monotonicMs();
     this.#place = placeAfter(result) ?? this.#place;
     const failure = result.type === 'error' ? result : null;
     for (const done of this.#joining.splice(0)) done(failure);
-    const changes = result.type === 'error' ? [] : itemsOf(itemsOf(result)[1]).map(changeOf);
-    if (changes.length > 0) this.#options.onChanges(changes);
+    const [changes = [], early = []] = (failure === null ? itemsOf(result).slice(1) : []).map((list) =>
+      itemsOf(list).map(changeOf),
+    );
+    if (isFirst) this.#early.clear();
+    const news = this.#withoutRepeats(changes, early);
+    if (news.length > 0 && !isFirst) this.#options.onChanges(news);
     // A page may have ended early.
     if (changes.length > 0 || result.type === 'error') this.#progress = -1;
     const isLast = isLastPage(changes, PAGE_CHANGES.value);
     if (isLast) for (const done of this.#catchingUp.splice(0, earlierCallers)) done(failure);
     if (!isLast || this.#catchingUp.length > 0) this.#readIfFree();
+  }
+
+  #withoutRepeats(
+    changes: readonly FollowedChange[],
+    early: readonly FollowedChange[],
+  ): readonly FollowedChange[] {
+    const passed = this.#early;
+    if (passed.size + early.length === 0) return changes;
+    const news = changes
+      .filter(({ id }) => !passed.delete(id))
+      .concat(early.filter(({ id }) => !passed.has(id)));
+    for (const { id } of early) passed.add(id);
+    return news;
   }
 
   #plan(): void {

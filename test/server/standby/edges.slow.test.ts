@@ -1,6 +1,8 @@
 /** What a standby answers between moments, with open transactions, and after a failed read. */
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { setRareProbe } from '../../../src/base/rare.ts';
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
+import type { SteppedRead } from '../../../src/kv/records/reading.ts';
 import { errorResult } from '../../../src/kv/requests/result.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import { keyIn, type ShardClient } from '../../shards/rig.ts';
@@ -28,6 +30,17 @@ function showHalf(
     expect(moments).toBeLessThan(500);
     rig.advance(write);
   }
+}
+
+type Search = Parameters<StateMachine['walk']>[0];
+
+function namesFound(rig: StandbyRig, read: SteppedRead, pattern: RegExp): string[] {
+  let result = null;
+  for (; result === null; rig.run(1)) result = read.step(10_000);
+  return (
+    JSON.stringify(result, (_key, one) => (one instanceof Uint8Array ? fromUtf8(one) : one)).match(pattern) ??
+    []
+  );
 }
 
 describe('feeds', () => {
@@ -64,6 +77,44 @@ describe('feeds', () => {
   });
 });
 
+describe('keyspace events', () => {
+  it('cover all of a transaction that a shard has not finished, once, and none of it for a later subscriber', () => {
+    const { rig, primary, reader } = started(2, 'CONFIG SET notify-keyspace-events E$');
+    const listen = () => {
+      const [listener, keys] = [rig.reader(), [] as string[]];
+      listener.ask('SUBSCRIBE __keyevent@0__:set');
+      return {
+        listener,
+        heard() {
+          rig.run(100);
+          for (let message = listener.poll(); message !== undefined; message = listener.poll())
+            keys.push(message[2]);
+          return keys.toSorted();
+        },
+      };
+    };
+    let count = 0;
+    const write = () => [`MSET {${A}}${++count} 1 {${B}}${count} 1`];
+    const first = listen();
+    showHalf(rig, primary, write);
+    expect(first.heard()).toEqual(reader.ask('KEYS *').sort());
+    rig.catchUp();
+    expect(first.heard()).toEqual(reader.ask('KEYS *').sort());
+
+    first.listener.ask('UNSUBSCRIBE');
+    showHalf(rig, rig.client(), write);
+    rig.run(100);
+    const [before, later] = [new Set(reader.ask('KEYS *')), listen()];
+    rig.catchUp();
+    expect(later.heard()).toEqual(
+      reader
+        .ask('KEYS *')
+        .filter((key: string) => !before.has(key))
+        .sort(),
+    );
+  });
+});
+
 describe('a flush that a shard has not finished', () => {
   it('leaves no keys to count, though the copy counts them', () => {
     const { rig, primary, reader } = started(2);
@@ -96,16 +147,38 @@ describe('a view that is no longer the latest', () => {
     rig.run(1000);
     for (const machine of [old, old.fork()]) {
       expect(machine.reading().isOutdated).toBe(true);
-      const read = machine.walk(search as Parameters<StateMachine['walk']>[0]);
-      let result = null;
-      for (; result === null; rig.run(1)) result = read.step(10_000);
-      expect(
-        JSON.stringify(result, (_key, one) => (one instanceof Uint8Array ? fromUtf8(one) : one)).match(
-          /\be\d+/g,
-        ),
-      ).toEqual(nearest);
+      expect(namesFound(rig, machine.walk(search as Search), /\be\d+/g)).toEqual(nearest);
     }
     held.release();
+  });
+
+  it('finds the vectors of an unfinished transaction after the log has given their numbers to others', () => {
+    const document = (tag: string, name: string, angle: number) =>
+      `{${tag}}${name} {"e":[${Math.cos(angle)},${Math.sin(angle)}]}`;
+    const inBoth = (name: string, angle: number) =>
+      `MSET ${document(A, name, angle)} ${document(B, name, angle)}`;
+    const filling = Array.from({ length: 600 }, (_none, at) => inBoth(`old${at}`, 1 + at / 1000));
+    const { rig, primary, reader } = started(2, 'VINDEX CREATE i PREFIX { PATH e DIM 2', ...filling);
+    rig.run(1000);
+    rig.following.follower.useSource(rig.source({ intervalMs: 10 }));
+    setRareProbe({ sometimes() {}, maybe: (name) => name === 'late-finish' });
+    onTestFinished(() => setRareProbe(null));
+    primary.send(inBoth('new', 0));
+    while (!hasHalfApplied(rig)) rig.advance();
+    rig.client().ask(`SET ${document(A, 'far', 3)}`);
+    const walk = vi.spyOn(StateMachine.prototype, 'walk');
+    reader.ask('VSEARCH i K 3 VECTOR [1,0] NOCONTENT');
+    const searches = walk.mock.calls.map(
+      ([search], at) => [walk.mock.contexts[at] as StateMachine, search] as const,
+    );
+    walk.mockRestore();
+    const begin = () => searches.map(([machine, search]) => machine.walk(search));
+    const found = (reads: SteppedRead[]) => reads.map((read) => namesFound(rig, read, /new/g));
+    const [expected, running] = [found(begin()), begin()];
+    expect(expected.flat()).toHaveLength(2);
+    rig.catchUp();
+    rig.run(1000);
+    expect(found(running)).toEqual(expected);
   });
 });
 

@@ -47,7 +47,7 @@ const NOBODY: Requester = { waitingSinceMs: Number.NEGATIVE_INFINITY, hasGivenUp
 
 export class Standby implements Routing {
   /** For the journal of each of the copy's state machines. It shrinks as the shards multiply. */
-  readonly journalLimits = { ...DEFAULT_JOURNAL_LIMITS } satisfies JournalLimits;
+  readonly journalLimits = { ...DEFAULT_JOURNAL_LIMITS, marksFinishes: true } satisfies JournalLimits;
   readonly following: StandbyOptions;
   /** The moment that new requests see. Null before the first, and after `release`. */
   moment: Moment | null = null;

@@ -2,7 +2,7 @@
 
 import { SLOTS } from '../../../codec/slots.ts';
 import { LOCKED_PAUSE_MS } from '../../../kv/expiry/sweep.ts';
-import { ChangeKind, Journal, type JournalLimits, NO_JOURNAL } from '../../../kv/journal.ts';
+import { Journal, type JournalLimits, NO_JOURNAL } from '../../../kv/journal.ts';
 import type { FollowedChange } from '../../../kv/reads/change_pages.ts';
 import { readFeed } from '../../../kv/reads/feed.ts';
 import { damageGuard } from '../../../kv/reads/stepped_reads.ts';
@@ -29,7 +29,11 @@ export type RunReads = (reads: readonly Read[], machines: readonly StateMachine[
 const FLUSH: FollowedChange = { id: '', name: 'flush', bucket: '', key: new Uint8Array(0), channels: 0 };
 const NO_INDEXES: DerivedIndexes = { wake: () => {}, onElementWritten: () => {}, reload: () => {} };
 /** The limits of a transaction bound its changes. */
-const WHOLE: JournalLimits = { changes: Number.POSITIVE_INFINITY, keyBytes: Number.POSITIVE_INFINITY };
+const WHOLE: JournalLimits = {
+  changes: Number.POSITIVE_INFINITY,
+  keyBytes: Number.POSITIVE_INFINITY,
+  marksFinishes: true,
+};
 
 export class ViewGroup implements ReadShard {
   readonly copied: CopiedGroup;
@@ -42,7 +46,7 @@ export class ViewGroup implements ReadShard {
   readonly machine: StateMachine;
   /** What the ended transactions have changed. The journal lacks it. */
   readonly early: FollowedChange[] = [];
-  /** The same keys, as if the last entry had written them. Null if there are none. */
+  /** The same changes and their events, as if the last entry had made them. Null if there are none. */
   #earlyJournal: Journal | null = null;
   readonly #held: PinnedView;
   readonly #store: MomentStore | EndedStore;
@@ -93,7 +97,7 @@ export class ViewGroup implements ReadShard {
     this.#state.nowMs = timeOfView(this.#state, wallMs);
   }
 
-  /** The feed's page of all keys that the ended transactions have changed, or null if there are none. */
+  /** The feed's page of all that the ended transactions have changed, or null if that is nothing. */
   readEarly(read: RequestOf<'feed'>): Result | null {
     const [journal, { appliedIndex, onDamage }] = [this.#earlyJournal, this.machine];
     if (journal === null) return null;
@@ -120,9 +124,9 @@ export class ViewGroup implements ReadShard {
     machine.useIndexes({ wake: noteVectors, onElementWritten: noteVectors, reload: noteVectors });
     machine.onKeyWritten = (key) => {
       early.push({ ...FLUSH, name: 'write', ...userKeyOf(key.slice()) });
-      this.#earlyJournal ??= new Journal(store.appliedIndex - 1, WHOLE);
-      this.#earlyJournal.add(store.appliedIndex, ChangeKind.Key, key);
     };
+    const journal = new Journal(store.appliedIndex - 1, WHOLE);
+    machine.useJournal(journal);
     // They get no index of their own, so that positions mean the same as at the primary.
     for (const write of finishes) {
       const started = machine.begin(store.appliedIndex, { timeMs: 0, write }, 'not-wanted');
@@ -131,6 +135,7 @@ export class ViewGroup implements ReadShard {
     const { drops } = this.copied.machine.state;
     const hasDropped = [...this.#state.drops].some(([bucket, index]) => drops.get(bucket) !== index);
     if (hasDropped || store.hasErased) early.push(FLUSH);
+    if (early.length > 0) this.#earlyJournal = journal;
     yield* store.prepareIterator();
   }
 }
