@@ -13,6 +13,7 @@ import type { KeyValueStore } from '../kv/records/key_value_store.ts';
 import { kindOfValue } from '../kv/records/kind.ts';
 import { LiveKeys } from '../kv/records/live_keys.ts';
 import { decodeStored, isTagged, type StoredValue } from '../kv/records/stored_value.ts';
+import { chunkRange } from './collection/chunk.ts';
 import { memberOf } from './collection/hashed_members.ts';
 import { Leaf } from './collection/leaf.ts';
 import { isCollectionTag, LAYOUTS, StoredCollection } from './collection/stored_collection.ts';
@@ -55,7 +56,7 @@ export function repairCollections(store: KeyValueStore): CheckedCollections {
     const found = isTagged(value) ? decodeStored(value) : null;
     if (found === null || !isCollectionTag(found.tag) || found.collection === 0) continue;
     // Two keys have one id if the source of a RENAME has come back.
-    if (!ids.has(found.collection) && isSound(keys, key, found)) {
+    if (!ids.has(found.collection) && isSound(store, keys, key, found)) {
       ids.add(found.collection);
       store.put(ownerKey(key), encodeOwner(found));
     } else {
@@ -66,13 +67,15 @@ export function repairCollections(store: KeyValueStore): CheckedCollections {
   return { ids, deleted };
 }
 
-function isSound(keys: LiveKeys, storeKey: Uint8Array, found: StoredValue): boolean {
+function isSound(store: KeyValueStore, keys: LiveKeys, storeKey: Uint8Array, found: StoredValue): boolean {
   const [layout] = Object.values(LAYOUTS).filter(({ tag }) => tag === found.tag);
   const head = new VarintReader(found.bytes, found.start, found.end);
   const records = new TreeRecords(keys, found.collection, head.read(), head.read());
   try {
     const { trees } = StoredCollection.open(keys, userKeyOf(storeKey), layout);
-    const bytes = trees.reduce((sum, { root, size }) => sum + bytesBelow(root, size, records), 0);
+    let bytes = trees.reduce((sum, { root, size }) => sum + bytesBelow(root, size, records), 0);
+    if ('hasArray' in layout)
+      for (const [, chunk] of recordsIn(store, chunkRange(found.collection))) bytes += chunk.length;
     if (bytes !== records.bytes) return false;
     if (layout !== LAYOUTS.list && !trees.every(isOrdered)) return false;
     if (layout === LAYOUTS.stream) return isSoundStream(Stream.open(keys, userKeyOf(storeKey)));

@@ -4,9 +4,11 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { commandsOf } from '../../src/backup/changes/event_commands.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { ChunkArray } from '../../src/kinds/collection/chunk_array.ts';
-import { LAYOUTS, StoredCollection } from '../../src/kinds/collection/stored_collection.ts';
-import { Reading } from '../../src/kv/records/reading.ts';
+import { chunkRange } from '../../src/kinds/collection/chunk.ts';
+import type { ChunkArray } from '../../src/kinds/collection/chunk_array.ts';
+import { LAYOUTS, StoredCollection, storedBytes } from '../../src/kinds/collection/stored_collection.ts';
+import { keysIn } from '../../src/kv/records/collections.ts';
+import { LiveKeys } from '../../src/kv/records/live_keys.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { finish } from '../../src/kv/work.ts';
 import { ByteClient, ChangesRig } from '../backup/changes_rig.ts';
@@ -21,27 +23,35 @@ const items = (count: number, prefix = 'item number '): string[] =>
 const yesesIn = (result: Result): number =>
   result.type === 'list' ? result.items.filter((one) => one.type === 'flag' && one.value).length : -1;
 
-it('an array in chunks holds what a plain one does, and stores no zeros', () => {
-  setTinySizes(['array-chunk-bytes', 'tree-node-bytes']);
+it('an array in chunks holds what a plain one does, before and after it is saved, and stores no zeros', () => {
+  setTinySizes(['array-chunk-bytes', 'array-gap-chunks', 'array-found-chunks', 'tree-listed-changes']);
   const { store, machine } = loneMachine();
-  const { keys } = new Reading(store, machine.state, null);
-  const writes = fc.array(fc.tuple(fc.nat(180), fc.uint8Array({ max: 2, maxLength: 20 })), {
-    size: 'medium',
-  });
+  const keys = new LiveKeys(store, { ...machine.state });
+  const key = { bucket: 'b', key: utf8('k') };
+  const change = (work: (array: ChunkArray) => void): void => {
+    store.beginEntry(store.appliedIndex + 1);
+    const stored = StoredCollection.open(keys, key, LAYOUTS.MBbloomCF);
+    work(stored.openArray());
+    finish(stored.save());
+  };
+  const writes = fc.array(fc.tuple(fc.nat(380), fc.uint8Array({ max: 2, maxLength: 20 })));
   fc.assert(
-    fc.property(writes, fc.nat(200), (written, end) => {
-      const { members } = StoredCollection.create(keys, { bucket: 'b', key: utf8('k') }, LAYOUTS.MBbloomCF);
-      const [array, plain] = [new ChunkArray(members), new Uint8Array(200)];
-      for (const [offset, bytes] of written) {
-        if (bytes.length === 1) array.setByte(offset, bytes[0]);
-        else finish(array.write(offset, bytes));
-        plain.set(bytes, offset);
-      }
-      finish(array.clearFrom(end));
-      expect(finish(array.read(0, 200))).toEqual(plain.fill(0, end));
-      finish(array.write(0, new Uint8Array(end)));
-      array.flush();
-      expect(members.size).toBe(0);
+    fc.property(fc.array(fc.tuple(writes, fc.nat(400))), (commands) => {
+      const plain = new Uint8Array(400);
+      for (const [written, end] of commands)
+        change((array) => {
+          for (const [offset, bytes] of written) {
+            if (bytes.length === 1) array.setByte(offset, bytes[0]);
+            else finish(array.write(offset, bytes));
+            plain.set(bytes, offset);
+          }
+          finish(array.clear(end, end + 50));
+          expect(finish(array.read(0, 400))).toEqual(plain.fill(0, end, end + 50));
+        });
+      change((array) => finish(array.write(0, new Uint8Array(400))));
+      const found = keys.find(key.bucket, key.key) ?? expect.fail();
+      expect(storedBytes(found)).toBe(found.length);
+      expect(keysIn(store, chunkRange(found.collection))).toEqual([]);
     }),
     { numRuns: 40 },
   );

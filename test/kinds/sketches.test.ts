@@ -14,6 +14,8 @@ const TINY = [
   'tree-node-bytes',
   'tree-inline-value-bytes',
   'array-chunk-bytes',
+  'array-gap-chunks',
+  'array-found-chunks',
   'digest-centroid-page-nodes',
   'digest-buffer-page-nodes',
   'sketch-merge-block-bytes',

@@ -7,7 +7,7 @@ import { Refused } from '../../kv/records/live_keys.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { isWork } from '../../kv/slices.ts';
 import { DONE, type Work } from '../../kv/work.ts';
-import { ARRAY_BYTES_MAX, ChunkArray } from '../collection/chunk_array.ts';
+import { ARRAY_BYTES_MAX, type ChunkArray } from '../collection/chunk_array.ts';
 import type { StoredCollection } from '../collection/stored_collection.ts';
 import { powerOfTwo } from '../json/floats.ts';
 import type { Murmur64 } from '../string_views/murmur64.ts';
@@ -37,7 +37,7 @@ export class BloomFilter {
   constructor(stored: StoredCollection, head = decodeHead(stored.extra)) {
     this.#stored = stored;
     this.#head = head;
-    this.#array = new ChunkArray(stored.members);
+    this.#array = stored.openArray();
   }
 
   /** @param stored An empty collection. @throws Refused if the filter would be too large. */
@@ -57,7 +57,7 @@ export class BloomFilter {
 
   /** Answers for each item whether the filter has it, or whether adding it was new. An item that does not fit ends the answers. */
   *each(items: readonly Uint8Array[], action: 'find' | 'add'): Work<Result[]> {
-    const { members } = this.#stored;
+    const array = this.#array;
     const answers: Result[] = [];
     for (const item of items) {
       let a = hashOf(item, SEED_HIGH, SEED_LOW);
@@ -68,17 +68,16 @@ export class BloomFilter {
         action === 'add' ? this.#add(a, b) : this.#has(this.#head.tables.length, a, b) ? YES : NO;
       answers.push(answer);
       if (answer === FULL) break;
-      members.addCost(itemCost(item));
-      if (members.isCostDue) yield members.takeCost();
+      array.charge(itemCost(item), 0);
+      if (array.isCostDue) yield array.takeCost();
     }
-    yield members.takeCost();
+    yield array.takeCost();
     return answers;
   }
 
   /** Writes nothing if nothing has changed. */
   save(): Work<void> {
     if (!this.#isChanged) return DONE;
-    this.#array.flush();
     this.#stored.extra = encodeHead(this.#head);
     return this.#stored.save();
   }
@@ -121,12 +120,12 @@ export class BloomFilter {
     let low = a.low >>> 0;
     let hadAll = true;
     for (let left = hashes; left > 0; left--) {
-      // A table has at most 2^38 bits, so both steps stay below 2^53.
-      const bit = (((high * 2 ** 21 + (low >>> 11)) % bits) * 2 ** 11 + (low & 0x7ff)) % bits;
+      // A table has at most 2^38 bits, so both steps stay below 2^52.
+      const bit = remainder(remainder(high * 2 ** 20 + (low >>> 12), bits) * 2 ** 12 + (low & 0xfff), bits);
       const offset = start + Math.floor(bit / 8);
-      const [byte, mask] = [array.byte(offset), 1 << (bit & 7)];
-      this.#stored.members.addCost(PROBE_COST);
-      this.#stored.members.touch(1);
+      const byte = array.byte(offset);
+      const mask = 1 << (bit & 7);
+      array.charge(PROBE_COST, 1);
       if ((byte & mask) === 0) {
         if (action === 'test') return false;
         hadAll = false;
@@ -138,4 +137,9 @@ export class BloomFilter {
     }
     return hadAll;
   }
+}
+
+/** Exact for whole numbers below 2^52. For those above 2^31, `%` calls into C. */
+function remainder(number: number, divisor: number): number {
+  return number - divisor * Math.floor(number / divisor);
 }

@@ -13,7 +13,6 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import type { Exporting } from '../../protocol/kind_exchange.ts';
 import { countResult, listResult, valueResult } from '../collection/answer_list.ts';
 import type { ArrayType } from '../collection/array_transfer.ts';
-import { ChunkArray } from '../collection/chunk_array.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import { BYTES_PER_COST, inSlices } from '../string_views/in_slices.ts';
 import { Murmur64 } from '../string_views/murmur64.ts';
@@ -106,7 +105,7 @@ export function* dumpPage(type: FilterType, stored: StoredCollection, cursor: nu
   const end = tableEnd(type, stored, from);
   if (end === null) return null;
   const to = Math.min(end, from + DUMP_PAGE_BYTES);
-  return dumpResult(to + 1, yield* new ChunkArray(stored.members).read(from, to));
+  return dumpResult(to + 1, yield* stored.openArray().read(from, to));
 }
 
 /** The end of the table that has the offset, if one has. */

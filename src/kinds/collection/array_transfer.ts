@@ -1,5 +1,5 @@
 /**
- * Export, import and changes of a value that is a **head** (its collection's `extra`) and an array of bytes in its first tree
+ * Export, import and changes of a value that is a **head** (its collection's `extra`) and an array of bytes
  * (`chunk_array.ts`). Redis has no commands that set these parts of an existing value, so each such type gets four of ours.
  *
  *     {"key":"c","count_min":"head","head_base64":"..."}
@@ -9,8 +9,6 @@
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { equalBytes } from '../../codec/bytes.ts';
-import { slabBytes } from '../../codec/slab.ts';
-import { lastUint32 } from '../../kv/records/chunked_strings.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
@@ -19,14 +17,22 @@ import type { Work } from '../../kv/work.ts';
 import { checkKeys, checkValue, integerIn, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask } from '../../protocol/command.ts';
 import { type Definition, define, oneKey, readsKey, writesKey } from '../../protocol/definition.ts';
-import { type KindChanges, lastOf, wordOf } from '../../protocol/kind_changes.ts';
+import {
+  type Comparison,
+  type KindChanges,
+  lastOf,
+  type MemberChanges,
+  wordOf,
+} from '../../protocol/kind_changes.ts';
 import { bulkBytesOf, type Exporting, integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
 import { countResult, listResult, valueResult } from './answer_list.ts';
-import { ARRAY_BYTES_MAX, ARRAY_CHUNK_BYTES, ChunkArray, type Run, runOf } from './chunk_array.ts';
+import { ARRAY_CHUNK_BYTES, CHUNK_MARK } from './chunk.ts';
+import { ARRAY_BYTES_MAX, type Run } from './chunk_array.ts';
 import { extraOf, readHead } from './collection_head.ts';
 import { bytesOfReply, type CollectionFormat, collectionExchange, type MakeRecord } from './exchange.ts';
 import { LAYOUTS, StoredCollection } from './stored_collection.ts';
 import { TreeComparison } from './tree_changes.ts';
+import { recordNumberOf } from './tree_records.ts';
 
 type Marker = 'bloom' | 'cuckoo' | 'count_min' | 'top_k';
 export type ArrayPart = 'head' | 'bytes';
@@ -126,7 +132,7 @@ function definitionsOf(type: ArrayType): Definition[] {
       fields: { ...field.ofKey, offset: field.number },
       answersValues: true,
       run: (keys: LiveKeys, read: OfKey & { offset: number }) =>
-        pageOf(new ChunkArray(StoredCollection.open(keys, read, LAYOUTS[name]).members), read.offset),
+        pageOf(type, StoredCollection.open(keys, read, LAYOUTS[name]), read.offset),
     }),
     define(`${marker}-set-bytes`, {
       commands: {
@@ -163,7 +169,7 @@ function definitionsOf(type: ArrayType): Definition[] {
 export function* setHead(type: ArrayType, stored: StoredCollection, head: Uint8Array): Work<Result> {
   const length = type.lengthOf(head);
   if (length === null) throw new Refused(`the bytes are no head of a ${type.name}`);
-  yield* new ChunkArray(stored.members).clearFrom(length);
+  yield* stored.openArray().clear(length, type.lengthOf(stored.extra) ?? 0);
   stored.extra = extraOf(head, 0, head.length);
   yield* stored.save();
   return OK;
@@ -171,24 +177,32 @@ export function* setHead(type: ArrayType, stored: StoredCollection, head: Uint8A
 
 /** Saves the value with those bytes, which must lie within its length. */
 export function* setBytes(stored: StoredCollection, { offset, bytes }: Run): Work<Result> {
-  const array = new ChunkArray(stored.members);
-  if (yield* array.write(offset, bytes)) {
-    array.flush();
-    yield* stored.save();
-  }
+  if (yield* stored.openArray().write(offset, bytes)) yield* stored.save();
   return OK;
 }
 
-function* pageOf(array: ChunkArray, from: number): Work<Result> {
-  const items: Result[] = [];
-  for (let at = from; items.length < 2 * PAGE_RECORDS.value;) {
-    const [first] = array.runs(at);
-    if (first === undefined) break;
-    at = RECORD_BYTES * (Math.floor(first.offset / RECORD_BYTES) + 1);
-    for (const { offset, bytes } of recordRuns(first.offset, yield* array.read(first.offset, at)))
-      items.push(countResult(offset), valueResult(bytes));
+function* pageOf(type: ArrayType, stored: StoredCollection, from: number): Work<Result> {
+  const records: Run[][] = [];
+  let end = 0;
+  for (const run of stored.openArray().runs(from, type.lengthOf(stored.extra) ?? 0)) {
+    if (typeof run === 'number') yield run;
+    else if (run.offset < end) records[records.length - 1].push(run);
+    else if (records.length === PAGE_RECORDS.value) break;
+    else {
+      records.push([run]);
+      end = RECORD_BYTES * (Math.floor(run.offset / RECORD_BYTES) + 1);
+    }
   }
-  return listResult(items);
+  const runs = records.flatMap((parts) => [...recordRuns(parts[0].offset, joined(parts))]);
+  return listResult(runs.flatMap(({ offset, bytes }) => [countResult(offset), valueResult(bytes)]));
+}
+
+/** The bytes from the first run to the last, with zeros between them. */
+function joined(runs: readonly Run[]): Uint8Array {
+  const [first, last] = [runs[0], runs[runs.length - 1]];
+  const whole = new Uint8Array(last.offset + last.bytes.length - first.offset);
+  for (const { offset, bytes } of runs) whole.set(bytes, offset - first.offset);
+  return whole;
 }
 
 /** Cuts bytes of an array into the parts of their export records, each without the zeros at its ends. */
@@ -247,7 +261,6 @@ export function* exportRun(
 function changesOf({ name, prefix, lengthOf }: ArrayType): KindChanges {
   return {
     *compare(comparison) {
-      const trees = new TreeComparison(comparison);
       const [before, after] = [comparison.before, comparison.after].map(
         (version) => version && { head: readHead(version.found, LAYOUTS[name].trees).extra.slice() },
       );
@@ -256,20 +269,7 @@ function changesOf({ name, prefix, lengthOf }: ArrayType): KindChanges {
       // Bytes are set only within the length that the head gives.
       const shrinks = before && after && (lengthOf(after.head) ?? 0) < (lengthOf(before.head) ?? 0);
       if (!shrinks) yield* heads;
-      for (const key of trees.changedKeys(0)) {
-        yield typeof key === 'number' ? key : CHUNK_COST;
-        if (typeof key === 'number') continue;
-        const [old, now] = [trees.before, trees.after].map((side) => wholeChunk(side.at(0).get(key)));
-        let [from, to] = [0, old.length];
-        while (from < to && old[from] === now[from]) from++;
-        while (from < to && old[to - 1] === now[to - 1]) to--;
-        const offset = lastUint32(key) * old.length + from;
-        yield {
-          part: 'bytes',
-          before: before && { offset, value: old.slice(from, to) },
-          after: after && { offset, value: now.slice(from, to) },
-        };
-      }
+      yield* changesOfBytes(comparison);
       if (shrinks) yield* heads;
     },
     commands: ({ key, members }) =>
@@ -282,10 +282,37 @@ function changesOf({ name, prefix, lengthOf }: ArrayType): KindChanges {
   };
 }
 
-function wholeChunk(stored: Uint8Array | null): Uint8Array {
-  const chunk = slabBytes(ARRAY_CHUNK_BYTES.value);
-  if (stored === null) return chunk;
-  const { offset, bytes } = runOf(0, stored);
-  chunk.set(bytes, offset);
-  return chunk;
+function* changesOfBytes(comparison: Comparison): MemberChanges {
+  const { before, after, touched } = comparison;
+  const trees = new TreeComparison(comparison);
+  const [oldArray, newArray] = [trees.before.array(), trees.after.array()];
+  const chunkBytes = ARRAY_CHUNK_BYTES.value;
+  function* changeOf(number: number): MemberChanges {
+    const [old, now] = [oldArray.chunk(number), newArray.chunk(number)];
+    let [from, to] = [0, chunkBytes];
+    while (from < to && old[from] === now[from]) from++;
+    while (from < to && old[to - 1] === now[to - 1]) to--;
+    yield CHUNK_COST + oldArray.takeCost() + newArray.takeCost();
+    if (from === to) return;
+    const offset = number * chunkBytes + from;
+    yield {
+      part: 'bytes',
+      before: before && { offset, value: old.slice(from, to) },
+      after: after && { offset, value: now.slice(from, to) },
+    };
+  }
+  if (touched !== null) {
+    const numbers = touched.filter((name) => name.charCodeAt(0) >= CHUNK_MARK).map(recordNumberOf);
+    for (const number of Uint32Array.from(numbers).sort()) yield* changeOf(number);
+    return;
+  }
+  for (const array of [oldArray, newArray])
+    for (const run of array.runs(0, ARRAY_BYTES_MAX)) {
+      if (typeof run === 'number') yield run;
+      else {
+        const number = Math.floor(run.offset / chunkBytes);
+        // The first pass has reported every chunk of the old array.
+        if (array === oldArray || !oldArray.hasChunk(number)) yield* changeOf(number);
+      }
+    }
 }

@@ -1,25 +1,26 @@
 /**
- * A large array of bytes, most of which may be zeros, in one tree of a stored collection. Filters and sketches change a few
- * scattered bytes for each item, so its chunks are small enough to lie in the leaves, unlike those of a long string.
- *
- * A member's key is the number of its chunk: 4 bytes, big-endian. Its value is one byte with the place of the chunk's first byte
- * that is not 0, and then the bytes from there to the last such byte. A chunk of zeros has no member.
+ * A large array of bytes, most of which may be zeros, in a stored collection. Filters and sketches change a few scattered bytes for
+ * each item. So the array is cut into small chunks (`chunk.ts`), each a record whose key follows from its number. A byte then
+ * costs one lookup and one short write, however long the array is.
  */
 
 import { size } from '../../base/sizes.ts';
-import { copyRange } from '../../codec/bytes.ts';
+import { type ByteText, bytesOfText } from '../../codec/byte_text.ts';
+import { mixBytes, mixChecksum } from '../../codec/checksum.ts';
 import { slabBytes } from '../../codec/slab.ts';
-import { lastUint32, UINT32_BYTES } from '../../kv/records/chunked_strings.ts';
+import { UINT32_BYTES } from '../../kv/records/chunked_strings.ts';
 import type { Work } from '../../kv/work.ts';
-import type { Cursor, Tree } from './tree.ts';
+import { ARRAY_CHUNK_BYTES, byteIn, Chunk, withBytes, ZEROS } from './chunk.ts';
+import { Held, type TreeRecords } from './tree_records.ts';
 
-/** It decides what a log entry writes, so its normal value must never change. */
-export const ARRAY_CHUNK_BYTES = size('array-chunk-bytes', 256, 8);
-/** The chunks of the longest array have numbers of 32 bits. */
 export const ARRAY_BYTES_MAX = 2 ** 35;
-/** The cost of going to another chunk, besides that of the tree, as `Work` yields it. */
+/** The cost of going to another chunk, and of changing one, as `Work` yields it. */
 const CHUNK_COST = 0.5;
-const ZEROS = new Uint8Array(1);
+/** After so many chunks of zeros in a row, an iterator finds the next stored ones more quickly than lookups do. */
+const GAP_CHUNKS = size('array-gap-chunks', 16, 1);
+const BYTE = new Uint8Array(1);
+const WORD = new Uint8Array(UINT32_BYTES);
+const NO_CHUNK = new Held<Chunk | null>(null);
 
 /** Consecutive bytes of an array. */
 export interface Run {
@@ -27,52 +28,59 @@ export interface Run {
   readonly bytes: Uint8Array;
 }
 
-/** It holds back the changes of the chunk that was used last. Call `flush` before the collection is saved. */
 export class ChunkArray {
-  readonly #tree: Tree;
+  readonly #records: TreeRecords;
   readonly #chunkBytes = ARRAY_CHUNK_BYTES.value;
-  /** The offset of the current chunk. */
-  #start = Number.NEGATIVE_INFINITY;
-  #key: Uint8Array = ZEROS;
-  /** A copy of its value, which may have zeros at its ends while it is changed. */
-  #value: Uint8Array = ZEROS;
-  #isChanged = false;
-  /** Counts the changes of the tree, after which a cursor is invalid. */
-  #version = 0;
+  /** The current chunk, its number and its record. */
+  #chunk = NO_CHUNK;
+  #number = -1;
+  #record = ZEROS;
 
-  constructor(tree: Tree) {
-    this.#tree = tree;
+  constructor(records: TreeRecords) {
+    this.#records = records;
   }
 
   byte(offset: number): number {
-    const at = this.#enter(offset) - this.#value[0] + 1;
-    return at > 0 && at < this.#value.length ? this.#value[at] : 0;
+    const place = this.#enter(offset);
+    return byteIn(this.#record, place);
   }
 
-  /** It changes nothing if the byte has that value. */
   setByte(offset: number, byte: number): void {
-    if (this.byte(offset) === byte) return;
-    const place = offset - this.#start;
-    this.#cover(place, place + 1);
-    this.#value[place - this.#value[0] + 1] = byte;
+    BYTE[0] = byte;
+    this.#put(offset, BYTE);
   }
 
-  /** Four bytes, little-endian. */
+  /** Four bytes, little-endian, at a multiple of four. */
   uint32(offset: number): number {
-    const low = this.byte(offset) | (this.byte(offset + 1) << 8) | (this.byte(offset + 2) << 16);
-    return low + this.byte(offset + 3) * 2 ** 24;
+    const place = this.#enter(offset);
+    let number = 0;
+    for (let at = 0; at < UINT32_BYTES; at++) number |= byteIn(this.#record, place + at) << (8 * at);
+    return number >>> 0;
   }
 
   setUint32(offset: number, number: number): void {
-    for (let at = 0; at < UINT32_BYTES; at++) this.setByte(offset + at, (number >>> (8 * at)) & 0xff);
+    for (let at = 0; at < UINT32_BYTES; at++) WORD[at] = number >>> (8 * at);
+    this.#put(offset, WORD);
+  }
+
+  /** Whether the chunk of that number has a byte that is not 0. */
+  hasChunk(number: number): boolean {
+    return this.#recordOf(number) !== ZEROS;
+  }
+
+  /** A short-lived copy of all its bytes. */
+  chunk(number: number): Uint8Array {
+    const [record, bytes] = [this.#recordOf(number), slabBytes(this.#chunkBytes)];
+    bytes.set(bytesOfText(record, 1), record.charCodeAt(0));
+    return bytes;
   }
 
   /** A copy of the bytes `[from, to)`. */
   *read(from: number, to: number): Work<Uint8Array> {
     const range = new Uint8Array(to - from);
-    for (const { offset, bytes } of this.runs(from, to)) {
-      range.set(bytes, offset - from);
-      if (this.isCostDue) yield this.takeCost();
+    for (const run of this.runs(from, to)) {
+      if (typeof run === 'number') yield run;
+      else range.set(run.bytes, run.offset - from);
     }
     yield this.takeCost();
     return range;
@@ -82,16 +90,8 @@ export class ChunkArray {
   *write(offset: number, bytes: Uint8Array): Work<boolean> {
     let isChanged = false;
     for (let from = 0; from < bytes.length;) {
-      const place = this.#enter(offset + from);
-      const to = Math.min(bytes.length, from + this.#chunkBytes - place);
-      let same = from;
-      while (same < to && this.byte(offset + same) === bytes[same]) same++;
-      if (same < to) {
-        this.#cover(place, place + to - from);
-        copyRange(this.#value, place - this.#value[0] + 1, bytes, from, to);
-        isChanged = true;
-      }
-      this.#tree.addCost(4 * CHUNK_COST);
+      const to = from + this.#chunkBytes - this.#enter(offset + from);
+      if (this.#put(offset + from, bytes.subarray(from, to))) isChanged = true;
       if (this.isCostDue) yield this.takeCost();
       from = to;
     }
@@ -99,107 +99,79 @@ export class ChunkArray {
     return isChanged;
   }
 
-  /** Sets all bytes from the offset on to 0. @throws Refused if too many chunks would go. */
-  *clearFrom(offset: number): Work<void> {
-    const next = Math.ceil(offset / this.#chunkBytes);
-    yield* this.write(offset, new Uint8Array(next * this.#chunkBytes - offset));
-    this.flush();
-    this.#version++;
-    yield* this.#tree.removeRange(this.#rankOf(next), this.#tree.size);
+  /** Sets the bytes `[from, to)` to 0. */
+  *clear(from: number, to: number): Work<void> {
+    for (const run of this.runs(from, to)) {
+      if (typeof run === 'number') yield run;
+      else this.#put(run.offset, run.bytes.fill(0));
+    }
   }
 
   /**
-   * The stored bytes in `[from, to)`, in order: a copy for each chunk. All others are zeros. The caller may pause between two runs,
-   * and may change the array: it then gets the chunks after the last one as they are now.
+   * The stored bytes in `[from, to)`, in order: a copy for each chunk. All others are zeros. Between them it yields its cost. The
+   * caller may pause at any yield, and may change the array, except for the rest of the range.
    */
-  *runs(from = 0, to = ARRAY_BYTES_MAX): Generator<Run, void, void> {
-    let cursor: Cursor | null = null;
-    let version = this.#version;
-    for (let number = Math.floor(from / this.#chunkBytes); number * this.#chunkBytes < to; number++) {
-      this.flush();
-      if (cursor === null || version !== this.#version) cursor = this.#tree.cursor(this.#rankOf(number));
-      version = this.#version;
-      if (!cursor.next()) return;
-      number = lastUint32(cursor.key());
-      const { offset, bytes } = runOf(number, cursor.value());
-      const [start, end] = [Math.max(from, offset), Math.min(to, offset + bytes.length)];
-      if (start < end) yield { offset: start, bytes: bytes.subarray(start - offset, end - offset) };
+  *runs(from: number, to: number): Generator<Run | number, void, void> {
+    const chunkBytes = this.#chunkBytes;
+    const end = Math.ceil(to / chunkBytes);
+    for (let next = Math.floor(from / chunkBytes), gap = 0; next < end;) {
+      const numbers = gap < GAP_CHUNKS.value ? [next] : yield* this.#records.nextChunks(next, end);
+      if (numbers.length === 0) return;
+      for (const number of numbers) {
+        const record = this.#recordOf(number);
+        const first = number * chunkBytes + record.charCodeAt(0);
+        const [start, stop] = [Math.max(from, first), Math.min(to, first + record.length - 1)];
+        if (start < stop)
+          yield { offset: start, bytes: bytesOfText(record, 1 + start - first, 1 + stop - first) };
+        if (this.isCostDue) yield this.takeCost();
+        gap = record === ZEROS ? gap + 1 : 0;
+        next = number + 1;
+      }
     }
   }
 
-  /** Gives the tree the changes that were held back. */
-  flush(): void {
-    if (this.#isChanged) {
-      const value = trimmed(this.#value);
-      if (value === null) this.#tree.delete(this.#key);
-      else this.#tree.set(this.#key, value);
-      this.#isChanged = false;
-      this.#version++;
-    }
-    this.#start = Number.NEGATIVE_INFINITY;
+  /** Adds the cost of other work on the array, and counts that work as reading so many bytes. @throws Refused: see `Tree.touch`. */
+  charge(cost: number, bytes: number): void {
+    this.#records.cost += cost;
+    this.#records.touch(bytes);
   }
 
   /** See `Tree.isCostDue`. */
   get isCostDue(): boolean {
-    return this.#tree.isCostDue;
+    return this.#records.isCostDue;
   }
 
   takeCost(): number {
-    return this.#tree.takeCost();
+    return this.#records.takeCost();
   }
 
   /** Makes the offset's chunk the current one, and returns the place in it. */
   #enter(offset: number): number {
-    const place = offset - this.#start;
-    if (place >= 0 && place < this.#chunkBytes) return place;
-    // The tree still has the path to the chunk that is left, so writing it needs no search.
-    this.flush();
     const number = Math.floor(offset / this.#chunkBytes);
-    this.#key = keyOf(number);
-    this.#value = this.#tree.get(this.#key) ?? ZEROS;
-    this.#start = number * this.#chunkBytes;
-    this.#tree.addCost(CHUNK_COST);
-    return offset - this.#start;
+    this.#recordOf(number);
+    return offset - number * this.#chunkBytes;
   }
 
-  /** Prepares a change of the places `[from, to)` of the current chunk. */
-  #cover(from: number, to: number): void {
-    this.#isChanged = true;
-    const old = this.#value;
-    const start = old === ZEROS ? from : old[0];
-    const end = start + old.length - 1;
-    if (from >= start && to <= end) return;
-    const first = Math.min(from, start);
-    this.#value = slabBytes(1 + Math.max(to, end) - first);
-    this.#value[0] = first;
-    copyRange(this.#value, 1 + start - first, old, 1, old.length);
+  /** Makes the chunk the current one. */
+  #recordOf(number: number): ByteText {
+    if (number === this.#number) return this.#record;
+    this.#records.cost += CHUNK_COST;
+    this.#chunk = this.#records.chunk(number);
+    this.#number = number;
+    this.#record = this.#chunk.content?.text ?? ZEROS;
+    return this.#record;
   }
 
-  #rankOf(number: number): number {
-    return number >= 2 ** 32 ? this.#tree.size : this.#tree.rankOf(keyOf(number));
+  /** Replaces bytes of one chunk, and returns whether any has changed. */
+  #put(offset: number, bytes: Uint8Array): boolean {
+    const records = this.#records;
+    const place = this.#enter(offset);
+    const record = withBytes(this.#record, place, bytes);
+    records.cost += CHUNK_COST;
+    if (record === this.#record) return false;
+    records.replaceChunk(this.#chunk, record === ZEROS ? null : new Chunk(record));
+    records.checksum = mixBytes(mixChecksum(records.checksum, place), bytes);
+    this.#record = record;
+    return true;
   }
-}
-
-/** The bytes of a stored chunk. */
-export function runOf(number: number, value: Uint8Array): Run {
-  return { offset: number * ARRAY_CHUNK_BYTES.value + value[0], bytes: value.subarray(1) };
-}
-
-function keyOf(number: number): Uint8Array {
-  const key = new Uint8Array(UINT32_BYTES);
-  key[0] = number >>> 24;
-  key[1] = number >>> 16;
-  key[2] = number >>> 8;
-  key[3] = number;
-  return key;
-}
-
-/** The value without zeros at its ends, in the same memory. Null if it has only zeros. */
-function trimmed(value: Uint8Array): Uint8Array | null {
-  let [from, to] = [1, value.length];
-  while (from < to && value[from] === 0) from++;
-  while (from < to && value[to - 1] === 0) to--;
-  if (from === to) return null;
-  value[from - 1] = value[0] + from - 1;
-  return from === 1 && to === value.length ? value : value.subarray(from - 1, to);
 }

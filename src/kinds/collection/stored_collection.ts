@@ -14,6 +14,7 @@ import { UNREPORTED_COST } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { DONE } from '../../kv/work.ts';
 import type { Handle } from '../../lsm/decoded_record.ts';
+import { ChunkArray } from './chunk_array.ts';
 import { CollectionHead, NO_EXTRA, readHead } from './collection_head.ts';
 import { Tree } from './tree.ts';
 import { EMPTY_ROOT, type TreeNode } from './tree_node.ts';
@@ -27,6 +28,8 @@ export interface Layout {
   readonly trees: number;
   /** Whether the key remains when the first tree is empty, as a stream's does. */
   readonly mayBeEmpty: boolean;
+  /** Whether it has an array of bytes (`chunk_array.ts`) besides its trees. */
+  readonly hasArray?: true;
 }
 
 /** The layout of each kind. All of it is part of the stored format. */
@@ -39,10 +42,10 @@ export const LAYOUTS = {
   timedHash: { tag: TIMED_TAG, trees: 3, mayBeEmpty: false },
   bitmap: { tag: CHUNKED_TAG, trees: 1, mayBeEmpty: true },
   trietype0: { tag: 10, trees: 3, mayBeEmpty: false },
-  'MBbloom--': { tag: 11, trees: 1, mayBeEmpty: true },
-  MBbloomCF: { tag: 12, trees: 1, mayBeEmpty: true },
-  'CMSk-TYPE': { tag: 13, trees: 1, mayBeEmpty: true },
-  'TopK-TYPE': { tag: 14, trees: 3, mayBeEmpty: true },
+  'MBbloom--': { tag: 11, trees: 0, mayBeEmpty: true, hasArray: true },
+  MBbloomCF: { tag: 12, trees: 0, mayBeEmpty: true, hasArray: true },
+  'CMSk-TYPE': { tag: 13, trees: 0, mayBeEmpty: true, hasArray: true },
+  'TopK-TYPE': { tag: 14, trees: 2, mayBeEmpty: true, hasArray: true },
   'TDIS-TYPE': { tag: 15, trees: 2, mayBeEmpty: true },
   'TSDB-TYPE': { tag: 16, trees: 2, mayBeEmpty: true },
 } as const satisfies Record<string, Layout>;
@@ -111,6 +114,11 @@ export class StoredCollection {
     return this.trees[0];
   }
 
+  /** For a layout that has one. A command changes it through one such object only. */
+  openArray(): ChunkArray {
+    return new ChunkArray(this.#records);
+  }
+
   /** Adds empty trees, or drops empty ones. Returns the trees. */
   changeLayout(layout: Layout): readonly Tree[] {
     this.#layout = layout;
@@ -133,7 +141,7 @@ export class StoredCollection {
 
   /** Writes the changes, or deletes the key of an empty collection. Call it once, after all checks, and only if something changed. */
   save(revision = this.#keys.revision): Work<void> {
-    if (this.members.size === 0 && !this.#layout.mayBeEmpty) this.remove();
+    if (!this.#layout.mayBeEmpty && this.members.size === 0) this.remove();
     else if (this.#keys.unreportedCost < UNREPORTED_COST.value && this.#records.writeSome())
       this.#writeHead(revision);
     else return this.#saveInSlices(revision);

@@ -4,15 +4,16 @@
  * the command, whatever the size of the tree.
  */
 
-import type { ByteText } from '../../codec/byte_text.ts';
 import { compareBytes, equalBytes } from '../../codec/bytes.ts';
 import type { Comparison, MemberChanges, MemberFields, ValueVersion } from '../../protocol/kind_changes.ts';
+import { CHUNK_MARK } from './chunk.ts';
+import { ChunkArray } from './chunk_array.ts';
 import { readHead } from './collection_head.ts';
 import { InnerNode } from './inner_node.ts';
 import { LAYOUTS } from './stored_collection.ts';
 import { Tree } from './tree.ts';
 import { EMPTY_ROOT, type TreeNode } from './tree_node.ts';
-import { TreeRecords } from './tree_records.ts';
+import { recordNumberOf, TreeRecords } from './tree_records.ts';
 
 /** The ranks `[from, to)`. */
 export interface Ranks {
@@ -41,6 +42,10 @@ export class Trees {
 
   at(number: number): Tree {
     return this.#trees[number] ?? new Tree(this.#records, EMPTY_ROOT);
+  }
+
+  array(): ChunkArray {
+    return new ChunkArray(this.#records);
   }
 
   /** The ranks outside the shared subtrees, by the number of shared members before them. */
@@ -79,7 +84,8 @@ export class TreeComparison {
     const either = (before ?? after) as ValueVersion;
     this.before = new Trees(before ?? either, before === null ? 'empty' : 'stored');
     this.after = new Trees(after ?? either, after === null ? 'empty' : 'stored');
-    this.#touched = touched && new Set(touched.map(recordNumberOf));
+    this.#touched =
+      touched && new Set(touched.filter((name) => name.charCodeAt(0) < CHUNK_MARK).map(recordNumberOf));
   }
 
   /** Where the two versions of a tree may differ, in order. */
@@ -142,11 +148,4 @@ export function* changesOfKeys(
     yield typeof key === 'number'
       ? key
       : { part, before: fieldsOf('before', key), after: fieldsOf('after', key) };
-}
-
-/** A number in a key is a length byte and then its bytes, big-endian. */
-function recordNumberOf(name: ByteText): number {
-  let number = 0;
-  for (let at = 1; at < name.length; at++) number = 256 * number + name.charCodeAt(at);
-  return number;
 }

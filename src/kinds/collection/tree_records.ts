@@ -1,15 +1,22 @@
 /**
- * The records of one collection: tree nodes and long values, each under a number that is never used again. Changes stay in memory
- * until `writeSome`, so a command that fails halfway has changed nothing.
+ * The records of one collection: tree nodes and long values, each under a number that is never used again, and the chunks of its
+ * array. Changes stay in memory until `writeSome`, so a command that fails halfway has changed nothing.
  */
 
 import { assert } from '../../base/assert.ts';
 import { CorruptionError } from '../../base/errors.ts';
 import { settleLayout } from '../../base/object_layout.ts';
 import { size } from '../../base/sizes.ts';
+import { type ByteText, byteTextOf } from '../../codec/byte_text.ts';
 import { mixChecksum } from '../../codec/checksum.ts';
 import { crc32 } from '../../codec/crc32.ts';
-import { lentRecordKey, markLarge, newCollectionId, RANGE_RECORDS } from '../../kv/records/collections.ts';
+import {
+  lentRecordKey,
+  markLarge,
+  newCollectionId,
+  numberBytes,
+  RANGE_RECORDS,
+} from '../../kv/records/collections.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { tooManyBytesRead } from '../../kv/requests/answers.ts';
 import { MET_BYTES_MAX } from '../../kv/requests/request.ts';
@@ -17,6 +24,7 @@ import { recordCost, UNREPORTED_COST } from '../../kv/slices.ts';
 import { isSampled } from '../../kv/state_digest.ts';
 import type { ByHandle, Handle } from '../../lsm/decoded_record.ts';
 import { type AnyValue, wholeOf } from '../../lsm/large_value.ts';
+import { ARRAY_CHUNK_BYTES, Chunk, lentChunkKey } from './chunk.ts';
 import { InnerNode } from './inner_node.ts';
 import { Leaf } from './leaf.ts';
 import { loadNode, type TreeNode } from './tree_node.ts';
@@ -28,6 +36,10 @@ const CACHED_BYTES_MAX = 1024 * 1024;
 /** So many changed records are searched one by one. */
 const LISTED_CHANGES_MAX = size('tree-listed-changes', 16, 2);
 const NUMBER_KEY_BYTES = 8;
+/** One iterator finds at most so many chunks, and passes as many tombstones between two yields. */
+const FOUND_CHUNKS_MAX = size('array-found-chunks', 64, 2);
+const ITERATOR_COST = 20;
+const CHANGES_PER_COST = 64;
 /** A log entry holds all that it rewrites in memory. Removing scattered members rewrites a leaf for each. */
 const REWRITTEN_BYTES_MAX = 128 * 1024 * 1024;
 /** What a command writes beyond one path through its trees counts towards the limit of its transaction. */
@@ -36,8 +48,8 @@ const UNCOUNTED_WRITE_BYTES = 16 * 1024;
 const VISIT_BYTES = 12;
 
 /** A record as one command sees it. */
-export class Held<Content = TreeNode | Uint8Array | null> {
-  /** 0 for a root, which is stored in the key's record. */
+export class Held<Content = TreeNode | Chunk | Uint8Array | null> {
+  /** 0 for a root, which is stored in the key's record. The chunks of the array count down from -1. */
   number = 0;
   /** Null once the record is freed. */
   content: Content;
@@ -62,7 +74,7 @@ export type HeldNode = Held<TreeNode>;
 export class TreeRecords {
   /** The collection's id; 0 until it has its first record. */
   id: number;
-  /** The highest record number so far. */
+  /** The highest record number so far. A new chunk uses one up, so it also says how many records there have been. */
   last: number;
   /** The total length of the stored records. */
   bytes: number;
@@ -168,9 +180,83 @@ export class TreeRecords {
     node.content = node.content.copy() as Node;
     node.isChanged = true;
     if (node.number === 0) return node.content;
-    this.#noteChanged(node);
-    this.#rewrittenBytes += node.storedLength;
-    if (this.#rewrittenBytes <= REWRITTEN_BYTES_MAX) return node.content;
+    this.#noteRewritten(node, node.storedLength);
+    return node.content;
+  }
+
+  /** A chunk of the array. Its content is null if it has only zeros. @throws CorruptionError, DiskError, Refused */
+  chunk(chunkNumber: number): Held<Chunk | null> {
+    this.touch();
+    const number = -1 - chunkNumber;
+    const changed = this.#changedRecord(number);
+    if (changed !== null) return changed as Held<Chunk | null>;
+    const stored = this.id === 0 ? null : this.#keys.cells.peek(this.#keyOf(number));
+    const held = new Held(
+      stored === null || stored instanceof Chunk ? stored : this.#decodeChunk(number, stored),
+    );
+    held.number = number;
+    held.storedLength = held.content?.length ?? 0;
+    held.handle = held.content?.handle ?? null;
+    return held;
+  }
+
+  #decodeChunk(number: number, stored: AnyValue): Chunk {
+    const chunk = new Chunk(byteTextOf(wholeOf(stored)));
+    this.#keys.cells.keep?.(this.#keyOf(number), chunk);
+    this.cost += 2 * recordCost(NUMBER_KEY_BYTES, chunk.length);
+    return chunk;
+  }
+
+  /** @throws Refused if too many are changed. */
+  replaceChunk(held: Held<Chunk | null>, chunk: Chunk | null): void {
+    if (this.#isSaved) assert(false, 'a saved collection is not changed');
+    if (!held.isChanged) {
+      if (held.content === null) this.last++;
+      this.#noteRewritten(held, ARRAY_CHUNK_BYTES.value);
+    }
+    if (chunk === null) {
+      this.bytes -= held.storedLength;
+      held.storedLength = 0;
+    }
+    held.content = chunk;
+  }
+
+  /** The numbers of the first few chunks in `[from, to)` that are stored or changed, in order. It yields its cost. */
+  *nextChunks(from: number, to: number): Generator<number, number[], void> {
+    const stored = this.id === 0 ? [] : yield* this.#storedChunks(from, to);
+    const end = stored.length < FOUND_CHUNKS_MAX.value ? to : stored[stored.length - 1];
+    const numbers = new Set(stored);
+    for (let changed = this.#first; changed !== null; changed = changed.next) {
+      const number = -1 - changed.number;
+      if (number >= from && number < end) numbers.add(number);
+    }
+    this.cost += ITERATOR_COST + this.#changes / CHANGES_PER_COST;
+    return [...numbers].sort((one, other) => one - other);
+  }
+
+  *#storedChunks(from: number, to: number): Generator<number, number[], void> {
+    const { cells } = this.#keys;
+    for (const cost of cells.prepareIterator?.() ?? []) yield cost as number;
+    const [gte, lt] = [from, to].map((number) => lentChunkKey(this.id, number).slice());
+    const iterator = cells.iterator({ gte, lt });
+    const numbers: number[] = [];
+    try {
+      while (numbers.length < FOUND_CHUNKS_MAX.value) {
+        const state = iterator.nextWithin(FOUND_CHUNKS_MAX.value);
+        if (state === 'end') break;
+        if (state === 'more') yield FOUND_CHUNKS_MAX.value;
+        else numbers.push(recordNumberOf(byteTextOf(iterator.key(), gte.length - numberBytes(from))));
+      }
+    } finally {
+      iterator.close();
+    }
+    return numbers;
+  }
+
+  #noteRewritten(record: Held, bytes: number): void {
+    this.#noteChanged(record);
+    this.#rewrittenBytes += bytes;
+    if (this.#rewrittenBytes <= REWRITTEN_BYTES_MAX) return;
     throw new Refused(
       `the command would rewrite more than ${REWRITTEN_BYTES_MAX} bytes of the collection (max rewritten bytes): do it in parts`,
     );
@@ -223,7 +309,7 @@ export class TreeRecords {
     return true;
   }
 
-  #writeNode(number: number, handle: Handle | null, node: TreeNode): void {
+  #writeNode(number: number, handle: Handle | null, node: TreeNode | Chunk): void {
     this.checksum = mixChecksum(mixChecksum(this.checksum, number), node.length);
     if (isSampled(this.#keys.revision, this.checksum, node.length)) this.checksum ^= crc32(node.lendBytes());
     if (handle === null || this.#byHandle === undefined) this.#keys.cells.put(this.#keyOf(number), node);
@@ -270,11 +356,18 @@ export class TreeRecords {
   }
 
   #keyOf(number: number): Uint8Array {
-    return lentRecordKey(this.id, number);
+    return number < 0 ? lentChunkKey(this.id, -1 - number) : lentRecordKey(this.id, number);
   }
 }
 
 settleLayout(() => new TreeRecords({ cells: {} } as LiveKeys, 0, 0, 0));
+
+/** @param name A record's key after the collection's id: a length byte, and then the number's bytes, big-endian. */
+export function recordNumberOf(name: ByteText): number {
+  let number = 0;
+  for (let at = 1; at < name.length; at++) number = 256 * number + name.charCodeAt(at);
+  return number;
+}
 
 function isNode(record: AnyValue | null): record is TreeNode {
   return record instanceof Leaf || record instanceof InnerNode;

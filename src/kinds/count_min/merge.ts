@@ -10,14 +10,12 @@ import { OK } from '../../kv/requests/answers.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
-import { ChunkArray } from '../collection/chunk_array.ts';
+import type { ChunkArray } from '../collection/chunk_array.ts';
 import { StoredCollection } from '../collection/stored_collection.ts';
 import { COUNT_MAX } from './grid.ts';
 import { bytesOfCounters, COUNTER_BYTES, encodeHead, SKETCH_LAYOUT, Sketch } from './sketch.ts';
 
 const BLOCK_BYTES = size('sketch-merge-block-bytes', 16 * 1024, 16);
-/** The result waits in memory until it is saved. This is as much as any command may rewrite. */
-const MERGED_BYTES_MAX = 128 * 1024 * 1024;
 /** Up to this sum of weights, doubles hold every sum of counters exactly. */
 const EXACT_WEIGHT_MAX = 2n ** 21n;
 const COUNTERS_PER_COST = 256;
@@ -54,7 +52,7 @@ export function* merge(
     null,
     keys.find(bucket, target.key)?.expiresAtMs,
   );
-  const counters = new ChunkArray(merged.members);
+  const counters = merged.openArray();
   const length = bytesOfCounters({ width, depth });
   for (let from = 0; from < length;) {
     const to = Math.min(length, from + BLOCK_BYTES.value);
@@ -62,24 +60,29 @@ export function* merge(
     let next = length;
     for (const source of sources) {
       if (source.next < to) {
-        // An open sketch holds the nodes that it has read, so only one is open at a time.
         const array = new Sketch(keys, { bucket, key: source.key }).counters;
         yield sums.add(new Uint32Array((yield* array.read(from, to)).buffer), source.weight);
-        merged.members.touch((to - from) / COUNTER_BYTES);
-        const [run] = array.runs(to);
-        source.next = run?.offset ?? length;
+        counters.charge(0, (to - from) / COUNTER_BYTES);
+        source.next = yield* firstCounted(array, to, length);
       }
       next = Math.min(next, source.next);
     }
     yield* counters.write(from, new Uint8Array(sums.counters().buffer));
-    merged.checkBuiltBytes(MERGED_BYTES_MAX);
     yield sources.length / COUNTERS_PER_COST;
     from = next === length ? length : next - (next % BLOCK_BYTES.value);
   }
-  counters.flush();
   merged.extra = encodeHead({ width, depth, count });
   yield* merged.save();
   return OK;
+}
+
+/** The offset of the first stored byte in `[from, to)`, or else `to`. */
+function* firstCounted(counters: ChunkArray, from: number, to: number): Work<number> {
+  for (const run of counters.runs(from, to)) {
+    if (typeof run !== 'number') return run.offset;
+    yield run;
+  }
+  return to;
 }
 
 class Sums {

@@ -10,7 +10,7 @@ import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
 import type { ArrayType } from '../collection/array_transfer.ts';
-import { ChunkArray } from '../collection/chunk_array.ts';
+import type { ChunkArray } from '../collection/chunk_array.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import { COUNT_MAX, cellOf, type Grid, hashCost, isServed } from './grid.ts';
 
@@ -63,7 +63,7 @@ export class Sketch {
     if (stored === null) throw new Refused('CMS: key does not exist');
     this.#stored = stored;
     this.head = decodeHead(stored.extra);
-    this.counters = new ChunkArray(stored.members);
+    this.counters = stored.openArray();
   }
 
   /** Adds each increment to its item, and returns the estimates. A counter stops at its highest value. Without increments it only reads. */
@@ -79,8 +79,7 @@ export class Sketch {
         const count = Math.min(COUNT_MAX, counters.uint32(offset) + increment);
         if (increment > 0) counters.setUint32(offset, count);
         least = Math.min(least, count);
-        this.#stored.members.addCost(hashCost(items[at]));
-        this.#stored.members.touch(items[at].length);
+        counters.charge(hashCost(items[at]), items[at].length);
         if (counters.isCostDue) yield counters.takeCost();
       }
       estimates.push(least);
@@ -91,7 +90,6 @@ export class Sketch {
   /** @param added The sum of the increments. */
   save(added: bigint): Work<void> {
     const { width, depth, count } = this.head;
-    this.counters.flush();
     this.#stored.extra = encodeHead({ width, depth, count: count + added });
     return this.#stored.save();
   }

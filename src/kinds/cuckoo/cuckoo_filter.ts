@@ -8,7 +8,7 @@ import { assert } from '../../base/assert.ts';
 import { isWork } from '../../kv/slices.ts';
 import { DONE, type Work } from '../../kv/work.ts';
 import { hashOf, itemCost } from '../bloom/filter_parts.ts';
-import { ChunkArray } from '../collection/chunk_array.ts';
+import type { ChunkArray } from '../collection/chunk_array.ts';
 import type { StoredCollection } from '../collection/stored_collection.ts';
 import { boundsOf, type CuckooHead, decodeHead, encodeHead } from './head.ts';
 
@@ -44,7 +44,7 @@ export class CuckooFilter {
     this.head = created ?? decodeHead(stored.extra);
     this.#isChanged = created !== undefined;
     this.#stored = stored;
-    this.#array = new ChunkArray(stored.members);
+    this.#array = stored.openArray();
     const bounds = boundsOf(this.head, this.head.tables);
     assert(bounds !== null, 'a filter is within its limits');
     this.#bounds = bounds;
@@ -108,7 +108,6 @@ export class CuckooFilter {
   /** Writes nothing if nothing has changed. */
   save(): Work<void> {
     if (!this.#isChanged) return DONE;
-    this.#array.flush();
     this.#stored.extra = encodeHead(this.head);
     return this.#stored.save();
   }
@@ -153,8 +152,7 @@ export class CuckooFilter {
     const { bucketSize } = this.head;
     const start = this.#bounds[table];
     const buckets = (this.#bounds[table + 1] - start) / bucketSize;
-    this.#stored.members.addCost(SLOT_COST * bucketSize);
-    this.#stored.members.touch(bucketSize);
+    this.#array.charge(SLOT_COST * bucketSize, bucketSize);
     return start + ((place & (buckets - 1)) >>> 0) * bucketSize;
   }
 
@@ -201,7 +199,12 @@ export class CuckooFilter {
     const array = this.#array;
     const start = this.#bounds[table];
     let isEmpty = true;
-    for (const { offset, bytes } of array.runs(start, this.#bounds[table + 1]))
+    for (const run of array.runs(start, this.#bounds[table + 1])) {
+      if (typeof run === 'number') {
+        yield run;
+        continue;
+      }
+      const { offset, bytes } = run;
       for (let at = 0; at < bytes.length; at++) {
         if (bytes[at] === FREE) continue;
         if (budget.searches <= 0) return false;
@@ -219,6 +222,7 @@ export class CuckooFilter {
         }
         if (array.isCostDue) yield array.takeCost();
       }
+    }
     return isEmpty;
   }
 }

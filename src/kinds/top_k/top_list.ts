@@ -12,7 +12,7 @@ import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
 import type { ArrayType } from '../collection/array_transfer.ts';
-import { ChunkArray } from '../collection/chunk_array.ts';
+import type { ChunkArray } from '../collection/chunk_array.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import { COUNT_MAX, cellOf, type Grid, gridRefusal, hashCost, isServed } from '../count_min/grid.ts';
 import { murmur32 } from '../count_min/murmur32.ts';
@@ -96,8 +96,8 @@ export class TopList {
   constructor(stored: StoredCollection) {
     const head = decodeHead(stored.extra);
     this.shape = head;
-    this.heap = new Heap(head.k, stored.trees[1], stored.trees[2]);
-    this.buckets = new ChunkArray(stored.members);
+    this.heap = new Heap(head.k, stored.trees[0], stored.trees[1]);
+    this.buckets = stored.openArray();
     this.#stored = stored;
     this.#random = head.random;
   }
@@ -136,14 +136,12 @@ export class TopList {
   }
 
   save(): Work<void> {
-    this.buckets.flush();
     this.#stored.extra = encodeHead(this.shape, this.#random);
     return this.#stored.save();
   }
 
   #bucketOf(item: Uint8Array, row: number): number {
-    this.#stored.members.addCost(hashCost(item));
-    this.#stored.members.touch(item.length);
+    this.buckets.charge(hashCost(item), item.length);
     return BUCKET_BYTES * cellOf(item, row, this.shape.width);
   }
 
@@ -165,8 +163,7 @@ export class TopList {
         if (--count === 0) break;
         chance = power(decay, count);
       }
-      this.#stored.members.addCost((increment - left) / DRAWS_PER_COST);
-      this.#stored.members.touch(increment - left);
+      buckets.charge((increment - left) / DRAWS_PER_COST, increment - left);
       if (count > 0) {
         buckets.setUint32(offset + COUNT_OFFSET, count);
         return 0;

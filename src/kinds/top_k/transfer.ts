@@ -142,8 +142,8 @@ export const LIST_CHANGES: KindChanges = {
     const k = kOf((comparison.after ?? comparison.before) as ValueVersion);
     yield* array.changes.compare(comparison);
     const trees = new TreeComparison(comparison);
-    const changes = changesOfKeys('item', trees.changedKeys(1), (side, key) => {
-      const [place, value] = [readWord(key, 0), trees[side].at(1).get(key)];
+    const changes = changesOfKeys('item', trees.changedKeys(0), (side, key) => {
+      const [place, value] = [readWord(key, 0), trees[side].at(0).get(key)];
       return value && place < k ? { place, ...rankedIn(value) } : null;
     });
     for (const change of changes)

@@ -4,6 +4,7 @@ import { CorruptionError } from '../../../../src/base/errors.ts';
 import { sometimes } from '../../../../src/base/rare.ts';
 import { fromUtf8 } from '../../../../src/codec/bytes.ts';
 import { VarintReader } from '../../../../src/codec/varint.ts';
+import { chunkRange } from '../../../../src/kinds/collection/chunk.ts';
 import { Leaf } from '../../../../src/kinds/collection/leaf.ts';
 import { isCollectionTag, LAYOUTS } from '../../../../src/kinds/collection/stored_collection.ts';
 import { loadNode, type TreeNode } from '../../../../src/kinds/collection/tree_node.ts';
@@ -80,13 +81,18 @@ export function problemOfRecords(store: Store): string | null {
   return `${owners} keys hold collections, but there are ${ownerRecords} owner records and the catalogue counts ${sets}`;
 }
 
-/** Walks the trees of a collection, and removes the records that it reaches from `unused`. */
+/** Walks the array and the trees of a collection, and removes the records that it reaches from `unused`. */
 function claimRecords(store: Store, found: StoredValue, unused: Set<string>): string | null {
   const reader = new VarintReader(found.bytes, found.start, found.end);
   reader.read();
   let uncountedBytes = reader.read();
   const nodes: [node: TreeNode, members: number][] = [];
-  for (let left = Object.values(LAYOUTS).find(({ tag }) => tag === found.tag)?.trees ?? 0; left > 0; left--) {
+  const [layout] = Object.values(LAYOUTS).filter(({ tag }) => tag === found.tag);
+  for (const key of 'hasArray' in layout ? keysIn(store, chunkRange(found.collection)) : []) {
+    if (!unused.delete(String(key))) return `shares the chunk [${key}]`;
+    uncountedBytes -= store.get(key)?.length ?? 0;
+  }
+  for (let left = layout.trees; left > 0; left--) {
     const [members, end] = [reader.read(), reader.read() + reader.offset];
     nodes.push([loadNode(found.bytes, reader.offset, end), members]);
     reader.offset = end;
