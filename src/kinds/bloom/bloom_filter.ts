@@ -12,7 +12,15 @@ import type { StoredCollection } from '../collection/stored_collection.ts';
 import { powerOfTwo } from '../json/floats.ts';
 import type { Murmur64 } from '../string_views/murmur64.ts';
 import { hashOf, itemCost, NO, YES } from './filter_parts.ts';
-import { type BloomHead, decodeHead, encodeHead, nextTable, Option, type Table } from './head.ts';
+import {
+  type BloomHead,
+  decodeHead,
+  ERROR_RATE_MIN,
+  encodeHead,
+  nextTable,
+  Option,
+  type Table,
+} from './head.ts';
 
 export interface BloomSettings {
   readonly errorRate: number;
@@ -23,7 +31,7 @@ export interface BloomSettings {
 
 const SEED_HIGH = 0xc6a4a793 | 0;
 const SEED_LOW = 0x5bd1e995;
-const LIMITS = `a filter has at most ${ARRAY_BYTES_MAX} bytes, and each of its tables an error rate above 0 (max filter bytes)`;
+const LIMITS = `a filter has at most ${ARRAY_BYTES_MAX} bytes, and each of its tables an error rate of at least ${ERROR_RATE_MIN} (max filter bytes)`;
 const FULL = errorResult('invalid', 'non scaling filter is full');
 const CANNOT_GROW = errorResult('invalid', `problem inserting into filter: ${LIMITS}`);
 const PROBE_COST = 0.2;

@@ -9,7 +9,7 @@
 import { equalBytes } from '../../codec/bytes.ts';
 import { ARRAY_BYTES_MAX } from '../collection/chunk_array.ts';
 import { exponentOf, powerOfTwo } from '../json/floats.ts';
-import { naturalLog } from '../json/power.ts';
+import { nearestLogarithm } from '../json/logarithm.ts';
 import { PackedNumbers } from './packed_numbers.ts';
 
 export interface Table {
@@ -34,6 +34,7 @@ export interface BloomHead {
 export const Option = { ExactSize: 1, LongHash: 4, NonScaling: 8 } as const;
 /** An error rate can be halved only so often before it is 0. */
 export const TABLES_MAX = 1075;
+export const ERROR_RATE_MIN = 1e-300;
 const HASHES_MAX = 1075;
 const START_BYTES = 20;
 const TABLE_BYTES = 53;
@@ -42,14 +43,11 @@ const WORD_BITS = 64;
 const LN_2_SQUARED = 0.480453013918201;
 // biome-ignore lint/suspicious/noApproximativeNumericConstant: see above
 const LN_2 = 0.693147180559945;
-/** The logarithms of recent error rates. Computing one takes far longer than an addition. */
-const LOGARITHMS = new Map<number, number>();
-const LOGARITHMS_MAX = 256;
 
-/** The table that follows the last one. Null if its error rate is 0, or if it would end after `ARRAY_BYTES_MAX`. */
+/** The table that follows the last one. Null if its error rate is too low, or if it would end after `ARRAY_BYTES_MAX`. */
 export function nextTable(head: BloomHead, wanted: number, errorRate: number): Table | null {
-  if (errorRate === 0 || wanted === 0 || head.tables.length === TABLES_MAX) return null;
-  const bitsPerItem = -logarithmOf(errorRate) / LN_2_SQUARED;
+  if (errorRate < ERROR_RATE_MIN || wanted === 0 || head.tables.length === TABLES_MAX) return null;
+  const bitsPerItem = -nearestLogarithm(errorRate) / LN_2_SQUARED;
   const needed = wanted * bitsPerItem;
   const bitsLog = head.options & Option.ExactSize ? 0 : exponentOf(needed) + 1;
   const bits = bitsLog === 0 ? Math.max(1, Math.floor(needed)) : powerOfTwo(bitsLog);
@@ -66,13 +64,6 @@ export function nextTable(head: BloomHead, wanted: number, errorRate: number): T
     bitsLog,
   };
   return isValidTable(table) ? table : null;
-}
-
-function logarithmOf(errorRate: number): number {
-  const logarithm = LOGARITHMS.get(errorRate) ?? naturalLog(errorRate);
-  if (LOGARITHMS.size === LOGARITHMS_MAX) LOGARITHMS.clear();
-  LOGARITHMS.set(errorRate, logarithm);
-  return logarithm;
 }
 
 function hashesFor(bitsPerItem: number): number {

@@ -13,8 +13,8 @@ import { divideByCopying } from '../collection/across_shards.ts';
 import { countResult, listResult } from '../collection/answer_list.ts';
 import { parseDouble, parseIndex } from '../collection/member_arguments.ts';
 import { StoredCollection } from '../collection/stored_collection.ts';
+import { nearestLogarithm } from '../json/logarithm.ts';
 import { COUNT_MAX, type Grid, gridRefusal } from './grid.ts';
-import { logarithm } from './logarithm.ts';
 import { merge } from './merge.ts';
 import { namedResult } from './named_result.ts';
 import { encodeHead, SKETCH_LAYOUT, Sketch } from './sketch.ts';
@@ -168,7 +168,7 @@ function parseByProbability([key, ...words]: readonly Uint8Array[], context: Com
   // Redis computes the depth with floats of 32 bits, and a sketch merges only with one of its own size.
   const rounded = Math.fround(probability);
   if (rounded === 0 || rounded === 1) return invalid('CMS: invalid init arguments');
-  const digitsOf = (number: number): number => Math.fround(logarithm(number) / Math.LN10);
+  const digitsOf = (number: number): number => Math.fround(nearestLogarithm(number) / Math.LN10);
   const depth = Math.ceil(Math.fround(digitsOf(1 / rounded) / digitsOf(2)));
   return create(key, { width: Math.ceil(2 / error), depth }, context);
 }

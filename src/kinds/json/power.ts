@@ -1,5 +1,5 @@
 /**
- * Powers for JSON.NUMPOWBY, and logarithms. The last digit of `Math.pow` depends on the version of Node, so replicas could store different numbers.
+ * Powers for JSON.NUMPOWBY. The last digit of `Math.pow` depends on the version of Node, so replicas could store different numbers.
  * This computes exp(y ln x) in integers with 160 bits after the point.
  */
 
@@ -19,14 +19,11 @@ export function power(base: number, exponent: number): number {
   if (base === 0) return exponent > 0 ? 0 : Number.NaN;
   if (base < 0)
     return Number.isInteger(exponent) ? power(-base, exponent) * (exponent % 2 === 0 ? 1 : -1) : Number.NaN;
-  const product = (fixedLogarithm(base) * toFixed(clamped(exponent, EXPONENT_MAX))) / ONE;
+  const shift = base < 1 ? exponentOf(scaled(base, 64)) - 64 : exponentOf(base);
+  const ln = BigInt(shift) * LN_2 + logarithm(toFixed(scaled(base, -shift)));
+  const product = (ln * toFixed(clamped(exponent, EXPONENT_MAX))) / ONE;
   const fraction = Number(exponential(product % LN_2)) / Number(ONE);
   return scaled(fraction, clamped(Number(product / LN_2), DOUBLINGS_MAX));
-}
-
-/** The double nearest to the logarithm of a positive, finite number. */
-export function naturalLog(value: number): number {
-  return Number(fixedLogarithm(value)) / Number(ONE);
 }
 
 /** Null if the result is no integer, or far beyond a double. */
@@ -34,11 +31,6 @@ export function integerPower(base: bigint, exponent: bigint): bigint | null {
   if (exponent < 0n) return null;
   if (base * base <= 1n) return exponent === 0n ? 1n : base ** (2n - (exponent % 2n));
   return BigInt(base.toString(2).length) * exponent > 3 * DOUBLINGS_MAX ? null : base ** exponent;
-}
-
-function fixedLogarithm(value: number): bigint {
-  const shift = value < 1 ? exponentOf(scaled(value, 64)) - 64 : exponentOf(value);
-  return BigInt(shift) * LN_2 + logarithm(toFixed(scaled(value, -shift)));
 }
 
 /** For 1 to 2, by the series of the inverse hyperbolic tangent. */

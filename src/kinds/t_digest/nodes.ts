@@ -8,7 +8,7 @@
 
 import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
-import { logarithm } from '../count_min/logarithm.ts';
+import { nearestLogarithm } from '../json/logarithm.ts';
 import { NODES_PER_COST, sortNodes } from './sort_nodes.ts';
 
 /** A full digest fits into one argument, and DUMP compresses it in some tens of milliseconds. */
@@ -103,7 +103,7 @@ export class Nodes {
     if (summary.buffered === 0) return;
     yield* sortNodes(pairs, count);
     const total = weightOf(summary);
-    const scale = summary.compression / (2 * Math.PI * total * logarithm(total));
+    const scale = summary.compression / (2 * Math.PI * total * nearestLogarithm(total));
     const pass = { total, scale, last: 0, before: 0 };
     for (let from = 1; from < count; from += STEP_NODES) {
       const to = Math.min(count, from + STEP_NODES);

@@ -1,6 +1,6 @@
 /** Orders, scores and refusals that programs written for Redis count on. */
 import { expect, it } from 'vitest';
-import { nearestLogarithm } from '../../../src/kinds/search/expressions/arithmetic.ts';
+import { nearestLogarithm } from '../../../src/kinds/json/logarithm.ts';
 import { blobOf, searcher } from './searcher.ts';
 
 const { rig, client, search, keys } = searcher();

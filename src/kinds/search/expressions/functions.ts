@@ -3,10 +3,10 @@
 import { bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
 import { utf8 } from '../../../codec/bytes.ts';
 import { distanceOf } from '../../geo/geohash.ts';
+import { logarithm } from '../../json/logarithm.ts';
 import { power } from '../../json/power.ts';
 import { bytesIn, numberIn, parseNumber, textIn, type Value } from '../values.ts';
 import { refuse } from '../words.ts';
-import { logarithm } from './arithmetic.ts';
 import { type CivilTime, civilTimeOf, DAY_SECONDS, formatTime, parseTime } from './calendar.ts';
 
 export interface Builtin {

@@ -7,7 +7,7 @@
 
 import type { ByteText } from '../../../codec/byte_text.ts';
 import { exponentOf } from '../../json/floats.ts';
-import { nearestLogarithm } from '../expressions/arithmetic.ts';
+import { nearestLogarithm } from '../../json/logarithm.ts';
 import type { ScorerName, Selection } from '../parse/options.ts';
 import type { IndexView } from './index_view.ts';
 

@@ -1,6 +1,6 @@
 /** The logarithm from the operations that IEEE 754 defines exactly. That of `Math` may differ between versions of Node. */
 
-import { exponentOf, powerOfTwo } from '../../json/floats.ts';
+import { exponentOf, powerOfTwo } from './floats.ts';
 
 const SERIES_TERMS = 20;
 const TINY = powerOfTwo(-1000);
@@ -23,9 +23,9 @@ export function logarithm(value: number): number {
 }
 
 /**
- * Nearly always the nearest double, which C's `log` gives too, so scores have Redis' last digit. The filters of indexes depend on the
- * results of `logarithm`, which therefore stays as it is.
- * @param value Finite, and at least 1.
+ * Nearly always the nearest double, which C's `log` gives too, so scores and sketches have Redis' last digit. The filters of
+ * indexes depend on the results of `logarithm`, which therefore stays as it is.
+ * @param value Finite, and at least 2^-1022.
  */
 export function nearestLogarithm(value: number): number {
   let exponent = exponentOf(value);
