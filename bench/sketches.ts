@@ -1,4 +1,4 @@
-/** `npm run bench -- sketches`: the accuracy of Bloom filters, and what filters and series cost as they grow. It needs Linux. */
+/** `npm run bench -- sketches`: the accuracy of filters, and what filters, sketches and series cost as they grow. It needs Linux. */
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,6 +15,7 @@ const MIB = 1024 * 1024;
 const AT_ONCE = 1000;
 const CONNECTIONS = 20;
 const GROWTH = 100;
+const COPIES_MAX = 20;
 const STEP_MS = 1000;
 const HOUR_MS = 3_600_000;
 const START_MS = Date.UTC(2026, 0, 1);
@@ -22,12 +23,57 @@ const SAMPLE_MS = 10;
 
 interface Options {
   readonly size: number;
+  readonly errors: number;
   readonly ms: number;
   readonly memoryMib: number;
   readonly times: number;
 }
 
 type Table = string[][];
+
+/** A filter or sketch, named for the command that adds one item. */
+interface Sketch {
+  readonly name: string;
+  /** The verb and the settings for so many items. They leave room for as many again. */
+  create(count: number): string;
+  /** The start of a command that adds many. */
+  add(key: string): Words;
+  wordsOf(at: number): Words;
+}
+
+const itemAt = (at: number): Words => [`item:${at}`];
+const SKETCHES: readonly Sketch[] = [
+  {
+    name: 'BF.ADD',
+    create: (count) => `BF.RESERVE 0.01 ${2 * count}`,
+    add: (key) => ['BF.MADD', key],
+    wordsOf: itemAt,
+  },
+  {
+    name: 'CF.ADD',
+    create: (count) => `CF.RESERVE ${4 * count}`,
+    add: (key) => ['CF.INSERT', key, 'ITEMS'],
+    wordsOf: itemAt,
+  },
+  {
+    name: 'CMS.INCRBY',
+    create: (count) => `CMS.INITBYDIM ${Math.ceil(count / 5)} 5`,
+    add: (key) => ['CMS.INCRBY', key],
+    wordsOf: (at) => [...itemAt(at), '1'],
+  },
+  {
+    name: 'TOPK.ADD',
+    create: (count) => `TOPK.RESERVE 50 ${Math.ceil(count / 5)} 7 0.9`,
+    add: (key) => ['TOPK.ADD', key],
+    wordsOf: itemAt,
+  },
+  {
+    name: 'TDIGEST.ADD',
+    create: () => 'TDIGEST.CREATE',
+    add: (key) => ['TDIGEST.ADD', key],
+    wordsOf: (at) => [`${(7919 * at) % 10_007}`],
+  },
+];
 
 const PARTS = { accuracy, growth, disk, memory };
 const NAMES = Object.keys(PARTS) as (keyof typeof PARTS)[];
@@ -37,9 +83,15 @@ export const benchSketches = new Command('sketches')
   .addArgument(new Argument('[PART...]', 'by default all').choices(NAMES))
   .option(
     '--size <N>',
-    'the items of the small filter and series; other parts take ten times as many',
+    'the items of the small filter and series; `disk` and `memory` take ten times as many',
     atLeast(100),
     10_000,
+  )
+  .option(
+    '--errors <N>',
+    'the false positives to expect of each filter in the part `accuracy`',
+    atLeast(1),
+    200,
   )
   .option('--ms <MS>', 'of each cost, after as much warm-up', atLeast(1), 1000)
   .option('--memory-mib <N>', "the node's budget in the part `memory`", atLeast(200), 512)
@@ -49,29 +101,49 @@ export const benchSketches = new Command('sketches')
       process.stdout.write(`${formatTable(await PARTS[name](options))}\n`);
   });
 
-/** Fills filters to their capacity, and asks for their items and for as many others as give 400 false positives. */
-function accuracy({ size }: Options): Promise<Table> {
-  const capacity = 10 * size;
+/** The words after the key that reserve a filter, the items that fill it, and its error rate. */
+type Filter = readonly [prefix: 'BF' | 'CF', settings: string, items: number, rate: number];
+
+function filtersUpTo(capacityMax: number): Filter[] {
+  const capacities = [1, 10, 100, 1000, capacityMax];
+  const blooms = capacities.flatMap((capacity) =>
+    [0.25, 0.01, 0.001, 0.0001].flatMap((rate): Filter[] => [
+      ['BF', `${rate} ${capacity} NONSCALING`, capacity, rate],
+      // Four tables of each are full.
+      ['BF', `${rate} ${capacity}`, 15 * capacity, rate],
+      ['BF', `${rate} ${capacity} EXPANSION 1`, 4 * capacity, rate],
+    ]),
+  );
+  // A cuckoo filter takes no rate. An item matches each slot of its two buckets with a chance of 1 in 255.
+  const cuckoos = [128, 1000, 8192].flatMap((capacity) =>
+    [1, 2, 4].map((slots): Filter => ['CF', `${capacity} BUCKETSIZE ${slots}`, capacity, (2 * slots) / 255]),
+  );
+  return [...blooms, ...cuckoos];
+}
+
+/** Fills several filters of each shape, and asks for their items and for as many others as should give `errors` false positives. */
+function accuracy({ size, errors }: Options): Promise<Table> {
   return withNode([], async (_server, connection) => {
-    const table = [['Bloom filter', 'items', 'false negatives', 'false positives', 'times the rate']];
-    for (const [name, rate, reserved] of [
-      ['1 %', 0.01, [`${capacity}`, 'NONSCALING']],
-      ['0.1 %', 0.001, [`${capacity}`, 'NONSCALING']],
-      // Its four parts are full.
-      ['1 %, grown three times', 0.01, [`${Math.ceil(capacity / 15)}`]],
-    ] as const) {
-      const known = (prefix: string, count: number) =>
-        inParts(connection, ['BF.MEXISTS', name], count, (at) => [`${prefix}:${at}`]);
-      await connection.call(['BF.RESERVE', name, `${rate}`, ...reserved]);
-      await inParts(connection, ['BF.MADD', name], capacity, (at) => [`item:${at}`]);
-      const others = Math.ceil(Math.min(400 / rate, 4 * capacity));
-      const share = (await known('other', others)) / others;
-      const missing = capacity - (await known('item', capacity));
+    const table = [['filter', 'items', 'false negatives', 'false positives', 'times the rate']];
+    for (const [prefix, settings, items, rate] of filtersUpTo(size)) {
+      const copies = Math.min(COPIES_MAX, Math.ceil(size / items));
+      const others = Math.ceil(errors / rate / copies);
+      let [missing, wrong] = [0, 0];
+      for (let copy = 0; copy < copies; copy++) {
+        const send = (start: Words, name: string, count: number) =>
+          inParts(connection, start, count, (at) => [`${name}:${copy}:${at}`]);
+        await connection.call(['DEL', 'filter']);
+        await connection.call([`${prefix}.RESERVE`, 'filter', ...settings.split(' ')]);
+        await send([`${prefix}.INSERT`, 'filter', 'ITEMS'], 'item', items);
+        missing += items - (await send([`${prefix}.MEXISTS`, 'filter'], 'item', items));
+        wrong += await send([`${prefix}.MEXISTS`, 'filter'], 'other', others);
+      }
+      const share = wrong / (copies * others);
       table.push([
-        name,
-        `${capacity}`,
+        `${prefix}.RESERVE ${settings}`,
+        `${items}`,
         `${missing}`,
-        `${(100 * share).toFixed(3)} %`,
+        `${(100 * share).toPrecision(3)} %`,
         (share / rate).toFixed(2),
       ]);
     }
@@ -83,9 +155,12 @@ function growth({ size, ms }: Options): Promise<Table> {
   return withNode([], async (server, connection) => {
     const sizes = [size, GROWTH * size];
     for (const count of sizes) {
-      // Half full. It grows no further while it is measured, since each round adds to a fresh copy.
-      await connection.call(['BF.RESERVE', `filter:${count}`, '0.01', `${2 * count}`]);
-      await inParts(connection, ['BF.MADD', `filter:${count}`], count, (at) => [`item:${at}`]);
+      for (const { name, create, add, wordsOf } of SKETCHES) {
+        const key = `${name}:${count}`;
+        const [verb, ...settings] = create(count).split(' ');
+        await connection.call([verb, key, ...settings]);
+        await inParts(connection, add(key), count, wordsOf);
+      }
       await connection.call(['TS.CREATE', `series:${count}`, 'DUPLICATE_POLICY', 'LAST']);
       await inParts(connection, ['TS.MADD'], count, (at) => [
         `series:${count}`,
@@ -98,8 +173,13 @@ function growth({ size, ms }: Options): Promise<Table> {
       return ['TS.RANGE', `series:${count}`, `${endMs - HOUR_MS}`, `${endMs}`];
     };
     const shapes: Record<string, (count: number, round: number) => Words> = {
-      'BF.EXISTS': (count, round) => ['BF.EXISTS', `filter:${count}`, `item:${(7919 * round) % count}`],
-      'BF.ADD': (_count, round) => ['BF.ADD', 'copy', `new:${round}`],
+      'BF.EXISTS': (count, round) => ['BF.EXISTS', `BF.ADD:${count}`, `item:${(7919 * round) % count}`],
+      ...Object.fromEntries(
+        SKETCHES.map(({ name, wordsOf }) => [
+          name,
+          (count: number, round: number) => [name, 'copy', ...wordsOf(count + round)],
+        ]),
+      ),
       'TS.RANGE of the last hour': lastHour,
       'the same in minutes': (count) => [...lastHour(count), 'AGGREGATION', 'avg', '60000'],
       'TS.ADD': (count, round) => [
@@ -112,11 +192,13 @@ function growth({ size, ms }: Options): Promise<Table> {
     const table = [['processor time, us', ...sizes.map((count) => `${count} items`), 'ratio']];
     for (const [name, wordsOf] of Object.entries(shapes)) {
       const costs: number[] = [];
+      // Each round adds to a fresh copy, which so grows no further while it is measured.
+      const isCopied = SKETCHES.some((sketch) => sketch.name === name);
       for (const count of sizes) {
         const renew = async (): Promise<void> => {
-          if (name === 'BF.ADD') await connection.call(['COPY', `filter:${count}`, 'copy', 'REPLACE']);
+          if (isCopied) await connection.call(['COPY', `${name}:${count}`, 'copy', 'REPLACE']);
         };
-        const roundsMax = name === 'BF.ADD' ? size : Number.POSITIVE_INFINITY;
+        const roundsMax = isCopied ? size : Number.POSITIVE_INFINITY;
         costs.push(await usOf(server, { ms, roundsMax, renew, wordsOf: (round) => wordsOf(count, round) }));
       }
       table.push([name, ...costs.map((us) => us.toFixed(1)), (costs[1] / costs[0]).toFixed(2)]);

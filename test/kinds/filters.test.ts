@@ -11,6 +11,7 @@ import { keysIn } from '../../src/kv/records/collections.ts';
 import { LiveKeys } from '../../src/kv/records/live_keys.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { finish } from '../../src/kv/work.ts';
+import { translate } from '../../src/tools/exchange/follow/translate.ts';
 import { ByteClient, ChangesRig } from '../backup/changes_rig.ts';
 import { ShardRig } from '../shards/rig.ts';
 import { BLOOM_DUMP, CUCKOO_DUMP } from './filter_dumps.ts';
@@ -22,6 +23,14 @@ const items = (count: number, prefix = 'item number '): string[] =>
   Array.from({ length: count }, (_none, at) => prefix + at);
 const yesesIn = (result: Result): number =>
   result.type === 'list' ? result.items.filter((one) => one.type === 'flag' && one.value).length : -1;
+
+/** What an import sends for a command of Redis' log. */
+const asImported = (words: string[]): string[][] =>
+  translate(
+    words[0],
+    words.map((word) => Buffer.from(word)),
+    0,
+  ).map((command) => command.map(String));
 
 it('an array in chunks holds what a plain one does, before and after it is saved, and stores no zeros', () => {
   setTinySizes(['array-chunk-bytes', 'array-gap-chunks', 'array-found-chunks', 'tree-listed-changes']);
@@ -64,8 +73,10 @@ describe.each([
     held: items(30),
     commands: [
       ['BF.RESERVE', 'k', '0.01', '5'],
-      ['BF.MADD', 'k', ...items(30)],
-    ],
+      ['BF.ADD', 'k', items(1)[0]],
+      ['BF.MADD', 'k', ...items(12)],
+      ['BF.INSERT', 'k', 'ITEMS', ...items(30)],
+    ].flatMap(asImported),
   },
   {
     prefix: 'CF',
@@ -139,6 +150,33 @@ describe('a Bloom filter', () => {
     expect(yesesIn(run(`BF.MEXISTS k ${others}`))).toBeLessThan(1.2 * 0.05 * 10_000);
   });
 
+  it.each([
+    ['0.002 3 NONSCALING', 3],
+    ['0.002 1', 15],
+  ])('keeps the rate of `%s`, which Redis misses by far', (settings, count) => {
+    const { run } = loneMachine();
+    const [filters, others] = [20, items(2500, 'b').join(' ')];
+    let errors = 0;
+    for (let at = 0; at < filters; at++) {
+      run(`BF.RESERVE k${at} ${settings}`);
+      run(`BF.MADD k${at} ${items(count, `a${at}:`).join(' ')}`);
+      errors += yesesIn(run(`BF.MEXISTS k${at} ${others}`));
+    }
+    expect(errors).toBeLessThan(1.2 * 0.002 * filters * 2500);
+  });
+
+  it("has Redis' size where that keeps the rate, and refuses a rate that no size keeps", () => {
+    const { run } = loneMachine();
+    for (const [at, settings] of ['0.01 100', '0.01 1000000', '0.000001 1000000 NONSCALING'].entries()) {
+      run(`BF.RESERVE safe${at} ${settings}`);
+      run(`BF.RESERVE redis${at} ${settings} REDISSIZE`);
+      expect(run(`BF.GETHEAD safe${at}`)).toEqual(run(`BF.GETHEAD redis${at}`));
+    }
+    expect(() => run('BF.RESERVE k 1e-30 2')).toThrow('max filter bytes');
+    run('BF.RESERVE k 1e-30 2 REDISSIZE');
+    expect(yesesIn(run('BF.MADD k a b c d e'))).toBe(5);
+  });
+
   it('for 500 million items writes only what an addition changes', () => {
     const { run, writtenBy } = loneMachine();
     const added = items(200, 'a').join(' ');
@@ -146,7 +184,7 @@ describe('a Bloom filter', () => {
     run(`BF.MADD k ${added}`);
     expect(yesesIn(run(`BF.MEXISTS k ${added} b`))).toBe(200);
     expect(run(`BF.GETBYTES k ${2 ** 32 / 8}`)).toMatchObject({ items: { length: 128 } });
-    expect(writtenBy('BF.ADD k new')).toBeLessThan(16_000);
+    expect(writtenBy('BF.ADD k new')).toBeLessThan(3000);
     expect(writtenBy('BF.ADD k new')).toBe(0);
   });
 });

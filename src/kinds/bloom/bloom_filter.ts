@@ -19,6 +19,7 @@ import {
   encodeHead,
   nextTable,
   Option,
+  type Sizing,
   type Table,
 } from './head.ts';
 
@@ -27,11 +28,13 @@ export interface BloomSettings {
   readonly capacity: number;
   readonly expansion: number;
   readonly scales: boolean;
+  /** It also holds for the tables that the command adds to an existing filter. */
+  readonly sizing: Sizing;
 }
 
 const SEED_HIGH = 0xc6a4a793 | 0;
 const SEED_LOW = 0x5bd1e995;
-const LIMITS = `a filter has at most ${ARRAY_BYTES_MAX} bytes, and each of its tables an error rate of at least ${ERROR_RATE_MIN} (max filter bytes)`;
+const LIMITS = `a filter has at most ${ARRAY_BYTES_MAX} bytes, and each of its tables an error rate of at least ${ERROR_RATE_MIN} (max filter bytes). A very low rate takes many bytes: raise it, or accept more errors with REDISSIZE`;
 const FULL = errorResult('invalid', 'non scaling filter is full');
 const CANNOT_GROW = errorResult('invalid', `problem inserting into filter: ${LIMITS}`);
 const PROBE_COST = 0.2;
@@ -51,11 +54,11 @@ export class BloomFilter {
   /** @param stored An empty collection. @throws Refused if the filter would be too large. */
   static create(
     stored: StoredCollection,
-    { errorRate, capacity, expansion, scales }: BloomSettings,
+    { errorRate, capacity, expansion, scales, sizing }: BloomSettings,
   ): BloomFilter {
     const options = Option.ExactSize | Option.LongHash | (scales ? 0 : Option.NonScaling);
     const head: BloomHead = { options, expansion, tables: [] };
-    const first = nextTable(head, capacity, scales ? errorRate / 2 : errorRate);
+    const first = nextTable(head, capacity, scales ? errorRate / 2 : errorRate, sizing);
     if (first === null) throw new Refused(`could not create filter: ${LIMITS}`);
     head.tables.push(first);
     const filter = new BloomFilter(stored, head);
@@ -63,8 +66,11 @@ export class BloomFilter {
     return filter;
   }
 
-  /** Answers for each item whether the filter has it, or whether adding it was new. An item that does not fit ends the answers. */
-  *each(items: readonly Uint8Array[], action: 'find' | 'add'): Work<Result[]> {
+  /**
+   * Answers for each item whether the filter has it, or whether adding it was new. An item that does not fit ends the answers.
+   * @param action A sizing adds the items.
+   */
+  *each(items: readonly Uint8Array[], action: 'find' | Sizing): Work<Result[]> {
     const array = this.#array;
     const answers: Result[] = [];
     for (const item of items) {
@@ -73,7 +79,7 @@ export class BloomFilter {
       let b = hashOf(item, a.high, a.low);
       if (isWork(b)) b = yield* b;
       const answer =
-        action === 'add' ? this.#add(a, b) : this.#has(this.#head.tables.length, a, b) ? YES : NO;
+        action !== 'find' ? this.#add(a, b, action) : this.#has(this.#head.tables.length, a, b) ? YES : NO;
       answers.push(answer);
       if (answer === FULL) break;
       array.charge(itemCost(item), 0);
@@ -90,7 +96,7 @@ export class BloomFilter {
     return this.#stored.save();
   }
 
-  #add(a: Murmur64, b: Murmur64): Result {
+  #add(a: Murmur64, b: Murmur64, sizing: Sizing): Result {
     const { tables, options, expansion } = this.#head;
     let last = tables[tables.length - 1];
     const isFull = last.items >= last.capacity;
@@ -98,7 +104,7 @@ export class BloomFilter {
     if (this.#has(isFull ? tables.length : tables.length - 1, a, b)) return NO;
     if (isFull) {
       if (options & Option.NonScaling) return FULL;
-      const next = nextTable(this.#head, last.capacity * expansion, last.errorRate / 2);
+      const next = nextTable(this.#head, last.capacity * expansion, last.errorRate / 2, sizing);
       if (next === null) return CANNOT_GROW;
       tables.push(next);
       last = next;

@@ -76,8 +76,15 @@ const SETTINGS = {
   capacity: field.number,
   expansion: field.number,
   scales: field.flag,
+  sizing: field.oneOf('safe', 'redis'),
 };
-const DEFAULTS: BloomSettings = { errorRate: 0.01, capacity: 100, expansion: 2, scales: true };
+const DEFAULTS: BloomSettings = {
+  errorRate: 0.01,
+  capacity: 100,
+  expansion: 2,
+  scales: true,
+  sizing: 'safe',
+};
 /** As in Redis, a higher rate is lowered to this. */
 const ERROR_RATE_MAX = 0.25;
 /** What Redis counts in a filter's size besides the bits. */
@@ -91,8 +98,11 @@ export const BLOOM_COMMANDS = [
     commands: {
       'BF.RESERVE': {
         ...fast(WRITES),
-        help: ['key error_rate capacity [EXPANSION factor] [NONSCALING]', 'Creates a Bloom filter'],
-        args: [3, 6],
+        help: [
+          'key error_rate capacity [EXPANSION factor] [NONSCALING] [REDISSIZE]',
+          'Creates a Bloom filter',
+        ],
+        args: [3, 7],
         parse([key, ...args], context) {
           const settings = parseReserve(args);
           if (isInvalid(settings)) return settings;
@@ -128,7 +138,7 @@ export const BLOOM_COMMANDS = [
       'BF.INSERT': {
         ...WRITES,
         help: [
-          'key [CAPACITY n] [ERROR rate] [EXPANSION factor] [NOCREATE] [NONSCALING] ITEMS item...',
+          'key [CAPACITY n] [ERROR rate] [EXPANSION factor] [NOCREATE] [NONSCALING] [REDISSIZE] ITEMS item...',
           'Adds items, with the settings for a new Bloom filter',
         ],
         args: [3, ANY],
@@ -153,7 +163,7 @@ export const BLOOM_COMMANDS = [
         stored === null
           ? BloomFilter.create(StoredCollection.create(keys, write, LAYOUT), write)
           : new BloomFilter(stored);
-      const answers = yield* filter.each(write.items, 'add');
+      const answers = yield* filter.each(write.items, write.sizing);
       yield* filter.save();
       return write.isList ? listResult(answers) : answers[0];
     },
@@ -318,17 +328,19 @@ function parseReserve([rate, size, ...options]: readonly Uint8Array[]): BloomSet
     capacity,
     expansion,
     scales: !isFixed && expansion > 0,
+    sizing: options.some((word) => isWord(word, 'REDISSIZE')) ? 'redis' : 'safe',
   };
 }
 
 function parseInsert(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
-  let { errorRate, capacity, expansion, scales } = DEFAULTS;
+  let { errorRate, capacity, expansion, scales, sizing } = DEFAULTS;
   let creates = true;
   let at = 1;
   for (; at < args.length && !isWord(args[at], 'ITEMS'); at++) {
     const word = args[at];
     if (isWord(word, 'NOCREATE')) creates = false;
     else if (isWord(word, 'NONSCALING')) scales = false;
+    else if (isWord(word, 'REDISSIZE')) sizing = 'redis';
     else if (!['ERROR', 'CAPACITY', 'EXPANSION'].some((name) => isWord(word, name)))
       return invalid('Unknown argument received');
     else if (++at === args.length) break;
@@ -345,20 +357,32 @@ function parseInsert(args: readonly Uint8Array[], context: CommandContext, verb:
   }
   if (at + 1 >= args.length) return wrongCount(verb);
   errorRate = Math.min(errorRate, ERROR_RATE_MAX);
-  const settings = { errorRate, capacity, expansion, scales: scales && expansion > 0 };
+  const settings = { errorRate, capacity, expansion, scales: scales && expansion > 0, sizing };
   return askToAdd(args[0], args.slice(at + 1), settings, { creates, isList: true }, context);
 }
 
 function askToAdd(
   key: Uint8Array,
   items: readonly Uint8Array[],
-  { errorRate, capacity, expansion, scales }: BloomSettings,
+  { errorRate, capacity, expansion, scales, sizing }: BloomSettings,
   { creates, isList }: { readonly creates: boolean; readonly isList: boolean },
   context: CommandContext,
 ): ClientCommand {
   const { bucket } = context;
   return askAbout(
-    { type: 'bloom-add', bucket, key, items, errorRate, capacity, expansion, scales, creates, isList },
+    {
+      type: 'bloom-add',
+      bucket,
+      key,
+      items,
+      errorRate,
+      capacity,
+      expansion,
+      scales,
+      sizing,
+      creates,
+      isList,
+    },
     items,
     context,
   );

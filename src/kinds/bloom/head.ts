@@ -1,5 +1,5 @@
 /**
- * The parameters and counters of a scalable Bloom filter (Almeida and others, 2007), with Redis' sizes. Each table has half the error
+ * The parameters and counters of a scalable Bloom filter (Almeida and others, 2007). Each table has half the error
  * rate of the one before, so their sum stays below the rate that was asked for. The head is packed, little-endian:
  *
  *     items (8), tables (4), options (4), expansion (4)
@@ -11,6 +11,7 @@ import { ARRAY_BYTES_MAX } from '../collection/chunk_array.ts';
 import { exponentOf, powerOfTwo } from '../json/floats.ts';
 import { nearestLogarithm } from '../json/logarithm.ts';
 import { PackedNumbers } from './packed_numbers.ts';
+import { sufficientBytes, WORD_BYTES } from './table_size.ts';
 
 export interface Table {
   /** Its offset in the array. */
@@ -31,6 +32,9 @@ export interface BloomHead {
   readonly tables: Table[];
 }
 
+/** `safe`: a table is larger than in Redis where its error rate needs that (`table_size.ts`). */
+export type Sizing = 'safe' | 'redis';
+
 export const Option = { ExactSize: 1, LongHash: 4, NonScaling: 8 } as const;
 /** An error rate can be halved only so often before it is 0. */
 export const TABLES_MAX = 1075;
@@ -38,21 +42,21 @@ export const ERROR_RATE_MIN = 1e-300;
 const HASHES_MAX = 1075;
 const START_BYTES = 20;
 const TABLE_BYTES = 53;
-const WORD_BITS = 64;
+const WORD_BITS = 8 * WORD_BYTES;
 /** With Redis' digits, on which the sizes depend. */
 const LN_2_SQUARED = 0.480453013918201;
 // biome-ignore lint/suspicious/noApproximativeNumericConstant: see above
 const LN_2 = 0.693147180559945;
 
 /** The table that follows the last one. Null if its error rate is too low, or if it would end after `ARRAY_BYTES_MAX`. */
-export function nextTable(head: BloomHead, wanted: number, errorRate: number): Table | null {
+export function nextTable(head: BloomHead, wanted: number, errorRate: number, sizing: Sizing): Table | null {
   if (errorRate < ERROR_RATE_MIN || wanted === 0 || head.tables.length === TABLES_MAX) return null;
   const bitsPerItem = -nearestLogarithm(errorRate) / LN_2_SQUARED;
   const needed = wanted * bitsPerItem;
   const bitsLog = head.options & Option.ExactSize ? 0 : exponentOf(needed) + 1;
   const bits = bitsLog === 0 ? Math.max(1, Math.floor(needed)) : powerOfTwo(bitsLog);
   const capacity = bitsLog === 0 ? wanted : wanted + Math.floor(Math.floor(bits - needed) / bitsPerItem);
-  const [start, bytes] = [lengthOf(head), 8 * Math.ceil(bits / WORD_BITS)];
+  const [start, bytes] = [lengthOf(head), WORD_BYTES * Math.ceil(bits / WORD_BITS)];
   const table = {
     start,
     bytes,
@@ -63,6 +67,7 @@ export function nextTable(head: BloomHead, wanted: number, errorRate: number): T
     capacity,
     bitsLog,
   };
+  if (sizing === 'safe' && bitsLog === 0) table.bytes = sufficientBytes(head.tables, table);
   return isValidTable(table) ? table : null;
 }
 

@@ -60,3 +60,11 @@ export function powerOfTwo(exponent: number): number {
   scratch.setUint16(0, (exponent + DOUBLE_BIAS) << 4);
   return scratch.getFloat64(0);
 }
+
+/** By squaring, since the last bit of `Math.pow` may differ between machines. @param exponent A whole number from 0. */
+export function wholePower(base: number, exponent: number): number {
+  let result = 1;
+  for (let left = exponent, square = base; left > 0; left = Math.floor(left / 2), square *= square)
+    if (left & 1) result *= square;
+  return result;
+}

@@ -16,6 +16,7 @@ import type { ChunkArray } from '../collection/chunk_array.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import { COUNT_MAX, cellOf, type Grid, gridRefusal, hashCost, isServed } from '../count_min/grid.ts';
 import { murmur32 } from '../count_min/murmur32.ts';
+import { wholePower } from '../json/floats.ts';
 import { Heap } from './heap.ts';
 
 export interface ListShape extends Grid {
@@ -152,7 +153,7 @@ export class TopList {
     let left = increment;
     if (count > 0 && buckets.uint32(offset) !== fingerprint) {
       const { decay } = this.shape;
-      let chance = power(decay, count);
+      let chance = wholePower(decay, count);
       if (chance <= DRAW_MIN) {
         this.#random = (this.#random + Math.imul(increment, RANDOM_STEP)) | 0;
         return 0;
@@ -161,7 +162,7 @@ export class TopList {
       for (; left > 0; left--) {
         if (chance < 1 && this.#draw() >= chance) continue;
         if (--count === 0) break;
-        chance = power(decay, count);
+        chance = wholePower(decay, count);
       }
       buckets.charge((increment - left) / DRAWS_PER_COST, increment - left);
       if (count > 0) {
@@ -182,12 +183,4 @@ export class TopList {
     bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35);
     return (((bits ^ (bits >>> 16)) >>> 0) + 0.5) / 2 ** 32;
   }
-}
-
-/** The last bit of `Math.pow` may differ between machines. */
-function power(base: number, exponent: number): number {
-  let result = 1;
-  for (let left = exponent, square = base; left > 0; left >>>= 1, square *= square)
-    if (left & 1) result *= square;
-  return result;
 }

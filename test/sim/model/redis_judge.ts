@@ -7,6 +7,7 @@
 import { connect } from 'node:net';
 import { RespReader } from '../../../sim/database/explore/run/resp_reader.ts';
 import { DATABASES, type Family } from '../../../sim/database/model/command.ts';
+import { hasRedisSizes } from '../../../sim/database/model/commands/bloom.ts';
 import { cursorsOf } from '../../../sim/database/model/commands/filter_dumps.ts';
 import { membersOf } from '../../../sim/database/model/commands/members.ts';
 import { lastMsOf } from '../../../sim/database/model/commands/series_content.ts';
@@ -50,6 +51,9 @@ const LEFT_OUT: Readonly<Record<string, Test>> = {
     /^SORT/.test(text) && membersOf(stored).some((element) => /^(\s|$)/.test(element)),
   'Redis wraps an index beyond 32 bits': like(/^LSET .* -?\d{10,} /s),
   'Redis misses places near a pole': like(/^GEOADD .* -?8\d\.\d+ /s),
+  "Redis' size of a Bloom filter may miss its error rate": (text, stored) =>
+    /^BF\./.test(text) &&
+    (/ REDISSIZE\b/.test(text) || (stored?.type === 'MBbloom--' && !hasRedisSizes(stored.content))),
   'Redis copies no filter or sketch': (text, stored) =>
     /^COPY /.test(text) && /^(MBbloom|CMSk|TopK|TDIS)/.test(stored?.type ?? ''),
   'Redis takes a piece beyond the end of a filter': (text, stored) =>

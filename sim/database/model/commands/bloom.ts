@@ -1,5 +1,6 @@
-/** Scalable Bloom filters. The model has Redis' hash and sizes, so it also knows each false positive. */
+/** Scalable Bloom filters. The model has Redis' hash and the product's sizes, so it also knows each false positive. */
 import { isDeepStrictEqual } from 'node:util';
+import { sufficientBytes } from '../../../../src/kinds/bloom/table_size.ts';
 import { type Draws, type Family, read, write } from '../command.ts';
 import type { Database } from '../database.ts';
 import { bytesOf, type Expected, integerIn, Matcher, Refusal, textOf } from '../reply.ts';
@@ -51,14 +52,14 @@ export const BLOOM: Family = {
   isOvergrown: ({ type, content }) => type === TYPE && content.layers.length > LAYERS_MAX,
   commands: [
     write(
-      `BF.RESERVE key error capacity ${GROWTH}`,
+      `BF.RESERVE key error capacity ${GROWTH} [REDISSIZE]`,
       (args, db) => create(args, db, filterFor(args)),
       'newest',
     ),
     write('BF.ADD key item', addOne, 'newest'),
     write('BF.MADD key item...', add, 'newest'),
     write(
-      `BF.INSERT key [CAPACITY capacity] [ERROR error] ${GROWTH} [NOCREATE] ITEMS item...`,
+      `BF.INSERT key [CAPACITY capacity] [ERROR error] ${GROWTH} [NOCREATE] [REDISSIZE] ITEMS item...`,
       add,
       'newest',
     ),
@@ -104,12 +105,29 @@ function emptyLayer(capacity: number, error: number): Layer {
   return { capacity, error, items: 0, bits: new Uint8Array(8 * words) };
 }
 
+/** The rule of the sizes is the product's own. `test/kinds/filters` checks the rates that it gives. */
+function nextLayer(layers: readonly Layer[], capacity: number, error: number, args: Arguments): Layer {
+  const layer = emptyLayer(capacity, error);
+  if (args.has('REDISSIZE')) return layer;
+  const sizeOf = (one: Layer) => ({
+    bytes: one.bits.length,
+    hashes: hashCountOf(one),
+    capacity: one.capacity,
+    errorRate: one.error,
+  });
+  return { ...layer, bits: new Uint8Array(sufficientBytes(layers.map(sizeOf), sizeOf(layer))) };
+}
+
+export function hasRedisSizes({ layers }: Bloom): boolean {
+  return layers.every(({ capacity, error, bits }) => bits.length === emptyLayer(capacity, error).bits.length);
+}
+
 /** The error rates of all layers add up to the one that was asked for. */
 function filterFor(args: Arguments): Bloom {
   const expansion = args.number('expansion', 2);
   const isScaling = expansion > 0 && !args.has('NONSCALING');
   const error = Math.min(ERROR_MAX, args.number('error', 0.01)) / (isScaling ? 2 : 1);
-  return { isScaling, expansion, layers: [emptyLayer(args.number('capacity', 100), error)] };
+  return { isScaling, expansion, layers: [nextLayer([], args.number('capacity', 100), error, args)] };
 }
 
 function create(args: Arguments, db: Database, content: Bloom, ifThere = 'item exists'): Expected {
@@ -139,12 +157,12 @@ function exist(args: Arguments, db: Database): number[] {
 }
 
 /** Null if the filter is full. */
-function withItem(filter: Bloom, item: string): Bloom | null {
+function withItem(filter: Bloom, item: string, args: Arguments): Bloom | null {
   const layers = [...filter.layers];
   const { items, capacity, error } = layers[layers.length - 1];
   if (items >= capacity) {
     if (!filter.isScaling) return null;
-    layers.push(emptyLayer(capacity * filter.expansion, error / 2));
+    layers.push(nextLayer(layers, capacity * filter.expansion, error / 2, args));
   }
   const last = layers[layers.length - 1];
   const bits = last.bits.slice();
@@ -158,7 +176,7 @@ function add(args: Arguments, db: Database): Expected[] {
   let content = before ?? filterFor(args);
   const answers: Expected[] = [];
   for (const item of args.all('item')) {
-    const after = has(content, item) ? content : withItem(content, item);
+    const after = has(content, item) ? content : withItem(content, item, args);
     answers.push(after === null ? new Refusal('non scaling filter is full') : Number(after !== content));
     if (after === null) break;
     content = after;

@@ -17,6 +17,7 @@ type Translate = (words: Command, nowMs: number, omit: Warn) => Command[];
 
 const [DEL, SET, PXAT, PEXPIREAT, KEEPTTL] = ['DEL', 'SET', 'PXAT', 'PEXPIREAT', 'KEEPTTL'].map(toBuffer);
 const XIDMPRECORD = toBuffer('XIDMPRECORD');
+const [BF_INSERT, REDISSIZE, ITEMS] = ['BF.INSERT', 'REDISSIZE', 'ITEMS'].map(toBuffer);
 const TIME_OPTIONS = ['EX', 'PX', 'EXAT', 'PXAT'];
 /** The conditions of SET that have an argument. */
 const COMPARISONS = ['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'];
@@ -63,6 +64,11 @@ const TRANSLATIONS: Readonly<Record<string, Translate>> = {
   DELEX: ([, key]) => [[DEL, key]],
   XADD: withPlainOptions,
   XTRIM: withPlainOptions,
+  // A filter of another size would take other items for known ones, and be full at another time.
+  'BF.RESERVE': (words) => [[...words, REDISSIZE]],
+  'BF.INSERT': ([verb, key, ...rest]) => [[verb, key, REDISSIZE, ...rest]],
+  'BF.ADD': addToBloom,
+  'BF.MADD': addToBloom,
   RESTORE: restore,
   'RESTORE-ASKING': restore,
 };
@@ -84,6 +90,10 @@ export function isOfSearchIndex(verb: string): boolean {
 
 export function upper(word: Buffer): string {
   return word.toString('latin1', 0, 32).toUpperCase();
+}
+
+function addToBloom([, key, ...items]: Command): Command[] {
+  return [[BF_INSERT, key, REDISSIZE, ITEMS, ...items]];
 }
 
 function expires(unit: string): Translate {
