@@ -110,6 +110,7 @@ describe('in two shards', () => {
       expect(merged('1 -3')).toEqual(['OK', [10, 2, 0]]);
       expect(merged('1 1000000000')).toMatchObject([refusal('MERGE overflow'), [10, 2, 0]]);
       expect(merged('1 100000000')).toEqual(['OK', [200_000_010, 2, 700_000_000]]);
+      expect(all(`CMS.MERGE ${here} 1 ${there}`, `CMS.QUERY ${here} a b c`)).toEqual(['OK', [2, 0, 7]]);
       expect(ask(`TTL ${here}`)).toBeGreaterThan(0);
     });
   });

@@ -1,6 +1,6 @@
 /**
- * CMS.MERGE replaces the counters of a sketch by the weighted sums of others. It builds a new collection a block at a time, and passes
- * over the blocks in which no source has counted. An overflow is found before anything is saved.
+ * CMS.MERGE replaces the counters of a sketch by the weighted sums of others. It works a block at a time, and passes over the
+ * blocks in which none of them has counted. An overflow is found before anything is saved.
  */
 
 import { size } from '../../base/sizes.ts';
@@ -11,9 +11,8 @@ import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import type { ChunkArray } from '../collection/chunk_array.ts';
-import { StoredCollection } from '../collection/stored_collection.ts';
 import { COUNT_MAX } from './grid.ts';
-import { bytesOfCounters, COUNTER_BYTES, encodeHead, SKETCH_LAYOUT, Sketch } from './sketch.ts';
+import { bytesOfCounters, COUNTER_BYTES, Sketch } from './sketch.ts';
 
 const BLOCK_BYTES = size('sketch-merge-block-bytes', 16 * 1024, 16);
 /** Up to this sum of weights, doubles hold every sum of counters exactly. */
@@ -33,7 +32,8 @@ export function* merge(
   { bucket, keys: named, weights }: RequestOf<'cms-merge'>,
 ): Work<Result> {
   const target = { bucket, key: named[0] };
-  const { width, depth } = new Sketch(keys, target).head;
+  const merged = new Sketch(keys, target);
+  const { width, depth } = merged.head;
   const sources: Source[] = named.slice(1).map((key, at) => ({ key, weight: weights[at], next: 0 }));
   let [count, weightSum] = [0n, 0n];
   for (const { key, weight } of sources) {
@@ -45,14 +45,9 @@ export function* merge(
   }
   if (count < 0n || count > INTEGER_MAX) throw overflow();
 
-  const merged = new StoredCollection(
-    keys,
-    target,
-    SKETCH_LAYOUT,
-    null,
-    keys.find(bucket, target.key)?.expiresAtMs,
-  );
-  const counters = merged.openArray();
+  // The old counters must also go from the blocks that the sources leave empty.
+  sources.push({ key: target.key, weight: 0n, next: 0 });
+  const { counters } = merged;
   const length = bytesOfCounters({ width, depth });
   for (let from = 0; from < length;) {
     const to = Math.min(length, from + BLOCK_BYTES.value);
@@ -60,8 +55,10 @@ export function* merge(
     let next = length;
     for (const source of sources) {
       if (source.next < to) {
+        // It lacks the changes of `merged`, even if it has the same key.
         const array = new Sketch(keys, { bucket, key: source.key }).counters;
-        yield sums.add(new Uint32Array((yield* array.read(from, to)).buffer), source.weight);
+        if (source.weight !== 0n)
+          yield sums.add(new Uint32Array((yield* array.read(from, to)).buffer), source.weight);
         counters.charge(0, (to - from) / COUNTER_BYTES);
         source.next = yield* firstCounted(array, to, length);
       }
@@ -71,8 +68,7 @@ export function* merge(
     yield sources.length / COUNTERS_PER_COST;
     from = next === length ? length : next - (next % BLOCK_BYTES.value);
   }
-  merged.extra = encodeHead({ width, depth, count });
-  yield* merged.save();
+  yield* merged.save(count - merged.head.count);
   return OK;
 }
 
