@@ -60,7 +60,7 @@ export interface ArrayType {
 }
 
 /** No export record crosses a multiple of this, so equal arrays have equal records. */
-const RECORD_BYTES = 4096;
+export const RECORD_BYTES = 4096;
 const PAGE_RECORDS = size('array-page-records', 64, 1);
 const CHUNK_COST = 2;
 export const OK: Result = { type: 'ok' };

@@ -114,13 +114,17 @@ const DRAWN_AT_MS = [1e12, 4e12];
 const SHOWN_COMMANDS = 6;
 
 /** Returns the first difference, or null. */
-export async function differenceFromRedis(
+export function differenceFromRedis(
   socket: string,
   family: Family,
   seed: number,
   count: number,
 ): Promise<string | null> {
-  const commands = draw(family, seed, count);
+  return differenceIn(socket, draw(family, seed, count));
+}
+
+/** The same for these commands, none of whose writes is left out. */
+export async function differenceIn(socket: string, commands: readonly Words[]): Promise<string | null> {
   const { nowMs, replies } = await askRedis(socket, commands);
   const model = new Model(nowMs);
   for (const [at, words] of commands.entries()) {
