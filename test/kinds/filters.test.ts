@@ -7,6 +7,7 @@ import { utf8 } from '../../src/codec/bytes.ts';
 import { chunkRange } from '../../src/kinds/collection/chunk.ts';
 import type { ChunkArray } from '../../src/kinds/collection/chunk_array.ts';
 import { LAYOUTS, StoredCollection, storedBytes } from '../../src/kinds/collection/stored_collection.ts';
+import { repairCollections } from '../../src/kinds/repair_collections.ts';
 import { keysIn } from '../../src/kv/records/collections.ts';
 import { LiveKeys } from '../../src/kv/records/live_keys.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
@@ -175,6 +176,14 @@ describe('a Bloom filter', () => {
     expect(() => run('BF.RESERVE k 1e-30 2')).toThrow('max filter bytes');
     run('BF.RESERVE k 1e-30 2 REDISSIZE');
     expect(yesesIn(run('BF.MADD k a b c d e'))).toBe(5);
+  });
+
+  it('is deleted by a repair that has lost one of its chunks, since it would deny items', () => {
+    const { store, run } = loneMachine();
+    for (const key of ['damaged', 'sound']) run(`BF.INSERT ${key} CAPACITY 1000 ITEMS a b c`);
+    store.beginEntry(store.appliedIndex + 1);
+    store.delete(keysIn(store, chunkRange(1))[0]);
+    expect(repairCollections(store)).toMatchObject({ ids: new Set([2]), deleted: { length: 1 } });
   });
 
   it('for 500 million items writes only what an addition changes', () => {
