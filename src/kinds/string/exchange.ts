@@ -7,6 +7,7 @@
  */
 
 import { integerOf } from '../../protocol/kind_exchange.ts';
+import { recordRuns } from '../collection/array_transfer.ts';
 import { bytesOfReply, collectionExchange } from '../collection/exchange.ts';
 
 /** No record crosses a multiple of this, so equal strings have equal records. */
@@ -28,18 +29,8 @@ export const BITMAP_EXCHANGE = collectionExchange({
       if (bit < 0) return;
       start = RECORD_BYTES * Math.floor(bit / 8 / RECORD_BYTES);
       const [page] = yield { ask: [['GETRANGE', key, String(start), String(start + PAGE_BYTES - 1)]] };
-      const parts = [...partsOf(bytesOfReply(page))];
-      yield { records: parts.map(([at, value]) => record('bytes', { offset: start + at, value })) };
+      const parts = [...recordRuns(start, bytesOfReply(page))];
+      yield { records: parts.map(({ offset, bytes }) => record('bytes', { offset, value: bytes })) };
     }
   },
 });
-
-/** Cuts a page into the parts of its records, each without the zeros at its ends. */
-function* partsOf(page: Uint8Array): Generator<[at: number, bytes: Uint8Array]> {
-  for (let start = 0; start < page.length; start += RECORD_BYTES) {
-    let [from, to] = [start, Math.min(page.length, start + RECORD_BYTES)];
-    while (from < to && page[from] === 0) from++;
-    while (from < to && page[to - 1] === 0) to--;
-    if (from < to) yield [from, page.subarray(from, to)];
-  }
-}
