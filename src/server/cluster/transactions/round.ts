@@ -24,7 +24,7 @@ import { answerBytes, isUnavailable } from '../../../kv/operations/request_batch
 import { inOnePiece } from '../../../kv/reads/long_answer.ts';
 import { toWallMs } from '../../../kv/records/wall_time.ts';
 import { answerTooLong, OK } from '../../../kv/requests/answers.ts';
-import { countOf, crossSlot } from '../../../kv/requests/division.ts';
+import { countOf } from '../../../kv/requests/division.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX, isEvaluated } from '../../../kv/requests/request.ts';
 import { hasReason, type Result } from '../../../kv/requests/result.ts';
@@ -56,7 +56,7 @@ import type { RoundParts } from './round_parts.ts';
 import { commandOf, guardsOf, laneOf, laneSlotOf, mayRunInShards, onceOf } from './round_request.ts';
 import { runInShards } from './run_in_shards.ts';
 import { type Branch, pointsOf } from './transaction_plan.ts';
-import { AGAIN, type Attempt, branchOf, type Commit } from './two_phase_commit.ts';
+import { AGAIN, type Attempt, branchOf, type Commit, othersOf } from './two_phase_commit.ts';
 
 /** A round starts no further request after this many, or this time, or these bytes of writes and answers. Others wait for its locks. */
 export const ROUND_REQUESTS = size('round-scripts', 1024, 2);
@@ -69,9 +69,6 @@ const PATIENCE_FACTOR = 4;
 /** A script that runs longer starts again in a round of its own, and frees the keys of the others. */
 const SHARED_SCRIPT_MS = 200;
 const WAIT_MS = 1;
-const NOT_IN_SESSION = crossSlot(
-  'a write in a SESSION cannot follow this compaction rule into another shard',
-);
 const GUARD_FAILED: Result = { type: 'transaction', branch: 'failure', results: [] };
 
 /** What a round tells and asks the node's queue of members. */
@@ -126,7 +123,10 @@ export class Round {
       members.length === 1
         ? waitingSince(first.requester, this.startedAtMs)
         : { waitingSinceMs: this.startedAtMs, hasGivenUp: false };
-    const attempt = commits.begin([...this.locks.shards], first.failures, requester, first.busy);
+    // A write in a SESSION is its round's only request. It may reach a higher shard than the one that keeps its answer.
+    const [request] = first.requests;
+    const homeSlot = request.type === 'shard-session-write' ? laneSlotOf(request) : undefined;
+    const attempt = commits.begin([...this.locks.shards], first.failures, requester, first.busy, homeSlot);
     const commit = yield* this.isInShards ? this.#runInShards(attempt, first) : this.#runOnForks(attempt);
     const outcome = 'hasWrites' in commit ? yield* commits.commit(attempt, commit) : commit;
     if (!('type' in outcome)) {
@@ -135,7 +135,7 @@ export class Round {
       const isFromHome = 'hasWrites' in commit && (commit.once !== undefined || commit.result === null);
       for (const [member, results] of this.#results) member.answer(isFromHome ? [outcome.answer] : results);
     } else if (isUnknown(outcome)) {
-      const fence = fenceOf(attempt.shards[attempt.shards.length - 1].router);
+      const fence = fenceOf(attempt.home.router);
       for (const [member, { length }] of this.#results)
         member.answer(member.lane ? [outcome] : asUnknown(member.requests.slice(0, length), outcome), fence);
     } else {
@@ -198,18 +198,16 @@ export class Round {
     const commit =
       (yield* this.#drive(this.#runMembers(store, branchOf(prepared)))) ??
       (yield* this.#write(attempt, store));
-    return 'type' in commit ? commit : this.#inSession(attempt, commit);
+    return 'type' in commit ? commit : this.#inSession(commit);
   }
 
-  /** A write in a SESSION is its round's only request. Its shard keeps the answer, which it can do only as the home. */
-  #inSession({ shards }: Attempt, commit: Commit): Commit | Result {
+  /** The home keeps the answer of a write in a SESSION. */
+  #inSession(commit: Commit): Commit {
     const [member] = this.members;
     const [request] = member.requests;
     const [result] = this.#results.get(member) ?? [];
     const once = request.type === 'shard-session-write' ? onceOf(request) : undefined;
-    if (once === undefined || result === undefined) return commit;
-    const isAtHome = laneSlotOf(request) >= shards[shards.length - 1].first;
-    return isAtHome ? { ...commit, result, once } : NOT_IN_SESSION;
+    return once === undefined || result === undefined ? commit : { ...commit, result, once };
   }
 
   *#open({ txn, shards }: Attempt, locked: readonly Omit<Locked, 'access'>[]): Task<LockedShards> {
@@ -428,9 +426,9 @@ export class Round {
 
   /** Sends the shards the writes that the commit cannot carry. Returns what is to be committed, or why the round has failed. */
   *#write(attempt: Attempt, store: LockedShards): Task<Commit | Result> {
-    const { txn, shards } = attempt;
+    const { txn, home } = attempt;
     const carried = this.#mayCarry(store)
-      ? shards.map((shard) => encodeIntentWrites(store.writes.get(shard) ?? []))
+      ? [...othersOf(attempt), home].map((shard) => encodeIntentWrites(store.writes.get(shard) ?? []))
       : undefined;
     if (carried === undefined) {
       const calls = [...store.writes].map(([target, writes]) => ({

@@ -10,7 +10,7 @@
 import { addTo } from '../../../base/add_to.ts';
 import { maybe, sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
-import { slotOf } from '../../../codec/slots.ts';
+import { SLOTS, slotOf } from '../../../codec/slots.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import type { Decision } from '../../../kv/records/shard_state.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
@@ -42,8 +42,10 @@ export interface Attempt {
   readonly txn: string;
   readonly number: number;
   readonly requester: Requester;
-  /** In slot order. The last is the home: it or a part of it has the highest slot after any split, and so a session's answer. */
+  /** In slot order. */
   readonly shards: readonly Shard[];
+  /** It decides, and keeps a session's answer. So it has the slot at which a repeat looks for that answer, after any split too. */
+  readonly home: Shard;
   /** The shards that may hold an intent. */
   readonly asked: Set<Shard>;
   /** The bytes sent to each shard so far. They bound its entries and its intent. */
@@ -73,7 +75,7 @@ export type Prepared = Map<Shard, Extract<Result, { type: 'transaction' }>>;
 /** What the home's entry needs to know besides the attempt. */
 export interface Commit extends Pick<TxnCommit, 'result' | 'once'> {
   readonly hasWrites: boolean;
-  /** The encoded writes of each of the attempt's shards, unless those have them already. */
+  /** The encoded writes of each shard, last the home's, unless those have them already. */
   readonly carried?: readonly Uint8Array[];
 }
 
@@ -108,8 +110,18 @@ export class TwoPhaseCommit {
     this.#calls = calls;
   }
 
-  /** Begins an attempt in these shards. It ends with `commit` or `abort`. @param busy That of the last attempt. */
-  begin(unsorted: readonly Shard[], number: number, requester: Requester, busy: Shard | null): Attempt {
+  /**
+   * Begins an attempt in these shards. It ends with `commit` or `abort`.
+   * @param busy That of the last attempt.
+   * @param homeSlot By default the highest shard is the home.
+   */
+  begin(
+    unsorted: readonly Shard[],
+    number: number,
+    requester: Requester,
+    busy: Shard | null,
+    homeSlot = SLOTS,
+  ): Attempt {
     const { id, random } = this.#options;
     const shards = unsorted.toSorted((a, b) => a.first - b.first);
     this.#name ||= [id, this.#process(), random.below(2 ** 32)].map((part) => part.toString(36)).join('.');
@@ -118,6 +130,7 @@ export class TwoPhaseCommit {
       number,
       requester,
       shards,
+      home: shardAt(shards, homeSlot),
       asked: new Set(),
       sentBytes: new Map(),
       awaited: number < ORDERED_ATTEMPT.value ? shards.filter((shard) => shard === busy) : shards,
@@ -127,11 +140,10 @@ export class TwoPhaseCommit {
 
   /** The first phase. Returns the shards' answers, or why the attempt has failed. */
   *lock(attempt: Attempt, { keys, guards, points, write, ...locks }: Locks): Task<Prepared | Result> {
-    const { txn, number, shards, asked, requester, awaited } = attempt;
+    const { txn, number, shards, home, asked, requester, awaited } = attempt;
     const [ownKeys, ownGuards] = [new Map<Shard, OfKey[]>(), new Map<Shard, Guard[]>()];
     for (const key of keys) addTo(ownKeys, shardIn(attempt, key.key), key);
     for (const guard of guards) addTo(ownGuards, shardIn(attempt, guard.key), guard);
-    const home = shards[shards.length - 1];
     const timeouts = (1 + shards.length / 64) * 2 ** Math.min(number + 1, PATIENCE_DOUBLINGS_MAX);
     const patienceMs = (locks.patienceMs ?? 0) + Math.ceil(this.#electionTimeoutMs * timeouts);
     const calls = [...new Set([...awaited, ...shards])].map((target, at): ShardCall => {
@@ -178,9 +190,9 @@ export class TwoPhaseCommit {
    * Only a failure of unknown outcome may have an effect.
    */
   *commit(attempt: Attempt, { result, once, hasWrites, carried }: Commit): Task<{ answer: Result } | Result> {
-    const { txn, shards, asked } = attempt;
+    const { txn, shards, home, asked } = attempt;
     asked.clear();
-    const [home, others] = [shards[shards.length - 1], shards.slice(0, -1)];
+    const others = othersOf(attempt);
     sometimes('a coordinator has prepared all shards');
     if (maybe('slow-coordinator')) yield { pauseMs: this.#options.random.below(4) * this.#electionTimeoutMs };
     const finished = this.#finished.get(home);
@@ -241,7 +253,15 @@ export class TwoPhaseCommit {
 
 /** The attempt's shard for one of its keys. The map may change meanwhile, but all its steps must divide the keys alike. */
 export function shardIn({ shards }: Attempt, key: Uint8Array): Shard {
-  const slot = slotOf(key);
+  return shardAt(shards, slotOf(key));
+}
+
+/** The attempt's shards besides its home. */
+export function othersOf({ shards, home }: Attempt): Shard[] {
+  return shards.filter((shard) => shard !== home);
+}
+
+function shardAt(shards: readonly Shard[], slot: number): Shard {
   let [low, high] = [0, shards.length - 1];
   while (low < high) {
     const middle = (low + high + 1) >> 1;
