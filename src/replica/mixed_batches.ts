@@ -29,7 +29,7 @@ import {
 } from '../kv/operations/request_batch.ts';
 import { entryTimeOf } from '../kv/operations/write_codec.ts';
 import type { EntryOrigin } from '../kv/requests/origin.ts';
-import { isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
+import { isEvaluated, type Read, type Request, type Write } from '../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../kv/requests/result.ts';
 import { isWork } from '../kv/slices.ts';
 import { cancel, type Work } from '../kv/work.ts';
@@ -47,6 +47,8 @@ export interface MixedBatchesOptions extends ReplicaOptions {
   readonly refusal: () => Result | null;
   /** Decides the guards of missing keys, for a request that follows the whole log. */
   readonly decide: (request: Foreseen) => Decided<Foreseen>;
+  /** Whether `mustRehearse` can hold for the request in any state. */
+  readonly mayRehearse: (request: Request) => boolean;
   /** Whether the write may answer `leaves-shard`. It must do so before it is proposed, or the batch's later writes would overtake it. */
   readonly mustRehearse: (write: Write) => boolean;
   readonly term: () => Term;
@@ -63,7 +65,7 @@ export interface MixedBatchesOptions extends ReplicaOptions {
 /** A batch, and how far its execution has come. */
 interface Job {
   readonly batch: RequestBatch;
-  queue: Queue<Job>;
+  readonly queue: Queue<Job>;
   readonly caller: Caller | null;
   readonly done: BatchDone;
   readonly answers: BatchAnswers;
@@ -179,10 +181,8 @@ export class MixedBatches {
       this.#options.read(unmixedPrefix(batch) as readonly Read[], done);
       return;
     }
-    // A rehearsal may pause, as a script does.
-    const hasScripts = batch.some(
-      (request) => isEvaluated(request) || (isWrite(request) && this.#options.mustRehearse(request as Write)),
-    );
+    // A rehearsal may pause, as a script does, and the need for one may arise while the batch waits.
+    const hasScripts = batch.some((request) => isEvaluated(request) || this.#options.mayRehearse(request));
     if (hasScripts && this.#withScripts.size >= WAITING_MAX) {
       done({ results: batch.map(() => OVERLOADED), refusal: null });
       return;
@@ -368,7 +368,6 @@ export class MixedBatches {
     else if (isTooMuchToLog(job.caller, job.unconfirmed)) this.#endJob(job, null);
     else if (!isEvaluated(request) && !this.#options.mustRehearse(request as Write))
       this.#write(job, request as Write, timeMs(), null);
-    else if (job.queue !== this.#withScripts) this.#requeue(job);
     else {
       const foreseen = request as Foreseen;
       const decided =
@@ -377,16 +376,6 @@ export class MixedBatches {
           : { request: foreseen, refusal: null };
       if (decided.refusal === null) this.#evaluate(job, decided.request);
       else this.#fail(job, decided.refusal);
-    }
-  }
-
-  /** A write has come to need a rehearsal since its batch arrived. Only the first job with scripts may be evaluated. */
-  #requeue(job: Job): void {
-    if (job.count > 0) this.#endJob(job, null);
-    else {
-      job.queue.shift();
-      job.queue = this.#withScripts;
-      job.queue.push(job);
     }
   }
 

@@ -5,6 +5,7 @@ import { witness } from '../base/witness.ts';
 import { WAIT_MS_MAX } from '../kinds/vector_set/back_pressure.ts';
 import { builtBytes } from '../kv/evaluation/built_bytes.ts';
 import { needsSpace } from '../kv/operations/needs_space.ts';
+import { isWrite } from '../kv/operations/operation.ts';
 import {
   type BatchDone,
   type Caller,
@@ -69,6 +70,7 @@ export class ReplicaWrites {
       planTurn: parts.planTurn,
       decide: (request) =>
         hasMissingGuards(request) ? this.#decide(request, []) : { request, refusal: null },
+      mayRehearse: (request) => options.shard !== undefined && isWrite(request) && mayReach(request),
       mustRehearse: (write) => mayReach(write) && this.#admission.mayBeOutOfReach(),
       term: () => parts.raft.term,
       timeMs: () => parts.time.nowMs(),
