@@ -1,7 +1,8 @@
 /** TS.CREATE, TS.ALTER, TS.ADD, TS.MADD, TS.INCRBY, TS.DECRBY and TS.DEL. */
 
+import { addTo } from '../../base/add_to.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
-import { byteTextOf } from '../../codec/byte_text.ts';
+import { type ByteText, byteTextOf } from '../../codec/byte_text.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import { type LiveKeys, Refused, wrongTypeResult } from '../../kv/records/live_keys.ts';
 import { toWallMs } from '../../kv/records/wall_time.ts';
@@ -75,6 +76,9 @@ const TIME_OR_ERROR: field.Codec<number | null | string> = {
   decode: (raw) => (typeof raw === 'string' ? raw : field.numberOrNull.decode(raw)),
 };
 const INCREMENT = { ...WRITES, args: [2, ANY], parse: parseIncrement } as const;
+
+/** TS.MADD yields after so much work of sorting its samples by key. */
+const GROUPING_COST = 200;
 
 const BAD_VALUE = refusal('invalid value');
 const NOT_A_SERIES = errorResult('invalid', 'TSDB: the key is not a TSDB key');
@@ -345,6 +349,7 @@ class Adder {
   /** Returns the answer for the sample. */
   *add(ms: number, value: number, policy?: Policy): Work<Result> {
     const series = this.#series;
+    if (this.compactor !== null && ms > (series.last?.ms ?? -1)) yield* this.compactor.catchUp();
     const outcome = series.add(ms, value, policy);
     if (outcome === 'too-old') return TOO_OLD;
     if (outcome === 'blocked') return BLOCKED;
@@ -389,40 +394,53 @@ function* increment(keys: LiveKeys, write: RequestOf<'series-increment'>): Work<
 function* addMany(keys: LiveKeys, write: RequestOf<'series-add-many'>): Work<Result> {
   const results = new Array<Result>(write.keys.length);
   const targets = new TargetWrites();
-  for (let from = 0, to = 1; from < results.length; from = to++) {
-    while (to < results.length && equalBytes(write.keys[to], write.keys[from])) to++;
+  for (const places of yield* placesByKey(write.keys)) {
     try {
-      yield* addRun(keys, write, from, to, results, targets);
+      yield* addToOne(keys, write, places, results, targets);
     } catch (error) {
-      // The earlier runs are saved, so the command as a whole must not fail.
-      results.fill(wrongTypeResult(error), from, to);
+      // The earlier series are saved, so the command as a whole must not fail.
+      const failure = wrongTypeResult(error);
+      for (const at of places) results[at] = failure;
     }
-    for (let at = from; at < to; at++) {
+    for (const at of places) {
       const time = write.times[at];
       if (typeof time === 'string') results[at] = errorResult('invalid', time);
     }
-    yield 2 * recordCost(write.keys[from].length, 0) + (to - from) / 4;
+    yield 2 * recordCost(write.keys[places[0]].length, 0) + places.length / 4;
   }
   targets.follow(keys);
   return listResult(results);
 }
 
-/** Adds the samples `[from, to)`, which have one key. A run that fails adds nothing to `targets`. */
-function* addRun(
+/** The places of each key in the list, so that its series is opened and saved once. */
+function* placesByKey(names: readonly Uint8Array[]): Work<Iterable<number[]>> {
+  const places = new Map<ByteText, number[]>();
+  for (let at = 0, name = '', cost = 0; at < names.length; at++) {
+    if (at === 0 || !equalBytes(names[at], names[at - 1])) name = byteTextOf(names[at]);
+    addTo(places, name, at);
+    cost += recordCost(names[at].length, 0) / 8;
+    if (cost < GROUPING_COST) continue;
+    yield cost;
+    cost = 0;
+  }
+  return places.values();
+}
+
+/** Adds the samples at those places, which have one key. If that fails, it adds nothing to `targets`. */
+function* addToOne(
   keys: LiveKeys,
   write: RequestOf<'series-add-many'>,
-  from: number,
-  to: number,
+  places: readonly number[],
   results: Result[],
   targets: TargetWrites,
 ): Work<void> {
-  const key = { bucket: write.bucket, key: write.keys[from] };
+  const key = { bucket: write.bucket, key: write.keys[places[0]] };
   const series = findForAdding(keys, key);
   if (series === null) throw new Refused(NOT_A_SERIES);
   const adder = new Adder(key, series);
   const { compactor } = adder;
-  if (compactor !== null) targets.reserve(to - from, compactor.ruleCount);
-  for (let at = from; at < to; at++) {
+  if (compactor !== null) targets.reserve(places.length, compactor.ruleCount);
+  for (const at of places) {
     const time = write.times[at];
     if (typeof time !== 'string') results[at] = yield* adder.add(time ?? entryTime(keys), write.values[at]);
   }

@@ -64,6 +64,21 @@ it('many closed buckets make few writes of their target', () => {
   expect(keys.followUps?.length).toBe(4);
 });
 
+it('late samples of one command sum up their bucket once, for all rules with such buckets', () => {
+  run('TS.CREATE other');
+  run(addMany(20_000, (at) => `raw ${2 * at} 1`));
+  run('TS.DELETERULE raw sums');
+  for (const name of ['sum', 'max', 'count']) {
+    run(`TS.CREATE ${name}`);
+    run(`TS.CREATERULE raw ${name} AGGREGATION ${name} 39000`);
+  }
+  run(addMany(100, (at) => `raw ${2 * at + 1} 2 other ${at} 1`));
+  expect(keys.touchedBytes).toBeLessThan(2 * 20_000);
+  expect(['sum', 'max', 'count'].map((key) => itemsOf(run(`TS.GET ${key}`))[1])).toMatchObject(
+    [19_700, 2, 19_600].map((value) => ({ value })),
+  );
+});
+
 it('samples that would apply too many rules are refused unwritten', () => {
   for (let at = 0; at < 63; at++) link('raw', `target${at}`);
   const results = itemsOf(run(addMany(4097, (at) => `raw ${at} 1`)));

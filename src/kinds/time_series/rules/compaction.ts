@@ -1,7 +1,8 @@
 /**
  * Keeps the targets of a series' rules up to date. Each rule sums up its **open** bucket in the source, so most samples write no other
  * key. A sample of a later bucket closes it, and a follow-up (`kv/transactions/reach.ts`) adds it to the target. A late sample or a
- * deletion has the buckets that it touches summed up again.
+ * deletion has the buckets that it touches summed up again, as in Redis: the digits of a sum depend on the order of its terms. Late
+ * samples in a row share that work, and so do rules with the same buckets.
  */
 
 import { PeerRevision } from '../../../base/peer_revision.ts';
@@ -14,7 +15,7 @@ import * as field from '../../../kv/requests/field_codecs.ts';
 import type { OfKey, RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { follow, reaching } from '../../../kv/transactions/reach.ts';
-import type { Work } from '../../../kv/work.ts';
+import { DONE, type Work } from '../../../kv/work.ts';
 import { define } from '../../../protocol/definition.ts';
 import type { Rule } from '../series/properties.ts';
 import { type Sample, TIME_MAX } from '../series/samples.ts';
@@ -45,6 +46,9 @@ interface Corrections {
   readonly times: number[];
   readonly values: number[];
 }
+
+/** The buckets that other rules have summed up, while the series stays as it is. */
+type Sums = Map<string, Summary>;
 
 type TargetWrite = RequestOf<'series-compact'> & Corrections;
 
@@ -119,6 +123,8 @@ export class Compactor {
   readonly #key: OfKey;
   readonly #series: Series;
   readonly #rules: Rule[];
+  /** The times of the late samples whose buckets are not summed up yet. */
+  readonly #late: number[] = [];
 
   constructor(key: OfKey, series: Series) {
     this.#key = key;
@@ -132,28 +138,55 @@ export class Compactor {
 
   /** Call it after each change of the series. */
   *onChange(change: Change): Work<void> {
-    const [{ bucket, key }, series, rules] = [this.#key, this.#series, this.#rules];
-    for (const [at, rule] of rules.entries()) {
-      const target: Corrections = {
-        isClosing: change.type === 'appended',
-        deleted: [],
-        times: [],
-        values: [],
-      };
-      if (change.type === 'deleted') rules[at] = yield* onDeleted(series, rule, change, target);
-      else if (change.type === 'upserted') rules[at] = yield* onUpserted(series, rule, change.ms, target);
-      else rules[at] = onAppended(rule, change, target);
-      if (target.times.length + target.deleted.length > 0)
-        this.writes.add({ type: 'series-compact', bucket, key: rule.target, source: key, ...target });
-    }
+    const rules = this.#rules;
+    if (change.type === 'upserted') this.#late.push(change.ms);
+    else
+      for (const [at, rule] of rules.entries()) {
+        const target = noCorrections(change.type);
+        if (change.type === 'deleted') rules[at] = yield* onDeleted(this.#series, rule, change, target);
+        else rules[at] = onAppended(rule, change, target);
+        this.#send(rule, target);
+      }
     yield RULE_COST * rules.length;
   }
 
-  /** Saves the series with its open buckets. */
-  save(): Work<void> {
-    this.#series.rules = this.#rules;
-    return this.#series.save();
+  /** Sums up the buckets of the late samples. Call it before an append, which may close a bucket or end samples by retention. */
+  catchUp(): Work<void> {
+    return this.#late.length === 0 ? DONE : this.#sumUp(Float64Array.from(this.#late.splice(0)).sort());
   }
+
+  *#sumUp(times: Float64Array): Work<void> {
+    const [series, rules] = [this.#series, this.#rules];
+    for (const [place, ms] of times.entries()) {
+      const sums: Sums = new Map();
+      for (const [at, rule] of rules.entries()) {
+        const startMs = startOf(rule, ms);
+        if (place > 0 && times[place - 1] >= startMs) continue;
+        const target = noCorrections('upserted');
+        if (startMs === startOf(rule, series.last?.ms ?? ms)) rules[at] = yield* reopen(series, rule, sums);
+        else yield* correct(series, rule, ms, target, sums);
+        this.#send(rule, target);
+      }
+      yield RULE_COST * rules.length;
+    }
+  }
+
+  #send({ target }: Rule, corrections: Corrections): void {
+    const { bucket, key: source } = this.#key;
+    if (corrections.times.length + corrections.deleted.length > 0)
+      this.writes.add({ type: 'series-compact', bucket, key: target, source, ...corrections });
+  }
+
+  /** Saves the series with its open buckets. */
+  *save(): Work<void> {
+    yield* this.catchUp();
+    this.#series.rules = this.#rules;
+    yield* this.#series.save();
+  }
+}
+
+function noCorrections(change: Change['type']): Corrections {
+  return { isClosing: change === 'appended', deleted: [], times: [], values: [] };
 }
 
 /** A bucket that has lost samples to the retention cannot be summed up again. @throws Refused */
@@ -180,12 +213,6 @@ function onAppended(rule: Rule, sample: Sample, target: Corrections): Rule {
   return { ...rule, openMs: startMs, open };
 }
 
-function* onUpserted(series: Series, rule: Rule, ms: number, target: Corrections): Work<Rule> {
-  if (startOf(rule, ms) === startOf(rule, series.last?.ms ?? ms)) return yield* reopen(series, rule);
-  yield* correct(series, rule, ms, target);
-  return rule;
-}
-
 function* onDeleted(
   series: Series,
   rule: Rule,
@@ -200,34 +227,41 @@ function* onDeleted(
   const wasClosed = last !== null && rule.openMs !== null && openMs < rule.openMs;
   if (wasClosed) target.deleted.push(openMs, rule.openMs);
   if (firstMs < Math.max(openMs, rule.openMs ?? 0)) target.deleted.push(firstMs, lastMs);
-  if (last === null) return { ...rule, openMs: null, open: new Summary() };
+  if (last === null) return yield* reopen(series, rule);
   for (const ms of new Set([firstMs, lastMs])) if (ms < openMs) yield* correct(series, rule, ms, target);
   return wasClosed || lastMs >= openMs ? yield* reopen(series, rule) : rule;
 }
 
-/** The series has a sample. */
-function* reopen(series: Series, rule: Rule): Work<Rule> {
-  const openMs = startOf(rule, series.last?.ms ?? 0);
-  return { ...rule, openMs, open: yield* summaryOf(series, rule, openMs) };
+/** The rule, with the bucket of the last sample open. */
+export function* reopen(series: Series, rule: Rule, sums?: Sums): Work<Rule> {
+  const { last } = series;
+  if (last === null) return { ...rule, openMs: null, open: new Summary() };
+  const openMs = startOf(rule, last.ms);
+  return { ...rule, openMs, open: yield* summaryOf(series, rule, openMs, sums) };
 }
 
 /** Sums up the closed bucket of that time again. */
-function* correct(series: Series, rule: Rule, ms: number, target: Corrections): Work<void> {
+function* correct(series: Series, rule: Rule, ms: number, target: Corrections, sums?: Sums): Work<void> {
   const { aggregator } = rule;
   const [startMs, endMs] = [startOf(rule, ms), endOf(rule, ms)];
-  const summary = yield* summaryOf(series, rule, startMs);
+  const summary = yield* summaryOf(series, rule, startMs, sums);
   if (aggregator === 'twa') summary.leave(endMs, firstOf(series, endMs, TIME_MAX, 1));
   if (summary.has(aggregator)) put(target, startMs, summary.result(aggregator));
   else target.deleted.push(startMs, startMs);
 }
 
-function* summaryOf(series: Series, rule: Rule, startMs: number): Work<Summary> {
+function* summaryOf(series: Series, rule: Rule, startMs: number, sums?: Sums): Work<Summary> {
+  const [endMs, isWeighted] = [endOf(rule, startMs), rule.aggregator === 'twa'];
+  const name = `${startMs} ${endMs} ${isWeighted}`;
+  const known = sums?.get(name);
+  if (known !== undefined) return known.copy();
   const summary = new Summary();
-  if (rule.aggregator === 'twa') summary.enter(startMs, firstOf(series, 0, startMs - 1, -1));
-  for (const { times, values } of series.read(startMs, endOf(rule, startMs) - 1)) {
+  if (isWeighted) summary.enter(startMs, firstOf(series, 0, startMs - 1, -1));
+  for (const { times, values } of series.read(startMs, endMs - 1)) {
     for (let at = 0; at < times.length; at++) summary.add(times[at], values[at]);
     yield series.takeCost() + SAMPLE_COST * times.length;
   }
+  sums?.set(name, summary.copy());
   return summary;
 }
 
