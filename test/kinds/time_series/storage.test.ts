@@ -5,7 +5,7 @@ import { setTinySizes } from '../../../src/base/sizes.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import { SERIES_CHANGES } from '../../../src/kinds/time_series/changes.ts';
 import { decodeGorilla, GorillaWriter } from '../../../src/kinds/time_series/gorilla.ts';
-import { decodeChunk, encodeChunk } from '../../../src/kinds/time_series/series/chunk.ts';
+import { decodeChunk, encodeChunk, encodePlainChunk } from '../../../src/kinds/time_series/series/chunk.ts';
 import { Chunks } from '../../../src/kinds/time_series/series/chunks.ts';
 import { Series } from '../../../src/kinds/time_series/series/series.ts';
 import { LiveKeys } from '../../../src/kv/records/live_keys.ts';
@@ -57,7 +57,8 @@ it('a chunk gives back every time and every bit of a value, in our form and in t
       (pairs) => {
         const samples = pairs.sort(([a], [b]) => a - b).map(([ms, value]) => ({ ms, value }));
         const columns = { times: samples.map(({ ms }) => ms), values: samples.map(({ value }) => value) };
-        expect(decodeChunk(encodeChunk(columns))).toEqual(columns);
+        for (const encode of [encodeChunk, encodePlainChunk])
+          expect(decodeChunk(encode(columns))).toEqual(columns);
         const writer = new GorillaWriter(samples[0], 4096);
         for (const sample of samples.slice(1)) writer.add(sample);
         expect([...decodeGorilla(writer.bytes, writer.count, writer.first)]).toEqual(samples);
@@ -82,6 +83,17 @@ it.each([
     expect(machine.writtenBy(`TS.ADD t ${1.8e12 + 500} 1`)).toBeLessThan(4000);
   },
 );
+
+it('stores the samples of an UNCOMPRESSED series in 16 bytes each', () => {
+  const machine = loneMachine();
+  const samples = Array.from({ length: 2000 }, (_none, at) => [at, at % 7]);
+  machine.run('TS.CREATE t ENCODING UNCOMPRESSED');
+  machine.run(`TS.MADD ${samples.map(([ms, value]) => `t ${ms} ${value}`).join(' ')}`);
+  expect(machine.run('MEMORY USAGE t')).toSatisfy(
+    ({ count }: { count: number }) => Math.round(count / 2000) === 16,
+  );
+  expect(samplesIn(machine)).toEqual(samples);
+});
 
 it('draws the line of twa through a run of NaN without reading the run for each bucket', () => {
   const machine = loneMachine();

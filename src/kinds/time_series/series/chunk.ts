@@ -6,16 +6,19 @@
  *     form 0-12   that many decimals: the column of the values times ten to that power; then to the end the values that this does
  *                 not give back, each a varint with its position and a big-endian double
  *     form 13     the column of the doubles' high 32 bits, and that of their low ones, both signed
+ *     plain       for an UNCOMPRESSED series: varint samples; a byte 2, with which no column begins; each time and value as big-endian
+ *                 doubles
  */
 
 import { ByteWriter } from '../../../codec/byte_writer.ts';
 import { readColumn, writeColumn } from './column.ts';
 import { FieldReader } from './field_reader.ts';
-import { bitsOf, doubleOf, type Samples, writeDouble } from './samples.ts';
+import { bitsOf, DOUBLE_BYTES, doubleOf, noSamples, type Samples, writeDouble } from './samples.ts';
 
 // These decide what a log entry writes, so they must never change.
 const SCALES = [1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12];
 const HALVES = SCALES.length;
+const PLAIN = 2;
 const SCALED_MAX = 2 ** 50;
 /** The form is chosen by about so many values. */
 const PROBES = 24;
@@ -40,10 +43,22 @@ export function encodeChunk({ times, values }: Samples): Uint8Array {
   return writer.view();
 }
 
+export function encodePlainChunk({ times, values }: Samples): Uint8Array {
+  const writer = new ByteWriter(8 + 2 * DOUBLE_BYTES * times.length);
+  writer.varint(times.length);
+  writer.varint(PLAIN);
+  for (let at = 0; at < times.length; at++) {
+    writeDouble(writer, times[at]);
+    writeDouble(writer, values[at]);
+  }
+  return writer.view();
+}
+
 /** @throws CorruptionError */
 export function decodeChunk(bytes: Uint8Array): Samples {
   const reader = new FieldReader(bytes);
   const count = reader.varint();
+  if (bytes[reader.offset] === PLAIN) return readPlain(reader, count);
   const times = readColumn(reader, count);
   const form = reader.varint(HALVES);
   const values = readColumn(reader, count);
@@ -56,6 +71,16 @@ export function decodeChunk(bytes: Uint8Array): Samples {
     while (!reader.isAtEnd) values[reader.varint(count - 1)] = reader.double();
   }
   return { times, values };
+}
+
+function readPlain(reader: FieldReader, count: number): Samples {
+  const samples = noSamples();
+  reader.skip(1);
+  for (let at = 0; at < count; at++) {
+    samples.times.push(reader.double());
+    samples.values.push(reader.double());
+  }
+  return samples;
 }
 
 export function countOfChunk(bytes: Uint8Array): number {

@@ -1,13 +1,14 @@
 /**
- * The compressed samples of a series: a tree of chunks (`chunk.ts`), each under the time of its first sample in seven big-endian
+ * The samples of a series before its tail: a tree of chunks (`chunk.ts`), each under the time of its first sample in seven big-endian
  * bytes. No chunk is empty.
  */
 
 import { size } from '../../../base/sizes.ts';
 import type { Work } from '../../../kv/work.ts';
 import type { Tree } from '../../collection/tree.ts';
-import { countOfChunk, decodeChunk, encodeChunk } from './chunk.ts';
+import { countOfChunk, decodeChunk, encodeChunk, encodePlainChunk } from './chunk.ts';
 import { countBefore, joined, type Samples, sliceOf } from './samples.ts';
+import type { Settings } from './settings.ts';
 
 /** It decides what a log entry writes, so its normal value must never change. */
 export const CHUNK_SAMPLES = size('series-chunk-samples', 512, 6);
@@ -17,9 +18,11 @@ const KEY_BYTES = 7;
 
 export class Chunks {
   readonly tree: Tree;
+  readonly #encode: typeof encodeChunk;
 
-  constructor(tree: Tree) {
+  constructor(tree: Tree, { isCompressed }: Settings) {
     this.tree = tree;
+    this.#encode = isCompressed ? encodeChunk : encodePlainChunk;
   }
 
   get size(): number {
@@ -93,7 +96,7 @@ export class Chunks {
   }
 
   #put(samples: Samples): void {
-    this.tree.set(keyOf(samples.times[0]), encodeChunk(samples));
+    this.tree.set(keyOf(samples.times[0]), this.#encode(samples));
     this.tree.addCost(SAMPLE_COST * samples.times.length);
   }
 }

@@ -52,7 +52,7 @@ export class Series {
   readonly #keys: LiveKeys;
   readonly #stored: StoredCollection;
   readonly #tail: Tail;
-  #settings = DEFAULT_SETTINGS;
+  #settings: Settings;
   /** With the hidden ones. */
   #count = 0;
   /** The start of what follows the first chunk, which can go once the horizon is there. 0 without chunks. */
@@ -60,11 +60,13 @@ export class Series {
   /** Whether `#trimMs` may be out of date. */
   #isRearranged = false;
 
-  constructor(keys: LiveKeys, stored: StoredCollection) {
+  /** @param settings For a new series. */
+  constructor(keys: LiveKeys, stored: StoredCollection, settings = DEFAULT_SETTINGS) {
     this.#keys = keys;
     this.#stored = stored;
-    this.chunks = new Chunks(stored.members);
     if (stored.extra.length === 0) {
+      this.#settings = settings;
+      this.chunks = new Chunks(stored.members, settings);
       this.#tail = new Tail(EMPTY, 0, 0, 0);
       return;
     }
@@ -78,6 +80,7 @@ export class Series {
       chunkBytes: reader.varint(),
       ignoredMs: reader.varint(),
     };
+    this.chunks = new Chunks(stored.members, this.#settings);
     this.#count = reader.varint();
     this.#trimMs = reader.varint();
     const tailCount = reader.varint();
@@ -105,9 +108,7 @@ export class Series {
 
   /** Saving it replaces whatever the key holds. */
   static create(keys: LiveKeys, key: OfKey, settings: Settings): Series {
-    const series = new Series(keys, StoredCollection.create(keys, key, SERIES_LAYOUT));
-    series.#settings = settings;
-    return series;
+    return new Series(keys, StoredCollection.create(keys, key, SERIES_LAYOUT), settings);
   }
 
   get settings(): Settings {
@@ -136,6 +137,11 @@ export class Series {
   get hasRules(): boolean {
     const properties = this.#stored.trees[1];
     return properties.size > 0 && properties.has(RULES);
+  }
+
+  /** Whether it names another key, even by a dead link. */
+  get isLinked(): boolean {
+    return this.hasRules || this.source !== null;
   }
 
   /** Each call decodes them anew. */

@@ -7,7 +7,7 @@ export type Policy = (typeof POLICIES)[number];
 export interface Settings {
   /** How far a sample may lie before the last one. 0: no limit. */
   readonly retentionMs: number;
-  /** This and `isCompressed` are only reported, and passed on to Redis. */
+  /** It is only reported, and passed on to Redis. */
   readonly chunkBytes: number;
   readonly isCompressed: boolean;
   readonly policy: Policy;
