@@ -62,6 +62,11 @@ export interface KindExchange {
   readonly marker: string;
   /** The first `ask` must be answered WRONGTYPE if the key is of another kind. */
   exportKey(key: Uint8Array): Exporting;
+  /**
+   * Inside a node `exportKey` can read only its key, since others may be in other shards. The tool runs this for each page of
+   * records that EXPORT has answered, to add what depends on them. Null if the page needs nothing.
+   */
+  readonly complete?: (key: Uint8Array, page: readonly ExportRecord[]) => Exporting<ExportRecord[]> | null;
   importCommand(object: ImportedObject): Words;
   /** For a kind that has an EVAL as `redisWords`, which an import refuses: the command that it stands for. Null for another script. */
   readonly ownWords?: (words: readonly Uint8Array[]) => Words | null;

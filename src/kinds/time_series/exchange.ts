@@ -10,6 +10,7 @@
 
 import { toError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
+import { byteTextOf } from '../../codec/byte_text.ts';
 import { equalBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { isWord } from '../../protocol/arguments.ts';
 import { formatDouble } from '../../protocol/double_text.ts';
@@ -22,9 +23,15 @@ import {
   type KindExchange,
   type ReadReply,
 } from '../../protocol/kind_exchange.ts';
-import { bytesOfReply, collectionExchange, type MakeRecord } from '../collection/exchange.ts';
+import {
+  bytesOfReply,
+  type CollectionFormat,
+  collectionExchange,
+  exportedFields,
+  type MakeRecord,
+} from '../collection/exchange.ts';
 import { linkWords, settingsFields, settingsWords, valueOfField } from './fields.ts';
-import { LAST_BUCKET } from './links.ts';
+import { LAST_BUCKET, RULE_WORDS } from './links.ts';
 import { NO_SERIES } from './series/series.ts';
 import { POLICIES } from './series/settings.ts';
 
@@ -45,47 +52,57 @@ const CREATE_RULES = [
   'for i=first,#ARGV,5 do try(KEYS[1],ARGV[i],i+1) end',
 ].join(' ');
 
-const EXCHANGE = collectionExchange<Part>({
-  marker: 'series',
-  sizeVerb: 'TS.GET',
-  parts: {
-    create: (key, { word }) => ['TS.CREATE', key, 'ENCODING', word('encoding')],
-    samples: (key, { list }) => [
-      'TS.MADD',
-      ...list('samples').flatMap((word, at) => (at % 2 === 0 ? [key, word] : [word])),
-    ],
-    settings: (key, fields) => settingsWords('TS.ALTER', key, fields),
-    links: linkWords,
-  },
-  exportMembers,
-});
+const PARTS: CollectionFormat<Part>['parts'] = {
+  create: (key, { word }) => ['TS.CREATE', key, 'ENCODING', word('encoding')],
+  samples: (key, { list }) => [
+    'TS.MADD',
+    ...list('samples').flatMap((word, at) => (at % 2 === 0 ? [key, word] : [word])),
+  ],
+  settings: (key, fields) => settingsWords('TS.ALTER', key, fields),
+  links: linkWords,
+};
 
 export const SERIES_EXCHANGE: KindExchange = {
-  ...EXCHANGE,
+  ...exchangeWith('stored links'),
+  complete: (key, [record]) => (record?.fields.series === 'links' ? withOtherEnds(key, record) : null),
   ownWords: (words) =>
     words.length > 7 && isWord(words[0], 'EVAL') && equalBytes(words[1], utf8(CREATE_RULES))
       ? ['TS.SETLINKS', words[3], ...words.slice(7)]
       : null,
-  *exportKey(key) {
-    try {
-      yield* EXCHANGE.exportKey(key);
-    } catch (error) {
-      // Unlike other collections, a series that has gone meanwhile does not read as empty.
-      if (!toError(error).message.includes(NO_SERIES)) throw error;
-    }
-  },
 };
 
-function* exportMembers(key: Uint8Array, record: MakeRecord<Part>): Exporting {
-  const [reply] = yield { ask: [['TS.INFO', key]] };
-  const info = infoOf(reply);
-  const settings = settingsOf(info);
-  yield { records: [record('create', { encoding: settings.encoding })] };
-  yield* exportSamples(key, record);
-  yield { records: [record('settings', settings)] };
-  const source = bulkBytesOf(info.sourceKey);
-  if (source !== null || itemsOf(info.rules).length > 0)
-    yield { records: [yield* linksRecord(key, record, info, source)] };
+/** For a tool, which may read any key of a node or a Redis. */
+export const exportFromEither = exchangeWith('live links').exportKey;
+
+function exchangeWith(links: 'stored links' | 'live links'): KindExchange {
+  const exchange = collectionExchange<Part>({
+    marker: 'series',
+    sizeVerb: 'TS.GET',
+    parts: PARTS,
+    *exportMembers(key, record) {
+      // Redis ignores the option.
+      const [reply] = yield { ask: [['TS.INFO', key, 'UNCHECKED']] };
+      const info = infoOf(reply);
+      const settings = settingsOf(info);
+      yield { records: [record('create', { encoding: settings.encoding })] };
+      yield* exportSamples(key, record);
+      yield { records: [record('settings', settings)] };
+      if (bulkBytesOf(info.sourceKey) === null && itemsOf(info.rules).length === 0) return;
+      const stored = yield* linksRecord(key, info);
+      yield { records: links === 'stored links' ? [stored] : yield* withOtherEnds(key, stored) };
+    },
+  });
+  return {
+    ...exchange,
+    *exportKey(key) {
+      try {
+        yield* exchange.exportKey(key);
+      } catch (error) {
+        // Unlike other collections, a series that has gone meanwhile does not read as empty.
+        if (!toError(error).message.includes(NO_SERIES)) throw error;
+      }
+    },
+  };
 }
 
 function* exportSamples(key: Uint8Array, record: MakeRecord<Part>): Exporting {
@@ -106,30 +123,51 @@ function* exportSamples(key: Uint8Array, record: MakeRecord<Part>): Exporting {
   }
 }
 
-function* linksRecord(
+function* linksRecord(key: Uint8Array, info: Info): Exporting<ExportRecord> {
+  const [links] = yield { send: [['TS.GETLINKS', key]] };
+  // Redis does not show the open buckets.
+  const rules =
+    links.type === 'error'
+      ? rulesOf(info).flatMap((rule) => [...rule, LAST_BUCKET])
+      : itemsOf(links).slice(1).map(bytesOfReply);
+  return recordOfLinks(key, bulkBytesOf(info.sourceKey), rules);
+}
+
+function recordOfLinks(
   key: Uint8Array,
-  record: MakeRecord<Part>,
-  info: Info,
   source: Uint8Array | null,
-): Exporting<ExportRecord> {
-  const [links, ofSource] = yield {
-    send: [
-      ['TS.GETLINKS', key],
-      ['TS.INFO', source ?? key],
-    ],
-  };
+  rules: readonly Uint8Array[],
+): ExportRecord {
+  const values = { ...(source !== null && { source }), rules };
+  return { words: linkWords(key, exportedFields(values)), fields: { series: 'links', ...values } };
+}
+
+/** Drops the record's dead links, and adds the script for Redis, which needs the source's rule too. */
+function* withOtherEnds(key: Uint8Array, { fields }: ExportRecord): Exporting<ExportRecord[]> {
+  const [stored, storedSource] = [
+    fields.rules as readonly Uint8Array[],
+    fields.source as Uint8Array | undefined,
+  ];
+  const [own, ofSource] = yield { send: [key, storedSource ?? key].map((one) => ['TS.INFO', one]) };
+  // If the key has gone meanwhile, its links stay as they were.
+  const live = own.type === 'error' ? null : infoOf(own);
+  const targets = live && new Set(rulesOf(live).map(([target]) => byteTextOf(target)));
+  const rules = stored.filter(
+    (_word, at) => targets?.has(byteTextOf(stored[at - (at % RULE_WORDS)])) ?? true,
+  );
+  const source = live !== null && bulkBytesOf(live.sourceKey) === null ? null : (storedSource ?? null);
+  if (source === null && rules.length === 0) return [];
   const ofKey = source === null || ofSource.type === 'error' ? [] : rulesOf(infoOf(ofSource));
   const incoming = ofKey.find(([target]) => equalBytes(target, key))?.slice(1) ?? ['', '', ''];
-  const unopened = rulesOf(info).flatMap((rule) => [...rule, LAST_BUCKET]);
-  const make = (rules: readonly Uint8Array[]) =>
-    record('links', { ...(source !== null && { source }), rules });
-  // Redis does not show the open buckets.
-  const made = make(links.type === 'error' ? unopened : itemsOf(links).slice(1).map(bytesOfReply));
-  return {
-    ...made,
-    compared: make(unopened).words,
-    redisWords: ['EVAL', CREATE_RULES, '1', key, ...incoming, ...made.words.slice(2)],
-  };
+  const unopened = rules.map((word, at) => (at % RULE_WORDS === RULE_WORDS - 1 ? LAST_BUCKET : word));
+  const made = recordOfLinks(key, source, rules);
+  return [
+    {
+      ...made,
+      compared: recordOfLinks(key, source, unopened).words,
+      redisWords: ['EVAL', CREATE_RULES, '1', key, ...incoming, ...made.words.slice(2)],
+    },
+  ];
 }
 
 /** The words of each rule, without its open bucket. */

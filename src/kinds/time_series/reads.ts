@@ -26,7 +26,8 @@ declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'series-get': OfKey & { readonly showsLatest: boolean };
     'series-range': OfKey & { readonly range: Range; readonly inPieces?: boolean | undefined };
-    'series-info': OfKey & { readonly showsChunks: boolean };
+    /** `isUnchecked`: it shows the links as stored, also dead ones, and so reads no other key. */
+    'series-info': OfKey & { readonly showsChunks: boolean; readonly isUnchecked: boolean };
   }
 }
 
@@ -81,22 +82,24 @@ export const SERIES_READS = [
     commands: {
       'TS.INFO': {
         ...fast(READS),
-        help: ['key [DEBUG]', 'The size, settings, labels and rules of a time series'],
+        help: ['key [DEBUG | UNCHECKED]', 'The size, settings, labels and rules of a time series'],
         args: [1, 2],
         parse([key, option], context) {
-          const showsChunks = option !== undefined && isWord(option, 'DEBUG');
+          const [showsChunks, isUnchecked] = ['DEBUG', 'UNCHECKED'].map(
+            (word) => option !== undefined && isWord(option, word),
+          );
           return (
             checkKeys([key], context) ??
-            ask({ type: 'series-info', bucket: context.bucket, key, showsChunks })
+            ask({ type: 'series-info', bucket: context.bucket, key, showsChunks, isUnchecked })
           );
         },
       },
     },
     ...READ,
     label: 'ts.info',
-    fields: { ...field.ofKey, showsChunks: field.flag },
+    fields: { ...field.ofKey, showsChunks: field.flag, isUnchecked: field.flag },
     answersValues: true,
-    mayReach: () => true,
+    mayReach: ({ isUnchecked }) => !isUnchecked,
     run: info,
   }),
 ];
@@ -121,7 +124,7 @@ function* readRange(keys: LiveKeys, read: RequestOf<'series-range'>): Work<Resul
 function* info(keys: LiveKeys, read: RequestOf<'series-info'>): Work<Result> {
   const series = Series.existing(keys, read);
   const { settings } = series;
-  const { rules, source } = liveLinks(keys, read, series);
+  const { rules, source } = read.isUnchecked ? series : liveLinks(keys, read, series);
   const found = keys.find(read.bucket, read.key);
   const bytes = found === null ? 0 : storedBytes(found);
   const [first] = series.read(0, TIME_MAX);

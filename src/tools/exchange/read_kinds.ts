@@ -62,7 +62,7 @@ export async function* readKinds(
     for (const [at, key] of some.entries()) {
       const spool = new Spool();
       try {
-        yield (await spoolKey(link, key, replies[at], spool)) ? pagesOf(key, spool, warn) : null;
+        yield (await spoolKey(link, key, replies[at], spool)) ? pagesOf(link, key, spool, warn) : null;
       } finally {
         spool.clear();
       }
@@ -93,11 +93,16 @@ function refusal(key: Buffer, why: string): ClientError {
   return new ClientError('REPLY', `cannot export the key '${printable(key)}': ${why}`);
 }
 
-async function* pagesOf(key: Buffer, spool: Spool, warn: Warn): AsyncGenerator<KindRecord[]> {
+async function* pagesOf(link: Link, key: Buffer, spool: Spool, warn: Warn): AsyncGenerator<KindRecord[]> {
   let count = 0;
   for (const frame of decodeFrames(key, spool.drain())) {
-    if ('warning' in frame) warn(frame.warning);
-    else yield frame.records.map((record) => ({ ...record, key, isFirst: count++ === 0 }));
+    if ('warning' in frame) {
+      warn(frame.warning);
+      continue;
+    }
+    const [completing] = KINDS.flatMap(({ exchange }) => exchange?.complete?.(key, frame.records) ?? []);
+    const records = completing === undefined ? frame.records : await outcomeOf(completing, link, warn);
+    yield records.map((record) => ({ ...record, key, isFirst: count++ === 0 }));
   }
 }
 
