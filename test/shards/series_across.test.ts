@@ -99,6 +99,64 @@ describe.each([
     expect(client.ask(`TS.CREATERULE ${D} {${B}}2 AGGREGATION avg 5`)).toBe('OK');
   });
 
+  it('a copied, moved or restored series has no links', () => {
+    client.pipeline(`COPY ${A} ${C}`, `COPY ${A} {${A}}2`, `DEL ${A}`);
+    for (const copy of [C, `{${A}}2`]) {
+      expect(client.ask(`TS.GETLINKS ${copy}`)).toEqual([null]);
+      client.ask(`RENAME ${copy} ${A}`);
+      expect(linksOf(B)).toEqual([null]);
+    }
+    client.pipeline(`TS.CREATERULE ${A} ${B} AGGREGATION sum 10`, `MOVE ${B} 1`);
+    expect(client.pipeline('SELECT 1', `TS.GETLINKS ${B}`, 'SELECT 0')[1]).toEqual([null]);
+    const source = "return redis.call('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]))";
+    expect(client.ask(['EVAL', source, '2', A, D])).toBe('OK');
+    expect(client.ask(`TS.GETLINKS ${D}`)).toEqual([null]);
+  });
+
+  it('EXPORT reads either end of a rule', () => {
+    const exporter = rig.client(nodes);
+    exporter.send(`EXPORT ${A} 2`, `EXPORT ${B} 2`);
+    rig.run(200);
+    expect(exporter.raw.take().match(/TS.SETLINKS/g)).toHaveLength(2);
+  });
+
+  it('RENAME revives no rule that has ended', () => {
+    const rule = (source: string) => [`TS.CREATE ${B}`, `TS.CREATERULE ${source} ${B} AGGREGATION sum 10`];
+    // A names B and B names C, each in vain.
+    client.pipeline(`DEL ${B}`, `TS.CREATE ${C}`, ...rule(C), `DEL ${C}`, `RENAME ${A} ${C}`);
+    expect([linksOf(C), linksOf(B)]).toEqual([[null, NEAR], [null]]);
+  });
+
+  it('TS.SETLINKS needs the rights on the other ends', () => {
+    client.pipeline(`ACL SETUSER owner on nopass +@all ~${A} %R~${B}`, `DEL ${A}`, `TS.CREATE ${A}`);
+    const links = [`RULES ${B} sum 10 0 *`, `SOURCE ${C}`].map((words) => `TS.SETLINKS ${A} ${words}`);
+    const [, ...replies] = rig.client(nodes).pipeline('AUTH owner any', ...links);
+    expect(replies).toEqual([B, C].map((key) => expect.stringMatching(`^-NOPERM .*'${key}'`)));
+    expect([client.ask(links[0]), linksOf(B)]).toEqual(['OK', [A]]);
+  });
+
+  it("a session's write follows a rule once, into any shard", () => {
+    const session = client.ask('SESSION OPEN');
+    const writes = [1, 11].map((ms) => `SESSION DO ${session} ${ms} TS.INCRBY ${A} 1 TIMESTAMP ${ms}`);
+    for (const one of [client, other]) expect(one.pipeline(...writes)).toEqual([1, 11]);
+    expect(range(B, ' LATEST')).toEqual(samples(0, 1, 10, 2));
+  });
+
+  it('a group rehearses writes only while it has a linked series', () => {
+    const rehearses = () => {
+      rig.run(1000);
+      const groups = rig.machines.flatMap(({ id }) => {
+        const { map, first } = rig.shardsOf(id);
+        return isSplit ? map.all.flatMap(({ hosted }) => hosted ?? []) : [first];
+      });
+      return groups.some(({ stateMachine }) => stateMachine.hasLinkedKeys);
+    };
+    client.pipeline(`TS.DELETERULE ${A} ${B}`);
+    expect(rehearses()).toBe(true);
+    client.pipeline(`DEL ${NEAR}`, `TS.ADD ${A} 1 1`, `TS.ADD ${A} 99 1`);
+    expect(rehearses()).toBe(false);
+  });
+
   it('rules form no chains, and a target has one source', () => {
     const replies = client.pipeline(
       `TS.CREATE ${C}`,
@@ -179,6 +237,22 @@ describe.each([
     const guest = rig.client(nodes);
     expect(guest.pipeline('AUTH guest any', 'TS.QUERYINDEX room=hall')[1]).toEqual([B]);
   });
+});
+
+it("a pipeline keeps its order after a shard's first TS.SETLINKS", () => {
+  const rig = new ShardRig(3);
+  rig.operate('SHARD SPLIT INTO 4');
+  const client = rig.client();
+  client.pipeline(`TS.ADD ${A} 1 1`, `TS.CREATE ${B}`, `TS.SETLINKS ${B} SOURCE ${A}`);
+  rig.run(500);
+  // The first command of a pipeline may go alone.
+  const [, ...replies] = client.pipeline(
+    `TS.ADD ${A} 2 1`,
+    `TS.SETLINKS ${A} RULES ${B} sum 10 0 *`,
+    `TS.ADD ${A} 11 1`,
+    `TS.INCRBY ${A} 1 TIMESTAMP 5`,
+  );
+  expect(replies).toEqual(['OK', 11, expect.stringContaining('must be equal to or higher')]);
 });
 
 it('a split between the ends of a rule loses no bucket', () => {

@@ -2,7 +2,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { PLAIN_BITMAP_BYTES_MAX } from '../../kv/records/chunked_strings.ts';
-import { valueKinds } from '../../kv/records/kind.ts';
+import { type ValueKind, valueKinds } from '../../kv/records/kind.ts';
 import { OK, ONE, ZERO } from '../../kv/requests/answers.ts';
 import { bytesOf, countOf, crossSlot, type Division, itemsOf, settled } from '../../kv/requests/division.ts';
 import type { Expiry, OfKey, PointWrite, RequestOf } from '../../kv/requests/request.ts';
@@ -22,7 +22,7 @@ export function divideRename(write: RequestOf<'rename'>): Division {
     parts: [
       named('rename_from', write, removal),
       named('rename_to', { bucket, key: to }, set),
-      ...valueKinds().flatMap(({ name, afterRename }) => (name === kind && afterRename?.(write, to)) || []),
+      ...[kind?.afterRename?.(write, to) ?? []].flat(),
     ],
     join: () => (target === 'absent' ? ONE : OK),
   }));
@@ -30,8 +30,8 @@ export function divideRename(write: RequestOf<'rename'>): Division {
 
 export function divideCopy(write: RequestOf<'copy'>): Division {
   const to = { bucket: write.toBucket, key: write.to };
-  return transfer(write, to, write.target, ZERO, (set) => ({
-    parts: [named('copy_to', to, set)],
+  return transfer(write, to, write.target, ZERO, (set, kind) => ({
+    parts: [named('copy_to', to, set), ...[kind?.afterCopy?.(to) ?? []].flat()],
     join: () => ONE,
   }));
 }
@@ -46,7 +46,7 @@ function transfer(
   to: OfKey,
   target: 'any' | 'absent',
   ifMissing: Result,
-  write: (set: PointWrite, kind?: string) => Division,
+  write: (set: PointWrite, kind?: ValueKind) => Division,
 ): Division {
   return {
     parts: [
@@ -67,7 +67,8 @@ function transfer(
         next: ([result]) => {
           const dump = bytesOf(result);
           assert(dump !== null, 'a locked key stays');
-          return write({ type: 'restore', ...to, dump }, kind.type === 'word' ? kind.word : undefined);
+          const valueKind = valueKinds().find(({ name }) => kind.type === 'word' && name === kind.word);
+          return write({ type: 'restore', ...to, dump }, valueKind);
         },
       };
       if (value === null || (kind.type === 'word' && kind.word === JSON_TYPE)) return dumped;

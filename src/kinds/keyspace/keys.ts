@@ -12,6 +12,7 @@ import { MET_BYTES_MAX } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { errorResult } from '../../kv/requests/result.ts';
 import { eachKey } from '../../kv/slices.ts';
+import { cutLinks } from '../../kv/transactions/reach.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid, isWord, NOT_AN_INTEGER, syntaxError } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
@@ -285,6 +286,7 @@ function* copyMembers(keys: LiveKeys, write: Copy, members: Members): Work<Resul
   const head = yield* members.copy(keys, write);
   if ('type' in head) return head;
   keys.putFrom(write, { bucket: write.toBucket, key: write.to }, value, expiresAtMs, head);
+  yield* cutLinks(keys, { bucket: write.toBucket, key: write.to });
   return ONE;
 }
 

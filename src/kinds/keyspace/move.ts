@@ -6,6 +6,8 @@ import { ONE, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
+import { cutLinks } from '../../kv/transactions/reach.ts';
+import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { bucketOfDatabase, DATABASES } from '../../protocol/databases.ts';
@@ -46,12 +48,13 @@ function parse([key, word]: readonly Uint8Array[], context: CommandContext): Cli
   return checkKeys([key], context) ?? ask({ type: 'move', bucket, key, toBucket });
 }
 
-function move(keys: LiveKeys, { bucket, key, toBucket }: RequestOf<'move'>): Result {
+function* move(keys: LiveKeys, { bucket, key, toBucket }: RequestOf<'move'>): Work<Result> {
   if (keys.find(toBucket, key) !== null) return ZERO;
   const found = keys.find(bucket, key);
   if (found === null) return ZERO;
   const value = found.copy();
   keys.delete(bucket, key);
   keys.putFrom({ bucket, key }, { bucket: toBucket, key }, value, found.expiresAtMs, found);
+  yield* cutLinks(keys, { bucket: toBucket, key });
   return ONE;
 }

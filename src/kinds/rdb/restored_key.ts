@@ -9,6 +9,7 @@ import { OK } from '../../kv/requests/answers.ts';
 import type { OfKey, PointWrite } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { Draft } from '../../kv/transactions/draft.ts';
+import { cutLinks } from '../../kv/transactions/reach.ts';
 import type { Work } from '../../kv/work.ts';
 import { type Invalid, invalid } from '../../protocol/arguments.ts';
 import type { CommandContext } from '../../protocol/command.ts';
@@ -54,6 +55,7 @@ export function* replaceKey(
   drafted.revision = keys.revision;
   try {
     yield* build(drafted);
+    yield* cutLinks(drafted, { bucket, key });
   } finally {
     keys.touchedBytes += drafted.touchedBytes;
   }

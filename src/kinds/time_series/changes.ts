@@ -59,7 +59,7 @@ function hasSameSettings(before: Series, after: Series): boolean {
 }
 
 function linksOf(series: Series | null): MemberFields | null {
-  if (series === null || (series.source === null && !series.hasRules)) return null;
+  if (series === null || !series.isLinked) return null;
   return { ...(series.source !== null && { source: series.source }), rules: wordsOfRules(series.rules) };
 }
 

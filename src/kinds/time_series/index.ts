@@ -4,11 +4,11 @@ import { PeerRevision } from '../../base/peer_revision.ts';
 import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { SERIES_CHANGES } from './changes.ts';
-import { SERIES_EXCHANGE } from './exchange.ts';
+import { exportFromEither, SERIES_EXCHANGE } from './exchange.ts';
 import { readSeries } from './rdb_reader.ts';
 import { SeriesWriter } from './rdb_writer.ts';
 import { SERIES_READS } from './reads.ts';
-import { afterRename } from './rules/links.ts';
+import { afterCopy, afterRename } from './rules/links.ts';
 import { SERIES_TYPE, Series } from './series/series.ts';
 import { SERIES_TRANSFER } from './transfer.ts';
 import { SERIES_WRITES } from './writes.ts';
@@ -17,6 +17,7 @@ export const TIME_SERIES: Kind = {
   value: {
     ...collectionKind(SERIES_TYPE, ['raw', 'raw']),
     afterRename,
+    afterCopy,
     isSound: (keys, key) => Series.existing(keys, key).isSound(),
   },
   definitions: [...SERIES_WRITES, ...SERIES_READS, ...SERIES_TRANSFER],
@@ -30,7 +31,7 @@ export const TIME_SERIES: Kind = {
     hasRedisCommands: true,
     read: readSeries,
     write: (newQueue, key) => new SeriesWriter(newQueue, key),
-    exportFromEither: SERIES_EXCHANGE.exportKey,
+    exportFromEither,
   },
   changes: SERIES_CHANGES,
 };

@@ -5,13 +5,10 @@
 
 import { bytesOfText, byteTextOf } from '../../codec/byte_text.ts';
 import { utf8 } from '../../codec/bytes.ts';
-import type { Work } from '../../kv/work.ts';
 import { isWord } from '../../protocol/arguments.ts';
 import { formatDouble } from '../../protocol/double_text.ts';
 import type { Rule } from './series/properties.ts';
-import { TIME_MAX } from './series/samples.ts';
-import type { Series } from './series/series.ts';
-import { bucketStart, SUMMARY_FIELDS, Summary } from './series/summary.ts';
+import { SUMMARY_FIELDS, Summary } from './series/summary.ts';
 import { parseAggregator, parseTime, parseValue, type Words } from './series/words.ts';
 
 export const RULE_WORDS = 5;
@@ -53,19 +50,4 @@ function parseOpen(word: Uint8Array): Pick<Rule, 'openMs' | 'open'> | null {
     open[SUMMARY_FIELDS[at]] = number;
   }
   return { openMs: openMs < 0 ? null : openMs, open };
-}
-
-/** The rule, with the bucket of the last sample open. */
-export function* withLastBucket(series: Series, rule: Rule): Work<Rule> {
-  const { last } = series;
-  if (last === null) return rule;
-  const openMs = Math.max(0, bucketStart(last.ms, rule.bucketMs, rule.alignMs));
-  const open = new Summary();
-  const [before] = series.read(0, openMs - 1, -1);
-  open.enter(openMs, before === undefined ? null : { ms: before.times[0], value: before.values[0] });
-  for (const { times, values } of series.read(openMs, TIME_MAX)) {
-    for (let at = 0; at < times.length; at++) open.add(times[at], values[at]);
-    yield series.takeCost();
-  }
-  return { ...rule, openMs, open };
 }

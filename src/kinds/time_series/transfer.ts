@@ -11,9 +11,11 @@ import { checkKeys, isWord, syntaxError } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define, oneKey } from '../../protocol/definition.ts';
 import { listResult, valueResult } from '../collection/answer_list.ts';
-import { reindexSeries } from './labels/label_index.ts';
-import { parseRules, RULE_WORDS, withLastBucket, wordsOfRules } from './links.ts';
+import { parseRules, RULE_WORDS, wordsOfRules } from './links.ts';
 import { READ, READS } from './reads.ts';
+import { RULES_MAX } from './rules/commands.ts';
+import { reopen } from './rules/compaction.ts';
+import { type NamesEnds, namingEnds, saveLinks } from './rules/links.ts';
 import { countOfChunk, decodeChunk } from './series/chunk.ts';
 import type { Rule } from './series/properties.ts';
 import type { Samples } from './series/samples.ts';
@@ -24,7 +26,7 @@ import { WRITE, WRITES } from './writes.ts';
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'series-load': OfKey & { readonly chunk: Uint8Array };
-    'series-set-links': OfKey & { readonly source: Uint8Array | null; readonly rules: Words };
+    'series-set-links': NamesEnds & { readonly source: Uint8Array | null; readonly rules: Words };
   }
   interface PointReads {
     'series-get-links': OfKey;
@@ -32,7 +34,6 @@ declare module '../../kv/requests/request.ts' {
 }
 
 export const LOADED_SAMPLES_MAX = 16 * 1024;
-const RULES_MAX = 1024;
 const BAD_RULES = refusal('invalid rules');
 
 export const SERIES_TRANSFER = [
@@ -83,7 +84,15 @@ export const SERIES_TRANSFER = [
     },
     ...WRITE,
     label: 'ts.setlinks',
-    fields: { ...field.ofKey, source: field.bytesOrNull, rules: field.list(field.bytes) },
+    fields: {
+      ...field.ofKey,
+      source: field.bytesOrNull,
+      rules: field.list(field.bytes),
+      isDivided: field.flag,
+    },
+    ...namingEnds<RequestOf<'series-set-links'>>(({ source, rules }) =>
+      rules.filter((_word, at) => at % RULE_WORDS === 0).concat(source ?? []),
+    ),
     run: setLinks,
   }),
 ];
@@ -123,21 +132,17 @@ function parseSetLinks([key, ...words]: Words, context: CommandContext, verb: st
   if (targets === undefined) return BAD_RULES;
   return (
     checkKeys([key, source ?? key, ...targets], context) ??
-    ask({ type: 'series-set-links', bucket: context.bucket, key, source, rules })
+    ask({ type: 'series-set-links', bucket: context.bucket, key, source, rules, isDivided: false })
   );
 }
 
-/** A rule works only while both its ends name each other, so this can only reconnect a key that already names this one. */
 function* setLinks(keys: LiveKeys, write: RequestOf<'series-set-links'>): Work<Result> {
   const series = Series.existing(keys, write);
   const rules: Rule[] = [];
   for (const [at, rule] of (parseRules(write.rules) ?? []).entries())
-    rules.push(
-      isWord(write.rules[RULE_WORDS * (at + 1) - 1], '*') ? yield* withLastBucket(series, rule) : rule,
-    );
+    rules.push(isWord(write.rules[RULE_WORDS * (at + 1) - 1], '*') ? yield* reopen(series, rule) : rule);
   series.rules = rules;
   series.source = write.source;
-  yield* reindexSeries(keys.cells, write, series);
-  yield* series.save();
+  yield* saveLinks(keys, write, series);
   return OK;
 }

@@ -12,7 +12,7 @@
  * - `00 'i'`, `00 'j'`, `00 'o'`, `00 'r'`: a shard's records, see `records/shard_state.ts`;
  * - `00 'l' session lane`: the number and the answer of a lane's last write, see `lanes.ts`;
  * - `00 'm'`: the index of labels, see `kinds/time_series/labels`;
- * - `00 'n'`: empty. A value here has named another key, so writes may reach keys that they do not name;
+ * - `00 'n'`: values here name other keys, so writes may reach keys that they do not name. See `kinds/time_series/series`;
  * - `00 's' session`: a session;
  * - `00 't'`: the time of the state machine;
  * - `00 'u'`, `00 'v'`, `00 'w'`: collections, see `collections.ts`;

@@ -32,6 +32,8 @@ export interface ValueKind {
   readonly members?: Members;
   /** For values that name each other's keys: the write that follows a RENAME. */
   readonly afterRename?: (from: OfKey, to: Uint8Array) => PointWrite;
+  /** For the same values: the write that cuts the links of one that COPY, MOVE or RESTORE has put into this key. */
+  readonly afterCopy?: (key: OfKey) => PointWrite;
   /** How many keys the sweep counts for a value with members, if that is not `COLLECTION_KEYS`. It must never change. */
   readonly sweptKeys?: (found: StoredValue) => number;
   /** For the kind with the `TIMED_TAG`: deletes up to so many expired members, and returns their number. Some member remains. */

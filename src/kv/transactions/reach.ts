@@ -22,8 +22,11 @@ import {
   runPoint,
 } from '../operations/operation.ts';
 import { nested } from '../operations/request_codec.ts';
+import { lentStoreKey } from '../records/key_space.ts';
+import { kindOfValue, type ValueKind } from '../records/kind.ts';
 import { LiveKeys, Refused } from '../records/live_keys.ts';
 import { encodeRecord, isLocked, lockName } from '../records/shard_state.ts';
+import { decodeStored, isTagged } from '../records/stored_value.ts';
 import { bytesOf, type Division, itemsOf, settled } from '../requests/division.ts';
 import * as field from '../requests/field_codecs.ts';
 import type { OfKey, Point, PointRead, PointWrite, Request } from '../requests/request.ts';
@@ -142,15 +145,32 @@ function* withFollowUps(keys: LiveKeys, started: ResultOrWork): Work<Result> {
   const result = isWork(started) ? yield* started : started;
   for (const write of takeFollowUps(keys)) {
     if (!keysOf(write).every((key) => isWithinReach(keys, key))) return LEAVES_SHARD;
-    // What the command has read must not fail its follow-up, since the command is saved.
-    const { touchedBytes } = keys;
-    keys.touchedBytes = 0;
-    const next = runPoint(keys, write);
-    const answer = isWork(next) ? yield* next : next;
-    keys.touchedBytes += touchedBytes;
+    const answer = yield* runAfter(keys, () => runPoint(keys, write));
     if (answer.type === 'error') return answer;
   }
   return result;
+}
+
+/** What a command has read must not fail the write that follows it, since the command is saved. */
+function* runAfter(keys: LiveKeys, run: () => ResultOrWork): Work<Result> {
+  const { touchedBytes } = keys;
+  keys.touchedBytes = 0;
+  const started = run();
+  const result = isWork(started) ? yield* started : started;
+  keys.touchedBytes += touchedBytes;
+  return result;
+}
+
+/** The kind of the key's value, unless that is a plain string. Unlike `find`, this counts towards no limit. */
+export function taggedKindAt(keys: LiveKeys, { bucket, key }: OfKey): ValueKind | null {
+  const record = keys.cells.peek(lentStoreKey(bucket, key, 0, key.length));
+  return record !== null && isTagged(record) ? kindOfValue(decodeStored(record)) : null;
+}
+
+/** Ends a command that has put a value from elsewhere into the key. See `ValueKind.afterCopy`. */
+export function* cutLinks(keys: LiveKeys, key: OfKey): Work<void> {
+  const write = taggedKindAt(keys, key)?.afterCopy?.(key);
+  if (write !== undefined) yield* runAfter(keys, () => operationOf(write).run(keys, write));
 }
 
 function takeFollowUps(keys: LiveKeys): readonly PointWrite[] {

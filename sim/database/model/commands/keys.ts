@@ -6,7 +6,7 @@ import { type Expected, Matcher, Refusal, UNPARSABLE } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
 import { drawPayload, PAYLOADS } from './payloads.ts';
 import { parseInteger } from './scalars.ts';
-import { onRenamed } from './series_rules.ts';
+import { onRenamed, withoutLinks } from './series_rules.ts';
 
 const EMBEDDED_BYTES_MAX = 44;
 /** With tiny sizes, a longer string may be stored in chunks, which leave out its zeros. */
@@ -71,7 +71,7 @@ export const KEYS: Family = {
       if (target.number === db.number) throw UNPARSABLE;
       if (stored === undefined || target.find(key)) return 0;
       db.delete(key);
-      target.put(key, stored, stored.expiresAtMs);
+      target.put(key, withoutLinks(stored), stored.expiresAtMs);
       return 1;
     }),
     write(`EXPIRE anyKey seconds:anySeconds ${CONDITIONS}`, expire),
@@ -207,7 +207,7 @@ function copy(args: Arguments, db: Database): number {
   if (source === destination && target.number === db.number) throw UNPARSABLE;
   checkTransfer(args, db);
   if (stored === undefined || (target.find(destination) && !args.has('REPLACE'))) return 0;
-  putMoved(target, destination, stored);
+  putMoved(target, destination, withoutLinks(stored));
   return 1;
 }
 

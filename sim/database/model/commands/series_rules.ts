@@ -1,5 +1,5 @@
 /** Compaction rules, by which writes to one series also write others. A rule counts only while both of its series name each other. */
-import type { Database } from '../database.ts';
+import type { Database, Stored } from '../database.ts';
 import { type Expected, Refusal, UNPARSABLE } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
 import {
@@ -173,7 +173,14 @@ export function putWithout(db: Database, key: string, before: Series, fromMs: nu
 
 /** RENAME tells the other ends of a series' rules. */
 export function onRenamed(db: Database, from: string, to: string): void {
-  for (const other of linkedKeysOf(seriesAt(db, to))) relink(db, other, from, to);
+  for (const other of new Set(linkedKeysOf(seriesAt(db, to)))) relink(db, other, from, to);
+}
+
+/** COPY and MOVE leave a series' rules and source behind. */
+export function withoutLinks(stored: Stored): Stored {
+  return stored.type === SERIES_TYPE
+    ? { ...stored, content: { ...stored.content, rules: [], source: null } }
+    : stored;
 }
 
 function linkedKeysOf(series: Series | undefined): string[] {
@@ -186,10 +193,11 @@ function linkedKeysOf(series: Series | undefined): string[] {
 /** @param to Null removes the links. */
 function relink(db: Database, key: string, from: string, to: string | null): void {
   const series = seriesAt(db, key);
-  if (series === undefined || !linkedKeysOf(series).includes(from)) return;
+  if (series === undefined || !linkedKeysOf(series).some((other) => other === from || other === to)) return;
   const rules = series.rules.flatMap((rule) => {
     if (rule.target === from) return to === null ? [] : { ...rule, target: to };
     return rule.target === to ? [] : rule;
   });
-  putSeries(db, key, { ...series, rules, source: series.source === from ? to : series.source });
+  const source = series.source === from ? to : series.source === to ? null : series.source;
+  putSeries(db, key, { ...series, rules, source });
 }

@@ -13,7 +13,6 @@
  */
 
 import { concatBytes, equalBytes, utf8 } from '../../../codec/bytes.ts';
-import { decodeOwner, ownerKey } from '../../../kv/records/collections.ts';
 import { Owner, storeKey, systemKey, userKeyOf } from '../../../kv/records/key_space.ts';
 import type { Cells, KeyRange } from '../../../kv/records/key_value_store.ts';
 import type { Follower, FollowerHost } from '../../../kv/records/kind.ts';
@@ -22,7 +21,7 @@ import { decodeStored } from '../../../kv/records/stored_value.ts';
 import type { OfKey } from '../../../kv/requests/request.ts';
 import { recordCost } from '../../../kv/slices.ts';
 import type { Work } from '../../../kv/work.ts';
-import { markLinked } from '../rules/links.ts';
+import { countLinked, hadSeries } from '../series/linked_count.ts';
 import { decodeLabels, type Label } from '../series/properties.ts';
 import { SERIES_LAYOUT, Series } from '../series/series.ts';
 
@@ -55,17 +54,13 @@ export function* indexKey(keys: LiveKeys, name: Uint8Array): Work<void> {
   yield* indexSeries(keys.cells, key, isSeries ? Series.of(keys, key, found) : null);
 }
 
-/**
- * The follower may not hear of a series that stays in its key, so a command that changes labels or links calls this. A series that is
- * new in its key is left to the follower, which would not remove the postings if the same entry deleted it again.
- */
+/** For a command that has changed the labels. */
 export function* reindexSeries(cells: Cells, key: OfKey, series: Series): Work<void> {
-  const owner = decodeOwner(cells.get(ownerKey(storeKey(key.bucket, key.key))));
-  if (owner.tag === SERIES_LAYOUT.tag) yield* indexSeries(cells, key, series);
+  if (hadSeries(cells, key)) yield* indexSeries(cells, key, series);
 }
 
 function* indexSeries(cells: Cells, { bucket, key }: OfKey, series: Series | null): Work<void> {
-  if (series !== null && (series.hasRules || series.source !== null)) markLinked(cells);
+  countLinked(cells, { bucket, key }, series);
   const labels = series?.labelBytes ?? EMPTY;
   const listedKey = concatBytes([LISTED, storeKey(bucket, key)]);
   const listed = new Uint8Array(cells.get(listedKey) ?? EMPTY);

@@ -21,7 +21,7 @@ import { indexKey } from './label_index.ts';
 export function repairLabels(store: KeyValueStore): boolean {
   const time = { nowMs: 0, wallOffsetMs: 0, nextDueMs: 0 };
   const keys = new LiveKeys(store, { ...time, drops: new Map(), catalogue: emptyCatalogue(), shard: null });
-  finish(eraseUncounted(store, rangeOf(Owner.Labels)));
+  for (const owner of [Owner.Labels, Owner.Reach]) finish(eraseUncounted(store, rangeOf(owner)));
   let [hasSeries, owners] = [false, 0];
   for (const [key, value] of recordsIn(store, userRange)) {
     const found = isTagged(value) ? decodeStored(value) : null;

@@ -6,7 +6,6 @@ import { notify } from '../../../kv/events/key_events.ts';
 import { storeKey } from '../../../kv/records/key_space.ts';
 import { type LiveKeys, Refused, WrongType } from '../../../kv/records/live_keys.ts';
 import { OK } from '../../../kv/requests/answers.ts';
-import type { Division } from '../../../kv/requests/division.ts';
 import * as field from '../../../kv/requests/field_codecs.ts';
 import type { OfKey, RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
@@ -19,7 +18,16 @@ import { parseRange } from '../series/range.ts';
 import { Series } from '../series/series.ts';
 import { AGGREGATORS, type Aggregator, Summary } from '../series/summary.ts';
 import { parseTime, refusal, type Words } from '../series/words.ts';
-import { endsOf, hasRuleInto, isKey, liveLinks, markLinked, seriesAt } from './links.ts';
+import {
+  endsOf,
+  hasRuleInto,
+  isKey,
+  liveLinks,
+  type NamesEnds,
+  namingEnds,
+  saveLinks,
+  seriesAt,
+} from './links.ts';
 
 declare module '../../../kv/requests/request.ts' {
   interface PointWrites {
@@ -34,25 +42,21 @@ declare module '../../../kv/requests/request.ts' {
   }
 }
 
-interface Ends extends OfKey {
+interface Ends extends NamesEnds {
   readonly target: Uint8Array;
-  /** The target is in another shard, so the request names only the source. */
-  readonly isDivided: boolean;
 }
 
 type RuleWrite = RequestOf<'series-create-rule' | 'series-delete-rule'>;
 
 /** Each sample of a source updates all its rules. */
-const RULES_MAX = 1024;
+export const RULES_MAX = 1024;
 const COMMAND = { ...writesKey('timeseries', 'timeseries'), keys: 'two' } as const;
 const ENDS = { ...field.ofKey, target: field.bytes, isDivided: field.flag };
 const TRAITS = {
   is: 'point-write',
   peerRevision: PeerRevision.Sketches,
   mayReach: () => true,
-  keys: ({ bucket, key, target, isDivided }: Ends) =>
-    (isDivided ? [key] : [key, target]).map((named) => ({ bucket, key: named })),
-  divide: (write: RuleWrite): Division => ({ parts: [{ ...write, isDivided: true }], join: ([one]) => one }),
+  ...namingEnds<RuleWrite>(({ target }) => [target]),
 } as const;
 
 export const RULE_COMMANDS = [
@@ -102,8 +106,7 @@ export const RULE_COMMANDS = [
       series.source = source;
       // The source has checked that they are all dead.
       if (source !== null) series.rules = [];
-      yield* series.save();
-      markLinked(keys.cells);
+      yield* saveLinks(keys, target, series);
       announce(keys, target, source === null ? 'ts.deleterule:dest' : 'ts.createrule:dest');
       return OK;
     },
@@ -139,8 +142,7 @@ function* createRule(keys: LiveKeys, write: RequestOf<'series-create-rule'>): Wo
     throw new Refused(`TSDB: a series has at most ${RULES_MAX} compaction rules`);
   series.source = null;
   series.rules = [...rules, { target, aggregator, bucketMs, alignMs, openMs: null, open: new Summary() }];
-  yield* series.save();
-  markLinked(keys.cells);
+  yield* saveLinks(keys, write, series);
   announce(keys, write, 'ts.createrule:src');
   follow(keys, { type: 'series-set-source', bucket, key: target, source: key });
   return OK;
@@ -165,7 +167,7 @@ function* deleteRule(keys: LiveKeys, write: RequestOf<'series-delete-rule'>): Wo
   if (rules.length === series.rules.length || !isKey(endsOf(keys, bucket, [target])[0].source, key))
     throw new Refused('TSDB: compaction rule does not exist');
   series.rules = rules;
-  yield* series.save();
+  yield* saveLinks(keys, write, series);
   announce(keys, write, 'ts.deleterule:src');
   follow(keys, { type: 'series-set-source', bucket, key: target, source: null });
   return OK;

@@ -1,16 +1,17 @@
 /**
  * The two ends of a compaction rule name each other: the source has the rule, and the target has the source's key. A rule is **live**
- * only while both do. So DEL, expiry and COPY need no code: what they leave at one end is a dead link, which no command shows or
- * follows. RENAME tells the other ends.
+ * only while both do. So DEL and expiry need no code: what they leave at one end is a dead link, which no command shows or follows.
+ *
+ * Only a command that names both ends can make a link live, so the rights on both are checked, and a shard's leader knows that its
+ * pending entries link only its own keys. Therefore RENAME tells the other ends, and COPY, MOVE and RESTORE cut the links.
  */
 
 import { PeerRevision } from '../../../base/peer_revision.ts';
+import { byteTextOf } from '../../../codec/byte_text.ts';
 import { equalBytes } from '../../../codec/bytes.ts';
-import { reachKey } from '../../../kv/records/key_space.ts';
-import type { Cells } from '../../../kv/records/key_value_store.ts';
 import type { LiveKeys } from '../../../kv/records/live_keys.ts';
 import { OK } from '../../../kv/requests/answers.ts';
-import { bytesOf, countOf, itemsOf } from '../../../kv/requests/division.ts';
+import { bytesOf, countOf, type Division, itemsOf } from '../../../kv/requests/division.ts';
 import * as field from '../../../kv/requests/field_codecs.ts';
 import type { OfKey, PointWrite } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
@@ -18,6 +19,7 @@ import { consult, follow, reaching } from '../../../kv/transactions/reach.ts';
 import type { Work } from '../../../kv/work.ts';
 import { define } from '../../../protocol/definition.ts';
 import { countResult, doubleResult, listResult, NOTHING, valueResult } from '../../collection/answer_list.ts';
+import { countLinked, hadSeries } from '../series/linked_count.ts';
 import type { Rule } from '../series/properties.ts';
 import type { Sample } from '../series/samples.ts';
 import { SERIES_LAYOUT, Series } from '../series/series.ts';
@@ -30,7 +32,8 @@ declare module '../../../kv/requests/request.ts' {
   interface PointWrites {
     /** The series in this key has just come from the key `from`. */
     'series-renamed': OfKey & { readonly from: Uint8Array };
-    /** Lets the links to `from` lead to `to`. Null removes them. */
+    'series-unlink': OfKey;
+    /** Lets the links to `from` lead to `to`. Null removes them. The earlier links to `to` are dead, and go. */
     'series-relink': OfKey & { readonly from: Uint8Array; readonly to: Uint8Array | null };
   }
 }
@@ -56,10 +59,24 @@ export const LINKS = [
     mayReach: () => true,
     run: reaching((keys, { bucket, key, from }) => {
       const series = seriesAt(keys, { bucket, key });
-      for (const other of series === null ? [] : linkedKeys(series))
+      const others = new Map(series === null ? [] : linkedKeys(series).map((one) => [byteTextOf(one), one]));
+      for (const other of others.values())
         follow(keys, { type: 'series-relink', bucket, key: other, from, to: key });
       return OK;
     }),
+  }),
+  define('series-unlink', {
+    is: 'point-write',
+    fields: field.ofKey,
+    peerRevision: PeerRevision.Sketches,
+    *run(keys, key): Work<Result> {
+      const series = seriesAt(keys, key);
+      if (series === null || !series.isLinked) return OK;
+      series.source = null;
+      series.rules = [];
+      yield* saveLinks(keys, key, series);
+      return OK;
+    },
   }),
   define('series-relink', {
     is: 'point-write',
@@ -67,14 +84,17 @@ export const LINKS = [
     peerRevision: PeerRevision.Sketches,
     *run(keys, { from, to, ...key }): Work<Result> {
       const series = seriesAt(keys, key);
-      if (series === null || !linkedKeys(series).some((other) => equalBytes(other, from))) return OK;
-      if (isKey(series.source, from)) series.source = to;
-      // A rule into the key that the RENAME has overwritten is dead.
+      const isChanged = (other: Uint8Array): boolean => equalBytes(other, from) || isKey(to, other);
+      if (series === null || !linkedKeys(series).some(isChanged)) return OK;
+      const relinked = (other: Uint8Array) =>
+        equalBytes(other, from) ? to : isChanged(other) ? null : other;
+      const { source } = series;
+      if (source !== null && isChanged(source)) series.source = relinked(source);
       series.rules = series.rules.flatMap((rule) => {
-        if (equalBytes(rule.target, from)) return to === null ? [] : { ...rule, target: to };
-        return isKey(to, rule.target) ? [] : rule;
+        const target = relinked(rule.target);
+        return target === null ? [] : { ...rule, target };
       });
-      yield* series.save();
+      yield* saveLinks(keys, key, series);
       return OK;
     },
   }),
@@ -85,6 +105,34 @@ export function afterRename({ bucket, key }: OfKey, to: Uint8Array): PointWrite 
   return { type: 'series-renamed', bucket, key: to, from: key };
 }
 
+/** See `ValueKind.afterCopy`. */
+export function afterCopy({ bucket, key }: OfKey): PointWrite {
+  return { type: 'series-unlink', bucket, key };
+}
+
+export interface NamesEnds extends OfKey {
+  /** Another end is in another shard, so this part of the request names only its own key. */
+  readonly isDivided: boolean;
+}
+
+/** The traits of a write that runs in the shard of its key, but names the other ends of that key's rules too. */
+export function namingEnds<Write extends PointWrite & NamesEnds>(othersOf: (write: Write) => Uint8Array[]) {
+  return {
+    keys: (write: Write): OfKey[] =>
+      [write.key, ...(write.isDivided ? [] : othersOf(write))].map((key) => ({ bucket: write.bucket, key })),
+    divide(write: Write): Division {
+      const part: Write = { ...write, isDivided: true };
+      return { parts: [part], join: ([one]) => one };
+    },
+  };
+}
+
+/** Saves a series whose rules or source have changed. */
+export function saveLinks(keys: LiveKeys, key: OfKey, series: Series): Work<void> {
+  if (hadSeries(keys.cells, key)) countLinked(keys.cells, key, series);
+  return series.save();
+}
+
 /** Null also if the key holds another type. */
 export function seriesAt(keys: LiveKeys, key: OfKey): Series | null {
   const found = keys.find(key.bucket, key.key);
@@ -93,11 +141,6 @@ export function seriesAt(keys: LiveKeys, key: OfKey): Series | null {
 
 export function isKey(one: Uint8Array | null, key: Uint8Array): boolean {
   return one !== null && equalBytes(one, key);
-}
-
-/** From now on a shard's leader rehearses the writes that may reach other keys. */
-export function markLinked(cells: Cells): void {
-  if (cells.peek(reachKey) === null) cells.put(reachKey, new Uint8Array(0));
 }
 
 /** @throws Refused, as `consult` */
