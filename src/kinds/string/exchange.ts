@@ -7,11 +7,9 @@
  */
 
 import { integerOf } from '../../protocol/kind_exchange.ts';
-import { recordRuns } from '../collection/array_transfer.ts';
+import { RECORD_BYTES, recordRuns } from '../collection/array_transfer.ts';
 import { bytesOfReply, collectionExchange } from '../collection/exchange.ts';
 
-/** No record crosses a multiple of this, so equal strings have equal records. */
-const RECORD_BYTES = 4096;
 const PAGE_BYTES = 64 * RECORD_BYTES;
 
 export const BITMAP_EXCHANGE = collectionExchange({
