@@ -97,6 +97,10 @@ const LEFT_OUT: Readonly<Record<string, Test>> = {
     ),
   "Redis' index keeps the labels of a series that another key replaces": (text, ...stored) =>
     /^(RENAME|COPY|RESTORE)/.test(text) && stored.at(-1)?.type === 'TSDB-TYPE',
+  'Redis hides the dead links of a series': (text, stored) =>
+    /^TS.INFO .* UNCHECKED$/s.test(text) &&
+    stored?.type === 'TSDB-TYPE' &&
+    (stored.content.rules.length > 0 || stored.content.source !== null),
   'Redis loses samples once its chunks must shrink': like(/^TS.ALTER .* CHUNK_SIZE /s),
   'a set has no order': (text, stored) => /^SORT.* BY (#|nosort)/s.test(text) && stored?.type === 'set',
   'the scores differ, so a range of names is undefined': (text, stored) =>

@@ -108,7 +108,7 @@ export const SERIES: Family = {
   },
   dump: ({ key }) => [
     ['TS.RANGE', key, '-', '+'],
-    ['TS.INFO', key],
+    ['TS.INFO', key, 'UNCHECKED'],
   ],
   commands: [
     write(`TS.CREATE key ([ENCODING encoding] ${SETTINGS} ${LABELLED})`, create, 'newest'),
@@ -129,7 +129,7 @@ export const SERIES: Family = {
     read('TS.GET key [LATEST]', (args, db) => lastSampleOf(args, db, args.one('key')), 'newest'),
     read(`(TS.RANGE|TS.REVRANGE) key ${SPAN} [LATEST] ${ROWS}`, range, 'newest'),
     read(`(TS.RANGE|TS.REVRANGE) key ${SPAN} [COUNT count] ${aggregation('weighted')}`, range, 'newest'),
-    read('TS.INFO key', info, 'newest'),
+    read('TS.INFO key [UNCHECKED]', info, 'newest'),
     ...RULE_COMMANDS,
     ...QUERY_COMMANDS,
   ],
@@ -237,6 +237,7 @@ function range(args: Arguments, db: Database): Expected {
 function info(args: Arguments, db: Database): Expected {
   const key = args.one('key');
   const series = existingSeries(db, key);
+  const isUnchecked = args.has('UNCHECKED');
   return Object.entries<Expected>({
     totalSamples: series.samples.length,
     memoryUsage: integerIn(1),
@@ -248,8 +249,8 @@ function info(args: Arguments, db: Database): Expected {
     chunkType: series.encoding,
     duplicatePolicy: series.policy,
     labels: series.labels,
-    sourceKey: ruleInto(db, key, series) ? series.source : null,
-    rules: liveRulesOf(db, key, series).map((rule) => [
+    sourceKey: isUnchecked || ruleInto(db, key, series) ? series.source : null,
+    rules: (isUnchecked ? series.rules : liveRulesOf(db, key, series)).map((rule) => [
       rule.target,
       rule.bucketMs,
       rule.aggregator.toUpperCase(),

@@ -14,12 +14,13 @@ import {
   decodeOwner,
   keyAfter,
   keysIn,
+  leadingVarint,
   loadCatalogue,
   numberBytes,
   ownerKey,
   writeNumber,
 } from '../../../../src/kv/records/collections.ts';
-import { keyInStoreKey, Owner, rangeOf, userRange } from '../../../../src/kv/records/key_space.ts';
+import { keyInStoreKey, Owner, rangeOf, reachKey, userRange } from '../../../../src/kv/records/key_space.ts';
 import { decodeStored, type StoredValue } from '../../../../src/kv/records/stored_value.ts';
 import type { Store } from '../../../../src/lsm/store.ts';
 import type { WorldState } from '../state.ts';
@@ -75,6 +76,9 @@ export function problemOfRecords(store: Store): string | null {
   if (vectorSets !== 0) return `${-vectorSets} vector collections belong to no key or index`;
   if (unused.size > 0) return `${unused.size} member records belong to no key, such as [${[...unused][0]}]`;
   if (!hasSeries && keysIn(store, rangeOf(Owner.Labels)).length > 0) return 'labels are listed for no series';
+  const linked = keysIn(store, rangeOf(Owner.Reach)).slice(1).length;
+  if (linked !== leadingVarint(store.get(reachKey)) || (linked > 0 && !hasSeries))
+    return `${linked} series are marked as linked, which is not their count`;
   const ownerRecords = keysIn(store, { gte: keyAfter(catalogueKey), lt: rangeOf(Owner.Catalogue).lt }).length;
   const { sets } = loadCatalogue(store);
   if (ownerRecords === owners && sets === owners) return null;
