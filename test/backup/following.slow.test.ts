@@ -1,9 +1,9 @@
 /** The follower, on a simulated cluster. The simulator's world has it amid all faults. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { FollowerEvent } from '../../src/backup/follower/follower.ts';
 import type { NodeOptions } from '../../src/server/options/node_options.ts';
 import { unpackEntries } from '../../src/wire/backup/history_transfer.ts';
-import { type ShardClient, ShardRig } from '../shards/rig.ts';
+import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
 import { FollowerRig } from './follower_rig.ts';
 import { HistoryRig } from './history_rig.ts';
 
@@ -248,6 +248,25 @@ describe('a follower', () => {
       expect(side.run(side.follower.next(4000), write)).toBe('moment');
     expect(side.follower.status().lagMs).toBeLessThan(1500);
     expect(longestMs).toBeLessThan(40);
+  });
+
+  it('puts off the commits of busy shards at most once a second', () => {
+    const { rig, client, side } = prepared('cluster', {});
+    rig.operate('SHARD SPLIT INTO 3');
+    // The other two nodes commit while a cut waits for the third, so writes overtake every cut.
+    for (const near of ['node1', 'node2']) rig.network.delay('node3', near, 8000);
+    const shard = client.shards().findIndex(({ leader }) => leader === 1);
+    const { hosted } = rig.shardsOf(1).map.all[shard];
+    if (hosted === null) throw new Error('a leader hosts its shard');
+    const limits = vi.spyOn(hosted.replica, 'limitCommit');
+    const beganMs = side.clock.wallMs();
+    for (let step = 0; step < 1500; step++) {
+      client.send(`SET ${keyIn(shard, 3)} ${step}`);
+      rig.run(2);
+    }
+    while (side.follower.hasStoredMoments) side.run(side.follower.next());
+    expect(limits.mock.calls.filter(([index]) => index !== null).length).toBeOneOf([2, 3]);
+    expect(side.follower.moment?.timeMs).toBeGreaterThan(beganMs + 1500);
   });
 
   it('refuses the history of another cluster', () => {

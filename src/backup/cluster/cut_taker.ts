@@ -69,6 +69,7 @@ export interface Replica {
 }
 
 type IsKnown = (history: string, entries: readonly MarkedEntry[]) => boolean;
+type Writes = 'may wait' | 'never wait';
 
 interface Member {
   readonly link: RemoteTables;
@@ -123,17 +124,20 @@ export class CutTaker {
 
   /**
    * @param isKnown Whether the marked entries are those of the last cut, so that no new one is needed.
+   * @param writes With `never wait`, it gives up where it would put off commits.
    * @throws EnvelopeError `CONNECTION` if a later call may succeed; `REPLY`
    */
   take(): Steps<Cut>;
   take(isKnown: IsKnown): Steps<Cut | 'unchanged'>;
-  *take(isKnown: IsKnown = () => false): Steps<Cut | 'unchanged'> {
+  take(isKnown: IsKnown, writes: Writes): Steps<Cut | 'unchanged' | 'overtaken'>;
+  *take(isKnown: IsKnown = () => false, writes: Writes = 'may wait'): Steps<Cut | 'unchanged' | 'overtaken'> {
     const { clock } = this.#options;
     let beganAtMs = clock.monotonicMs();
     let marked = yield* this.#mark(0);
     if (isKnown(marked.history, marked.entries)) return 'unchanged';
     const isNear = marked.entries.length > 1 && marked.leaders[0].marked.value.takesCuts === true;
     for (const [attempt, delayMs] of DELAYS_MS.entries()) {
+      if (delayMs > 0 && writes === 'never wait') return 'overtaken';
       if (attempt > 0) beganAtMs = clock.monotonicMs();
       if (attempt > 0 && !isNear) marked = yield* this.#mark(delayMs);
       const { history, leaders } = marked;

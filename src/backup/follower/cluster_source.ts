@@ -17,8 +17,14 @@ import { begin, Waits } from '../waits.ts';
 import { diverged, type MomentLog } from './moment_log.ts';
 import { type Base, type Gap, type Intake, otherHistory, type Source } from './source.ts';
 
-/** A cut through shards may put off their commits, so it is taken no more often than a backup's. */
-const INTERVAL_MS = { oneGroup: 200, shards: 1000 };
+const INTERVAL_MS = 200;
+/**
+ * A cut through shards may put off their commits only after so many intervals without a cut, which is as often as a backup's. Doing
+ * so in each interval doubled the writes' 99th percentile.
+ */
+const INTERVALS_BEFORE_DELAY = 5;
+/** A cut that writes have overtaken is tried again after this share of the interval. */
+const RETRY_SHARE = 0.25;
 /** So many groups are read at a time, each on a connection of its own. */
 const READS_MAX = 16;
 const LOG_REPLY_MS = 10_000;
@@ -85,7 +91,7 @@ export class ClusterSource implements Source {
   }
 
   *follow(intake: Intake): Steps<Gap> {
-    const { clock } = this.#options;
+    const { clock, intervalMs = INTERVAL_MS } = this.#options;
     const { log } = intake;
     const isKnown = (history: string, entries: readonly MarkedEntry[]): boolean =>
       history === log.history &&
@@ -95,10 +101,16 @@ export class ClusterSource implements Source {
         const last = log.last.positions[at];
         return last.group === group && last.index === index && last.term === term;
       });
-    for (;;) {
+    for (let mayDelayAtMs = 0; ;) {
       yield* intake.awaitApplied(UNAPPLIED_BYTES_MAX);
       const [beganAtMs, timeMs] = [clock.monotonicMs(), Math.floor(this.wallMs())];
-      const cut = yield* this.#cuts.take(isKnown);
+      const cut = yield* this.#cuts.take(isKnown, beganAtMs >= mayDelayAtMs ? 'may wait' : 'never wait');
+      if (cut === 'overtaken') {
+        intake.onBehind();
+        yield* this.#waits.pause(RETRY_SHARE * intervalMs);
+        continue;
+      }
+      mayDelayAtMs = beganAtMs + INTERVALS_BEFORE_DELAY * intervalMs;
       if (cut === 'unchanged') intake.onDrained(timeMs);
       else {
         intake.onBehind(cut.entries);
@@ -106,8 +118,6 @@ export class ClusterSource implements Source {
         if (gap !== null) return gap;
         intake.onFetched();
       }
-      const { intervalMs = log.positions.size > 1 ? INTERVAL_MS.shards : INTERVAL_MS.oneGroup } =
-        this.#options;
       yield* this.#waits.pause(beganAtMs + intervalMs - clock.monotonicMs());
     }
   }
