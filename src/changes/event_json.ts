@@ -6,7 +6,7 @@
  * to flatten the result.
  */
 import type { ChangeEvent } from '../backup/changes/event.ts';
-import { utf8 } from '../codec/bytes.ts';
+import { copyRange, utf8 } from '../codec/bytes.ts';
 import type { MemberChange, MemberFields } from '../protocol/kind_changes.ts';
 import { formatField } from '../tools/exchange/json_format.ts';
 
@@ -15,10 +15,7 @@ export const LINE_START = '{"id":"';
 
 const QUOTE = 0x22;
 const ZERO = 0x30;
-/** 1 for each byte that stands between quotes as it is. */
-const IS_PLAIN = new Uint8Array(256).map((_zero, byte) =>
-  Number(/[ !#-[\]-~]/.test(String.fromCharCode(byte))),
-);
+const FOUR_SPACES = 0x20202020;
 /** Node's own functions are faster for longer values. */
 const LOOP_BYTES_MAX = 1024;
 /** Holds a usual batch. A larger buffer is not kept. */
@@ -55,6 +52,7 @@ const [KEY, BEFORE, AFTER] = ['key', 'before', 'after'].map((name) => ({
 export class LineEncoder {
   readonly #usual = Buffer.allocUnsafe(BUFFER_BYTES);
   #buffer = this.#usual;
+  #view = viewOf(this.#usual);
   #length = 0;
   readonly #shard = new Piece<string, number | null>(
     (history, shard) => `","position":{"history":"${history}","shard":${shard},"index":`,
@@ -69,7 +67,7 @@ export class LineEncoder {
     this.#length = 0;
     for (const event of events) this.#line(event);
     const lines = this.#buffer.subarray(0, this.#length);
-    this.#buffer = this.#usual;
+    this.#use(this.#usual);
     return lines;
   }
 
@@ -106,14 +104,14 @@ export class LineEncoder {
 
   #field({ name, start }: typeof KEY, value: Uint8Array): void {
     if (value.length <= LOOP_BYTES_MAX) {
-      const buffer = this.#reserve(start.length + value.length + 1);
+      const buffer = this.#reserve(start.length + value.length + 4);
       let at = this.#length;
       for (let from = 0; from < start.length; from++) buffer[at++] = start[from];
-      const end = at + value.length;
-      for (let from = 0; at < end && IS_PLAIN[value[from]] === 1; from++) buffer[at++] = value[from];
-      if (at === end) {
-        buffer[at] = QUOTE;
-        this.#length = at + 1;
+      const end = copyRange(buffer, at, value, 0, value.length);
+      this.#view.setInt32(end, FOUR_SPACES);
+      if (isPlain(this.#view, at, end)) {
+        buffer[end] = QUOTE;
+        this.#length = end + 1;
         return;
       }
     }
@@ -150,9 +148,32 @@ export class LineEncoder {
 
   #reserve(bytes: number): Buffer {
     if (this.#length + bytes > this.#buffer.length)
-      this.#buffer = Buffer.concat([this.#buffer.subarray(0, this.#length)], 2 * this.#length + bytes);
+      this.#use(Buffer.concat([this.#buffer.subarray(0, this.#length)], 2 * this.#length + bytes));
     return this.#buffer;
   }
+
+  #use(buffer: Buffer<ArrayBuffer>): void {
+    this.#buffer = buffer;
+    this.#view = viewOf(buffer);
+  }
+}
+
+function viewOf({ buffer, byteOffset, length }: Buffer): DataView {
+  return new DataView(buffer, byteOffset, length);
+}
+
+/**
+ * Whether the bytes are printable ASCII without a quote or a backslash. It tests four at a time, and so up to three after the end.
+ * Each term sets a byte's high bit: for one of 0x80 or more, for 0x7f, below a space, for a quote, for a backslash.
+ */
+function isPlain(view: DataView, start: number, end: number): boolean {
+  let flags = 0;
+  for (let at = start; at < end; at += 4) {
+    const word = view.getInt32(at, true);
+    flags |= word | (word + 0x01010101) | (word - FOUR_SPACES);
+    flags |= ((word ^ 0x22222222) - 0x01010101) | ((word ^ 0x5c5c5c5c) - 0x01010101);
+  }
+  return (flags & 0x80808080) === 0;
 }
 
 export function formatMembers(members: readonly MemberChange[]): string {

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { LineEncoder } from '../../src/changes/event_json.ts';
 import { parseKafkaUrl } from '../../src/changes/kafka/kafka_url.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
+import { formatField } from '../../src/tools/exchange/json_format.ts';
 import { sampleEvent } from './sample_event.ts';
 
 const encoder = new LineEncoder();
@@ -35,6 +36,14 @@ it('a JSON line keeps every byte of a key and a value, and every bucket and scor
       expect(read).toEqual(all);
     }),
   );
+});
+
+it('a JSON line treats each byte alike at every place of a value', () => {
+  for (let byte = 0; byte < 256; byte++)
+    for (let at = 0; at < 7; at++) {
+      const after = utf8('abcdefg').with(at, byte);
+      expect(String(encoder.encode([sampleEvent(1, { after })]))).toContain(formatField('after', after));
+    }
 });
 
 it('text stays text, and only other bytes are in base64', () => {

@@ -35,6 +35,8 @@ import { StagedStore } from './staged_store.ts';
 
 /** The cost of staging a command, as `Work` yields it. */
 const COMMAND_COST = 5;
+/** How the id of an entry's first event ends. */
+const FIRST_EVENT = ':1:0:0';
 
 /** The entry that is being applied. */
 interface Applying {
@@ -75,13 +77,14 @@ export class WatchedGroup implements CommandWatcher {
     const found = record && decodeStored(record);
     if (found !== null && (storedTag(found) !== PLAIN.tag || found.expiresAtMs !== NEVER)) return false;
     const position = { history, shard: this.#shard, index };
-    const transaction = entryId(position);
+    const id = entryId(position) + FIRST_EVENT;
     const [before, after] = [found?.copy() ?? null, slabCopy(write.value)];
     const event: KeyEvent = {
-      id: `${transaction}:1:0:0`,
+      id,
       position,
       timeMs: toWallMs(state, timeMs),
-      transaction,
+      // V8 then joins the parts once for both.
+      transaction: id.slice(0, -FIRST_EVENT.length),
       op: found === null ? 'create' : 'update',
       cause: 'write',
       bucket,
