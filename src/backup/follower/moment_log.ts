@@ -4,11 +4,12 @@
  * that anybody has seen, also without the source.
  */
 
-import { decode, encode } from '@msgpack/msgpack';
+import { decode } from '@msgpack/msgpack';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
 import { crc32 } from '../../codec/crc32.ts';
+import { packIntoSharedBuffer } from '../../codec/message_pack.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import { silentLogger } from '../../io/logger.ts';
@@ -17,7 +18,12 @@ import { type Entry, EntryKind, type GroupId, type Index, type Term } from '../.
 import type { GroupLog } from '../../log/group_log.ts';
 import { Log } from '../../log/log.ts';
 import { GROUP } from '../../tools/inspect/new_store.ts';
-import { type EntryRun, packEntries, unpackEntries } from '../../wire/backup/history_transfer.ts';
+import {
+  EntryCursor,
+  type EntryRun,
+  packEntries,
+  unpackEntries,
+} from '../../wire/backup/history_transfer.ts';
 import type { Position } from '../history/contents.ts';
 import { agree } from '../history/lines.ts';
 import type { Waits } from '../waits.ts';
@@ -199,19 +205,21 @@ export class MomentLog {
   *addRun(run: EntryRun, address: string): Steps<void> {
     const { group, firstIndex } = run;
     yield* this.#awaitRoom();
-    const entries = unpackEntries(run.entries, firstIndex);
-    const positionAt = (at: number): Position => {
-      const { index, term, payload } = entries[at];
+    const cursor = new EntryCursor(run.entries, firstIndex);
+    const position = (): Position => {
+      const { index, term, payload } = cursor.entry();
       return { group, index, term, checksum: crc32(payload) };
     };
-    const known = (this.positions.get(group)?.index ?? firstIndex - 1) + 1 - firstIndex;
-    if (known > entries.length) return;
-    if (known < 0 || (known > 0 && !this.endsWith(positionAt(known - 1)))) throw diverged(address);
-    if (known === entries.length) return;
-    const packed = known === 0 ? run.entries : packEntries(entries.slice(known));
-    this.#append({ run: { group, firstIndex: firstIndex + known, entries: packed } });
-    this.addedBytes += packed.length;
-    this.positions.set(group, positionAt(entries.length - 1));
+    const known = this.positions.get(group)?.index ?? firstIndex - 1;
+    while (cursor.index < known) if (!cursor.next()) return;
+    if (known < firstIndex - 1 || (known >= firstIndex && !this.endsWith(position())))
+      throw diverged(address);
+    const entries = cursor.rest();
+    if (entries.length === 0) return;
+    while (cursor.next());
+    this.#append({ run: { group, firstIndex: known + 1, entries } });
+    this.addedBytes += entries.length;
+    this.positions.set(group, position());
   }
 
   /**
@@ -262,7 +270,7 @@ export class MomentLog {
 
   #append(record: MomentRecord): void {
     assert(this.#nextIndex > this.#durableMomentIndex, 'a durable moment is never replaced');
-    const payload = encode(record);
+    const payload = packIntoSharedBuffer(record);
     this.#records.append({ index: this.#nextIndex++, term: this.#term, kind: EntryKind.Command, payload });
     this.#unsyncedBytes += payload.length;
     this.#log.flush();

@@ -29,7 +29,7 @@ import { Store, type StoreOptions } from '../../lsm/store.ts';
 import { readState, tablePath } from '../../lsm/store_files.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
 import { GROUP, writeManifest } from '../../tools/inspect/new_store.ts';
-import { type EntryRun, unpackEntries } from '../../wire/backup/history_transfer.ts';
+import { EntryCursor, type EntryRun } from '../../wire/backup/history_transfer.ts';
 import { titleOf } from '../cluster/log_reader.ts';
 import { portableSettings, SETTINGS_KEY } from './restored_shards.ts';
 import { type GroupTables, writeStore } from './store_writing.ts';
@@ -144,8 +144,9 @@ export class Replay {
       throw new EnvelopeError('DAMAGED_OBJECT', `${address} does not continue the log of ${titleOf(group)}`);
     const { store, machine } = found;
     const { watcher } = this.#options;
-    for (const entry of unpackEntries(entries, firstIndex)) {
-      if (entry.index <= store.appliedIndex) continue;
+    for (const cursor = new EntryCursor(entries, firstIndex); cursor.next();) {
+      if (cursor.index <= store.appliedIndex) continue;
+      const entry = cursor.entry();
       if (!store.writable) yield* this.#awaitWritable(store);
       else if (entry.index % ENTRIES_PER_STEP === 0 || this.#stepBytes >= BYTES_PER_STEP) {
         this.#stepBytes = 0;

@@ -89,16 +89,50 @@ export function packEntries(entries: readonly Entry[]): Uint8Array {
 /** The payloads are views of `bytes`. @throws EnvelopeError `FORMAT` */
 export function unpackEntries(bytes: Uint8Array, firstIndex: Index): Entry[] {
   const entries: Entry[] = [];
-  const reader = new VarintReader(bytes, 0);
-  while (reader.offset < bytes.length) {
-    const term = reader.read();
-    const kind = reader.read() as EntryKind;
-    const length = reader.read();
-    if (Math.min(term, kind, length) < 0 || reader.offset + length > bytes.length)
-      throw new EnvelopeError('FORMAT', 'a log entry is cut short');
-    const payload = bytes.subarray(reader.offset, reader.offset + length);
-    reader.offset += length;
-    entries.push({ index: firstIndex + entries.length, term, kind, payload });
-  }
+  for (const cursor = new EntryCursor(bytes, firstIndex); cursor.next();) entries.push(cursor.entry());
   return entries;
+}
+
+/** Walks through packed entries, and makes objects only of those that are asked for. */
+export class EntryCursor {
+  /** Of the current entry. At the end it stays at the last one. */
+  index: Index;
+  readonly #bytes: Uint8Array;
+  readonly #reader: VarintReader;
+  #term: Term = 0;
+  #kind = 0;
+  #start = 0;
+
+  constructor(bytes: Uint8Array, firstIndex: Index) {
+    this.index = firstIndex - 1;
+    // A view of a Buffer costs more than one of a plain array.
+    this.#bytes = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.#reader = new VarintReader(this.#bytes);
+  }
+
+  /** Returns false at the end. @throws EnvelopeError `FORMAT` */
+  next(): boolean {
+    const reader = this.#reader;
+    if (reader.offset === this.#bytes.length) return false;
+    this.#term = reader.read();
+    this.#kind = reader.read();
+    const length = reader.read();
+    if (Math.min(this.#term, this.#kind, length) < 0 || reader.offset + length > this.#bytes.length)
+      throw new EnvelopeError('FORMAT', 'a log entry is cut short');
+    this.#start = reader.offset;
+    reader.offset += length;
+    this.index++;
+    return true;
+  }
+
+  /** Its payload is a view of the packed bytes. */
+  entry(): Entry {
+    const payload = this.#bytes.subarray(this.#start, this.#reader.offset);
+    return { index: this.index, term: this.#term, kind: this.#kind as EntryKind, payload };
+  }
+
+  /** The entries after the current one, still packed. */
+  rest(): Uint8Array {
+    return this.#bytes.subarray(this.#reader.offset);
+  }
 }
