@@ -75,6 +75,10 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
         type: 'flag',
         description: 'Write only keys that do not exist, each whole or not at all',
       },
+      'module-settings': textOption(
+        'LIST',
+        "For append-only files: Redis' bf-*, cf-* and ts-* settings as NAME=VALUE,..., or default",
+      ),
       from: textOption('URL', 'Copy this Redis: redis[s]://[user:password@]host[:port][/database]'),
       follow: { type: 'flag', description: 'After the copy, keep applying the writes of that Redis' },
       finish: {
@@ -177,8 +181,12 @@ async function runImport(values: Values, [file]: readonly string[]): Promise<voi
   const { importBucket } = await import('../tools/exchange/transfer.ts');
   const options = optionsOf(values, file);
   const keyField = String(values.key) || null;
+  const { parseModuleSettings } = await import('../tools/exchange/aof/module_defaults.ts');
+  const named = String(values['module-settings']);
+  const moduleSettings = named === '' ? undefined : parseModuleSettings(named);
+  if (typeof moduleSettings === 'string') throw new UsageError(`--module-settings: ${moduleSettings}`);
   const imported = await withProgress('importing', (onProgress) =>
-    importBucket({ ...options, keyField, onProgress, kept }),
+    importBucket({ ...options, keyField, onProgress, kept, moduleSettings }),
   );
   const lines =
     typeof imported === 'number'

@@ -4,6 +4,8 @@ import { appendFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { encodeCommand } from '../../src/client/command_connection.ts';
+import { importAof } from '../../src/tools/exchange/aof/import_aof.ts';
+import { type ModuleSettings, parseModuleSettings } from '../../src/tools/exchange/aof/module_defaults.ts';
 import { runCli } from '../cli/run_cli.ts';
 import {
   contentOf,
@@ -18,6 +20,7 @@ import {
 import { until } from '../jobs/failover_run.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
 import { PROGRAM } from '../loader.ts';
+import { scratchFolder } from '../scratch_folder.ts';
 import { expectFinishWithoutRepair, nodeFlag, startFollower, useNode } from './moving.ts';
 
 const commands = (text: string): string[][] => text.split(/;\s*/).map((command) => command.split(' '));
@@ -43,6 +46,50 @@ describe.skipIf(!HAS_REDIS_8)('an import', () => {
     };
     return { redis, directory, file, rewrite };
   }
+
+  it("gives new filters and series Redis' settings, or says that it does not know them", async () => {
+    const file = join(scratchFolder(), 'modules.aof');
+    writeFileSync(
+      file,
+      appended(`SELECT 20; BF.ADD b x; BF.MADD b y; BF.INSERT own CAPACITY 7 ITEMS x; CF.ADD c x; EXPIREAT c ${EXPIRY.slice(0, -3)};
+        COPY c copy; CF.ADD copy y; DEL c; CF.INSERT c CAPACITY 64 ITEMS x; TS.ADD t 1 1 LABELS RETENTION 1; TS.ADD t 1 2;
+        TS.CREATE kept RETENTION 5`),
+    );
+    const warningsOf = async (moduleSettings?: ModuleSettings): Promise<string[]> => {
+      const warnings: string[] = [];
+      const link = {
+        addresses: [{ host: HOST, port: node().ports[0] }],
+        bucket: 'default',
+        access: {},
+        timeoutMs: 30_000,
+      };
+      await importAof([file], {
+        ...link,
+        moduleSettings,
+        warn: (text) => warnings.push(text),
+        onProgress() {},
+      });
+      return warnings;
+    };
+    expect(await warningsOf()).toContainEqual(expect.stringContaining("'BF.ADD b' got the defaults of"));
+    const settings = parseModuleSettings(
+      'bf-initial-size=500,bf-expansion-factor=4,cf-bucket-size=4,ts-retention-policy=99,ts-duplicate-policy=last',
+    );
+    expect(await warningsOf(settings as ModuleSettings)).toEqual([]);
+    const [, ...infos] = await ask(
+      'SELECT 20; BF.INFO b; BF.INFO own; CF.INFO c; CF.INFO copy; TS.INFO t; TS.INFO kept; TS.GET t; FLUSHDB',
+    );
+    expect(infos.map(String)).toEqual([
+      expect.stringMatching(/Capacity 500 .*Expansion rate 4/),
+      expect.stringMatching(/Capacity 7 .*Expansion rate 4/),
+      expect.stringMatching(/buckets 16 .*Bucket size 4/),
+      expect.stringMatching(/inserted 2 .*Bucket size 4/),
+      expect.stringMatching(/retentionTime 99 /),
+      expect.stringMatching(/retentionTime 5 .*duplicatePolicy last/),
+      '1 2',
+      'OK',
+    ]);
+  });
 
   it.each(['yes', 'no'])(
     'takes an appendonlydir whole, also twice, with aof-use-rdb-preamble %s',

@@ -5,7 +5,7 @@ import { constants } from 'node:os';
 import { pipeline } from 'node:stream/promises';
 import { EnvelopeError, toError } from '../../base/errors.ts';
 import { HEADER_BYTES, isRdb } from '../../kinds/rdb/read_rdb.ts';
-import { importAof } from './aof/import_aof.ts';
+import { type AofOptions, importAof } from './aof/import_aof.ts';
 import { appendOnlyFiles, isOnlyPart, isPartName } from './aof/manifest.ts';
 import { BucketLink, type LinkOptions } from './bucket_link.ts';
 import { checkSelectable } from './databases.ts';
@@ -41,7 +41,7 @@ interface ExportOptions extends TransferOptions {
   readonly documents?: Documents;
 }
 
-interface ImportOptions extends TransferOptions {
+interface ImportOptions extends TransferOptions, Pick<AofOptions, 'moduleSettings'> {
   readonly keyField: string | null;
   /** If it is given, existing keys are kept, and counted there. */
   readonly kept?: Kept | null;

@@ -27,11 +27,14 @@ import { Importer } from '../importer.ts';
 import { Libraries } from '../libraries.ts';
 import { type ImportedDatabase, moduleDataLeftOut, warnOfLostPending } from '../rdb/import_rdb.ts';
 import { notWhole, toBuffer, type Write } from '../record.ts';
+import { ModuleDefaults, type ModuleSettings } from './module_defaults.ts';
 import { type AofPart, readAof } from './read_aof.ts';
 
 export interface AofOptions extends LinkOptions {
   /** Imports only the first database that has any writes, into `bucket`. */
   readonly isBucketNamed?: boolean;
+  /** Those of the Redis that differ from the defaults. Without it they are unknown. */
+  readonly moduleSettings?: ModuleSettings | undefined;
   /** Gets each thing that is not carried over. */
   readonly warn: Warn;
   readonly onProgress: (bytes: number, total: number) => void;
@@ -93,6 +96,7 @@ class Replay {
   /** The origin of each database that has been swapped. */
   readonly #origins = new Map<number, number>();
   readonly #libraries = new Libraries();
+  readonly #defaults: ModuleDefaults;
   #pass: 'survey' | 'replay' = 'survey';
   #hasFieldExpiry = false;
   #readBytes = 0;
@@ -101,6 +105,7 @@ class Replay {
   constructor(files: readonly AofFile[], options: AofOptions) {
     this.#files = files;
     this.#options = options;
+    this.#defaults = new ModuleDefaults(options.moduleSettings ?? null);
   }
 
   async run(): Promise<ImportedDatabase[]> {
@@ -110,7 +115,7 @@ class Replay {
       onRefused: ({ words }, refusal) => {
         if (isDenied(refusal) || refusal.startsWith('OOM '))
           throw new Error(`the node refuses a write: ${refusal}`);
-        this.#skip(words, refusal);
+        if (!this.#defaults.isHarmless(words, refusal)) this.#skip(words, refusal);
       },
       onEmptyReply: (write) => write.key && warnOfLostPending(write, warn),
     });
@@ -123,6 +128,7 @@ class Replay {
       await importer.run(this.#release());
       for (const database of this.#databases.values()) database.keys += await this.#sizeOf(database);
       await this.#libraries.load(link, warn);
+      for (const warning of this.#defaults.warnings()) warn(warning);
       if (this.#skips > SKIPS_NAMED) warn(`skipped ${this.#skips - SKIPS_NAMED} more commands`);
       return [...this.#databases.values()].filter(({ keys }) => keys > 0);
     } finally {
@@ -155,6 +161,8 @@ class Replay {
 
   async *#replay(): AsyncGenerator<Write> {
     for await (const step of this.#steps()) {
+      if (step.type === 'write') this.#defaults.onWrite(step.origin, step.words, step.keys);
+      else this.#defaults.forget();
       if (step.type === 'flush') {
         yield* this.#deletions(step.origin);
         continue;
@@ -263,13 +271,18 @@ class Replay {
       case 'MOVE':
       case 'COPY':
         return [{ type: 'transfer', origin, to: origins[origins.length - 1], words }];
-      default:
-        return this.#translate(words).flatMap((one): Step[] => {
-          const keys = keysOfWrite(one, COMMAND_TABLE);
-          return typeof keys === 'string'
-            ? this.#skip(one, keys)
-            : [{ type: 'write', origin, words: one, keys: keys.map(toBuffer) }];
-        });
+      default: {
+        const isReplayed = this.#pass === 'replay' && this.#databases.has(origin);
+        const complete = isReplayed ? this.#defaults.complete(origin, verb, words) : [words];
+        return complete
+          .flatMap((one) => this.#translate(one))
+          .flatMap((one): Step[] => {
+            const keys = keysOfWrite(one, COMMAND_TABLE);
+            return typeof keys === 'string'
+              ? this.#skip(one, keys)
+              : [{ type: 'write', origin, words: one, keys: keys.map(toBuffer) }];
+          });
+      }
     }
   }
 
