@@ -24,6 +24,7 @@ const CONNECTIONS = 16;
 const PIPELINE = 100;
 /** This share of the writes comes first, so that both sides run compiled code. */
 const WARM_UP_SHARE = 0.25;
+const RACES = 3;
 const TAIL_BYTES = 4096;
 
 type Load = (writes: number) => AnyScript;
@@ -54,8 +55,7 @@ export async function* measureCatchingUp({ writes }: Sizes): AsyncIterable<Row> 
           follower: tools[0],
           shows: (word: string) => site.shows(ports[0], word),
         };
-        await runRace(race, load(WARM_UP_SHARE * writes));
-        const { figures } = await runRace(race, load(writes));
+        const { figures } = await runRaces(race, load, writes);
         return [`catching up, ${name}, against ${primaryName}`, figures, '2 times', '5 times'];
       });
 }
@@ -70,12 +70,11 @@ export async function* measureEvents({ writes }: Sizes): AsyncIterable<Row> {
       const first = await site.mark(primary);
       const race = { site, primary, follower: site.start('changes', ...flags), shows };
       await shows(first);
-      await runRace(race, sets(WARM_UP_SHARE * writes));
       const start = statSync(file).size;
-      const { figures, operations } = await runRace(race, sets(writes));
+      const { figures, written } = await runRaces(race, sets, writes);
       let lines = 0;
       for await (const _line of createInterface(createReadStream(file, { start }))) lines++;
-      if (lines !== operations + 1) throw new Error(`${operations + 1} writes have made ${lines} events`);
+      if (lines !== written) throw new Error(`${written} writes have made ${lines} events`);
       return [`events into a file, SET, against ${primaryName}`, figures, '1 time', '2 times'];
     });
 }
@@ -87,6 +86,18 @@ interface Race {
   shows(word: string): Promise<unknown>;
 }
 
+/** Reports the race with the median ratio, since the machine's speed changes from second to second. */
+async function runRaces(race: Race, load: Load, writes: number) {
+  const warmUp = await runRace(race, load(WARM_UP_SHARE * writes));
+  const races = [];
+  for (let round = 0; round < RACES; round++) races.push(await runRace(race, load(writes)));
+  races.sort((one, other) => one.ratio - other.ratio);
+  const { ratio, rates } = races[RACES >> 1];
+  const range = [races[0], races[RACES - 1]].map((one) => one.ratio.toFixed(2)).join(' to ');
+  const written = races.reduce((sum, one) => sum + one.written, warmUp.written);
+  return { written, figures: `${ratio.toFixed(2)} times (${range}): ${rates}` };
+}
+
 async function runRace({ site, primary, follower, shows }: Race, script: AnyScript) {
   process.kill(follower.pid, 'SIGSTOP');
   const { operations, seconds } = await withLoad([primary.ports[0]], CONNECTIONS, (load) => load.run(script));
@@ -94,7 +105,8 @@ async function runRace({ site, primary, follower, shows }: Race, script: AnyScri
   process.kill(follower.pid, 'SIGCONT');
   const ms = await timed(() => shows(word));
   const rates = `${perSecond(operations, ms)} against ${perSecond(operations, 1000 * seconds)}`;
-  return { operations, figures: `${((1000 * seconds) / ms).toFixed(2)} times: ${rates}` };
+  // The mark is a write too.
+  return { written: operations + 1, ratio: (1000 * seconds) / ms, rates };
 }
 
 function limited(writes: number, script: AnyScript): AnyScript {
