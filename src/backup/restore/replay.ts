@@ -36,8 +36,8 @@ import { type GroupTables, writeStore } from './store_writing.ts';
 
 import '../../migrate/index.ts';
 
-/** The groups share this much for their memtables. */
-const MEMTABLES_BYTES = 128 * 1024 * 1024;
+/** The groups share this much for their memtables. A lone group catches up a fifth faster with the most than with a node's size. */
+const MEMTABLE_BYTES = { ofAll: 128 * 1024 * 1024, most: 64 * 1024 * 1024 };
 const ENTRIES_PER_STEP = 1024;
 const BYTES_PER_STEP = 1024 * 1024;
 
@@ -111,8 +111,8 @@ export class Replay {
 
   *#open(group: GroupId): Steps<void> {
     const { disk, clock, compressions, groups, tuning, watcher, journalLimits = NO_JOURNAL } = this.#options;
-    const memtableBytes =
-      this.#options.memtableBytes ?? Math.min(DEFAULTS.memtableBytes, Math.ceil(MEMTABLES_BYTES / groups));
+    const share = Math.ceil(MEMTABLE_BYTES.ofAll / Math.max(groups, this.groups.size + 1));
+    const memtableBytes = this.#options.memtableBytes ?? Math.min(MEMTABLE_BYTES.most, share);
     const options = { disk, clock, compressions, memtableBytes, residents: this.#residents };
     const quiet = { logger: silentLogger, scrubBytesPerSecond: 0, reclaimAfterMs: 0 };
     const store = yield* resultOf<Store>(
