@@ -196,6 +196,12 @@ describe.each([
     ]);
   });
 
+  it('a query tells long labels apart that begin alike', () => {
+    const start = 'x'.repeat(64);
+    client.pipeline(`TS.ALTER ${A} LABELS a ${start}`, `TS.ALTER ${B} LABELS a ${start}y`);
+    expect(client.pipeline(`TS.QUERYINDEX a=${start}`, `TS.QUERYINDEX a=${start}y`)).toEqual([[A], [B]]);
+  });
+
   it('the index follows every command that moves or removes a series', () => {
     const found = () => client.ask('TS.QUERYINDEX room=hall');
     client.pipeline(`RENAME ${A} ${C}`, `COPY ${C} ${D}`, `SET ${B} text`);

@@ -6,8 +6,8 @@
  * | `01` bucket `00` name value key    | empty: a **posting**. Name and value each follow their length |
  * | `01` bucket `00` `ff` key          | empty: takes the place of a series' postings if they are too large |
  *
- * A posting has only the start of a long name or value, and an expired key keeps its postings until it is swept. So a query checks
- * each series that it finds here.
+ * A posting has only the start of a long name or value, and an expired key keeps its postings until it is swept. So a query looks
+ * up each key that it finds here, and checks the labels unless the posting has them whole.
  *
  * A follower updates the index at the end of an entry that has put a series into a key or taken one out, whatever the command.
  */
@@ -85,10 +85,18 @@ function prefixesOf(bucket: string, key: Uint8Array, labelBytes: Uint8Array): Ui
 }
 
 function prefixOf(bucket: string, label: Label | null): Uint8Array {
-  const texts = label
-    ?.map((text) => text.subarray(0, TEXT_BYTES_MAX))
-    .flatMap((text) => [Uint8Array.of(text.length), text]);
-  return concatBytes([POSTING, utf8(`${bucket}\0`), ...(texts ?? [UNLISTED])]);
+  const parts = [POSTING, utf8(`${bucket}\0`)];
+  if (label === null) parts.push(UNLISTED);
+  for (const text of label ?? []) {
+    const listed = isListedWhole(text) ? text : text.subarray(0, TEXT_BYTES_MAX);
+    parts.push(Uint8Array.of(listed.length), listed);
+  }
+  return concatBytes(parts);
+}
+
+/** Whether no other name or value has the same postings. */
+export function isListedWhole(text: Uint8Array): boolean {
+  return text.length < TEXT_BYTES_MAX;
 }
 
 /** Each record of the range has the key of a series after `gte`. @param label Null: the series that may have any label. */

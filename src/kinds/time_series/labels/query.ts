@@ -1,5 +1,6 @@
 /** A query by labels as it travels between nodes, and its answer. The client's node makes the reply of that (`replies.ts`). */
 
+import { slabBytes } from '../../../codec/slab.ts';
 import { bytesOf, itemsOf } from '../../../kv/requests/division.ts';
 import * as field from '../../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../../kv/requests/request.ts';
@@ -61,12 +62,12 @@ export interface Found {
 export const EMPTY: Uint8Array = new Uint8Array(0);
 
 export function foundResult({ key, labels, rows, sources }: Found): Result {
-  return listResult([key, labels, rows].concat(sources).map(valueResult));
+  return listResult([key, labels, rows, ...sources].map(valueResult));
 }
 
 export function foundOf(result: Result): Found {
-  const [key, labels, rows, ...sources] = bytesIn(result);
-  return { key, labels, rows, sources };
+  const all = bytesIn(result);
+  return { key: all[0], labels: all[1], rows: all[2], sources: all.slice(3) };
 }
 
 export function bytesIn(list: Result): Uint8Array[] {
@@ -80,8 +81,8 @@ export function widthOf({ range }: Query): number {
 
 /** Row after row, each with its time and its values as little-endian doubles. */
 export function packRows({ times, values }: Samples): Uint8Array {
-  const bytes = new Uint8Array(DOUBLE_BYTES * (times.length + values.length));
-  const view = new DataView(bytes.buffer);
+  const bytes = slabBytes(DOUBLE_BYTES * (times.length + values.length));
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const width = values.length / times.length;
   for (let row = 0, offset = 0; row < times.length; row++) {
     view.setFloat64(offset, times[row], true);

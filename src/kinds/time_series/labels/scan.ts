@@ -1,6 +1,6 @@
 /**
  * Answers a query by labels in one group. It takes the postings of the filter that has the fewest, and checks those series against
- * all filters. So the cost follows that filter's matches, and not the number of keys.
+ * the other filters. So the cost follows that filter's matches, and not the number of keys.
  */
 
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
@@ -19,10 +19,10 @@ import { openSampleOf, seriesAt } from '../rules/links.ts';
 import { decodeLabels } from '../series/properties.ts';
 import { rowsOf } from '../series/rows.ts';
 import type { Sample } from '../series/samples.ts';
-import type { Series } from '../series/series.ts';
+import { SERIES_LAYOUT, Series } from '../series/series.ts';
 import { finishQuery, mergeRuns } from './combine.ts';
-import { matches } from './filters.ts';
-import { postingsOf } from './label_index.ts';
+import { type Filter, matches } from './filters.ts';
+import { isListedWhole, postingsOf } from './label_index.ts';
 import { EMPTY, foundResult, PackedRows, packRows, type Query } from './query.ts';
 
 /** In nanoseconds. */
@@ -41,29 +41,33 @@ export function* scanLabels(reading: Reading, query: Query): Steps<Result> {
   if (query.askedRules.length > 0) return yield* answerRules(reading, query);
   const { keys } = reading;
   const { shard } = keys.state;
-  const { bucket, filters } = query;
+  const { bucket } = query;
   const visibility = new Visibility(query.visible);
   const openBuckets = new OpenBuckets(reading, query);
+  const { names, filters } = yield* candidatesOf(reading, query);
   const comparisons = filters.reduce((sum, { values }) => sum + 1 + values.length, 0);
   const answer = new Answer(reading);
-  for (const name of yield* candidatesOf(reading, query)) {
+  for (const name of names) {
     if (reading.spend(SERIES_WORK)) yield;
     const key = bytesOfText(name);
     if (!visibility.shows(key) || (shard !== null && !hasKey(shard, key))) continue;
-    const series = seriesAt(keys, { bucket, key });
-    if (series === null) continue;
-    const { labelBytes } = series;
-    const labels = decodeLabels(labelBytes);
-    reading.spend(COMPARISON_WORK * comparisons * labels.length);
-    if (!filters.every((filter) => matches(filter, labels))) continue;
-    if (query.shows === 'keys') {
+    const found = keys.find(bucket, key);
+    if (found?.tag !== SERIES_LAYOUT.tag) continue;
+    const series =
+      query.shows === 'keys' && filters.length === 0 ? null : Series.of(keys, { bucket, key }, found);
+    if (series !== null && filters.length > 0) {
+      const labels = decodeLabels(series.labelBytes);
+      reading.spend(COMPARISON_WORK * comparisons * labels.length);
+      if (!filters.every((filter) => matches(filter, labels))) continue;
+    }
+    if (series === null || query.shows === 'keys') {
       answer.add(valueResult(key));
       continue;
     }
     const latest = query.showsLatest ? openBuckets.of(key, series) : null;
     const rows = yield* readRows(reading, query, series, latest, answer);
     const needsLabels = query.withLabels || query.groupBy !== null;
-    answer.add(foundResult({ key, labels: needsLabels ? labelBytes : EMPTY, rows, sources: [] }));
+    answer.add(foundResult({ key, labels: needsLabels ? series.labelBytes : EMPTY, rows, sources: [] }));
   }
   if (shard === null) return yield* reading.run(finishQuery(query, answer.items, reading));
   return listResult([listResult(answer.items), listResult(openBuckets.missing.map(valueResult))]);
@@ -93,14 +97,24 @@ class Answer {
   }
 }
 
-/** The keys that may match, in order and each once. */
-function* candidatesOf(reading: Reading, { bucket, filters }: Query): Steps<readonly ByteText[]> {
+interface Candidates {
+  /** The keys that may match, in order and each once. */
+  readonly names: readonly ByteText[];
+  /** Those that their postings have not proved. */
+  readonly filters: readonly Filter[];
+}
+
+function* candidatesOf(reading: Reading, { bucket, filters }: Query): Steps<Candidates> {
   const choices = filters.filter(({ type }) => type === 'in');
   for (let limit = choices.length === 1 ? Number.POSITIVE_INFINITY : FIRST_LIMIT; ; limit *= LIMIT_FACTOR) {
-    for (const { name, values } of choices) {
+    for (const choice of choices) {
+      const { name, values } = choice;
       const ranges = values.map((value) => postingsOf(bucket, [name, value]));
       const runs = yield* keysIn(reading, [postingsOf(bucket, null), ...ranges], limit);
-      if (runs !== null) return yield* reading.run(mergeRuns(runs, compareTexts));
+      if (runs === null) continue;
+      const isProved = runs[0].length === 0 && isListedWhole(name) && values.every(isListedWhole);
+      const names = yield* reading.run(mergeRuns(runs, compareTexts));
+      return { names, filters: isProved ? filters.filter((filter) => filter !== choice) : filters };
     }
   }
 }

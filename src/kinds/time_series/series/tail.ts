@@ -53,7 +53,7 @@ export class Tail {
       stored.times.push(ms);
       stored.values.push(reader.double());
     }
-    this.samples = joined(stored, this.#decoded);
+    this.samples = this.#decoded.times.length === 0 ? stored : joined(stored, this.#decoded);
     return this.#decoded;
   }
 
