@@ -2,6 +2,7 @@
 
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -175,7 +176,7 @@ function parseMerge(args: readonly Uint8Array[], context: CommandContext, verb: 
   );
 }
 
-/** As in Redis, the result is a new value without expiry. */
+/** As in Redis, the result has no expiry. */
 function* merge(keys: LiveKeys, write: RequestOf<'digest-merge'>): Work<Result> {
   const [target, ...named] = write.keys.map((key) => ({ bucket: write.bucket, key }));
   const old = StoredCollection.find(keys, target, DIGEST_LAYOUT);
@@ -197,6 +198,7 @@ function* merge(keys: LiveKeys, write: RequestOf<'digest-merge'>): Work<Result> 
     keys.touchedBytes += nodes.bytes().length;
     yield 4;
   }
-  yield* saveNodes(StoredCollection.create(keys, target, DIGEST_LAYOUT), nodes);
+  const found = keys.find(target.bucket, target.key);
+  yield* saveNodes(new StoredCollection(keys, target, DIGEST_LAYOUT, found, NEVER), nodes);
   return OK;
 }
