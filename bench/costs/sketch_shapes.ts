@@ -43,6 +43,7 @@ export const FILTERS_AND_SKETCHES = `
   CMS.INCRBY counts $member 1
   CMS.QUERY counts $member
   CMS.MERGE counts:sum 2 counts counts:2
+  CMS.MERGE that changes every counter: CMS.MERGE counts:sum 2 counts counts:2 WEIGHTS 1 $index
   CMS.INFO counts
   CMS.GETHEAD counts:2; CMS.SETHEAD counts:2 $countsState
   CMS.GETBYTES counts:2 0; CMS.SETBYTES counts:2 0 x

@@ -98,5 +98,6 @@ export function equalText(text: ByteText, start: number, bytes: Uint8Array): boo
 
 function bufferOf(bytes: Uint8Array): Buffer {
   if (bytes === scratchBytes) return scratch;
-  return bytes === wrapped.bytes ? wrapped.buffer : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  if (bytes === wrapped.bytes) return wrapped.buffer;
+  return bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }

@@ -18,7 +18,7 @@ const TINY = [
   'array-found-chunks',
   'digest-centroid-page-nodes',
   'digest-buffer-page-nodes',
-  'sketch-merge-block-bytes',
+  'sketch-merge-block-chunks',
 ];
 const DUMPS = {
   digest:
@@ -121,12 +121,14 @@ describe('in two shards', () => {
       `TDIGEST.CREATE ${there}`,
       `TDIGEST.ADD ${here} 1 2`,
       `TDIGEST.ADD ${there} 9`,
+      `EXPIRE ${here} 1000`,
     );
     expect(ask(`TDIGEST.QUANTILE ${there} 0.5`)).toEqual(['9']);
     expect(all(`TDIGEST.MERGE ${here} 1 ${there}`, `TDIGEST.BYRANK ${here} 0 1 2 3`)).toEqual([
       'OK',
       ['1', '2', '9', 'inf'],
     ]);
+    expect(ask(`TTL ${here}`)).toBe(-1);
   });
 
   it('a digest answers from its latest observations, and stays finite between the largest numbers', () => {
@@ -144,6 +146,7 @@ describe('in two shards', () => {
       [4_294_967_295],
       ['width', 200, 'depth', 7, 'count', 4_294_967_300],
     ]);
+    expect(ask('CMS.MERGE c 2 c c')).toMatchObject(refusal('MERGE overflow'));
   });
 
   it('the additions of one transaction draw different numbers for the decay', () => {

@@ -9,6 +9,7 @@
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { equalBytes } from '../../codec/bytes.ts';
+import { slabBytes } from '../../codec/slab.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
@@ -288,7 +289,7 @@ function* changesOfBytes(comparison: Comparison): MemberChanges {
   const [oldArray, newArray] = [trees.before.array(), trees.after.array()];
   const chunkBytes = ARRAY_CHUNK_BYTES.value;
   function* changeOf(number: number): MemberChanges {
-    const [old, now] = [oldArray.chunk(number), newArray.chunk(number)];
+    const [old, now] = [oldArray, newArray].map((array) => array.copyChunks(number, slabBytes(chunkBytes)));
     let [from, to] = [0, chunkBytes];
     while (from < to && old[from] === now[from]) from++;
     while (from < to && old[to - 1] === now[to - 1]) to--;

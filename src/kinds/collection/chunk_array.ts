@@ -5,9 +5,8 @@
  */
 
 import { size } from '../../base/sizes.ts';
-import { type ByteText, bytesOfText } from '../../codec/byte_text.ts';
+import { type ByteText, bytesOfText, writeText } from '../../codec/byte_text.ts';
 import { mixBytes, mixChecksum } from '../../codec/checksum.ts';
-import { slabBytes } from '../../codec/slab.ts';
 import { UINT32_BYTES } from '../../kv/records/chunked_strings.ts';
 import type { Work } from '../../kv/work.ts';
 import { ARRAY_CHUNK_BYTES, byteIn, Chunk, withBytes, ZEROS } from './chunk.ts';
@@ -68,11 +67,14 @@ export class ChunkArray {
     return this.#recordOf(number) !== ZEROS;
   }
 
-  /** A short-lived copy of all its bytes. */
-  chunk(number: number): Uint8Array {
-    const [record, bytes] = [this.#recordOf(number), slabBytes(this.#chunkBytes)];
-    bytes.set(bytesOfText(record, 1), record.charCodeAt(0));
-    return bytes;
+  /** Fills the target with the bytes of a few chunks, from that one on. It must not end before their last stored byte. */
+  copyChunks(first: number, target: Uint8Array): Uint8Array {
+    target.fill(0);
+    for (let at = 0, number = first; at < target.length; at += this.#chunkBytes) {
+      const record = this.#recordOf(number++);
+      writeText(target, at + record.charCodeAt(0), record, 1);
+    }
+    return target;
   }
 
   /** A copy of the bytes `[from, to)`. */

@@ -10,18 +10,22 @@ import { OK } from '../../kv/requests/answers.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
+import { ARRAY_CHUNK_BYTES } from '../collection/chunk.ts';
 import type { ChunkArray } from '../collection/chunk_array.ts';
 import { COUNT_MAX } from './grid.ts';
-import { bytesOfCounters, COUNTER_BYTES, Sketch } from './sketch.ts';
+import { bytesOfCounters, Sketch } from './sketch.ts';
 
-const BLOCK_BYTES = size('sketch-merge-block-bytes', 16 * 1024, 16);
+const BLOCK_CHUNKS = size('sketch-merge-block-chunks', 16, 2);
 /** Up to this sum of weights, doubles hold every sum of counters exactly. */
 const EXACT_WEIGHT_MAX = 2n ** 21n;
 const COUNTERS_PER_COST = 256;
 const BIG_COUNTERS_PER_COST = 16;
+/** V8 multiplies by a number from here as by a double. With a small integer, a merge takes a tenth longer. */
+const FACTOR = new Float64Array(1);
 
 interface Source {
-  readonly key: Uint8Array;
+  /** It lacks the changes of the merge, even if it is that of the destination. */
+  readonly counters: ChunkArray;
   readonly weight: bigint;
   /** All its counters from the current block up to this offset are 0. */
   next: number;
@@ -31,42 +35,48 @@ export function* merge(
   keys: LiveKeys,
   { bucket, keys: named, weights }: RequestOf<'cms-merge'>,
 ): Work<Result> {
-  const target = { bucket, key: named[0] };
-  const merged = new Sketch(keys, target);
+  const merged = new Sketch(keys, { bucket, key: named[0] });
   const { width, depth } = merged.head;
-  const sources: Source[] = named.slice(1).map((key, at) => ({ key, weight: weights[at], next: 0 }));
+  const sources: Source[] = [];
   let [count, weightSum] = [0n, 0n];
-  for (const { key, weight } of sources) {
-    const { head } = new Sketch(keys, { bucket, key });
+  for (const [at, key] of named.entries()) {
+    const { head, counters } = new Sketch(keys, { bucket, key });
     if (head.width !== width || head.depth !== depth) throw new Refused('CMS: width/depth is not equal');
+    // The destination adds nothing, but its old counters must also go from the blocks that the others leave empty.
+    const weight = at === 0 ? 0n : weights[at - 1];
+    sources.push({ counters, weight, next: 0 });
     count += head.count * weight;
     weightSum += weight < 0n ? -weight : weight;
     yield 4;
   }
   if (count < 0n || count > INTEGER_MAX) throw overflow();
 
-  // The old counters must also go from the blocks that the sources leave empty.
-  sources.push({ key: target.key, weight: 0n, next: 0 });
-  const { counters } = merged;
   const length = bytesOfCounters({ width, depth });
+  const chunkBytes = ARRAY_CHUNK_BYTES.value;
+  // Text is copied into a `Buffer` more quickly than into another array.
+  const block = Buffer.from(new ArrayBuffer(BLOCK_CHUNKS.value * chunkBytes));
+  const words = new Uint32Array(block.buffer);
+  const isPlain = weights.every((weight) => weight === 1n);
+  const sums = new (isPlain ? PlainSums : weightSum <= EXACT_WEIGHT_MAX ? Sums : BigSums)(words.length);
   for (let from = 0; from < length;) {
-    const to = Math.min(length, from + BLOCK_BYTES.value);
-    const sums = new (weightSum <= EXACT_WEIGHT_MAX ? Sums : BigSums)((to - from) / COUNTER_BYTES);
+    const to = Math.min(length, from + block.length);
     let next = length;
     for (const source of sources) {
       if (source.next < to) {
-        // It lacks the changes of `merged`, even if it has the same key.
-        const array = new Sketch(keys, { bucket, key: source.key }).counters;
-        if (source.weight !== 0n)
-          yield sums.add(new Uint32Array((yield* array.read(from, to)).buffer), source.weight);
-        counters.charge(0, (to - from) / COUNTER_BYTES);
-        source.next = yield* firstCounted(array, to, length);
+        const { counters, weight } = source;
+        if (weight !== 0n) {
+          counters.copyChunks(from / chunkBytes, block);
+          counters.charge(sums.add(words, weight), words.length);
+        }
+        source.next = yield* firstCounted(counters, to, length);
+        yield counters.takeCost();
       }
       next = Math.min(next, source.next);
     }
-    yield* counters.write(from, new Uint8Array(sums.counters().buffer));
+    sums.moveTo(words);
+    yield* merged.counters.write(from, new Uint8Array(block.buffer, 0, to - from));
     yield sources.length / COUNTERS_PER_COST;
-    from = next === length ? length : next - (next % BLOCK_BYTES.value);
+    from = next === length ? length : next - (next % block.length);
   }
   yield* merged.save(count - merged.head.count);
   return OK;
@@ -90,16 +100,46 @@ class Sums {
 
   /** Returns its cost. */
   add(counters: Uint32Array, weight: bigint): number {
-    const [sums, factor] = [this.#sums, Number(weight)];
+    FACTOR[0] = Number(weight);
+    const sums = this.#sums;
+    const factor = FACTOR[0];
     for (let at = 0; at < sums.length; at++) sums[at] += counters[at] * factor;
     return sums.length / COUNTERS_PER_COST;
   }
 
-  /** @throws Refused */
-  counters(): Uint32Array {
+  /** Begins again at 0. @throws Refused */
+  moveTo(counters: Uint32Array): void {
     const sums = this.#sums;
-    for (let at = 0; at < sums.length; at++) if (sums[at] < 0 || sums[at] > COUNT_MAX) throw overflow();
-    return new Uint32Array(sums);
+    for (let at = 0; at < sums.length; at++) {
+      counters[at] = sums[at];
+      if (counters[at] !== sums[at]) throw overflow();
+    }
+    sums.fill(0);
+  }
+}
+
+/** Like `Sums`, for weights of 1. Converting the counters to doubles and back took a third of such a merge. */
+class PlainSums {
+  readonly #sums: Uint32Array;
+
+  constructor(count: number) {
+    this.#sums = new Uint32Array(count);
+  }
+
+  /** @throws Refused */
+  add(counters: Uint32Array): number {
+    const sums = this.#sums;
+    for (let at = 0; at < sums.length; at++) {
+      const sum = (sums[at] + counters[at]) >>> 0;
+      if (sum < counters[at]) throw overflow();
+      sums[at] = sum;
+    }
+    return sums.length / COUNTERS_PER_COST;
+  }
+
+  moveTo(counters: Uint32Array): void {
+    counters.set(this.#sums);
+    this.#sums.fill(0);
   }
 }
 
@@ -116,9 +156,10 @@ class BigSums {
     return counters.length / BIG_COUNTERS_PER_COST;
   }
 
-  counters(): Uint32Array {
+  moveTo(counters: Uint32Array): void {
     if (this.#sums.some((sum) => sum < 0n || sum > COUNT_MAX)) throw overflow();
-    return Uint32Array.from(this.#sums, Number);
+    counters.set(this.#sums.map(Number));
+    this.#sums.fill(0n);
   }
 }
 
