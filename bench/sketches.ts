@@ -1,8 +1,10 @@
 /** `npm run bench -- sketches`: the accuracy of filters, and what filters, sketches and series cost as they grow. It needs Linux. */
 
+import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { Argument, Command } from '@commander-js/extra-typings';
 import { open } from '../src/index.ts';
 import { type Connection, type Words, withConnections } from './costs/connection.ts';
@@ -16,6 +18,9 @@ const AT_ONCE = 1000;
 const CONNECTIONS = 20;
 const GROWTH = 100;
 const COPIES_MAX = 20;
+const LARGE_FILTER = ['0.001', '500000000', 'NONSCALING'];
+/** What `BF.INFO` counts besides the bits of a filter with one table. */
+const FILTER_OVERHEAD_BYTES = 96;
 const STEP_MS = 1000;
 const HOUR_MS = 3_600_000;
 const START_MS = Date.UTC(2026, 0, 1);
@@ -24,6 +29,8 @@ const SAMPLE_MS = 10;
 interface Options {
   readonly size: number;
   readonly errors: number;
+  readonly added: number;
+  readonly loaded?: true;
   readonly ms: number;
   readonly memoryMib: number;
   readonly times: number;
@@ -75,11 +82,13 @@ const SKETCHES: readonly Sketch[] = [
   },
 ];
 
-const PARTS = { accuracy, growth, disk, memory };
+const PARTS = { accuracy, growth, large, disk, memory };
 const NAMES = Object.keys(PARTS) as (keyof typeof PARTS)[];
 
 export const benchSketches = new Command('sketches')
-  .description('false positives, costs at 100 times the size, bytes of a sample, and memory with many series')
+  .description(
+    'false positives, costs at 100 times the size, a filter of 900 MB, bytes of a sample, and memory with many series',
+  )
   .addArgument(new Argument('[PART...]', 'by default all').choices(NAMES))
   .option(
     '--size <N>',
@@ -93,6 +102,13 @@ export const benchSketches = new Command('sketches')
     atLeast(1),
     200,
   )
+  .option(
+    '--added <N>',
+    'the items that the part `large` adds; the default touches nearly all chunks',
+    atLeast(1),
+    1_500_000,
+  )
+  .option('--loaded', 'first set half of the bits of that filter, as in a full one')
   .option('--ms <MS>', 'of each cost, after as much warm-up', atLeast(1), 1000)
   .option('--memory-mib <N>', "the node's budget in the part `memory`", atLeast(200), 512)
   .option('--times <N>', 'the bytes of the series in that part, in budgets', positive, 10)
@@ -236,6 +252,62 @@ function usOf(server: Server, { ms, roundsMax, renew, wordsOf }: Load): Promise<
   });
 }
 
+/** A Bloom filter for 500 million items, of which the node keeps little in memory. */
+function large({ added, loaded }: Options): Promise<Table> {
+  return withNode([], async (server, connection) => {
+    const table = [['a filter of 900 MB', 'seconds', 'us for each', 'peak MiB', 'longest PING, ms']];
+    const step = async (name: string, count: number, work: () => Promise<unknown>): Promise<void> => {
+      let us = 0;
+      const watched = await watching(server, async () => {
+        ({ us } = await costOf(server, () => work().then(() => count)));
+      });
+      table.push([name, watched.seconds, us.toFixed(0), watched.peakMib, watched.pingMs]);
+    };
+    await connection.call(['BF.RESERVE', 'filter', ...LARGE_FILTER]);
+    const size = /:(\d+)/.exec(`${await connection.call(['BF.INFO', 'filter', 'SIZE'])}`)?.[1];
+    const bytes = Number(size) - FILTER_OVERHEAD_BYTES;
+    if (loaded)
+      await step('load it, in MiB', bytes / MIB, async () => {
+        for (let at = 0; at < bytes; at += MIB) {
+          const piece = randomBytes(Math.min(MIB, bytes - at)).toString('latin1');
+          await connection.call(['BF.LOADCHUNK', 'filter', `${1 + at + piece.length}`, piece]);
+        }
+      });
+    await step(`add ${added} items`, added, () => inParts(connection, ['BF.MADD', 'filter'], added, itemAt));
+    const sought = Math.ceil(added / 20);
+    await step(`find ${sought} of them`, sought, async () => {
+      const found = await inParts(connection, ['BF.MEXISTS', 'filter'], sought, (at) =>
+        itemAt(Math.min(20 * at, added - 1)),
+      );
+      if (found < sought) throw new Error(`${sought - found} false negatives`);
+    });
+    return table;
+  });
+}
+
+/** Samples the node's memory while the work runs, and how long a PING takes. */
+function watching(server: Server, work: () => Promise<unknown>) {
+  return withConnections(server.ports[0], 1, async ([connection]) => {
+    let [peakBytes, longestMs, isOver] = [0, 0, false];
+    const sample = async (): Promise<void> => {
+      for (let isLast = false; !isLast; await pause(SAMPLE_MS)) {
+        isLast = isOver;
+        const sentMs = performance.now();
+        await connection.call(['PING']);
+        longestMs = Math.max(longestMs, performance.now() - sentMs);
+        peakBytes = Math.max(peakBytes, memoryBytes(server.pids[0]));
+      }
+    };
+    const startMs = performance.now();
+    const working = work().finally(() => {
+      isOver = true;
+    });
+    await Promise.all([sample(), working]);
+    const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
+    return { seconds, peakMib: `${Math.round(peakBytes / MIB)}`, pingMs: longestMs.toFixed(0) };
+  });
+}
+
 /** The tables of a store that holds one series, after a compaction. A node stores the same records. */
 async function disk({ size }: Options): Promise<Table> {
   const samples = 10 * size;
@@ -302,20 +374,14 @@ function memory({ size, memoryMib, times }: Options): Promise<Table> {
         '60000',
       ],
     })) {
-      let [peakBytes, next] = [0, 0];
-      const sample = (): void => {
-        peakBytes = Math.max(peakBytes, memoryBytes(server.pids[0]));
-      };
-      const [sampler, startMs] = [setInterval(sample, SAMPLE_MS), performance.now()];
+      let next = 0;
       const send = async (one: Connection): Promise<void> => {
         while (next < count) await one.call(wordsOf(`series:${next++}`));
       };
-      await withConnections(server.ports[0], 4, (all) => Promise.all(all.map(send))).finally(() =>
-        clearInterval(sampler),
+      const { seconds, peakMib } = await watching(server, () =>
+        withConnections(server.ports[0], 4, (all) => Promise.all(all.map(send))),
       );
-      sample();
-      const seconds = (performance.now() - startMs) / 1000;
-      table.push([name, seconds.toFixed(1), `${Math.round(peakBytes / MIB)}`, `${memoryMib}`]);
+      table.push([name, seconds, peakMib, `${memoryMib}`]);
     }
     return table;
   });
