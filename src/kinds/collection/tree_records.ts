@@ -191,6 +191,7 @@ export class TreeRecords {
     const changed = this.#changedRecord(number);
     if (changed !== null) return changed as Held<Chunk | null>;
     const stored = this.id === 0 ? null : this.#keys.cells.peek(this.#keyOf(number));
+    if (!(stored instanceof Chunk)) this.cost += 2 * recordCost(NUMBER_KEY_BYTES, stored?.length ?? 0);
     const held = new Held(
       stored === null || stored instanceof Chunk ? stored : this.#decodeChunk(number, stored),
     );
@@ -203,7 +204,6 @@ export class TreeRecords {
   #decodeChunk(number: number, stored: AnyValue): Chunk {
     const chunk = new Chunk(byteTextOf(wholeOf(stored)));
     this.#keys.cells.keep?.(this.#keyOf(number), chunk);
-    this.cost += 2 * recordCost(NUMBER_KEY_BYTES, chunk.length);
     return chunk;
   }
 
