@@ -18,7 +18,6 @@ const AT_ONCE = 1000;
 const CONNECTIONS = 20;
 const GROWTH = 100;
 const COPIES_MAX = 20;
-const LARGE_FILTER = ['0.001', '500000000', 'NONSCALING'];
 /** What `BF.INFO` counts besides the bits of a filter with one table. */
 const FILTER_OVERHEAD_BYTES = 96;
 const STEP_MS = 1000;
@@ -29,6 +28,7 @@ const SAMPLE_MS = 10;
 interface Options {
   readonly size: number;
   readonly errors: number;
+  readonly capacity: number;
   readonly added: number;
   readonly loaded?: true;
   readonly ms: number;
@@ -102,9 +102,10 @@ export const benchSketches = new Command('sketches')
     atLeast(1),
     200,
   )
+  .option('--capacity <N>', 'of the Bloom filter in the part `large`', atLeast(1), 500_000_000)
   .option(
     '--added <N>',
-    'the items that the part `large` adds; the default touches nearly all chunks',
+    'the items that it gets; the default touches nearly all chunks',
     atLeast(1),
     1_500_000,
   )
@@ -252,10 +253,12 @@ function usOf(server: Server, { ms, roundsMax, renew, wordsOf }: Load): Promise<
   });
 }
 
-/** A Bloom filter for 500 million items, of which the node keeps little in memory. */
-function large({ added, loaded }: Options): Promise<Table> {
+/** By default the filter has 900 MB, of which the node keeps little in memory. */
+function large({ capacity, added, loaded, ms }: Options): Promise<Table> {
   return withNode([], async (server, connection) => {
-    const table = [['a filter of 900 MB', 'seconds', 'us for each', 'peak MiB', 'longest PING, ms']];
+    const table = [
+      [`a filter for ${capacity} items`, 'seconds', 'us for each', 'peak MiB', 'longest PING, ms'],
+    ];
     const step = async (name: string, count: number, work: () => Promise<unknown>): Promise<void> => {
       let us = 0;
       const watched = await watching(server, async () => {
@@ -263,7 +266,7 @@ function large({ added, loaded }: Options): Promise<Table> {
       });
       table.push([name, watched.seconds, us.toFixed(0), watched.peakMib, watched.pingMs]);
     };
-    await connection.call(['BF.RESERVE', 'filter', ...LARGE_FILTER]);
+    await connection.call(['BF.RESERVE', 'filter', '0.001', `${capacity}`, 'NONSCALING']);
     const size = /:(\d+)/.exec(`${await connection.call(['BF.INFO', 'filter', 'SIZE'])}`)?.[1];
     const bytes = Number(size) - FILTER_OVERHEAD_BYTES;
     if (loaded)
@@ -281,6 +284,9 @@ function large({ added, loaded }: Options): Promise<Table> {
       );
       if (found < sought) throw new Error(`${sought - found} false negatives`);
     });
+    const wordsOf = (round: number): Words => ['BF.ADD', 'filter', ...itemAt(added + round)];
+    const us = await usOf(server, { ms, roundsMax: capacity / 10, renew: async () => {}, wordsOf });
+    table.push(['BF.ADD', '', us.toFixed(0), '', '']);
     return table;
   });
 }
