@@ -16,6 +16,8 @@ import { DecodedRecord, type Handle } from '../../lsm/decoded_record.ts';
 export const ARRAY_CHUNK_BYTES = size('array-chunk-bytes', 256, 8);
 export const CHUNK_MARK = 0x80;
 const OBJECT_BYTES = 64;
+/** A change of a chunk takes about a third of the time of one of a tree's node, so more of them fit between two flushes. */
+const CHANGE_COST = 3 / 8;
 
 export class Chunk extends DecodedRecord {
   handle: Handle | null = null;
@@ -33,6 +35,10 @@ export class Chunk extends DecodedRecord {
 
   get heldBytes(): number {
     return OBJECT_BYTES + this.length;
+  }
+
+  override get changeCost(): number {
+    return CHANGE_COST;
   }
 
   lendBytes(): Uint8Array {
