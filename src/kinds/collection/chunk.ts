@@ -57,14 +57,15 @@ export function byteIn(record: ByteText, place: number): number {
 
 /** The record with other bytes from the place on. */
 export function withBytes(record: ByteText, place: number, bytes: Uint8Array): ByteText {
-  const first = record.charCodeAt(0);
+  const kept = bytes.length < ARRAY_CHUNK_BYTES.value ? record : ZEROS;
+  const first = kept.charCodeAt(0);
   // Each byte lies 1 after its place, which leaves room for the record's first byte.
   const whole = lendTextBytes(1 + ARRAY_CHUNK_BYTES.value);
-  const end = writeText(whole, first, record);
+  const end = writeText(whole, first, kept);
   let from = 1 + Math.min(first, place);
   let to = Math.max(end, 1 + place + bytes.length);
   if (from <= first) whole.fill(0, from, first + 1);
-  if (end < to) whole.fill(0, end, to);
+  if (end <= place) whole.fill(0, end, 1 + place);
   copyRange(whole, 1 + place, bytes, 0, bytes.length);
   while (from < to && whole[from] === 0) from++;
   while (from < to && whole[to - 1] === 0) to--;
