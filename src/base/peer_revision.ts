@@ -37,6 +37,8 @@ export const PeerRevision = {
   NearCuts: 21,
   /** `ABSENT key SINCE revision` in a transaction. */
   AbsentSince: 21,
+  /** A bitmap goes to another shard in pieces. */
+  StagedBitmaps: 21,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];

@@ -12,6 +12,7 @@ import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
 import { clampTime } from '../../kv/operations/conditions.ts';
+import { BUILT_BITMAP_BYTES_MAX } from '../../kv/records/chunked_strings.ts';
 import {
   leadingVarint,
   memberKey,
@@ -36,7 +37,7 @@ const STEP_RECORDS = size('collection-step-records', 16, 2);
 
 const Flag = { HasId: 1, IsAhead: 2, IsBehind: 4, HasStamp: 8 } as const;
 
-export const MEMBERS: Members = {
+const MEMBERS: Members = {
   *size(keys, key) {
     yield 0;
     return bytesOf(keys, key);
@@ -44,6 +45,30 @@ export const MEMBERS: Members = {
   copy: copyRecords,
   copiedBytes: bytesOf,
 };
+
+/** COPY passes its request as the key. */
+type Copied = OfKey & { readonly isLong?: boolean };
+
+/** These kinds lie in chunks, which are much cheaper to copy than as many bytes of members. See `string/long_bitmaps.ts`. */
+const IN_CHUNKS: ReadonlySet<keyof typeof LAYOUTS> = new Set([
+  'bitmap',
+  'MBbloom--',
+  'MBbloomCF',
+  'CMSk-TYPE',
+  'TopK-TYPE',
+  'TSDB-TYPE',
+] as const);
+
+const CHUNKS: Members = {
+  ...MEMBERS,
+  copy: (keys, copy: Copied) => copyRecords(keys, copy, copiedBytesMax(copy)),
+  // A transaction has room for the longest copy.
+  copiedBytes: (keys, copy: Copied) => bytesOf(keys, copy) * (BUILT_BYTES_MAX / copiedBytesMax(copy)),
+};
+
+function copiedBytesMax({ isLong }: Copied): number {
+  return isLong === true ? BUILT_BITMAP_BYTES_MAX : BUILT_BYTES_MAX;
+}
 
 /** @param encodings What OBJECT ENCODING answers while the collection fits into its key's record, and afterwards. */
 export function collectionKind(name: keyof typeof LAYOUTS, encodings: readonly [string, string]): ValueKind {
@@ -54,7 +79,7 @@ export function collectionKind(name: keyof typeof LAYOUTS, encodings: readonly [
     encoding: (found) => encodings[storedBytes(found) === found.length ? 0 : 1],
     // The head begins with the number of records that it has had. A drop leaves an empty one.
     sweptKeys: ({ value }) => (value.length === 0 ? 4 : 1 + Math.floor(leadingVarint(value) / 16)),
-    members: MEMBERS,
+    members: IN_CHUNKS.has(name) ? CHUNKS : MEMBERS,
   };
 }
 
@@ -62,7 +87,7 @@ function bytesOf(keys: LiveKeys, key: OfKey): number {
   return storedBytes(existing(keys, key));
 }
 
-export function* copyRecords(keys: LiveKeys, key: OfKey, bytesMax = BUILT_BYTES_MAX): Work<Head> {
+function* copyRecords(keys: LiveKeys, key: OfKey, bytesMax = BUILT_BYTES_MAX): Work<Head> {
   const found = existing(keys, key);
   if (storedBytes(found) > bytesMax)
     throw new Refused(`the value has more than ${bytesMax} bytes (max built collection bytes)`);

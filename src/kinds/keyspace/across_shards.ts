@@ -9,6 +9,7 @@ import type { Expiry, OfKey, PointWrite, RequestOf } from '../../kv/requests/req
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { LAYOUTS } from '../collection/stored_collection.ts';
 import { JSON_TYPE } from '../json/document_type.ts';
+import { divideLongBitmap } from '../string/staged_bitmaps.ts';
 
 const NO_SUCH_KEY = errorResult('invalid', 'no such key');
 const STAYS = crossSlot('a vector set cannot move to another shard');
@@ -71,8 +72,10 @@ function transfer(
           return write({ type: 'restore', ...to, dump }, valueKind);
         },
       };
-      if (value === null || (kind.type === 'word' && kind.word === JSON_TYPE)) return dumped;
       const expiry: Expiry = ms === LASTING ? { type: 'never' } : { type: 'at', ms };
+      if (value === null && kind.type === 'word' && kind.word === 'string')
+        return divideLongBitmap({ bucket, key }, { target: to, expiry, finish: write }, dumped);
+      if (value === null || (kind.type === 'word' && kind.word === JSON_TYPE)) return dumped;
       const set = write({
         type: 'set-if',
         ...to,

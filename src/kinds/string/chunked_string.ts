@@ -53,8 +53,14 @@ export class ChunkedString {
   }
 
   /** Begins a string of zeros, which replaces the key's value. @throws Refused */
-  static zeros(keys: LiveKeys, key: OfKey, length: number, limits: BitmapLimits): ChunkedString {
-    const string = new ChunkedString(keys, key, null);
+  static zeros(
+    keys: LiveKeys,
+    key: OfKey,
+    length: number,
+    limits: BitmapLimits,
+    expiresAtMs = NEVER,
+  ): ChunkedString {
+    const string = new ChunkedString(keys, key, null, expiresAtMs);
     string.#limits = limits;
     string.extend(length);
     return string;
@@ -89,6 +95,12 @@ export class ChunkedString {
   write(offset: number, bytes: Uint8Array): void {
     this.extend(offset + bytes.length);
     for (let at = 0; at < bytes.length;) at += this.#writeToChunk(offset + at, bytes.subarray(at));
+  }
+
+  /** Like `write`, for a whole chunk. It leaves out what lies after the end. */
+  writeChunk(number: number, chunk: Uint8Array): void {
+    const offset = number * CHUNK_BYTES.value;
+    this.write(offset, chunk.subarray(0, this.#length - offset));
   }
 
   /** Like `write`, for any number of bytes. They must not be a view of the store's memory. */

@@ -24,7 +24,7 @@ export interface BitmapLimits {
 /** The longest bitmap can be read once. */
 export const USUAL_LIMITS: BitmapLimits = { builtBytesMax: TRANSACTION_VALUE_BYTES_MAX, bytesPerMetByte: 4 };
 /** A billion dense bits can be built, and a hundred dense bitmaps of 300 million bits can be combined. */
-const LONG_LIMITS: BitmapLimits = { builtBytesMax: BUILT_BITMAP_BYTES_MAX, bytesPerMetByte: 16 };
+export const LONG_LIMITS: BitmapLimits = { builtBytesMax: BUILT_BITMAP_BYTES_MAX, bytesPerMetByte: 16 };
 
 export const MAY_BE_LONG = { isLong: field.optional(field.flag) };
 

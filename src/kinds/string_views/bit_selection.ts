@@ -19,12 +19,20 @@ import type { Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { define, valueLength } from '../../protocol/definition.ts';
-import { divideByCopying } from '../collection/across_shards.ts';
 import { countResult } from '../collection/answer_list.ts';
-import { ChunkedString } from '../string/chunked_string.ts';
-import { CHUNK_BYTES, CHUNK_COST, ChunkReader, findString, NO_CHUNK } from '../string/chunks.ts';
+import { CHUNK_BYTES, CHUNK_COST, ChunkReader, findString } from '../string/chunks.ts';
 import { limitsOf, MAY_BE_LONG, type MayBeLong, peerRevisionOfLong } from '../string/long_bitmaps.ts';
-import { type ChunkSource, fold, OPEN_SOURCE_BYTES, PlainSource, SOURCE_COST } from './chunk_operations.ts';
+import { divideBitOperation } from './bit_windows.ts';
+import {
+  type ChunkSink,
+  type ChunkSource,
+  fold,
+  leastChunkOf,
+  OPEN_SOURCE_BYTES,
+  PlainSource,
+  SOURCE_COST,
+  storeChunks,
+} from './chunk_operations.ts';
 import { EMPTY, inSlices } from './in_slices.ts';
 
 export const SELECTORS = ['diff', 'diff1', 'andor', 'one'] as const;
@@ -46,7 +54,18 @@ export const BIT_SELECTION = define('bit-select', {
   peerRevision: peerRevisionOfLong,
   onlyWritesFirstKey: true,
   wholeValueBytes: (keys, write) => valueLength(keys, { bucket: write.bucket, key: write.keys[1] }),
-  divide: divideByCopying,
+  divide(write, group) {
+    const { operator } = write;
+    return divideBitOperation(write, group, {
+      folds: operator === 'one' ? null : { operator: 'or', from: 1 },
+      combine: (sources, result) =>
+        selectChunks(
+          operator,
+          sources.map((source, at) => [roleOf(operator, at), source]),
+          result,
+        ),
+    });
+  },
   run: select,
 });
 
@@ -81,6 +100,11 @@ class Gathered {
   }
 }
 
+/** @param at The source's place among the sources. */
+function roleOf(operator: Selector, at: number): Role {
+  return operator === 'one' ? 'both' : at === 0 ? 'one' : 'other';
+}
+
 function* select(keys: LiveKeys, write: RequestOf<'bit-select'>): Work<Result> {
   const { bucket, keys: names, operator } = write;
   const bytesMax = keys.touchedBytes + MET_BYTES_MAX;
@@ -90,7 +114,7 @@ function* select(keys: LiveKeys, write: RequestOf<'bit-select'>): Work<Result> {
   for (let at = 1; at < names.length; at++) {
     const found = findString(keys, { bucket, key: names[at] });
     if (keys.touchedBytes > bytesMax) return tooManyBytesRead();
-    const role = operator === 'one' ? 'both' : at === 1 ? 'one' : 'other';
+    const role = roleOf(operator, at - 1);
     length = Math.max(length, found === null ? 0 : stringLength(found));
     if (found?.tag === CHUNKED_TAG) {
       keys.touchedBytes += OPEN_SOURCE_BYTES;
@@ -107,7 +131,9 @@ function* select(keys: LiveKeys, write: RequestOf<'bit-select'>): Work<Result> {
   if (chunked.length > 0) {
     // These come first, so that `both` sees their bits.
     chunked.unshift(['one', new PlainSource(plain.one)], ['other', new PlainSource(plain.other)]);
-    yield* selectChunks(keys, write, chunked, length);
+    yield* storeChunks(keys, { bucket, key: names[0] }, length, limitsOf(write), (result) =>
+      selectChunks(operator, chunked, result),
+    );
   } else if (length > 0) {
     yield* inSlices(length, (from, to) => plain.combine(operator, from, to));
     keys.put(bucket, names[0], plain.one, NEVER);
@@ -117,16 +143,13 @@ function* select(keys: LiveKeys, write: RequestOf<'bit-select'>): Work<Result> {
 
 /** No operator sets a bit that no source has, so runs of zeros cost nothing. @throws Refused */
 function* selectChunks(
-  keys: LiveKeys,
-  write: RequestOf<'bit-select'>,
+  operator: Selector,
   sources: readonly (readonly [Role, ChunkSource])[],
-  length: number,
+  result: ChunkSink,
 ): Work<void> {
-  const { bucket, keys: names, operator } = write;
-  const result = ChunkedString.zeros(keys, { bucket, key: names[0] }, length, limitsOf(write));
   const chunkBytes = CHUNK_BYTES.value;
-  const next = (): number => sources.reduce((least, [, source]) => Math.min(least, source.number), NO_CHUNK);
-  for (let number = next(); number !== NO_CHUNK; number = next()) {
+  const all = sources.map(([, source]) => source);
+  for (let number = leastChunkOf(all); number < result.end; number = leastChunkOf(all)) {
     const chunk = new Gathered();
     chunk.extend(chunkBytes);
     for (const [role, source] of sources) {
@@ -136,8 +159,7 @@ function* selectChunks(
       yield 3 * CHUNK_COST + source.takeCost();
     }
     chunk.combine(operator, 0, chunkBytes);
-    result.write(number * chunkBytes, chunk.one.subarray(0, length - number * chunkBytes));
+    result.write(number, chunk.one);
     yield 2 * CHUNK_COST + SOURCE_COST * sources.length + result.takeCost();
   }
-  yield* result.save();
 }

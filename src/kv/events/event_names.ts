@@ -74,6 +74,7 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
   'bit-fields-change': edits('$', 'setbit'),
   'bit-combine': replaces('$', 'set'),
   'bit-select': replaces('$', 'set'),
+  'bitmap-build': replaces('$', 'set'),
   'sketch-add': edits('$', 'pfadd'),
   'sketch-merge': edits('$', 'pfadd'),
 

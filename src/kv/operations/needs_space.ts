@@ -91,6 +91,7 @@ export function needsSpace(write: Write): boolean {
   if (write.type === 'batch') return needSpace([], write.edits);
   if (write.type === 'vector-batch') return needSpace(write.writes, write.edits);
   if (write.type === 'txn-write' || write.type === 'write-sequence') return write.writes.some(needsSpace);
+  if (write.type === 'txn-continue' && write.piece !== undefined) return true;
   if ('points' in write && needSpace(write.points)) return true;
   // The other writes of many keys drop data, or keep sessions, shards and transactions going.
   return 'write' in write && write.write !== undefined

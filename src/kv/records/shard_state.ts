@@ -4,8 +4,9 @@
  *
  * | key          | value, as MessagePack                                   |
  * | `00 'r'`     | the `ShardRecord`                                       |
- * | `00 'i' txn` | an intent: `[home, epoch, revision, timeMs, patienceMs, keys]`, and `wallOffsetMs` unless it is 0 |
+ * | `00 'i' txn` | an intent: `[home, epoch, revision, timeMs, patienceMs, keys]`, and `wallOffsetMs`, `stagedSteps` as far as they are not 0 |
  * | `00 'j' txn` | the writes of that intent                               |
+ * | `00 'j' txn ' ' n` | the piece that it has staged in step n            |
  * | `00 'o' txn` | a decision to commit: the shards that have yet to learn it, then any writes that it carries for them |
  */
 import { decode, encode } from '@msgpack/msgpack';
@@ -41,6 +42,8 @@ export interface Intent {
   readonly wallOffsetMs: number;
   /** After this long the leader asks the home shard to decide. */
   readonly patienceMs: number;
+  /** How many steps have staged a piece, here or in another shard. Each renews the patience. */
+  readonly stagedSteps?: number;
   /** The locked store keys, as `nameOf` gives them. Null locks the whole shard. */
   readonly names: ReadonlySet<string> | null;
 }
@@ -79,6 +82,10 @@ export function transactionKey(owner: number, txn: string): Uint8Array {
   return key;
 }
 
+export function stagedKey(txn: string, step: number): Uint8Array {
+  return transactionKey(Owner.IntentWrites, `${txn} ${step}`);
+}
+
 export function lockName({ bucket, key }: OfKey): string {
   return nameOf(storeKey(bucket, key));
 }
@@ -89,9 +96,10 @@ export function saveShardRecord(cells: Cells, record: ShardRecord): void {
 }
 
 export function saveIntent(cells: Cells, txn: string, intent: Intent): void {
-  const { home, epoch, revision, timeMs, wallOffsetMs, patienceMs, names } = intent;
+  const { home, epoch, revision, timeMs, wallOffsetMs, patienceMs, names, stagedSteps } = intent;
   const fields = [home, epoch, revision, timeMs, patienceMs, names && [...names]];
-  if (wallOffsetMs !== 0) fields.push(wallOffsetMs);
+  if (stagedSteps !== undefined) fields.push(wallOffsetMs, stagedSteps);
+  else if (wallOffsetMs !== 0) fields.push(wallOffsetMs);
   cells.put(transactionKey(Owner.Intent, txn), encodeRecord(fields));
 }
 
@@ -103,7 +111,8 @@ export function loadShardState(store: StoreView): ShardState | null {
     new Uint8Array(bytes),
   ) as RecordFields;
   const intents = loadAll(store, Owner.Intent, (fields): Intent => {
-    const [home, ownEpoch, revision, timeMs, patienceMs, names, wallOffsetMs = 0] = fields as IntentFields;
+    const [home, ownEpoch, revision, timeMs, patienceMs, names, wallOffsetMs = 0, stagedSteps] =
+      fields as IntentFields;
     return {
       home,
       epoch: ownEpoch,
@@ -112,6 +121,7 @@ export function loadShardState(store: StoreView): ShardState | null {
       wallOffsetMs,
       patienceMs,
       names: names && new Set(names),
+      ...(stagedSteps !== undefined && { stagedSteps }),
     };
   });
   const decisions = loadAll(
@@ -126,7 +136,7 @@ export function loadShardState(store: StoreView): ShardState | null {
 }
 
 type RecordFields = [number, number, number, Uint8Array | null, number, number];
-type IntentFields = [number, number, number, number, number, string[] | null, number?];
+type IntentFields = [number, number, number, number, number, string[] | null, number?, number?];
 
 function loadAll<T>(store: StoreView, owner: number, make: (fields: unknown) => T): Map<string, T> {
   const all = new Map<string, T>();

@@ -10,9 +10,28 @@ export type Grouping = (keys: readonly Uint8Array[]) => readonly (readonly numbe
 /** Each part touches one shard. Either `join` makes the result from theirs, or `next` says what they lead to. */
 export type Division = { readonly parts: readonly Point[] } & (
   | { readonly join: (results: readonly Result[]) => Result }
-  /** `areIndependent`: each part does its share of the command by itself, as those of a `join` do. */
-  | { readonly next: (results: readonly Result[]) => Division; readonly areIndependent?: true }
+  | {
+      /** @param staged Given if the step has `staging`. */
+      readonly next: (results: readonly Result[], staged?: StagedStep) => Division;
+      /** Each part does its share of the command by itself, as those of a `join` do. */
+      readonly areIndependent?: true;
+      readonly staging?: Staging;
+    }
 );
+
+/** A step whose parts only read, and which leaves a piece in the shard of `key` for a later write. Only a round in the shards can. */
+export interface Staging {
+  readonly key: Uint8Array;
+  readonly piece: Uint8Array;
+  /** The whole command without such steps, if it may fit. */
+  readonly otherwise: Division | null;
+}
+
+/** A transaction numbers the steps in which it stages. */
+export interface StagedStep {
+  readonly txn: string;
+  readonly number: number;
+}
 
 /** A division that needs no further request. */
 export function settled(result: Result): Division {

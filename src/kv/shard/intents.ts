@@ -6,6 +6,9 @@
  * A round takes bare locks, and knows its writes only afterwards. If they are short, the commit **carries** them: the home keeps
  * them with its decision, and each `txn-finish` brings a shard its own. That saves an entry in every shard.
  *
+ * A value that is too long for one entry comes in pieces, which are **staged** beside the intent until it ends. One of its writes
+ * reads them (`kinds/string/staged_bitmaps.ts`).
+ *
  * Aborts are presumed, and leave no record: a home that has neither an intent nor a decision will never commit. That needs
  * one rule, because the home's own `txn-prepare` may still be on its way. An inquiry about an unknown transaction raises the
  * home's epoch, and the home refuses to prepare a transaction of an earlier epoch. No clock is involved.
@@ -13,6 +16,7 @@
 
 import { decode, encode } from '@msgpack/msgpack';
 import { assert } from '../../base/assert.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { unpack } from '../../codec/message_pack_reader.ts';
@@ -38,6 +42,7 @@ import {
   lockName,
   type ShardState,
   saveIntent,
+  stagedKey,
   transactionKey,
 } from '../records/shard_state.ts';
 import { OK } from '../requests/answers.ts';
@@ -85,6 +90,9 @@ declare module '../requests/request.ts' {
       readonly txn: string;
       readonly earlier: 'kept' | 'discarded';
       readonly points: readonly Point[];
+      /** The number of a staging step, and the piece if this shard is to keep one. */
+      readonly step?: number;
+      readonly piece?: Uint8Array;
     };
     /** Gives a bare lock its writes: the effects of a round, and their lanes. Answers `nothing` if it is gone. */
     'txn-write': { readonly txn: string; readonly writes: readonly IntentWrite[] };
@@ -110,6 +118,7 @@ declare module '../requests/request.ts' {
 }
 
 const NOTHING: Result = { type: 'nothing' };
+const NO_RESULTS: Result = { type: 'transaction', branch: 'success', results: [] };
 const NO_WRITES = encode([]);
 const NAMES_PER_STEP = size('intent-step-names', 256, 2);
 const txn = field.text;
@@ -167,13 +176,25 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
   }),
   operation('txn-continue', {
     is: 'other-write',
-    fields: { txn, earlier: field.oneOf('kept', 'discarded'), points: pointsField },
-    peerRevision: ({ points }) => highestPeerRevision(points),
+    fields: {
+      txn,
+      earlier: field.oneOf('kept', 'discarded'),
+      points: pointsField,
+      step: field.optional(field.number),
+      piece: field.optional(field.bytes),
+    },
+    peerRevision: ({ points, step }) =>
+      Math.max(highestPeerRevision(points), step === undefined ? 0 : PeerRevision.StagedBitmaps),
     answersValues: true,
-    apply: (applying, { txn, earlier, points }) => {
+    apply: (applying, { txn, earlier, points, step, piece }) => {
       const { keys } = applying;
       const intent = shardOf(keys).intents.get(txn);
       if (intent === undefined) return NOTHING;
+      if (step !== undefined) {
+        if (piece !== undefined) keys.cells.put(stagedKey(txn, step), piece);
+        setIntent(keys, txn, { ...intent, stagedSteps: step + 1 });
+        if (points.length === 0) return NO_RESULTS;
+      }
       const writes = earlier === 'kept' ? loadWrites(keys, txn).filter(isPointWrite) : [];
       return draftPoints(applying, txn, intent, writes, points);
     },
@@ -295,13 +316,18 @@ function* prepare(applying: ApplyContext, request: RequestOf<'txn-prepare'>): Wo
     patienceMs,
     names,
   };
-  keys.state.shard = { ...shard, intents: new Map(shard.intents).set(txn, intent) };
-  saveIntent(keys.cells, txn, intent);
+  setIntent(keys, txn, intent);
   if (write !== undefined) saveWrites(keys, txn, [write]);
   const branch = yield* branchOf(keys, guards);
   if (branch === 'success' && write === undefined)
     return yield* draftPoints(applying, txn, intent, [], points);
   return typeof branch === 'string' ? { type: 'transaction', branch, results: [] } : branch;
+}
+
+function setIntent(keys: LiveKeys, txn: string, intent: Intent): void {
+  const shard = shardOf(keys);
+  keys.state.shard = { ...shard, intents: new Map(shard.intents).set(txn, intent) };
+  saveIntent(keys.cells, txn, intent);
 }
 
 /** The state with the time at which the transaction was prepared. */
@@ -328,7 +354,7 @@ function* draftPoints(
 ): Work<Result> {
   saveWrites(keys, txn, [...earlier, ...points.filter(isPointWrite)]);
   if (!isResultWanted) return OK;
-  if (earlier.length + points.length === 0) return { type: 'transaction', branch: 'success', results: [] };
+  if (earlier.length + points.length === 0) return NO_RESULTS;
   const shard: ShardState = { ...shardOf(keys), isInRound: true };
   const drafted = new LiveKeys(new Draft(keys.cells), { ...stateAt(intent, keys), shard });
   drafted.revision = intent.revision;
@@ -422,6 +448,8 @@ function release(keys: LiveKeys, txn: string): void {
   const shard = shardOf(keys);
   keys.cells.delete(transactionKey(Owner.Intent, txn));
   keys.cells.delete(transactionKey(Owner.IntentWrites, txn));
+  for (let step = shard.intents.get(txn)?.stagedSteps ?? 0; step > 0; step--)
+    keys.cells.delete(stagedKey(txn, step - 1));
   keys.state.shard = { ...shard, intents: without(shard.intents, txn) };
 }
 

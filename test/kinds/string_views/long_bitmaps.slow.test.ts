@@ -1,10 +1,12 @@
 /** Bitmaps that are stored in chunks: their limits and costs, and the commands that know only strings. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { problemOfRecords } from '../../../sim/database/world/audit/records.ts';
+import { SimRandom } from '../../../sim/env/random.ts';
 import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { isPoint, runPoint } from '../../../src/kv/operations/operation.ts';
+import { Owner, rangeOf } from '../../../src/kv/records/key_space.ts';
 import { finished, isWork } from '../../../src/kv/slices.ts';
 import { keyIn, ShardRig } from '../../shards/rig.ts';
 import { memoryKeys } from '../collection/memory_keys.ts';
@@ -169,7 +171,7 @@ describe('a string in chunks', () => {
     expect(client.ask('TXN IF VALUE k1 = x THEN 2 DEL k1')[0]).toBe(0);
     expect(client.pipeline(`SETRANGE k1 ${20 * MIB} x`, `SETRANGE plain ${20 * MIB} x`)).toEqual([
       20 * MIB + 1,
-      expect.stringContaining('max value bytes'),
+      20 * MIB + 1,
     ]);
   });
 
@@ -225,5 +227,88 @@ describe('a string in chunks', () => {
     expect(
       client.pipeline(`BITCOUNT ${c}`, `MOVE ${b} 1`, 'SELECT 1', `BITCOUNT ${b}`, `PEXPIRETIME ${b}`),
     ).toEqual([1, 1, 'OK', 800_007, 9_000_000_000_000]);
+  });
+});
+
+describe('bitmaps that are too long for one entry', () => {
+  const [A, B, C, D] = [keyIn(0, 3), keyIn(1, 3), keyIn(2, 3), keyIn(1, 3, 'd')];
+  const FAR = 9_000_000_000_000;
+
+  function sharded(nodes = 1) {
+    const rig = new ShardRig(nodes);
+    rig.operate('SHARD SPLIT INTO 3');
+    return rig;
+  }
+
+  /** The records of intents and their pieces. */
+  function leftovers(rig: ShardRig): number {
+    return rig.shardsOf(1).map.all.filter(({ hosted }) => {
+      const records = hosted?.store.iterator(rangeOf(Owner.IntentWrites));
+      const hasAny = records?.next();
+      records?.close();
+      return hasAny;
+    }).length;
+  }
+
+  it('are combined across shards as in one, also in a transaction, a pipeline and a script', () => {
+    setTinySizes(['plain-bitmap-bytes', 'bitmap-chunk-bytes', 'unstaged-bitmap-bytes', 'staged-step-chunks']);
+    const [rig, random] = [sharded(), new SimRandom('bitmaps')];
+    const text = (length: number) =>
+      Array.from({ length }, () => (33 + random.below(90)).toString(36)).join('');
+    const [plain, missing] = [keyIn(2, 3, 'plain'), keyIn(0, 3, 'missing')];
+    const commands: (string | string[])[] = [
+      ...[A, B, C, D].flatMap((key, at) => [
+        `SETBIT ${key} ${9000 + 801 * at} 1`,
+        `SETRANGE ${key} ${20 * at} ${text(70)}`,
+      ]),
+      `SET ${plain} ${text(60)}`,
+    ];
+    const dump = (key: string) => ['EVAL', "return redis.sha1hex(redis.call('GET', KEYS[1]))", '1', key];
+    for (const operator of ['AND', 'OR', 'XOR', 'DIFF', 'DIFF1', 'ANDOR', 'ONE'])
+      for (const sources of [`${B} ${A} ${plain} ${C} ${D}`, `${plain} ${missing} ${D} ${D}`])
+        commands.push(`BITOP ${operator} out ${sources}`, dump('out'));
+    commands.push(`BITOP NOT ${A} ${C}`, dump(A), `BITOP XOR ${A} ${A} ${B}`, dump(A));
+    commands.push('MULTI', `SETBIT ${B} 20000 1`, `BITOP OR ${A} ${B} ${C}`, `BITOP XOR ${A} ${A} ${D}`);
+    commands.push(`PEXPIREAT ${A} ${FAR}`, `BITCOUNT ${A}`, 'EXEC', dump(A), `PEXPIRETIME ${A}`);
+    commands.push(['EVAL', "return redis.call('BITOP', 'OR', KEYS[1], KEYS[2])", '2', A, C], dump(A));
+    commands.push(`RPUSH ${missing} 1`, `BITOP OR ${C} ${B} ${missing}`, dump(C));
+    const [alone, client] = [new ShardRig(1).client(), rig.client()];
+    expect(commands.map((command) => client.ask(command))).toEqual(alone.pipeline(...commands));
+    const again = commands.filter((command) => String(command).startsWith('BITOP')).slice(0, 3);
+    expect(client.pipeline(...again, dump('out'))).toEqual(alone.pipeline(...again, dump('out')));
+    rig.run(100);
+    expect(leftovers(rig)).toBe(0);
+  });
+
+  it('go to another shard with more dense bytes than a value, beside other commands', () => {
+    const rig = sharded();
+    const client = rig.client();
+    client.pipeline(`SETBIT ${A} 139999999 1`, `BITOP NOT ${A} ${A}`, `PEXPIREAT ${A} ${FAR}`);
+    expect(
+      client.pipeline(
+        `MSET ${B} 1 ${C} 1`,
+        `RENAME ${A} ${B}`,
+        `PEXPIRETIME ${B}`,
+        `BITCOUNT ${B}`,
+        `EXISTS ${A}`,
+      ),
+    ).toEqual(['OK', 'OK', FAR, 139_999_999, 0]);
+    const script = ['EVAL', "return redis.call('BITOP', 'OR', KEYS[1], KEYS[2])", '2', C, B];
+    expect(client.ask(script)).toContain('max moved bytes');
+  });
+
+  it('leave no piece and no half result if their coordinator dies', () => {
+    setTinySizes(['plain-bitmap-bytes', 'bitmap-chunk-bytes', 'unstaged-bitmap-bytes', 'staged-step-chunks']);
+    const rig = sharded(3);
+    const client = rig.client(2);
+    client.pipeline(`SETBIT ${B} 9000 1`, `BITOP NOT ${B} ${B}`, `SET ${A} old`);
+    client.send(`BITOP OR ${A} ${B}`);
+    const stagedSteps = () =>
+      [...(rig.shardsOf(1).map.all[0].state?.intents.values() ?? [])][0]?.stagedSteps ?? 0;
+    while (stagedSteps() < 3) rig.run(1);
+    for (const node of [2, 1]) rig.crash(node);
+    for (const node of [2, 1]) rig.boot(node);
+    rig.run(5000);
+    expect([rig.client(3).ask(`GET ${A}`), leftovers(rig)]).toEqual(['old', 0]);
   });
 });

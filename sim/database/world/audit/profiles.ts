@@ -96,6 +96,8 @@ const TINY_COLLECTIONS = [
   'tree-node-bytes',
   'plain-bitmap-bytes',
   'bitmap-chunk-bytes',
+  'unstaged-bitmap-bytes',
+  'staged-step-chunks',
   'search-backlog-keys',
   'search-backlog-first-rounds',
   'search-block-bytes',

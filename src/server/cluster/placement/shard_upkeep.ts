@@ -29,6 +29,8 @@ const DAMAGE_REVIEWS = 10;
 const DECISION_TIMEOUTS = 2;
 /** A follower asks about a transaction this many election timeouts after its leader, which may not reach the home's leader. */
 const FOLLOWER_TIMEOUTS = 10;
+/** After the last staged piece a shard builds the whole value, which takes seconds. */
+const STAGED_PATIENCE_FACTOR = 8;
 /** A shard that is about to split flushes above this share of a memtable, so that the split's own flush is short. */
 const BEFORE_SPLIT_SHARE = 1 / 32;
 /** The memtables' budget is checked whenever they have grown by this share of one memtable. */
@@ -140,7 +142,9 @@ export class ShardUpkeep {
       if (nowMs >= dueAtMs)
         calls.start(task(), () => this.#dueAtMs.set(name, shard.isLeader ? 0 : Number.MAX_VALUE));
     };
-    for (const [txn, { home, epoch, patienceMs }] of intents) {
+    for (const [txn, intent] of intents) {
+      const { home, epoch, stagedSteps } = intent;
+      const patienceMs = intent.patienceMs * (stagedSteps === undefined ? 1 : STAGED_PATIENCE_FACTOR);
       const coordinator = coordinatorOf(txn);
       // A contended transaction asks for seconds of patience, which only a live coordinator can use. One that this node
       // cannot reach may still work over its own connection.
@@ -156,7 +160,10 @@ export class ShardUpkeep {
         : shard.isLeader
           ? leaderMs
           : followerMs;
-      whenDue(txn, waitMs, () => inquire(shard, map.learn(home), txn, epoch));
+      // The wait begins again with each staging step.
+      whenDue(stagedSteps === undefined ? txn : `${txn} ${stagedSteps}`, waitMs, () =>
+        inquire(shard, map.learn(home), txn, epoch),
+      );
     }
     const decisionMs = DECISION_TIMEOUTS * electionTimeoutMs;
     for (const [txn, decision] of shard.isLeader ? decisions : [])

@@ -23,12 +23,14 @@ import {
   type Script,
   type ScriptLane,
   type Step,
+  VALUE_BYTES_MAX,
 } from '../../../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../../../kv/requests/result.ts';
 import type { IntentWrite } from '../../../kv/shard/intents.ts';
 import { recordOfScript } from '../../../kv/shard/lane_writes.ts';
 import { givenUp } from '../../../kv/transactions/lanes.ts';
 import { divideApart, mayReach } from '../../../kv/transactions/reach.ts';
+import { TooLarge } from '../../../kv/transactions/script_limits.ts';
 import type { Work } from '../../../kv/work.ts';
 import type { OutdatedMember } from '../../peers/member_versions.ts';
 import { upgradeRefusal } from '../routing/batch_frames.ts';
@@ -211,7 +213,7 @@ export class LockedShards<Part extends { readonly first: number } = Shard> imple
         results.push(result);
       }
       if ('join' in division) return division.join(results);
-      division = division.next(results);
+      division = withoutStaging(division.next(results));
       this.#checkLocks(division.parts.flatMap(keysOf));
     }
   }
@@ -276,6 +278,16 @@ export class LockedShards<Part extends { readonly first: number } = Shard> imple
     }
     return finish(step, results[results.length - 1]);
   }
+}
+
+/** Forks cannot stage. A command that is no script's goes on to a round in the shards. @throws TooLarge */
+function withoutStaging(division: Division): Division {
+  if ('join' in division || division.staging === undefined) return division;
+  const { otherwise } = division.staging;
+  if (otherwise !== null) return otherwise;
+  throw new TooLarge(
+    `a script cannot take a bitmap of more than ${VALUE_BYTES_MAX} bytes to another shard (max moved bytes): give the keys the same {tag}`,
+  );
 }
 
 function laneName({ session, lane }: ScriptLane): string {

@@ -4,9 +4,14 @@
  * large values, revisions, writes of whole shards, and a large cluster.
  */
 
+import { sometimes } from '../../../base/rare.ts';
 import { LEAVES_SHARD } from '../../../kv/operations/footprint.ts';
 import { isOnceWrite, isWrite } from '../../../kv/operations/operation.ts';
+import { BUILT_BITMAP_BYTES_MAX } from '../../../kv/records/chunked_strings.ts';
+import type { Staging } from '../../../kv/requests/division.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { CALLER_GONE } from '../../../replica/refusal.ts';
+import type { Shard } from '../shards/shard.ts';
 import { isError, type Task } from '../shards/shard_calls.ts';
 import type { RoundMember } from './round_member.ts';
 import { commandOf, guardsOf, keysIn, STEPS_MAX } from './round_request.ts';
@@ -24,6 +29,17 @@ const TOO_MANY_STEPS = errorResult(
   'invalid',
   `a transaction has more than ${STEPS_MAX} commands that read in one shard and write in another`,
 );
+
+const TOO_MUCH_STAGED = errorResult(
+  'invalid',
+  `the result has more than ${BUILT_BITMAP_BYTES_MAX} bytes (max built collection bytes)`,
+);
+
+/** What an attempt has staged so far. */
+interface Staged {
+  steps: number;
+  readonly bytes: Map<Shard, number>;
+}
 
 /** Returns an error if the attempt has failed. */
 export function* runInShards(
@@ -50,9 +66,18 @@ export function* runInShards(
   else plan.take(prepared);
   // A refusal goes through the commit, where a lane may have an earlier attempt's answer.
   const refuse = (why: Result) => (commands.length > 1 ? why : { results: [why], hasWrites: false });
-  for (let steps = 0; !plan.isDone; steps++) {
+  const staged: Staged = { steps: 0, bytes: new Map() };
+  for (let steps = 0; !plan.isDone;) {
+    if (plan.staging !== undefined) {
+      // Each step would execute the writes of the requests before it again. This refusal parts them.
+      if (commands.length > 1) return TOO_LARGE;
+      const failure = yield* stage(attempt, plan, plan.staging, staged);
+      if (failure !== null) return failure === TOO_MUCH_STAGED ? refuse(failure) : failure;
+      continue;
+    }
     if (steps >= STEPS_MAX) return refuse(TOO_MANY_STEPS);
     const earlier = branch === 'failure' && steps === 0 ? 'discarded' : 'kept';
+    steps++;
     const parts = plan.nextStep();
     prepared = yield* prepareIn(
       attempt,
@@ -67,4 +92,31 @@ export function* runInShards(
   if (plan.leavesShard) return LEAVES_SHARD;
   const results = plan.answers();
   return { results, hasWrites: !isError(results[0]) && plan.points.some(isWrite) };
+}
+
+/** Runs a step that stages a piece. It goes to all shards, and so renews their locks. Returns an error if the attempt has failed. */
+function* stage(
+  attempt: Attempt,
+  plan: TransactionPlan<Shard>,
+  { key, piece }: Staging,
+  staged: Staged,
+): Task<Result | null> {
+  sometimes('a transaction stages a piece');
+  const { txn, shards, requester } = attempt;
+  const [keeper, step] = [shardIn(attempt, key), staged.steps++];
+  const bytes = (staged.bytes.get(keeper) ?? 0) + piece.length;
+  staged.bytes.set(keeper, bytes);
+  if (bytes > BUILT_BITMAP_BYTES_MAX) return TOO_MUCH_STAGED;
+  if (requester.hasGivenUp) return CALLER_GONE;
+  const parts = plan.nextStep();
+  const calls = shards.map((target) => {
+    const points = parts.get(target) ?? [];
+    const own = target === keeper && piece.length > 0 && { piece };
+    return { target, batch: [{ type: 'txn-continue', txn, earlier: 'kept', points, step, ...own } as const] };
+  });
+  // The intent keeps nothing of this step, so it does not count towards the limit of what is sent.
+  const prepared = yield* prepareIn({ ...attempt, sentBytes: new Map() }, calls);
+  if (!(prepared instanceof Map)) return prepared;
+  plan.take(prepared, { txn, number: step });
+  return null;
 }

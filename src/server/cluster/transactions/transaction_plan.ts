@@ -8,7 +8,7 @@ import { isPoint, keysOf, operationOf } from '../../../kv/operations/operation.t
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { inOnePiece } from '../../../kv/reads/long_answer.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
-import type { Division, Grouping } from '../../../kv/requests/division.ts';
+import type { Division, Grouping, StagedStep, Staging } from '../../../kv/requests/division.ts';
 import type { Point, Request } from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import { hasReason, type Result } from '../../../kv/requests/result.ts';
@@ -64,6 +64,12 @@ export class TransactionPlan<Shard> {
     this.#shardOf = shardOf;
   }
 
+  /** What the next step stages, if anything. */
+  get staging(): Staging | undefined {
+    const division = this.#continued;
+    return division !== null && 'next' in division ? division.staging : undefined;
+  }
+
   /** A command needs keys that it does not name. */
   get leavesShard(): boolean {
     return hasReason(this.#results.at(-1), 'leaves-shard');
@@ -117,7 +123,7 @@ export class TransactionPlan<Shard> {
   }
 
   /** Takes each shard's results of the step. They end at the shard's first error. */
-  take(answered: ReadonlyMap<Shard, { readonly results: readonly Result[] }>): void {
+  take(answered: ReadonlyMap<Shard, { readonly results: readonly Result[] }>, staged?: StagedStep): void {
     for (const { division, places } of this.#step) {
       const own = places.flatMap(([shard, at]) => answered.get(shard)?.results[at] ?? []);
       const error = own.find(isError);
@@ -127,7 +133,7 @@ export class TransactionPlan<Shard> {
       );
       if (error !== undefined) this.#results.push(error);
       else if ('join' in division) this.#results.push(division.join(own));
-      else this.#continued = division.next(own);
+      else this.#continued = division.next(own, staged);
       if (this.isDone) return;
     }
   }
