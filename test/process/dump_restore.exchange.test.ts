@@ -108,6 +108,29 @@ describe.skipIf(!HAS_REDIS_8)('DUMP and RESTORE', () => {
     expect(await contentOf(node)).toEqual(await contentOf(redis.link));
   });
 
+  it('take a bitmap that is longer than a value to Redis and back', async () => {
+    const redis = await RealRedis.start();
+    const node = linkTo(cluster.ports, 'long-bitmap');
+    await node.ask([
+      ['SETBIT', 'k', '7', '1'],
+      ['SETBIT', 'k', '140000000', '1'],
+    ]);
+    const [payload] = await node.ask([['DUMP', 'k']]);
+    await redis.link.ask([['RESTORE', 'k', '0', bytesOf(textOf(payload))]]);
+    const reads = [
+      ['STRLEN', 'k'],
+      ['BITCOUNT', 'k'],
+      ['BITPOS', 'k', '1', '1'],
+    ];
+    const expected = await node.ask(reads);
+    const [packed] = await redis.link.ask([['DUMP', 'k']]);
+    await node.ask([
+      ['SET', 'k', 'other'],
+      ['RESTORE', 'k', '0', bytesOf(textOf(packed)), 'REPLACE'],
+    ]);
+    expect([await redis.link.ask(reads), await node.ask(reads)]).toEqual([expected, expected]);
+  });
+
   it('answer as Redis does', async () => {
     const redis = await RealRedis.start();
     await redis.text('RPUSH', 'source', 'a', 'b');

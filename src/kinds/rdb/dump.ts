@@ -3,13 +3,15 @@
 import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import { stringLength } from '../../kv/records/chunked_strings.ts';
 import { kindOfValue } from '../../kv/records/kind.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { isDocument } from '../../kv/records/stored_value.ts';
 import { toWallMs } from '../../kv/records/wall_time.ts';
 import { NO_VALUE } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import { bytesOfFields, type RequestOf, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
+import { bytesOfFields, type OfKey, type RequestOf, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
@@ -17,10 +19,12 @@ import { checkKeys } from '../../protocol/arguments.ts';
 import { ask } from '../../protocol/command.ts';
 import { type Definition, define, readsKey } from '../../protocol/definition.ts';
 import type { KindExchange, ReadReply } from '../../protocol/kind_exchange.ts';
+import { AnswerList } from '../collection/answer_list.ts';
+import { addBytes, isLongerThanAValue } from '../string/long_ranges.ts';
 import type { ByteQueue } from './byte_queue.ts';
 import * as encode from './encode.ts';
 import { encodeDocument } from './json_value.ts';
-import { Checksum, ValueType } from './layout.ts';
+import { CHECKSUM_BYTES, Checksum, ValueType } from './layout.ts';
 import { type Installed, OwnReads } from './own_reads.ts';
 import { versionOfPayload } from './payload.ts';
 import { newValueWriter, type ValueWriter } from './value_writers.ts';
@@ -28,10 +32,11 @@ import { newValueWriter, type ValueWriter } from './value_writers.ts';
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** Answers the value in Redis' format, or null. */
-    'dump-payload': OfKey & {
-      /** A stream keeps the pending ids whose entries were deleted. */
-      readonly isWhole?: boolean | undefined;
-    };
+    'dump-payload': OfKey &
+      InPieces & {
+        /** A stream keeps the pending ids whose entries were deleted. */
+        readonly isWhole?: boolean | undefined;
+      };
   }
 }
 
@@ -58,11 +63,39 @@ export function dumpCommand(installed: Installed): Definition {
       },
     },
     is: 'point-read',
-    fields: { ...field.ofKey, isWhole: field.optional(field.flag) },
+    fields: { ...field.ofKey, isWhole: field.optional(field.flag), ...IN_PIECES },
     peerRevision: ({ isWhole }) => (isWhole === true ? PeerRevision.WholeKeyExports : 0),
     answersValues: true,
     run: (keys, read) => dump(keys, read, installed()),
+    *list(keys, read) {
+      const found = keys.find(read.bucket, read.key);
+      if (found !== null && isLongerThanAValue(found))
+        return yield* dumpInPieces(keys, read, stringLength(found));
+      // The exporter's own reads must not add to the answer.
+      keys.listing = null;
+      return yield* dump(keys, read, installed());
+    },
   });
+}
+
+/** A bitmap that is longer than a value. */
+function* dumpInPieces(keys: LiveKeys, read: OfKey, length: number): Work<Result> {
+  const head = concatBytes([Uint8Array.of(ValueType.string), encode.length(length)]);
+  const version = versionOfPayload(ValueType.string);
+  const answer = AnswerList.whole(keys, head.length + length + version.length + CHECKSUM_BYTES, 'bytes');
+  const checksum = new Checksum().add(head);
+  answer.add(head);
+  yield* addBytes(answer, keys, read, 0, length, (bytes) => addInSlices(checksum, bytes));
+  answer.add(concatBytes([version, checksum.add(version).finish()]));
+  return answer.result();
+}
+
+function* addInSlices(checksum: Checksum, bytes: Uint8Array): Work<void> {
+  for (let at = 0; at < bytes.length; at += SLICE_BYTES.value) {
+    const slice = bytes.subarray(at, at + SLICE_BYTES.value);
+    checksum.add(slice);
+    yield slice.length / CHECKSUM_BYTES_PER_STEP;
+  }
 }
 
 function* dump(
@@ -95,11 +128,7 @@ function* dump(
   const [type, ...chunks] = value;
   const body = concatBytes([Uint8Array.of(type), ...chunks, versionOfPayload(type)]);
   const checksum = new Checksum();
-  for (let at = 0; at < body.length; at += SLICE_BYTES.value) {
-    const slice = body.subarray(at, at + SLICE_BYTES.value);
-    checksum.add(slice);
-    yield slice.length / CHECKSUM_BYTES_PER_STEP;
-  }
+  yield* addInSlices(checksum, body);
   return { type: 'value', value: concatBytes([body, checksum.finish()]) };
 }
 

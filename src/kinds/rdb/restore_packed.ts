@@ -27,9 +27,10 @@ import { type Definition, define } from '../../protocol/definition.ts';
 import { withoutAnswers } from '../json/command_parts.ts';
 import { type KeyPart, KeyWrites, toBuffer } from './key_writes.ts';
 import { CHECKSUM_BYTES, Checksum, LENGTH_64, ValueType } from './layout.ts';
+import { LONG_PIECE_BYTES, readLongString } from './long_string.ts';
 import { formatOfType } from './module_format.ts';
 import { ENDS_EARLY, openPayload } from './payload.ts';
-import { MORE, OVER_BUDGET, RdbError, RdbInput } from './rdb_input.ts';
+import { MORE, OVER_BUDGET, RdbError, RdbInput, type Reading } from './rdb_input.ts';
 import { moduleName } from './read_module.ts';
 import { readValue } from './read_value.ts';
 import { BAD_FORMAT, describeDamage, notWhole, replaceKey, writeOf } from './restored_key.ts';
@@ -61,8 +62,9 @@ const REDIS_8_TYPES: readonly number[] = [
   ValueType.templateArray,
 ];
 const REDIS_8_REVISION = 20;
-/** From peer revision 21, these keep their pending ids, or are refused for their `M`. */
+/** From peer revision 21, these keep their pending ids, are refused for their `M`, or may be longer than a value. */
 const WHOLE_TYPES: readonly number[] = [
+  ValueType.string,
   ValueType.module,
   ValueType.stream1,
   ValueType.stream2,
@@ -168,7 +170,9 @@ function* partsOf(key: Buffer, payload: Buffer, revision: number): Generator<Key
     const [input, chunks] = [new RdbInput(budget), chunksOf(body.subarray(1))];
     const head = { type: body[0], version, expiresAtMs: null, nowMs: null, revision };
     let { expandedBytes } = budget;
-    for (const part of readValue(input, head, new KeyWrites(key))) {
+    const writes = new KeyWrites(key);
+    const isLong = knows(revision, PeerRevision.StagedBitmaps) && isLongString(body);
+    for (const part of isLong ? longStringParts(input, writes) : readValue(input, head, writes)) {
       yield STEP_ITEMS_MAX - budget.items + (expandedBytes - budget.expandedBytes) / BYTES_PER_STEP;
       [budget.items, expandedBytes] = [STEP_ITEMS_MAX, budget.expandedBytes];
       if (part !== MORE) yield part;
@@ -183,6 +187,19 @@ function* partsOf(key: Buffer, payload: Buffer, revision: number): Generator<Key
     const { message } = toError(error);
     throw new Refused(message === OVER_BUDGET ? TOO_LARGE : describeDamage(message));
   }
+}
+
+function isLongString(body: Buffer): boolean {
+  if (body[0] !== ValueType.string) return false;
+  const input = new RdbInput();
+  input.push(body.subarray(1));
+  const head = input.stringHead().next();
+  return head.done === true && head.value.plainBytes > VALUE_BYTES_MAX;
+}
+
+function* longStringParts(input: RdbInput, writes: KeyWrites): Reading<void, KeyPart | number> {
+  for (const parts of readLongString(input, yield* input.stringHead(), writes))
+    yield* parts === MORE ? [parts] : [...parts, LONG_PIECE_BYTES / BYTES_PER_STEP];
 }
 
 function* chunksOf(bytes: Buffer): Generator<Buffer, void> {

@@ -16,7 +16,7 @@ export const BITMAP_EXCHANGE = collectionExchange({
   marker: 'bitmap',
   sizeVerb: 'STRLEN',
   parts: {
-    // SETRANGE goes beyond the longest value only in a string that a bit command has made long.
+    // This also gives the string its trailing zeros.
     extend: (key, fields) => ['SETBIT', key, fields.word('last_bit'), '0'],
     bytes: (key, fields) => ['SETRANGE', key, fields.word('offset'), fields.word('value')],
   },

@@ -29,18 +29,22 @@ export function* addBitmap(answer: AnswerList, keys: LiveKeys, key: OfKey, lengt
   yield* addBytes(answer, keys, key, 0, length);
 }
 
-function* addBytes(
+/** @param onBytes Sees each part as it is added. */
+export function* addBytes(
   answer: AnswerList,
   keys: LiveKeys,
   { bucket, key }: OfKey,
   from: number,
   to: number,
+  onBytes?: (bytes: Uint8Array) => Work<void>,
 ): Work<void> {
   for (let at = from; at < to; at += PIECE_BYTES.value) {
     // The value is a view of the store's memory, and does not outlast a pause.
     const found = keys.find(bucket, key);
     assert(found !== null, 'a pinned state keeps its keys');
-    answer.add(yield* readRange(keys, found, at, Math.min(to, at + PIECE_BYTES.value)));
+    const bytes = yield* readRange(keys, found, at, Math.min(to, at + PIECE_BYTES.value));
+    if (onBytes !== undefined) yield* onBytes(bytes);
+    answer.add(bytes);
     yield recordCost(key.length, PIECE_BYTES.value);
   }
 }

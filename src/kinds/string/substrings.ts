@@ -21,6 +21,7 @@ import { chunkedFormOf } from '../collection/collection_head.ts';
 import { READS, WRITES } from './categories.ts';
 import { ChunkedString, extendedBytes, writesChunks } from './chunked_string.ts';
 import { findString, readRange, rewrittenBytes } from './chunks.ts';
+import { longIn, MAY_BE_LONG, type MayBeLong, peerRevisionOfLong } from './long_bitmaps.ts';
 import { answerRange } from './long_ranges.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -33,8 +34,8 @@ declare module '../../kv/requests/request.ts' {
     append: OfKey & { readonly value: Uint8Array };
     /** Overwrites the bytes from `offset` on. A gap is filled with zeros. */
     'set-range': OfKey & { readonly offset: number; readonly value: Uint8Array };
-    /** A `set-range` that ends after `valueBytes`, the limit of the node that parsed it. Only a bitmap in chunks takes it. */
-    'bitmap-set-range': PointWrites['set-range'] & { readonly valueBytes: number };
+    /** A `set-range` that ends after `valueBytes`, the limit of the node that parsed it. Without `isLong`, only a bitmap in chunks takes it. */
+    'bitmap-set-range': MayBeLong & PointWrites['set-range'] & { readonly valueBytes: number };
   }
 }
 
@@ -113,8 +114,17 @@ export const SUBSTRINGS = [
 
 export const BITMAP_RANGE = define('bitmap-set-range', {
   is: 'point-write',
-  fields: { ...field.ofKey, offset: field.number, value: field.bytes, valueBytes: field.number },
+  fields: {
+    ...field.ofKey,
+    offset: field.number,
+    value: field.bytes,
+    valueBytes: field.number,
+    ...MAY_BE_LONG,
+  },
+  peerRevision: peerRevisionOfLong,
   run(keys, write) {
+    if (write.isLong === true)
+      return writeChunks(keys, write, findString(keys, write), write.offset, 'bitmap');
     const found = keys.find(write.bucket, write.key);
     if (chunkedFormOf(found) === 'bitmap') return writeChunks(keys, write, found, write.offset);
     return errorResult('invalid', valueTooLong(write.offset + write.value.length, write).message);
@@ -188,8 +198,11 @@ function parseSetRange([key, word, value]: readonly Uint8Array[], context: Comma
   if (end <= valueBytes)
     return checkKeys([key], context) ?? ask({ type: 'set-range', bucket, key, offset, value });
   if (value.length > valueBytes) return valueTooLong(end, context);
+  // This is how a long bitmap is uploaded. An operator's lower limit still holds for other strings.
+  const long = valueBytes === VALUE_BYTES_MAX && longIn(context);
   return (
-    checkKeys([key], context) ?? ask({ type: 'bitmap-set-range', bucket, key, offset, value, valueBytes })
+    checkKeys([key], context) ??
+    ask({ type: 'bitmap-set-range', bucket, key, offset, value, valueBytes, ...long })
   );
 }
 
@@ -220,12 +233,12 @@ function* writeChunks(
   write: OfKey & { readonly type: string; readonly value: Uint8Array },
   found: StoredValue | null,
   offset: number,
+  form = chunkedFormOf(found) ?? 'text',
 ): Work<Result> {
   const length = found === null ? 0 : stringLength(found);
   // As in Redis, an empty APPEND is a change, and an empty SETRANGE is none.
   if (write.value.length === 0 && write.type !== 'append') return { type: 'count', count: length };
   const count = Math.max(length, offset + write.value.length);
-  const form = chunkedFormOf(found) ?? 'text';
   if (form === 'text' && count > VALUE_BYTES_MAX) return valueWouldBeTooLong(count);
   const string = yield* ChunkedString.from(keys, write, found);
   yield* string.writeInSlices(offset, write.value);

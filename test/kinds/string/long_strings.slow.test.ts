@@ -22,12 +22,15 @@ describe('a long string', () => {
     expect(run('GET k')).toMatchObject({ value: utf8(`LO${LONG.slice(2)}xyz`) });
   });
 
-  it('stays short enough for GETDEL, until a bit command has written it', () => {
+  it('stays short enough for GETDEL, until a bit command or a SETRANGE beyond that has written it', () => {
     const { run } = loneMachine();
     expect(run(`SETRANGE k ${VALUE_BYTES_MAX - 2} x`)).toMatchObject({ count: VALUE_BYTES_MAX - 1 });
     expect(run('APPEND k y')).toMatchObject({ count: VALUE_BYTES_MAX });
-    for (const change of ['APPEND k z', `SETRANGE k ${VALUE_BYTES_MAX} z`])
-      expect(() => run(change)).toThrow('max value bytes');
+    expect(() => run('APPEND k z')).toThrow('max value bytes');
+    expect(() => run(`SETRANGE k ${VALUE_BYTES_MAX} z`, 20)).toThrow('max value bytes');
+    run('COPY k uploaded');
+    run(`SETRANGE uploaded ${VALUE_BYTES_MAX} z`);
+    expect(run('APPEND uploaded z')).toMatchObject({ count: VALUE_BYTES_MAX + 2 });
     run('SETBIT k 0 1');
     expect(run('APPEND k z')).toMatchObject({ count: VALUE_BYTES_MAX + 1 });
   });

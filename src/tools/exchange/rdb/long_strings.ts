@@ -1,9 +1,7 @@
-/**
- * Reads an RDB file with its strings that are too long for one value, which are mostly bitmaps. Such a string becomes a SETBIT of
- * its last bit and a SETRANGE for each piece that is not all zeros. Only one piece is held, even if the string is compressed.
- */
+/** Reads an RDB file with its strings that are too long for one value (`kinds/rdb/long_string.ts`). */
 
 import { KeyWrites } from '../../../kinds/rdb/key_writes.ts';
+import { readLongString } from '../../../kinds/rdb/long_string.ts';
 import { expandLzf } from '../../../kinds/rdb/lzf.ts';
 import { DAMAGED, MORE, RdbError, RdbInput, type Reading, TOO_LONG } from '../../../kinds/rdb/rdb_input.ts';
 import { type RdbPart, readRdb } from '../../../kinds/rdb/read_rdb.ts';
@@ -12,8 +10,6 @@ import { fitsHere } from '../from_redis/read_keys.ts';
 
 /** 2^32 bits, as in Redis. */
 const BITMAP_BYTES_MAX = 2 ** 29;
-const PIECE_BYTES = 256 * 1024;
-const ZEROS = Buffer.alloc(PIECE_BYTES);
 /** The first byte of a string is below this, unless the string is an integer or compressed. */
 const ENCODED = 0xc0;
 const LZF = 0xc3;
@@ -81,24 +77,10 @@ export class RdbFileInput extends RdbInput {
       yield* this.skip(storedBytes);
       return TOO_LONG;
     }
-    const writes = new KeyWrites(key);
-    // SETRANGE goes beyond the longest value only in a string that a bit command has made long.
-    this.#ready = [
-      ...writes.command('DEL', key),
-      ...writes.command('SETBIT', key, String(8 * plainBytes - 1), '0'),
-    ];
-    yield MORE;
-    let offset = 0;
-    for (const piece of this.pieces({ storedBytes, plainBytes, isPacked: first === LZF }, PIECE_BYTES)) {
-      if (piece === MORE) {
-        yield MORE;
-        continue;
-      }
-      const start = offset;
-      offset += piece.length;
-      if (piece.equals(ZEROS.subarray(0, piece.length))) continue;
-      this.#ready = writes.command('SETRANGE', key, String(start), piece);
-      yield MORE;
+    const head = { storedBytes, plainBytes, isPacked: first === LZF };
+    for (const parts of readLongString(this, head, new KeyWrites(key))) {
+      if (parts !== MORE) this.#ready = parts;
+      if (parts === MORE || parts.length > 0) yield MORE;
     }
     return IN_PIECES;
   }
