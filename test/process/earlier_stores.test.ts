@@ -144,7 +144,7 @@ it.each([
   ['with-runs', '88b5c37b', RUNS],
   ['with-arrays', '8fd42c24', ARRAYS],
   ['with-loaded-trees', '122c0964', LOADED_TREES],
-  ['with-sketches', '00ec1599', SKETCHES],
+  ['with-sketches', '01d7d376', SKETCHES],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
