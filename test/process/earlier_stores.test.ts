@@ -41,6 +41,7 @@ import { HELD as SHARDS } from '../fixtures/with_shards.ts';
 import { HELD as SHARED_ROUNDS } from '../fixtures/with_shared_rounds.ts';
 import { HELD as SKETCHES } from '../fixtures/with_sketches.ts';
 import { HELD as SPANNING_SCRIPTS } from '../fixtures/with_spanning_scripts.ts';
+import { HELD as STAGED_BITMAPS } from '../fixtures/with_staged_bitmaps.ts';
 import { HELD } from '../fixtures/with_users.ts';
 import { HELD as VECTORS } from '../fixtures/with_vectors.ts';
 import { IS_LONG } from '../long.ts';
@@ -145,6 +146,7 @@ it.each([
   ['with-arrays', '8fd42c24', ARRAYS],
   ['with-loaded-trees', '122c0964', LOADED_TREES],
   ['with-sketches', '01d7d376', SKETCHES],
+  ['with-staged-bitmaps', '2f6ffefd', STAGED_BITMAPS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
