@@ -269,6 +269,19 @@ describe('a follower', () => {
     expect(side.follower.moment?.timeMs).toBeGreaterThan(beganMs + 1500);
   });
 
+  it('finds a new member that leads, though the node that it was given is gone', () => {
+    const { rig, side } = prepared('cluster', {});
+    for (const { id } of rig.machines) rig.network.block('follower', `node${id}`);
+    const added = rig.addNode();
+    rig.crash(1);
+    rig.run(3000);
+    const client = rig.client(added);
+    expect([client.ask(`MEMBER TRANSFER ${added}`), client.ask('SET a 1')]).toEqual(['OK', 'OK']);
+    for (const { id } of rig.machines) rig.network.unblock('follower', `node${id}`);
+    side.catchUp();
+    expect(side.get('a')).toBe('1');
+  });
+
   it('refuses the history of another cluster', () => {
     const { side } = prepared('cluster');
     const other = new ShardRig(1);

@@ -230,8 +230,14 @@ export class CutTaker {
       this.history = history ?? this.history;
     }
     member.aheadMs = this.#options.clock.wallMs() - wallMs;
-    const leadsFirst = history === this.history && led.some(({ group }) => shardOfGroup(group) === null);
-    if (members.length > 0 && (member === this.#seed || leadsFirst)) this.#known = members;
+    const isOurs = history === this.history;
+    if (isOurs && members.length > 0 && led.some(({ group }) => shardOfGroup(group) === null))
+      this.#known = members;
+    else if (isOurs || member === this.#seed) {
+      // Any member may be the only one that knows the leader. It may also lag, so it only adds to the list.
+      const isListed = (address: string): boolean => members.some((one) => one.address === address);
+      this.#known = [...this.#known.filter(({ address }) => !isListed(address)), ...members];
+    }
   }
 
   /** The seed's own address is not dialled while it answers: a standalone server has none that works. */
@@ -266,7 +272,7 @@ export class CutTaker {
       const history = marked?.value.history ?? this.history;
       return history === this.history ? [] : `${address} belongs to another cluster`;
     });
-    return again(['not all keys have a leader that answers', ...reasons].join('; '));
+    return again(['not all keys have a leader that answers', ...new Set(reasons)].join('; '));
   }
 
   #ask<Value extends TransferAnswer>(
