@@ -245,6 +245,23 @@ describe('a standby', () => {
     expect(events.at(-1)).toBe('standby-resumed');
   });
 
+  it('goes on, or ends to be started again, whichever sync of a directory fails', () => {
+    const rig = new ShardRig(1);
+    for (let after = 10; after <= 40; after += 3) {
+      const standby = new StandbyRig(rig, 'server', 'node1', `standby${after}-`);
+      const [machine] = standby.machines;
+      machine.disk.failSync({ after, kind: 'other', seen: 'at-crash' });
+      standby.startAll();
+      rig.run(500);
+      if (machine.failure !== null) {
+        standby.crash(machine);
+        standby.start(machine);
+      }
+      expect(standby.catchUp().client().ask('DBSIZE')).toBe(0);
+      standby.crash(machine);
+    }
+  });
+
   it('takes a new base after a gap, and serves the old state meanwhile', () => {
     const rig = new ShardRig(1, { snapshots: { logBytesMax: 1 << 17, logTailEntries: 0 } });
     rig.client().ask('SET a 0');

@@ -11,7 +11,7 @@
 
 import { isSameStored, storedAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
-import { EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
+import { DiskError, EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import type { Compression } from '../../io/compression.ts';
 import type { Address } from '../../io/network.ts';
@@ -263,7 +263,7 @@ class StandbyNode {
       }
     } catch (thrown) {
       const error = toError(thrown);
-      if (!(error instanceof EnvelopeError) || error.code === 'ASSERTION') throw error;
+      if (needsRestart(error)) throw error;
       if (asked !== undefined) return asked.done({ ok: false, error });
       following.problem = error.message;
       following.report();
@@ -393,6 +393,12 @@ class StandbyNode {
     }
     this.#stage = stage;
   }
+}
+
+/** After a failed sync of a directory, this process may be unable to sync another (`io/path_sync.ts`). */
+function needsRestart(error: Error): boolean {
+  if (error instanceof DiskError) return error.operation === 'syncDirectory' && error.errno === 'EIO';
+  return !(error instanceof EnvelopeError) || error.code === 'ASSERTION';
 }
 
 /** The replay divides one budget for memtables among its stores, unless the operator wants smaller ones. */
