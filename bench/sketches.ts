@@ -218,10 +218,27 @@ function growth({ size, ms }: Options): Promise<Table> {
         const roundsMax = isCopied ? size : Number.POSITIVE_INFINITY;
         costs.push(await usOf(server, { ms, roundsMax, renew, wordsOf: (round) => wordsOf(count, round) }));
       }
-      table.push([name, ...costs.map((us) => us.toFixed(1)), (costs[1] / costs[0]).toFixed(2)]);
+      table.push(rowOf(isCopied ? `${name}, to a fresh copy` : name, costs));
+    }
+    // A copy has none of its chunks in memory. One that is in use has those that fit.
+    for (const { name, add, wordsOf } of SKETCHES) {
+      const costs: number[] = [];
+      for (const count of sizes) {
+        const key = `${name}:${count}`;
+        let next = count;
+        const renew = async () =>
+          void (await inParts(connection, add(key), count / 10, () => wordsOf(next++)));
+        const load = { ms, roundsMax: 0.4 * size, renew, wordsOf: () => [name, key, ...wordsOf(next++)] };
+        costs.push(await usOf(server, load));
+      }
+      table.push(rowOf(`${name}, in use`, costs));
     }
     return table;
   });
+}
+
+function rowOf(name: string, costsUs: readonly number[]): string[] {
+  return [name, ...costsUs.map((us) => us.toFixed(1)), (costsUs[1] / costsUs[0]).toFixed(2)];
 }
 
 interface Load {
