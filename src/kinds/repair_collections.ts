@@ -41,6 +41,8 @@ export function repairCollections(store: KeyValueStore): CheckedCollections {
     shard: null,
   };
   const keys = new LiveKeys(store, state);
+  // A repair has no limit on what it reads, and one collection may pass a command's.
+  keys.touchedBytes = Number.NEGATIVE_INFINITY;
   const ids = new Set<number>();
   const deleted: { key: Uint8Array; tag: number }[] = [];
   for (const [record, value] of recordsIn(store, {

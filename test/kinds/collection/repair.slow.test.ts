@@ -5,12 +5,13 @@ import { utf8 } from '../../../src/codec/bytes.ts';
 import { repairCollections } from '../../../src/kinds/repair_collections.ts';
 import { repairVectorSets } from '../../../src/kinds/vector_set/repair.ts';
 import { keysIn, loadCatalogue, memberRange } from '../../../src/kv/records/collections.ts';
-import type { Point } from '../../../src/kv/requests/request.ts';
+import { MET_BYTES_MAX, type Point } from '../../../src/kv/requests/request.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import { makeCommand } from '../../../src/protocol/command_table.ts';
 import { runs } from '../../long.ts';
 import { Rig, TINY } from '../../lsm/rig.ts';
 import { CONTEXT } from '../../protocol/readable.ts';
+import { loneMachine } from '../lone_machine.ts';
 
 const READS = [
   'HGETALL h',
@@ -76,6 +77,14 @@ it('a repair keeps sound collections of all kinds', () => {
   const before = READS.map(run);
   expect(repair()).toEqual([]);
   expect([READS.map(run), loadCatalogue(store).sets]).toEqual([before, READS.length]);
+});
+
+it('a repair reads more than a command may', () => {
+  const { store, run } = loneMachine();
+  run(`HSET h f ${'v'.repeat(MET_BYTES_MAX / 256)}`);
+  for (let n = 0; n < 256; n++) run(`COPY h h${n}`);
+  store.beginEntry(store.appliedIndex + 1);
+  expect(repairCollections(store)).toMatchObject({ ids: { size: 257 }, deleted: [] });
 });
 
 it('a repair leaves no key that fails and no stray record, whichever records are lost or revert', () => {
