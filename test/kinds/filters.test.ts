@@ -10,6 +10,7 @@ import { LAYOUTS, StoredCollection, storedBytes } from '../../src/kinds/collecti
 import { repairCollections } from '../../src/kinds/repair_collections.ts';
 import { keysIn } from '../../src/kv/records/collections.ts';
 import { LiveKeys } from '../../src/kv/records/live_keys.ts';
+import { itemsOf } from '../../src/kv/requests/division.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { finish } from '../../src/kv/work.ts';
 import { translate } from '../../src/tools/exchange/follow/translate.ts';
@@ -176,6 +177,16 @@ describe('a Bloom filter', () => {
     expect(() => run('BF.RESERVE k 1e-30 2')).toThrow('max filter bytes');
     run('BF.RESERVE k 1e-30 2 REDISSIZE');
     expect(yesesIn(run('BF.MADD k a b c d e'))).toBe(5);
+  });
+
+  it('refuses many items quickly if no further table fits', () => {
+    const { run } = loneMachine();
+    run('BF.RESERVE k 1e-22 1');
+    const startMs = performance.now();
+    const answer = run(`BF.MADD k ${items(40_000, 'a').join(' ')}`);
+    // Sizing the table for each item took over ten seconds.
+    expect(performance.now() - startMs).toBeLessThan(4000);
+    expect(itemsOf(answer).filter(({ type }) => type === 'error')).toHaveLength(39_999);
   });
 
   it('is deleted by a repair that has lost one of its chunks, since it would deny items', () => {

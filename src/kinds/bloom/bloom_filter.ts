@@ -44,6 +44,8 @@ export class BloomFilter {
   readonly #head: BloomHead;
   readonly #array: ChunkArray;
   #isChanged = false;
+  /** Finding that no further table fits takes as long as some dozens of additions. */
+  #mayGrow = true;
 
   constructor(stored: StoredCollection, head = decodeHead(stored.extra)) {
     this.#stored = stored;
@@ -104,7 +106,9 @@ export class BloomFilter {
     if (this.#has(isFull ? tables.length : tables.length - 1, a, b)) return NO;
     if (isFull) {
       if (options & Option.NonScaling) return FULL;
+      if (!this.#mayGrow) return CANNOT_GROW;
       const next = nextTable(this.#head, last.capacity * expansion, last.errorRate / 2, sizing);
+      this.#mayGrow = next !== null;
       if (next === null) return CANNOT_GROW;
       tables.push(next);
       last = next;
