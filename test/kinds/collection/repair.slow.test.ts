@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { repairCollections } from '../../../src/kinds/repair_collections.ts';
+import { repairLabels } from '../../../src/kinds/time_series/labels/repair.ts';
 import { repairVectorSets } from '../../../src/kinds/vector_set/repair.ts';
 import { keysIn, loadCatalogue, memberRange } from '../../../src/kv/records/collections.ts';
 import { MET_BYTES_MAX, type Point } from '../../../src/kv/requests/request.ts';
@@ -85,6 +86,14 @@ it('a repair reads more than a command may', () => {
   for (let n = 0; n < 256; n++) run(`COPY h h${n}`);
   store.beginEntry(store.appliedIndex + 1);
   expect(repairCollections(store)).toMatchObject({ ids: { size: 257 }, deleted: [] });
+});
+
+it('a repair of labels reads more than a command may', () => {
+  const { store, run } = loneMachine();
+  run(`TS.CREATE s LABELS name ${'v'.repeat(MET_BYTES_MAX / 512)}`);
+  for (let n = 0; n < 512; n++) run(`COPY s s${n}`);
+  store.beginEntry(store.appliedIndex + 1);
+  expect(repairLabels(store)).toBe(true);
 });
 
 it('a repair leaves no key that fails and no stray record, whichever records are lost or revert', () => {

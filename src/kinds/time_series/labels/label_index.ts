@@ -47,6 +47,8 @@ export function followLabels(host: FollowerHost): Follower {
 /** Lists what the store key holds, also if it has expired. */
 export function* indexKey(keys: LiveKeys, name: Uint8Array): Work<void> {
   const key = userKeyOf(name);
+  // The limit on what a command reads does not apply: the index must follow every key.
+  keys.touchedBytes = 0;
   const record = keys.cells.peek(name);
   const found = record && decodeStored(record);
   // A drop leaves only the header of a value for the sweep.
