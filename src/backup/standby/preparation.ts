@@ -36,6 +36,14 @@ import { type StandbyFiles, syncStore } from './standby_files.ts';
  */
 export const SKIPPED_INDICES = 2 ** 24;
 
+/** A compaction would run on the main thread, while the clients wait for the promotion. */
+const NO_COMPACTION = {
+  mergeAtTables: Infinity,
+  levelBytes: Infinity,
+  slowAtRuns: Infinity,
+  stopAtRuns: Infinity,
+};
+
 export interface PreparationOptions
   extends Pick<ReplayOptions, 'disk' | 'clock' | 'compressions'>,
     Pick<NewNodeOptions, 'secrets'> {
@@ -84,7 +92,14 @@ export class Preparation {
     this.plan = plan;
     this.#options = options;
     const groups = plan.positions.length;
-    this.#replay = new Replay({ disk, clock, compressions, directory: files.next, groups });
+    this.#replay = new Replay({
+      disk,
+      clock,
+      compressions,
+      directory: files.next,
+      groups,
+      tuning: NO_COMPACTION,
+    });
   }
 
   /** Parents come first, so a shard has been split off by the time that it lacks anything. */
