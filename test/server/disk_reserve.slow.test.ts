@@ -1,7 +1,10 @@
 /** Nodes on small disks: when those are full, deletions still pass, their space comes back, and writes resume. */
 import { describe, expect, it } from 'vitest';
+import { builtBytes } from '../../src/kv/evaluation/built_bytes.ts';
+import { stagedKey } from '../../src/kv/records/shard_state.ts';
 import type { NodeOptions } from '../../src/server/options/node_options.ts';
-import { type ShardClient, ShardRig } from '../shards/rig.ts';
+import { loneMachine } from '../kinds/lone_machine.ts';
+import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
 import { command, put, RawDriver } from './driver/raw_driver.ts';
 
 const DISK_BYTES = 2 << 20;
@@ -69,6 +72,28 @@ describe('a write that stores more than its log entry', () => {
     rig.run(5000);
     expect(client.ask('FLUSHALL')).toBe('OK');
     expectWritesToResume(rig, client);
+  });
+
+  it('does not use up the reserve in a transaction across shards', () => {
+    const rig = onSmallDisks([DISK_BYTES]);
+    rig.operate('SHARD SPLIT INTO 2');
+    const client = rig.client();
+    const [tag, other] = [`{${keyIn(0, 2)}}`, keyIn(1, 2)];
+    client.ask(`SETBIT ${tag}sparse 24000000 1`);
+    const commands = [`BITOP NOT ${tag}dense ${tag}sparse`, `SET ${other} 1`];
+    expect(client.pipeline('MULTI', ...commands, 'EXEC').at(-1)).toMatch(FULL);
+    expectWritesToResume(rig, client);
+  });
+
+  it('counts the staged pieces of a bitmap once more when it is built', () => {
+    const { store, machine } = loneMachine();
+    store.beginEntry(1);
+    for (const step of [0, 1, 2]) store.put(stagedKey('t', step), new Uint8Array(1000));
+    const place = { bucket: 'default', key: Uint8Array.of(1), expiry: { type: 'never' } } as const;
+    const build = { type: 'bitmap-build', ...place, length: 2 ** 29, txn: 't', first: 1, end: 3 } as const;
+    expect(builtBytes({ type: 'txn-continue', txn: 't', earlier: 'kept', points: [build] }, machine)).toBe(
+      2000,
+    );
   });
 });
 

@@ -11,6 +11,7 @@ import {
 } from '../records/chunked_strings.ts';
 import { kindOfValue } from '../records/kind.ts';
 import type { LiveKeys } from '../records/live_keys.ts';
+import { stagedKey } from '../records/shard_state.ts';
 import type { OfKey, Point, PointWrite, RequestOf, Write } from '../requests/request.ts';
 import type { StateMachine } from '../state_machine.ts';
 
@@ -54,6 +55,11 @@ export function builtBytes(write: Write | Point, machine: StateMachine): number 
     case 'txn-write':
     case 'write-sequence':
       return builtBytesOfAll(write.writes, machine);
+    case 'txn-prepare':
+    case 'txn-continue':
+      return builtBytesOfAll(write.points, machine);
+    case 'bitmap-build':
+      return stagedBytes(write, machine);
     case 'set-range':
       return paddingBytes(write, write.offset, machine);
     case 'bit-set':
@@ -93,6 +99,14 @@ function invertedBytes({ bucket, keys: names }: RequestOf<'bit-combine'>, machin
   return readBytes(machine, (keys) => {
     const found = keys.find(bucket, names[1]);
     return found === null ? 0 : stringLength(found);
+  });
+}
+
+function stagedBytes({ txn, first, end }: RequestOf<'bitmap-build'>, machine: StateMachine): number {
+  return readBytes(machine, ({ cells }) => {
+    let bytes = 0;
+    for (let step = first; step < end; step++) bytes += cells.peek(stagedKey(txn, step))?.length ?? 0;
+    return bytes;
   });
 }
 
