@@ -39,6 +39,8 @@ export const PeerRevision = {
   AbsentSince: 21,
   /** A bitmap goes to another shard in pieces. */
   StagedBitmaps: 21,
+  /** A write such as GETDEL answers a long bitmap in pieces. */
+  WritesInPieces: 21,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];

@@ -24,6 +24,7 @@ import { formOf, isCollectionScan, isPointWrite, operationOf, runPoint } from '.
 import { decodeWrite, type TimedWrite } from './operations/write_codec.ts';
 import { readFeed } from './reads/feed.ts';
 import { damageGuard, GuardedRead, PinnedRead, scanCollection } from './reads/stepped_reads.ts';
+import { isLongString } from './records/chunked_strings.ts';
 import { emptyCatalogue } from './records/collections.ts';
 import { configurationKey, laneKey, lentStoreKey, reachKey } from './records/key_space.ts';
 import type { KeyValueStore } from './records/key_value_store.ts';
@@ -39,6 +40,7 @@ import { saveTime } from './records/wall_time.ts';
 import { OK } from './requests/answers.ts';
 import {
   type LongRead,
+  type OfKey,
   type Point,
   type PointRead,
   type Request,
@@ -188,6 +190,11 @@ export class StateMachine {
     return this.#keys.find(bucket, key) !== null;
   }
 
+  /** See `isLongString`. @throws CorruptionError, DiskError */
+  hasLongString({ bucket, key }: OfKey): boolean {
+    return isLongString(this.#keys.find(bucket, key));
+  }
+
   /** Starts a scan at the state machine's own time. Unlike `readLong`, it throws on corruption. */
   walk(request: Exclude<LongRead, { type: 'feed' }>): SteppedRead {
     const { pinned } = request as OnPin;
@@ -261,7 +268,7 @@ export class StateMachine {
   }
 
   /** What the lane answers to this attempt, or null if it is to be executed. @throws CorruptionError, DiskError */
-  answerInLane({ session, lane, number }: ScriptLane): Result | null {
+  answerInLane({ session, lane, number }: Pick<ScriptLane, 'session' | 'lane' | 'number'>): Result | null {
     const record = this.#store.get(laneKey(session, lane));
     return record === null ? null : answerInLane(record, number);
   }

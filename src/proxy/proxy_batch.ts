@@ -198,7 +198,8 @@ export class ProxyBatch {
     if (long.bytes > long.furthestBytes) call.restartTimeout(this.#owner.timeoutMs);
     long.furthestBytes = Math.max(long.furthestBytes, long.bytes);
     const refusal = this.#owner.holdPieces(piece.length);
-    if (refusal === null) return true;
+    // A write has taken effect, so its reply cannot be refused.
+    if (refusal === null || this.#unanswered[0].mayWrite) return true;
     call.cancel();
     this.#dropPieces();
     this.#onOutcome([this.#unanswered[0]], {

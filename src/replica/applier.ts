@@ -27,6 +27,7 @@ import type { TableRepair } from './repair/table_repair.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 import type { Snapshots } from './transfer/snapshots.ts';
 import { hasMissingGuards } from './watch_guards.ts';
+import type { WriteAnswers } from './write_answers.ts';
 
 export interface ApplierOptions
   extends Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | 'prepareSplit'> {
@@ -35,6 +36,8 @@ export interface ApplierOptions
   readonly ownEntries: Pick<OwnEntries, 'onApplied'>;
   readonly recent: Pick<RecentResults, 'add'>;
   readonly executed: Pick<ExecutedEntries, 'find'>;
+  /** Without it, no write's answer has a source of pieces. */
+  readonly answers?: WriteAnswers;
   readonly outbox: Pick<Outbox, 'isHoldingBack'>;
   readonly snapshots: Pick<Snapshots, 'isInstalling'>;
   readonly tableRepair: Pick<TableRepair, 'applyLimit' | 'block'>;
@@ -144,7 +147,7 @@ export class Applier {
   }
 
   #applyEntry(entry: Entry): boolean {
-    const { log, stateMachine, proposals, recent, onConfiguration } = this.#options;
+    const { log, stateMachine, proposals, recent, answers, onConfiguration } = this.#options;
     let result: Result | null | 'unfinished' | 'not-begun' = null;
     if (entry.kind === EntryKind.Command) result = this.#applyCommand(entry);
     else if (entry.kind === EntryKind.Configuration) {
@@ -153,6 +156,7 @@ export class Applier {
     } else stateMachine.applyNothing(entry.index);
     if (result === 'not-begun') return false;
     if (result === 'unfinished') return true;
+    if (result !== null && answers !== undefined) result = answers.open(result);
     witness?.onApplied(log.group, entry.index, entry.term, result, stateMachine.nowMs);
     if (result !== null && hasOrigin(entry.payload)) recent.add(entry, result);
     this.#options.ownEntries.onApplied(entry);
@@ -174,6 +178,7 @@ export class Applier {
       const timed = adopted ?? writeOf(entry, isOwn ? proposals.writeOf(entry) : undefined);
       if (!isWork(timed) && timed.write.type === 'shard-split' && !this.#maySplit(entry, timed.write))
         return 'not-begun';
+      if (isOwn && !isWork(timed)) this.#options.answers?.pin(timed.write);
       const started = stateMachine.begin(entry.index, timed, wanted);
       this.#bytes += entry.payload.length;
       if (!isWork(started)) {
@@ -210,6 +215,7 @@ export class Applier {
   }
 
   #takeBack(): void {
+    this.#options.answers?.release();
     this.#options.store.abandonEntry();
     this.#options.stateMachine.abandonEntry();
   }

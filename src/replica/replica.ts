@@ -54,6 +54,7 @@ import { ReplicaWrites } from './replica_writes.ts';
 import { ShardSleep } from './shard/sleep.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
 import type { Flush } from './turns.ts';
+import { WriteAnswers } from './write_answers.ts';
 
 /** A follower serves reads itself only while at most this many committed entries are unapplied. */
 export const SERVING_LAG_MAX = 10_000;
@@ -78,6 +79,7 @@ export class Replica {
   readonly #time: GroupTime;
   readonly #reads: ReplicaReads;
   readonly #applier: Applier;
+  readonly #answers: WriteAnswers;
   readonly #administrator: Administrator;
   readonly maintenance: Maintenance;
   readonly ownEntries: OwnEntries;
@@ -191,6 +193,8 @@ export class Replica {
       confirmThrough: (index, done) => this.confirmThrough(index, done),
     });
     this.#administrator = new Administrator({ scripts: this.#writes.queue, ...options, ...parts });
+    const { openAnswers } = options;
+    this.#answers = new WriteAnswers({ stateMachine, openAnswers, refusal: () => this.maintenance.refusal });
     this.#applier = new Applier({
       raft,
       ...options,
@@ -198,6 +202,7 @@ export class Replica {
       ownEntries: this.ownEntries,
       recent: this.#recent,
       executed: this.#writes.queue.executed,
+      answers: this.#answers,
       outbox: this.#outbox,
       snapshots: this.maintenance.snapshots,
       tableRepair: this.maintenance.tableRepair,
@@ -463,6 +468,7 @@ export class Replica {
     this.#stopped = true;
     this.#timer.cancel();
     this.#applier.abandon();
+    this.#answers.stop();
     this.#options.replayBudget?.remove(this.#options.store);
     this.#outbox.stop();
     this.maintenance.stop();

@@ -1,7 +1,7 @@
 /** GET, SET and their variants: commands that read or replace a whole value. */
 
 import { conditionField, expiryField, holds, resolveExpiry } from '../../kv/operations/conditions.ts';
-import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import { IN_PIECES, inOnePiece } from '../../kv/reads/long_answer.ts';
 import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import { type LiveKeys, WrongType } from '../../kv/records/live_keys.ts';
 import { NEVER, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts';
@@ -33,7 +33,7 @@ import { takesArgument } from '../../protocol/text_arguments.ts';
 import { READS, WRITES } from './categories.ts';
 import { readWhole } from './chunks.ts';
 import { type Comparison, comparisonOf } from './comparisons.ts';
-import { answerRange, isLongerThanAValue } from './long_ranges.ts';
+import { answerRange, findOld, isLongerThanAValue, LISTS_OLD_VALUE, WRITE_IN_PIECES } from './long_ranges.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -42,9 +42,9 @@ declare module '../../kv/requests/request.ts' {
     'get-revision': OfKey;
   }
   interface PointWrites {
-    'get-delete': OfKey;
+    'get-delete': OfKey & WriteInPieces;
     /** Reads a value and changes its expiry. */
-    'get-expire': OfKey & { readonly expiry: Expiry };
+    'get-expire': OfKey & WriteInPieces & { readonly expiry: Expiry };
   }
 }
 
@@ -139,7 +139,9 @@ export const GET_AND_SET = [
       condition: conditionField,
       expiry: expiryField,
       answer: field.oneOf('status', 'flag', 'old', 'revision'),
+      ...WRITE_IN_PIECES,
     },
+    ...LISTS_OLD_VALUE,
     answersValues: ({ answer }) => answer === 'old',
     isBlind: ({ condition, answer }) => condition.type === 'always' && answer !== 'old',
     run: setIf,
@@ -154,14 +156,14 @@ export const GET_AND_SET = [
       },
     },
     is: 'point-write',
-    fields: field.ofKey,
+    fields: { ...field.ofKey, ...WRITE_IN_PIECES },
+    ...LISTS_OLD_VALUE,
     answersValues: true,
-    run(keys, { bucket, key }) {
-      const found = keys.findValue(bucket, key);
-      if (found === null) return NO_VALUE;
-      const value = found.copy();
-      keys.delete(bucket, key);
-      return { type: 'value', value };
+    run(keys, write) {
+      const old = findOld(keys, write);
+      if (old === null) return NO_VALUE;
+      keys.delete(write.bucket, write.key);
+      return old.result;
     },
   }),
   define('get-expire', {
@@ -174,7 +176,8 @@ export const GET_AND_SET = [
       },
     },
     is: 'point-write',
-    fields: { ...field.ofKey, expiry: expiryField },
+    fields: { ...field.ofKey, expiry: expiryField, ...WRITE_IN_PIECES },
+    ...LISTS_OLD_VALUE,
     answersValues: true,
     wholeValueBytes: valueLength,
     run: getExpire,
@@ -201,10 +204,12 @@ export const GET_AND_SET = [
 ];
 
 function setIf(keys: LiveKeys, write: RequestOf<'set-if'>): Result {
-  const usesValue = write.answer === 'old' || write.condition.type === 'value';
-  const found = usesValue ? keys.findValue(write.bucket, write.key) : keys.find(write.bucket, write.key);
+  const comparesValue = write.condition.type === 'value';
+  const old = write.answer === 'old' ? findOld(keys, comparesValue ? inOnePiece(write) : write) : null;
+  let found = old?.found ?? null;
+  if (write.answer !== 'old')
+    found = comparesValue ? keys.findValue(write.bucket, write.key) : keys.find(write.bucket, write.key);
   const isMet = holds(write.condition, found);
-  const old = write.answer === 'old' ? (found?.copy() ?? null) : null;
   if (isMet) {
     keys.replace(write.bucket, write.key, found, write.value, resolveExpiry(write.expiry, keys.state, found));
   }
@@ -214,19 +219,19 @@ function setIf(keys: LiveKeys, write: RequestOf<'set-if'>): Result {
     case 'flag':
       return isMet ? ONE : ZERO;
     case 'old':
-      return { type: 'value', value: old };
+      return old?.result ?? NO_VALUE;
     case 'revision':
       return isMet ? { type: 'count', count: keys.revision } : NO_VALUE;
   }
 }
 
 function getExpire(keys: LiveKeys, write: RequestOf<'get-expire'>): Result {
-  const found = keys.findValue(write.bucket, write.key);
-  if (found === null) return NO_VALUE;
-  const value = found.copy();
+  const old = findOld(keys, write);
+  if (old === null) return NO_VALUE;
+  const { found, result } = old;
   const expiresAtMs = resolveExpiry(write.expiry, keys.state, found);
   if (expiresAtMs !== found.expiresAtMs) keys.setExpiry(write.bucket, write.key, found, expiresAtMs);
-  return { type: 'value', value };
+  return result;
 }
 
 /** `SET key value [options]` */

@@ -143,7 +143,10 @@ export interface Traits<R> {
   readonly asSteps?: (store: Upkeep, write: R) => Work<Exclude<Step, Script>[]>;
   /** The error that a script gets for the request, if that is not the usual one. */
   readonly scriptRefusal?: string;
-  /** Executes the read when it may answer in pieces. Its request has the field `IN_PIECES`: see `long_answer.ts`. */
+  /**
+   * Executes the read when it may answer in pieces. Its request has the field `IN_PIECES`: see `long_answer.ts`. For a write it reads
+   * the old value, from the state before the write.
+   */
   readonly list?: (keys: LiveKeys, read: R) => Work<Result>;
   /** Required of a point request whose keys may lie in several shards. */
   readonly divide?: (request: R, group: Grouping) => Division;

@@ -6,14 +6,15 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { SLOTS } from '../../codec/slots.ts';
-import { operationOf } from '../operations/operation.ts';
+import { answersValues, operationOf } from '../operations/operation.ts';
 import { wrongTypeResult } from '../records/live_keys.ts';
 import type { Reading } from '../records/reading.ts';
 import * as field from '../requests/field_codecs.ts';
 import { Listing } from '../requests/listing.ts';
-import { ITEM_BYTES, type Read, type Request } from '../requests/request.ts';
+import { ITEM_BYTES, type Request } from '../requests/request.ts';
 import type { ListShape, Result } from '../requests/result.ts';
 import { Slices } from '../slices.ts';
 import { cancel, type Work } from '../work.ts';
@@ -33,16 +34,20 @@ export interface Piece {
   readonly isLast: boolean;
 }
 
-/** Marks a read whose sender can take the answer in pieces. */
-export function inPiecesIfLong(request: Request): Request {
+/** Marks a request whose sender can take the answer in pieces. */
+export function inPiecesIfLong(request: Request, cluster: Parameters<typeof mayUse>[0]): Request {
   // The most common request skips the lookup and the spread.
   if (request.type === 'get' && request.readLevel === undefined)
     return { type: 'get', bucket: request.bucket, key: request.key, inPieces: true };
   if (request.type === 'get-many') return { inPieces: true, splitsLong: true, ...request };
-  return operationOf(request).list === null ? request : ({ inPieces: true, ...request } as Request);
+  const { list, is } = operationOf(request);
+  if (list === null) return request;
+  if (is === 'point-write' && !(answersValues(request) && mayUse(cluster, PeerRevision.WritesInPieces)))
+    return request;
+  return { inPieces: true, ...request } as Request;
 }
 
-/** For a read whose result is processed further. */
+/** For a request whose result is processed further. */
 export function inOnePiece<Some extends Request>(request: Some): Some {
   return isInPieces(request) ? { ...request, inPieces: undefined, splitsLong: undefined } : request;
 }
@@ -53,12 +58,12 @@ export function isInPieces(request: Request): boolean {
 
 export class LongAnswer {
   readonly reading: Reading;
-  readonly #read: Read;
+  readonly #read: Request;
   readonly #guarded: DamageGuard;
   #listing = new Listing();
   #work: Work<Result> | null = null;
 
-  constructor(reading: Reading, read: Read, guarded: DamageGuard) {
+  constructor(reading: Reading, read: Request, guarded: DamageGuard) {
     this.reading = reading;
     this.#read = read;
     this.#guarded = guarded;

@@ -17,6 +17,9 @@ export const BITMAP_BYTES_MAX = 2 ** 29;
 /** The stored bytes of a bitmap that COPY or BITOP builds. No other command builds more. */
 export const BUILT_BITMAP_BYTES_MAX = 128 * 1024 * 1024;
 
+/** A write with `inPieces` yields only the length of a longer old value. Sessions store that, so its normal value must never change. */
+const WHOLE_OLD_BYTES_MAX = size('whole-old-bitmap-bytes', VALUE_BYTES_MAX, 8);
+
 export const UINT32_BYTES = 4;
 
 /** The length of a string in either form. @throws CorruptionError */
@@ -25,6 +28,11 @@ export function stringLength(found: StoredValue): number {
   const bytes = found.decoded?.tail ?? found.value;
   if (bytes.length < UINT32_BYTES) throw new CorruptionError('a bitmap', 0, 'its length is cut short');
   return lastUint32(bytes);
+}
+
+/** Whether a write with `inPieces` answers this old value in pieces. */
+export function isLongString(found: StoredValue | null): boolean {
+  return found?.tag === CHUNKED_TAG && stringLength(found) > WHOLE_OLD_BYTES_MAX.value;
 }
 
 /** Like `LiveKeys.asString`, for reads that must get past any key: it is also null for a string that is too long to read whole. */

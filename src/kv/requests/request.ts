@@ -71,6 +71,12 @@ export interface InPieces {
   readonly inPieces?: boolean | undefined;
 }
 
+/** The same for a write that answers its key's old value: see `replica/write_answers.ts`. */
+export interface WriteInPieces extends InPieces {
+  /** The sender has no room for a longer value, so the write refuses one. */
+  readonly oldBytesMax?: number | undefined;
+}
+
 /** The scan begins only while this transaction has the shard locked, and does not wait for that lock. */
 export interface UnderLock {
   readonly lock?: string | undefined;
@@ -81,16 +87,17 @@ export interface PointWrites {
   set: OfKey & { readonly value: Uint8Array };
   /** The result counts the keys that existed. */
   delete: OfKeys;
-  'set-if': OfKey & {
-    readonly value: Uint8Array;
-    readonly condition: Condition;
-    readonly expiry: Expiry;
-    /**
-     * `status`: OK, or null if the condition failed; `flag`: 1 or 0; `old`: the previous value, replaced or not; `revision`: the
-     * revision written, or null.
-     */
-    readonly answer: 'status' | 'flag' | 'old' | 'revision';
-  };
+  'set-if': OfKey &
+    WriteInPieces & {
+      readonly value: Uint8Array;
+      readonly condition: Condition;
+      readonly expiry: Expiry;
+      /**
+       * `status`: OK, or null if the condition failed; `flag`: 1 or 0; `old`: the previous value, replaced or not; `revision`: the
+       * revision written, or null.
+       */
+      readonly answer: 'status' | 'flag' | 'old' | 'revision';
+    };
 }
 
 /** Cheap reads of named keys. */

@@ -45,7 +45,7 @@ export interface PieceSource {
 }
 
 /**
- * A list whose items are fetched in pieces (`long_answer.ts`). Only a read with `inPieces` gets it. If several shards contribute, each
+ * A list whose items are fetched in pieces (`long_answer.ts`). Only a request with `inPieces` gets it. If several shards contribute, each
  * source is sorted, and so are `items`, which came whole.
  */
 export interface PiecesResult extends ListShape {

@@ -5,7 +5,8 @@
  * A round answers a prefix of a member, and has locked the other keys in vain. So the number follows what the last round has
  * answered, and the size of its answers.
  *
- * A round's answers cannot go in pieces. So a read that may be long goes only with other reads, and is repeated alone if it is.
+ * A round's answers cannot go in pieces. So a read that may be long goes only with other reads, and is repeated alone if it is. A
+ * string is rarely long, so GET and GETDEL go with any request. One that meets a long bitmap ends its member, and is repeated too.
  */
 
 import { sometimes } from '../../base/rare.ts';
@@ -16,7 +17,7 @@ import { isWrite } from '../../kv/operations/operation.ts';
 import { answerBytes, type RequestBatch } from '../../kv/operations/request_batch.ts';
 import { isInPieces } from '../../kv/reads/long_answer.ts';
 import { bytesOfFields, ITEM_BYTES, isEvaluated, type Request } from '../../kv/requests/request.ts';
-import type { Result } from '../../kv/requests/result.ts';
+import { hasReason, type Result } from '../../kv/requests/result.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import { hasUnknown, isClusterFailure, isStaleRead } from './routing/router_job.ts';
 import { noteFilled, takesFilled } from './shards/key_effects.ts';
@@ -108,6 +109,8 @@ export class MemberWindow {
     const end = results.findIndex((result, at) => {
       bytes += answerBytes(result);
       if (isRefused) return true;
+      if (at === results.length - 1 && isInPieces(requests[at]) && hasReason(result, 'string-too-long'))
+        return true;
       return (
         mayListInPieces(requests[at]) && (isError(result) || bytes > EXCESS_MAX * MEMBER_ANSWER_BYTES.value)
       );
@@ -131,5 +134,5 @@ export class MemberWindow {
 }
 
 function mayListInPieces(request: Request): boolean {
-  return request.type !== 'get' && isInPieces(request);
+  return request.type !== 'get' && isInPieces(request) && !isWrite(request);
 }

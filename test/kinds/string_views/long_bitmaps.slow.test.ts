@@ -164,7 +164,7 @@ describe('a string in chunks', () => {
     const client = new ShardRig(1).client();
     const [position] = client.ask('FEED $');
     client.pipeline(`SETBIT k1 ${128 * MIB} 1`, 'RPUSH list 1');
-    const reads = ['GETREV k1', 'GETDEL k1', 'SET k1 y GET', 'SORT list GET k*'];
+    const reads = ['GETREV k1', 'SET k1 y IFEQ x GET', 'SORT list GET k*'];
     expect(client.pipeline(...reads)).toEqual(reads.map(() => TOO_LONG));
     expect(client.ask('RANGE k l')).toEqual([null, ['k1', null]]);
     expect(client.ask(`FEED ${position}`)[1][0].slice(2)).toEqual(['k1', null]);

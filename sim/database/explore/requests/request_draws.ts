@@ -141,6 +141,22 @@ export class RequestDraws {
     return { client: 'filler@1', send: writes.map(requestOf) };
   }
 
+  /** A write that answers a bitmap in pieces, between changes of that bitmap. */
+  *takeBitmap(): Iterable<Step> {
+    const key = this.#random.pick(TAGS) + this.#queue;
+    const change = (): Words => ['SETBIT', key, `${this.#random.between(400, 800)}`, '1'];
+    const take = this.#random.pick([
+      ['GETDEL', key],
+      ['GETEX', key, 'PX', '900000'],
+      ['GETSET', key, 'new'],
+      ['SET', key, 'new', 'NX', 'GET'],
+    ]);
+    yield { client: 'filler@1', send: [requestOf(change())] };
+    yield this.send(take);
+    // One of them comes between the write and its repeat.
+    for (const waitMs of [1, 4]) yield* [{ waitMs }, this.#sendAt('1', [change()])];
+  }
+
   /** Two of both shards, and one of each. The proxy sends all but KEYS to a node that has the answer. */
   longReads(): Words[] {
     const strings = TAGS.map((tag) => `${tag}long`);

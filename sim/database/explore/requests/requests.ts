@@ -101,7 +101,17 @@ const KINDS: readonly Kind[] = [
   },
 ];
 
-export const REQUESTS: readonly Subject[] = KINDS.flatMap((kind) =>
+/** It needs sizes of its own, so it is in no crowd. */
+const LONG_OLD_VALUE: Kind = {
+  name: 'long-old-value',
+  setups: [WHOLE, SPLIT].map((setup) => ({
+    ...setup,
+    tiny: [...SMALL.tiny, 'plain-bitmap', 'whole-old-bitmap'],
+  })),
+  steps: (draws) => draws.takeBitmap(),
+};
+
+export const REQUESTS: readonly Subject[] = [...KINDS, LONG_OLD_VALUE].flatMap((kind) =>
   Object.entries(ENTRANCES).map(([entrance, way]) =>
     subjectOf(`${kind.name}@${entrance}`, kind.setups ?? [WHOLE, SPLIT], () => [[kind, way]]),
   ),

@@ -210,7 +210,8 @@ export class RespClient {
     if (outcome !== 'answered' && !NEEDS_NO_FAULT.test(reply.text) && !obstacles.explain(call.startUs, line))
       state.world.fail('service', `no fault explains '${reply.text}' to ${call}`);
     if ('inert' in call.request.action && call.request.action.answer === null) return 'answered';
-    if (!state.hasTrueClocks || line.isStalled) return outcome;
+    if (!state.hasTrueClocks || line.isStalled || unknownOutcomes.checkLostPieces(call, reply))
+      return outcome;
     if (
       line.entrance.way === 'proxy' &&
       outcome !== 'answered' &&

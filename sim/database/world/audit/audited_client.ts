@@ -351,7 +351,11 @@ export class AuditedClient {
     const isLost = call?.isOnce === true && !call.isRepeated && this.#random.chance(LOST_ANSWER_PERMILLE);
     const outcome = isLost ? 'unknown' : outcomeOf(this.#audit, call, reply);
     if (outcome === 'no-session') this.#session = null;
-    if (call !== undefined && reply instanceof ErrorReply) {
+    if (
+      call !== undefined &&
+      reply instanceof ErrorReply &&
+      !this.#audit.unknownOutcomes.checkLostPieces(call, reply)
+    ) {
       if (line.node === PROXY) this.#audit.proxy?.checkError(call, reply);
       else this.#audit.unknownOutcomes.check(call, reply, world.machine(line.node));
     }

@@ -97,6 +97,7 @@ const TINY_COLLECTIONS = [
   'plain-bitmap-bytes',
   'bitmap-chunk-bytes',
   'unstaged-bitmap-bytes',
+  'whole-old-bitmap-bytes',
   'staged-step-chunks',
   'search-backlog-keys',
   'search-backlog-first-rounds',

@@ -14,6 +14,8 @@ const MARGIN = 0.5;
 interface Watched {
   node: Node | null;
   leaderlessSinceUs: number | null;
+  /** The sum of its replicas' terms. */
+  terms: number;
   /** The last time at which the node could not have found out. */
   excusedAtUs: number;
 }
@@ -23,6 +25,8 @@ export class UnknownOutcomes {
   readonly #watched = new Map<Machine, Watched>();
   /** When a replica last started, or was busy with a raft snapshot. */
   #forgetfulAtUs = 0;
+  /** When a replica last started, stopped or entered a new term. */
+  #changedAtUs = 0;
 
   constructor(world: WorldState) {
     this.#world = world;
@@ -34,9 +38,18 @@ export class UnknownOutcomes {
     const { nowUs } = scheduler;
     for (const machine of machines) {
       const { node } = machine;
-      const watched = this.#watched.get(machine) ?? { node, leaderlessSinceUs: null, excusedAtUs: 0 };
+      const watched = this.#watched.get(machine) ?? {
+        node,
+        leaderlessSinceUs: null,
+        terms: 0,
+        excusedAtUs: 0,
+      };
       this.#watched.set(machine, watched);
       if (node !== watched.node) this.#forgetfulAtUs = nowUs;
+      let terms = 0;
+      for (const { replica } of node?.groups.values() ?? []) terms += replica.raft.term;
+      if (terms !== watched.terms) this.#changedAtUs = nowUs;
+      watched.terms = terms;
       if (node === null || node !== watched.node || node.isStopped || node.replica.isAlone)
         watched.excusedAtUs = nowUs;
       watched.node = node;
@@ -48,6 +61,21 @@ export class UnknownOutcomes {
       if (nowUs - (watched.leaderlessSinceUs ?? nowUs) > (1000 * MARGIN * options.tuning.noLeaderMs) / 2)
         watched.excusedAtUs = nowUs;
     }
+  }
+
+  /**
+   * Only the replica that has proposed a write has its long answer, and only for the first attempt. Returns whether the error reports
+   * the loss of one. The write must then have taken effect, and the loss needs a cause.
+   */
+  checkLostPieces(call: Call, { text }: ErrorReply): boolean {
+    if (!text.includes('its long answer was lost')) return false;
+    const { options, scheduler } = this.#world;
+    this.look();
+    const isLate = scheduler.nowUs - call.startUs > MARGIN * 1000 * options.tuning.answerMs;
+    if (call.executed === null) this.#world.fail('wrong answer', `${call} had no effect, but got '${text}'`);
+    if (call.relays <= 1 && this.#changedAtUs < call.startUs && !isLate)
+      this.#world.fail('unknown outcome', `no failover or repeat explains '${text}' to ${call}`);
+    return true;
   }
 
   check(call: Call, { text }: ErrorReply, machine: Machine): void {

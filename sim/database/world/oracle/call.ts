@@ -53,6 +53,8 @@ export class Call {
   isRepeated = false;
   /** A node has merged it with others. If that failed, the proxy has sent it again by itself. */
   wasMerged = false;
+  /** How often a proxy's call with it has reached a node. */
+  relays = 0;
   /** It was sent in the storm of a run with an upgrade. */
   isBeforeUpgrade = false;
   /** It was refused, or answered with an error, or EXEC was aborted. */

@@ -106,6 +106,7 @@ export class CommitOrder implements Witness {
 
   onRelayed(connection: object, id: number, position: number, request: object | null): void {
     const call = this.#relays.get(connection)?.get(id)?.[position];
+    if (call !== undefined) call.relays++;
     if (request !== null) this.#link(request, call && [call]);
   }
 

@@ -295,7 +295,8 @@ export class Round {
     const results = member.requests.length > 1 ? yield* this.#runCommands(member, store) : [];
     if (results === null) return [];
     for (const request of member.requests.slice(results.length)) {
-      if (!this.#admits(member, request, store)) break;
+      // The last request may be repeated in pieces, and no later one may overtake it: see `member_window.ts`.
+      if (hasReason(results.at(-1), 'string-too-long') || !this.#admits(member, request, store)) break;
       const result = yield* this.#runOnce(member, request, store, branch);
       // A lane's refusal is a member's only result, so that no later request overtakes the refused one.
       if (result === null || (isUnavailable(result) && results.length > 0)) break;

@@ -9,10 +9,10 @@
 import { maybe, sometimes } from '../../../base/rare.ts';
 import { RETIRED_MESSAGE } from '../../../base/retirement.ts';
 import { witness } from '../../../base/witness.ts';
-import { isPoint, isWrite, operationOf } from '../../../kv/operations/operation.ts';
+import { isPoint, isPointWrite, isWrite, operationOf } from '../../../kv/operations/operation.ts';
 import { inPiecesIfLong, isInPieces } from '../../../kv/reads/long_answer.ts';
 import { bytesOf, itemsOf } from '../../../kv/requests/division.ts';
-import { DEFAULT_BUCKET, type Request } from '../../../kv/requests/request.ts';
+import { DEFAULT_BUCKET, type PointWrite, type Request } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
 import { isEmptyAnswer } from '../../../kv/transactions/readiness.ts';
@@ -68,6 +68,8 @@ const ENDED_EARLY: Problem = { code: ErrorCode.UNAVAILABLE, message: 'a long ans
 const BAD_ANCHOR = errorResult('invalid', 'the anchor is not that of this command');
 /** A call has no more commands than a batch, or than one transaction. */
 const UNITS_MAX = 4096;
+/** The proxy collects a reply whole. The smallest proxy has room for this much, and a write must not lose a longer value. */
+const OLD_BYTES_MAX = 64 * 1024 * 1024;
 const QUEUED_COMMAND = say('queued', QUEUED);
 
 export class Relay extends FramedCall implements LongAnswerSender {
@@ -321,7 +323,19 @@ export class Relay extends FramedCall implements LongAnswerSender {
     else if (hasSeveral && (this.taskAt >= 0 || this.waitMs > 0)) this.#end({ status: RelayStatus.SINGLY });
     else if (hasSeveral && !areSimpleReads(requests)) this.#runMerged();
     else if (this.waitMs > 0) this.#runWaiting(requests[0]);
-    else this.run();
+    else {
+      if (requests.length === 1 && this.takesLongReply && isPointWrite(requests[0]))
+        this.#allowPieces(requests[0]);
+      this.run();
+    }
+  }
+
+  /** Unlike a read, a write cannot try a whole answer first: its lane would keep the refusal. */
+  #allowPieces(write: PointWrite): void {
+    const marked = inPiecesIfLong(write, this.executor.parts.limits);
+    if (marked === write) return;
+    this.requests = [{ oldBytesMax: OLD_BYTES_MAX, ...marked } as Request];
+    witness?.onDerived(this.requests[0], write);
   }
 
   #runMerged(): void {
@@ -368,7 +382,7 @@ export class Relay extends FramedCall implements LongAnswerSender {
     else if (!this.takesLongReply) this.#end({ status: RelayStatus.SINGLY });
     else {
       // Most replies fit into a frame, so that was tried first.
-      this.requests = [inPiecesIfLong(requests[0])];
+      this.requests = [inPiecesIfLong(requests[0], this.executor.parts.limits)];
       this.executor.parts.clock.later(() => this.run());
     }
     return null;
@@ -401,12 +415,15 @@ export class Relay extends FramedCall implements LongAnswerSender {
    */
   #sendPieces(head: Uint8Array, rest: LongAnswerRest): void {
     const { longReplies, send } = this.#relays;
+    // A repeat cannot get a write's answer again.
+    const hasWritten = this.requests.some(isWrite);
+    const patience = hasWritten ? 'all-attempts' : 'while-linked';
     const sendPiece = (bytes: Uint8Array): void =>
       send(this.id, { case: 'relayed', value: { status: RelayStatus.PIECE, replies: [bytes] } });
     const end = (last: Uint8Array | null): void => {
       rest.close();
       if (!longReplies.delete(rest)) return;
-      if (last === null) this.refuse(ENDED_EARLY);
+      if (last === null) this.refuse(ENDED_EARLY, hasWritten ? 'maybe' : 'no');
       else this.#end({ replies: [last] });
     };
     let isFetching = false;
@@ -417,7 +434,7 @@ export class Relay extends FramedCall implements LongAnswerSender {
         isFetching = false;
         if (bytes === null || rest.isDone) end(bytes);
         else if (longReplies.has(rest)) sendPiece(bytes);
-      }, 'while-linked');
+      }, patience);
     });
     this.#interrupt = () => end(null);
     sendPiece(head);

@@ -131,7 +131,7 @@ export class PendingBatch extends Call {
     // A subscriber's messages would come between the pieces.
     const { request, reply } = this.add(
       command,
-      isRequest(taken) && !client.isSubscribed ? inPiecesIfLong(taken) : taken,
+      isRequest(taken) && !client.isSubscribed ? inPiecesIfLong(taken, conversation.parts.limits) : taken,
     );
     witness?.onCommand(client, request);
     client.tracker?.onCommand(command, request, conversation.isQueueing);

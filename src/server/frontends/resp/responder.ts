@@ -1,13 +1,15 @@
 /** Turns the results of a call into the bytes of its replies, in text or RESP. */
 
 import { byteTextOf } from '../../../codec/byte_text.ts';
+import { isWrite } from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
+import type { Request } from '../../../kv/requests/request.ts';
 import { errorResult, type PiecesResult, type Result } from '../../../kv/requests/result.ts';
 import { ValueList } from '../../../kv/requests/value_list.ts';
 import type { Reply } from '../../../protocol/reply.ts';
 import { isLongReply } from '../../../protocol/reply_writer.ts';
 import { type RetryAdvice, styledReply } from '../../../protocol/styled_reply.ts';
-import { MEMORY_FULL } from '../../connection/client_memory.ts';
+import { type ClientMemory, MEMORY_FULL } from '../../connection/client_memory.ts';
 import type { Call } from '../calls/call.ts';
 import type { Executor } from '../calls/executor.ts';
 import { type LongAnswerRest, LongList } from './long_list.ts';
@@ -15,6 +17,7 @@ import { LongReply } from './long_reply.ts';
 
 const ERROR_START_BYTES = 64;
 const NO_MEMORY = errorResult('overloaded', MEMORY_FULL);
+const PIECES_LOST = errorResult('unknown', 'the write took effect, but its long answer was lost');
 
 export interface LongAnswerSender {
   /** False if it takes no further long answer. That of a search is then written at once. */
@@ -53,8 +56,8 @@ export function respond(
     commands++;
     const result = request === null ? null : results[next++];
     let pieces = result && piecesIn(result);
-    const isRefused = pieces !== null && clients.memory.isFull;
-    if (isRefused) {
+    const failure = pieces && request && failureOf(request, pieces, clients.memory);
+    if (failure !== null) {
       for (const source of pieces?.sources ?? []) exchange.close(source);
       pieces = null;
     }
@@ -62,7 +65,7 @@ export function respond(
     const reply =
       request === null || result === null
         ? (slot.reply as Reply)
-        : call.conversation.replyTo(dialect, command, request, isRefused ? NO_MEMORY : result);
+        : call.conversation.replyTo(dialect, command, request, failure ?? result);
     const long =
       request?.type === 'search' && result !== null && isLongReply(reply) && sender.takesLongReply
         ? new LongReply(reply, slot.protocol, answerBytes(result))
@@ -82,6 +85,12 @@ export function respond(
   }
   executor.report(call, commands, ms);
   return { replies, commands, longestBytes };
+}
+
+/** Why the pieces are not sent, or null. A write has taken effect, so its answer cannot be refused. */
+function failureOf(request: Request, { sources }: PiecesResult, memory: ClientMemory): Result | null {
+  if (isWrite(request)) return sources.length === 0 ? PIECES_LOST : null;
+  return memory.isFull ? NO_MEMORY : null;
 }
 
 /** A stale read may put its revision before the list. */
