@@ -136,6 +136,22 @@ describe('a follower', () => {
     expect(() => side.catchUp(100_000)).toThrow('several histories of this cluster');
   });
 
+  it('asks for a history, and does not wait for a base, if another line has later names', () => {
+    const { rig, client, history, archiver, side, source } = prepared('history');
+    side.crash();
+    archiver?.crash();
+    for (const stepMs of [-3_600_000, 3_600_000]) {
+      rig.run(1000);
+      fill(client, 'key', 100, 4000);
+      for (const { clock } of rig.machines) clock.jumpWallMs(stepMs);
+      const next = history.start({}, Math.min(stepMs, 0));
+      rig.run(3000);
+      next.crash();
+    }
+    side.open(source());
+    expect(() => side.catchUp(20_000)).toThrow('several histories of this cluster');
+  });
+
   it('begins at a moment of the past, and then has each later one', () => {
     const { rig, client, history, side } = prepared('history');
     const times = ['1', '2', '3'].map((value) => {

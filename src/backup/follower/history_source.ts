@@ -132,8 +132,9 @@ export class HistorySource implements Source {
         this.#seekAtMs = clock.monotonicMs() + SEEK_AFTER_POLLS * intervalMs;
         this.#silentAtMs = clock.monotonicMs() + SPAN_BREAK_MS;
       } else if (last !== null && later.length === chain.length && beganAtMs >= this.#silentAtMs) {
-        const gap = yield* this.#searchEarlier(intake);
-        if (gap !== null) return gap;
+        // After the backup's clock was set back, its next chain has earlier names, which no listing from the last object shows.
+        const gap = yield* this.#search('ahead', intake);
+        if (gap !== null && gap !== 'nothing') return gap;
         const nowMs = clock.monotonicMs();
         this.#silentAtMs = nowMs + Math.max(SPAN_BREAK_MS, SEEK_AFTER_POLLS * (nowMs - beganAtMs));
       } else if (last !== null && later.length === chain.length) intake.onDrained();
@@ -255,25 +256,24 @@ export class HistorySource implements Source {
       return null;
     }
     intake.onBehind();
-    const line = yield* this.#lineOf(yield* readOutline(this.#store), log.history);
-    const outcome = yield* this.#planAlong(line, end === null ? 'any' : 'ahead', intake);
+    const outcome = yield* this.#search(end === null ? 'any' : 'ahead', intake);
     if (outcome !== 'nothing') return outcome;
     if (end !== null && hasHole)
       throw this.#store.missing(`${FOLDERS.log}*-${end.history}-${end.writer}-${end.sequence + 1}-*`);
     throw new EnvelopeError('STORE_UNAVAILABLE', `${this.address} has a gap, and no base after it yet`);
   }
 
-  /** After the backup's clock was set back, its next chain has earlier names, which no listing from the last object shows. */
-  *#searchEarlier(intake: Intake): Steps<Gap | null> {
+  /** Like `#planAlong`, in the whole history. @throws EnvelopeError `USAGE` if only another line has more entries. */
+  *#search(tips: 'ahead' | 'any', intake: Intake): Steps<Gap | 'nothing' | null> {
     const { log } = intake;
     const outline = yield* readOutline(this.#store);
     const line = yield* this.#lineOf(outline, log.history);
-    const outcome = yield* this.#planAlong(line, 'ahead', intake);
+    const outcome = yield* this.#planAlong(line, tips, intake);
     if (outcome !== 'nothing') return outcome;
     const lines = yield* this.#linesOf(outline, log.history);
     for (const { end } of lines)
       if (!covers(log.last.positions, yield* this.#positionsOf(end.lastMoment))) throw this.#ambiguous(lines);
-    return null;
+    return 'nothing';
   }
 
   /** @param tips Whether a chain must have more entries than the copy. @returns null if there is a plan. */
