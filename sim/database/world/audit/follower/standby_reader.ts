@@ -121,7 +121,8 @@ export class StandbyReader {
     if (draw === 0) {
       const { action, level, ...request } = generator.request('connection');
       const isSent = !('watch' in action || 'inert' in action || hasTrait(action, 'publishes'));
-      if (!isSent || (hasWrite(action) && !random.chance(WRITE_PERMILLE))) return this.#draw();
+      if (!isSent || (hasWrite(action) && (hidesErrors(action) || !random.chance(WRITE_PERMILLE))))
+        return this.#draw();
       return [
         {
           database: request.database,
@@ -212,4 +213,10 @@ export class StandbyReader {
 
 function hasWrite(action: Request['action']): boolean {
   return commandsIn(action).some((words) => parse(words).row.access === 'write');
+}
+
+/** Such a script catches the refusal of its write, and does not return it. */
+function hidesErrors(action: Request['action']): boolean {
+  if ('multi' in action) return action.multi.some(hidesErrors);
+  return 'script' in action && action.through === 'pcall' && action.ending !== 'return';
 }
