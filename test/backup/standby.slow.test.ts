@@ -165,6 +165,24 @@ describe('a promotion without the primary', () => {
     expect(() => standby.promote(LOST)).toThrow(/NOPERM.*may take writes/);
   });
 
+  it('goes on if the tool has ended when only one node was a member, which has no leader', () => {
+    const rig = primary();
+    expect(rig.client().ask('ACL SETUSER admin on >secret +@all ~* &*')).toBe('OK');
+    const standby = new StandbyRig(rig, 3).startAll().catchUp();
+    rig.kill(1);
+    const others = standby.machines.slice(1);
+    const onProgress = (text: string): void => {
+      if (text === 'starting the cluster') for (const machine of others) standby.crash(machine);
+    };
+    expect(() => standby.promote({ ...LOST, onProgress, waitMs: 2000 })).toThrow();
+    for (const machine of others) standby.start(machine);
+    rig.run(1000);
+    expect(standby.machines.map(({ events }) => events.includes('promoted'))).toEqual([true, false, false]);
+    expect(() => standby.promote({ ...LOST, login: ['admin', 'wrong'] })).toThrow('WRONGPASS');
+    standby.promote({ ...LOST, login: ['admin', 'secret'] });
+    expect(standby.client(2).ask(`INCR ${A}`)).toBe(1);
+  });
+
   it('can be cancelled until a node has committed', () => {
     const rig = primary();
     const standby = new StandbyRig(rig, 2).startAll().catchUp();
@@ -243,6 +261,21 @@ describe('a standby', () => {
     expect(standby.catchUp().client().ask(`MGET ${A} ${B}`)).toEqual(['1', '1']);
     rig.run(2000);
     expect(events.at(-1)).toBe('standby-resumed');
+  });
+
+  it('answers from its copy while it is stopping', () => {
+    const rig = primary();
+    const standby = new StandbyRig(rig, 'server').startAll().catchUp();
+    const [client, replies] = [standby.client(), new Set<unknown>()];
+    client.ask('PING');
+    standby.machines[0].node?.stop(() => {});
+    for (let ms = 0; ms < 300; ms++) {
+      client.send(`GET ${A}`);
+      rig.run(1);
+      replies.add(client.poll());
+    }
+    expect(replies).toContain('0');
+    expect([...replies].join()).not.toContain('LOADING');
   });
 
   it('goes on, or ends to be started again, whichever sync of a directory fails', () => {

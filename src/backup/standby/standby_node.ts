@@ -205,7 +205,9 @@ class StandbyNode {
       reporter = clock.after(REPORT_MS, report);
     };
     let reporter = clock.after(REPORT_MS, report);
+    let isServing = true;
     front.onStopped = () => {
+      isServing = false;
       reporter.cancel();
       following.interruptBase();
       this.#waits.wake();
@@ -214,6 +216,8 @@ class StandbyNode {
     while (!front.isStopped && this.#stage.name !== 'committed') yield* this.#step(following, front);
     const { isStopped } = front;
     if (!isStopped) yield (done) => front.stop(done);
+    // A node that is shutting down still answers its clients.
+    yield* this.#waits.until(() => !isServing);
     this.#preparation?.close();
     yield* following.close();
     return isStopped ? 'stopped' : 'committed';

@@ -26,9 +26,11 @@ import {
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import type { Clock, Timer } from '../../../io/clock.ts';
 import { OK } from '../../../kv/requests/answers.ts';
+import { SYSTEM_BUCKET } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { FoundCommand } from '../../../protocol/command.ts';
 import { memberOf } from '../../../raft/configuration.ts';
+import { PROMOTION_KEY } from '../../../wire/backup/promotion.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import type { Requester } from '../../cluster/routing/router_job.ts';
 import type { Shards } from '../../cluster/shards.ts';
@@ -207,6 +209,20 @@ export class Users {
   /** The leader has confirmed this node's copy at least once. */
   get wasConfirmed(): boolean {
     return this.#confirmedAtMs !== null;
+  }
+
+  /**
+   * This node was promoted, and its cluster has had no election. That needs the other nodes, whose promotion needs this one's plan.
+   * Its users are still those of the plan's moment.
+   */
+  get isNewlyPromoted(): boolean {
+    const { replica, stateMachine } = this.#group;
+    if (replica.raft.term > 1 || this.#isUnreadable) return false;
+    const result = stateMachine.read(
+      { type: 'get-revision', bucket: SYSTEM_BUCKET, key: utf8(PROMOTION_KEY) },
+      0,
+    );
+    return result !== 'due' && revisionIn(result) > 0;
   }
 
   /** For pub/sub, which needs no leader: confirms an old copy in the background, and meanwhile uses it. */

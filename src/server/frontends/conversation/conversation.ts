@@ -171,7 +171,9 @@ export class Conversation {
     if (!users.areKnown && users.refusalOf(this.client.parser.used[0]) !== null) return false;
     if (command.verb === 'publish' || (command.verb === 'task' && command.users === 'known')) {
       if (users.wasConfirmed) users.keepFresh();
-      return users.wasConfirmed;
+      return (
+        users.wasConfirmed || (command.verb === 'task' && command.name === 'standby' && users.isNewlyPromoted)
+      );
     }
     if ((command.verb === 'task' || command.verb === 'node') && command.showsKeys)
       return mayNameKeys(this.parts);
