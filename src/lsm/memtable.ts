@@ -26,7 +26,7 @@ import { compareBytes, copyRange, FILL_BYTES_MIN } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { hashKey } from './bloom_filter.ts';
 import { KeyAbbreviator, keysForCommonPrefix } from './key_abbreviator.ts';
-import { aligned, arenaBytes } from './memtable_arena.ts';
+import { aligned, arenaBytes, grownBytes } from './memtable_arena.ts';
 import { MemtableFilter } from './memtable_filter.ts';
 import { MemtableRanges } from './memtable_ranges.ts';
 import { NodeCache } from './node_cache.ts';
@@ -595,8 +595,7 @@ export class Memtable implements NodeKeys {
   #reserve(payloadBytes: number): void {
     const needed = (this.#end + NODE_WORDS + 1) * WORD_BYTES + ALIGNMENT + payloadBytes;
     if (needed <= this.#bytes.length) return;
-    const capacity = Math.ceil(Math.max(needed, 1.5 * this.#bytes.length) / WORD_BYTES) * WORD_BYTES;
-    const buffer = new SharedArrayBuffer(capacity);
+    const buffer = new SharedArrayBuffer(grownBytes(this.#bytes.length, needed));
     const bytes = new Uint8Array(buffer);
     bytes.set(this.#bytes.subarray(0, this.#end * WORD_BYTES));
     this.#buffer = buffer;

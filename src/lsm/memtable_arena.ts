@@ -1,4 +1,4 @@
-/** The shared memory of a memtable: how large it begins, and how bytes are copied into it quickly. */
+/** The shared memory of a memtable: how large it begins and grows, and how bytes are copied into it quickly. */
 
 import { FILL_BYTES_MIN } from '../codec/bytes.ts';
 
@@ -13,6 +13,11 @@ const HEADROOM = 0.25;
  */
 const LAZY_BYTES = 33 * 1024 * 1024;
 const LAZY_FROM_BYTES = 1024 * 1024;
+/**
+ * Such an arena grows by at least this much, which is more than one entry builds. Growing copies the arena in one turn, at about a
+ * millisecond for each MiB, so it must not happen again when the arena is larger.
+ */
+const LAZY_GROWTH_BYTES = 160 * 1024 * 1024;
 const REALIGNED_BYTES_MIN = 256;
 const realigned = new Uint8Array(FILL_BYTES_MIN);
 
@@ -20,6 +25,12 @@ const realigned = new Uint8Array(FILL_BYTES_MIN);
 export function arenaBytes(capacityBytes: number): number {
   const bytes = 4 * Math.ceil((capacityBytes * (1 + HEADROOM)) / 4) + 1024;
   return bytes < LAZY_FROM_BYTES ? bytes : Math.max(bytes, LAZY_BYTES);
+}
+
+/** The size of the arena that replaces a full one. A whole number of 32-bit words. */
+export function grownBytes(fullBytes: number, neededBytes: number): number {
+  const growth = Math.max(fullBytes / 2, fullBytes < LAZY_BYTES ? 0 : LAZY_GROWTH_BYTES);
+  return 4 * Math.ceil(Math.max(neededBytes, fullBytes + growth) / 4);
 }
 
 /** Two fast copies cost less than one slow one, unless the bytes are few. */

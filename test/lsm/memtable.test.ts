@@ -3,7 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { AssertionError } from '../../src/base/errors.ts';
 import { compareBytes, fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { BUILT_BITMAP_BYTES_MAX } from '../../src/kv/records/chunked_strings.ts';
 import { Memtable } from '../../src/lsm/memtable.ts';
+import { arenaBytes, grownBytes } from '../../src/lsm/memtable_arena.ts';
 import { MemtableCursor } from '../../src/lsm/memtable_cursor.ts';
 import { RecordKind } from '../../src/lsm/record.ts';
 
@@ -146,4 +148,9 @@ describe('a memtable', () => {
       { numRuns: 60 },
     );
   });
+});
+
+it('the longest entry makes the arena grow only once', () => {
+  const full = arenaBytes(16 * 1024 * 1024);
+  expect(grownBytes(full, full + 1)).toBeGreaterThan(full + BUILT_BITMAP_BYTES_MAX);
 });
