@@ -6,6 +6,7 @@ import { ProxyRig } from './rig.ts';
 
 const MIB = 1024 * 1024;
 const BITMAP = `\x01${'\0'.repeat(16 * MIB)}\x01`;
+const REDIS_DIGEST = '9166c245514b4958';
 const VALUE = 'v'.repeat(MIB);
 const COUNT = ['EVAL', "return redis.call('INCR', KEYS[1])", '1', '{bits}n'];
 const MGET = `MGET${' value'.repeat(25)}`;
@@ -46,6 +47,7 @@ it.each(['the proxy', 'a follower'])('%s reads a long bitmap whole, in the order
   const leader = rig.shardsOf(1).map.ofKey(Buffer.from('bits')).leader ?? 0;
   const client = fill(name === 'the proxy' ? rig.application() : rig.client((leader % 3) + 1));
   expect(named(client.ask('READ STALE REV GET bits'))).toEqual([expect.anything(), 'bitmap']);
+  expect(client.ask('DIGEST bits')).toBe(REDIS_DIGEST);
   const reads = ['GET bits', 'PING', 'GETRANGE bits 1 -1', 'MGET {bits}k bits bits {bits}none'];
   expect(named(client.pipeline('INCR {bits}n', ...reads, 'DEL bits', 'GET bits', COUNT))).toEqual([
     ...[1, 'bitmap', 'PONG', 'its tail', ['x', 'bitmap', 'bitmap', null]],

@@ -2,12 +2,15 @@
 
 import { equalBytes, utf8 } from '../../codec/bytes.ts';
 import { expiryField, resolveExpiry } from '../../kv/operations/conditions.ts';
-import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import { stringLength } from '../../kv/records/chunked_strings.ts';
+import { type LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
 import type { StoredValue } from '../../kv/records/stored_value.ts';
 import { NO_VALUE, OK, ONE, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import type { RequestOf } from '../../kv/requests/request.ts';
+import type { OfKey, RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
+import { SLICE_COST } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import {
   checkKeys,
@@ -22,11 +25,12 @@ import {
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define, fast, oneKey, valueLength } from '../../protocol/definition.ts';
 import { READS, WRITES } from './categories.ts';
-import { xxh3 } from './xxh3.ts';
+import { isLongerThanAValue, readPinnedRange } from './long_ranges.ts';
+import { xxh3, xxh3InParts } from './xxh3.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
-    digest: OfKey;
+    digest: OfKey & InPieces;
   }
   interface PointWrites {
     /** Like `set-if`. A missing key differs from every operand. */
@@ -70,12 +74,10 @@ export const COMPARISONS = [
       },
     },
     is: 'point-read',
-    fields: field.ofKey,
+    fields: { ...field.ofKey, ...IN_PIECES },
     ...TRAITS,
-    *run(keys, { bucket, key }) {
-      const found = keys.findValue(bucket, key);
-      return found === null ? NO_VALUE : { type: 'value', value: yield* digestOf(found) };
-    },
+    run: digest,
+    list: digestOfAnyLength,
   }),
   define('set-compared', {
     is: 'point-write',
@@ -133,6 +135,28 @@ function parseDelete(args: readonly Uint8Array[], context: CommandContext, verb:
   return checkKeys([key], context) ?? ask({ type: 'delete-compared', bucket, key, ...comparison });
 }
 
+function* digest(keys: LiveKeys, { bucket, key }: OfKey): Work<Result> {
+  const found = keys.find(bucket, key);
+  if (found === null) return NO_VALUE;
+  // It is refused below. A read that outlasts its first slice starts again instead, if its sender takes pieces.
+  if (isLongerThanAValue(found)) yield SLICE_COST;
+  const string = keys.asString(found);
+  if (string === null) throw new WrongType();
+  return { type: 'value', value: yield* digestOf(string) };
+}
+
+/** It runs on a pinned state and outside the log, so no write waits for it. */
+function* digestOfAnyLength(keys: LiveKeys, read: OfKey): Work<Result> {
+  const found = keys.find(read.bucket, read.key);
+  if (found === null || !isLongerThanAValue(found)) return yield* digest(keys, read);
+  const hash = yield* xxh3InParts(stringLength(found), (from, to) => {
+    // The limit on what one command passes applies to each part.
+    keys.touchedBytes = 0;
+    return readPinnedRange(keys, read, from, to);
+  });
+  return { type: 'value', value: digitsOf(hash) };
+}
+
 function* setCompared(keys: LiveKeys, write: RequestOf<'set-compared'>): Work<Result> {
   const { bucket, key, answer } = write;
   const found = keys.findValue(bucket, key);
@@ -165,5 +189,9 @@ function usesDigest(test: Test): boolean {
 }
 
 function* digestOf(found: StoredValue): Work<Uint8Array> {
-  return utf8((yield* xxh3(found.copy())).toString(16).padStart(DIGEST_DIGITS, '0'));
+  return digitsOf(yield* xxh3(found.copy()));
+}
+
+function digitsOf(hash: bigint): Uint8Array {
+  return utf8(hash.toString(16).padStart(DIGEST_DIGITS, '0'));
 }

@@ -70,12 +70,21 @@ export function* addBytes(
   onBytes?: (bytes: Uint8Array) => Work<void>,
 ): Work<void> {
   for (let at = from; at < to; at += PIECE_BYTES.value) {
-    // The value is a view of the store's memory, and does not outlast a pause.
-    const found = keys.find(bucket, key);
-    assert(found !== null, 'a pinned state keeps its keys');
-    const bytes = yield* readRange(keys, found, at, Math.min(to, at + PIECE_BYTES.value));
+    const bytes = yield* readPinnedRange(keys, { bucket, key }, at, Math.min(to, at + PIECE_BYTES.value));
     if (onBytes !== undefined) yield* onBytes(bytes);
     answer.add(bytes);
     yield recordCost(key.length, PIECE_BYTES.value);
   }
+}
+
+/** It looks the key up each time: the value is a view of the store's memory, and does not outlast a pause. */
+export function readPinnedRange(
+  keys: LiveKeys,
+  { bucket, key }: OfKey,
+  from: number,
+  to: number,
+): Work<Uint8Array> {
+  const found = keys.find(bucket, key);
+  assert(found !== null, 'a pinned state keeps its keys');
+  return readRange(keys, found, from, to);
 }

@@ -29,6 +29,7 @@ const PRIME_MX2 = 0x9fb21c651e98df25n;
 const LANE_STARTS = [PRIME32_3, PRIME64_1, PRIME64_2, PRIME64_3, PRIME64_4, PRIME32_2, PRIME64_5, PRIME32_1];
 const STRIPE_BYTES = 64;
 const BLOCK_BYTES = 1024;
+const PART_BYTES = 128 * BLOCK_BYTES;
 /** The cost of a block, and of a whole short input, as `Work` yields it. */
 const BLOCK_COST = 8;
 
@@ -38,10 +39,17 @@ const read32 = (view: DataView, at: number): bigint => BigInt(view.getUint32(at,
 
 /** @param bytes They must stay valid across pauses. */
 export function* xxh3(bytes: Uint8Array): Work<bigint> {
-  const input = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   yield BLOCK_COST;
-  if (bytes.length <= 16) return hashShort(input);
-  return bytes.length <= 240 ? hashMedium(input) : yield* hashLong(input);
+  if (bytes.length <= 16) return hashShort(viewOf(bytes));
+  if (bytes.length <= 240) return hashMedium(viewOf(bytes));
+  return yield* xxh3InParts(bytes.length, function* (from, to) {
+    yield 0;
+    return bytes.subarray(from, to);
+  });
+}
+
+function viewOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 function hashShort(input: DataView): bigint {
@@ -79,19 +87,26 @@ function hashMedium(input: DataView): bigint {
   return avalanche(sum + mix(input, length - 16, 119));
 }
 
-function* hashLong(input: DataView): Work<bigint> {
-  const { byteLength: length } = input;
+/** For an input of more than 240 bytes, which need not be in memory at once. */
+export function* xxh3InParts(
+  length: number,
+  read: (from: number, to: number) => Work<Uint8Array>,
+): Work<bigint> {
   const lanes = new DataView(new ArrayBuffer(STRIPE_BYTES));
   for (const [lane, start] of LANE_STARTS.entries()) lanes.setBigUint64(8 * lane, start, true);
   // The last stripe is the input's last 64 bytes, even if it overlaps the one before.
-  for (let at = 0; at + STRIPE_BYTES < length;) {
-    accumulate(lanes, input, at, (at % BLOCK_BYTES) / 8);
-    at += STRIPE_BYTES;
-    if (at % BLOCK_BYTES !== 0) continue;
-    scramble(lanes);
-    yield BLOCK_COST;
+  const end = length - 1;
+  for (let from = 0; from < end; from += PART_BYTES) {
+    const part = viewOf(yield* read(from, Math.min(end, from + PART_BYTES)));
+    for (let at = 0; at + STRIPE_BYTES <= part.byteLength;) {
+      accumulate(lanes, part, at, (at % BLOCK_BYTES) / 8);
+      at += STRIPE_BYTES;
+      if (at % BLOCK_BYTES !== 0) continue;
+      scramble(lanes);
+      yield BLOCK_COST;
+    }
   }
-  accumulate(lanes, input, length - STRIPE_BYTES, 121);
+  accumulate(lanes, viewOf(yield* read(length - STRIPE_BYTES, length)), 0, 121);
   let sum = BigInt(length) * PRIME64_1;
   for (let at = 0; at < STRIPE_BYTES; at += 16) sum += mix(lanes, at, 11 + at);
   return avalanche(sum);
