@@ -48,9 +48,9 @@ const TOLERANCE = 1e-4;
 export const FILTERS: Readonly<Record<string, (n: number) => boolean>> = {
   '.n > 1': (n) => n > 1,
   'not (.n == 2)': (n) => n !== 2,
-  '.n in [0, 3] or .n * 2 == 2': (n) => n !== 2,
-  '.n % 2 == 1 and .n < 3': (n) => n === 1,
-  '7 - .n * 2 >= 6 / 2 ** 1 && .n != 0': (n) => n === 1 || n === 2,
+  '.n in [0, 3] or .n * 2 == 2': (n) => n === 0 || n === 1 || n === 3,
+  '.n % 2 == 1 and .n < 3': (n) => n % 2 === 1 && n < 3,
+  '7 - .n * 2 >= 6 / 2 ** 1 && .n != 0': (n) => n <= 2 && n !== 0,
   '.n + 1 <= 2 || "b" < "a" || "x" in "abc"': (n) => n <= 1,
   '.n > 0 or .missing': () => false,
 };

@@ -3,7 +3,12 @@
 import { runStandbyNode } from '../../../../../src/backup/standby/standby_node.ts';
 import { formatAddress } from '../../../../../src/base/address.ts';
 import { sometimes } from '../../../../../src/base/rare.ts';
-import { PROMOTED_FILE, removeTree, STANDBY_DIRECTORY } from '../../../../../src/directory/paths.ts';
+import {
+  isDirectory,
+  PROMOTED_FILE,
+  removeTree,
+  STANDBY_DIRECTORY,
+} from '../../../../../src/directory/paths.ts';
 import type { Disk } from '../../../../../src/io/disk.ts';
 import type { Address } from '../../../../../src/io/network.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
@@ -173,6 +178,10 @@ export class StandbyMachine {
 
 /** Deletes what an interrupted promotion has put into the directory. */
 function clear(disk: Disk): void {
-  for (const name of disk.list(DATA))
-    if (name !== STANDBY_DIRECTORY && name !== PROMOTED_FILE) removeTree(disk, `${DATA}/${name}`);
+  for (const name of disk.list(DATA)) {
+    if (name === STANDBY_DIRECTORY || name === PROMOTED_FILE) continue;
+    const path = `${DATA}/${name}`;
+    if (isDirectory(disk, path)) removeTree(disk, path);
+    else disk.remove(path);
+  }
 }
