@@ -4,10 +4,11 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { chooseMoment, type Formats, momentNamed } from '../backup/history/choose_moment.ts';
+import { readConfirmedOutline } from '../backup/history/damage.ts';
 import { HistoryStore, hasCode } from '../backup/history/history_store.ts';
 import { recentDrops } from '../backup/history/listing.ts';
 import { FOLDERS, parseLogName, stampText } from '../backup/history/names.ts';
-import { type Moment, type Outline, readOutline, SPAN_BREAK_MS } from '../backup/history/outline.ts';
+import { type Moment, type Outline, SPAN_BREAK_MS } from '../backup/history/outline.ts';
 import type { Expired } from '../backup/restore/expired_keys.ts';
 import { restoreMoment } from '../backup/restore/restore_moment.ts';
 import { Waits } from '../backup/waits.ts';
@@ -73,7 +74,7 @@ export function withHistory<Value>(
     // One page is quick, and prints nothing.
     const onProgress = (count: number): void =>
       count > 1000 ? progress.note(`listing: ${count} objects`) : undefined;
-    const outline = await runToEnd(readOutline(store, { onProgress }));
+    const outline = await runToEnd(readConfirmedOutline(store, { onProgress }));
     progress.end();
     return await use({ store, outline, progress });
   });

@@ -1,6 +1,7 @@
 /** The follower, on a simulated cluster. The simulator's world has it amid all faults. */
 import { describe, expect, it, vi } from 'vitest';
 import type { FollowerEvent } from '../../src/backup/follower/follower.ts';
+import { parseLogName } from '../../src/backup/history/names.ts';
 import type { NodeOptions } from '../../src/server/options/node_options.ts';
 import { unpackEntries } from '../../src/wire/backup/history_transfer.ts';
 import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
@@ -152,6 +153,23 @@ describe('a follower', () => {
     expect(() => side.catchUp(20_000)).toThrow('several histories of this cluster');
   });
 
+  it('does not take itself for current if the object with the latest name is an old one', () => {
+    const { rig, client, history, archiver, side, source } = prepared('history');
+    side.crash();
+    archiver?.crash();
+    const [old] = history.store.names('log/');
+    const future = old
+      .replace(/^log\/0\d/, 'log/09')
+      .replaceAll(parseLogName(old)?.writer ?? '', 'f'.repeat(12));
+    history.store.objects.set(future, history.store.objects.get(old) ?? new Uint8Array());
+    fill(client, 'key', 100, 4000);
+    rig.run(1000);
+    history.start();
+    rig.run(3000);
+    side.open(source());
+    expect(side.catchUp(20_000)).toBe('gap');
+  });
+
   it('begins at a moment of the past, and then has each later one', () => {
     const { rig, client, history, side } = prepared('history');
     const times = ['1', '2', '3'].map((value) => {
@@ -164,6 +182,27 @@ describe('a follower', () => {
     const seen = new Set([side.get('a')]);
     while (side.run(follower.next(1000)) === 'moment') seen.add(side.get('a'));
     expect([...seen]).toEqual(['1', '2', '3']);
+  });
+
+  it('takes no object for lost that was stored behind a running listing', () => {
+    const { rig, client, history, side } = prepared('history');
+    for (const value of ['1', '2', '3']) {
+      client.ask(`SET a ${value}`);
+      rig.run(1500);
+    }
+    const { store, nowMs } = history;
+    const late = store.names('log/').at(-2);
+    const names = store.names.bind(store);
+    store.pageNames = 1000;
+    let isPassed = false;
+    vi.spyOn(store, 'names').mockImplementation((folder) => {
+      const isHidden = folder === 'log/' && !isPassed;
+      isPassed ||= isHidden;
+      return names(folder).filter((name) => !isHidden || name !== late);
+    });
+    side.follower.close();
+    side.run(side.open(side.history(store, nowMs), { directory: '/other' }).takeBase());
+    expect([isPassed, side.get('a')]).toEqual([true, '3']);
   });
 
   it('names a missing object, and applies nothing after it', () => {

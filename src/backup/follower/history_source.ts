@@ -13,7 +13,7 @@ import type { Clock } from '../../io/clock.ts';
 import type { Steps } from '../../io/steps.ts';
 import { chooseMoment, type Formats, whyEmpty } from '../history/choose_moment.ts';
 import type { BaseObject, LogObject, Position } from '../history/contents.ts';
-import { describeUnbased, unbasedOf } from '../history/damage.ts';
+import { describeUnbased, readConfirmedOutline, unbasedOf } from '../history/damage.ts';
 import { HistoryStore, hasCode, type NamingStore } from '../history/history_store.ts';
 import { type Line, linesNamed, linesOf, partsOf } from '../history/lines.ts';
 import {
@@ -162,7 +162,7 @@ export class HistorySource implements Source {
   }
 
   *#chooseStart(history: string | null): Steps<Moment> {
-    const outline = yield* readOutline(this.#store);
+    const outline = yield* readConfirmedOutline(this.#store);
     if (history !== null) {
       const { end } = yield* this.#lineOf(outline, history);
       return { log: end.lastMoment, stretch: end };
@@ -247,9 +247,13 @@ export class HistorySource implements Source {
     const { log } = intake;
     const own = log.last.positions;
     const hasHole = others.some(({ writer }) => writer === end?.writer);
-    const newest = others.findLast(({ isMoment, history }) => isMoment && history === end?.history);
+    const moments = others.filter(({ isMoment, history }) => isMoment && history === end?.history);
+    const newest = moments.at(-1);
     const newestPositions = newest === undefined ? [] : yield* this.#positionsOf(newest);
-    const hasMore = !covers(own, newestPositions);
+    let hasMore = !covers(own, newestPositions);
+    // The latest name may be that of a writer whose clock was ahead.
+    for (const tip of new Map(moments.map((one) => [one.writer, one])).values())
+      hasMore ||= tip !== newest && !covers(own, yield* this.#positionsOf(tip));
     if (end !== null && !hasHole && !hasMore) {
       if (newest === undefined) this.#assertNotEnded(end, others);
       intake.onDrained(covers(newestPositions, own) ? newest?.timeMs : undefined);

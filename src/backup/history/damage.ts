@@ -3,12 +3,28 @@ import type { Steps } from '../../io/steps.ts';
 import type { BaseObject, LogObject } from './contents.ts';
 import type { HistoryStore } from './history_store.ts';
 import { type BaseName, baseName, FOLDERS, type LogName, logName } from './names.ts';
-import { type Outline, type Span, spansOf } from './outline.ts';
+import { type Outline, type OutlineOptions, readOutline, type Span, spansOf } from './outline.ts';
 
 /** Two writers' chains of the same time begin and end within this of each other. */
 const OVERLAP_MS = 5000;
 /** Where a base does not say whether it is its chain's first, one that begins later is taken for another. */
 const FIRST_BASE_SEQUENCE_MAX = 3;
+
+const LISTINGS_MAX = 4;
+
+/**
+ * Lists again until an earlier listing has confirmed each hole. With two writers, a listing may pass the place of an object that is
+ * stored a moment later, and still meet the next one.
+ */
+export function* readConfirmedOutline(store: HistoryStore, options?: OutlineOptions): Steps<Outline> {
+  const seen = new Set<string>();
+  for (let listings = 1; ; listings++) {
+    const outline = yield* readOutline(store, options);
+    const holes = holesOf(outline).map(logName);
+    if (listings === LISTINGS_MAX || holes.every((name) => seen.has(name))) return outline;
+    for (const name of holes) seen.add(name);
+  }
+}
 
 /** The objects whose predecessor is gone, though pruning would not have deleted it. */
 export function holesOf(outline: Outline): LogName[] {

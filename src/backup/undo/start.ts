@@ -4,11 +4,11 @@ import { EnvelopeError } from '../../base/errors.ts';
 import type { Steps } from '../../io/steps.ts';
 import { chooseMoment, type Formats } from '../history/choose_moment.ts';
 import type { Burst } from '../history/contents.ts';
+import { readConfirmedOutline } from '../history/damage.ts';
 import type { HistoryStore } from '../history/history_store.ts';
 import { linesOf } from '../history/lines.ts';
 import { readBursts } from '../history/listing.ts';
 import { clusterOf, FOLDERS, logName, parseBurstsName, timeInName } from '../history/names.ts';
-import { readOutline } from '../history/outline.ts';
 import type { Bound } from './window.ts';
 
 export interface Times {
@@ -37,7 +37,7 @@ export function* findStart(
   target: { readonly history: string; readonly address: string } | null,
 ): Steps<Start> {
   const { atMs, untilMs, formatTime, formatBytes } = options;
-  const outline = yield* readOutline(store);
+  const outline = yield* readConfirmedOutline(store);
   const lines = yield* linesOf(store, outline);
   const own = lines.filter(({ end }) => clusterOf(end.first.history) === target?.history);
   const history = options.history ?? (own.length === 1 ? own[0].name : null);
