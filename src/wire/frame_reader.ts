@@ -12,6 +12,7 @@ export const Feature = {
   ShardMap: 'shard-map',
   Relay: 'relay',
   RelayPieces: 'relay-pieces',
+  RelayWritePieces: 'relay-write-pieces',
   /** Every node has these two. Drivers of 1.2.0 ask for them, and send their calls only to a node that grants them. */
   Collections: 'collections',
   Subscriptions: 'subscriptions',

@@ -3,6 +3,8 @@ import { afterEach, expect, it } from 'vitest';
 import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { setRareProbe } from '../../src/base/rare.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
+import { ask, RawDriver } from '../server/driver/raw_driver.ts';
 import { leaderOf } from '../server/failover_cases.ts';
 import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
 import { ProxyRig } from './rig.ts';
@@ -109,4 +111,13 @@ it('a cluster with a node of the last release logs the write as before', () => {
   const rig = new ShardRig(3, { peerRevision: OLDEST_PEER_REVISION });
   const replies = rig.client().pipeline('SET a 1', 'GETDEL a', ...fill('k', LONG), 'GETDEL k');
   expect(replies).toEqual(['OK', '1', 0, 0, TOO_LONG]);
+});
+
+it('a proxy of the last release, which would refuse the answer if it lacks memory, leaves the value', () => {
+  const rig = new ShardRig(1);
+  const client = rig.client();
+  client.pipeline(...fill('k', LONG));
+  const proxy = new RawDriver(rig, 1, { features: ['relay', 'relay-pieces'] });
+  proxy.call(ask('relay', { input: utf8('GETDEL k\r\n') }, proxy.open()(0, 1)));
+  expect(client.ask('BITCOUNT k')).toBe(2);
 });

@@ -100,7 +100,9 @@ export class FrameChannel {
     this.#silenceMsMax = login.password === undefined ? SILENCE_MS_MAX : LOGIN_MS_MAX;
     const { relays, ...credentials } = login;
     this.#relays = relays === true;
-    const features = relays ? [Feature.ShardMap, Feature.Relay, Feature.RelayPieces] : [Feature.ShardMap];
+    const features = relays
+      ? [Feature.ShardMap, Feature.Relay, Feature.RelayPieces, Feature.RelayWritePieces]
+      : [Feature.ShardMap];
     const hello = { ...credentials, ...LIBRARY, version: PROTOCOL_VERSION, features };
     const frame = encodeRequest({ id: this.nextId(), body: { case: 'hello', value: hello } });
     this.#connection = seams.network.connect(address, {

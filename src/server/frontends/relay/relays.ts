@@ -13,6 +13,8 @@ export class Relays {
   readonly executor: Executor;
   /** False if the proxy takes only whole replies. */
   readonly takesPieces: boolean;
+  /** False for a proxy of 1.2.0. Short of memory it would answer `overloaded`, although the write has taken effect. */
+  readonly takesWritePieces: boolean;
   /** The long replies that are being sent, each with the function that fetches its next piece. */
   readonly longReplies = new Map<LongAnswerRest, () => void>();
   /** It leads to a call of `pump`. */
@@ -23,6 +25,7 @@ export class Relays {
   constructor(executor: Executor, { features }: wire.Hello, send: Relays['send']) {
     this.executor = executor;
     this.takesPieces = features.includes(Feature.RelayPieces);
+    this.takesWritePieces = features.includes(Feature.RelayWritePieces);
     this.send = send;
   }
 
