@@ -79,6 +79,11 @@ export class SimClock implements Clock {
     return new SimTimer(this.#scheduler, this.#process, this, delayMs, task);
   }
 
+  /** The next step of a simulated thread. The threads outlive a stopped node, so this is not one of its timers. */
+  afterOnThread(delayMs: number, task: () => void): void {
+    this.#process.holdings.timerTasks.delete(this.after(delayMs, task));
+  }
+
   later(task: () => void): void {
     this.#laters.push(task);
     this.#laterGenerations.push(this.#process.generation);

@@ -2,11 +2,11 @@
 import { assert } from '../../../../src/base/assert.ts';
 import type { Outcome } from '../../../../src/base/errors.ts';
 import { sometimes } from '../../../../src/base/rare.ts';
-import type { Clock } from '../../../../src/io/clock.ts';
 import type { Arena } from '../../../../src/vector/arena.ts';
 import type { Numbers } from '../../../../src/vector/structure.ts';
 import type { Task } from '../../../../src/vector/tasks.ts';
 import { SteppedWorkers, type VectorWorkers } from '../../../../src/vector/workers.ts';
+import type { SimClock } from '../../../env/clock.ts';
 import type { SimRandom } from '../../../env/random.ts';
 
 export const WORKER_FAILURE = 'injected worker failure';
@@ -16,12 +16,12 @@ export class SimWorkers implements VectorWorkers {
   /** The memory arenas that tasks have used and nobody has released. With real threads they would stay allocated. */
   readonly held = new Set<Arena>();
   readonly #random: SimRandom;
-  readonly #clock: Clock;
+  readonly #clock: SimClock;
   readonly #workers: readonly SteppedWorkers[];
   /** The number of tasks before the one that fails, before or after doing its work. */
   #soundTasks: number;
 
-  constructor(random: SimRandom, clock: Clock, health: 'sound' | 'fails once') {
+  constructor(random: SimRandom, clock: SimClock, health: 'sound' | 'fails once') {
     this.#soundTasks = health === 'sound' ? Number.POSITIVE_INFINITY : random.below(random.pick([3, 40]));
     this.#random = random;
     this.#clock = clock;
@@ -29,7 +29,7 @@ export class SimWorkers implements VectorWorkers {
     const delayMsMax = random.pick([1, 2, 8]);
     const schedule = (step: () => void): void => {
       if (random.chance(500)) clock.later(step);
-      else clock.after(random.between(1, delayMsMax), step);
+      else clock.afterOnThread(random.between(1, delayMsMax), step);
     };
     this.#workers = Array.from({ length: this.threads }, (_none, at) => new SteppedWorkers(schedule, at + 1));
   }
