@@ -14,6 +14,8 @@ import type { NodeId } from '../raft/message.ts';
 export const OPEN_ANSWERS_MAX = 16_384;
 export const ANSWER_LAPSE_MS = 300_000;
 const REVIEW_MS = 1000;
+/** A write's answer counts as being read for this long after a request for a piece. */
+const ACTIVE_MS = 10_000;
 
 export interface OpenAnswersOptions {
   readonly id: NodeId;
@@ -41,6 +43,7 @@ type Answer = Pick<LongAnswer, 'nextPiece' | 'close'> & {
 interface Open {
   readonly answer: Answer;
   readonly owner: AnswerOwner;
+  readonly of: 'read' | 'write';
   askedAtMs: number;
   /** The number of the latest piece that was asked for, from 1 on. */
   number: number;
@@ -64,12 +67,12 @@ export class OpenAnswers {
   }
 
   /** Takes over the answer, or returns null if too many are open. */
-  add(answer: Answer, owner: AnswerOwner): PieceSource | null {
+  add(answer: Answer, owner: AnswerOwner, of: Open['of'] = 'read'): PieceSource | null {
     if (this.#open.size >= OPEN_ANSWERS_MAX) return null;
     const { id: node, clock, random } = this.#options;
     // Random, so that a restarted node does not continue one client's answer with another's.
     const id = random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32);
-    this.#open.set(id, { answer, owner, askedAtMs: clock.monotonicMs(), number: 0, piece: null });
+    this.#open.set(id, { answer, owner, of, askedAtMs: clock.monotonicMs(), number: 0, piece: null });
     this.#timer ??= clock.after(REVIEW_MS, this.#review);
     return { node, id };
   }
@@ -129,18 +132,24 @@ export class OpenAnswers {
     );
   }
 
-  /** Keeps the answers that were asked for most recently. */
+  /**
+   * Keeps the answers that were asked for most recently. Nobody can ask again for the value that a write has replaced, so those come
+   * first. One of them may exceed the limit while it is read: its memtables have all been in memory together before.
+   */
   readonly #review = (): void => {
     const { clock, pinnedBytesMax } = this.#options;
     this.#timer = clock.after(REVIEW_MS, this.#review);
+    const nowMs = clock.monotonicMs();
+    const isUrgent = ({ of, askedAtMs }: Open): boolean => of === 'write' && nowMs - askedAtMs <= ACTIVE_MS;
     const counted = new Set<object>();
     let bytes = 0;
-    for (const [id, { answer, askedAtMs }] of [...this.#open].sort(
-      ([, a], [, b]) => b.askedAtMs - a.askedAtMs,
+    for (const [id, open] of [...this.#open].sort(
+      ([, a], [, b]) => Number(isUrgent(b)) - Number(isUrgent(a)) || b.askedAtMs - a.askedAtMs,
     )) {
-      const added = (answer.reading.view.memtables ?? []).filter((memtable) => !counted.has(memtable));
+      const added = (open.answer.reading.view.memtables ?? []).filter((memtable) => !counted.has(memtable));
       const total = added.reduce((sum, { usedBytes }) => sum + usedBytes, bytes);
-      if (total > pinnedBytesMax || clock.monotonicMs() - askedAtMs > ANSWER_LAPSE_MS) this.close(id);
+      const fits = total <= pinnedBytesMax || total === bytes || (isUrgent(open) && bytes === 0);
+      if (!fits || nowMs - open.askedAtMs > ANSWER_LAPSE_MS) this.close(id);
       else {
         for (const memtable of added) counted.add(memtable);
         bytes = total;

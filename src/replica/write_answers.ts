@@ -44,7 +44,8 @@ export class WriteAnswers {
   open(result: Result): Result {
     const answer = this.#pinned;
     if (answer === null) return result;
-    const source = result.type === 'pieces' ? this.#options.openAnswers?.add(answer, this.#options) : null;
+    const source =
+      result.type === 'pieces' ? this.#options.openAnswers?.add(answer, this.#options, 'write') : null;
     if (result.type !== 'pieces' || !source) {
       this.release();
       return result;

@@ -68,7 +68,7 @@ const ENDED_EARLY: Problem = { code: ErrorCode.UNAVAILABLE, message: 'a long ans
 const BAD_ANCHOR = errorResult('invalid', 'the anchor is not that of this command');
 /** A call has no more commands than a batch, or than one transaction. */
 const UNITS_MAX = 4096;
-/** The proxy collects a reply whole. The smallest proxy has room for this much, and a write must not lose a longer value. */
+/** The proxy collects a reply whole. One with the default memory has room for several of these, and a write must not lose a longer value. */
 const OLD_BYTES_MAX = 64 * 1024 * 1024;
 const QUEUED_COMMAND = say('queued', QUEUED);
 
