@@ -62,6 +62,27 @@ describe.each([
     expect([range(B), client.ask(`TS.GET ${B} LATEST`)]).toEqual([samples(0, 6, 10, 1), [30, '1']]);
   });
 
+  it.each([
+    ['another slot', B, 'sum'],
+    ['its slot', NEAR, 'max'],
+  ])('TS.MADD writes a bucket between the samples of a target in %s', (_where, target, aggregator) => {
+    client.pipeline(
+      ...[B, NEAR].map((key) => `TS.DELETERULE ${A} ${key}`),
+      `TS.CREATERULE ${A} ${target} AGGREGATION ${aggregator} 10`,
+      `TS.ALTER ${target} RETENTION 50 DUPLICATE_POLICY SUM`,
+      `TS.CREATE ${C}`,
+    );
+    const [source, own] = [A, target].map((key) => (ms: number, value: number) => `${key} ${ms} ${value}`);
+    const closing = [own(1, 1), source(100, 2), `${C} 1 1`, source(110, 3), own(2, 1), own(100, 5)];
+    const tooOld = expect.stringContaining('older than retention');
+    expect(client.ask(`TS.MADD ${closing.join(' ')}`)).toEqual([1, 100, 1, 110, tooOld, 100]);
+    expect([range(target), range(C)]).toEqual([samples(100, 7), samples(1, 1)]);
+    const late = `TS.MADD ${[source(100, 4), own(100, 1), source(100, 6), own(100, 2)].join(' ')}`;
+    const replies = client.pipeline('MULTI', `TS.INCRBY ${C} 1 TIMESTAMP 1`, late, 'EXEC');
+    expect(replies[3]).toEqual([1, [100, 100, 100, 100]]);
+    expect([range(target), range(C)]).toEqual([samples(100, 8), samples(1, 2)]);
+  });
+
   it('a target keeps the buckets that its IGNORE would drop', () => {
     client.pipeline(
       `TS.ALTER ${B} DUPLICATE_POLICY LAST IGNORE 100 100`,

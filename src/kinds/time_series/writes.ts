@@ -4,15 +4,17 @@ import { addTo } from '../../base/add_to.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { type ByteText, byteTextOf } from '../../codec/byte_text.ts';
 import { equalBytes } from '../../codec/bytes.ts';
+import { slotOf } from '../../codec/slots.ts';
+import { LEAVES_SHARD } from '../../kv/operations/footprint.ts';
 import { type LiveKeys, Refused, wrongTypeResult } from '../../kv/records/live_keys.ts';
 import { toWallMs } from '../../kv/records/wall_time.ts';
 import { OK } from '../../kv/requests/answers.ts';
-import { type Division, type Grouping, itemsOf, pick } from '../../kv/requests/division.ts';
+import { type Division, itemsOf, pick } from '../../kv/requests/division.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey, RequestOf } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
-import { reaching, reachingOnDraft } from '../../kv/transactions/reach.ts';
+import { followNow, reaching, reachingOnDraft } from '../../kv/transactions/reach.ts';
 import { DONE, type Work } from '../../kv/work.ts';
 import { checkKeys, type Invalid, isInvalid, isWord, wrongCount } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
@@ -32,6 +34,7 @@ import {
   withOptions,
 } from './options.ts';
 import { Compactor, checkDeletion, TargetWrites } from './rules/compaction.ts';
+import { linkedKeys, seriesAt } from './rules/links.ts';
 import { parseSpan, type Span } from './series/range.ts';
 import { TIME_MAX } from './series/samples.ts';
 import { SERIES_LAYOUT, Series } from './series/series.ts';
@@ -57,9 +60,21 @@ declare module '../../kv/requests/request.ts' {
       /** A text is the error to answer for that sample. */
       readonly times: readonly (number | null | string)[];
       readonly values: readonly number[];
+      /** Other shards have further samples of the command. */
+      readonly isDivided: boolean;
     };
     'series-delete': OfKey & Span;
   }
+}
+
+type AddMany = RequestOf<'series-add-many'>;
+type Places = ReadonlyMap<ByteText, readonly number[]>;
+type OtherEnd = 'here' | 'other-part';
+
+/** What a TS.MADD has done so far. A sample that waits has no result. */
+interface Added {
+  readonly results: Result[];
+  readonly targets: TargetWrites;
 }
 
 export const WRITES = writesKey('timeseries', 'timeseries');
@@ -177,8 +192,14 @@ export const SERIES_WRITES = [
     },
     ...WRITE,
     label: 'ts.madd',
-    fields: { ...field.ofKeys, times: field.list(TIME_OR_ERROR), values: field.list(field.double) },
-    divide: divideAddMany,
+    fields: {
+      ...field.ofKeys,
+      times: field.list(TIME_OR_ERROR),
+      values: field.list(field.double),
+      isDivided: field.flag,
+    },
+    divide: (write, group) => divideAddMany({ ...write, isDivided: true }, group(write.keys)),
+    divideInOrder: (write) => divideAddMany(write, [...runsOf(write.keys)]),
     mayReach: () => true,
     run: reaching(addMany),
   }),
@@ -277,12 +298,12 @@ function parseAddMany(args: Words, context: CommandContext, verb: string): Clien
     values.push(value ?? 0);
   }
   return (
-    checkKeys(keys, context) ?? ask({ type: 'series-add-many', bucket: context.bucket, keys, times, values })
+    checkKeys(keys, context) ??
+    ask({ type: 'series-add-many', bucket: context.bucket, keys, times, values, isDivided: false })
   );
 }
 
-function divideAddMany(write: RequestOf<'series-add-many'>, group: Grouping): Division {
-  const groups = group(write.keys);
+function divideAddMany(write: AddMany, groups: readonly (readonly number[])[]): Division {
   return {
     parts: groups.map((at) => ({
       ...write,
@@ -391,29 +412,64 @@ function* increment(keys: LiveKeys, write: RequestOf<'series-increment'>): Work<
   return result;
 }
 
-function* addMany(keys: LiveKeys, write: RequestOf<'series-add-many'>): Work<Result> {
-  const results = new Array<Result>(write.keys.length);
-  const targets = new TargetWrites();
-  for (const places of yield* placesByKey(write.keys)) {
-    try {
-      yield* addToOne(keys, write, places, results, targets);
-    } catch (error) {
-      // The earlier series are saved, so the command as a whole must not fail.
-      const failure = wrongTypeResult(error);
-      for (const at of places) results[at] = failure;
-    }
-    for (const at of places) {
-      const time = write.times[at];
-      if (typeof time === 'string') results[at] = errorResult('invalid', time);
-    }
-    yield 2 * recordCost(write.keys[places[0]].length, 0) + places.length / 4;
+/**
+ * Opens and saves each series once. But a target's own samples and the buckets from its source must keep their order. So if the command
+ * names both, it adds their samples last, run by run, and writes each run's buckets at once.
+ */
+function* addMany(keys: LiveKeys, write: AddMany): Work<Result> {
+  const named = yield* placesByKey(write.keys);
+  if (keys.apart !== null && (yield* mayNameBothEnds(keys, write, named))) return LEAVES_SHARD;
+  const added: Added = { results: new Array<Result>(write.keys.length), targets: new TargetWrites() };
+  const waiting = new Set<OtherEnd>();
+  const mustWait = (key: Uint8Array, series: Series): boolean => {
+    const otherEnd = otherEndOf(write, named, key, series);
+    if (otherEnd !== null) waiting.add(otherEnd);
+    return otherEnd !== null;
+  };
+  for (const places of named.values()) yield* addToOne(keys, write, places, added, mustWait);
+  if (waiting.has('other-part')) return LEAVES_SHARD;
+  for (const places of waiting.size === 0 ? [] : runsOf(write.keys)) {
+    yield recordCost(write.keys[places[0]].length, 0) * (places.length / 8);
+    if (added.results[places[0]] !== undefined) continue;
+    yield* addToOne(keys, write, places, added, () => false);
+    added.targets.follow(keys);
+    const followed = yield* followNow(keys);
+    if (followed.type === 'error') return followed;
   }
-  targets.follow(keys);
-  return listResult(results);
+  added.targets.follow(keys);
+  return listResult(added.results);
+}
+
+/** Null unless the command may have samples for another end of the series' rules. A part knows only its own keys. */
+function otherEndOf(write: AddMany, named: Places, key: Uint8Array, series: Series): OtherEnd | null {
+  if (!series.isLinked) return null;
+  const { source } = series;
+  if (write.isDivided && source !== null && slotOf(source) !== slotOf(key)) return 'other-part';
+  return named.size > 1 && linkedKeys(series).some((other) => named.has(byteTextOf(other))) ? 'here' : null;
+}
+
+/** A command that runs apart has no draft, so it must know this before it writes. */
+function* mayNameBothEnds(keys: LiveKeys, write: AddMany, named: Places): Work<boolean> {
+  for (const [at] of named.values()) {
+    const key = write.keys[at];
+    const series = seriesAt(keys, { bucket: write.bucket, key });
+    if (series !== null && otherEndOf(write, named, key, series) !== null) return true;
+    yield 2 * recordCost(key.length, 0);
+  }
+  return false;
+}
+
+/** The places of each run of equal keys. */
+function* runsOf(names: readonly Uint8Array[]): Generator<number[], void, void> {
+  for (let at = 0; at < names.length;) {
+    const places = [at++];
+    while (at < names.length && equalBytes(names[at], names[at - 1])) places.push(at++);
+    yield places;
+  }
 }
 
 /** The places of each key in the list, so that its series is opened and saved once. */
-function* placesByKey(names: readonly Uint8Array[]): Work<Iterable<number[]>> {
+function* placesByKey(names: readonly Uint8Array[]): Work<Places> {
   const places = new Map<ByteText, number[]>();
   for (let at = 0, name = '', cost = 0; at < names.length; at++) {
     if (at === 0 || !equalBytes(names[at], names[at - 1])) name = byteTextOf(names[at]);
@@ -423,29 +479,41 @@ function* placesByKey(names: readonly Uint8Array[]): Work<Iterable<number[]>> {
     yield cost;
     cost = 0;
   }
-  return places.values();
+  return places;
 }
 
-/** Adds the samples at those places, which have one key. If that fails, it adds nothing to `targets`. */
+/** Adds and answers the samples at those places, which have one key, unless they must wait. A failure adds nothing to `targets`. */
 function* addToOne(
   keys: LiveKeys,
-  write: RequestOf<'series-add-many'>,
+  write: AddMany,
   places: readonly number[],
-  results: Result[],
-  targets: TargetWrites,
+  { results, targets }: Added,
+  mustWait: (key: Uint8Array, series: Series) => boolean,
 ): Work<void> {
   const key = { bucket: write.bucket, key: write.keys[places[0]] };
-  const series = findForAdding(keys, key);
-  if (series === null) throw new Refused(NOT_A_SERIES);
-  const adder = new Adder(key, series);
-  const { compactor } = adder;
-  if (compactor !== null) targets.reserve(places.length, compactor.ruleCount);
+  yield 2 * recordCost(key.key.length, 0) + places.length / 4;
+  try {
+    const series = findForAdding(keys, key);
+    if (series === null) throw new Refused(NOT_A_SERIES);
+    if (mustWait(key.key, series)) return;
+    const adder = new Adder(key, series);
+    const { compactor } = adder;
+    if (compactor !== null) targets.reserve(places.length, compactor.ruleCount);
+    for (const at of places) {
+      const time = write.times[at];
+      if (typeof time !== 'string') results[at] = yield* adder.add(time ?? entryTime(keys), write.values[at]);
+    }
+    yield* adder.save();
+    if (compactor !== null) targets.addAll(compactor.writes);
+  } catch (error) {
+    // The earlier series are saved, so the command as a whole must not fail.
+    const failure = wrongTypeResult(error);
+    for (const at of places) results[at] = failure;
+  }
   for (const at of places) {
     const time = write.times[at];
-    if (typeof time !== 'string') results[at] = yield* adder.add(time ?? entryTime(keys), write.values[at]);
+    if (typeof time === 'string') results[at] = errorResult('invalid', time);
   }
-  yield* adder.save();
-  if (compactor !== null) targets.addAll(compactor.writes);
 }
 
 function* deleteSpan(keys: LiveKeys, write: RequestOf<'series-delete'>): Work<Result> {

@@ -150,6 +150,8 @@ export interface Traits<R> {
   readonly list?: (keys: LiveKeys, read: R) => Work<Result>;
   /** Required of a point request whose keys may lie in several shards. */
   readonly divide?: (request: R, group: Grouping) => Division;
+  /** Parts that a round executes one by one, each with its follow-ups, if the write answers `leaves-shard` even apart. */
+  readonly divideInOrder?: (request: R) => Division;
   /** Required of a scan without a key: combines the results of two sets of shards. */
   readonly merge?: (request: R, one: Result, other: Result) => Result;
   /** Takes the place of `merge`, `narrow` and `finish` where the work is long, or needs the results of all shards. */
@@ -191,6 +193,7 @@ const DEFAULTS = {
   scriptRefusal: null as string | null,
   list: null as ((keys: LiveKeys, read: Request) => Work<Result>) | null,
   divide: null as ((point: Point, group: Grouping) => Division) | null,
+  divideInOrder: null as ((point: Point) => Division) | null,
   merge: null as ((read: LongRead, one: Result, other: Result) => Result) | null,
   combine: null as ((read: LongRead, results: readonly Result[], holder: Holder) => Work<Combined>) | null,
   sources: null as ((reading: Reading, read: CollectionScan) => ScanSources) | null,

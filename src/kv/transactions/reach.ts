@@ -4,7 +4,8 @@
  *
  * A shard does it on the spot if it has those keys and nobody has locked them. Otherwise it changes nothing and answers
  * `leaves-shard`, so the command goes to a round, as a script would. There it runs **apart**: it gets the answers of the reads that it
- * consults, and returns its follow-ups, which the round executes under their own locks.
+ * consults, and returns its follow-ups, which the round executes under their own locks. If it needs a follow-up before its end, it
+ * answers `leaves-shard` again, and the round executes its `divideInOrder`.
  */
 
 import { PeerRevision } from '../../base/peer_revision.ts';
@@ -27,6 +28,7 @@ import { kindOfValue, type ValueKind } from '../records/kind.ts';
 import { LiveKeys, Refused } from '../records/live_keys.ts';
 import { encodeRecord, isLocked, lockName } from '../records/shard_state.ts';
 import { decodeStored, isTagged } from '../records/stored_value.ts';
+import { OK } from '../requests/answers.ts';
 import { bytesOf, type Division, itemsOf, settled } from '../requests/division.ts';
 import * as field from '../requests/field_codecs.ts';
 import type { OfKey, Point, PointRead, PointWrite, Request } from '../requests/request.ts';
@@ -103,6 +105,16 @@ export function consult(keys: LiveKeys, reads: readonly (PointRead & OfKey)[]): 
 export function follow(keys: LiveKeys, write: PointWrite): void {
   keys.followUps ??= [];
   keys.followUps.push(write);
+}
+
+/** Executes the follow-ups so far, in a write that does not run apart. The write must end with the result if that is an error. */
+export function* followNow(keys: LiveKeys): Work<Result> {
+  // A follow-up collects its own events in these.
+  const { written, sideEvents } = keys;
+  const result = yield* withFollowUps(keys, OK);
+  keys.written = written;
+  keys.sideEvents = sideEvents;
+  return result;
 }
 
 /** Wraps the execution of a write that calls `follow`. */

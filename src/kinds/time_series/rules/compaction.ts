@@ -113,7 +113,8 @@ export class TargetWrites {
 
   /** Call it once the sources are saved, in a write that is `reaching`. */
   follow(keys: LiveKeys): void {
-    for (const write of this.#writes) follow(keys, write);
+    for (const write of this.#writes.splice(0)) follow(keys, write);
+    this.#latest.clear();
   }
 }
 

@@ -182,7 +182,7 @@ export function openSampleOf({ openMs, open, aggregator }: Rule): Sample | null 
 }
 
 /** The targets in the order of the rules, and then the source. */
-function linkedKeys({ source, rules }: Series): Uint8Array[] {
+export function linkedKeys({ source, rules }: Series): Uint8Array[] {
   return rules.map(({ target }) => target).concat(source === null ? [] : [source]);
 }
 

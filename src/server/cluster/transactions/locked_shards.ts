@@ -187,13 +187,17 @@ export class LockedShards<Part extends { readonly first: number } = Shard> imple
     return resultOf(locked, { action: 'call', step });
   }
 
-  /** A command that fails changes nothing, so the parts before a failed one are undone. */
   *#callParts(point: Point): Work<Result> {
+    const result = yield* this.#callOrUndo(divide(point, (key) => this.#of(key).shard));
+    if (!hasReason(result, 'leaves-shard')) return result;
+    const { divideInOrder } = operationOf(point);
+    return divideInOrder === null ? result : yield* this.#callOrUndo(divideInOrder(point));
+  }
+
+  /** A command that fails changes nothing, so the parts before a failed one are undone. */
+  *#callOrUndo(division: Division): Work<Result> {
     const written: Locked<Part>[] = [];
-    const result = yield* this.#callDivision(
-      divide(point, (key) => this.#of(key).shard),
-      written,
-    );
+    const result = yield* this.#callDivision(division, written);
     if (!isError(result)) return result;
     if (written.length > 0) rarely('a script undoes a part of a command');
     for (const earlier of written.reverse()) yield* earlier.access({ action: 'undo' });
@@ -207,7 +211,8 @@ export class LockedShards<Part extends { readonly first: number } = Shard> imple
       for (const part of division.parts) {
         const locked = this.#of(keysOf(part)[0].key);
         let result = yield* this.#call(locked, part);
-        if (hasReason(result, 'leaves-shard')) result = yield* this.#callApart(part, written);
+        if (hasReason(result, 'leaves-shard') && part.type !== 'write-apart')
+          result = yield* this.#callApart(part, written);
         else if (isWrite(part) && !isError(result)) written.push(locked);
         if (isError(result)) return result;
         results.push(result);
