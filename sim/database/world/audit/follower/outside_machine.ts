@@ -135,6 +135,10 @@ export class OutsideMachine {
     this.#parts.world.scheduler.soon(() => this.process.generation === generation && this.process.crash());
   }
 
+  setWallMs(wallMs: number): void {
+    this.#clock.jumpWallMs(wallMs - this.#clock.wallMs());
+  }
+
   /** Ends all faults, and starts the program unless it runs. */
   heal(): void {
     this.disk.heal();

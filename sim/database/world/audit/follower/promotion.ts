@@ -70,6 +70,7 @@ export class Promotion {
     const [world, random] = [this.#world, this.#random];
     const primary = world.inService();
     const machines = [this.#tool, ...this.#standbys.map(({ following }) => following.machine)];
+    this.#avoidRestoredDeadlines();
     const stopLoad = this.#workload.resume();
     // A node that is cut off lags, so the tool has to carry entries to it.
     const late = random.pick(this.#standbys).address.host;
@@ -98,6 +99,18 @@ export class Promotion {
     for (const { following } of this.#standbys) following.machine.heal();
     if (this.#positions === null) this.#fail(`does not succeed: ${this.#lastError?.stack}`);
     else this.#check(this.#positions);
+  }
+
+  /**
+   * If the primary's time has jumped at a start, earlier clocks at the standby count as a correction, and its ticks put off deadlines.
+   * The model follows only the primary's log, so such a standby gets the primary's clocks.
+   */
+  #avoidRestoredDeadlines(): void {
+    const primary = this.#world.inService();
+    const groups = primary.flatMap(({ node }) => [...(node?.groups.values() ?? [])]);
+    if (!groups.some(({ stateMachine }) => stateMachine.state.catalogue.jumps)) return;
+    const wallMs = Math.max(...primary.map(({ clock }) => clock.wallMs()));
+    for (const { following } of this.#standbys) following.machine.setWallMs(wallMs);
   }
 
   #restart(): void {
