@@ -111,7 +111,7 @@ export const benchSketches = new Command('sketches')
   )
   .option('--loaded', 'first set half of the bits of that filter, as in a full one')
   .option('--ms <MS>', 'of each cost, after as much warm-up', atLeast(1), 1000)
-  .option('--memory-mib <N>', "the node's budget in the part `memory`", atLeast(200), 512)
+  .option('--memory-mib <N>', "the node's budget in the part `memory`", atLeast(360), 512)
   .option('--times <N>', 'the bytes of the series in that part, in budgets', positive, 10)
   .action(async (chosen, options) => {
     for (const name of chosen.length > 0 ? chosen : NAMES)

@@ -57,7 +57,7 @@ function costWith({ rate, seconds }: Sizes, shards: number): Promise<Row[]> {
         [standby, backup, alone]
           .map(({ latenciesMs }) => `${percentile(latenciesMs, 0.99).toFixed(1)} ms`)
           .join(', '),
-        'as with a backup',
+        '',
         '',
       ],
       ["the standby's own, and the backup's", each('ownUs', standby, backup), '', ''],
