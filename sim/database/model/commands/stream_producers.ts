@@ -12,7 +12,12 @@ import {
   type Stream,
 } from './stream_content.ts';
 
+type Message = Idempotency['messages'][number];
+
 export const UNUSED: Idempotency = { seconds: 100, idsMax: 100, messages: [] };
+
+/** Each new id removes so many expired ones. Those stay gone if the wall clock steps back, while the others count again. */
+const SWEPT_IDS = 4;
 
 export const PRODUCER_SLOTS: Slots = {
   producer: ({ random }) => random.pick(['p', 'p', 'pp', '\xff']),
@@ -40,7 +45,7 @@ export const PRODUCER_COMMANDS: readonly Command[] = [
     const known = knownId(content, args, db.toWallMs(key));
     if (known !== undefined && known !== id) refuse('IID already exists');
     if (known !== undefined || !isLive(content, id, db.toWallMs(key))) return 'OK';
-    remember(content, args, id);
+    remember(content, args, id, db.toWallMs(key));
     // It is a write even if the id is its producer's oldest, and is dropped at once.
     db.put(key, { type: 'stream', content });
     return 'OK';
@@ -53,16 +58,25 @@ export function knownId(stream: Stream, args: Arguments, nowMs: number): Id | un
   return liveMessages(stream, nowMs).find((one) => one.producer === producer && one.name === name)?.id;
 }
 
-export function remember(stream: Stream, args: Arguments, id: Id): void {
+export function remember(stream: Stream, args: Arguments, id: Id, nowMs: number): void {
   const { producer, name } = messageOf(args);
   const { seconds, idsMax, messages } = stream.idempotency ?? UNUSED;
   const own = [
     ...messages.filter((one) => one.producer === producer && one.name !== name),
     { producer, name, id },
   ];
-  own.sort((one, other) => Number(one.id - other.id) || (one.name < other.name ? -1 : 1));
   const others = messages.filter((one) => one.producer !== producer);
-  stream.idempotency = { seconds, idsMax, messages: [...others, ...own.slice(-idsMax)] };
+  const all = [...others, ...own.sort(byAge).slice(-idsMax)].sort(byAge);
+  const kept = all.filter((one, at) => at >= SWEPT_IDS || isLive(stream, one.id, nowMs));
+  stream.idempotency = { seconds, idsMax, messages: kept };
+}
+
+function byAge(one: Message, other: Message): number {
+  return (
+    Number(one.id - other.id) ||
+    one.producer.length - other.producer.length ||
+    (one.producer + one.name < other.producer + other.name ? -1 : 1)
+  );
 }
 
 /** The fields of XINFO STREAM. */

@@ -159,7 +159,7 @@ function add(args: Arguments, db: Database): string | null {
     const known = isOnce ? knownId(stream, args, db.toWallMs(key)) : undefined;
     if (known !== undefined) return idText(known);
     stream.lastId = nextId(stream.lastId, args.one('newId'), db.toWallMs(key));
-    if (isOnce) remember(stream, args, stream.lastId);
+    if (isOnce) remember(stream, args, stream.lastId, db.toWallMs(key));
     stream.entries.set(stream.lastId, args.all('word'));
     stream.entriesAdded = increased(stream.entriesAdded);
     trim(stream, args, args.all('word'));
