@@ -79,3 +79,25 @@ it('an overloaded leader takes the entries that free locks', () => {
   rig.run(200);
   expect(types).toEqual(['ok', 'overloaded', 'ok', 'flag']);
 });
+
+it('a transaction that is aborted while it waits for a lock never gets it', () => {
+  const rig = new ShardRig(1);
+  rig.operate('SHARD SPLIT INTO 2');
+  const { map, gossip } = rig.shardsOf(1);
+  const [shard] = map.all;
+  const [holder, waiter] = [0, 1].map((number) => `1.${gossip.process.toString(36)}.0.${number}`);
+  const { first: home, end, epoch, router } = shard;
+  const lock = { home, end, epoch, locks: null, guards: [], points: [], patienceMs: 5000, waits: true };
+  const requests = [
+    { type: 'txn-prepare', txn: holder, ...lock },
+    { type: 'txn-prepare', txn: waiter, ...lock },
+    { type: 'txn-finish', txn: waiter, commits: false },
+    { type: 'txn-finish', txn: holder, commits: false },
+  ] as const;
+  const counts = requests.map((request) => {
+    router.route([request], () => {});
+    rig.run(50);
+    return shard.state?.intents.size;
+  });
+  expect(counts).toEqual([1, 1, 1, 0]);
+});

@@ -26,6 +26,8 @@ interface Waiter {
   readonly sinceMs: number;
   /** The applied index at the last attempt. Infinite during an attempt. */
   triedAt: number;
+  /** Its transaction has ended. If it got the lock now, nobody would free that before its patience is over. */
+  isAborted: boolean;
 }
 
 /** How long such a prepare waits. Giving up costs its whole round an abort and another attempt. */
@@ -57,6 +59,7 @@ export class LockQueue {
   execute(batch: RequestBatch, done: BatchDone, caller: Caller | null): void {
     const { replica } = this.#group;
     const [first] = batch;
+    if (first.type === 'txn-finish') this.#onFinish(first.txn);
     if (first.type === 'txn-prepare' && this.#isReserved(first.txn, lockNamesOf(first), null)) {
       if (first.waits || !this.#hasWaitingTransaction()) this.#add(batch, done, caller, -1);
       else done(BUSY);
@@ -80,7 +83,7 @@ export class LockQueue {
     for (const waiter of [...this.#waiters]) {
       const [first] = waiter.batch;
       if (waiter.triedAt === Number.POSITIVE_INFINITY || !this.#waiters.has(waiter)) continue;
-      if (nowMs >= waiter.sinceMs + givesWayAfterMs(first)) this.#end(waiter, BUSY);
+      if (waiter.isAborted || nowMs >= waiter.sinceMs + givesWayAfterMs(first)) this.#end(waiter, BUSY);
       else if (!replica.isLeader || replica.isStopped) this.#end(waiter, DEPOSED);
       else if (nowMs >= this.#waitsSinceMs(waiter) + waitMs || waiter.caller?.hasGivenUp === true)
         this.#end(waiter, STILL_LOCKED);
@@ -88,6 +91,13 @@ export class LockQueue {
         if (first.type !== 'txn-prepare' || !this.#isReserved(first.txn, waiter.names, waiter))
           this.#retry(waiter);
       }
+    }
+  }
+
+  #onFinish(txn: string): void {
+    for (const waiter of this.#waiters) {
+      const [first] = waiter.batch;
+      if (first.type === 'txn-prepare' && first.txn === txn) waiter.isAborted = true;
     }
   }
 
@@ -125,6 +135,7 @@ export class LockQueue {
       names,
       sinceMs: this.#clock.monotonicMs(),
       triedAt,
+      isAborted: false,
     });
     this.#group.replica.review();
   }
