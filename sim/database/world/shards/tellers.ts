@@ -182,10 +182,14 @@ export class Tellers {
           machine.node?.internals.shards.map.all.every(({ leader }) => isUp(leader)),
       );
     if (!hasLeaders) this.#leaderlessMs += ms;
+    // A node that has run out of descriptors is a second one that has failed, until its stores try again.
+    const isHealthy = ({ node }: Machine): boolean =>
+      [...(node?.groups.values() ?? [])].every(({ store }) => store.outOfSpace?.errno !== 'EMFILE');
+    const counts = hasLeaders && world.inService().every((one) => one === this.#victim || isHealthy(one));
     for (const teller of this.#tellers) {
       const { machine, line, commands } = teller;
       if (commands.length === 0) continue;
-      if (hasLeaders && machine !== this.#victim) teller.waitedMs += ms;
+      if (counts && machine !== this.#victim) teller.waitedMs += ms;
       if (line.answers.length === commands.length)
         this.#check(teller, replyOf(line.answers.splice(0)[commands.length - 1]));
       else if (teller.waitedMs > this.#boundMs)
