@@ -6,6 +6,7 @@
  * each transfer counts once.
  */
 import { setRareProbe, sometimes } from '../../../../src/base/rare.ts';
+import { lacksDescriptors } from '../../../../src/base/shortage.ts';
 import { coordinatorOf } from '../../../../src/server/cluster/transactions/two_phase_commit.ts';
 import type { SimRandom } from '../../../env/random.ts';
 import { ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
@@ -184,7 +185,7 @@ export class Tellers {
     if (!hasLeaders) this.#leaderlessMs += ms;
     // A node that has run out of descriptors is a second one that has failed, until its stores try again.
     const isHealthy = ({ node }: Machine): boolean =>
-      [...(node?.groups.values() ?? [])].every(({ store }) => store.outOfSpace?.errno !== 'EMFILE');
+      [...(node?.groups.values() ?? [])].every(({ store }) => !lacksDescriptors(store.outOfSpace));
     const counts = hasLeaders && world.inService().every((one) => one === this.#victim || isHealthy(one));
     for (const teller of this.#tellers) {
       const { machine, line, commands } = teller;
