@@ -5,6 +5,7 @@
  * The time of elections does not count, since split votes have no bound. The tellers also check the sum of the accounts, and that
  * each transfer counts once.
  */
+import { DiskError } from '../../../../src/base/errors.ts';
 import { setRareProbe, sometimes } from '../../../../src/base/rare.ts';
 import { lacksDescriptors } from '../../../../src/base/shortage.ts';
 import { coordinatorOf } from '../../../../src/server/cluster/transactions/two_phase_commit.ts';
@@ -185,7 +186,9 @@ export class Tellers {
     if (!hasLeaders) this.#leaderlessMs += ms;
     // A node that has run out of descriptors is a second one that has failed, until its stores try again.
     const isHealthy = ({ node }: Machine): boolean =>
-      [...(node?.groups.values() ?? [])].every(({ store }) => !lacksDescriptors(store.outOfSpace));
+      [...(node?.groups.values() ?? [])].every(
+        ({ store: { outOfSpace } }) => !(outOfSpace instanceof DiskError && lacksDescriptors(outOfSpace)),
+      );
     const counts = hasLeaders && world.inService().every((one) => one === this.#victim || isHealthy(one));
     for (const teller of this.#tellers) {
       const { machine, line, commands } = teller;
