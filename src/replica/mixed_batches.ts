@@ -183,7 +183,9 @@ export class MixedBatches {
     }
     // A rehearsal may pause, as a script does, and the need for one may arise while the batch waits.
     const hasScripts = batch.some((request) => isEvaluated(request) || this.#options.mayRehearse(request));
-    if (hasScripts && this.#withScripts.size >= WAITING_MAX) {
+    const isEvaluatedNow = (request: Request): boolean =>
+      isEvaluated(request) || (isWrite(request) && this.#options.mustRehearse(request as Write));
+    if (hasScripts && this.#withScripts.size >= WAITING_MAX && batch.some(isEvaluatedNow)) {
       done({ results: batch.map(() => OVERLOADED), refusal: null });
       return;
     }

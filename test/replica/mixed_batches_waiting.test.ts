@@ -14,6 +14,7 @@ it.each([
       shard: {},
       clock: { monotonicMs: () => 0 },
       planTurn() {},
+      mayRehearse: () => true,
       mustRehearse: () => isLinked,
     };
     const batches = new MixedBatches(options as unknown as MixedBatchesOptions);
