@@ -76,8 +76,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'feed-passes-over-a-snapshot',
     what: 'a feed omits the changes that arrived in a raft snapshot',
     file: 'src/kv/state_machine.ts',
-    find: 'this.#useJournal(new Journal(this.#store.appliedIndex, this.#journalLimits));',
-    replace: 'this.#useJournal(this.#journal);',
+    find: 'this.useJournal(new Journal(this.#store.appliedIndex, this.#journalLimits));',
+    replace: 'this.useJournal(this.#journal);',
   },
   {
     name: 'expired-is-there',
