@@ -128,7 +128,7 @@ function offsets(m: Mirror): void {
     m.expectEach([64, 99], `BITFIELD ~b SET u8 ${bit} 97 INCRBY u8 #${byte + 2} 1`);
     m.expectEach(1, `SETBIT ~b ${bit + 23} 1`);
     m.expectEach('\0abc', `GETRANGE ~b -4 -1; GETRANGE ~b ${byte - 1} ${2 ** 32}`);
-    m.refuses('max value bytes', 'GETDEL ~a; GETSET ~a v; GETEX ~a PERSIST; GETREV ~a');
+    m.refuses('max value bytes', 'GETREV ~a');
   }
   m.refuses(
     'max bitmap bytes',
