@@ -60,7 +60,8 @@ export function useEnvironment(env: Readonly<Record<string, string | undefined>>
 }
 
 export async function startMinio(): Promise<OwnS3Server> {
-  const [port, consolePort] = await freePorts(2);
+  // Without its browser, MinIO ignores the console's address, and refuses to serve at the console's default port.
+  const [port, consolePort] = (await freePorts(3)).filter((one) => one !== 13_333);
   const directory = mkdtempSync(join(tmpdir(), 'envelopedb-minio-'));
   const addresses = ['--address', `${HOST}:${port}`, '--console-address', `${HOST}:${consolePort}`];
   return start(directory, port, ['minio', 'server', '--quiet', ...addresses, 'data'], {
