@@ -22,10 +22,11 @@ describe.skipIf(!HAS_REDIS_8)('the model answers as Redis 8 does', () => {
       expect(await differenceFromRedis(socket(), family, seed, COMMANDS), `seed ${seed}`).toBeNull();
   });
 
-  it.skipIf(MODULES.length === 0)('for a rule after late samples and deletions', async () => {
-    for (let seed = 0; seed < 50 * SEEDS; seed++)
-      expect(await differenceIn(socket(), lateSamples(seed)), `seed ${seed}`).toBeNull();
-  });
+  if (MODULES.length > 0)
+    it('for a rule after late samples and deletions', async () => {
+      for (let seed = 0; seed < 50 * SEEDS; seed++)
+        expect(await differenceIn(socket(), lateSamples(seed)), `seed ${seed}`).toBeNull();
+    });
 });
 
 /**
