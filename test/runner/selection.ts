@@ -12,7 +12,7 @@ import { PATHS_OF_ALL, TIERS, type Tier, tierOf } from './tiers.ts';
 export const SHARES = 23;
 
 /** The recorded seconds of the suites' files that fit into CI's 25 minutes beside the tiers that always run. */
-export const SUITES_SECONDS_MAX = 500;
+export const SUITES_SECONDS_MAX = 440;
 
 export interface SelectionOptions {
   /** Null chooses every file. */

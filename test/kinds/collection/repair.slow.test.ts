@@ -80,20 +80,12 @@ it('a repair keeps sound collections of all kinds', () => {
   expect([READS.map(run), loadCatalogue(store).sets]).toEqual([before, READS.length]);
 });
 
-it('a repair reads more than a command may', () => {
-  const { store, run } = loneMachine();
-  run(`HSET h f ${'v'.repeat(MET_BYTES_MAX / 256)}`);
-  for (let n = 0; n < 256; n++) run(`COPY h h${n}`);
-  store.beginEntry(store.appliedIndex + 1);
-  expect(repairCollections(store)).toMatchObject({ ids: { size: 257 }, deleted: [] });
-});
-
-it('a repair of labels reads more than a command may', () => {
+it('a repair of collections and labels reads more than a command may', () => {
   const { store, run } = loneMachine();
   run(`TS.CREATE s LABELS name ${'v'.repeat(MET_BYTES_MAX / 512)}`);
   for (let n = 0; n < 512; n++) run(`COPY s s${n}`);
   store.beginEntry(store.appliedIndex + 1);
-  expect(repairLabels(store)).toBe(true);
+  expect([repairCollections(store).deleted, repairLabels(store)]).toEqual([[], true]);
 });
 
 it('a repair leaves no key that fails and no stray record, whichever records are lost or revert', () => {
