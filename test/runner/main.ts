@@ -10,7 +10,7 @@ import { firstSeed, recentChanges } from './changes.ts';
 import { describeCosts, recordCosts, recordedSeconds } from './costs.ts';
 import { helpersOf } from './helpers_of.ts';
 import { runSteps, type Step, stepNumbers } from './run_steps.ts';
-import { select } from './selection.ts';
+import { type Selection, secondsThatFit, select } from './selection.ts';
 import * as steps from './steps.ts';
 import { isTierName, TIERS, type Tier, testFiles, tierOf } from './tiers.ts';
 
@@ -22,6 +22,7 @@ Without options: lint, types and the quick tests. docs/development.md says when 
   --all           also every suite
   --long          everything at its long size, many seeds, and a hunt of the planted bugs
   --only LIST     only these tiers: ${Object.keys(TIERS).join(', ')}
+  --within S      with --changed: only as many of the suites' files as let the run end in so many seconds
   --rest          leave out what runs without options
   --steps LIST    only these steps, to continue a run or to spread it over machines
   --strict        count a test that lacks a tool as failed
@@ -43,7 +44,10 @@ const filesThatRun = (...when: Tier['runs'][]): string[] =>
   testFiles(ROOT).filter((file) => when.includes(TIERS[tierOf(file)].runs));
 const needsLong = filesThatRun('long', 'apart').some((file) => only?.includes(tierOf(file)));
 const length = flags.long || needsLong ? 'long' : 'normal';
-const { chosen: periphery, ...selection } = selectPeriphery();
+const withinSeconds = Number(flags.within ?? Number.POSITIVE_INFINITY);
+if (Number.isNaN(withinSeconds)) refuse(`--within takes seconds, not '${flags.within}'`);
+/** The files of the suites that have waited for their turn. */
+let leftOut = 0;
 const plan = only === undefined ? wholePlan() : planOf(only);
 
 const chosen = flags.steps === undefined ? undefined : stepNumbers(flags.steps, plan);
@@ -63,20 +67,20 @@ if (plan.some(({ isPreparation }) => isPreparation)) process.env.ENVELOPEDB_BUIL
 // From Node 22 on, this saves each of the tests' programs a quarter of its start.
 process.env.NODE_COMPILE_CACHE = join(scratch, 'compiled');
 
-console.log([`Node ${process.version}`, ...selection.reasons].join('\n'));
+console.log(`Node ${process.version}`);
 const isPassed = await runSteps(plan, {
   directory: ROOT,
   out: process.stdout,
   chosen,
   skips: flags.strict ? 'fail' : 'count',
-  plannedSkips: selection.leftOut.length,
+  plannedSkips: () => leftOut,
   summary,
 });
 process.exitCode = isPassed ? 0 : 1;
 rmSync(scratch, { recursive: true, force: true });
 
 function parseFlags() {
-  const lengths = { changed: FLAG, all: FLAG, long: FLAG, only: TEXT, rest: FLAG, steps: TEXT };
+  const lengths = { changed: FLAG, all: FLAG, long: FLAG, only: TEXT, within: TEXT, rest: FLAG, steps: TEXT };
   try {
     const { values } = parseArgs({ options: { ...lengths, strict: FLAG, 'record-costs': FLAG, help: FLAG } });
     if (!values.help) return values;
@@ -92,16 +96,36 @@ function refuse(message: string): never {
   process.exit(2);
 }
 
-function selectPeriphery() {
-  const files = filesThatRun('changed');
-  if (flags.all || flags.long || !flags.changed || only) return { chosen: files, leftOut: [], reasons: [] };
+/** They come last, when it is known how fast this machine is and how much time is left. */
+function chosenSuites(): Step {
+  return {
+    name: 'suites',
+    check: async (run) => {
+      const selection = selectSuites();
+      console.log(selection.reasons.join('\n'));
+      leftOut = selection.leftOut.length;
+      if (selection.chosen.length === 0) return { passed: 0, failed: 0 };
+      return await steps.tests('suites', selection.chosen, REPORT).check(run);
+    },
+  };
+}
+
+function selectSuites(): Selection {
   const secondsOf = recordedSeconds('normal');
-  return select(files, { changes: recentChanges(ROOT), helpersOf: helpersOf(ROOT), secondsOf });
+  const timed = steps.readReport(REPORT).filter(({ file }) => secondsOf(file) > 1);
+  const sum = (seconds: number[]): number => seconds.reduce((all, one) => all + one, 0);
+  const slowness =
+    sum(timed.map(({ seconds }) => seconds)) / sum(timed.map(({ file }) => secondsOf(file))) || 1;
+  const secondsMax = secondsThatFit(withinSeconds - process.uptime(), slowness);
+  const options = { changes: recentChanges(ROOT), helpersOf: helpersOf(ROOT), secondsOf, secondsMax };
+  return select(filesThatRun('changed'), options);
 }
 
 function wholePlan(): Step[] {
   const always = filesThatRun('always');
   const quick = always.filter((file) => tierOf(file) === 'quick');
+  const hasAllSuites = flags.all || flags.long;
+  const periphery = hasAllSuites ? filesThatRun('changed') : [];
   const others = [...always, ...periphery, ...(flags.long ? filesThatRun('long') : [])].filter(
     (file) => !quick.includes(file),
   );
@@ -121,6 +145,7 @@ function wholePlan(): Step[] {
   return [
     ...(flags.rest ? [] : first),
     ...(flags.changed || flags.all || flags.long ? rest : []),
+    ...(flags.changed && !hasAllSuites ? [chosenSuites()] : []),
     ...(otherNode === undefined ? [] : [steps.comparisonWith(otherNode)]),
   ];
 }

@@ -73,13 +73,13 @@ it('a run that fails shows the output of the failed step only, and names it agai
 const PARTIAL: Step = { name: 'partial', check: async () => ({ passed: 1, failed: 0, skipped: ['a', 'b'] }) };
 
 it('counts the skipped tests of all steps, and the files that the selection has left out', async () => {
-  const [isPassed, lines] = await linesOf([PARTIAL, PARTIAL], false, { plannedSkips: 3 });
+  const [isPassed, lines] = await linesOf([PARTIAL, PARTIAL], false, { plannedSkips: () => 3 });
   expect([isPassed, lines[0]]).toEqual([true, 'ok   [1/2] partial: 1 passed, 2 skipped in N s']);
   expect(lines.at(-2)).toBe('2 passed, 0 failed, 7 skipped');
 });
 
 it('a strict run fails for each skip that the selection has not planned', async () => {
-  const [isPassed, lines] = await linesOf([PARTIAL, NOISY], false, { skips: 'fail', plannedSkips: 3 });
+  const [isPassed, lines] = await linesOf([PARTIAL, NOISY], false, { skips: 'fail', plannedSkips: () => 3 });
   expect(isPassed).toBe(false);
   expect(lines.slice(4)).toEqual([
     'FAILED skipped: a',

@@ -37,8 +37,8 @@ export interface StepOptions {
   readonly chosen?: readonly number[] | undefined;
   /** With `fail`, a skipped test or a note that something was left out fails its step. */
   readonly skips?: 'count' | 'fail';
-  /** How many test files the selection has left out. Each counts as one skip. */
-  readonly plannedSkips?: number;
+  /** How many test files the steps have left out. Each counts as one skip. */
+  readonly plannedSkips?: () => number;
   /** Lines to print after the last step. */
   readonly summary?: () => readonly string[];
 }
@@ -57,7 +57,7 @@ const CLEAR_LINE = '\r\x1b[K';
 export async function runSteps(steps: readonly Step[], options: StepOptions): Promise<boolean> {
   const { out, chosen, progressMs = out.isTTY === true ? 200 : 15_000 } = options;
   const print = (line: string): unknown => out.write(`${out.isTTY === true ? CLEAR_LINE : ''}${line}\n`);
-  const total = { passed: 0, failed: 0, skipped: options.plannedSkips ?? 0 };
+  const total = { passed: 0, failed: 0, skipped: 0 };
   /** Repeated at the end, because a CI service may keep only the end of the output. */
   const failures: string[] = [];
   const startedAt = performance.now();
@@ -110,6 +110,7 @@ export async function runSteps(steps: readonly Step[], options: StepOptions): Pr
     print(`${failed > 0 ? 'FAIL' : 'ok  '} ${title}: ${counts} in ${secondsSince(stepStartedAt)} s`);
     for (const line of notes) print(`     ${line}`);
   }
+  total.skipped += options.plannedSkips?.() ?? 0;
   const isPassed = total.failed === 0 && total.passed > 0;
   print('');
   for (const line of options.summary?.() ?? []) print(line);

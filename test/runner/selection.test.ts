@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { SHARES, SUITES_SECONDS_MAX, select } from './selection.ts';
+import { SHARES, SUITES_SECONDS_MAX, secondsThatFit, select } from './selection.ts';
 
 const COMPOSE = 'test/deploy/compose.test.ts';
 const SYSTEMD = 'test/deploy/systemd.test.ts';
@@ -13,6 +13,7 @@ function selectAfter(paths: string[] | null, hour = NOBODYS_HOUR, seconds = 1) {
     changes: paths && { paths, hour },
     helpersOf: (test) => (test === SYSTEMD ? ['test/process/ports.ts'] : []),
     secondsOf: () => seconds,
+    secondsMax: SUITES_SECONDS_MAX,
   });
 }
 
@@ -43,6 +44,11 @@ it('files that do not fit into the time take turns, after those that have change
   expect([0, 1, 2].map((hour) => after([], hour).leftOut)).toEqual([[GO], [COMPOSE], [SYSTEMD]]);
   const { chosen, reasons } = after([GO], 0);
   expect([chosen, reasons.at(-1)]).toEqual([[COMPOSE, GO], `    ${SYSTEMD}`]);
+});
+
+it('a slower machine, or one with less time left, takes fewer files', () => {
+  expect([secondsThatFit(100, 1), secondsThatFit(100, 2), secondsThatFit(-5, 1)]).toEqual([140, 70, 0]);
+  expect(secondsThatFit(Number.POSITIVE_INFINITY, 2)).toBe(SUITES_SECONDS_MAX);
 });
 
 it.each([1, 24])('runs that are %i hours apart take each unchanged file once in a round', (hours) => {

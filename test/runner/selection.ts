@@ -11,14 +11,25 @@ import { PATHS_OF_ALL, TIERS, type Tier, tierOf } from './tiers.ts';
  */
 export const SHARES = 23;
 
-/** The recorded seconds of the suites' files that fit into CI's 25 minutes beside the tiers that always run. */
-export const SUITES_SECONDS_MAX = 440;
+/** The most recorded seconds of the suites' files that one run takes. */
+export const SUITES_SECONDS_MAX = 500;
+/** Two files run at a time, but not to the very end, and a new machine must first fetch and build what some of them need. */
+const PARALLELISM = 1.4;
+
+/**
+ * The recorded seconds of files that fit into the time that is left.
+ * @param slowness How many times as long as recorded the files have taken on this machine so far.
+ */
+export function secondsThatFit(secondsLeft: number, slowness: number): number {
+  return Math.max(0, Math.min(SUITES_SECONDS_MAX, Math.floor((PARALLELISM * secondsLeft) / slowness)));
+}
 
 export interface SelectionOptions {
   /** Null chooses every file. */
   readonly changes: Changes | null;
   readonly helpersOf: (test: string) => readonly string[];
   readonly secondsOf: (test: string) => number;
+  readonly secondsMax: number;
 }
 
 export interface Selection {
@@ -33,7 +44,7 @@ export function select(files: readonly string[], options: SelectionOptions): Sel
   const { chosen: wanted, reasons } = selectByChanges(files, options);
   const chosen = fitting(wanted, options);
   const over = wanted.filter((file) => !chosen.includes(file));
-  const why = `These wait for their turn, since the suites may take ${SUITES_SECONDS_MAX} s. \`--all\` runs them:`;
+  const why = `These wait for their turn, since the suites may take ${options.secondsMax} s. \`--all\` runs them:`;
   return {
     chosen,
     leftOut: files.filter((file) => !chosen.includes(file)),
@@ -42,7 +53,7 @@ export function select(files: readonly string[], options: SelectionOptions): Sel
 }
 
 /** Tests that have changed come first. The others follow share by share, from that of the hour on. */
-function fitting(files: readonly string[], { changes, secondsOf }: SelectionOptions): string[] {
+function fitting(files: readonly string[], { changes, secondsOf, secondsMax }: SelectionOptions): string[] {
   const shares = deal(files, secondsOf);
   const first = (changes?.hour ?? 0) % SHARES;
   const inTurn = [...shares.slice(first), ...shares.slice(0, first)].flat();
@@ -52,7 +63,7 @@ function fitting(files: readonly string[], { changes, secondsOf }: SelectionOpti
   for (const file of new Set([...changed, ...inTurn])) {
     // A file that runs alone takes both cores.
     const cost = secondsOf(file) * (file.endsWith('.alone.test.ts') ? 2 : 1);
-    if (seconds + cost > SUITES_SECONDS_MAX) continue;
+    if (seconds + cost > secondsMax) continue;
     seconds += cost;
     taken.add(file);
   }
