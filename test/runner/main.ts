@@ -35,6 +35,8 @@ const CI_SEEDS = { first: 2, count: 2 };
 /** The long run goes on past the first number until its seeds have reached every coverage mark. */
 const LONG_SEEDS = { min: 30, max: 1000 };
 const HUNT_SECONDS = 300;
+/** With a limit on the time, files that are recorded at this much run with the suites. */
+const DEAR_SECONDS = 22;
 
 const [FLAG, TEXT] = [{ type: 'boolean' }, { type: 'string' }] as const;
 const flags = parseFlags();
@@ -118,16 +120,23 @@ function selectSuites(): Selection {
     sum(timed.map(({ seconds }) => seconds)) / sum(timed.map(({ file }) => secondsOf(file))) || 1;
   const secondsMax = secondsThatFit(withinSeconds - process.uptime(), slowness);
   const options = { changes: recentChanges(ROOT), helpersOf: helpersOf(ROOT), secondsOf, secondsMax };
-  return select(filesThatRun('changed'), options);
+  return select(filesThatRun('changed'), { ...options, dearest: dearestFiles() });
+}
+
+function dearestFiles(): string[] {
+  if (flags.within === undefined || !flags.changed || flags.all || flags.long) return [];
+  const secondsOf = recordedSeconds('normal');
+  return filesThatRun('always').filter((file) => tierOf(file) !== 'quick' && secondsOf(file) >= DEAR_SECONDS);
 }
 
 function wholePlan(): Step[] {
   const always = filesThatRun('always');
   const quick = always.filter((file) => tierOf(file) === 'quick');
   const hasAllSuites = flags.all || flags.long;
+  const dearest = dearestFiles();
   const periphery = hasAllSuites ? filesThatRun('changed') : [];
   const others = [...always, ...periphery, ...(flags.long ? filesThatRun('long') : [])].filter(
-    (file) => !quick.includes(file),
+    (file) => !quick.includes(file) && !dearest.includes(file),
   );
   const first = [
     steps.together(

@@ -8,12 +8,14 @@ const FILES = [COMPOSE, SYSTEMD, GO];
 /** The three files fill only the first shares. */
 const NOBODYS_HOUR = SHARES - 1;
 
-function selectAfter(paths: string[] | null, hour = NOBODYS_HOUR, seconds = 1) {
+function selectAfter(paths: string[] | null, hour = NOBODYS_HOUR, seconds = 1, more = {}) {
   return select(FILES, {
     changes: paths && { paths, hour },
     helpersOf: (test) => (test === SYSTEMD ? ['test/process/ports.ts'] : []),
     secondsOf: () => seconds,
-    secondsMax: SUITES_SECONDS_MAX,
+    secondsMax: Number.POSITIVE_INFINITY,
+    dearest: [],
+    ...more,
   });
 }
 
@@ -48,7 +50,10 @@ it('files that do not fit into the time take turns, after those that have change
 
 it('a slower machine, or one with less time left, takes fewer files', () => {
   expect([secondsThatFit(100, 1), secondsThatFit(100, 2), secondsThatFit(-5, 1)]).toEqual([140, 70, 0]);
-  expect(secondsThatFit(Number.POSITIVE_INFINITY, 2)).toBe(SUITES_SECONDS_MAX);
+  const dearest = ['test/a.slow.test.ts', 'test/b.slow.test.ts'];
+  const within = (secondsMax: number) => selectAfter(null, 0, 10, { secondsMax, dearest });
+  expect([within(15).chosen, within(15).leftOut]).toEqual([[dearest[0]], [dearest[1], ...FILES]]);
+  expect(within(30).chosen).toEqual([...dearest, expect.any(String)]);
 });
 
 it.each([1, 24])('runs that are %i hours apart take each unchanged file once in a round', (hours) => {

@@ -21,7 +21,7 @@ const PARALLELISM = 1.4;
  * @param slowness How many times as long as recorded the files have taken on this machine so far.
  */
 export function secondsThatFit(secondsLeft: number, slowness: number): number {
-  return Math.max(0, Math.min(SUITES_SECONDS_MAX, Math.floor((PARALLELISM * secondsLeft) / slowness)));
+  return Math.max(0, Math.floor((PARALLELISM * secondsLeft) / slowness));
 }
 
 export interface SelectionOptions {
@@ -29,7 +29,10 @@ export interface SelectionOptions {
   readonly changes: Changes | null;
   readonly helpersOf: (test: string) => readonly string[];
   readonly secondsOf: (test: string) => number;
+  /** What fits into the time that is left. */
   readonly secondsMax: number;
+  /** The dearest files of the tiers that always run. They come before all suites, and wait only on a slow machine. */
+  readonly dearest: readonly string[];
 }
 
 export interface Selection {
@@ -42,12 +45,16 @@ export interface Selection {
 /** @param files All files of the periphery's suites. */
 export function select(files: readonly string[], options: SelectionOptions): Selection {
   const { chosen: wanted, reasons } = selectByChanges(files, options);
-  const chosen = fitting(wanted, options);
-  const over = wanted.filter((file) => !chosen.includes(file));
-  const why = `These wait for their turn, since the suites may take ${options.secondsMax} s. \`--all\` runs them:`;
+  const { dearest, secondsOf } = options;
+  const first = fitting(dearest, options);
+  const secondsLeft = first.reduce((left, file) => left - secondsOf(file), options.secondsMax);
+  const secondsMax = Math.min(SUITES_SECONDS_MAX, secondsLeft);
+  const chosen = [...first, ...fitting(wanted, { ...options, secondsMax })];
+  const over = [...dearest, ...wanted].filter((file) => !chosen.includes(file));
+  const why = `These wait for their turn, since the suites may take ${secondsMax} s. \`--all\` runs them:`;
   return {
     chosen,
-    leftOut: files.filter((file) => !chosen.includes(file)),
+    leftOut: [...dearest, ...files].filter((file) => !chosen.includes(file)),
     reasons: over.length === 0 ? reasons : [...reasons, why, ...over.map((file) => `    ${file}`)],
   };
 }
