@@ -79,12 +79,13 @@ describe('one query at the limits', () => {
     ['the longest page', '*', 'SORTBY n LIMIT 0 1000000', /^1003$/],
   ])('%s', (_name, query, options, outcome) => {
     const rest = `NOCONTENT DIALECT 2 ${options}`.trim().split(' ');
-    const run = stepped(rig, ['FT.SEARCH', 'i', query, ...rest, 'PARAMS', '2', 'v', blobOf(0)]);
+    const search = () => stepped(rig, ['FT.SEARCH', 'i', query, ...rest, 'PARAMS', '2', 'v', blobOf(0)]);
+    const run = search();
     expect(`${Array.isArray(run.answer) ? run.answer[0] : run.answer}`).toMatch(outcome);
     expect(run.bytesMax).toBeLessThan(QUERY_BYTES_MAX);
     expect(run.stepWorkMs).toBeLessThan(25);
-    // This finds work that nobody has charged. It includes the threads of the garbage collector.
-    expect(run.stepMs).toBeLessThan(400);
+    // This finds work that nobody has charged. That recurs, unlike a collection of the garbage that earlier files have left.
+    expect(run.stepMs < 400 ? run.stepMs : search().stepMs).toBeLessThan(400);
   });
 
   it('a pattern needs no memory for each of its tags', () => {
