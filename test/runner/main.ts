@@ -22,7 +22,7 @@ Without options: lint, types and the quick tests. docs/development.md says when 
   --all           also every suite
   --long          everything at its long size, many seeds, and a hunt of the planted bugs
   --only LIST     only these tiers: ${Object.keys(TIERS).join(', ')}
-  --within S      with --changed: only as many of the suites' files as let the run end in so many seconds
+  --within S      with --changed: leave out the suites' files, and then the dearest others, that would not end in time
   --rest          leave out what runs without options
   --steps LIST    only these steps, to continue a run or to spread it over machines
   --strict        count a test that lacks a tool as failed
@@ -35,7 +35,7 @@ const CI_SEEDS = { first: 2, count: 2 };
 /** The long run goes on past the first number until its seeds have reached every coverage mark. */
 const LONG_SEEDS = { min: 30, max: 1000 };
 const HUNT_SECONDS = 300;
-/** With a limit on the time, files that are recorded at this much run with the suites. */
+/** With a limit on the time, files whose recorded time is at least this run last, so that a slow machine can leave some out. */
 const DEAR_SECONDS = 22;
 
 const [FLAG, TEXT] = [{ type: 'boolean' }, { type: 'string' }] as const;
@@ -98,7 +98,7 @@ function refuse(message: string): never {
   process.exit(2);
 }
 
-/** They come last, when it is known how fast this machine is and how much time is left. */
+/** The suites come last, when it is known how fast this machine is and how much time is left. */
 function chosenSuites(): Step {
   return {
     name: 'suites',
