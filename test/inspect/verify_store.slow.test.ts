@@ -26,11 +26,12 @@ it('verifies a store from a program, reports progress, and can be aborted', asyn
   expect(found.bytes).toBeLessThanOrEqual(told[0]?.totalBytes ?? 0);
   const controller = new AbortController();
   const reason = new Error('enough');
-  const ended = verifyStore(`${root}/db`, {
-    signal: controller.signal,
-    onProgress: () => controller.abort(reason),
-  });
-  await expect(ended).rejects.toBe(reason);
+  let reports = 0;
+  const onProgress = (): void => {
+    if (++reports === 20) controller.abort(reason);
+  };
+  await expect(verifyStore(`${root}/db`, { signal: controller.signal, onProgress })).rejects.toBe(reason);
+  expect(reports).toBe(20);
   // The directory's lock has been released.
   const db = await open(`${root}/db`);
   await expect(verifyStore(`${root}/db`)).rejects.toMatchObject({ code: 'LOCKED' });

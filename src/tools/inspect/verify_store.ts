@@ -49,10 +49,10 @@ export async function verifyStore(directory: string, options: VerifyOptions = {}
     let beganMs = monotonicMs();
     for (;;) {
       const { done, value } = steps.next();
+      signal?.throwIfAborted();
       if (done === true) return value;
       if (monotonicMs() - beganMs < TURN_MS) continue;
       await nextTurn();
-      signal?.throwIfAborted();
       beganMs = monotonicMs();
     }
   } finally {
