@@ -1,20 +1,15 @@
-/** A line of text that Redis accepts does what it does there, or is refused. */
-import { connect } from 'node:net';
-import { describe, expect, it } from 'vitest';
+/** A line of text has one meaning, or is refused. */
+import { expect, it } from 'vitest';
 import { encode } from '../../sim/database/world/audit/wire.ts';
-import { SimRandom } from '../../sim/env/random.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
-import { HAS_REDIS_8, parseReplies, useRedis } from '../kinds/beside_redis.ts';
-import { runs } from '../long.ts';
+import { parseReplies } from '../kinds/beside_redis.ts';
 import { forSeeds } from '../properties/seeds.ts';
 import { ProxyRig } from '../proxy/rig.ts';
-import { ServerRig } from '../server/rig.ts';
+import { BLANKS, drawWords, TWO_MEANINGS } from './inline_lines.ts';
 import { readable } from './readable.ts';
-
-const TWO_MEANINGS = /may be options|may or may not belong/;
 
 function parse(input: string): unknown {
   const parser = new ClientParser(DEFAULT_LIMITS, COMMAND_TABLE);
@@ -124,95 +119,4 @@ it('keeps a held lock, at a node and through the proxy, also inside MULTI', () =
     ]);
     expect(ask('DEL a d none\n')).toEqual([':2']);
   }
-});
-
-const BLANKS = [' ', ' ', ' ', ' ', ' ', ' ', ' ', ' ', ' ', '  ', '\t', ' \v', '\r'];
-const VALUES = [
-  'v',
-  'v',
-  '1',
-  'a b',
-  '',
-  "it's",
-  '"a"',
-  'a\\n',
-  '\\x41',
-  '{"a": 1}',
-  '[1, 2]',
-  'NX',
-  "b'",
-  '"',
-];
-/** `_` stands for a value. */
-const SHAPES = [
-  ...[
-    'SET k _',
-    'SET k _ _',
-    'SET k _ NX',
-    'SET k _ XX GET',
-    'SET k _ EX 500',
-    'SET k _ IFEQ _',
-    'SETNX n _',
-  ],
-  ...[
-    'SETEX k 500 _',
-    'APPEND k _',
-    'GETSET k _',
-    'SETRANGE k 1 _',
-    'MSET k _ n _',
-    'HSET h _ _',
-    'RPUSH q _ _',
-  ],
-  ...['DEL k n h', 'EXISTS k _', 'GET _', 'ECHO _', 'PUBLISH c _'],
-];
-
-function drawWords(random: SimRandom): string[] {
-  const shape = random.pick(SHAPES).split(' ');
-  return shape.map((word) => (word === '_' ? random.pick(VALUES) : word));
-}
-
-function drawLine(random: SimRandom): string {
-  const words = drawWords(random).map((word, at) => {
-    if (!random.chance(at < 2 ? 100 : 400)) return word;
-    return random.pick([
-      `"${word}"`,
-      `'${word}'`,
-      JSON.stringify(word),
-      `${word.slice(0, 1)}"${word.slice(1)}"`,
-    ]);
-  });
-  return words.reduce((line, word) => line + random.pick(BLANKS) + word) + (random.chance(50) ? ' ' : '');
-}
-
-describe.skipIf(!HAS_REDIS_8)('beside Redis 8', () => {
-  const path = useRedis();
-  const before = 'DEL k n h q\r\nSET k v\r\n';
-  const after = 'MGET k n\r\nPERSIST k\r\nHGETALL h\r\nLRANGE q 0 -1\r\n';
-
-  it('a line that Redis accepts has the same reply and effect, or is refused without any', async () => {
-    const rig = new ServerRig(1);
-    const client = rig.connect(rig.leader());
-    const ours = (line: string) => parseReplies(client.ask(`${before}${line}\r\n${after}`, 20)).slice(2);
-    const unchanged = ours('PING').slice(1);
-    const random = new SimRandom('inline');
-    const seen = { same: 0, refused: 0, json: 0 };
-    for (let n = 0; n < runs(500); n++) {
-      const line = drawLine(random);
-      const socket = connect(path()).setEncoding('utf8');
-      socket.write(`${before}${line}\r\n${after}QUIT\r\n`);
-      const theirs = parseReplies((await socket.toArray()).join('')).slice(2, -1);
-      if (theirs.length === 0 || String(theirs[0]).startsWith('-')) continue;
-      const replies = ours(line);
-      const json =
-        /^(?:SET|SETNX|APPEND|GETSET|SETEX|SETRANGE) +\w+(?: +\d+)? ("(?:[^"\\]|\\["\\n])*")$/.exec(line);
-      const kind = json !== null ? 'json' : TWO_MEANINGS.test(String(replies[0])) ? 'refused' : 'same';
-      seen[kind]++;
-      if (kind === 'json') expect(String(replies[0]), line).not.toMatch(/^-/);
-      else if (kind === 'refused') expect(replies.slice(1), line).toEqual(unchanged);
-      // DEL of one key answers OK.
-      else if (replies[0] !== '+OK' || !line.includes('DEL'))
-        expect(replies, JSON.stringify(line)).toEqual(theirs);
-    }
-    expect(Math.min(seen.same / 50, seen.refused / 10, seen.json)).toBeGreaterThan(1);
-  });
 });
