@@ -1,4 +1,5 @@
 /** How test files run. `test/runner/tiers.ts` says when. */
+import { execFileSync } from 'node:child_process';
 import { relative, sep } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
@@ -11,10 +12,18 @@ const ISOLATED = 'test/**/*.isolated.test.ts';
 /** Their nodes keep two cores busy and must meet default timeouts, so they run last, one at a time. */
 const ALONE = 'test/**/*.alone.test.ts';
 
-/** Simulated nodes allocate many buffers, and by default V8 collects its whole heap after every 64 MiB of them. */
-const RARE_COLLECTIONS = process.version.startsWith('v24.')
-  ? ['--external-memory-accounted-in-global-limit', '--initial-old-space-size=1024', '--no-flush-bytecode']
-  : [];
+const V8_OPTIONS = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' });
+/**
+ * Simulated nodes allocate many buffers, and by default V8 collects its whole heap after every 64 MiB of them. These flags save
+ * a quarter of the processor time. Node refuses a flag that its V8 lacks.
+ */
+const RARE_COLLECTIONS = [
+  '--external-memory-accounted-in-global-limit',
+  '--initial-old-space-size=1024',
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+  '--no-flush-bytecode',
+].filter((flag) => V8_OPTIONS.includes(flag.split('=')[0].replace('--no-', '--')));
 
 /** A long file that starts last would leave the other core idle. Isolated files go first, since each ends a shared process. */
 class LongestFirst extends BaseSequencer {
