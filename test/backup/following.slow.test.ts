@@ -1,5 +1,6 @@
 /** The follower, on a simulated cluster. The simulator's world has it amid all faults. */
 import { describe, expect, it, vi } from 'vitest';
+import { readCheckpoint } from '../../src/backup/follower/checkpoint.ts';
 import type { FollowerEvent } from '../../src/backup/follower/follower.ts';
 import { parseLogName } from '../../src/backup/history/names.ts';
 import type { NodeOptions } from '../../src/server/options/node_options.ts';
@@ -267,6 +268,46 @@ describe('a follower', () => {
         history.store.objects.set(name, base);
     });
     expect([side.get('first'), side.get('key99')?.length]).toEqual(['1', bytes]);
+  });
+
+  it('applies later moments during a checkpoint, which has none of them', () => {
+    const { rig, client, side, source } = prepared('cluster', {});
+    rig.operate('SHARD SPLIT INTO 2');
+    client.ask('MSET a 1 b 1');
+    side.catchUp();
+    const { positions } = side.follower.moment ?? {};
+    // These fill more than one memtable.
+    fill(client, 'key', 40, 4000);
+    client.ask('MSET a 2 b 2');
+    side.wait(1000);
+    side.machine.disk.setSlowness(100);
+    side.run(side.follower.beginCheckpoint());
+    side.run(side.follower.next(0));
+    const files = side.machine.disk.attach(side.machine.process);
+    expect(side.follower.moment?.positions).not.toEqual(positions);
+    expect(readCheckpoint(files, '/follower')?.moment.positions).not.toEqual(positions);
+    side.catchUp();
+    side.wait(20_000);
+    side.crash();
+    expect(side.open(source()).moment?.positions).toEqual(positions);
+    expect(['a', 'b', 'key0'].map((key) => side.get(key))).toEqual(['1', '1', null]);
+  });
+
+  it('reports a checkpoint that has failed in the background, and waits for the next', () => {
+    const { client, side, source } = prepared('cluster');
+    client.ask('SET a 1');
+    side.catchUp();
+    side.machine.disk.fill(0);
+    side.run(side.follower.beginCheckpoint());
+    side.wait(5000);
+    expect(() => side.run(side.follower.next(0))).toThrow('ENOSPC');
+    expect(() => side.run(side.follower.beginCheckpoint())).toThrow('ENOSPC');
+    side.machine.disk.restoreSpace();
+    side.wait(6000);
+    side.run(side.follower.beginCheckpoint());
+    side.crash();
+    side.open(source());
+    expect(side.get('a')).toBe('1');
   });
 
   it('keeps its checkpoint if it is closed before the next', () => {

@@ -125,16 +125,21 @@ export class ChangeStream {
     }
     const { events, atMs } = this.#checkpointed;
     const isOld = this.events > events && this.#options.clock.monotonicMs() >= atMs + CHECKPOINT_MS;
-    if (isOld || this.follower.isCheckpointDue) yield* this.checkpoint();
+    if (isOld || this.follower.isCheckpointDue) yield* this.#savePosition(this.follower.beginCheckpoint());
     return step;
   }
 
   /** Has the sink confirm, and then saves the position. After a step that has not ended, it only has the sink confirm. */
-  *checkpoint(): Steps<void> {
+  checkpoint(): Steps<void> {
+    return this.#savePosition(this.follower.checkpoint());
+  }
+
+  /** @param checkpoint Runs only if the position is the follower's. */
+  *#savePosition(checkpoint: Steps<void>): Steps<void> {
     yield* this.#options.sink.confirm();
     if (this.#isInterrupted || this.follower.moment === null) return;
     if (this.#snapshot !== null) yield* this.#saveCursor(this.#snapshot.cursor);
-    else if (this.#cursor === null) yield* this.follower.checkpoint();
+    else if (this.#cursor === null) yield* checkpoint;
     this.#checkpointed = { events: this.events, atMs: this.#options.clock.monotonicMs() };
   }
 

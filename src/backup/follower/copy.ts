@@ -12,7 +12,6 @@ import { size } from '../../base/sizes.ts';
 import { DIRECTORIES, isDirectory } from '../../directory/paths.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
-import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { Index } from '../../log/entry.ts';
 import { SPAN_BREAK_MS } from '../history/outline.ts';
 import { Replay, type ReplayOptions } from '../restore/replay.ts';
@@ -144,29 +143,17 @@ export class Copy {
     this.log.trim(this.#index);
   }
 
-  /** Makes this copy the follower's, as of its last moment. */
+  /** Makes this copy the follower's, as of its last moment. Later moments may be applied as soon as the steps have begun. */
   *checkpoint(): Steps<void> {
     const { disk, clock, directory } = this.#options;
-    const { moment } = this;
+    const { moment, appliedBytes: bytes } = this;
+    const index = this.#index;
     assert(moment !== null && this.#isAtMoment, 'a checkpoint is taken at a moment');
-    const places = { from: `${this.#directory}/live`, to: `${this.#directory}/kept` };
-    yield* this.replay.flush();
-    if (this.replay.failure !== null) throw this.replay.failure;
-    const held = [...this.replay.groups]
-      .sort(([a], [b]) => a - b)
-      .map(([group, { store }]) => ({ shard: shardOfGroup(group), ...store.holdTables() }));
-    const groups = held.map(({ shard, flushedIndex, tables }) => ({ shard, index: flushedIndex, tables }));
-    try {
-      yield* linkTables(disk, places, groups, (changed) => this.#unsynced.add(changed));
-      for (const changed of this.#unsynced) yield (done) => disk.syncDirectory(changed, done);
-      this.#unsynced.clear();
-    } finally {
-      for (const { release } of held) release();
-    }
-    yield* writeCheckpoint(disk, directory, { copy: this.number, moment, index: this.#index, groups });
-    this.#checkpointed = { bytes: this.appliedBytes, atMs: clock.monotonicMs() };
-    this.log.trim(this.#index);
-    yield* keepOnly(disk, places.to, groups);
+    const groups = yield* this.replay.withFlushedTables((flushed) => this.#keep(flushed));
+    yield* writeCheckpoint(disk, directory, { copy: this.number, moment, index, groups });
+    this.#checkpointed = { bytes, atMs: clock.monotonicMs() };
+    this.log.trim(index);
+    yield* keepOnly(disk, `${this.#directory}/kept`, groups);
     yield* removeInSteps(disk, `${this.#directory}/base`);
   }
 
@@ -174,5 +161,15 @@ export class Copy {
   close(done: () => void): void {
     this.replay.close();
     this.log.close(done);
+  }
+
+  /** Gives the tables durable links in `kept`, and returns them. */
+  *#keep(groups: readonly GroupTables[]): Steps<readonly GroupTables[]> {
+    const { disk } = this.#options;
+    const places = { from: `${this.#directory}/live`, to: `${this.#directory}/kept` };
+    yield* linkTables(disk, places, groups, (changed) => this.#unsynced.add(changed));
+    for (const changed of this.#unsynced) yield (done) => disk.syncDirectory(changed, done);
+    this.#unsynced.clear();
+    return groups;
   }
 }

@@ -10,10 +10,10 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { EnvelopeError, toError } from '../../base/errors.ts';
+import { EnvelopeError, type Outcome, toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import type { Timer } from '../../io/clock.ts';
-import type { Steps } from '../../io/steps.ts';
+import { runSteps, type Steps } from '../../io/steps.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { GroupId, Index } from '../../log/entry.ts';
 import type { EntryRun } from '../../wire/backup/history_transfer.ts';
@@ -71,6 +71,9 @@ export class Follower {
   #isClosed = false;
   #isChanging = false;
   #afterChange = (): void => {};
+  /** A checkpoint in the background has failed with this, and no call has thrown it yet. */
+  #unreported: Error | null = null;
+  #hasCheckpointFailed = false;
   #trouble: { readonly error: Error; readonly sinceMs: number; readonly task: 'log' | 'base' } | null = null;
   #progress: Progress | null = null;
   /** The time of the moment with which catching up began. */
@@ -124,7 +127,7 @@ export class Follower {
   }
 
   get isCheckpointDue(): boolean {
-    return this.#copy?.isAtMoment === true && this.#copy.isCheckpointDue;
+    return !this.#isChanging && this.#copy?.isAtMoment === true && this.#copy.isCheckpointDue;
   }
 
   status(): FollowerStatus {
@@ -148,6 +151,7 @@ export class Follower {
    */
   *next(waitMs = Number.POSITIVE_INFINITY): Steps<'moment' | 'none' | Gap> {
     assert(this.#copy !== null, 'a follower applies moments to a base');
+    this.#throwUnreported();
     return yield* this.#advance(this.#copy, waitMs);
   }
 
@@ -155,6 +159,32 @@ export class Follower {
   *checkpoint(): Steps<void> {
     assert(this.#copy !== null, 'a checkpoint is of a copy');
     yield* this.#changeDirectory(this.#copy.checkpoint());
+    this.#hasCheckpointFailed = false;
+  }
+
+  /**
+   * Like `checkpoint`, but the stores flush while later moments are applied. If that fails, a later call throws the error,
+   * and this method then waits as `checkpoint` does, until one has succeeded.
+   */
+  *beginCheckpoint(): Steps<void> {
+    const copy = this.#copy;
+    assert(copy !== null, 'a checkpoint is of a copy');
+    if (this.#hasCheckpointFailed) return yield* this.checkpoint();
+    yield* this.#beginChange();
+    let hasBegun = false;
+    const waits = this.#waits;
+    const steps = (function* (): Steps<void> {
+      hasBegun = true;
+      waits.wake();
+      yield* copy.checkpoint();
+    })();
+    const onEnd = (outcome: Outcome<void>): void => {
+      this.#unreported = outcome.ok ? null : outcome.error;
+      this.#hasCheckpointFailed = !outcome.ok;
+      this.#endChange();
+    };
+    runSteps(steps, this.#options.clock, () => null, onEnd);
+    yield* waits.until(() => hasBegun);
   }
 
   /**
@@ -168,14 +198,32 @@ export class Follower {
 
   /** `close` is not done before such steps are, or the next follower could meet their changes. */
   *#changeDirectory(steps: Steps<void>): Steps<void> {
-    this.#assertOpen();
-    this.#isChanging = true;
+    yield* this.#beginChange();
     try {
       yield* steps;
     } finally {
-      this.#isChanging = false;
-      this.#afterChange();
+      this.#endChange();
     }
+  }
+
+  /** Waits for the checkpoint in the background, if there is one. */
+  *#beginChange(): Steps<void> {
+    yield* this.#waits.until(() => !this.#isChanging);
+    this.#assertOpen();
+    this.#throwUnreported();
+    this.#isChanging = true;
+  }
+
+  #endChange(): void {
+    this.#isChanging = false;
+    this.#waits.wake();
+    this.#afterChange();
+  }
+
+  #throwUnreported(): void {
+    const error = this.#unreported;
+    this.#unreported = null;
+    if (error !== null) throw error;
   }
 
   *#takeBase(onSwitch: (() => Steps<void>) | undefined): Steps<void> {

@@ -3,6 +3,7 @@
  * from a history (`restore_moment.ts`), straight from the cluster (`fetch_backup.ts`), or from either without end (`follower`).
  */
 
+import { assert } from '../../base/assert.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import { linkOrCopy } from '../../directory/file_copy.ts';
@@ -25,7 +26,7 @@ import { StateMachine } from '../../kv/state_machine.ts';
 import { cancel, type Work } from '../../kv/work.ts';
 import { type Entry, EntryKind, type GroupId, type Index } from '../../log/entry.ts';
 import { ResidentBudget } from '../../lsm/resident_budget.ts';
-import { Store, type StoreOptions } from '../../lsm/store.ts';
+import { type HeldTables, Store, type StoreOptions } from '../../lsm/store.ts';
 import { readState, tablePath } from '../../lsm/store_files.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
 import { GROUP, writeManifest } from '../../tools/inspect/new_store.ts';
@@ -85,8 +86,8 @@ export class Replay {
   #isClosed = false;
   /** Since the event loop has last run. */
   #stepBytes = 0;
-  /** Ends the wait for a flush. */
-  #onFailure: (error: Error) => void = () => {};
+  /** Each ends a wait for a store. */
+  readonly #waits = new Set<(error: Error) => void>();
 
   constructor(options: ReplayOptions) {
     this.#options = options;
@@ -119,10 +120,7 @@ export class Replay {
       (done) => Store.open({ ...options, ...quiet, ...tuning, directory: this.#tablesOf(group) }, done),
       (opened) => opened.close(),
     );
-    store.onFailure = (error) => {
-      this.#failure ??= error;
-      this.#onFailure(error);
-    };
+    store.onFailure = (error) => this.#fail(error);
     try {
       if (this.#isClosed) throw new EnvelopeError('CLOSED', 'the replay is closed');
       const machine = new StateMachine(watcher?.storeOf?.(group, store) ?? store, journalLimits);
@@ -172,7 +170,7 @@ export class Replay {
           const watching = watcher?.onApplied(group, entry, found);
           if (watching) yield* watching;
         } catch (error) {
-          this.#failure ??= toError(error);
+          this.#fail(toError(error));
           throw error;
         }
       } else if (kind === EntryKind.Configuration) machine.applyConfiguration(index, payload);
@@ -180,11 +178,45 @@ export class Replay {
     }
   }
 
-  /** Makes all that has been applied durable in tables. */
-  *flush(): Steps<void> {
-    // The stores flush side by side.
-    for (const { store } of this.groups.values()) store.flush(() => {});
-    for (const { store } of this.groups.values()) yield* this.#flush(store);
+  /**
+   * Flushes all that has been applied, and gives `use` the tables of exactly that state. Later entries may be applied as soon as
+   * the steps have begun.
+   */
+  *withFlushedTables<T>(use: (groups: readonly GroupTables[]) => Steps<T>): Steps<T> {
+    const held = new Map<Store, HeldTables>();
+    let isOver = false;
+    const groups = [...this.groups].sort(([a], [b]) => a - b);
+    const flushes = groups.map(([group, { store }]) => {
+      const flush = { group, store, index: store.appliedIndex, onEnd: (): void => {} };
+      // The store's next flush has later entries, so the tables are held at once. A failure ends the waits by itself.
+      store.flush((error) => {
+        if (error !== null || isOver || this.#failure !== null) return;
+        held.set(store, store.holdTables());
+        flush.onEnd();
+      });
+      return flush;
+    });
+    try {
+      const all: GroupTables[] = [];
+      for (const flush of flushes) {
+        const { group, store, index } = flush;
+        if (!held.has(store))
+          yield* this.#waitFor(store, (end) => {
+            flush.onEnd = () => end(null);
+          });
+        const found = held.get(store);
+        assert(found?.flushedIndex === index, 'the tables cover exactly the applied entries', {
+          group,
+          index,
+        });
+        all.push({ shard: shardOfGroup(group), index, tables: found.tables });
+      }
+      if (this.#failure !== null) throw this.#failure;
+      return yield* use(all);
+    } finally {
+      isOver = true;
+      for (const { release } of held.values()) release();
+    }
   }
 
   /** Checks that each group is at the cut. */
@@ -234,10 +266,14 @@ export class Replay {
 
   close(): void {
     this.#isClosed = true;
-    this.#failure ??= new EnvelopeError('CLOSED', 'the replay is closed');
-    this.#onFailure(this.#failure);
+    this.#fail(this.#failure ?? new EnvelopeError('CLOSED', 'the replay is closed'));
     for (const { store } of this.groups.values()) store.close();
     this.groups.clear();
+  }
+
+  #fail(error: Error): void {
+    this.#failure ??= error;
+    for (const end of this.#waits) end(error);
   }
 
   /** Runs a long entry in slices. */
@@ -300,8 +336,7 @@ export class Replay {
     if (this.#failure !== null) throw this.#failure;
     yield (done) => {
       const end = (error: Error | null): void => {
-        if (this.#onFailure !== end) return;
-        this.#onFailure = () => {};
+        if (!this.#waits.delete(end)) return;
         timer.cancel();
         done(error);
       };
@@ -310,7 +345,7 @@ export class Replay {
         else timer = clock.after(DEFAULTS.outOfSpaceRetryMs, watch);
       };
       let timer = clock.after(DEFAULTS.outOfSpaceRetryMs, watch);
-      this.#onFailure = end;
+      this.#waits.add(end);
       start((error) => clock.later(() => end(error)));
     };
   }

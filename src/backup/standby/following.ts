@@ -102,7 +102,7 @@ export class Following {
       this.#options.logger.log('warn', 'standby-gap', { why: outcome.gap });
       this.#needsBase = true;
     }
-    if (follower.isCheckpointDue) yield* follower.checkpoint();
+    if (follower.isCheckpointDue) yield* follower.beginCheckpoint();
     // The follower throws lasting trouble once for each attempt, and has it in its status in between.
     if (follower.status().trouble === null) this.problem = null;
   }
@@ -176,7 +176,7 @@ export class Following {
   *#drain(follower: Follower): Steps<void> {
     while (follower.hasStoredMoments) {
       yield* follower.next(0);
-      if (follower.isCheckpointDue) yield* follower.checkpoint();
+      if (follower.isCheckpointDue) yield* follower.beginCheckpoint();
     }
     yield* this.#show(follower);
   }

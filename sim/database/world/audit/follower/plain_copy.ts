@@ -99,7 +99,8 @@ export class PlainCopy implements Actor {
       if (life.isStopping) return;
       if (!isStored) following.onContact();
       this.#check(follower);
-      if (follower.isCheckpointDue || random.chance(checkpointPermille)) yield* follower.checkpoint();
+      if (follower.isCheckpointDue || random.chance(checkpointPermille))
+        yield* random.chance(250) ? follower.checkpoint() : follower.beginCheckpoint();
     }
   }
 
