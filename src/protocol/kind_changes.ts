@@ -26,7 +26,7 @@ export interface MemberChange {
 export interface ValueVersion {
   readonly keys: LiveKeys;
   readonly key: OfKey;
-  /** Read it before the first pause. */
+  /** It stays valid through pauses. */
   readonly found: StoredValue;
 }
 

@@ -303,3 +303,13 @@ it('stops at a gap, and says what to do', () => {
   expect(() => changes.start().take()).toThrow(/cannot go on without missing changes.*begin with a snapshot/);
   expect(changes.events).toEqual([]);
 });
+
+it('gives whole values from tables, wherever it pauses for the sink', () => {
+  setTinySizes(['change-batch-events', 'change-event-members', 'array-chunk-bytes']);
+  const rig = new ShardRig(1);
+  const [client, copy] = [new ByteClient(rig), new EventCopy()];
+  const items = Array.from({ length: 40 }, (_none, at) => `item${at}`);
+  client.ask([['TOPK.RESERVE', 'top', '5', '50', '3', '0.9'], ['TOPK.ADD', 'top', ...items], ['FLUSH']]);
+  copy.apply(new ChangesRig(rig).start({ start: 'snapshot' }).take());
+  expect(copy.dump()).toEqual(client.dump());
+});

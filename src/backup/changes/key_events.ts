@@ -236,7 +236,8 @@ function versionOf(keys: LiveKeys | null, key: OfKey): ValueVersion | null {
   if (keys === null) return null;
   keys.touchedBytes = 0;
   const found = keys.find(key.bucket, key.key);
-  return found && { keys, key, found };
+  // A string is copied into its event before any pause.
+  return found && { keys, key, found: found.tag === PLAIN.tag ? found : found.detached() };
 }
 
 /** Whether the event is an update. A collection with another id has replaced the old one, so that is no update. */

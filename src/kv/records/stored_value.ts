@@ -158,6 +158,13 @@ export class StoredValue implements Head {
     copyRange(copy, 0, this.bytes, this.start, this.end);
     return copy;
   }
+
+  /** The same value of a kind with a tag, in a form that stays valid after this turn. */
+  detached(): StoredValue {
+    if (this.decoded !== null) return this;
+    const { length, revision, expiresAtMs, tag, collection } = this;
+    return new StoredValue(this.copy(), 0, length, revision, expiresAtMs, tag, collection);
+  }
 }
 
 /** A class instead of a field, which every read of a key would pay for. */
