@@ -15,6 +15,15 @@ function fill(client: ShardClient, prefix: string, count: number, bytes: number)
   for (let at = 0; at < count; at++) expect(client.ask(`SET ${prefix}${at} ${'x'.repeat(bytes)}`)).toBe('OK');
 }
 
+/** Stores the first log object again, as a backup would whose clock is years ahead. */
+function copyToFuture({ store }: HistoryRig): void {
+  const [old] = store.names('log/');
+  const future = old
+    .replace(/^log\/0\d/, 'log/09')
+    .replaceAll(parseLogName(old)?.writer ?? '', 'f'.repeat(12));
+  store.objects.set(future, store.objects.get(old) ?? new Uint8Array());
+}
+
 function prepared(kind: 'cluster' | 'history', options: Partial<NodeOptions> = SHORT_LOG) {
   const rig = new ShardRig(3, options);
   const client = rig.client(1);
@@ -128,10 +137,11 @@ describe('a follower', () => {
     }
   });
 
-  it('finds the chain that a backup has begun after the clocks were set back', () => {
+  it.each(['no', 'an old'])('finds a chain of clocks that were set back, with %s later name', (later) => {
     const { rig, client, history, archiver, side } = prepared('history');
     archiver?.crash();
     rig.run(1000);
+    if (later !== 'no') copyToFuture(history);
     client.ask('SET a 1');
     for (const { clock } of rig.machines) clock.jumpWallMs(-3_600_000);
     history.start({}, -3_600_000);
@@ -158,11 +168,7 @@ describe('a follower', () => {
     const { rig, client, history, archiver, side, source } = prepared('history');
     side.crash();
     archiver?.crash();
-    const [old] = history.store.names('log/');
-    const future = old
-      .replace(/^log\/0\d/, 'log/09')
-      .replaceAll(parseLogName(old)?.writer ?? '', 'f'.repeat(12));
-    history.store.objects.set(future, history.store.objects.get(old) ?? new Uint8Array());
+    copyToFuture(history);
     fill(client, 'key', 100, 4000);
     rig.run(1000);
     history.start();
@@ -268,6 +274,27 @@ describe('a follower', () => {
         history.store.objects.set(name, base);
     });
     expect([side.get('first'), side.get('key99')?.length]).toEqual(['1', bytes]);
+  });
+
+  it('takes its base from another replica if a table is damaged', () => {
+    const { rig, client, side, source } = prepared('cluster', { store: { scrubBytesPerSecond: 0 } });
+    fill(client, 'key', 20, 4000);
+    client.ask('FLUSH');
+    // A new source knows only this node.
+    const { disk } = rig.machine(1);
+    for (const path of disk.files().filter((name) => name.includes('/table-')))
+      disk.flipByte(path, disk.sizeOf(path) >> 1);
+    side.run(side.open(source(), { directory: '/other' }).takeBase());
+    for (let at = 0; at < 20; at++) expect(side.get(`key${at}`)).toHaveLength(4000);
+  });
+
+  it('fetches only once after a new base has failed', () => {
+    const { rig, side } = prepared('cluster');
+    side.machine.disk.failRead({ after: 1 });
+    expect(() => side.run(side.follower.takeBase())).toThrow('CHECKPOINT');
+    side.follower.close();
+    rig.run(1000);
+    expect(side.machine.process.holdings).toMatchObject({ files: 0, connections: 0, timers: 0 });
   });
 
   it('applies later moments during a checkpoint, which has none of them', () => {

@@ -1,7 +1,5 @@
 /** Uploads the tables of one replica of each group. They come from the same node as last time, which still has most of them. */
 
-import { formatAddress } from '../../base/address.ts';
-import { CorruptionError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import { shardDirectory } from '../../directory/paths.ts';
 import type { Compression } from '../../io/compression.ts';
@@ -10,8 +8,14 @@ import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { tablePath } from '../../lsm/store_files.ts';
 import type { OfferedTable } from '../../wire/backup/table_transfer.ts';
-import { again, type Replica } from '../cluster/cut_taker.ts';
-import { type HeldGroup, HeldTables, type HoldingParts, type Rank } from '../cluster/held_tables.ts';
+import type { Replica } from '../cluster/cut_taker.ts';
+import {
+  blameFor,
+  type HeldGroup,
+  HeldTables,
+  type HoldingParts,
+  type Rank,
+} from '../cluster/held_tables.ts';
 import type { BaseFile, BaseObject } from '../history/contents.ts';
 import { type Extent, type Pieces, piecesIn } from '../history/pieces.ts';
 import { CHECKED_TABLE_BYTES_MAX, checkTable } from '../history/table_check.ts';
@@ -86,7 +90,7 @@ export class BaseTaker {
         table,
         wanted.flatMap(({ parts }) => parts),
       );
-      yield* this.#check(held, whole, path, table.number);
+      yield* blameFor(held.link, checkTable(whole, path, table.number, this.#parts.compressions));
       const uploads = lacking.map(({ parts, fingerprint }) =>
         pieces.upload(fingerprint, whole.subarray(parts[0].offset, parts[0].offset + bytesIn(parts))),
       );
@@ -106,17 +110,6 @@ export class BaseTaker {
       this.#parts.onProgress(this.#doneBytes, this.#totalBytes);
     }
     return bytes;
-  }
-
-  *#check({ link }: HeldGroup, bytes: Uint8Array, path: string, number: number): Steps<void> {
-    try {
-      yield* checkTable(bytes, path, number, this.#parts.compressions);
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error;
-      // The next attempt prefers another replica.
-      link.failures++;
-      throw again(`${formatAddress(link.address)}: ${error.message}`);
-    }
   }
 }
 

@@ -3,7 +3,8 @@
  * group is at an index of its own, and the log brings them all to a later cut.
  */
 
-import type { Address } from '../../base/address.ts';
+import { type Address, formatAddress } from '../../base/address.ts';
+import { CorruptionError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { GroupId } from '../../log/entry.ts';
@@ -32,6 +33,17 @@ export interface HeldGroup extends KeptGroup {
 
 /** The lowest is chosen, among the replicas whose nodes have failed least. */
 export type Rank = (replica: Replica, group: GroupId) => number;
+
+/** Runs the check of a table from that node. If it finds damage, the next attempt prefers another replica. */
+export function* blameFor(link: RemoteTables, check: Steps<void>): Steps<void> {
+  try {
+    yield* check;
+  } catch (error) {
+    if (!(error instanceof CorruptionError)) throw error;
+    link.failures++;
+    throw again(`${formatAddress(link.address)}: ${error.message}`);
+  }
+}
 
 export class HeldTables {
   readonly #parts: HoldingParts;

@@ -15,7 +15,7 @@ import type { GroupId } from '../../log/entry.ts';
 import { tablePath } from '../../lsm/store_files.ts';
 import { type OfferedTable, PIECE_BYTES_MAX } from '../../wire/backup/table_transfer.ts';
 import type { HeldGroup, HeldTables } from './held_tables.ts';
-import type { RemoteOptions } from './remote_tables.ts';
+import type { RemoteOptions, RemoteTables } from './remote_tables.ts';
 
 /** Under a low rate limit each request fetches less, so that the limit also holds over short periods. */
 const PIECES_PER_SECOND_MIN = 10;
@@ -27,6 +27,8 @@ export interface TableFetcherOptions extends Pick<RemoteOptions, 'secrets'> {
   readonly base: string | null;
   readonly bytesPerSecond: number;
   readonly onProgress: (bytes: number, of: number) => void;
+  /** Runs for each table, once it is in the directory. */
+  readonly check?: (path: string, number: number, link: RemoteTables) => Steps<void>;
 }
 
 export class TableFetcher {
@@ -52,7 +54,9 @@ export class TableFetcher {
     for (const group of groups) {
       // Fetch the oldest tables first, since a retry is most likely to reuse them.
       for (const table of group.tables.toReversed()) {
-        yield* this.#take(group, table);
+        const path = tablePath(tablesOf(this.#options.directory, group.group), table.number);
+        yield* this.#take(group, table, path);
+        yield* this.#options.check?.(path, table.number, group.link) ?? [];
         this.#doneBytes += table.bytes;
         this.#reportProgress(0);
       }
@@ -74,9 +78,8 @@ export class TableFetcher {
     }
   }
 
-  *#take(held: HeldGroup, table: OfferedTable): Steps<void> {
+  *#take(held: HeldGroup, table: OfferedTable, path: string): Steps<void> {
     const { disk, base } = this.#options;
-    const path = tablePath(tablesOf(this.#options.directory, held.group), table.number);
     const earlier = base === null ? null : tablePath(tablesOf(base, held.group), table.number);
     const isInBase = earlier !== null && (yield* this.#isAt(earlier, held, table));
     // An interrupted replay may have written the same table as the node, and not synced it.

@@ -7,12 +7,13 @@ import type { Clock } from '../../io/clock.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
 import type { LogPiece, MarkedEntry } from '../../wire/backup/history_transfer.ts';
 import { type Cut, CutTaker } from '../cluster/cut_taker.ts';
-import { HeldTables } from '../cluster/held_tables.ts';
+import { blameFor, HeldTables } from '../cluster/held_tables.ts';
 import { LagReporter } from '../cluster/lag_reporter.ts';
 import { readLog } from '../cluster/log_reader.ts';
 import { NodeLinks } from '../cluster/node_links.ts';
-import type { RemoteOptions } from '../cluster/remote_tables.ts';
+import type { RemoteOptions, RemoteTables } from '../cluster/remote_tables.ts';
 import { TableFetcher } from '../cluster/table_fetcher.ts';
+import { checkTableFile } from '../history/table_check.ts';
 import { begin, Waits } from '../waits.ts';
 import { diverged, type MomentLog } from './moment_log.ts';
 import { type Base, type Gap, type Intake, otherHistory, type Source } from './source.ts';
@@ -78,10 +79,13 @@ export class ClusterSource implements Source {
       history,
       groups: held,
       completeAtMs: 0,
-      *download(disk, directory, onProgress) {
+      *download({ disk, compressions }, directory, onProgress) {
+        // A standby does not scrub, and all its nodes may fetch the same table. So they would all have its damage at a promotion.
+        const check = (path: string, number: number, link: RemoteTables) =>
+          blameFor(link, checkTableFile(disk, path, number, compressions));
         try {
           disk.makeDirectory(directory);
-          yield* new TableFetcher({ ...options, disk, directory, onProgress }, tables).fetch(held);
+          yield* new TableFetcher({ ...options, disk, directory, onProgress, check }, tables).fetch(held);
           return directory;
         } finally {
           links.close();

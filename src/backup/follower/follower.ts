@@ -305,11 +305,11 @@ export class Follower {
   /** One attempt of `takeBase`. The log is fetched during the download, since the nodes keep only so much of it. */
   *#build(old: Copy | null): Steps<void> {
     const { disk, directory, source } = this.#options;
+    this.#endFetcher();
+    this.#assertOpen();
     // The switch to this copy may be durable although its checkpoint has failed. It must not be taken apart then.
     const number = Math.max(old?.number ?? 0, readCheckpoint(disk, directory)?.copy ?? 0) + 1;
     const path = copyDirectory(directory, number);
-    this.#endFetcher();
-    this.#assertOpen();
     const base = yield* source.openBase(old?.log.history ?? null);
     this.#assertOpen();
     for (const name of ['moments', 'kept']) yield* removeInSteps(disk, `${path}/${name}`);
@@ -336,9 +336,9 @@ export class Follower {
   }
 
   *#fill(copy: Copy, base: Base, old: Copy | null): Steps<void> {
-    const { disk, directory } = this.#options;
+    const { directory } = this.#options;
     const scratch = `${copyDirectory(directory, copy.number)}/base`;
-    const from = yield* base.download(disk, scratch, (done, of) => {
+    const from = yield* base.download(this.#options, scratch, (done, of) => {
       this.#assertOpen();
       this.#onProgress({ what: 'downloading', done, of });
     });

@@ -101,7 +101,7 @@ export class HistorySource implements Source {
       history: clusterOf(log.history),
       groups: base.groups,
       completeAtMs: log.timeMs,
-      download: (disk, scratch, onProgress) =>
+      download: ({ disk }, scratch, onProgress) =>
         downloadBase(base, { store, disk, scratch, onProgress: (_what, bytes, of) => onProgress(bytes, of) }),
     };
   }
@@ -131,7 +131,7 @@ export class HistorySource implements Source {
         yield* this.#read(whole, intake);
         this.#seekAtMs = clock.monotonicMs() + SEEK_AFTER_POLLS * intervalMs;
         this.#silentAtMs = clock.monotonicMs() + SPAN_BREAK_MS;
-      } else if (last !== null && later.length === chain.length && beganAtMs >= this.#silentAtMs) {
+      } else if (last !== null && beganAtMs >= this.#silentAtMs) {
         // After the backup's clock was set back, its next chain has earlier names, which no listing from the last object shows.
         const gap = yield* this.#search('ahead', intake);
         if (gap !== null && gap !== 'nothing') return gap;

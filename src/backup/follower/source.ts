@@ -2,6 +2,7 @@
 
 import { EnvelopeError } from '../../base/errors.ts';
 import type { FollowerLag } from '../../base/follower_report.ts';
+import type { Compression } from '../../io/compression.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { GroupId, Index } from '../../log/entry.ts';
@@ -12,6 +13,11 @@ import type { MomentLog } from './moment_log.ts';
 /** The source no longer has the entries that come next. */
 export interface Gap {
   readonly gap: string;
+}
+
+interface TableFiles {
+  readonly disk: Disk;
+  readonly compressions: readonly Compression[];
 }
 
 /** Tables of all groups, each at an index of its own. */
@@ -29,7 +35,11 @@ export interface Base {
    * Reuses what an earlier attempt has left in `scratch`.
    * @returns the directory that has the tables.
    */
-  download(disk: Disk, scratch: string, onProgress: (bytes: number, of: number) => void): Steps<string>;
+  download(
+    files: TableFiles,
+    scratch: string,
+    onProgress: (bytes: number, of: number) => void,
+  ): Steps<string>;
 }
 
 /** What a source fills. */

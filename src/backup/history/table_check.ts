@@ -1,4 +1,4 @@
-/** Checks every byte of a table that is held in memory, so that a backup needs no disk. */
+/** Checks every byte of a table. */
 
 import type { Compression } from '../../io/compression.ts';
 import type { Disk, ReadFile } from '../../io/disk.ts';
@@ -9,8 +9,8 @@ import { openTable } from '../../lsm/table_reader.ts';
 export const CHECKED_TABLE_BYTES_MAX = 128 * 1024 * 1024;
 const BLOCKS_PER_STEP = 256;
 
-/** @param path Names the table in an error. @throws CorruptionError */
-export function* checkTable(
+/** For a table in memory, so that a backup needs no disk. @param path Names it in an error. @throws CorruptionError */
+export function checkTable(
   bytes: Uint8Array,
   path: string,
   number: number,
@@ -19,7 +19,17 @@ export function* checkTable(
   const view = (offset: number, length: number): Uint8Array => bytes.subarray(offset, offset + length);
   const file: ReadFile = { path, size: bytes.length, mapped: null, view, close: () => {} };
   const disk: Pick<Disk, 'exists' | 'open'> = { exists: () => true, open: () => file };
-  const table = openTable(disk as Disk, path, number, { cache: null, compressions });
+  return checkTableFile(disk as Disk, path, number, compressions);
+}
+
+/** @throws CorruptionError, DiskError */
+export function* checkTableFile(
+  disk: Disk,
+  path: string,
+  number: number,
+  compressions: readonly Compression[],
+): Steps<void> {
+  const table = openTable(disk, path, number, { cache: null, compressions });
   try {
     for (let block = 0; block < table.blocks; block++) {
       table.verifyRecords(block);
