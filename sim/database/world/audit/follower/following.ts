@@ -179,7 +179,8 @@ export class Following {
 
   /** Only an operator can then say which line to follow. */
   #asksToChoose(message: string): boolean {
-    const asks = this.history?.isOneLine === false && message.includes('holds several histories');
+    const asks =
+      this.history?.isOneLine === false && /holds several histories|has other writes/.test(message);
     this.#hasAskedToChoose ||= asks;
     return asks;
   }

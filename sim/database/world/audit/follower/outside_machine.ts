@@ -169,6 +169,8 @@ export class OutsideMachine {
 
   /** Ends the program in order. */
   shutDown(): void {
+    // Nothing has healed it, if its source has not caught up.
+    if (this.process.alive) this.#endLastingFaults();
     this.#askToStop();
     if (!advanceUntil(this.#parts.world, 2 * STOP_MS, () => !this.process.alive)) this.#fail('does not stop');
   }

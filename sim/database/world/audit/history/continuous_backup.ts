@@ -264,8 +264,9 @@ export class ContinuousBackup implements Actor {
   *#checkAll(reading: Reading): Steps<void> {
     const { store, outline, moments } = reading;
     const { damage } = yield* verifyHistory(store, outline, QUIET);
-    // A chain may end before its first base, if another chain takes its place.
-    const lost = damage.filter((sentence) => this.#isOneChain || !sentence.includes(' has no base in '));
+    // A chain may end before its first base, if another chain takes its place, or if damaged nodes give none.
+    const hasBases = this.#isOneChain && (this.caughtUpToUs !== null || moments.length > 0);
+    const lost = damage.filter((sentence) => hasBases || !sentence.includes(' has no base in '));
     if (lost.length > 0 && !this.#isOutlived) this.#fail(`a verification finds that ${lost.join(', and ')}`);
     if (this.isOneLine && moments.length > 0) yield* this.#checkChoice(reading);
     for (const newest of moments.slice(-1)) yield* this.#restore(reading, newest);
