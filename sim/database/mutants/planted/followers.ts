@@ -9,7 +9,7 @@ export const FOLLOWER_MUTANTS: readonly Mutant[] = [
     name: 'follower-checkpoint-unsynced',
     what: "a follower's checkpoint lists tables whose names are not durable",
     file: `${TOOL}/follower/copy.ts`,
-    find: '      for (const changed of this.#unsynced) yield (done) => disk.syncDirectory(changed, done);\n',
+    find: '    for (const changed of this.#unsynced) yield (done) => disk.syncDirectory(changed, done);\n',
     replace: '',
   },
   {
