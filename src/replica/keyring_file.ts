@@ -36,7 +36,7 @@ export function readKeyring({
     const frames = new FrameReader(file.size);
     frames.push(file.view(0, file.size).slice());
     const body = frames.next();
-    // Zeros, as of a lost sector, are a valid empty frame.
+    // A lost sector reads as zeros, and those are a valid empty frame.
     if (body !== null && body.length > 0) return JSON.parse(fromUtf8(body));
   } catch (error) {
     if ((error as { code?: string }).code !== 'FRAME') throw error;

@@ -10,11 +10,11 @@ import { tablePath } from '../../lsm/store_files.ts';
 import type { OfferedTable } from '../../wire/backup/table_transfer.ts';
 import type { Replica } from '../cluster/cut_taker.ts';
 import {
-  blameFor,
   type HeldGroup,
   HeldTables,
   type HoldingParts,
   type Rank,
+  retryElsewhereOnDamage,
 } from '../cluster/held_tables.ts';
 import type { BaseFile, BaseObject } from '../history/contents.ts';
 import { type Extent, type Pieces, piecesIn } from '../history/pieces.ts';
@@ -90,7 +90,10 @@ export class BaseTaker {
         table,
         wanted.flatMap(({ parts }) => parts),
       );
-      yield* blameFor(held.link, checkTable(whole, path, table.number, this.#parts.compressions));
+      yield* retryElsewhereOnDamage(
+        held.link,
+        checkTable(whole, path, table.number, this.#parts.compressions),
+      );
       const uploads = lacking.map(({ parts, fingerprint }) =>
         pieces.upload(fingerprint, whole.subarray(parts[0].offset, parts[0].offset + bytesIn(parts))),
       );

@@ -24,7 +24,7 @@ import type { ChangeFilter, Sink } from './event.ts';
 import { SNAPSHOT_START, Snapshot, type SnapshotCursor } from './snapshot.ts';
 
 const VERSION = 1;
-/** While events flow, a crash repeats those of at most this long, or of one moment. */
+/** While events flow, a checkpoint begins this often. A crash repeats the events since the last one that has ended. */
 const CHECKPOINT_MS = 5000;
 
 export interface ChangeStreamOptions extends Omit<FollowerOptions, 'watcher'> {

@@ -35,7 +35,7 @@ export interface HeldGroup extends KeptGroup {
 export type Rank = (replica: Replica, group: GroupId) => number;
 
 /** Runs the check of a table from that node. If it finds damage, the next attempt prefers another replica. */
-export function* blameFor(link: RemoteTables, check: Steps<void>): Steps<void> {
+export function* retryElsewhereOnDamage(link: RemoteTables, check: Steps<void>): Steps<void> {
   try {
     yield* check;
   } catch (error) {

@@ -7,7 +7,7 @@ import type { Clock } from '../../io/clock.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
 import type { LogPiece, MarkedEntry } from '../../wire/backup/history_transfer.ts';
 import { type Cut, CutTaker } from '../cluster/cut_taker.ts';
-import { blameFor, HeldTables } from '../cluster/held_tables.ts';
+import { HeldTables, retryElsewhereOnDamage } from '../cluster/held_tables.ts';
 import { LagReporter } from '../cluster/lag_reporter.ts';
 import { readLog } from '../cluster/log_reader.ts';
 import { NodeLinks } from '../cluster/node_links.ts';
@@ -82,7 +82,7 @@ export class ClusterSource implements Source {
       *download({ disk, compressions }, directory, onProgress) {
         // A standby does not scrub, and all its nodes may fetch the same table. So they would all have its damage at a promotion.
         const check = (path: string, number: number, link: RemoteTables) =>
-          blameFor(link, checkTableFile(disk, path, number, compressions));
+          retryElsewhereOnDamage(link, checkTableFile(disk, path, number, compressions));
         try {
           disk.makeDirectory(directory);
           yield* new TableFetcher({ ...options, disk, directory, onProgress, check }, tables).fetch(held);

@@ -7,7 +7,8 @@ import { openTable } from '../../lsm/table_reader.ts';
 
 /** Only an unusual `table-bytes` makes larger tables. They are checked when they are restored. */
 export const CHECKED_TABLE_BYTES_MAX = 128 * 1024 * 1024;
-const BLOCKS_PER_STEP = 256;
+/** A step counts bytes, since one large value makes a large block. */
+const STEP_BYTES = 1024 * 1024;
 
 /** For a table in memory, so that a backup needs no disk. @param path Names it in an error. @throws CorruptionError */
 export function checkTable(
@@ -31,9 +32,11 @@ export function* checkTableFile(
 ): Steps<void> {
   const table = openTable(disk, path, number, { cache: null, compressions });
   try {
-    for (let block = 0; block < table.blocks; block++) {
-      table.verifyRecords(block);
-      if (block % BLOCKS_PER_STEP === BLOCKS_PER_STEP - 1) yield null;
+    for (let block = 0, stepBytes = 0; block < table.blocks; block++) {
+      stepBytes += table.verifyRecords(block);
+      if (stepBytes < STEP_BYTES) continue;
+      stepBytes = 0;
+      yield null;
     }
     table.verifySections();
   } finally {
