@@ -26,7 +26,7 @@ export async function bundle(options: BuildOptions): Promise<void> {
     packages: 'external',
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     ...options,
     plugins: [OWN_URLS, ...(options.plugins ?? [])],
   });

@@ -29,7 +29,7 @@ function follower(listenPort: number, path: string): void {
   createServer({ noDelay: true }, (socket) => {
     upstream = socket;
     const cutter = new FrameCutter();
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       cutter.push(bytes, (batch) => journal.append(batch, ++received));
       journal.flush();
     });
@@ -64,7 +64,7 @@ function primary(listenPort: number, path: string, followers: number[]): void {
   });
   const links = followers.map((followerPort, at) => {
     const link = connect({ host: HOST, port: followerPort, noDelay: true });
-    link.on('data', (bytes) => {
+    link.on('data', (bytes: Buffer) => {
       // Acknowledgements are far smaller than a TCP segment, so they arrive whole. Only the last one matters.
       copied[at] = bytes.readUInt32LE(bytes.length - 4);
       answer();
@@ -84,7 +84,7 @@ function primary(listenPort: number, path: string, followers: number[]): void {
   };
   createServer({ noDelay: true }, (socket) => {
     const cutter = new FrameCutter();
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       cutter.push(bytes, (request) => {
         gathered.push(request);
         askers.push(socket);

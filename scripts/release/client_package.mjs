@@ -21,7 +21,7 @@ export function stageClient(folder) {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     // An error is named after its class.
     keepNames: true,
     preserveSymlinks: true,

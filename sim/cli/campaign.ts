@@ -195,7 +195,7 @@ export class Campaign {
         handOut();
       });
       // The worker died, for example out of memory. Only its seed is known.
-      worker.on('error', (cause) => {
+      worker.on('error', (cause: Error) => {
         this.#isStopped = true;
         const isMistake = 'code' in cause && cause.code === 'USAGE';
         reject(

@@ -64,7 +64,7 @@ export async function bundle(
     external: ['esbuild', '@swc/wasm-typescript'],
     platform: 'node',
     format: 'cjs',
-    target: 'node20',
+    target: 'node26',
     banner: before === '' ? {} : { js: `"use strict"; ${before}` },
     // Stack traces name the sources.
     sourcemap: 'inline',

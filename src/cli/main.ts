@@ -13,11 +13,10 @@ function exitOnUnhandledSignals(): void {
 }
 
 /** As `engines` in package.json, about which npm only warns. */
-const OLDEST_NODE = [20, 15];
-const [major, minor] = process.versions.node.split('.').map(Number);
-if ((major - OLDEST_NODE[0] || minor - OLDEST_NODE[1]) < 0) {
+const OLDEST_NODE = 26;
+if (Number.parseInt(process.versions.node, 10) < OLDEST_NODE) {
   process.stderr.write(
-    `envelopedb: Node ${OLDEST_NODE.join('.')} or newer is needed, and ${process.execPath} is ${process.versions.node}\n`,
+    `envelopedb: Node ${OLDEST_NODE} or newer is needed, and ${process.execPath} is ${process.versions.node}\n`,
   );
   process.exit(2);
 }

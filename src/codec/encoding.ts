@@ -53,14 +53,6 @@ export type JsonOptions<T> = [T] extends [KeyEncoding]
   ? never
   : BucketOptions<'utf8', 'json'> & { readonly values: 'json' };
 
-/** `isWellFormed` is ES2024, which Node 20 has but our type declarations lack. */
-const prototype = String.prototype as unknown as { isWellFormed(this: string): boolean };
-
-/** Whether the text has no lone surrogate. */
-export function isWellFormed(text: string): boolean {
-  return prototype.isWellFormed.call(text);
-}
-
 const ENCODINGS: { readonly [E in EncodingName]: Encoding<Encoded[E]> } = {
   utf8: {
     encode: (value) => utf8(checkedText(value)),
@@ -170,7 +162,7 @@ export function withKeyInError(error: unknown, bucket: string, key: Uint8Array):
 /** Rejects lone surrogates. UTF-8 turns them all into U+FFFD, so different keys would collide. */
 function checkedText(value: unknown): string {
   if (typeof value !== 'string') throw new TypeError(`a string is wanted, not ${typeof value}`);
-  if (isWellFormed(value)) return value;
+  if (value.isWellFormed()) return value;
   throw new TypeError('half of a surrogate pair cannot be written as UTF-8: take the encoding view, or json');
 }
 

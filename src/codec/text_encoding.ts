@@ -1,7 +1,7 @@
 /**
  * The one place that turns the bytes of a file or a pipe into text: UTF-8 or UTF-16, with or without a byte order mark.
  * `TextDecoder` decodes, and drops the mark. Only the choice of the encoding is our own: `iconv-lite` does not tell UTF-8 from
- * UTF-16, and `@exodus/bytes` does not support Node 20.15.
+ * UTF-16.
  */
 import { EnvelopeError } from '../base/errors.ts';
 import { concatBytes, utf8 } from './bytes.ts';

@@ -2,7 +2,6 @@
 import { checkFields, checkObject, describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
-import { isWellFormed } from '../codec/encoding.ts';
 import type { Bounds, Range } from '../codec/range.ts';
 import { BUCKET_BYTES_MAX, TIME_MS_MAX } from '../kv/requests/request.ts';
 import type { Durability } from './engine_options.ts';
@@ -108,7 +107,7 @@ export function checkBucketName(name: string): void {
     throw new EnvelopeError('INVALID', `a bucket's name is a string, not ${describeValue(name)}`);
   }
   const bytes = utf8(name).length;
-  const isClean = !/[\0-\x20\x7f]/.test(name) && isWellFormed(name);
+  const isClean = !/[\0-\x20\x7f]/.test(name) && name.isWellFormed();
   if (bytes >= 1 && bytes <= BUCKET_BYTES_MAX && isClean) return;
   throw new EnvelopeError(
     'INVALID',

@@ -2,7 +2,6 @@
 import { checkFields, checkObject, describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
-import { isWellFormed } from '../codec/encoding.ts';
 import { RESULTS_MAX } from '../kinds/search/parse/options.ts';
 import { checkOptions } from './checks.ts';
 import type {
@@ -241,7 +240,7 @@ function option(
 
 /** @throws EnvelopeError `INVALID` */
 export function text(what: string, value: unknown): string {
-  if (typeof value === 'string' && isWellFormed(value)) return value;
+  if (typeof value === 'string' && value.isWellFormed()) return value;
   return invalid(`${what} must be a well-formed string, got ${describeValue(value)}`);
 }
 

@@ -2,7 +2,6 @@
 import { describeValue } from '../base/arguments.ts';
 import { EnvelopeError, LimitError, toError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
-import { isWellFormed } from '../codec/encoding.ts';
 import { slabBytes } from '../codec/slab.ts';
 import { componentProblem, FLOAT_BYTES } from '../vector/floats.ts';
 
@@ -16,7 +15,7 @@ export function refuse(problem: string | null): void {
 }
 
 export function idBytes(id: string): Uint8Array {
-  if (typeof id !== 'string' || !isWellFormed(id))
+  if (typeof id !== 'string' || !id.isWellFormed())
     refuse(`an id or name must be a well-formed string, got ${describeValue(id)}`);
   const bytes = utf8(id);
   if (bytes.length <= ID_BYTES_MAX) return bytes;

@@ -96,7 +96,7 @@ function start(): Thread {
   worker.postMessage(far, [port2]);
   const channel = { port: port1, sentHere: toMain, sentThere: toThread };
   const thread: Thread = { worker, channel, failure: null };
-  worker.on('error', (error) => {
+  worker.on('error', (error: Error) => {
     thread.failure ??= error;
   });
   worker.unref();

@@ -88,7 +88,7 @@ export class ThreadRunBuilder implements RunBuilder {
       if (reply.type === 'built') done?.({ ok: true, value: reply.numbers });
       else done?.({ ok: false, error: receivedError(reply.error) });
     });
-    worker.on('error', (error) => this.#onExit(worker, error.message));
+    worker.on('error', (error: Error) => this.#onExit(worker, error.message));
     worker.on('exit', (code) => this.#onExit(worker, `exit code ${code}`));
     return worker;
   }

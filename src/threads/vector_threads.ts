@@ -126,7 +126,7 @@ class Thread {
       done?.({ ok: true, value: numbers });
       this.#onMaybeIdle();
     });
-    worker.on('error', (error) => {
+    worker.on('error', (error: Error) => {
       if (this.#worker === worker) this.end(error);
     });
     return worker;

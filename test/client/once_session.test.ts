@@ -25,7 +25,7 @@ class Door {
     this.rig.leader();
     this.#server = createServer((socket) => {
       const client = this.rig.connect(1);
-      socket.on('data', (bytes) => {
+      socket.on('data', (bytes: Buffer) => {
         // ERRORS CODES may arrive alone, or together with the first command.
         const isAboutErrors = bytes.includes('ERRORS');
         if (isAboutErrors) socket.write(client.ask(bytes.subarray(0, ERRORS_CODES.length)));

@@ -10,7 +10,7 @@ it('the command queue sends USE only when the bucket or connection changes, and 
   const received: string[] = [];
   const server = createServer((socket) => {
     const reader = new ReplyReader();
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       reader.push(bytes);
       for (let next = reader.next(); next !== null; next = reader.next()) {
         const command = itemsOf(next).map(textOf).join(' ');

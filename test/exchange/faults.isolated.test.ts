@@ -31,7 +31,7 @@ async function scripted(steps: (string | number)[]): Promise<{ link: BucketLink;
   const server = createServer((socket) => {
     const reader = new ReplyReader();
     socket.on('error', () => {});
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       reader.push(bytes);
       for (let next = reader.next(); next !== null; next = reader.next()) {
         const command = itemsOf(next).map(bulkOf).join(' ');

@@ -130,7 +130,7 @@ describe('the installed package', () => {
     const page = readFileSync(join(ROOT, 'docs/histories.md'), 'utf8');
     const example = /```ts\n(.*?)```/s.exec(page)?.[1] ?? '';
     typed['history.ts'] = example;
-    const { code } = transformSync(example, { loader: 'ts', format: 'esm', target: 'node20' });
+    const { code } = transformSync(example, { loader: 'ts', format: 'esm', target: 'node26' });
     const told = code.replace(/^stream\.finish\(\)\.type;/m, 'console.log(stream.finish().type);');
     expect(consumer.run('history.js', told)).toBe('linearizable\n');
   });
@@ -189,7 +189,7 @@ describe('the installed package', () => {
         const imports = text.includes('import ') ? '' : "import { open } from 'envelopedb';\n";
         const source = text.includes('import ') ? text : `${imports}${opening}${text}`;
         typed[`${basename(page, '.md')}_${at}.ts`] = `${source}\nexport {};\n`;
-        const { code } = transformSync(source, { loader: 'ts', format: 'esm', target: 'node20' });
+        const { code } = transformSync(source, { loader: 'ts', format: 'esm', target: 'node26' });
         consumer.run(`example${at}.js`, code);
       }
     },
@@ -223,7 +223,7 @@ describe('the installed package', () => {
     await withNode((aimed) => {
       expect(consumer.run('driver.mjs', aimed(first))).toBe(FIRST_EXAMPLE_PRINTS);
       for (const [, source] of sources) {
-        const { code } = transformSync(aimed(source), { loader: 'ts', format: 'esm', target: 'node20' });
+        const { code } = transformSync(aimed(source), { loader: 'ts', format: 'esm', target: 'node26' });
         const promised = [...source.matchAll(/console\.log.* \/\/ (.*)/g)].map(([, line]) => `${line}\n`);
         expect(consumer.run('driver.mjs', code)).toBe(promised.join(''));
       }

@@ -121,7 +121,7 @@ describe.runIf(HAS_JAVA && IS_BUILT)('a change stream to Kafka', () => {
   it.runIf(HAS_NODE_RELEASES)('works on the oldest Node, with the bundled client', async () => {
     await ask(['SET', 'old', '1']);
     const words = wordsFor('old', `kafka+tls://ann:${encodeURIComponent(PASSWORD)}@${broker.secureAddress}`);
-    const command = [await nodeRelease('20.15.0'), ...UNBUNDLED_PROGRAM];
+    const command = [await nodeRelease('26.0.0'), ...UNBUNDLED_PROGRAM];
     const stream = new ChangesProcess(
       [...words, '--to-tls-ca', broker.authority.caFile],
       process.env,

@@ -1,11 +1,10 @@
-/** Early releases of a later line of Node lack features that were brought back to Node 20. ENVELOPEDB_OTHER_NODE adds any other. */
+/** The oldest Node that `engines` allows may lack what later ones have. ENVELOPEDB_OTHER_NODE adds any other. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { UNBUNDLED_PROGRAM } from '../loader.ts';
-import { IS_LONG } from '../long.ts';
 import { HAS_NODE_RELEASES, nodeRelease } from '../node_release.ts';
 import { ProcessCluster } from './cluster.ts';
 
@@ -17,13 +16,8 @@ const programAfter = (code: string): string[] => [
 ];
 const OTHER = process.env.ENVELOPEDB_OTHER_NODE;
 
-it.runIf(HAS_NODE_RELEASES).each([
-  // The oldest that `engines` allows.
-  '20.15.0',
-  // It lacks `zlib.crc32`.
-  ...(IS_LONG ? ['22.1.0'] : []),
-])('Node %s serves, and writes files that this one reads', async (version) => {
-  await expectToServe(await nodeRelease(version));
+it.runIf(HAS_NODE_RELEASES)('the oldest Node serves, and writes files that this one reads', async () => {
+  await expectToServe(await nodeRelease('26.0.0'));
 });
 
 if (OTHER !== undefined)
@@ -62,7 +56,7 @@ async function expectToServe(node: string): Promise<void> {
 
 it('refuses a Node that `engines` excludes', async () => {
   const { engines } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
-  const program = programAfter("Object.defineProperty(process.versions, 'node', { value: '20.14.0' })");
+  const program = programAfter("Object.defineProperty(process.versions, 'node', { value: '24.11.0' })");
   await expect(run(process.execPath, [...program, '--version'])).rejects.toMatchObject({
     code: 2,
     stderr: expect.stringContaining(`Node ${engines.node.slice(2)} or newer is needed`),

@@ -13,16 +13,16 @@ import {
  * counts. The others get a quarter: heartbeats add system calls and messages on a slow machine, and V8's compiler decides allocations.
  */
 const BUDGETS: Record<string, { leader: number[]; follower: number[] }> = {
-  SET: { leader: [11.5, 1.03, 3.6, 26_000, 1341], follower: [6.4, 1.03, 1.3, 12_400, 479] },
-  GET: { leader: [7.2, 0.03, 3.6, 20_000, 275], follower: [2.5, 0.03, 1.2, 5600, 13] },
+  SET: { leader: [11.5, 1.03, 3.6, 35_500, 1341], follower: [6.4, 1.03, 1.3, 14_000, 479] },
+  GET: { leader: [7.2, 0.03, 3.6, 23_000, 275], follower: [2.5, 0.03, 1.2, 6750, 13] },
   'SET, pipeline of 16': {
-    leader: [0.73, 0.0644, 0.24, 3550, 1271],
-    follower: [0.4, 0.0644, 0.08, 1650, 447],
+    leader: [0.73, 0.0644, 0.24, 3900, 1271],
+    follower: [0.4, 0.0644, 0.08, 1800, 447],
   },
-  'GET, pipeline of 16': { leader: [0.45, 0.002, 0.24, 3050, 337], follower: [0.16, 0.002, 0.08, 350, 1] },
+  'GET, pipeline of 16': { leader: [0.45, 0.002, 0.24, 2920, 337], follower: [0.16, 0.002, 0.08, 385, 1] },
   'SET and GET, pipeline of 16': {
-    leader: [0.73, 0.0644, 0.24, 5000, 925],
-    follower: [0.41, 0.0644, 0.08, 1200, 218],
+    leader: [0.73, 0.0644, 0.24, 5300, 925],
+    follower: [0.41, 0.0644, 0.08, 1210, 218],
   },
   // The socket's buffer decides how many reads a long value takes, so only the budgets for copies are tight here.
   'SET of 1 MiB': {
@@ -30,19 +30,6 @@ const BUDGETS: Record<string, { leader: number[]; follower: number[] }> = {
     follower: [250, 5, 8, 300_000, 4_320_000],
   },
 };
-
-/** Those allocations hold on Node 20. The same code allocates more on Node 26, so it has its own budgets, by the same rule. */
-const LATER_ALLOCATIONS: Record<string, { leader: number; follower: number }> = {
-  SET: { leader: 35_500, follower: 14_000 },
-  GET: { leader: 23_000, follower: 6750 },
-  'SET, pipeline of 16': { leader: 3900, follower: 1800 },
-  'GET, pipeline of 16': { leader: 2920, follower: 385 },
-  'SET and GET, pipeline of 16': { leader: 5300, follower: 1210 },
-};
-if (!process.version.startsWith('v20.'))
-  for (const [name, budgets] of Object.entries(LATER_ALLOCATIONS))
-    for (const role of ['leader', 'follower'] as const)
-      BUDGETS[name][role][Object.keys(COUNT_TITLES).indexOf('allocatedBytes')] = budgets[role];
 
 function excessesOf(row: CountedRow): string[] {
   return (['leader', 'follower'] as const).flatMap((role) =>

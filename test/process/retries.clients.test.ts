@@ -116,7 +116,7 @@ describe.runIf(hasGo)('go-redis with its defaults', () => {
     const child = spawn(GO_CLIENT, [`127.0.0.1:${leader}`], { stdio: ['pipe', 'pipe', 'inherit'] });
     onTestFinished(() => void child.kill());
     const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
-    const pipeline = async (key: string): Promise<string> => {
+    const pipeline = async (key: string): Promise<string | undefined> => {
       child.stdin.write(`${key}\n`);
       return (await lines.next()).value;
     };

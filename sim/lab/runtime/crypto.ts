@@ -68,7 +68,7 @@ export function cryptoOf(loop: EventLoop) {
     randomUUID,
     getRandomValues,
     subtle,
-    webcrypto: { getRandomValues, randomUUID, subtle, CryptoKey: crypto.webcrypto.CryptoKey },
+    webcrypto: { getRandomValues, randomUUID, subtle, CryptoKey: Reflect.get(crypto.webcrypto, 'CryptoKey') },
   });
 }
 

@@ -92,7 +92,7 @@ function abortSignalOf(loop: EventLoop): typeof AbortSignal {
 function navigatorOf(loop: EventLoop): object {
   const real = Reflect.get(globalThis, 'navigator');
   return {
-    ...fieldsFrom(['language', 'languages', 'platform', 'userAgent'], (name) => real[name]),
+    ...fieldsFrom(['language', 'languages', 'platform', 'userAgent'], (name) => Reflect.get(real, name)),
     ...('locks' in real && { locks: refusals(loop, 'navigator.locks.', ['request', 'query']) }),
     hardwareConcurrency: 1,
   };

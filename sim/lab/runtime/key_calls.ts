@@ -39,7 +39,7 @@ export function keyCallsOf(loop: EventLoop, random: RandomBytes) {
         privateKey: encoded(key, options.privateKeyEncoding),
       };
     },
-    sign(hash: string | null, data: crypto.BinaryLike, given: GivenKey): unknown {
+    sign(hash: string | null, data: string | NodeJS.ArrayBufferView, given: GivenKey): unknown {
       const signature = trusted(crypto, 'sign')(hash, data, given);
       return seededSignature(hash ?? 'sha256', given, (digest) => digest.update(data)) ?? signature;
     },

@@ -85,7 +85,7 @@ function seededCalls(random: RandomBytes): Record<string, unknown> {
     },
     async generateKey(made: Key | webcrypto.CryptoKeyPair) {
       const like = (key: Key, format: string, bytes: Buffer): Promise<Key> =>
-        subtle.importKey(format as 'raw', bytes, key.algorithm, key.extractable, key.usages);
+        subtle.importKey(format as 'raw', new Uint8Array(bytes), key.algorithm, key.extractable, key.usages);
       if (!('privateKey' in made)) {
         const format = /^(HMAC|AES-(CBC|CTR|GCM|KW))$/.test(made.algorithm.name) ? 'raw' : 'raw-secret';
         return like(made, format, random(objectOf(made).symmetricKeySize ?? 0));

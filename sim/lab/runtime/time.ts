@@ -53,11 +53,11 @@ export function intlOf(loop: EventLoop): object {
   });
 }
 
-/** Node 26 has `Temporal`. Only its `Now` reads the clock. */
+/** Of `Temporal`, only `Now` reads the clock. */
 export function temporalOf(loop: EventLoop): object {
   const real = Reflect.get(globalThis, 'Temporal');
   const instant = () => real.Instant.fromEpochMilliseconds(Math.floor(loop.read('wallMs')));
-  const zoned = (zone: unknown = real.Now.timeZoneId()) => instant().toZonedDateTimeISO(zone);
+  const zoned = (zone: Temporal.TimeZoneLike = real.Now.timeZoneId()) => instant().toZonedDateTimeISO(zone);
   return overlay(real, {
     Now: overlay(real.Now, {
       instant,

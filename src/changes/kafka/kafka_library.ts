@@ -3,14 +3,3 @@
  * a release installs none of the client's packages and runs the version that was tested.
  */
 export { Admin, ConfigResourceTypes, compatibilityPartitioner, Producer } from '@platformatic/kafka';
-
-// This is all that the producer needs of Node 22.
-if (!('withResolvers' in Promise)) {
-  Object.assign(Promise, {
-    withResolvers() {
-      const resolvers = {};
-      const promise = new Promise((resolve, reject) => Object.assign(resolvers, { resolve, reject }));
-      return { promise, ...resolvers };
-    },
-  });
-}

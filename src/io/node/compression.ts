@@ -1,25 +1,20 @@
 /**
- * The compressions built into Node. `zstd` needs Node 22.15 or later, and so does a store that was written with it.
+ * The compressions built into Node.
  *
  * Each call creates a zlib stream, which costs more than compressing a small block. So the streams are sized to the block.
  */
-import zlib, {
+import {
   brotliCompressSync,
   brotliDecompressSync,
   constants,
   deflateRawSync,
   inflateRawSync,
+  zstdCompressSync,
+  zstdDecompressSync,
 } from 'node:zlib';
 import type { Compression } from '../compression.ts';
 
-/** Zstandard, as newer versions of Node have it. */
-interface Zstd {
-  zstdCompressSync?(bytes: Uint8Array, options?: { readonly chunkSize?: number }): Uint8Array;
-  zstdDecompressSync?(
-    bytes: Uint8Array,
-    options?: { readonly chunkSize?: number; readonly maxOutputLength?: number },
-  ): Uint8Array;
-}
+type Decompress = (bytes: Uint8Array, options: { chunkSize: number; maxOutputLength: number }) => Uint8Array;
 
 const DEFLATE_LEVEL = 6;
 const BROTLI_QUALITY = 4;
@@ -33,7 +28,7 @@ function chunkSizeFor(bytes: number): number {
 }
 
 /** Wraps a zlib function so that it produces exactly the expected length, or throws. */
-function exactly(decompress: NonNullable<Zstd['zstdDecompressSync']>): Compression['decompress'] {
+function exactly(decompress: Decompress): Compression['decompress'] {
   return (packed, length) => {
     const bytes = decompress(packed, {
       maxOutputLength: Math.max(1, length),
@@ -71,16 +66,11 @@ const brotli: Compression = {
   decompress: exactly(brotliDecompressSync),
 };
 
-function zstdOf({ zstdCompressSync, zstdDecompressSync }: Zstd): Compression[] {
-  if (zstdCompressSync === undefined || zstdDecompressSync === undefined) return [];
-  return [
-    {
-      id: 3,
-      name: 'zstd',
-      compress: (bytes) => zstdCompressSync(bytes, { chunkSize: chunkSizeFor(bytes.length) }),
-      decompress: exactly(zstdDecompressSync),
-    },
-  ];
-}
+const zstd: Compression = {
+  id: 3,
+  name: 'zstd',
+  compress: (bytes) => zstdCompressSync(bytes, { chunkSize: chunkSizeFor(bytes.length) }),
+  decompress: exactly(zstdDecompressSync),
+};
 
-export const nodeCompressions: readonly Compression[] = [deflate, brotli, ...zstdOf(zlib as Zstd)];
+export const nodeCompressions: readonly Compression[] = [deflate, brotli, zstd];

@@ -35,10 +35,7 @@ const PROT_READ = 1;
 const MAP_SHARED = 1;
 /** `(void *) -1`. It is not a null pointer, so a view of it could be created, and would crash when touched. */
 const MAP_FAILED = 2n ** 64n - 1n;
-/**
- * Longer files are not mapped. Node 20 aborts on an external ArrayBuffer above 4 GiB, and this project writes no file near
- * that size.
- */
+/** Longer files are not mapped. This project writes no file near that size. */
 export const MAPPED_BYTES_MAX = 2 ** 31;
 
 let calls: Calls | null | undefined;

@@ -1,5 +1,5 @@
 /** A handshake of a node with itself, in memory. OpenSSL then applies all its rules: key usage, path length, name constraints. */
-import { Duplex, PassThrough } from 'node:stream';
+import { duplexPair } from 'node:stream';
 import { connect, createServer } from 'node:tls';
 import type { Credentials, Requirements } from './certificates.ts';
 
@@ -8,7 +8,7 @@ export function trialHandshake(
   credentials: Credentials,
   { purposes, needsAuthority }: Requirements,
 ): Promise<string | null> {
-  const [up, down] = [new PassThrough(), new PassThrough()];
+  const [serverEnd, clientEnd] = duplexPair();
   const isMutual = needsAuthority && purposes.includes('clientAuth');
   const options = { ...credentials, minVersion: 'TLSv1.3' } as const;
   return new Promise((resolve) => {
@@ -21,10 +21,10 @@ export function trialHandshake(
         if (isMutual && !socket.authorized) resolve(String(socket.authorizationError));
         else socket.write('.');
       })
-      .emit('connection', Duplex.from({ readable: up, writable: down }));
+      .emit('connection', serverEnd);
     connect({
       ...options,
-      socket: Duplex.from({ readable: down, writable: up }),
+      socket: clientEnd,
       rejectUnauthorized: needsAuthority,
       checkServerIdentity: () => undefined,
     })
