@@ -62,9 +62,9 @@ export function temporalOf(loop: EventLoop): object {
     Now: overlay(real.Now, {
       instant,
       zonedDateTimeISO: zoned,
-      plainDateTimeISO: (zone: unknown) => zoned(zone).toPlainDateTime(),
-      plainDateISO: (zone: unknown) => zoned(zone).toPlainDate(),
-      plainTimeISO: (zone: unknown) => zoned(zone).toPlainTime(),
+      plainDateTimeISO: (zone?: Temporal.TimeZoneLike) => zoned(zone).toPlainDateTime(),
+      plainDateISO: (zone?: Temporal.TimeZoneLike) => zoned(zone).toPlainDate(),
+      plainTimeISO: (zone?: Temporal.TimeZoneLike) => zoned(zone).toPlainTime(),
     }),
   });
 }
