@@ -5,7 +5,16 @@ import { utf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/requests/result.ts';
 import { ValueList } from '../kv/requests/value_list.ts';
 import type { AnswerForm } from './command.ts';
-import { BulkArray, bulkReply, errorReply, failureReply, NO_LIST, OK, type Reply } from './reply.ts';
+import {
+  BulkArray,
+  bulkReply,
+  errorReply,
+  failureReply,
+  listReply,
+  NO_LIST,
+  OK,
+  type Reply,
+} from './reply.ts';
 import { formatCursor, RESP_KEY_BYTES, SCRIPT_KEY_BYTES } from './scan_cursor.ts';
 import { BY_PROTOCOL, replyInForm } from './script_forms.ts';
 
@@ -65,7 +74,7 @@ function plain(dialect: Dialect, result: Result): Reply {
         : { type: 'array', items: result.names.map((name) => bulkReply(utf8(name))) };
     case 'list':
       if (result instanceof ValueList) return new BulkArray(result.runs);
-      return { type: 'array', items: result.items.map((item) => part(dialect, item)) };
+      return listReply('array', result.items, (item) => part(dialect, item));
     case 'map':
       return map(dialect, result.items);
     case 'double':
@@ -117,10 +126,7 @@ function failed({ code, message }: Extract<Result, { type: 'error' }>): Reply {
 }
 
 function list(dialect: Dialect, items: readonly Result[]): Reply {
-  return {
-    type: 'array',
-    items: items.map((item) => (item.type === 'value' ? bulkReply(item.value) : plain(dialect, item))),
-  };
+  return listReply('array', items, (item) => plain(dialect, item));
 }
 
 /** The reply to SCAN: the cursor and the keys. */

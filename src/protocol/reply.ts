@@ -29,15 +29,12 @@ export type Reply =
   | { readonly type: 'pushes'; readonly pushes: readonly (readonly Reply[])[] }
   /** Only the header of a list, whose items are sent after it. */
   | ({ readonly type: 'list-head' } & ListShape)
-  /** Another reply in RESP2 than in RESP3. A long one has a `LongArray`. */
-  | {
-      readonly type: 'by-protocol';
-      readonly 2: Reply;
-      readonly 3: Reply;
-      readonly isLong?: boolean | undefined;
-    }
+  /** Another reply in RESP2 than in RESP3. */
+  | { readonly type: 'by-protocol'; readonly 2: Reply; readonly 3: Reply }
   /** A null array. */
   | { readonly type: 'no-array' };
+
+export type ListReply = Extract<Reply, { items: unknown }>;
 
 /** An array of bulk strings that is written without an object for each: see `ValueList`. */
 export class BulkArray {
@@ -53,20 +50,65 @@ export class BulkArray {
   }
 }
 
-/** An array whose items are made as they are written, so that it can be sent in pieces. */
-export class LongArray {
-  readonly type = 'array';
+/**
+ * A list whose items are made when somebody takes them, so that its reply needs no more memory than its result. Code that may meet a
+ * long one uses `lengthOf` and `eachOf`, or `reply_parts.ts`.
+ */
+export class LazyList {
+  readonly type: 'array' | 'map' | 'set';
   readonly length: number;
   readonly each: () => Iterable<Reply>;
+  #items: readonly Reply[] | null = null;
 
-  constructor(length: number, each: () => Iterable<Reply>) {
+  constructor(type: LazyList['type'], length: number, each: () => Iterable<Reply>) {
+    this.type = type;
     this.length = length;
     this.each = each;
   }
 
+  /** Makes all items at once. */
   get items(): readonly Reply[] {
-    return [...this.each()];
+    this.#items ??= [...this.each()];
+    return this.#items;
   }
+}
+
+/** A list with more items is made lazily. */
+const EAGER_ITEMS_MAX = 4096;
+
+export function lengthOf(list: ListReply): number {
+  return list instanceof LazyList ? list.length : list.items.length;
+}
+
+export function eachOf(list: ListReply): Iterable<Reply> {
+  return list instanceof LazyList ? list.each() : list.items;
+}
+
+/** A list with one reply for each item. `replyTo` may be called late, and more than once for an item. */
+export function listReply<Item>(
+  type: LazyList['type'],
+  items: readonly Item[],
+  replyTo: (item: Item) => Reply,
+): Reply {
+  if (items.length <= EAGER_ITEMS_MAX) return { type, items: items.map(replyTo) };
+  return new LazyList(type, items.length, () => items.values().map(replyTo));
+}
+
+/** Builds only the reply that the client's protocol needs. */
+export function replyByProtocol(replyIn: (protocol: 2 | 3) => Reply): Reply {
+  return {
+    type: 'by-protocol',
+    get 2() {
+      return replyIn(2);
+    },
+    get 3() {
+      return replyIn(3);
+    },
+  };
+}
+
+export function inProtocol(reply: Reply, protocol: 2 | 3): Reply {
+  return reply.type === 'by-protocol' ? inProtocol(reply[protocol], protocol) : reply;
 }
 
 export const OK: Reply = { type: 'simple', text: 'OK' };
@@ -91,6 +133,8 @@ export function failureReply(code: FailureCode, message: string): Reply {
 
 /** Replaces `ERR` by the error code: `UNAVAILABLE no leader`. */
 export function withCodes(reply: Reply): Reply {
+  if (reply instanceof LazyList)
+    return new LazyList(reply.type, reply.length, () => Iterator.from(reply.each()).map(withCodes));
   if (reply.type === 'array') return { type: 'array', items: reply.items.map(withCodes) };
   if (reply.type !== 'error' || reply.code === undefined) return reply;
   return { type: 'error', text: reply.text.replace(/^ERR/, reply.code.toUpperCase()) };
@@ -126,17 +170,17 @@ export function replyOf(plain: Plain): Reply {
   return { type: 'map', items: Object.entries(plain).flatMap((entry) => entry.map(replyOf)) };
 }
 
-export function itemsInResp2({ type, items }: Extract<Reply, { items: unknown }>): readonly Reply[] {
+export function itemsInResp2({ type, items }: ListReply): readonly Reply[] {
   return type === 'flat-map' ? items.flatMap((item) => (item.type === 'array' ? item.items : item)) : items;
 }
 
 /** A script gets the arrays of nested maps inlined too. */
-export function itemsInScript(reply: Extract<Reply, { items: unknown }>): readonly Reply[] {
+export function itemsInScript(reply: ListReply): readonly Reply[] {
   return itemsInResp2('isFlatInScripts' in reply ? { type: 'flat-map', items: reply.items } : reply);
 }
 
 /** RESP3 groups the items of `pairs` by two, and sends the pairs of a `pair-map` as a map. */
-export function inResp3(reply: Extract<Reply, { items: unknown }>): {
+export function inResp3(reply: ListReply): {
   readonly type: 'array' | 'map' | 'set';
   readonly items: readonly Reply[];
 } {

@@ -8,17 +8,7 @@ import { joinInSlab, slabBytes, slabCopy } from '../codec/slab.ts';
 import { mapValues, type ValueRun } from '../codec/value_run.ts';
 import type { ListShape } from '../kv/requests/result.ts';
 import { formatDouble, formatSampleValue } from './double_text.ts';
-import {
-  BulkArray,
-  bulkReply,
-  inResp3,
-  itemsInResp2,
-  LongArray,
-  OK,
-  PONG,
-  QUEUED,
-  type Reply,
-} from './reply.ts';
+import { BulkArray, bulkReply, inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
 
@@ -98,24 +88,6 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
       return writeItems(listHeader(type, items.length), items, protocol);
     }
   }
-}
-
-/** Whether the reply is better written by `writeInParts`. A stale read may put its revision before it. */
-export function isLongReply(reply: Reply): boolean {
-  const last = reply.type === 'array' && reply.items.length === 2 ? reply.items[1] : reply;
-  return last.type === 'by-protocol' && last.isLong === true;
-}
-
-/** The bytes of `writeReply`, with a part for each item of a `LongArray`. */
-export function* writeInParts(reply: Reply, protocol: Protocol): Generator<Uint8Array, void, void> {
-  if (reply instanceof LongArray) {
-    yield listHeader('array', reply.length);
-    for (const item of reply.each()) yield writeReply(item, protocol);
-  } else if (reply.type === 'by-protocol') yield* writeInParts(reply[protocol], protocol);
-  else if (reply.type === 'array' || reply.type === 'map') {
-    yield listHeader(protocol === 2 ? 'array' : reply.type, reply.items.length);
-    for (const item of reply.items) yield* writeInParts(item, protocol);
-  } else yield writeReply(reply, protocol);
 }
 
 function writeInteger(value: number | bigint): Uint8Array {

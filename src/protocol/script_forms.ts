@@ -4,7 +4,7 @@
  */
 import { fromUtf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/requests/result.ts';
-import type { Reply } from './reply.ts';
+import { LazyList, type Reply } from './reply.ts';
 
 /**
  * - `map`: names and values, alternating;
@@ -28,6 +28,8 @@ export function byProtocol(inResp2: Result, inResp3: Result): Result {
 
 /** Restores the RESP3 reply from the name of its form and its RESP2 reply. */
 export function replyInForm([name, format]: readonly string[], inResp2: Reply): Reply {
+  if (inResp2 instanceof LazyList && (name === 'map' || name === 'set'))
+    return new LazyList(name, inResp2.length, inResp2.each);
   if (inResp2.type === 'array')
     return {
       type: name === 'map' || name === 'pairs' || name === 'pair-map' ? name : 'set',

@@ -5,7 +5,7 @@ import type { Result } from '../kv/requests/result.ts';
 import { decodeScriptError } from '../kv/requests/result_codec.ts';
 import type { Work } from '../kv/work.ts';
 import { formatDouble, formatSampleValue } from '../protocol/double_text.ts';
-import { inResp3, itemsInScript, OK, type Reply } from '../protocol/reply.ts';
+import { inResp3, itemsInScript, lengthOf, OK, type Reply } from '../protocol/reply.ts';
 import { inForm } from '../protocol/script_forms.ts';
 import type { RunningScript } from './running_script.ts';
 import { bytesOf, LuaError, listOf, type Table, textOf, type Value } from './values.ts';
@@ -54,7 +54,7 @@ export function valueOfReply(reply: Reply, script: RunningScript): Value {
       if (reply.type === 'bulk' && reply.value !== null) return textOf(reply.value);
       return isResp2 ? false : null;
     default: {
-      script.budget.spend(reply.items.length);
+      script.budget.spend(lengthOf(reply));
       const shown = isResp2 ? { type: 'array', items: itemsInScript(reply) } : inResp3(reply);
       const items = shown.items.map((item) => valueOfReply(item, script));
       if (shown.type === 'array') return listOf(items);

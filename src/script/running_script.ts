@@ -4,8 +4,12 @@ import type { Reply } from '../protocol/reply.ts';
 import type { Budget } from './budget.ts';
 import type { Value } from './values.ts';
 
-/** `run` executes a command. `check` only answers whether the user may run it, as a boolean or an error. */
-export type Purpose = 'run' | 'check';
+/**
+ * - `run` executes a command;
+ * - `check` only answers whether the user may run it, as a boolean or an error;
+ * - `setresp` has one word, the protocol of the later replies.
+ */
+export type Purpose = 'run' | 'check' | 'setresp';
 export type Call<Answer> = (words: readonly Uint8Array[], purpose: Purpose) => Answer;
 /** A short command answers at once. The work of a long one has begun, so the caller must take its first step at once. */
 export type ReplyOrWork = Reply | Work<Reply>;

@@ -9,13 +9,14 @@ import { fractions } from '../base/fractions.ts';
 import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import type { ScriptStore } from '../kv/evaluation/evaluation.ts';
 import { isStep, isWrite, operationOf } from '../kv/operations/operation.ts';
+import { answerTooLong } from '../kv/requests/answers.ts';
 import type { Script } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
 import { isWork } from '../kv/slices.ts';
 import type { Message } from '../kv/transactions/messages.ts';
 import type { Work } from '../kv/work.ts';
 import { answer, pageForScript, plainAnswer } from '../protocol/answer.ts';
-import { inRedisWords } from '../protocol/arguments.ts';
+import { inRedisWords, isWord } from '../protocol/arguments.ts';
 import type {
   AnswerForm,
   ClientCommand,
@@ -25,7 +26,8 @@ import type {
   ProtocolLimits,
 } from '../protocol/command.ts';
 import { makeCommand } from '../protocol/command_table.ts';
-import { codedReply, errorReply, OK, type Reply, timeReply } from '../protocol/reply.ts';
+import { codedReply, errorReply, inProtocol, OK, type Reply, timeReply } from '../protocol/reply.ts';
+import { fitsAnswer, isShort } from '../protocol/reply_parts.ts';
 import { unknownCursor } from '../protocol/scan_cursor.ts';
 import type { Purpose, ReplyOrWork } from './running_script.ts';
 import { type CursorMemory, ScriptCursors } from './script_cursors.ts';
@@ -50,6 +52,7 @@ export class ScriptCalls {
   readonly #seed: number;
   /** The source of randomness for commands such as RANDOMKEY, from the first one on. */
   #random: (() => number) | null = null;
+  #protocol: 2 | 3 = 2;
   readonly #setting: ScriptEnvironment;
   readonly #store: ScriptStore;
   readonly #mode: Script['mode'];
@@ -78,6 +81,10 @@ export class ScriptCalls {
   }
 
   call(words: readonly Uint8Array[], purpose: Purpose): ReplyOrWork {
+    if (purpose === 'setresp') {
+      this.#protocol = isWord(words[0], '3') ? 3 : 2;
+      return OK;
+    }
     const { used } = this.#context;
     while (used.length > 0) used.pop();
     const command = makeCommand(words[0], words.slice(1), this.#context);
@@ -133,14 +140,20 @@ export class ScriptCalls {
   }
 
   *#replyLater(work: Work<Result>, form: AnswerForm): Work<Reply> {
-    return this.#reply(yield* work, form);
+    const reply = this.#reply(yield* work, form);
+    return isWork(reply) ? yield* reply : reply;
   }
 
-  #reply(result: Result, form: AnswerForm): Reply {
+  #reply(result: Result, form: AnswerForm): ReplyOrWork {
     if (form === 'plain') return plainAnswer(result);
-    return form === 'page'
-      ? pageForScript(result, this.cursors.remember)
-      : answer('resp', form, result, this.cursors.remember);
+    if (form === 'page') return pageForScript(result, this.cursors.remember);
+    const reply = inProtocol(answer('resp', form, result, this.cursors.remember), this.#protocol);
+    return isShort(reply) ? reply : this.#withinLimit(reply);
+  }
+
+  /** A script gets its reply whole. A command's own form can make that far longer than its result, which alone was checked so far. */
+  *#withinLimit(reply: Reply): Work<Reply> {
+    return (yield* fitsAnswer(reply, this.#protocol)) ? reply : plainAnswer(answerTooLong());
   }
 
   /** A read-only script may run twice, since clients repeat it freely. So it may not publish, as in Redis. */

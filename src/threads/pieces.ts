@@ -1,7 +1,9 @@
 /**
  * Passes a tree, such as a reply or a result, to another thread in pieces. A list may have hundreds of thousands of items.
- * `postMessage` would copy them all at once, each with its whole underlying buffer.
+ * `postMessage` would copy them all at once, each with its whole underlying buffer. It also refuses functions, so lazy
+ * parts of a reply are made here, as their turn comes.
  */
+import { LazyList, type Reply, replyByProtocol } from '../protocol/reply.ts';
 import { bytesOf, textOf } from '../script/values.ts';
 
 export interface Tree {
@@ -27,9 +29,10 @@ const SHORT_BYTES = 1024;
 export function* piecesOf(tree: Tree): Generator<Piece, void, void> {
   let piece: Piece = { nodes: [], buffers: [] };
   let bytes = 0;
-  const open = [{ items: [tree] as readonly Tree[], at: 0 }];
+  const open: Iterator<Tree>[] = [[tree].values()];
   for (let list = open.at(-1); list !== undefined; list = open.at(-1)) {
-    if (list.at === list.items.length) {
+    const next = list.next();
+    if (next.done === true) {
       open.pop();
       continue;
     }
@@ -38,20 +41,30 @@ export function* piecesOf(tree: Tree): Generator<Piece, void, void> {
       piece = { nodes: [], buffers: [] };
       bytes = 0;
     }
-    const node = list.items[list.at++];
-    piece.nodes.push(flatten(node, piece.buffers));
-    if (node.items !== undefined) open.push({ items: node.items, at: 0 });
-    if (node.value instanceof Uint8Array) bytes += node.value.length;
+    const node = next.value;
+    const branch = branchOf(node);
+    piece.nodes.push(branch?.flat ?? flatten(node, piece.buffers));
+    if (branch !== null) open.push(branch.items[Symbol.iterator]());
+    else if (node.value instanceof Uint8Array) bytes += node.value.length;
   }
   yield piece;
 }
 
+/** Null for a node without items. */
+function branchOf(node: Tree): { readonly flat: Flat; readonly items: Iterable<Tree> } | null {
+  const { type } = node;
+  if (node instanceof LazyList) return { flat: { type, itemCount: node.length }, items: node.each() };
+  if (type === 'by-protocol') {
+    const { 2: inResp2, 3: inResp3 } = node as Tree & Record<2 | 3, Tree>;
+    return { flat: { type, itemCount: 2 }, items: [inResp2, inResp3] };
+  }
+  if (!('items' in node)) return null;
+  const { items = [], ...fields } = node;
+  return { flat: { ...fields, itemCount: items.length }, items };
+}
+
 function flatten(node: Tree, buffers: ArrayBuffer[]): Flat {
   const { type, value } = node;
-  if (node.items !== undefined) {
-    const { items, ...fields } = node;
-    return { ...fields, itemCount: items.length };
-  }
   if (!(value instanceof Uint8Array)) return node;
   if (value.length <= SHORT_BYTES) return { type, latin1: textOf(value) };
   const copy = new Uint8Array(value);
@@ -84,6 +97,7 @@ export class PieceJoiner {
     const { itemCount, ...fields } = flat;
     const items: Tree[] = [];
     this.#open.push({ items, itemCount });
-    return { ...fields, items };
+    if (flat.type !== 'by-protocol') return { ...fields, items };
+    return replyByProtocol((protocol) => items[protocol - 2] as Reply);
   }
 }

@@ -80,6 +80,18 @@ describe('a long script', () => {
     expect(rig.machine(leader).node?.replica.raft.term).toBe(term);
   });
 
+  it('gets a reply whose rows are made lazily, in either protocol', () => {
+    ask(client, 'TS.ADD', 's', '0', '1', 'LABELS', 'room', 'hall');
+    ask(client, 'TS.ADD', 's', '4999', '7');
+    const found =
+      "redis.call('TS.MRANGE', '-', '+', 'AGGREGATION', 'sum', 1, 'EMPTY', 'FILTER', 'room=hall')";
+    const run = (source: string) => ask(other, 'EVAL_RO', LONG + source, '0');
+    expect(run(`local rows = ${found}[1][3] return #rows + rows[5000][2]`)).toBe(':5007');
+    expect(run(`redis.setresp(3) return ${found}.map.s[3][5000][2].double`)).toBe(':7');
+    // TS.INFO has a part that differs between the protocols.
+    expect(run("redis.setresp(3) return redis.call('TS.INFO', 's').map ~= nil")).toBe(':1');
+  });
+
   it('drops waiting writes and scripts whose client has disconnected', () => {
     stopAtGate(GATED);
     const { router } = rig.machine(leader).node?.groups.get(1) ?? expect.unreachable();

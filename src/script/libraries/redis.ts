@@ -85,6 +85,7 @@ export const REDIS: Library = {
     const protocol = numberIn(version);
     if (protocol !== 2 && protocol !== 3) return refuse('RESP version must be 2 or 3.');
     script.protocol = protocol;
+    script.call([bytesOfText(`${protocol}`)], 'setresp');
     return null;
   },
   acl_check_cmd: (script, args) => {

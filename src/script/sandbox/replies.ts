@@ -1,6 +1,6 @@
 /** Pushes the replies of commands onto the stack of a Lua 5.1 state. Lists and strings need no JavaScript values on the way. */
 import type { Work } from '../../kv/work.ts';
-import { itemsInScript, type Reply } from '../../protocol/reply.ts';
+import { eachOf, itemsInScript, lengthOf, type Reply } from '../../protocol/reply.ts';
 import { valueOfReply } from '../conversion.ts';
 import type { RunningScript } from '../running_script.ts';
 import type { Machine } from './machine.ts';
@@ -18,6 +18,7 @@ export function isLongReply(reply: Reply): boolean {
 /** Counts those of nested lists too, but stops once the reply is long. */
 function countItems(reply: Reply): number {
   if (reply.type !== 'array') return 0;
+  if (lengthOf(reply) >= ITEMS_PER_PAUSE) return ITEMS_PER_PAUSE;
   const { items } = reply;
   let count = items.length;
   for (let at = 0; at < items.length && count < ITEMS_PER_PAUSE; at++) count += countItems(items[at]);
@@ -41,19 +42,28 @@ export class Replies {
     else this.#stack.push(state, valueOfReply(reply, script));
   }
 
-  /** Like `push`, with pauses. After a long reply, the machine's hook is called between the script's instructions. */
-  *pushInSlices(state: number, reply: Reply, script: RunningScript): Work<void> {
-    if (reply.type !== 'array') return this.push(state, reply, script);
-    const { api, hostHook } = this.#machine;
-    const { items } = reply;
-    if (items.length >= ITEMS_PER_PAUSE) api.lua_sethook(state, hostHook, COUNT_HOOK, HOOK_INSTRUCTIONS);
-    this.#beginList(state, items.length);
-    for (let at = 0; at < items.length; at++) {
-      if (items[at].type === 'array') yield* this.pushInSlices(state, items[at], script);
-      else this.push(state, items[at], script);
-      api.lua_rawseti(state, -2, at + 1);
-      if (at % ITEMS_PER_PAUSE === ITEMS_PER_PAUSE - 1) yield script.budget.pause();
+  /**
+   * Like `push`, with pauses. After a long reply, the machine's hook is called between the script's instructions.
+   * @param pushed The items since the last pause. Returns that number afterwards.
+   */
+  *pushInSlices(state: number, reply: Reply, script: RunningScript, pushed = 0): Work<number> {
+    if (reply.type !== 'array') {
+      this.push(state, reply, script);
+      return pushed;
     }
+    const { api, hostHook } = this.#machine;
+    this.#beginList(state, lengthOf(reply));
+    let [at, count] = [0, pushed];
+    for (const item of eachOf(reply)) {
+      if (item.type === 'array') count = yield* this.pushInSlices(state, item, script, count);
+      else this.push(state, item, script);
+      api.lua_rawseti(state, -2, ++at);
+      if (++count < ITEMS_PER_PAUSE) continue;
+      count = 0;
+      api.lua_sethook(state, hostHook, COUNT_HOOK, HOOK_INSTRUCTIONS);
+      yield ITEMS_PER_PAUSE + script.budget.pause();
+    }
+    return count;
   }
 
   /** @param capacity It decides the length that Lua finds once a script has removed items. */

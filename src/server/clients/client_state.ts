@@ -52,6 +52,8 @@ export class ClientState<Parser extends ParserState = ParserState> extends Conne
   isRelaying = false;
   /** Null until the first subscription. */
   subscriber: Subscriber | null = null;
+  /** The pushes that wait for the end of a long answer. */
+  waitingPushBytes = 0;
   /** A driver's subscriptions, each with a subscriber of its own. Null until the first. */
   streamSubscribers: Set<Subscriber> | null = null;
   /** Set in a relay whose client tracks keys at the proxy. */

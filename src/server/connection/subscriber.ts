@@ -12,7 +12,12 @@ export interface SubscribedClient {
   readonly id: number;
   readonly connection: Connection;
   readonly protocol: Protocol;
+  /** See `ClientState`. */
+  readonly waitingPushBytes?: number;
 }
+
+/** A session that sends long answers has `push`, which writes between two replies. */
+type Holder = MemoryHolder & { push?(bytes: Uint8Array): number };
 
 /** A message for a proxy, which gets it from two nodes. */
 export interface RelayedMessage {
@@ -31,7 +36,7 @@ export type Port = 'first' | 'cluster';
 
 export class Subscriber {
   readonly client: SubscribedClient;
-  readonly holder: MemoryHolder;
+  readonly holder: Holder;
   readonly port: Port;
   /** The subscriptions, each under the `nameOf` its bytes. */
   readonly names: Readonly<Record<Scope, Map<string, Uint8Array>>> = {
@@ -52,7 +57,7 @@ export class Subscriber {
   /** When a write last found that the client had read all earlier output. */
   #caughtUpAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(client: SubscribedClient, holder: MemoryHolder, port: Port = 'first') {
+  constructor(client: SubscribedClient, holder: Holder, port: Port = 'first') {
     this.port = port;
     this.client = client;
     this.holder = holder;
@@ -63,7 +68,8 @@ export class Subscriber {
   }
 
   get unreadBytes(): number {
-    return this.#partBytes + this.client.connection.bufferedBytes;
+    const { connection, waitingPushBytes = 0 } = this.client;
+    return this.#partBytes + waitingPushBytes + connection.bufferedBytes;
   }
 
   /** The number in a confirmation. Redis counts channels and patterns together, and shard channels apart. */
@@ -91,11 +97,16 @@ export class Subscriber {
     let from = 0;
     for (let at = 0; at < parts.length; at++) {
       if (parts[at].length < SHARED_BYTES) continue;
-      if (from < at) connection.write(joinInSlab(parts.slice(from, at)));
-      connection.write(parts[at]);
+      if (from < at) this.#write(joinInSlab(parts.slice(from, at)));
+      this.#write(parts[at]);
       from = at + 1;
     }
-    if (from < parts.length) connection.write(joinInSlab(from === 0 ? parts : parts.slice(from)));
+    if (from < parts.length) this.#write(joinInSlab(from === 0 ? parts : parts.slice(from)));
+  }
+
+  #write(bytes: Uint8Array): void {
+    if (this.holder.push === undefined) this.client.connection.write(bytes);
+    else this.holder.push(bytes);
   }
 }
 

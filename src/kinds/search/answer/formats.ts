@@ -3,7 +3,7 @@
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { decodeString } from '../../../codec/json_tokens.ts';
 import { finish } from '../../../kv/work.ts';
-import { bulkReply, errorReply, type Reply } from '../../../protocol/reply.ts';
+import { bulkReply, errorReply, type Reply, replyByProtocol } from '../../../protocol/reply.ts';
 import { numberResult } from '../../json/command_parts.ts';
 import { isObject, type Json, openJson, StepCounter, typeOfJson } from '../../json/json_tree.ts';
 import { KEY_COLUMN, type Stage } from '../parse/pipeline.ts';
@@ -55,12 +55,7 @@ export function expandedReply(
     : errorReply(
         `FORMAT EXPAND answers at most ${EXPANDED_VALUES_MAX} values in ${EXPANDED_BYTES_MAX} bytes: ask for less, or for FORMAT STRING`,
       );
-  return {
-    type: 'by-protocol',
-    2: errorReply(NEEDS_RESP3),
-    3: reply.type === 'by-protocol' ? reply[3] : reply,
-    ...('isLong' in reply && { isLong: reply.isLong }),
-  };
+  return replyByProtocol((protocol) => (protocol === 2 ? errorReply(NEEDS_RESP3) : reply));
 }
 
 /** The columns that still have what a path selects when the stages end. */

@@ -2,7 +2,14 @@
 
 import { bytesOfText } from '../../../codec/byte_text.ts';
 import { concatBytes, utf8 } from '../../../codec/bytes.ts';
-import { bulkReply, LongArray, type Reply, replyOf } from '../../../protocol/reply.ts';
+import {
+  bulkReply,
+  LazyList,
+  listReply,
+  type Reply,
+  replyByProtocol,
+  replyOf,
+} from '../../../protocol/reply.ts';
 import type { UseFigures } from '../../../protocol/search_use.ts';
 import { DEFAULT_SPEC } from '../../../vector/spec.ts';
 import { type Definition, type FieldDefinition, FLAGS } from '../define/definition.ts';
@@ -35,25 +42,11 @@ function map(fields: Readonly<Record<string, Reply | undefined | false>>): Reply
   };
 }
 
-/** Builds only the reply that the client's protocol needs. */
-function byProtocol(inResp2: () => Reply, inResp3: () => Reply, { isLong = false } = {}): Reply {
-  return {
-    type: 'by-protocol',
-    isLong,
-    get 2() {
-      return inResp2();
-    },
-    get 3() {
-      return inResp3();
-    },
-  };
-}
-
 /** @param itemsOf It makes equally many items of each row. */
 function arrayOfRows(rows: Value, itemsOf: (row: Value) => Reply[], head: readonly Reply[] = []): Reply {
   if (!arePacked(rows)) return array([...head, ...listIn(rows).flatMap(itemsOf)]);
   const [first] = rowsIn(rows);
-  return new LongArray(head.length + countOfRows(rows) * itemsOf(first).length, function* () {
+  return new LazyList('array', head.length + countOfRows(rows) * itemsOf(first).length, function* () {
     yield* head;
     for (const row of rowsIn(rows)) yield* itemsOf(row);
   });
@@ -69,10 +62,10 @@ function rowsReply(
   const inResp2 = (row: Value): Reply[] =>
     Object.values(partsOf(listIn(row), 2)).filter((part) => part !== false);
   const inResp3 = (row: Value): Reply[] => [map({ ...partsOf(listIn(row), 3), values: array([]) })];
-  return byProtocol(
-    () => arrayOfRows(rows, inResp2, [replyOf(totals[2])]),
-    () => resultsInResp3(totals[3], arrayOfRows(rows, inResp3), format),
-    { isLong: arePacked(rows) },
+  return replyByProtocol((protocol) =>
+    protocol === 2
+      ? arrayOfRows(rows, inResp2, [replyOf(totals[2])])
+      : resultsInResp3(totals[3], arrayOfRows(rows, inResp3), format),
   );
 }
 
@@ -170,24 +163,17 @@ function columnIn(pairs: readonly Value[], name: string | undefined): Value {
 
 export function hybridReply(answer: Value): Reply {
   const [total, lines, workMs] = listIn(answer);
-  const reply = map({
+  return map({
     total_results: replyOf(numberIn(total)),
     results: arrayOfRows(lines, (line) => [STRINGS.fields(line)]),
     warnings: array([]),
     execution_time: double(numberIn(workMs)),
   });
-  return arePacked(lines) ? { type: 'by-protocol', 2: reply, 3: reply, isLong: true } : reply;
 }
 
 /** @param cursor 0 after the last page. */
 export function pageReply(reply: Reply, cursor: bigint): Reply {
-  const pair = (protocol: 2 | 3) => (): Reply => {
-    return array([
-      reply.type === 'by-protocol' ? reply[protocol] : reply,
-      { type: 'integer', value: cursor },
-    ]);
-  };
-  return byProtocol(pair(2), pair(3), { isLong: reply.type === 'by-protocol' && reply.isLong });
+  return array([reply, { type: 'integer', value: cursor }]);
 }
 
 /** FT.EXPLAINCLI: a line an item. */
@@ -196,13 +182,12 @@ export function explanationReply(text: Value): Reply {
 }
 
 export function namesReply(names: Value): Reply {
-  return { type: 'set', items: listIn(names).map(replyOfValue) };
+  return listReply('set', listIn(names), replyOfValue);
 }
 
 /** @param use Undefined in a script, whose result must not depend on the node. */
 export function infoReply(info: IndexInfo, use: UseFigures | undefined): Reply {
-  const reply = (protocol: 2 | 3) => (): Reply => describeIndex(info, use, protocol);
-  return byProtocol(reply(2), reply(3));
+  return replyByProtocol((protocol) => describeIndex(info, use, protocol));
 }
 
 /** Redis' sizes are those of memory. Ours are estimates of the disk, but for the graphs and the total. */

@@ -4,7 +4,7 @@ import { byteTextOf } from '../../../codec/byte_text.ts';
 import { concatBytes, utf8 } from '../../../codec/bytes.ts';
 import { itemsOf } from '../../../kv/requests/division.ts';
 import type { Result } from '../../../kv/requests/result.ts';
-import { bulkReply, LongArray, type Reply, replyOf } from '../../../protocol/reply.ts';
+import { bulkReply, LazyList, type Reply, replyOf } from '../../../protocol/reply.ts';
 import { decodeLabels, type Label } from '../series/properties.ts';
 import { bytesIn, type Found, foundOf, PackedRows, type Query, widthOf } from './query.ts';
 
@@ -35,7 +35,6 @@ export function queryReply(query: Query, presentation: Presentation, result: Res
   ];
   return {
     type: 'by-protocol',
-    isLong,
     get 2(): Reply {
       return array(all.map((found) => array(entryOf(found, 2))));
     },
@@ -95,7 +94,7 @@ function rowsReply(
     for (let at = 0; at < length; at++) items[at] = replyAt(at);
     return array(items);
   }
-  return new LongArray(length, function* each() {
+  return new LazyList('array', length, function* each() {
     for (let at = 0; at < length; at++) yield replyAt(at);
   });
 }

@@ -6,24 +6,35 @@
  * messages carry an id, and a failure of the cluster is an error of the call, never a reply.
  */
 
+import { assert } from '../../../base/assert.ts';
 import { maybe, sometimes } from '../../../base/rare.ts';
 import { RETIRED_MESSAGE } from '../../../base/retirement.ts';
 import { witness } from '../../../base/witness.ts';
-import { isPoint, isPointWrite, isWrite, operationOf } from '../../../kv/operations/operation.ts';
+import { joinInSlab } from '../../../codec/slab.ts';
+import {
+  isCollectionScan,
+  isPoint,
+  isPointWrite,
+  isWrite,
+  operationOf,
+} from '../../../kv/operations/operation.ts';
 import { inPiecesIfLong, isInPieces } from '../../../kv/reads/long_answer.ts';
 import { bytesOf, itemsOf } from '../../../kv/requests/division.ts';
 import { DEFAULT_BUCKET, type PointWrite, type Request } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { SLICE_COST } from '../../../kv/slices.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
 import { isEmptyAnswer } from '../../../kv/transactions/readiness.ts';
 import { hasLostAnswer, isNotOpen } from '../../../kv/transactions/sessions.ts';
 import { KeyCollector } from '../../../kv/transactions/touched_keys.ts';
+import { finish, type Work } from '../../../kv/work.ts';
 import { ClientParser } from '../../../protocol/client_parser.ts';
 import type { ClientCommand, TaskCommand } from '../../../protocol/command.ts';
 import { say } from '../../../protocol/node_commands.ts';
 import { errorReply, OK, QUEUED, type Reply } from '../../../protocol/reply.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { ErrorCode, RelayStatus } from '../../../wire/envelopedb_pb.ts';
+import { RESPONSE_BYTES_MAX } from '../../../wire/frame_reader.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { isFailure } from '../../clients/leader_wait.ts';
 import { type Done, isUnknown } from '../../cluster/routing/router_job.ts';
@@ -51,6 +62,11 @@ import { areSimpleReads, divided, merged } from './relay_plan.ts';
 import type { Relays } from './relays.ts';
 
 type Answer = Extract<Body, { case: 'relayed' }>['value'];
+
+interface Rest {
+  readonly rest: LongAnswerRest;
+  readonly following: Uint8Array[];
+}
 
 const MALFORMED: Problem = {
   code: ErrorCode.INVALID,
@@ -89,8 +105,8 @@ export class Relay extends FramedCall implements LongAnswerSender {
   #writtenBytes = 0;
   /** Ends the wait for messages, or the sending of a long reply. */
   #interrupt: (() => void) | null = null;
-  /** The rest of the reply, if that comes in pieces. */
-  #rest: LongAnswerRest | null = null;
+  /** The rests of the replies that come in pieces, each with the replies after it. Null if there are none. */
+  #rests: Rest[] | null = null;
   #messages = 0;
   /** The last of the call's messages that some node may lack. */
   #lagging: Uint8Array | null = null;
@@ -130,9 +146,9 @@ export class Relay extends FramedCall implements LongAnswerSender {
     return true;
   }
 
-  /** A reply in pieces needs a call of its own. */
-  get takesLongReply(): boolean {
-    return this.slots.length === 1 && this.#relays.takesPieces;
+  /** The proxy puts all pieces before the reply to the first unit, which is one command or one transaction. */
+  get #sendsPieces(): boolean {
+    return this.#units === 1 && this.#relays.takesPieces;
   }
 
   get #isRepeated(): boolean {
@@ -223,14 +239,17 @@ export class Relay extends FramedCall implements LongAnswerSender {
     if (this.#lagging !== null) answer.anchor = [this.#lagging];
     if (this.waitMs > 0 && isEmptyAnswer(results[0])) answer.status = RelayStatus.TIMED_OUT;
     conversation.onClosed();
-    if (this.#rest === null) this.#end(answer);
-    else this.#sendPieces(replies[0], this.#rest);
+    const rests = this.#rests;
+    if (rests === null) this.#end(answer);
+    else if (this.#sendsPieces) this.#sendPieces(answer, replies, rests[0].rest);
+    else finish(this.#collect(answer, replies, rests));
   }
 
-  /** No reply follows it. */
   addLongAnswer(rest: LongAnswerRest): Uint8Array[] {
-    this.#rest = rest;
-    return [];
+    const following: Uint8Array[] = [];
+    this.#rests ??= [];
+    this.#rests.push({ rest, following });
+    return following;
   }
 
   refuse(problem: Problem, hasApplied: 'maybe' | 'no' = 'no'): void {
@@ -320,11 +339,14 @@ export class Relay extends FramedCall implements LongAnswerSender {
     )
       this.refuse(NOT_REPEATABLE);
     else if (this.once?.session === 0n && slots.some(needsMessageId)) this.refuse(NO_SESSION);
+    // An earlier attempt at a node of the last release may have executed them together.
+    else if (this.#units > 1 && !this.#isRepeated && requests.some(mayOutgrowFrame))
+      this.#end({ status: RelayStatus.SINGLY });
     else if (hasSeveral && (this.taskAt >= 0 || this.waitMs > 0)) this.#end({ status: RelayStatus.SINGLY });
     else if (hasSeveral && !areSimpleReads(requests)) this.#runMerged();
     else if (this.waitMs > 0) this.#runWaiting(requests[0]);
     else {
-      if (requests.length === 1 && this.takesLongReply && isPointWrite(requests[0]))
+      if (requests.length === 1 && this.#sendsPieces && isPointWrite(requests[0]))
         this.#allowPieces(requests[0]);
       this.run();
     }
@@ -380,7 +402,7 @@ export class Relay extends FramedCall implements LongAnswerSender {
       });
     else if (!this.#relays.takesPieces || !results.some((result, at) => needsPieces(requests[at], result)))
       return failed < 0 ? results : results.slice(0, failed);
-    else if (!this.takesLongReply) this.#end({ status: RelayStatus.SINGLY });
+    else if (!this.#sendsPieces) this.#end({ status: RelayStatus.SINGLY });
     else {
       // Most replies fit into a frame, so that was tried first.
       this.requests = [inPiecesIfLong(requests[0], this.executor.parts.limits)];
@@ -413,8 +435,9 @@ export class Relay extends FramedCall implements LongAnswerSender {
   /**
    * Sends a reply that is too long for one frame as several responses. The proxy always reads, so only the connection sets the pace.
    * It gives its client nothing before the last piece, and so can repeat the call if the answer ends early.
+   * @param replies The last is the first piece.
    */
-  #sendPieces(head: Uint8Array, rest: LongAnswerRest): void {
+  #sendPieces(answer: Answer, replies: readonly Uint8Array[], rest: LongAnswerRest): void {
     const { longReplies, send } = this.#relays;
     // A repeat cannot get a write's answer again.
     const hasWritten = this.requests.some(isWrite);
@@ -425,7 +448,7 @@ export class Relay extends FramedCall implements LongAnswerSender {
       rest.close();
       if (!longReplies.delete(rest)) return;
       if (last === null) this.refuse(ENDED_EARLY, hasWritten ? 'maybe' : 'no');
-      else this.#end({ replies: [last] });
+      else this.#end({ ...answer, replies: replies.with(-1, last) });
     };
     let isFetching = false;
     longReplies.set(rest, () => {
@@ -438,8 +461,26 @@ export class Relay extends FramedCall implements LongAnswerSender {
       }, patience);
     });
     this.#interrupt = () => end(null);
-    sendPiece(head);
+    sendPiece(replies[replies.length - 1]);
     if (this.ending !== null) end(null);
+  }
+
+  /** Joins the pieces of each long reply, for a call whose replies share one frame. Only a call of one command has pinned answers. */
+  *#collect(answer: Answer, replies: Uint8Array[], rests: readonly Rest[]): Work<void> {
+    let bytes = 0;
+    for (const { rest, following } of rests) {
+      const pieces = replies.splice(-1);
+      while (!rest.isDone) {
+        if (this.isCancelled) return this.refuse(ENDED_EARLY, 'maybe');
+        const piece = takePiece(rest);
+        pieces.push(piece);
+        bytes += piece.length;
+        if (bytes > RESPONSE_BYTES_MAX) return this.refuse(NOT_REPEATABLE);
+        yield SLICE_COST;
+      }
+      replies.push(joinInSlab(pieces), ...following);
+    }
+    this.#end(answer);
   }
 
   #end(value: Answer): void {
@@ -460,6 +501,18 @@ export class Relay extends FramedCall implements LongAnswerSender {
 /** Whether the command has a request, or is a task. */
 function isExecuted({ command, request, reply }: Slot): boolean {
   return request !== null || (reply === null && command.verb === 'task');
+}
+
+function takePiece(rest: LongAnswerRest): Uint8Array {
+  const pieces: (Uint8Array | null)[] = [];
+  rest.next((bytes) => pieces.push(bytes));
+  assert(pieces[0] instanceof Uint8Array, 'a reply whose result is here gives its pieces at once');
+  return pieces[0];
+}
+
+/** The result of a scan of collections may be packed, so that its limit does not bound the reply. */
+function mayOutgrowFrame(request: Request): boolean {
+  return 'steps' in request ? request.steps.some(isCollectionScan) : isCollectionScan(request);
 }
 
 /** Whether the read was refused for a length that it may have in pieces. */

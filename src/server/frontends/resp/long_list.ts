@@ -26,6 +26,8 @@ interface Input {
 export interface LongAnswerRest {
   /** The memory of the items that came with the result. */
   readonly knownBytes: number;
+  /** The memory that it keeps beyond that. So many bytes may wait in the connection, since sending them frees more. */
+  readonly aheadBytes: number;
   readonly isDone: boolean;
   /** Calls `done` with the next bytes, possibly before returning, or with null if the answer has ended early. */
   next(done: (bytes: Uint8Array | null) => void, patience?: Patience): void;
@@ -36,6 +38,7 @@ export interface LongAnswerRest {
 
 export class LongList implements LongAnswerRest {
   readonly knownBytes: number;
+  readonly aheadBytes = 0;
   readonly #exchange: PieceExchange;
   readonly #inputs: Input[];
   readonly #pieceBytes: number;

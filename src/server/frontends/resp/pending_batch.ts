@@ -128,10 +128,9 @@ export class PendingBatch extends Call {
   take(command: ClientCommand, kind: CommandClass): void {
     const { client, conversation } = this;
     const taken = conversation.take(command);
-    // A subscriber's messages would come between the pieces.
     const { request, reply } = this.add(
       command,
-      isRequest(taken) && !client.isSubscribed ? inPiecesIfLong(taken, conversation.parts.limits) : taken,
+      isRequest(taken) ? inPiecesIfLong(taken, conversation.parts.limits) : taken,
     );
     witness?.onCommand(client, request);
     client.tracker?.onCommand(command, request, conversation.isQueueing);

@@ -25,6 +25,8 @@ const CLOSING_MS = 1000;
 interface QueuedAnswer {
   readonly list: LongAnswerRest;
   readonly following: Uint8Array[];
+  /** The pushes after those. */
+  readonly pushes: Uint8Array[];
 }
 
 export class ReplySender {
@@ -61,18 +63,13 @@ export class ReplySender {
     this.#holdsInputBack = holdsInputBack;
   }
 
-  /** A subscriber's messages would come between the pieces. */
-  get takesLongReply(): boolean {
-    return !this.#client.isSubscribed;
-  }
-
   get isBusy(): boolean {
     return this.#replies.length > 0;
   }
 
   get heldBytes(): number {
     if (!this.isBusy) return 0;
-    let bytes = HELD_PIECES * PIECE_BYTES.value;
+    let bytes = HELD_PIECES * PIECE_BYTES.value + this.#client.waitingPushBytes;
     for (const { list, following } of this.#replies)
       bytes += following.reduce((sum, { length }) => sum + length, list.knownBytes);
     return bytes;
@@ -81,7 +78,7 @@ export class ReplySender {
   /** Queues the items of a list, to be sent in a later turn. Returns the place for the replies after it. */
   addLongAnswer(list: LongAnswerRest): Uint8Array[] {
     const following: Uint8Array[] = [];
-    this.#replies.push({ list, following });
+    this.#replies.push({ list, following, pushes: [] });
     if (this.#isStopped) this.stop();
     else if (this.#replies.length === 1) {
       this.#awaitsDrain = false;
@@ -93,17 +90,20 @@ export class ReplySender {
   /** Writes a push, which must not come inside a long answer. Returns how many bytes the client has not read. */
   push(bytes: Uint8Array): number {
     const { connection } = this.#client;
-    const following = this.#replies.at(-1)?.following;
-    if (following !== undefined) following.push(bytes);
-    else if (!this.#isStopped) connection.write(bytes);
-    return connection.bufferedBytes + this.heldBytes;
+    const last = this.#replies.at(-1);
+    if (last !== undefined) {
+      last.pushes.push(bytes);
+      this.#client.waitingPushBytes += bytes.length;
+    } else if (!this.#isStopped) connection.write(bytes);
+    return connection.bufferedBytes + this.#client.waitingPushBytes;
   }
 
   /** Fetches the next piece, if the connection can take it. */
   resume(): void {
     if (!this.isBusy || this.#isFetching) return;
-    if (this.#awaitsDrain && (!this.#holdsInputBack() || this.#parts.clients.memory.isFull)) return;
     const [reply] = this.#replies;
+    const mustWait = this.#awaitsDrain && this.#client.connection.bufferedBytes >= reply.list.aheadBytes;
+    if (mustWait && (!this.#holdsInputBack() || this.#parts.clients.memory.isFull)) return;
     this.#isFetching = true;
     reply.list.next((bytes) => {
       if (this.#isStopped) return;
@@ -128,13 +128,16 @@ export class ReplySender {
     for (const { list } of this.#replies.splice(0)) list.close();
   }
 
-  #write({ list, following }: QueuedAnswer, bytes: Uint8Array): void {
+  #write({ list, following, pushes }: QueuedAnswer, bytes: Uint8Array): void {
     sometimes('an answer is sent in pieces');
     const { clock, clients } = this.#parts;
     const { connection, wait } = this.#client;
     clients.counts.bytesOut += bytes.length;
-    this.#awaitsDrain = !connection.write(list.isDone ? joinInSlab([bytes, ...following]) : bytes);
-    if (list.isDone) this.#replies.shift()?.list.close();
+    this.#awaitsDrain = !connection.write(list.isDone ? joinInSlab([bytes, ...following, ...pushes]) : bytes);
+    if (list.isDone) {
+      for (const { length } of pushes) this.#client.waitingPushBytes -= length;
+      this.#replies.shift()?.list.close();
+    }
     this.activeAtMs = clock.monotonicMs();
     // The commands after this one have not waited for a leader yet.
     if (this.#parts.shards.first.replica.leader !== null) wait.onProgress(this.activeAtMs);

@@ -2,12 +2,11 @@
 
 import { byteTextOf } from '../../../codec/byte_text.ts';
 import { isWrite } from '../../../kv/operations/operation.ts';
-import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import { errorResult, type PiecesResult, type Result } from '../../../kv/requests/result.ts';
 import { ValueList } from '../../../kv/requests/value_list.ts';
 import type { Reply } from '../../../protocol/reply.ts';
-import { isLongReply } from '../../../protocol/reply_writer.ts';
+import { isShort } from '../../../protocol/reply_parts.ts';
 import { type RetryAdvice, styledReply } from '../../../protocol/styled_reply.ts';
 import { type ClientMemory, MEMORY_FULL } from '../../connection/client_memory.ts';
 import type { Call } from '../calls/call.ts';
@@ -20,8 +19,6 @@ const NO_MEMORY = errorResult('overloaded', MEMORY_FULL);
 const PIECES_LOST = errorResult('unknown', 'the write took effect, but its long answer was lost');
 
 export interface LongAnswerSender {
-  /** False if it takes no further long answer. That of a search is then written at once. */
-  readonly takesLongReply: boolean;
   /** Takes the rest of an answer whose header is written. Returns the place for the replies after it. */
   addLongAnswer(rest: LongAnswerRest): Uint8Array[];
 }
@@ -66,10 +63,7 @@ export function respond(
       request === null || result === null
         ? (slot.reply as Reply)
         : call.conversation.replyTo(dialect, command, request, failure ?? result);
-    const long =
-      request?.type === 'search' && result !== null && isLongReply(reply) && sender.takesLongReply
-        ? new LongReply(reply, slot.protocol, answerBytes(result))
-        : null;
+    const long = isShort(reply) ? null : new LongReply(reply, slot, result);
     const bytes = long?.head() ?? styledReply(reply, slot, retry);
     executor.count(slot, result, reply.type === 'error' ? (reply.code ?? 'rejected') : null, ms);
     if (reply.type === 'error')
@@ -78,7 +72,7 @@ export function respond(
         byteTextOf(bytes.subarray(1, ERROR_START_BYTES)),
       );
     clients.counts.bytesOut += bytes.length;
-    longestBytes = Math.max(longestBytes, long?.knownBytes ?? bytes.length);
+    longestBytes = Math.max(longestBytes, long?.knownBytes ?? 0, bytes.length);
     output.push(bytes);
     if (pieces !== null) output = sender.addLongAnswer(new LongList(pieces, slot.protocol, exchange));
     else if (long?.isDone === false) output = sender.addLongAnswer(long);
