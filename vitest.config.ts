@@ -56,7 +56,7 @@ export default defineConfig({
       { extends: true, test: { name: 'isolated', include: [ISOLATED] } },
       { ...compiled, test: { name: 'alone', include: [ALONE], fileParallelism: false } },
     ],
-    setupFiles: ['test/runner/time_limits.ts', 'test/runner/address_space.ts'],
+    setupFiles: ['test/runner/time_limits.ts', 'test/runner/address_space.ts', 'test/runner/defects.ts'],
     // Two cores are the smallest machine that the whole run must fit.
     maxWorkers: 2,
     sequence: { sequencer: LongestFirst },

@@ -6,8 +6,10 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { hostname, machine, release, totalmem, type } from 'node:os';
 import { formatAddress, isSameAddress, parseHost, storedAddress } from '../base/address.ts';
+import { setDefectReporter } from '../base/defects.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import { assertComplete } from '../directory/paths.ts';
+import { defectLog } from '../io/defect_log.ts';
 import type { LogLevel } from '../io/logger.ts';
 import type { Address } from '../io/network.ts';
 import { NodeClock } from '../io/node/clock.ts';
@@ -156,6 +158,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
   }
   if (flags['standby-of'] && options.type !== 'standby') await overrideStandby(disk, directory, flags);
   if (anew !== null) writeIdentity(directory, anew);
+  setDefectReporter(defectLog(logger, new NodeClock()));
   const login = loginOf(flags, namedNodesOf(options));
   const host = { ...options, logger, security, login, network, tuning, diskOptions, disk, lock, admin };
   return await run(host, options);

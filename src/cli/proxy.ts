@@ -1,9 +1,12 @@
 /** `envelopedb proxy`: its options, and the process around a proxy. */
+
 import { chmodSync, lstatSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { resolve } from 'node:path';
 import { type ConnectionOptions, createSecureContext } from 'node:tls';
 import { type Address, formatAddress, isLoopback, parseAddresses, parseHost } from '../base/address.ts';
+import { setDefectReporter } from '../base/defects.ts';
+import { defectLog } from '../io/defect_log.ts';
 import type { LogLevel } from '../io/logger.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { NodeNetwork } from '../io/node/network.ts';
@@ -105,6 +108,7 @@ async function runProxy(values: Values): Promise<void> {
   const [keyBytes, valueBytes] = [Number(values['key-bytes-max']), Number(values['value-bytes-max'])];
   const socket = listen.find((address) => address.port === 0)?.host;
   logger.log('info', 'starting', { version: version(), nodejs: process.version });
+  setDefectReporter(defectLog(logger, new NodeClock()));
   setStopper({ stop: () => process.exit(0) });
   spaceOutCollections();
   keepObjectsFast();

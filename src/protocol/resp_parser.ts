@@ -10,6 +10,7 @@ import { fatal, inRedisWords, invalid, tooManyWords, unwatched, WORDS_MAX } from
 import type { ClientInput, Reading } from './client_input.ts';
 import type { ClientCommand, CommandContext, FoundCommand } from './command.ts';
 import { understand } from './command_table.ts';
+import { commandAfterDefect } from './defects.ts';
 import { unknownWord } from './quoted_word.ts';
 
 const CR = 0x0d;
@@ -108,8 +109,12 @@ export class RespParser {
       return this.#mayBeWatch ? unwatched(this.#error) : invalid(this.#error);
     }
     const verb = this.#verb;
-    const command = typeof verb === 'string' ? invalid(verb) : understand(verb, args, this.#context);
-    return command.verb === 'invalid' ? inRedisWords(command) : command;
+    try {
+      const command = typeof verb === 'string' ? invalid(verb) : understand(verb, args, this.#context);
+      return command.verb === 'invalid' ? inRedisWords(command) : command;
+    } catch (error) {
+      return commandAfterDefect(error, this.#context);
+    }
   }
 
   #readElement(): 'read' | 'incomplete' | ClientCommand {

@@ -4,6 +4,7 @@
  * Each byte is scanned for the line end only once. A line over the limit is skipped without being stored, and its error
  * names the limit.
  */
+
 import { concatBytes } from '../codec/bytes.ts';
 import { joinSmallPieces } from '../codec/pieces.ts';
 import { fatal, invalid, isWord, tooManyWords, unwatched, WORDS_MAX, wrongCount } from './arguments.ts';
@@ -11,6 +12,7 @@ import { refuseNestedVerb } from './carried.ts';
 import type { ClientInput, Reading } from './client_input.ts';
 import type { ClientCommand, CommandContext, FoundCommand } from './command.ts';
 import { makeCommand, understand } from './command_table.ts';
+import { commandAfterDefect } from './defects.ts';
 import { refuseForeignInput } from './foreign_text.ts';
 import { once } from './session_commands.ts';
 import { cut, split, textArguments } from './text_arguments.ts';
@@ -103,8 +105,12 @@ export class TextParser {
     if (length === 0) return null;
     if (length > this.#context.lineBytes) return this.#lineTooLong(length);
     const whole = length === line.length ? line : line.subarray(0, length);
-    const command = this.#parse(whole, 'alone');
-    return command?.verb === 'invalid' ? (refuseForeignInput(whole) ?? command) : command;
+    try {
+      const command = this.#parse(whole, 'alone');
+      return command?.verb === 'invalid' ? (refuseForeignInput(whole) ?? command) : command;
+    } catch (error) {
+      return commandAfterDefect(error, this.#context);
+    }
   }
 
   #lineTooLong(bytes: number): ClientCommand {

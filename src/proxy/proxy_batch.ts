@@ -7,6 +7,7 @@
  */
 
 import { create } from '@bufbuild/protobuf';
+import { containDefect } from '../base/defects.ts';
 import type { Outcome } from '../base/errors.ts';
 import { sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
@@ -55,6 +56,8 @@ export interface BatchOwner {
   holdPieces(bytes: number): Uint8Array | null;
   /** Some units have their replies, and others not yet. Call `send` when there is room for more. */
   onProgress(): void;
+  /** Drops the connection. */
+  evict(): void;
   /** Called once. With an error, the first `sent` units without a reply were in the call that has failed. */
   onBatchDone(
     failure: { readonly error: Error; readonly units: readonly Unit[]; readonly sent: number } | null,
@@ -164,9 +167,14 @@ export class ProxyBatch {
       isProgress: ({ message }: { readonly message: string }) => this.#waitsForIndex(first, message),
       pieces: this,
     };
-    const call = owner.engine.call({ case: 'relay', value }, readLevel, (outcome) =>
-      this.#onOutcome(units, outcome),
-    );
+    const call = owner.engine.call({ case: 'relay', value }, readLevel, (outcome) => {
+      try {
+        this.#onOutcome(units, outcome);
+      } catch (error) {
+        if (!containDefect(error, 'reply')) throw error;
+        owner.evict();
+      }
+    });
     this.#call ??= call;
   }
 

@@ -317,7 +317,7 @@ export class ProxySession extends ClientSession implements BatchOwner, OwnComman
         ? NO_AUTH
         : code === 'INVALID'
           ? errorReply(message)
-          : why(code === 'OVERLOADED' ? 'overloaded' : 'unavailable');
+          : why(code === 'OVERLOADED' ? 'overloaded' : code === 'INTERNAL' ? 'internal' : 'unavailable');
     if (mayHaveApplied || code !== 'INVALID') this.stopTaking();
     for (const [at, unit] of units.entries()) {
       const isUnknown = mayHaveApplied && at < sent && (unit.mayWrite || unit.mayPublish);

@@ -8,6 +8,7 @@
  * the store applies only entries that the fork has. Otherwise `mixed_batches.ts` aborts the evaluation.
  */
 
+import type { Stage } from '../base/defects.ts';
 import { CorruptionError, DiskError } from '../base/errors.ts';
 import { maybe, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
@@ -16,6 +17,7 @@ import { type Effects, evaluate } from '../kv/evaluation/evaluation.ts';
 import { LEAVES_SHARD } from '../kv/operations/footprint.ts';
 import { decodeWrite } from '../kv/operations/write_codec.ts';
 import { OK } from '../kv/requests/answers.ts';
+import { defectResult } from '../kv/requests/defect.ts';
 import { type Evaluated, isEvaluated, type PointRead, type Write } from '../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../kv/requests/result.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
@@ -194,7 +196,12 @@ export class Forecast {
   read(request: PointRead, term: Term, timeMs: number): Prediction | null {
     const machine = this.isReady(term) ? this.#fork?.machine : undefined;
     if (machine === undefined) return null;
-    const result = machine.readAt(request, timeMs);
+    let result: Result | null;
+    try {
+      result = machine.readAt(request, timeMs);
+    } catch (error) {
+      result = this.#failureOf(error, 'read');
+    }
     this.#steps += result === null ? SLICE_COST : machine.touchedBytes / BYTES_PER_STEP;
     return result === null ? null : { result, write: null, needsTime: machine.mayMeetDue(timeMs) };
   }
@@ -224,11 +231,11 @@ export class Forecast {
     return steps;
   }
 
-  /** @throws the error, unless a disk has caused it. */
-  #failureOf(error: unknown): Result {
+  /** Drops the fork, which the error may have left half changed. @throws the error, if it is a defect that cannot be contained. */
+  #failureOf(error: unknown, stage: Stage = 'script'): Result {
     this.#fork = null;
     if (error instanceof DiskError) return errorResult('internal', error.message);
-    if (!(error instanceof CorruptionError)) throw error;
+    if (!(error instanceof CorruptionError)) return defectResult(error, stage);
     this.#options.store.noteDamage(error);
     return errorResult('corruption', error.message);
   }

@@ -28,6 +28,7 @@ import {
   unmixedPrefix,
 } from '../kv/operations/request_batch.ts';
 import { entryTimeOf } from '../kv/operations/write_codec.ts';
+import { DEFECT } from '../kv/requests/defect.ts';
 import type { EntryOrigin } from '../kv/requests/origin.ts';
 import { isEvaluated, type Read, type Request, type Write } from '../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../kv/requests/result.ts';
@@ -442,11 +443,11 @@ export class MixedBatches {
   /** @param predicted The reply of the script whose effects this write is; null for a client's own write. */
   #write(job: Job, write: Write, timeMs: number, predicted: Result | null): void {
     const at = job.count;
-    let isDiskFull = false;
+    let failsAlone = false;
     const origin = originOfEntry(job.caller, job.unconfirmed, at, predicted);
     const isAppended = this.#append(job, write, timeMs, origin, (outcome) => {
       const [applied] = outcome.results;
-      isDiskFull = applied === DISK_FULL;
+      failsAlone = applied === DISK_FULL || applied === DEFECT;
       const isOfScript = predicted !== null && applied !== undefined;
       job.answers.set(
         at,
@@ -459,7 +460,7 @@ export class MixedBatches {
     }
     // An overload fails all further writes at once. Otherwise the caller would send the rest again for each of them.
     // A full disk still takes the deletions among them.
-    const last = isDiskFull ? at : job.batch.findLastIndex(isWrite);
+    const last = failsAlone ? at : job.batch.findLastIndex(isWrite);
     for (job.count++; job.count <= last; job.count++) job.answers.repeatLast(job.count);
     this.#endJob(job, null);
   }

@@ -8,6 +8,7 @@ import type { Clock, Timer } from '../io/clock.ts';
 import type { Random } from '../io/random.ts';
 import { TurnShare } from '../io/turn_share.ts';
 import type { LongAnswer, Piece } from '../kv/reads/long_answer.ts';
+import { defectResult } from '../kv/requests/defect.ts';
 import type { PieceSource, Result } from '../kv/requests/result.ts';
 import type { NodeId } from '../raft/message.ts';
 
@@ -111,7 +112,7 @@ export class OpenAnswers {
     const { clock, onFailure } = this.#options;
     const step = (): void => {
       const open = this.#open.get(id);
-      const piece = open === undefined ? undefined : (open.owner.refusal() ?? slice());
+      const piece = open === undefined ? undefined : (open.owner.refusal() ?? sliceOrFail(slice));
       if (piece === null) this.#work(id, slice, done);
       else if (open !== undefined && piece?.type === 'piece') {
         open.piece = piece;
@@ -156,4 +157,12 @@ export class OpenAnswers {
       }
     }
   };
+}
+
+function sliceOrFail(slice: () => Piece | Result | null): Piece | Result | null {
+  try {
+    return slice();
+  } catch (error) {
+    return defectResult(error, 'read');
+  }
 }

@@ -3,6 +3,8 @@
  * key, blocks the rest of its batch. So no read sees an older state than the one before it.
  *
  * A batch ends early when its replies are large or its slice of work is used up. The caller then resubmits the rest.
+ *
+ * A defect in a read becomes its result, and the batch goes on.
  */
 
 import { Queue } from '../base/queue.ts';
@@ -20,6 +22,7 @@ import { type BatchDone, isDamage, isUnavailable, valueBytes } from '../kv/opera
 import { isInPieces, LongAnswer } from '../kv/reads/long_answer.ts';
 import { GuardedRead } from '../kv/reads/stepped_reads.ts';
 import type { SteppedRead } from '../kv/records/reading.ts';
+import { defectResult } from '../kv/requests/defect.ts';
 import type { LongRead, PointRead, Read } from '../kv/requests/request.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
 import { recordCost, SLICE_COST } from '../kv/slices.ts';
@@ -152,16 +155,13 @@ export class ReadBatches {
         this.#queued.push(batch);
         return;
       }
-      const result = isLongRead(read)
-        ? stateMachine.readLong(read, batch.groupMs)
-        : stateMachine.readInSlices(read, batch.groupMs);
-      if (!isLongRead(read)) this.#charge(batch, read, result);
+      const result = this.#begin(read, batch);
       if (result === 'due') {
         this.#waitForTick(batch);
         return;
       }
       if ('step' in result) {
-        this.#step(batch, isInPieces(read) ? this.#inPieces(read, result, batch) : result);
+        this.#step(batch, result);
         return;
       }
       if (!this.#take(batch, result)) return;
@@ -174,12 +174,32 @@ export class ReadBatches {
     return machines === null ? this.#options.stateMachine : machines[results.length];
   }
 
+  #begin(read: Read, batch: ReadBatch): SteppedRead | Result | 'due' {
+    const stateMachine = this.#machineOf(batch);
+    try {
+      const begun = isLongRead(read)
+        ? stateMachine.readLong(read, batch.groupMs)
+        : stateMachine.readInSlices(read, batch.groupMs);
+      if (!isLongRead(read)) this.#charge(batch, read, begun);
+      return begun !== 'due' && 'step' in begun && isInPieces(read)
+        ? this.#inPieces(read, begun, batch)
+        : begun;
+    } catch (error) {
+      return defectResult(error, 'read');
+    }
+  }
+
   /** A search that ends in a short step holds nothing, so it need not wait for room. Returns null for any other. */
   #tryAtOnce(read: LongRead, batch: ReadBatch): Result | null {
-    const started = this.#machineOf(batch).readLong(read, batch.groupMs);
+    let started: SteppedRead | Result | 'due';
+    try {
+      started = this.#machineOf(batch).readLong(read, batch.groupMs);
+    } catch (error) {
+      return defectResult(error, 'read');
+    }
     if (started === 'due') return null;
     if (!('step' in started)) return started;
-    const result = started.step(TRIAL_RECORDS);
+    const result = stepOrFail(started, TRIAL_RECORDS);
     if (result === null) started.cancel();
     return result;
   }
@@ -227,7 +247,7 @@ export class ReadBatches {
       // `stop` has already answered these reads.
       if (!this.#waiting.has(batch)) return;
       const refused = refusal();
-      const result = refused === null ? read.step(TURN_RECORDS.value) : null;
+      const result = refused === null ? stepOrFail(read, TURN_RECORDS.value) : null;
       if (refused === null && result === null) {
         if (read.waits?.(resume) !== true) clock.after(0, resume);
         return;
@@ -294,6 +314,15 @@ export class ReadBatches {
       batch.groupMs = Math.min(batch.groupMs, time.nowMs());
       this.#continue(batch);
     });
+  }
+}
+
+function stepOrFail(read: SteppedRead, records: number): Result | null {
+  try {
+    return read.step(records);
+  } catch (error) {
+    read.cancel();
+    return defectResult(error, 'read');
   }
 }
 

@@ -13,6 +13,7 @@
  * - `maintenance.ts`: a damaged or diverged state is not served.
  */
 
+import { asFatal } from '../base/defects.ts';
 import { toError } from '../base/errors.ts';
 import { Histogram } from '../base/histogram.ts';
 import { maybe, rarely, sometimes } from '../base/rare.ts';
@@ -348,17 +349,33 @@ export class Replica {
    * was not executed, or with `unknown` if the outcome is uncertain.
    */
   propose(write: Write, done: Done): void {
-    this.#writes.propose([write], ({ results, refusal }) => done(refusal ?? results[0]), null);
+    try {
+      this.#writes.propose([write], ({ results, refusal }) => done(refusal ?? results[0]), null);
+    } catch (error) {
+      throw asFatal(error);
+    }
   }
 
   /** Executes a request about the group, such as a MEMBER command. `done` is called as in `propose`. */
   administer(request: Administration, done: Done): void {
-    if (request.type !== 'recall') this.#administrator.run(request, done);
-    else this.confirmThrough(0, ({ refusal }) => done(refusal ?? this.#recent.recall(request)));
+    try {
+      if (request.type !== 'recall') this.#administrator.run(request, done);
+      else this.confirmThrough(0, ({ refusal }) => done(refusal ?? this.#recent.recall(request)));
+    } catch (error) {
+      throw asFatal(error);
+    }
   }
 
   /** Executes a batch of requests, or only its first few. `done` is called once, possibly before this returns. */
   execute(batch: RequestBatch, answer: BatchDone, caller: Caller | null = null): void {
+    try {
+      this.#execute(batch, answer, caller);
+    } catch (error) {
+      throw asFatal(error);
+    }
+  }
+
+  #execute(batch: RequestBatch, answer: BatchDone, caller: Caller | null): void {
     this.#sleep?.onActivity();
     const [first] = batch;
     const unmixed = unmixedPrefix(batch);
@@ -420,9 +437,13 @@ export class Replica {
   transferLeadership(to: NodeId | null): NodeId | null {
     if (this.#stopped) return null;
     this.#sleep?.onActivity();
-    const successor = this.#raft.transferLeadership(to);
-    this.#planTurn();
-    return successor;
+    try {
+      const successor = this.#raft.transferLeadership(to);
+      this.#planTurn();
+      return successor;
+    } catch (error) {
+      throw asFatal(error);
+    }
   }
 
   /** Handles a Raft message from a peer. */

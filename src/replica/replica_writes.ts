@@ -13,6 +13,7 @@ import {
   type RequestBatch,
 } from '../kv/operations/request_batch.ts';
 import { lendEncodedWrite } from '../kv/operations/write_codec.ts';
+import { DEFECT, defectResult } from '../kv/requests/defect.ts';
 import type { EntryOrigin } from '../kv/requests/origin.ts';
 import { bytesOfFields, type Request, type Write } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
@@ -144,8 +145,14 @@ export class ReplicaWrites {
         : null;
       refusal = decided?.refusal ?? null;
       if (refusal !== null) break;
-      // The buffer is only borrowed: the log copies it.
-      const payload = lendEncodedWrite(decided?.refusal === null ? decided.request : write, timeMs, origin);
+      let payload: Uint8Array;
+      try {
+        // The buffer is only borrowed: the log copies it.
+        payload = lendEncodedWrite(decided?.refusal === null ? decided.request : write, timeMs, origin);
+      } catch (error) {
+        refusal = defectResult(error, 'command');
+        break;
+      }
       refusal = this.#hasSpaceFor(write, payload.length)
         ? this.#append(write, payload, proposals.bytes + bytes)
         : DISK_FULL;
@@ -167,7 +174,8 @@ export class ReplicaWrites {
     if (refusal !== null && last < first) {
       // Fail the whole run on overload. Otherwise the caller would resubmit the rest at once.
       if (isUnavailable(refusal)) done({ results: [], refusal });
-      else done({ results: Array<Result>(writes.length).fill(refusal), refusal: null });
+      else
+        done({ results: Array<Result>(refusal === DEFECT ? 1 : writes.length).fill(refusal), refusal: null });
       return;
     }
     const deadlineMs = clock.monotonicMs() + answerTimeoutMs;

@@ -4,7 +4,6 @@
  * Scripts run in Lua 5.1, as in Redis (`sandbox`). Each thread loads the interpreter for its first script.
  */
 
-import { toError } from '../base/errors.ts';
 import { fractions } from '../base/fractions.ts';
 import { type ScriptEnding, TooLongInPlace, withAllCost } from '../kv/evaluation/evaluation.ts';
 import { answerBytes } from '../kv/operations/request_batch.ts';
@@ -180,7 +179,8 @@ class Attempt {
 
   #onError(error: unknown): LuaEnding {
     const isOwn = !(error instanceof TooLongInPlace) && (!this.#isInCommand || isStackOverflow(error));
-    if (isOwn) return this.#end('failed', failureOf(error));
+    const failure = isOwn ? failureOf(error) : null;
+    if (failure !== null) return this.#end('failed', failure);
     this.#release();
     throw error;
   }
@@ -255,10 +255,8 @@ function compileError(source: string, message: string, { args }: LuaJob): string
     : `${error}. The library '${library}' is not valid Lua 5.1: correct it, and load it with FUNCTION LOAD REPLACE`;
 }
 
-/**
- * An interpreter bug fails only the script. If it crashed the node, a retrying client would crash one leader after another.
- */
-function failureOf(error: unknown): Result {
+/** Null for a defect of the interpreter, which the caller contains and reports. */
+function failureOf(error: unknown): Result | null {
   if (error instanceof LuaError) {
     const { value } = error;
     const text = value instanceof Map ? value.get('err') : `ERR ${String(value)}`;
@@ -271,7 +269,7 @@ function failureOf(error: unknown): Result {
   }
   if (error instanceof OverBudget) return errorResult('invalid', error.message);
   if (isStackOverflow(error)) return errorResult('invalid', 'stack overflow in the script');
-  return errorResult('internal', `the interpreter has failed: ${toError(error).message}`);
+  return null;
 }
 
 /** Lua 5.1 does not limit the recursion of a pattern match, so the thread's stack does. */

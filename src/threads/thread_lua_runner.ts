@@ -25,8 +25,8 @@ type Call = Parameters<LuaRunner['run']>[1];
 interface Thread {
   readonly worker: Worker;
   readonly channel: ChannelEnd;
-  /** Why the thread ended, or null while it runs. */
-  failure: Error | null;
+  /** Why the thread ended, or null while it runs. An error is a defect. */
+  failure: Error | 'closed' | null;
 }
 
 /** How long the main thread blocks for the next call before it turns to other work. */
@@ -56,7 +56,7 @@ export class ThreadLuaRunner implements LuaRunner {
     const thread = this.#thread;
     if (thread === null) return;
     this.#thread = null;
-    thread.failure ??= new Error('its thread was ended');
+    thread.failure ??= 'closed';
     thread.channel.port.close();
     void thread.worker.terminate();
   }
@@ -66,7 +66,7 @@ export class ThreadLuaRunner implements LuaRunner {
     try {
       this.#thread ??= start();
     } catch (error) {
-      return failed(toError(error));
+      return failed(toError(error).message);
     }
     const thread = this.#thread;
     let isReusable = false;
@@ -75,7 +75,7 @@ export class ThreadLuaRunner implements LuaRunner {
       yield* sendMessage(thread, messageOf(job));
       for (;;) {
         const message = yield* receiveMessage(thread);
-        if (message instanceof Error) return failed(message);
+        if (message === 'closed') return failed('its thread was ended');
         isReusable = message.type === 'end' && message.externalBytes <= IDLE_BYTES_MAX;
         if (message.type === 'end')
           return { end: message.end, steps: message.steps, result: message.items[0] };
@@ -96,8 +96,11 @@ function start(): Thread {
   worker.postMessage(far, [port2]);
   const channel = { port: port1, sentHere: toMain, sentThere: toThread };
   const thread: Thread = { worker, channel, failure: null };
-  worker.on('error', (error: Error) => {
-    thread.failure ??= error;
+  worker.on('error', (error) => {
+    thread.failure ??= toError(error);
+  });
+  worker.on('exit', () => {
+    thread.failure ??= new Error('the thread of scripts has ended by itself');
   });
   worker.unref();
   return thread;
@@ -121,7 +124,8 @@ function* sendMessage({ channel }: Thread, message: Tree): Work<void> {
   }
 }
 
-function* receiveMessage(thread: Thread): Work<ThreadMessage | Error> {
+/** @throws what has ended the thread. */
+function* receiveMessage(thread: Thread): Work<ThreadMessage | 'closed'> {
   const joiner = new PieceJoiner();
   while (thread.failure === null) {
     const nodes = receive(thread.channel, BLOCK_MS);
@@ -129,10 +133,11 @@ function* receiveMessage(thread: Thread): Work<ThreadMessage | Error> {
     if (tree !== null) return tree as ThreadMessage;
     yield nodes === null ? 'wait' : nodes.length * NODE_STEPS;
   }
+  if (thread.failure !== 'closed') throw thread.failure;
   return thread.failure;
 }
 
-function failed({ message }: Error): LuaEnding {
+function failed(message: string): LuaEnding {
   return {
     end: 'failed',
     steps: 0,

@@ -2,8 +2,9 @@
  * The usual process metrics. The client library's own collectors run at every garbage collection and wake the process a
  * hundred times a second. These wake it ten times a second.
  */
+import { defectCounts } from '../../base/defects.ts';
 import { Histogram } from '../../base/histogram.ts';
-import { Families } from '../features/families.ts';
+import { by, Families } from '../features/families.ts';
 
 const SAMPLE_MS = 100;
 
@@ -36,6 +37,11 @@ export class ProcessMetrics {
       'envelopedb_event_loop_delay_seconds',
       'How late a timer fires, sampled ten times a second',
       this.#delays,
+    );
+    out.counter(
+      'envelopedb_contained_defects_total',
+      'Defects that have failed a request or a connection, but not the process',
+      by('stage', defectCounts),
     );
     return out.all;
   }

@@ -7,6 +7,7 @@
  *     [Read, id, number, bytes]    [Piece, id, number, items or null, isLast]    [Touch, id]    [Close, id]
  */
 
+import { containDefect } from '../../base/defects.ts';
 import { maybe } from '../../base/rare.ts';
 import type { Piece } from '../../kv/reads/long_answer.ts';
 import { decodeList, decodeNumber } from '../../kv/requests/field_codecs.ts';
@@ -56,8 +57,13 @@ export class PieceExchange {
     this.#self = options.id;
     this.#bus = bus;
     bus.answer(NEXT_PIECE, ([number, bytes], reply, id) =>
-      this.answers.read(id, decodeNumber(number), decodeNumber(bytes), (piece) =>
-        reply([number, piece?.items.map(encodeResult) ?? null, piece?.isLast === true]),
+      this.answers.read(
+        id,
+        decodeNumber(number),
+        decodeNumber(bytes),
+        endingAtDefect((piece) =>
+          reply([number, piece?.items.map(encodeResult) ?? null, piece?.isLast === true]),
+        ),
       ),
     );
     bus.on(MessageType.PieceTouch, (_from, [, id]) => this.answers.touch(decodeNumber(id)));
@@ -65,8 +71,9 @@ export class PieceExchange {
   }
 
   /** Fetches the pieces of a source one at a time, numbered from 1. `done` may be called before this returns. */
-  fetch(source: PieceSource, number: number, bytes: number, patience: Patience, done: OnPiece): void {
+  fetch(source: PieceSource, number: number, bytes: number, patience: Patience, take: OnPiece): void {
     const { node, id } = source;
+    const done = endingAtDefect(take);
     const ask = (attempt: number): void => {
       const cancel = this.#bus.ask(NEXT_PIECE, {
         id,
@@ -101,4 +108,16 @@ export class PieceExchange {
     if (node === this.#self) this.answers.close(id);
     else this.#bus.send(node, [MessageType.PieceClose, id]);
   }
+}
+
+/** An answer whose piece cannot be encoded ends early, like one whose holder is lost. */
+function endingAtDefect(take: OnPiece): OnPiece {
+  return (piece) => {
+    try {
+      take(piece);
+    } catch (error) {
+      if (piece === null || !containDefect(error, 'reply')) throw error;
+      take(null);
+    }
+  };
 }

@@ -37,7 +37,7 @@ import {
 } from './routing/router_job.ts';
 import { WriteOrder } from './routing/write_order.ts';
 import { Shard } from './shards/shard.ts';
-import { call, isError, type Target, type Task, withShardName } from './shards/shard_calls.ts';
+import { call, isError, orDefect, type Target, type Task, withShardName } from './shards/shard_calls.ts';
 import type { Shards } from './shards.ts';
 import { firstKeyPop } from './transactions/first_key_pop.ts';
 import type { RoundDone } from './transactions/round_member.ts';
@@ -377,7 +377,7 @@ export class Pipeline {
   ): void {
     const routers = this.#order.isSettled || isStaleRead(request) ? [] : this.#routersOf(request);
     this.#order.fence(routers, requester, (refusal) => {
-      if (refusal === null) this.#shards.calls.start(task, end);
+      if (refusal === null) this.#shards.calls.start(isWrite(request) ? task : orDefect(task), end);
       else end(refusal);
     });
   }

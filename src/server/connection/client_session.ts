@@ -10,6 +10,7 @@
  * while too much input waits, or while `read_admission.ts` gives it no permit.
  */
 
+import { containDefect } from '../../base/defects.ts';
 import { toError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
@@ -174,7 +175,9 @@ export abstract class ClientSession implements ConnectionHandler, MemoryHolder, 
       this.afterSteps();
       this.#options.memory.update(this);
     } catch (error) {
-      this.#options.onFailure(toError(error));
+      // Nobody knows which of its commands have started, so none can be answered.
+      if (containDefect(error, 'connection')) this.evict();
+      else this.#options.onFailure(toError(error));
     }
     this.isRunning = false;
   };

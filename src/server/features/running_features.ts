@@ -1,6 +1,8 @@
 /** Starts the features of one node, each with its own parts, and passes commands and events to those that have declared them. */
 
 import { assert } from '../../base/assert.ts';
+import { defectResult } from '../../kv/requests/defect.ts';
+import { plainAnswer } from '../../protocol/answer.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import { errorReply, type Reply } from '../../protocol/reply.ts';
 import type { ClientState } from '../clients/client_state.ts';
@@ -69,7 +71,11 @@ export class RunningFeatures {
 
   answer(name: string, args: readonly Uint8Array[], client: ClientState): Reply {
     const owner = this.#owners.get(name);
-    return owner?.feature.handlers?.[name]?.(args, client, owner.parts) ?? noHandler(name);
+    try {
+      return owner?.feature.handlers?.[name]?.(args, client, owner.parts) ?? noHandler(name);
+    } catch (error) {
+      return plainAnswer(defectResult(error, 'command'));
+    }
   }
 
   /** Calls `done` once, possibly before returning. */

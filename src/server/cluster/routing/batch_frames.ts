@@ -2,10 +2,11 @@
 
 import { EnvelopeError } from '../../../base/errors.ts';
 import { size } from '../../../base/sizes.ts';
-import { peerRevisionNeeded } from '../../../kv/operations/operation.ts';
+import { isWrite, peerRevisionNeeded } from '../../../kv/operations/operation.ts';
 import { type BatchOutcome, type RequestBatch, valueBytes } from '../../../kv/operations/request_batch.ts';
 import { decodeRequest, encodeRequest } from '../../../kv/operations/request_codec.ts';
 import { withOwnSources } from '../../../kv/operations/shared_sources.ts';
+import { DEFECT, DEFECT_AFTER_WRITE, defectResult } from '../../../kv/requests/defect.ts';
 import type { Origin } from '../../../kv/requests/origin.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
@@ -49,18 +50,26 @@ export function batchOf(frame: Question): RequestBatch {
 }
 
 /** Splits an outcome with long values into several frames, since it may exceed the frame limit. */
-export function responsesTo({ group, id }: Question, { results, refusal }: BatchOutcome): PeerFrame[] {
+export function responsesTo(
+  { group, id }: Question,
+  batch: RequestBatch,
+  { results, refusal }: BatchOutcome,
+): PeerFrame[] {
   const frames: PeerFrame[] = [];
   let part: (readonly unknown[])[] = [];
   let bytes = 0;
-  for (const result of results) {
+  for (let at = 0; at < results.length; at++) {
     if (bytes >= PART_BYTES.value) {
       frames.push({ kind: 'outcome', group, id, results: part, refusal: null, isLast: false });
       part = [];
       bytes = 0;
     }
-    part.push(encodeResult(result));
-    bytes += valueBytes(result);
+    try {
+      bytes += valueBytes(results[at]);
+      part.push(encodeResult(results[at]));
+    } catch (error) {
+      part.push(encodeResult(defectResult(error, 'reply', isWrite(batch[at]) ? DEFECT_AFTER_WRITE : DEFECT)));
+    }
   }
   const why = refusal === null ? null : encodeResult(refusal);
   frames.push({ kind: 'outcome', group, id, results: part, refusal: why, isLast: true });

@@ -12,9 +12,10 @@ import { witness } from '../../../base/witness.ts';
 import { isAdministration } from '../../../kv/operations/operation.ts';
 import type { BatchOutcome, RequestBatch } from '../../../kv/operations/request_batch.ts';
 import { withSharedSources } from '../../../kv/operations/shared_sources.ts';
+import { defectResult } from '../../../kv/requests/defect.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { NodeId } from '../../../raft/message.ts';
-import type { IdRange, Response } from '../../peers/peer_protocol.ts';
+import type { IdRange, PeerFrame, Response } from '../../peers/peer_protocol.ts';
 import { batchFrame, outcomeOf } from './batch_frames.ts';
 import { needsOrigin } from './origins.ts';
 import type { RouterOptions } from './router_job.ts';
@@ -63,7 +64,7 @@ export class ForwardedBatches {
   }
 
   /**
-   * Returns false if nothing was sent.
+   * Returns false if the job was neither sent nor answered.
    * @param batch The prefix of the job's batch that the leader understands.
    */
   send(job: Job, batch: RequestBatch, leader: NodeId): boolean {
@@ -71,7 +72,16 @@ export class ForwardedBatches {
     const id = this.#nextId++;
     const term = isWriting(job) ? replica.leaderTerm : undefined;
     const abandoned = batch[0].type === 'tick' ? this.#abandoned : undefined;
-    const frame = batchFrame(group, id, withSharedSources(batch), term, abandoned, job.origin ?? undefined);
+    let frame: PeerFrame;
+    try {
+      frame = batchFrame(group, id, withSharedSources(batch), term, abandoned, job.origin ?? undefined);
+    } catch (error) {
+      const failure = defectResult(error, 'command');
+      // The caller sends the rest again, until the request that cannot be encoded is alone.
+      if (batch.length > 1) return this.send(job, batch.slice(0, batch.length >> 1), leader);
+      this.#events.onOutcome(job, { results: [failure], refusal: null });
+      return true;
+    }
     witness?.onSent(id, batch);
     if (!send(leader, frame)) return false;
     job.peer = leader;

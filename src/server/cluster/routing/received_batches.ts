@@ -74,7 +74,7 @@ export class ReceivedBatches {
     const pendingId = this.#unanswered.add(received);
     const done: BatchDone = (outcome) => {
       this.#unanswered.delete(pendingId);
-      for (const response of responsesTo(frame, outcome)) answer(response);
+      for (const response of responsesTo(frame, batch, outcome)) answer(response);
     };
     if (this.isDraining) {
       done({ results: [], refusal: STOPPING });

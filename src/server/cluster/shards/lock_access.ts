@@ -3,11 +3,13 @@
  * the lock. Otherwise each action is a `txn-run` request to the shard's leader, whose `LockServer` answers it.
  */
 
+import { containDefect } from '../../../base/defects.ts';
 import { CorruptionError, DiskError, toError } from '../../../base/errors.ts';
 import { sometimes } from '../../../base/rare.ts';
 import type { LockedReplica } from '../../../kv/evaluation/locked_shard.ts';
 import { type Action, LockedShard, LockLost, type Outcome } from '../../../kv/evaluation/locked_shard.ts';
 import { decodeWrite, encodeWrite } from '../../../kv/operations/write_codec.ts';
+import { DEFECT } from '../../../kv/requests/defect.ts';
 import { bytesOf, itemsOf } from '../../../kv/requests/division.ts';
 import type { RequestOf } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
@@ -19,8 +21,11 @@ import type { NodeOptions } from '../../options/node_options.ts';
 import type { HostedGroup } from '../groups/hosted_group.ts';
 import type { Router } from '../routing/router.ts';
 
-/** @throws LockLost, TooLarge */
+/** @throws LockLost, TooLarge, DefectInShard */
 export type LockAccess = (action: Action) => Work<Outcome>;
+
+/** An action has met a defect at another node, which has reported it. */
+export class DefectInShard {}
 
 const LOST: Result = { type: 'nothing' };
 
@@ -108,6 +113,7 @@ export class LockServer {
     } catch (error) {
       if (error instanceof TooLarge) done(errorResult('aborted', error.message));
       else if (error instanceof LockLost) done(LOST);
+      else if (containDefect(error, 'shards')) done(DEFECT);
       else this.#onFailure(toError(error));
       return;
     }
@@ -124,6 +130,7 @@ export class LockServer {
 /** The reverse of what `LockServer` answers. */
 function outcomeOf({ action }: Action, answer: Result): Outcome {
   if (answer.type === 'error' && answer.code === 'aborted') throw new TooLarge(answer.message);
+  if (answer.type === 'error' && answer.code === 'internal') throw new DefectInShard();
   const [result] = itemsOf(answer);
   if (result === undefined) throw new LockLost();
   if (action !== 'keep') return { result };

@@ -8,6 +8,7 @@
 import { CorruptionError, DiskError } from '../../../base/errors.ts';
 import { operationOf, type ScanContext, type ScanSources } from '../../../kv/operations/operation.ts';
 import type { BatchDone } from '../../../kv/operations/request_batch.ts';
+import { defectResult } from '../../../kv/requests/defect.ts';
 import type { Read, RequestOf, StaleLevel } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import { type OnPin, PinnedStore } from '../../../kv/shard/pinned_store.ts';
@@ -52,7 +53,8 @@ export class SearchPins {
         result = this.#pinNow(request);
       } catch (error) {
         if (error instanceof CorruptionError) store.noteDamage(error);
-        else if (!(error instanceof DiskError)) throw error;
+        else if (!(error instanceof DiskError))
+          return done({ results: [defectResult(error, 'read')], refusal: null });
         return done({ results: [], refusal: errorResult('corruption', error.message) });
       }
       done({ results: [result], refusal: null });

@@ -2,11 +2,13 @@
  * Runs work that spans several shards. The work is a generator: it yields the batches to send in parallel, or a pause, and is
  * resumed with their results.
  */
+import type { Stage } from '../../../base/defects.ts';
 import { toError } from '../../../base/errors.ts';
 import { maybe } from '../../../base/rare.ts';
 import { formatSlots } from '../../../codec/slots.ts';
 import type { Clock } from '../../../io/clock.ts';
 import type { RequestBatch } from '../../../kv/operations/request_batch.ts';
+import { defectResult } from '../../../kv/requests/defect.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { Router } from '../routing/router.ts';
@@ -136,6 +138,15 @@ export class ShardCalls {
 function simulatedDelayOf({ batch: [{ type }] }: Call): number {
   if (maybe('late-call')) return LATE_CALL_MS;
   return (type === 'search-pin' || type === 'search-pinned') && maybe('slow-scan') ? LATE_SEARCH_MS : 0;
+}
+
+/** Makes a defect the result of a task that writes nothing. */
+export function* orDefect<T>(task: Task<T>, stage: Stage = 'shards'): Task<T | Result> {
+  try {
+    return yield* task;
+  } catch (error) {
+    return defectResult(error, stage);
+  }
 }
 
 /** Sends one request, and returns its result. */

@@ -8,7 +8,7 @@ import type { Result } from '../../../kv/requests/result.ts';
 import { Slices } from '../../../kv/slices.ts';
 import { cancel } from '../../../kv/work.ts';
 import { KILL_AFTER_MS, KILLED } from '../../../replica/mixed_batches.ts';
-import type { ShardCalls, Task } from '../shards/shard_calls.ts';
+import { orDefect, type ShardCalls, type Task } from '../shards/shard_calls.ts';
 import { evaluateOnView } from './evaluate_on_view.ts';
 import type { View } from './view.ts';
 
@@ -50,7 +50,7 @@ export class Evaluations {
     const running: Running = { view, request, slices, ending: null };
     view.hold();
     this.#running.add(running);
-    this.#calls.start(this.#drive(running), (result) => {
+    this.#calls.start(orDefect(this.#drive(running), 'script'), (result) => {
       this.#running.delete(running);
       view.release();
       if (this.#waiting.size > 0) this.#calls.pause(0, this.#resume);

@@ -20,7 +20,7 @@ import { mayReach } from '../../../kv/transactions/reach.ts';
 import type { Work } from '../../../kv/work.ts';
 import { reportsRevision } from '../../connection/command_class.ts';
 import type { Done, Requester } from '../routing/router_job.ts';
-import { isError, type ShardCalls } from '../shards/shard_calls.ts';
+import { isError, orDefect, type ShardCalls } from '../shards/shard_calls.ts';
 import { ShardReads } from '../transactions/shard_reads.ts';
 import { withEarlyChanges } from './early_feed.ts';
 import type { RunReads, ViewGroup } from './view_group.ts';
@@ -124,7 +124,7 @@ export class View {
     };
     this.hold();
     if (this.#reads !== null && machines.length === 0)
-      this.parts.calls.start(this.#reads.execute(first, requester), (result) =>
+      this.parts.calls.start(orDefect(this.#reads.execute(first, requester)), (result) =>
         end([this.#completed(first, result)]),
       );
     else {

@@ -16,6 +16,7 @@ import { bytesOfFields, isEvaluated, type ScriptLane } from '../../../kv/request
 import { hasReason, type Result } from '../../../kv/requests/result.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import { hasUnknown, LOST, type Requester } from '../routing/router_job.ts';
+import { orDefect } from '../shards/shard_calls.ts';
 import { OwnLanes } from './own_lanes.ts';
 import { onlyReads, readWithoutLocks } from './read_without_locks.ts';
 import { RoundExchange } from './round_exchange.ts';
@@ -51,7 +52,9 @@ export class Coordinators {
     const application = { requests, requester };
     if (!requests.every(onlyReads) || this.rounds.isContended(requests)) this.#apply(application, done);
     else
-      calls.start(readWithoutLocks(map, requests, requester), (results) => {
+      calls.start(orDefect(readWithoutLocks(map, requests, requester)), (results) => {
+        // It is not known which of several reads has met the defect. Without results they are sent again one by one.
+        if (results !== null && 'type' in results) return done(requests.length === 1 ? [results] : []);
         if (results !== null) return done(results);
         this.rounds.onConflict(requests);
         this.#apply(application, done);

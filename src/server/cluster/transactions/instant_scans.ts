@@ -29,7 +29,7 @@ import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
 import type { Peers } from '../../peers/peers.ts';
 import { isStaleRead, type Requester, waitingSince } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';
-import { type Call, isError, type Task } from '../shards/shard_calls.ts';
+import { type Call, isError, orDefect, type Task } from '../shards/shard_calls.ts';
 import { HOLD_MS, type ScanLockParts, ScanLocks } from './scan_locks.ts';
 import type { ShardPin, ShardReads } from './shard_reads.ts';
 import { AGAIN } from './two_phase_commit.ts';
@@ -103,7 +103,7 @@ export class InstantScans {
       // This node's replica may be damaged.
       const pins = yield* this.#pinInstant(read, waiting, attempts % 2 === 0 ? 'nearest' : 'leader');
       if (!(pins instanceof Map)) return pins;
-      const result = yield* reads.executePinned(read, waiting, pins);
+      const result = yield* orDefect(reads.executePinned(read, waiting, pins));
       this.#close(pins);
       // The pipeline waits for an index that is being built.
       if (hasReason(result, 'index-behind') || !(isUnavailable(result) || isDamage(result))) return result;
@@ -179,7 +179,7 @@ export class InstantScans {
     for (let attempts = 1; ; attempts++) {
       const lock = yield* this.#locks.join(holdMs);
       if ('txn' in lock) {
-        const result = yield* attempt(lock.txn, waitingSince(requester, clock.monotonicMs()));
+        const result = yield* orDefect(attempt(lock.txn, waitingSince(requester, clock.monotonicMs())));
         lock.leave();
         if (result !== null) return result;
         holdMs *= 2;
@@ -200,10 +200,11 @@ export class InstantScans {
     const { reads, map, closeAnswer } = this.#parts;
     const starts: Start[] = [];
     const sources: PieceSource[] = [];
-    const result = yield* reads.execute(read, requester, map.all, (shard, end, since, answer) => {
+    const scan = reads.execute(read, requester, map.all, (shard, end, since, answer) => {
       starts.push({ shard, end, since });
       if (answer.type === 'pieces') sources.push(...answer.sources);
     });
+    const result = yield* orDefect(scan);
     const isValid = !isError(result) && (validate === null || (yield* validate(result, starts)));
     if (isValid) return result;
     for (const source of sources) closeAnswer(source);

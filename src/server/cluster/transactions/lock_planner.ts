@@ -7,6 +7,7 @@
  * All of this is a guess. A round undoes a script that touches a key without its lock.
  */
 
+import { containDefect } from '../../../base/defects.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import type { CommandTarget } from '../../../kv/evaluation/evaluation.ts';
@@ -149,7 +150,10 @@ export class LockPlanner {
     try {
       slices.next();
     } catch (error) {
-      if (![NotLocked, LockLost, TooLarge, TooLongInPlace].some((kind) => error instanceof kind)) throw error;
+      const isExpected = [NotLocked, LockLost, TooLarge, TooLongInPlace].some(
+        (kind) => error instanceof kind,
+      );
+      if (!isExpected && !containDefect(error, 'script')) throw error;
       if (error instanceof TooLongInPlace) this.#turnCost += SLICE_COST;
     } finally {
       cancel(slices.work);

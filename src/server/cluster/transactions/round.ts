@@ -24,6 +24,7 @@ import { answerBytes, isUnavailable } from '../../../kv/operations/request_batch
 import { inOnePiece } from '../../../kv/reads/long_answer.ts';
 import { toWallMs } from '../../../kv/records/wall_time.ts';
 import { answerTooLong, OK } from '../../../kv/requests/answers.ts';
+import { DEFECT } from '../../../kv/requests/defect.ts';
 import { countOf } from '../../../kv/requests/division.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX, isEvaluated } from '../../../kv/requests/request.ts';
@@ -43,10 +44,10 @@ import type { Requester } from '../routing/router_job.ts';
 import { isUnknown, STOPPING, waitingSince } from '../routing/router_job.ts';
 import { fenceOf } from '../routing/write_order.ts';
 import { takesFilled } from '../shards/key_effects.ts';
-import { remoteAccess } from '../shards/lock_access.ts';
+import { DefectInShard, remoteAccess } from '../shards/lock_access.ts';
 import type { Shard } from '../shards/shard.ts';
 import type { Task } from '../shards/shard_calls.ts';
-import { Alarm, isError } from '../shards/shard_calls.ts';
+import { Alarm, isError, orDefect } from '../shards/shard_calls.ts';
 import type { LockPlanner } from './lock_planner.ts';
 import { LockSet } from './lock_set.ts';
 import type { Locked } from './locked_shards.ts';
@@ -127,7 +128,10 @@ export class Round {
     const [request] = first.requests;
     const homeSlot = request.type === 'shard-session-write' ? laneSlotOf(request) : undefined;
     const attempt = commits.begin([...this.locks.shards], first.failures, requester, first.busy, homeSlot);
-    const commit = yield* this.isInShards ? this.#runInShards(attempt, first) : this.#runOnForks(attempt);
+    // After a defect the round is aborted, and its members part. So only the one that meets it again fails.
+    const commit = yield* orDefect(
+      this.isInShards ? this.#runInShards(attempt, first) : this.#runOnForks(attempt),
+    );
     const outcome = 'hasWrites' in commit ? yield* commits.commit(attempt, commit) : commit;
     if (!('type' in outcome)) {
       if (this.#results.size > 1) sometimes('clients share a round');
@@ -253,6 +257,7 @@ export class Round {
       }
       return null;
     } catch (error) {
+      if (error instanceof DefectInShard) return DEFECT;
       if (!(error instanceof LockLost)) throw error;
       sometimes('a round of scripts loses a lock');
       return AGAIN;

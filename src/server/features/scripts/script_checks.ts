@@ -2,10 +2,12 @@
  * Compiles the scripts of SCRIPT LOAD, and runs the libraries of FUNCTION LOAD, in order of arrival: a few short ones per event loop turn, long ones on the Lua
  * thread.
  */
+
 import { toError } from '../../../base/errors.ts';
 import { Queue } from '../../../base/queue.ts';
 import type { Clock, Timer } from '../../../io/clock.ts';
 import { TooLongInPlace } from '../../../kv/evaluation/evaluation.ts';
+import { defectResult } from '../../../kv/requests/defect.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Work } from '../../../kv/work.ts';
 import { errorReply, type Reply } from '../../../protocol/reply.ts';
@@ -65,8 +67,14 @@ export class ScriptChecks {
 
   *#run(job: LuaJob, done: (ending: LuaEnding) => void): Work<void> {
     const { runner = SAME_THREAD } = this.#options;
-    const ending = job.source.length > SHORT_SOURCE_BYTES ? null : yield* this.#runInPlace(job);
-    done(ending ?? (yield* runner.run(job, refuseInSlices)));
+    let ending: LuaEnding | null;
+    try {
+      ending = job.source.length > SHORT_SOURCE_BYTES ? null : yield* this.#runInPlace(job);
+      ending ??= yield* runner.run(job, refuseInSlices);
+    } catch (error) {
+      ending = { end: 'failed', steps: 0, result: defectResult(error, 'script') };
+    }
+    done(ending);
   }
 
   /** Returns null if the source needs the thread. */

@@ -3,6 +3,7 @@
  * messages of clients: it answers SENTINEL, subscribes to the sentinel's events, and takes what libraries send when they connect.
  */
 
+import { containDefect } from '../../../base/defects.ts';
 import { toError } from '../../../base/errors.ts';
 import type { Connection, ConnectionHandler } from '../../../io/network.ts';
 import { fatal } from '../../../protocol/arguments.ts';
@@ -100,7 +101,8 @@ export class SentinelSession implements ConnectionHandler {
       if (this.#state !== 'closed' && this.#heldBytes > HELD_BYTES_MAX) this.#execute(fatal(TOO_MUCH));
       if (this.#state === 'reading' && this.#hasInputEnded) this.#close();
     } catch (error) {
-      this.#parts.onFailure(toError(error));
+      if (containDefect(error, 'connection')) this.#close();
+      else this.#parts.onFailure(toError(error));
     }
   }
 

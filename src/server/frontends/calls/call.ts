@@ -5,10 +5,12 @@
  */
 
 import type { Rights } from '../../../access/rights.ts';
+import { containDefect } from '../../../base/defects.ts';
+import { DEFECT, DEFECT_AFTER_WRITE, defectResult } from '../../../kv/requests/defect.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
-import type { Dialect } from '../../../protocol/answer.ts';
+import { type Dialect, plainAnswer } from '../../../protocol/answer.ts';
 import type { ClientCommand, FoundCommand, TaskCommand } from '../../../protocol/command.ts';
 import type { Reply } from '../../../protocol/reply.ts';
 import type { ReplyStyle } from '../../../protocol/styled_reply.ts';
@@ -110,8 +112,37 @@ export abstract class Call {
     return results;
   }
 
-  runTask({ name, args }: TaskCommand, client: ClientState, done: (reply: Reply) => void): void {
-    this.conversation.parts.features.runTask(name, args, client, done);
+  runTask(
+    { name, args, isRepeatable }: TaskCommand,
+    client: ClientState,
+    done: (reply: Reply) => void,
+  ): void {
+    let isDone = false;
+    // A task that has failed may have begun work that still answers.
+    const end = (reply: Reply): void => {
+      if (isDone) return;
+      isDone = true;
+      done(reply);
+    };
+    try {
+      this.conversation.parts.features.runTask(name, args, client, end);
+    } catch (error) {
+      end(plainAnswer(defectResult(error, 'command', isRepeatable ? DEFECT : DEFECT_AFTER_WRITE)));
+    }
+  }
+
+  /**
+   * Takes a defect that was thrown while its results became a response. Results arrive inside the replica, which must not see that.
+   * @throws the error, if it cannot be contained.
+   */
+  onDefect(thrown: unknown): void {
+    if (!containDefect(thrown, 'reply')) throw thrown;
+    this.abort();
+  }
+
+  /** Ends the call after a defect. A client that matches replies by their order can only lose its connection. */
+  protected abort(): void {
+    this.conversation.parts.clients.sessions.get(this.conversation.client)?.evict();
   }
 
   /** False at a node that is no member of the cluster. */

@@ -2,6 +2,7 @@
 
 import { isAdministration, isWrite } from '../../../kv/operations/operation.ts';
 import { isFeedExpired } from '../../../kv/reads/feed.ts';
+import { DEFECT_MESSAGE } from '../../../kv/requests/defect.ts';
 import { isCrossSlot } from '../../../kv/requests/division.ts';
 import { isEvaluated, type Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
@@ -84,6 +85,13 @@ export function refusal({ code, message }: Problem): ErrorInit {
 
 export function errorBody(value: ErrorInit): Body {
   return { case: 'error', value };
+}
+
+/** For a call whose response cannot be made. A repeat would only meet the defect again. */
+export function defectBody(hasApplied: 'maybe' | 'no'): Body {
+  const mayHaveApplied = hasApplied === 'maybe';
+  const code = mayHaveApplied ? ErrorCode.UNKNOWN_OUTCOME : ErrorCode.INTERNAL;
+  return errorBody({ code, message: DEFECT_MESSAGE, retryable: false, mayHaveApplied });
 }
 
 /** @param request What the command has become, in its lane. Null if it has not got that far. */

@@ -97,10 +97,14 @@ export class Executor {
   finish(call: Call, given: readonly Result[]): void {
     const { requests } = call;
     const { rights, connection } = this.client;
-    if (given.length === 1) this.#claims?.onResult(requests[0], given[0]);
-    const allowed = rights === call.rights ? given : underNewRights(call, given);
-    const results = call.review(this.parts.clients.memory.refuseLongReads(requests, allowed, connection));
-    if (results !== null) publishAndAnswer(call, results);
+    try {
+      if (given.length === 1) this.#claims?.onResult(requests[0], given[0]);
+      const allowed = rights === call.rights ? given : underNewRights(call, given);
+      const results = call.review(this.parts.clients.memory.refuseLongReads(requests, allowed, connection));
+      if (results !== null) publishAndAnswer(call, results);
+    } catch (error) {
+      call.onDefect(error);
+    }
   }
 
   /** Counts a command that is answered. @param error Null if it has succeeded. */

@@ -9,7 +9,7 @@ import { ErrorCode } from '../../../wire/envelopedb_pb.ts';
 import { isStaleRead, type Requester } from '../../cluster/routing/router_job.ts';
 import type { Conversation } from '../conversation/conversation.ts';
 import { Call, type Retrier, type Slot } from './call.ts';
-import { type Body, isRepeatable, type Problem, problemOfResult } from './errors.ts';
+import { type Body, defectBody, isRepeatable, type Problem, problemOfResult } from './errors.ts';
 import type { Executor } from './executor.ts';
 import { WAIT_ENDED } from './wait.ts';
 
@@ -27,7 +27,8 @@ export abstract class FramedCall extends Call implements Retrier, Requester {
   deadlineMs: number;
   waitingSinceMs: number;
   protected readonly executor: Executor;
-  protected readonly done: CallDone;
+  readonly #done: CallDone;
+  #isDone = false;
 
   constructor(
     executor: Executor,
@@ -45,7 +46,7 @@ export abstract class FramedCall extends Call implements Retrier, Requester {
     this.waitingSinceMs = arrivedAtMs;
     this.deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : arrivedAtMs + timeoutMs;
     this.executor = executor;
-    this.done = done;
+    this.#done = done;
   }
 
   /** Takes its commands, and runs them. It is called again after each command that had to be prepared. */
@@ -88,6 +89,18 @@ export abstract class FramedCall extends Call implements Retrier, Requester {
   /** Ends a wait, also one that has not begun, so that the sender repeats the call elsewhere. */
   hurry(): void {
     this.endWait(WAIT_ENDED);
+  }
+
+  protected done(call: FramedCall, body: Body): void {
+    this.#isDone = true;
+    this.#done(call, body);
+  }
+
+  /** The connection's other calls go on, unless the defect lay in the connection's own handling of this response. */
+  protected override abort(): void {
+    const { client, parts } = this.executor;
+    if (this.#isDone) parts.clients.sessions.get(client)?.evict();
+    else this.done(this, defectBody(this.once === undefined ? 'no' : 'maybe'));
   }
 
   /** Only its request tells whether a function writes. The client's own session recognizes a repeat of its write. */

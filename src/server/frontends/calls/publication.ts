@@ -111,7 +111,11 @@ class Publication {
   };
 
   #onAnswered(): void {
-    if (--this.#unanswered === 0) this.#call.answer(this.#plain);
+    try {
+      if (--this.#unanswered === 0) this.#call.answer(this.#plain);
+    } catch (error) {
+      this.#call.onDefect(error);
+    }
   }
 }
 

@@ -7,10 +7,11 @@ import { describeDenial, type Rights } from '../../../access/rights.ts';
 import { assert, unreachable } from '../../../base/assert.ts';
 import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { isRequestType, isStep, isWrite, usesIndexes } from '../../../kv/operations/operation.ts';
+import { defectResult } from '../../../kv/requests/defect.ts';
 import { type Guard, isEvaluated, type Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { renumbered } from '../../../kv/transactions/transaction.ts';
-import { answer, type Dialect } from '../../../protocol/answer.ts';
+import { answer, type Dialect, plainAnswer } from '../../../protocol/answer.ts';
 import { replyToInvalid } from '../../../protocol/arguments.ts';
 import { type ClientCommand, type FoundCommand, formOf, nameOf } from '../../../protocol/command.ts';
 import { formatReadLevel, withConsistency } from '../../../protocol/read_level.ts';
@@ -115,15 +116,25 @@ export class Conversation {
 
   /** Interprets the command just parsed. Returns a request for the group, a reply, or null if a task or PUBLISH may start. */
   take(command: ClientCommand): Request | Reply | null {
+    try {
+      return this.#take(command);
+    } catch (error) {
+      return this.#refuse(command, plainAnswer(defectResult(error, 'command')));
+    }
+  }
+
+  #refuse(command: ClientCommand, refusal: Reply): Reply {
+    if (command.verb === 'exec') this.#endTransaction();
+    else if (breaksIfRefused(command, this.#transaction)) this.#queue().refuse();
+    return refusal;
+  }
+
+  #take(command: ClientCommand): Request | Reply | null {
     const client = this.client;
     const { used } = client.parser;
     client.lastCommand = used[0]?.name ?? client.lastCommand;
     const refusal = this.refusalOf(command, used);
-    if (refusal !== null) {
-      if (command.verb === 'exec') this.#endTransaction();
-      else if (breaksIfRefused(command, this.#transaction)) this.#queue().refuse();
-      return refusal;
-    }
+    if (refusal !== null) return this.#refuse(command, refusal);
     const inMode =
       client.isSubscribed && client.protocol === 2 ? replyWhileSubscribed(command, used[0].name) : null;
     if (inMode !== null) return inMode;

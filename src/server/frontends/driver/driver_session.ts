@@ -5,6 +5,7 @@
  * Memory is bounded by the calls in flight, by a limit on unread responses, and across clients by `client_memory.ts`.
  */
 
+import { containDefect } from '../../../base/defects.ts';
 import { toError } from '../../../base/errors.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { movedMessage } from '../../../base/retirement.ts';
@@ -25,7 +26,7 @@ import type { ClientState } from '../../clients/client_state.ts';
 import { MEMORY_FULL } from '../../connection/client_memory.ts';
 import { ClientSession, UNREAD_BYTES_MAX, WAITING_BYTES_MAX } from '../../connection/client_session.ts';
 import { ALLOWANCE_BYTES } from '../../connection/read_admission.ts';
-import { type Body, errorBody, type Problem, refusal } from '../calls/errors.ts';
+import { type Body, defectBody, errorBody, type Problem, refusal } from '../calls/errors.ts';
 import { Executor } from '../calls/executor.ts';
 import type { CallDone, FramedCall } from '../calls/framed_call.ts';
 import { Conversation } from '../conversation/conversation.ts';
@@ -339,14 +340,19 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
     call.start();
   }
 
-  readonly #onCallDone: CallDone = ({ id, bytes }, body) => {
+  readonly #onCallDone: CallDone = ({ id, bytes, once }, body) => {
     this.#calls.delete(id);
     this.#callBytes -= bytes + CALL_OVERHEAD_BYTES;
     if (bytes > ALLOWANCE_BYTES) {
       this.#longCallBytes -= bytes;
       this.#parts.clients.memory.readers.leave(this);
     }
-    this.send(id, body);
+    try {
+      this.send(id, body);
+    } catch (error) {
+      if (!containDefect(error, 'reply')) throw error;
+      this.send(id, defectBody(once === undefined ? 'no' : 'maybe'));
+    }
   };
 
   #startStream(request: Request, bytes: number): void {

@@ -2,6 +2,7 @@
  * Translates a driver's typed requests into commands of the table, and their results into responses. The frequent ones
  * become requests directly, and the others go through the table's parsers. Rights and statistics are those of the other protocols.
  */
+
 import { assert } from '../../../base/assert.ts';
 import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { utf8 } from '../../../codec/bytes.ts';
@@ -35,6 +36,7 @@ import {
   type ProtocolLimits,
 } from '../../../protocol/command.ts';
 import { makeCommand, understand } from '../../../protocol/command_table.ts';
+import { commandAfterDefect } from '../../../protocol/defects.ts';
 import { withConsistency } from '../../../protocol/read_level.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { Comparison, ReadLevel as WireLevel } from '../../../wire/envelopedb_pb.ts';
@@ -140,8 +142,8 @@ export class Translator {
   }
 
   #refusal(error: unknown): Meaning {
-    if (!(error instanceof Refused)) throw error;
-    return this.#meaning(error.command, null);
+    const command = error instanceof Refused ? error.command : commandAfterDefect(error, this.#context);
+    return this.#meaning(command, null);
   }
 
   #operation({ bucket: name, key, kind }: wire.Operation): Point {
