@@ -1,13 +1,18 @@
 /**
  * `envelopedb backup DIR TO` and `envelopedb restore FROM DIR`: copy a stopped store, verify the copy, and rename it into
- * place.
+ * place. A restore continues with new revisions.
  */
 
+import { isStandalone, renumber } from '../backup/restore/renumber.ts';
 import { runCopy } from '../directory/locked_target.ts';
 import { withoutSlash } from '../directory/paths.ts';
 import { formatBytes } from '../display/figures.ts';
+import type { Disk } from '../io/disk.ts';
+import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';
+import { nodeSecrets } from '../io/node/secrets.ts';
+import { isNodeDirectory } from '../tools/inspect/repair.ts';
 import { copyStore, type StoreCopy } from '../tools/inspect/store_copy.ts';
 import { ARCHIVE, withInput } from './backup_input.ts';
 import { Progress } from './progress.ts';
@@ -37,11 +42,14 @@ async function copyTo(purpose: 'backup' | 'restore', from: string, to: string): 
   const source = withoutSlash(from);
   assertStore(disk, source);
   const unlock = lockToRead(source);
+  const as = kindOf(disk, source);
   const progress = new Progress(process.stderr);
   try {
     return await runCopy(disk, { source, path: to }, (target) => {
+      const seams = { disk, compressions: nodeCompressions, clock: new NodeClock(), secrets: nodeSecrets };
       return copyStore(disk, source, target, {
         purpose,
+        ...(purpose === 'restore' && as !== null && { finish: () => renumber(target.partial, as, seams) }),
         compressions: nodeCompressions,
         onProgress: progress.show,
       });
@@ -50,6 +58,12 @@ async function copyTo(purpose: 'backup' | 'restore', from: string, to: string): 
     progress.end();
     unlock();
   }
+}
+
+/** Null for a node of a cluster. Its log may differ from the others', so its copy must stay as it is. */
+function kindOf(disk: Disk, directory: string): 'store' | 'server' | null {
+  if (!isNodeDirectory(disk, directory)) return 'store';
+  return isStandalone(disk, directory) ? 'server' : null;
 }
 
 function describe(to: string, { files, bytes, tables, logRecords, isNode, unknown }: StoreCopy): string {

@@ -52,7 +52,10 @@ export function otherNodesOf(flags: Values): readonly Address[] {
   return flags['other-nodes'] ? given('--other-nodes', parseAddresses(String(flags['other-nodes']))) : [];
 }
 
-/** Returns null without `--restore-from`. It reads nothing yet, since the backup may be gone once the cluster exists. */
+/**
+ * Returns null without `--restore-from`. It reads nothing yet, since the backup may be gone once the cluster exists.
+ * The founders agree on `moment@time`. The time is that of the restore, which decides the new revisions.
+ */
 export function foundingBackupOf(
   flags: Values,
   directory: string,
@@ -65,16 +68,23 @@ export function foundingBackupOf(
       void sourceOf()
         .then((source) => source.resolve())
         .then(
-          (value) => done({ ok: true, value }),
+          (moment) => done({ ok: true, value: `${moment}@${Date.now()}` }),
           (error) => done({ ok: false, error: toError(error) }),
         ),
-    restore: (moment, node, identity, done) =>
+    restore: (agreed, node, identity, done) =>
       void sourceOf()
-        .then((source) =>
-          source.withMoment(moment, async (backup) =>
-            (await import('./live_backup.ts')).restoreFounder(backup, directory, { peers, node, identity }),
-          ),
-        )
+        .then((source) => {
+          const [, moment, time] = /^(.*)@(\d+)$/.exec(agreed) ?? [];
+          if (moment === undefined)
+            throw new EnvelopeError(
+              'INVALID',
+              'the first founder runs an earlier version: give all the same',
+            );
+          const attempt = { member: { peers, node, identity }, restoredAtMs: Number(time) };
+          return source.withMoment(moment, async (backup) =>
+            (await import('./live_backup.ts')).restoreFounder(backup, directory, attempt),
+          );
+        })
         .then(
           () => done(null),
           (error) => done(toError(error)),

@@ -1,6 +1,5 @@
 /** `envelopedb backup --node`, and `envelopedb restore` with archives, histories, `--peers` and `--as`. */
 
-import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { fetchBackup } from '../backup/fetch_backup.ts';
@@ -104,6 +103,12 @@ async function fetchBeside(base: string | null, path: string, values: Values): P
   }
 }
 
+type Attempt = Pick<RestoreOptions, 'member' | 'restoredAtMs'>;
+
+const ATTEMPT_AGE_MS_MAX = 7 * 86_400_000;
+/** The machines' clocks may differ a little. */
+const ATTEMPT_AHEAD_MS_MAX = 300_000;
+
 /** A data directory that a restore creates, and the command that starts a node on it. */
 interface Place extends Pick<RestoreOptions, 'member'> {
   readonly path: string;
@@ -113,16 +118,17 @@ interface Place extends Pick<RestoreOptions, 'member'> {
 /** Returns the text to print. */
 export async function restore(from: string, directory: string, values: Values): Promise<string> {
   const places = restoreTargetsOf(directory, values);
+  const restoredAtMs = timeOfAttempt(String(values.attempt ?? ''), Date.now());
   for (const { path } of places ?? [{ path: directory }]) new Target(offlineDisk(), path).assertFree();
   const first = places?.[0].member;
   if (first && first.peers.length > 1 && !values.attempt)
-    process.stdout.write(`to restore a node of this cluster with --node, add --attempt ${first.attempt}\n`);
+    process.stdout.write(`to restore a node of this cluster with --node, add --attempt ${restoredAtMs}\n`);
   const target = places?.[0].path ?? directory;
   const use = (backup: string) =>
-    places === null ? runRestore(backup, directory) : restoreNodes(backup, places);
+    places === null ? runRestore(backup, directory) : restoreNodes(backup, places, restoredAtMs);
   const kind =
     places === null
-      ? 'that is a plain copy of the store: for a server add --as server, and for a cluster --peers\n'
+      ? 'that is an embedded store: for a server add --as server, and for a cluster --peers\n'
       : '';
   if (isHistory(from)) return (await restoreFromHistory(from, target, values, use)) + kind;
   const option = ['at', 'history', 'encryption-key-file'].find((name) => (values[name] ?? '') !== '');
@@ -143,11 +149,10 @@ function restoreTargetsOf(directory: string, values: Values): Place[] | null {
   }
   if (values.as !== '') throw new UsageError('--as and --peers do not go together');
   const peers = given('--peers', parseAddresses(String(values.peers)));
-  const attempt = String(values.attempt ?? '') || randomBytes(4).toString('hex');
   const places = peers
     .map(({ host, port }, at) => ({
       path: `${directory}/node-${port}`,
-      member: { peers, node: at + 1, identity: drawIdentity(), attempt },
+      member: { peers, node: at + 1, identity: drawIdentity() },
       start: `node ${port} --host ${quoted(host)} --data ${quoted(directory)}`,
     }))
     .filter(({ member }) => values.node === 0 || values.node === member.node);
@@ -156,40 +161,53 @@ function restoreTargetsOf(directory: string, values: Values): Place[] | null {
   // Otherwise a node that is left from an earlier restore of this backup would pass for a member.
   if (!values.attempt && Number(values.node) > 1)
     throw new UsageError(
-      'give --attempt with the word that the restore of node 1 has printed, or the same new word on all machines',
+      'give --attempt with the number that the restore of node 1 has printed, or the same output of date +%s on all machines',
     );
   return places;
 }
 
-async function restoreNodes(backup: string, places: readonly Place[]): Promise<string> {
+/**
+ * An attempt is named by the time at which it began, since all of its nodes must continue with the same revisions.
+ * @throws UsageError
+ */
+function timeOfAttempt(attempt: string, nowMs: number): number {
+  if (attempt === '') return nowMs;
+  const ms = /^\d{10}$/.test(attempt)
+    ? 1000 * Number(attempt)
+    : /^\d{13}$/.test(attempt)
+      ? Number(attempt)
+      : 0;
+  if (ms >= nowMs - ATTEMPT_AGE_MS_MAX && ms <= nowMs + ATTEMPT_AHEAD_MS_MAX) return ms;
+  throw new UsageError(
+    `--attempt ${attempt} is no Unix time of the last 7 days: give the number that the restore of node 1 has printed, or the same output of date +%s on all machines`,
+  );
+}
+
+async function restoreNodes(backup: string, places: readonly Place[], restoredAtMs: number): Promise<string> {
   for (const { path, member } of places)
-    await withRestoreOptions(backup, member, (options) =>
+    await withRestoreOptions(backup, { member, restoredAtMs }, (options) =>
       runCopy(options.disk, { source: backup, path }, (target) => restoreNode(backup, target, options)),
     );
   return `restored, every checksum holds. To start:\n${places.map(({ start }) => `  envelopedb ${start}\n`).join('')}`;
 }
 
 /** For `--restore-from`. The node's process holds the lock of the directory. */
-export async function restoreFounder(
-  backup: string,
-  directory: string,
-  member: RestoreOptions['member'],
-): Promise<void> {
-  await withRestoreOptions(backup, member, (options) =>
+export async function restoreFounder(backup: string, directory: string, attempt: Attempt): Promise<void> {
+  await withRestoreOptions(backup, attempt, (options) =>
     runToEnd(restoreNode(backup, new Target(options.disk, directory), options)),
   );
 }
 
 async function withRestoreOptions(
   backup: string,
-  member: RestoreOptions['member'],
+  attempt: Attempt,
   use: (options: RestoreOptions & { readonly disk: NodeDisk }) => Promise<unknown>,
 ): Promise<void> {
   const disk = offlineDisk();
   assertStore(disk, backup);
   const progress = new Progress(process.stderr);
   const seams = { disk, secrets: nodeSecrets, clock: new NodeClock(), compressions: nodeCompressions };
-  await use({ ...seams, member, onProgress: progress.show }).finally(() => progress.end());
+  await use({ ...seams, ...attempt, onProgress: progress.show }).finally(() => progress.end());
 }
 
 function quoted(word: string): string {

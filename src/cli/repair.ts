@@ -1,11 +1,13 @@
 /** `envelopedb repair DIR`: builds a new store from the readable parts of a damaged one, and reports what was lost. */
 
+import { renumber } from '../backup/restore/renumber.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { runCopy } from '../directory/locked_target.ts';
 import { withoutSlash } from '../directory/paths.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';
+import { nodeSecrets } from '../io/node/secrets.ts';
 import type { KeySpan, Loss } from '../tools/inspect/loss.ts';
 import { isNodeDirectory, type Repair, repairStore } from '../tools/inspect/repair.ts';
 import { UsageError } from './args.ts';
@@ -57,10 +59,12 @@ async function repairInput(
   const progress = new Progress(process.stderr);
   try {
     const repair = await runCopy(disk, { source: directory, path: to }, (target) => {
+      const seams = { disk, compressions: nodeCompressions, clock: new NodeClock(), secrets: nodeSecrets };
+      const as = command.as === '' ? 'store' : command.as;
       return repairStore(disk, directory, target, {
-        compressions: nodeCompressions,
-        clock: new NodeClock(),
-        as: command.as === '' ? 'store' : command.as,
+        ...seams,
+        as,
+        finish: () => renumber(target.partial, as, seams),
         log: command.log,
         onProgress: (bytes, of) => progress.show('reading', bytes, of),
       });

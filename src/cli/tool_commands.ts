@@ -247,8 +247,8 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       peers: textOption('LIST', 'host:port of every node of a new cluster; each gets DIR/node-PORT'),
       node: count(0, 0, 65_535, 'Restore only the node at this position in the list, from 1; 0: all'),
       attempt: textOption(
-        'WORD',
-        'With --node: the same new word for all nodes of this restore; node 1 draws one and prints it',
+        'TIME',
+        'With --node: the Unix time at which this restore began, the same for all nodes; node 1 prints it',
       ),
       as: choiceOption('KIND', ['server'], "Turn a cluster's backup into a standalone server"),
       at: textOption(

@@ -3,6 +3,9 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { runRestore } from '../../src/cli/backup.ts';
+import { restore } from '../../src/cli/live_backup.ts';
+import { runRepair } from '../../src/cli/repair.ts';
 import { open } from '../../src/index.ts';
 import { runCli } from './run_cli.ts';
 
@@ -38,6 +41,31 @@ describe('envelopedb backup and restore', () => {
     expect([...db.bucket().values()]).toEqual(['in a table', 'in the log']);
     await db.close();
   });
+
+  it('give a restored or repaired store revisions that no earlier copy has used', async () => {
+    const revisionIn = async (name: string): Promise<number> => {
+      const db = await open(`${root}/${name}`);
+      await db.bucket().put('key', name);
+      const revision = db.bucket().entry('key')?.revision ?? 0;
+      await db.close();
+      return revision;
+    };
+    await runRestore(`${root}/db`, `${root}/first`);
+    await runRestore(`${root}/db`, `${root}/second`);
+    await runRepair({ directory: `${root}/db`, to: `${root}/third`, as: '', log: 'around' });
+    const [first, second, third] = await Promise.all(['first', 'second', 'third'].map(revisionIn));
+    expect(first).toBeGreaterThan(2 ** 32);
+    expect(second).toBeGreaterThan(first);
+    expect(third).toBeGreaterThan(second);
+  });
+
+  it.each(['word', '1234567890', '9999999999'])(
+    'refuse the attempt %s, which is not a recent time',
+    (attempt) =>
+      expect(
+        restore(`${root}/db`, `${root}/none`, { peers: '127.0.0.1:1,127.0.0.1:2', node: 2, as: '', attempt }),
+      ).rejects.toThrow('is no Unix time'),
+  );
 
   it('refuse an open store, a non-empty target, and a directory that is not a store', async () => {
     const db = await open(`${root}/db`);

@@ -52,7 +52,7 @@ async function ask(cluster: ProcessCluster, name: string, ...words: string[]): P
 /** Returns the new cluster, started, and what the restores have printed. */
 async function restored(nodes: number, address: string, ...flags: string[]) {
   const cluster = await prepare(nodes);
-  const peers = ['--peers', cluster.ports.map(at).join(), '--attempt', 'first'];
+  const peers = ['--peers', cluster.ports.map(at).join(), '--attempt', String(Date.now())];
   // Each node replays by itself, as on a machine of its own.
   const outputs = await Promise.all(
     cluster.ports.map((_port, place) =>

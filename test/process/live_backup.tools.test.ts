@@ -54,6 +54,7 @@ it('restores a backup taken under load at other addresses, with exactly the stat
   const fresh = await ProcessCluster.prepare();
   clusters.push(fresh);
   const restore = ['--peers', fresh.ports.map(at).join()];
+  const attempt = String(Math.floor(Date.now() / 1000));
   // The third node is restored from the wrong backup.
   for (const [place, backup] of [second, second, first].entries())
     expect(
@@ -65,7 +66,7 @@ it('restores a backup taken under load at other addresses, with exactly the stat
         '--node',
         String(place + 1),
         '--attempt',
-        'first',
+        attempt,
       ),
     ).toContain(`envelopedb node ${fresh.ports[place]}`);
   for (const port of fresh.ports) fresh.start(port);
@@ -128,6 +129,7 @@ it('backups that differ in only one value restore to different clusters', async 
   const place = await ProcessCluster.prepare();
   clusters.push(place);
   const numbers = [];
+  const attempt = String(Date.now());
   for (const value of ['v1', 'v2']) {
     const path = `${place.directory}/${value}`;
     const db = await open(path);
@@ -139,7 +141,7 @@ it('backups that differ in only one value restore to different clusters', async 
       peers: '127.0.0.1:1',
       node: 0,
       as: '',
-      attempt: 'same',
+      attempt,
     });
     numbers.push(JSON.parse(readFileSync(`${path}.nodes/node-1/identity.json`, 'utf8')).cluster);
   }

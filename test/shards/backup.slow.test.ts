@@ -103,7 +103,7 @@ describe('a backup of shards', () => {
     expect(restored.client().pipeline(...lines)).toEqual(answers);
   });
 
-  it('keeps users, sessions and settings, but no work for the old nodes', () => {
+  it('keeps users and settings, but no sessions and no work for the old nodes', () => {
     const rig = split(4, 'SHARD SET REPLICAS 3', 'SHARD SET DEAD-MS 77000', 'MEMBER DRAIN 1');
     const client = rig.client();
     const session = client.ask('SESSION OPEN');
@@ -112,7 +112,7 @@ describe('a backup of shards', () => {
     const backups = new Backups(rig);
     backups.take('/backup');
     const restored = backups.restore('/backup', 3).client();
-    expect(restored.pipeline(increment, `SESSION DO ${session} 2 INCR n`)).toEqual([1, 2]);
+    expect(restored.ask(increment)).toContain('is not open');
     expect(restored.ask('ACL USERS')).toContain('ann');
     expect(restored.fields('SHARD STATUS')).toMatchObject({ dead_ms: '77000' });
     expect(restored.shards().map(({ voters }) => voters)).toEqual(Array(4).fill([1, 2, 3]));

@@ -18,6 +18,8 @@ import { ShardRig } from './rig.ts';
 
 export const QUIET = { secrets: nodeSecrets, compressions: [], onProgress: () => {}, onRetry: () => {} };
 
+export const RESTORED_AT_MS = Date.UTC(2027, 0, 1);
+
 /** A machine beside the cluster. */
 export function toolMachine({ scheduler, trace }: ServerRig): Pick<TestMachine, 'disk' | 'process'> {
   const disk = new SimDisk({
@@ -58,8 +60,13 @@ export function runTool<T>(
 }
 
 /** Starts a new cluster, or a standalone server, from the backup on that disk. */
-export function startRestored(from: SimDisk, path: string, nodes: number | 'server'): ShardRig {
-  const rig = bootRestored(from, path, nodes);
+export function startRestored(
+  from: SimDisk,
+  path: string,
+  nodes: number | 'server',
+  restoredAtMs = RESTORED_AT_MS,
+): ShardRig {
+  const rig = bootRestored(from, path, nodes, restoredAtMs);
   rig.leader();
   // No lock of the old cluster may hold up the first requests.
   for (const { state } of rig.shardsOf(1).map.all) expect(state?.intents.size ?? 0).toBe(0);
@@ -68,7 +75,12 @@ export function startRestored(from: SimDisk, path: string, nodes: number | 'serv
 }
 
 /** Like `startRestored`, but lets no time pass after the start. */
-export function bootRestored(from: SimDisk, path: string, nodes: number | 'server'): ShardRig {
+export function bootRestored(
+  from: SimDisk,
+  path: string,
+  nodes: number | 'server',
+  restoredAtMs = RESTORED_AT_MS,
+): ShardRig {
   const rig = new ShardRig(nodes === 'server' ? 1 : nodes);
   const peers = rig.machines.map(({ id }) => ({ host: `node${id}`, port: 9000 }));
   for (const { id } of rig.machines) rig.crash(id);
@@ -83,7 +95,7 @@ export function bootRestored(from: SimDisk, path: string, nodes: number | 'serve
     }
     const member = nodes === 'server' ? null : { peers, node: id, identity: id };
     runTool(rig, machine, (seams) =>
-      restoreNode(path, new Target(seams.disk, '/restored'), { ...QUIET, ...seams, member }),
+      restoreNode(path, new Target(seams.disk, '/restored'), { ...QUIET, ...seams, member, restoredAtMs }),
     );
     rig.crash(id);
     expect(verify(disk.attach(process), '/restored')).toMatchObject({ damage: [], unknown: [] });

@@ -1,10 +1,10 @@
 /**
  * Turns a backup into a node of a new cluster, or into a standalone server.
  *
- * The backup may contain the old cluster's members. One extra table, at the next index, replaces them with the new ones. The
- * new cluster id is derived from the backup, the addresses and the attempt. So the new nodes refuse a peer that belongs to the
+ * The backup may contain the old cluster's members. One extra table, at a far later index (`first_index.ts`), replaces them.
+ * The new cluster id is derived from the backup, the addresses and the time. So the new nodes refuse a peer that belongs to the
  * old cluster, comes from another restore, or has no data. Such a peer's log could otherwise appear to match.
- * It also deletes the name of the old cluster's history, so that a continuous backup begins a new one.
+ * It also deletes the name of the old cluster's history, so that a continuous backup begins a new one, and all sessions.
  *
  * Each shard gets such a table too. A node copies only the shards placed on it.
  */
@@ -22,7 +22,7 @@ import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Secrets } from '../../io/secrets.ts';
 import type { Steps } from '../../io/steps.ts';
-import { configurationKey, storeKey } from '../../kv/records/key_space.ts';
+import { configurationKey, Owner, rangeOf, storeKey } from '../../kv/records/key_space.ts';
 import { retirementKey } from '../../kv/records/retirement_record.ts';
 import { encodeStored, NEVER } from '../../kv/records/stored_value.ts';
 import { SYSTEM_BUCKET } from '../../kv/requests/request.ts';
@@ -47,13 +47,22 @@ import { isNodeDirectory } from '../../tools/inspect/repair.ts';
 import { copyStore, type StoreCopy, type StoreCopyOptions } from '../../tools/inspect/store_copy.ts';
 import { HISTORY_KEY, ORIGIN_KEY } from '../../wire/backup/history_transfer.ts';
 import { PROMOTION_KEY } from '../../wire/backup/promotion.ts';
+import { firstIndexAfter } from './first_index.ts';
 import { placeShards, restoredSettings, SETTINGS_KEY } from './restored_shards.ts';
 import { type GroupTables, writeStore } from './store_writing.ts';
 
 /** Records in key order. A null value deletes the key. */
 type Records = readonly (readonly [key: Uint8Array, value: Uint8Array | null])[];
 
-export type RestoreOptions = NewNodeOptions & Pick<StoreCopyOptions, 'compressions' | 'onProgress'>;
+/** In key order. */
+const SESSION_RECORDS = [Owner.Answer, Owner.Lane, Owner.Session];
+
+export interface RestoreOptions
+  extends NewNodeOptions,
+    Pick<StoreCopyOptions, 'compressions' | 'onProgress'> {
+  /** The same on all nodes. It decides the new revisions, and tells this restore from others of the same backup. */
+  readonly restoredAtMs: number;
+}
 
 export interface NewNodeOptions {
   readonly disk: Disk;
@@ -64,8 +73,6 @@ export interface NewNodeOptions {
     readonly peers: readonly Address[];
     readonly node: number;
     readonly identity: number;
-    /** Tells this restore from others of the same backup at the same addresses. */
-    readonly attempt?: string;
   } | null;
 }
 
@@ -77,8 +84,15 @@ export interface Lineage {
   readonly origin?: string | undefined;
   /** The value of `PROMOTION_KEY`. */
   readonly promotion?: string;
-  /** So many indices of each group stay unused. */
-  readonly skippedIndices?: number;
+  /** The index at which a group continues, given its last one. */
+  readonly firstIndex: (lastIndex: Index) => Index;
+  /** Only a promotion keeps the sessions, so that clients can repeat the writes that they had in flight. */
+  readonly sessions: 'kept' | 'closed';
+}
+
+/** The lineage of a restore or a repair at that time. */
+export function restoredAt(wallMs: number): Lineage {
+  return { firstIndex: (lastIndex) => firstIndexAfter(lastIndex, wallMs), sessions: 'closed' };
 }
 
 export interface NewNode {
@@ -89,10 +103,14 @@ export interface NewNode {
 
 /** Builds the node's data directory from a backup and renames it into place. On an error nothing is left behind. */
 export function* restoreNode(backup: string, target: Target, options: RestoreOptions): Steps<StoreCopy> {
-  const { disk } = options;
+  const { disk, restoredAtMs } = options;
   if (readList(disk, backup) === null || isNodeDirectory(disk, backup)) throw notClusterBackupError();
   const [moment, origin] = readMomentFile(disk, backup);
-  const { hasShard, finish } = newNodeOf(backup, options, { moment, origin });
+  const { hasShard, finish } = newNodeOf(backup, options, {
+    ...restoredAt(restoredAtMs),
+    moment: moment && `${moment} ${restoredAtMs}`,
+    origin,
+  });
   return yield* copyStore(disk, backup, target, {
     ...options,
     purpose: 'restore',
@@ -102,11 +120,8 @@ export function* restoreNode(backup: string, target: Target, options: RestoreOpt
 }
 
 /** Places the backup's shards. A promotion uses this too, so it reads no table if the lineage names a moment. */
-export function newNodeOf(
-  backup: string,
-  options: NewNodeOptions,
-  { moment, origin, promotion, skippedIndices = 0 }: Lineage,
-): NewNode {
+export function newNodeOf(backup: string, options: NewNodeOptions, lineage: Lineage): NewNode {
+  const { moment, origin, promotion } = lineage;
   const { disk, member } = options;
   const members =
     member?.peers.map((address, at) => ({ id: at + 1, address: storedAddress(address), identity: 0 })) ?? [];
@@ -131,7 +146,7 @@ export function newNodeOf(
   };
   function* finish(directory: string): Steps<void> {
     assertHasNoEntries(disk, directory);
-    const place = { disk, directory, skippedIndices };
+    const place = { disk, directory, lineage };
     const groups = [yield* addTable(place, null, firstRecords)];
     for (const [shard, voters] of own) {
       const records: Records = [
@@ -147,15 +162,24 @@ export function newNodeOf(
     if (sharding !== null) disk.remove(`${directory}/${SHARDS_FILE}`);
     if (member === null) return;
     const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]));
-    const attempt = member.attempt ?? '';
     const cluster =
       moment === undefined
-        ? yield* clusterNumber(options, `${directory}/tables`, (sharding?.id ?? '') + attempt)
-        : clusterNumberOfMoment(options, moment + attempt, addresses);
+        ? yield* clusterNumber(options, `${directory}/tables`, sharding?.id ?? '')
+        : clusterNumberOfMoment(options, moment, addresses);
     const identity = JSON.stringify({ identity: member.identity, node, cluster, addresses });
     yield* writeFile(disk, `${directory}/identity.json`, utf8(`${identity}\n`));
   }
   return { hasShard: (shard) => own.has(shard), finish };
+}
+
+/** Adds the table with the new index to an embedded store that has all of its state in tables. */
+export function* continueStore(
+  directory: string,
+  options: Pick<NewNodeOptions, 'disk' | 'clock'>,
+  lineage: Lineage,
+): Steps<void> {
+  const tables = yield* addTable({ disk: options.disk, directory, lineage }, null, () => []);
+  yield* writeStore(options, directory, [tables]);
 }
 
 function configurationOf(members: readonly Member[]): Uint8Array {
@@ -205,15 +229,15 @@ function assertHasNoEntries(disk: Disk, directory: string): void {
     throw notClusterBackupError();
 }
 
-/** Writes a table at the group's next index after the skipped ones. Returns all of the group's tables. */
+/** Writes a table at the index at which the group continues. Returns all of the group's tables. */
 function* addTable(
-  { disk, directory: store, skippedIndices }: { disk: Disk; directory: string; skippedIndices: number },
+  { disk, directory: store, lineage }: { disk: Disk; directory: string; lineage: Lineage },
   shard: number | null,
   recordsAt: (index: Index) => Records,
 ): Steps<GroupTables> {
   const directory = `${shardDirectory(store, shard)}/tables`;
   const { flushedIndex, nextFile: number, tables, mark = 0 } = readState(disk, directory);
-  const index = flushedIndex + skippedIndices + 1;
+  const index = lineage.firstIndex(flushedIndex);
   const path = tablePath(directory, number);
   yield* writeFile(disk, path, function* (file) {
     const writer = new TableWriter(file, number, { ...DEFAULTS, compression: null });
@@ -224,6 +248,8 @@ function* addTable(
         value === null ? RecordKind.Tombstone : RecordKind.Put,
         value ?? new Uint8Array(0),
       );
+    if (lineage.sessions === 'closed')
+      writer.setRangeTombstones(SESSION_RECORDS.map((owner) => ({ ...rangeOf(owner), sequence: index })));
     for (const _step of writer.finish()) yield null;
   });
   const table = openTable(disk, path, number);

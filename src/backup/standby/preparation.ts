@@ -26,15 +26,13 @@ import {
 } from '../../wire/backup/promotion.ts';
 import { linkTables, readCheckpoint } from '../follower/checkpoint.ts';
 import { copyDirectory, removeInSteps } from '../follower/copy.ts';
+import { firstIndexAfter } from '../restore/first_index.ts';
 import { Replay, type ReplayOptions } from '../restore/replay.ts';
 import { type NewNodeOptions, newNodeOf } from '../restore/restore_node.ts';
 import { type StandbyFiles, syncStore } from './standby_files.ts';
 
-/**
- * The old primary may have gone on after the last moment. Its clients hold revisions and fences from those entries, which must not
- * come to mean other writes.
- */
-export const SKIPPED_INDICES = 2 ** 24;
+/** What each group skips under a plan without a time, as nodes of peer revision 21 do. */
+const SKIPPED_INDICES = 2 ** 24;
 
 /** A compaction would run on the main thread, while the clients wait for the promotion. */
 const NO_COMPACTION = {
@@ -143,7 +141,10 @@ export class Preparation {
       address === null
         ? null
         : { peers, node: plan.members.indexOf(address) + 1, identity: drawIdentity(random) };
-    const lineage = { moment, promotion, skippedIndices: SKIPPED_INDICES };
+    const { heldAtMs } = plan;
+    const firstIndex = (last: number): number =>
+      heldAtMs === undefined ? last + SKIPPED_INDICES + 1 : firstIndexAfter(last, heldAtMs);
+    const lineage = { moment, promotion, firstIndex, sessions: 'kept' } as const;
     const node = newNodeOf(files.next, { ...this.#options, member }, lineage);
     for (const shard of shardsWithDirectory(disk, files.next))
       if (!node.hasShard(shard)) yield* removeInSteps(disk, shardDirectory(files.next, shard));

@@ -145,7 +145,14 @@ function* makePlan(nodes: readonly Surveyed<StandbyState>[], options: PromoteOpt
     ...heir,
     members,
     retired: held.some(hasSucceeded) ? primary.map(formatAddress) : null,
+    ...heldTimeOf(held),
   };
+}
+
+/** The nodes' own times, so that a repeat or a second tool makes the same plan. The median outvotes a wrong clock. */
+function heldTimeOf(held: readonly Surveyed<StandbyState>[]): Pick<Plan, 'heldAtMs'> {
+  const times = held.flatMap(({ state }) => state.heldAtMs ?? []).sort((a, b) => a - b);
+  return times.length < held.length ? {} : { heldAtMs: times[times.length >> 1] };
 }
 
 function unionOf(

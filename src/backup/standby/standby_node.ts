@@ -171,6 +171,8 @@ class StandbyNode {
   #stage: Stage;
   #hasSource = false;
   #following: Following | null = null;
+  /** See `StandbyState`. */
+  #heldAtMs: number | null = null;
   #preparation: Preparation | null = null;
 
   constructor(options: StandbyNodeOptions, files: StandbyFiles, stage: Stage) {
@@ -298,6 +300,7 @@ class StandbyNode {
       probe,
       retirement,
       committed,
+      ...(this.#heldAtMs !== null && { heldAtMs: this.#heldAtMs }),
       trouble,
     };
   }
@@ -332,8 +335,10 @@ class StandbyNode {
           yield* following.settle();
           yield* this.#enter({ name: 'held' });
         }
+        this.#heldAtMs ??= Math.floor(this.#options.front.clock.wallMs());
         return this.#state();
       case 'resume':
+        this.#heldAtMs = null;
         yield* this.#enter({ name: 'following' });
         following.problem = null;
         yield* removeInSteps(this.#options.front.disk, this.#files.next);

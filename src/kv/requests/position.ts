@@ -14,7 +14,7 @@ export type Position = readonly Mark[];
 /** The revision that accompanies a position, so that a group which was never split cannot satisfy the request. */
 export const UNREACHED = Number.MAX_SAFE_INTEGER;
 
-const MARK = /^(\d{1,5})-(\d{1,5})@(\d{1,15})$/;
+const MARK = /^(\d{1,5})-(\d{1,5})@(\d{1,16})$/;
 
 export function formatPosition(position: Position): string {
   return position.map((mark) => `${formatSlots(mark)}@${mark.index}`).join(',');
@@ -25,7 +25,10 @@ export function parsePosition(text: string): Position | null {
   const position: Mark[] = [];
   for (const part of text.split(',', SLOTS + 1)) {
     const [first, last, index] = MARK.exec(part)?.slice(1).map(Number) ?? [];
-    if (!(first >= (position.at(-1)?.end ?? 0) && first <= last && last < SLOTS)) return null;
+    if (
+      !(first >= (position.at(-1)?.end ?? 0) && first <= last && last < SLOTS && Number.isSafeInteger(index))
+    )
+      return null;
     position.push({ first, end: last + 1, index });
   }
   return position;

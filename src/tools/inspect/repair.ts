@@ -23,6 +23,8 @@ import { isStore, verify } from './verify.ts';
 export interface RepairOptions extends GroupSalvageOptions {
   /** Whether the new directory is for an embedded store or a standalone server. */
   readonly as: 'store' | 'server';
+  /** May modify the new store before it is checked and renamed into place. */
+  readonly finish?: () => Steps<void>;
 }
 
 export interface Repair {
@@ -57,6 +59,7 @@ export function* repairStore(
     yield* target.begin();
     const repair = yield* rebuild(disk, directory, target.partial, options);
     yield null;
+    if (options.finish !== undefined) yield* options.finish();
     const { damage } = verify(disk, target.partial);
     assert(damage.length === 0, 'the repaired store has no damage', { damage: damage[0]?.what });
     yield* target.commit();

@@ -36,6 +36,8 @@ export interface Plan {
   readonly ids: readonly string[];
   /** The addresses of the primary, as far as they are known, if it has retired in favour of these nodes. Otherwise null. */
   readonly retired: readonly string[] | null;
+  /** When the nodes stopped following, which decides the new revisions. Absent unless all of them have reported it. */
+  readonly heldAtMs?: number | undefined;
 }
 
 export interface Promotion {
@@ -88,6 +90,8 @@ export interface StandbyState {
   readonly retirement: Retirement | null;
   /** Null until the node is bound to a plan. */
   readonly committed: Plan | null;
+  /** Its wall time when a promotion stopped it. Absent while it follows, and up to peer revision 21. */
+  readonly heldAtMs?: number;
   readonly trouble: string | null;
 }
 
@@ -128,7 +132,11 @@ export type AnswerTo<Request extends PromotionRequest> = Exchanges[Request['type
 function record<Value>(codecs: { [Name in keyof Value]-?: field.Codec<Value[Name]> }): field.Codec<Value> {
   const fields = field.fieldList(codecs);
   return {
-    encode: (value) => fields.map(({ name, encode }) => encode(value[name as keyof Value])),
+    // Optional fields come last.
+    encode: (value) =>
+      fields
+        .map(({ name, encode }) => encode(value[name as keyof Value]))
+        .filter((item) => item !== undefined),
     decode(raw) {
       const items = field.decodeList(raw);
       return Object.fromEntries(fields.map(({ name, decode }, at) => [name, decode(items[at])])) as Value;
@@ -148,6 +156,7 @@ export const PLAN = record<Plan>({
   successor: field.list(text),
   ids: field.list(text),
   retired: field.nullable(field.list(text)),
+  heldAtMs: field.optional(number),
 });
 
 export const PROMOTION_REQUEST = field.union<PromotionRequest>(

@@ -61,12 +61,19 @@ export function restoreFromBackup(state: RunState): void {
       bytesPerSecond: 10_000_000,
     }),
   );
+  const restoredAtMs = operator.clock.wallMs();
   for (const machine of machines) world.lifecycle.crash(machine);
   for (const machine of machines)
     replaceData(state, machine, (disk) => {
       const member = { peers, node: machine.id, identity: machine.id };
       copyToOtherDisk(operator, BACKUP, disk);
-      return restoreNode(BACKUP, new Target(disk, DATA), { ...QUIET, disk, clock: machine.clock, member });
+      return restoreNode(BACKUP, new Target(disk, DATA), {
+        ...QUIET,
+        disk,
+        clock: machine.clock,
+        member,
+        restoredAtMs,
+      });
     });
   world.onRestored(world.machines);
   const { options } = hooks;

@@ -231,6 +231,7 @@ class BackupTrial {
     const peers = this.#new.map(({ host }) => ({ host, port: PORT }));
     const isServer = peers.length === 1 && this.#run.random.chance(500);
     const [first] = this.#new;
+    const restoredAtMs = first.clock.wallMs();
     for (const [at, machine] of this.#new.entries()) {
       const member = isServer ? null : { peers, node: at + 1, identity: machine.id };
       this.#faults = machine === first ? 2 : 0;
@@ -241,6 +242,7 @@ class BackupTrial {
           disk,
           clock: machine.clock,
           member,
+          restoredAtMs,
         });
       });
     }
