@@ -25,6 +25,7 @@ const COMMITS = {
   '1.0.0': 'fe50d9d5',
   '1.1.0': '3580d459',
   '1.2.0': '7b33cfd0',
+  '2.0.0': '2105d1cc',
 };
 export const VERSIONS = Object.keys(COMMITS) as (keyof typeof COMMITS)[];
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
@@ -43,7 +44,7 @@ export async function release(version: keyof typeof COMMITS): Promise<Release> {
 /** For tests that hold for any earlier version. `ENVELOPEDB_EARLIER` names another built checkout. */
 export async function lastRelease(): Promise<Release> {
   const other = process.env.ENVELOPEDB_EARLIER;
-  if (!other) return await release('1.2.0');
+  if (!other) return await release('2.0.0');
   return { directory: resolve(other), program: programIn(other), isBuilt: true };
 }
 

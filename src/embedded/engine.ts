@@ -5,7 +5,7 @@
  * may see a write that a crash would undo, but only before that write is acknowledged as durable.
  */
 
-import { PeerRevision } from '../base/peer_revision.ts';
+import { OLDEST_PEER_REVISION } from '../base/peer_revision.ts';
 import '../migrate/index.ts';
 import { assert } from '../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../base/errors.ts';
@@ -18,6 +18,7 @@ import { CorrectedTime } from '../kv/expiry/corrected_time.ts';
 import { loadState } from '../kv/expiry/sweep.ts';
 import { NO_JOURNAL } from '../kv/journal.ts';
 import { holds } from '../kv/operations/conditions.ts';
+import { peerRevisionNeeded } from '../kv/operations/operation.ts';
 import { lendEncodedWrite } from '../kv/operations/write_codec.ts';
 import { OWN_ROOM, ReadMemory } from '../kv/records/read_memory.ts';
 import type { Reading } from '../kv/records/reading.ts';
@@ -42,7 +43,7 @@ import type { PinnedStoreState } from './live_copy.ts';
 import type { Moment } from './moment.ts';
 import { ownedWrite, releaseWrite } from './owned_write.ts';
 import { openFiles, replay } from './recovery.ts';
-import { isOfNewType, isServerType, joinedString } from './server_types.ts';
+import { isServerType, joinedString } from './server_types.ts';
 import { fitToDisk, StoreReserve } from './store_reserve.ts';
 import { Waiters } from './waiters.ts';
 import { type Done, WriteAheadLog } from './write_ahead_log.ts';
@@ -63,9 +64,6 @@ interface Postponed {
   readonly durability: Durability;
   readonly done: Done;
 }
-
-/** The peer revision that brought search indexes. */
-const SEARCH_MARK = 20;
 
 const NOTHING_DONE: Result = { type: 'ok' };
 /** An empty write that only advances the state machine's time. Unlike a `tick` write, it sweeps no expired keys. */
@@ -88,8 +86,8 @@ export class Engine {
   readonly #wal: WriteAheadLog;
   readonly #store: Store;
   #markAsked = 0;
-  /** Since it was opened, it has applied a write of suggestions, synonyms, sketches or series. The catalogue shows none. */
-  #hasNewRecords = false;
+  /** The peer revision that a reader needs for what was applied since the store was opened. */
+  #markNeeded = 0;
   /** True from the call of `close` on. The log stays open until the queued writes have executed. */
   #isClosing = false;
   /** Writes that wait for memtable room, disk space or the next turn, in order. */
@@ -396,24 +394,17 @@ export class Engine {
   }
 
   /**
-   * A reader must know search indexes, suggestions, sketches and corrections of the time, or it would leave an index behind, or misread deadlines. One that
-   * does not refuses a log that has those entries, and the mark reaches the manifest before the flush that makes them needless.
+   * An earlier release would misread what a new kind of entry has written. It refuses a log that has such entries, and the mark
+   * reaches the manifest before the flush that makes them needless.
    */
   #markIfNew(): void {
-    const { catalogue, wallOffsetMs } = this.machine.state;
-    const isCorrected = catalogue.jumps !== undefined || wallOffsetMs !== 0;
-    if (!isCorrected && !this.#hasNewRecords && catalogue.searches === undefined) return;
-    const searchMark =
-      catalogue.searchLayout === undefined && !this.#hasNewRecords ? SEARCH_MARK : PeerRevision.SearchChanges;
-    const mark = isCorrected ? PeerRevision.CorrectedTime : searchMark;
-    if (Math.max(this.#markAsked, this.#store.mark) >= mark) return;
-    this.#markAsked = mark;
-    this.#store.saveMark(mark, () => {});
+    if (Math.max(this.#markAsked, this.#store.mark) >= this.#markNeeded) return;
+    this.#markAsked = this.#markNeeded;
+    this.#store.saveMark(this.#markAsked, () => {});
   }
 
   #onApplied(write: Write): void {
-    if (isOfNewType(write) || (write.type === 'search-define' && write.action === 'add-synonyms'))
-      this.#hasNewRecords = true;
+    this.#markNeeded = Math.max(this.#markNeeded, OLDEST_PEER_REVISION, peerRevisionNeeded(write));
   }
 
   #refuses(done: Done): boolean {

@@ -1,17 +1,14 @@
 /** The records of hashes, lists, sets, sorted sets and streams are no values. Neither is that of a string that a server has cut into chunks. */
 
 import { EnvelopeError } from '../base/errors.ts';
-import { PeerRevision } from '../base/peer_revision.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { isCollectionTag } from '../kinds/collection/stored_collection.ts';
-import { operationOf } from '../kv/operations/operation.ts';
 import { readableString } from '../kv/records/chunked_strings.ts';
 import type { StoreView } from '../kv/records/key_value_store.ts';
 import { kindOfValue } from '../kv/records/kind.ts';
 import type { MachineState } from '../kv/records/live_keys.ts';
 import { Reading } from '../kv/records/reading.ts';
 import type { Head, StoredValue } from '../kv/records/stored_value.ts';
-import type { Write } from '../kv/requests/request.ts';
 
 const KEY_BYTES_SHOWN = 100;
 const NOUNS: Readonly<Record<string, string>> = {
@@ -28,12 +25,6 @@ const NOUNS: Readonly<Record<string, string>> = {
 
 export function isServerType({ tag }: Head): boolean {
   return isCollectionTag(tag);
-}
-
-/** Whether the write may store suggestions, a filter, a sketch or a series. Older requests have no revision, or one that depends on their fields. */
-export function isOfNewType(write: Write): boolean {
-  const { is, peerRevision } = operationOf(write);
-  return is === 'point-write' && peerRevision === PeerRevision.Sketches;
 }
 
 /** Joins the chunks of a string. Null for the other types, and for a bitmap that is longer than a value may be. */

@@ -1,6 +1,5 @@
 /** The operations that belong to no kind: transactions, sessions, batches, drops, ticks, feeds, scripts and membership. */
 
-import { PeerRevision } from '../base/peer_revision.ts';
 import { eraseBuckets } from './expiry/erase.ts';
 import { pruneExpiryIndex } from './expiry/expiry_index.ts';
 import { noteJumps, restoreDeadlines, startRestoring } from './expiry/restore_deadlines.ts';
@@ -14,7 +13,6 @@ import {
   isStep,
   operation,
   peerRevisionNeeded,
-  peerRevisionOfStep,
   runWrite,
 } from './operations/operation.ts';
 import { editsField, nested } from './operations/request_codec.ts';
@@ -29,7 +27,6 @@ import { sweepForeignKeys } from './shard/split.ts';
 import { applyPackedWrites } from './transactions/packed_writes.ts';
 import { closeSession, openSession, writeOnce } from './transactions/sessions.ts';
 import { runTransaction } from './transactions/transaction.ts';
-import { peerRevisionOfGuards } from './transactions/watch.ts';
 import type { Work } from './work.ts';
 import { applyEdits } from './write_batch_apply.ts';
 
@@ -60,8 +57,8 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('transaction', {
     is: 'large-write',
     fields: { guards: guardsField, success: pointsField, failure: pointsField },
-    peerRevision: ({ guards, success, failure }) =>
-      Math.max(peerRevisionOfGuards(guards), highestPeerRevision(success), highestPeerRevision(failure)),
+    peerRevision: ({ success, failure }) =>
+      Math.max(highestPeerRevision(success), highestPeerRevision(failure)),
     answersValues: ({ success, failure }) => success.some(answersValues) || failure.some(answersValues),
     apply: ({ keys, store }, transaction) => runTransaction(keys, transaction, store.watcher),
   }),
@@ -127,13 +124,6 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       migrates: field.optional(field.flag),
       merges: field.optional(field.flag),
     },
-    peerRevision: ({ keepsExpired, wallOffsetMs, jumpedMs, restores, migrates, merges }) =>
-      Math.max(
-        keepsExpired === undefined ? 0 : PeerRevision.KeptExpiries,
-        (wallOffsetMs ?? jumpedMs ?? restores) === undefined ? 0 : PeerRevision.CorrectedTime,
-        migrates === undefined ? 0 : PeerRevision.VectorFronts,
-        merges === undefined ? 0 : PeerRevision.SearchChanges,
-      ),
     apply: applyTick,
   }),
   // The state machine answers a feed from its journal, and the replica executes the requests below.
@@ -170,11 +160,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('program', {
     is: 'evaluated',
     fields: { guards: guardsField, steps: field.list(nested(isStep, 'a program')), once },
-    peerRevision: (program) =>
-      program.steps.reduce(
-        (most, step) => Math.max(most, peerRevisionOfStep(step)),
-        peerRevisionOfGuards(program.guards),
-      ),
+    peerRevision: ({ steps }) => highestPeerRevision(steps),
     answersValues: true,
   }),
   operation('script-kill', { is: 'administration', fields: {} }),
@@ -191,7 +177,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       step: field.optional(nested(isStep, 'a locked shard')),
       once,
     },
-    peerRevision: ({ step }) => (step === undefined ? 0 : peerRevisionOfStep(step)),
+    peerRevision: ({ step }) => (step === undefined ? 0 : peerRevisionNeeded(step)),
   }),
   operation('member-list', { is: 'administration', fields: {} }),
   operation('member-add', {

@@ -8,7 +8,6 @@
  * leaves a lane as it was: the client may repeat the write at the successor, which has the same lanes.
  */
 
-import { PeerRevision } from '../base/peer_revision.ts';
 import { isInFavourOf, type Retirement, retiredMessage } from '../base/retirement.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { SLOTS } from '../codec/slots.ts';
@@ -46,7 +45,6 @@ export const RETIRE_FIELDS = {
 export const RETIRE = operation('retire', {
   is: 'other-write',
   fields: RETIRE_FIELDS,
-  peerRevision: PeerRevision.Retirement,
   apply({ keys: { cells, state } }, { successor, ids, isServing, replaces }) {
     const known = state.retirement;
     const isSame = isInFavourOf(known, ids);

@@ -8,7 +8,6 @@
  * IF may be left out, as may ELSE, and both lists may be empty.
  */
 
-import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { isPoint } from '../kv/operations/operation.ts';
 import type { Guard, OfKey, Point } from '../kv/requests/request.ts';
@@ -196,11 +195,6 @@ function parseCommands(words: Words, parse: ParseCommand): Point[] | Invalid {
   return points;
 }
 
-function parseWatch(keys: readonly Uint8Array[], context: CommandContext): ClientCommand {
-  const { bucket } = context;
-  const request = { type: 'watch', bucket, keys, since: null } as const;
-  return {
-    verb: 'watch',
-    request: mayUse(context, PeerRevision.WatchedFields) ? { ...request, withTimes: true } : request,
-  };
+function parseWatch(keys: readonly Uint8Array[], { bucket }: CommandContext): ClientCommand {
+  return { verb: 'watch', request: { type: 'watch', bucket, keys, since: null, withTimes: true } };
 }

@@ -1,10 +1,3 @@
-/**
- * Makes the leader prune the expiry index (`kv/expiry/expiry_index.ts`), one tick at a time.
- *
- * Pruning starts after a quiet interval and pauses under load, so that it does not compete with clients. The position is not
- * stored: a new leader starts from the beginning.
- */
-import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import type { Write } from '../kv/requests/request.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { Index } from '../log/entry.ts';
@@ -12,7 +5,6 @@ import type { Done } from './replica_options.ts';
 
 export interface ExpiryPrunerOptions {
   readonly stateMachine: Pick<StateMachine, 'appliedIndex' | 'isWorthPruning'>;
-  readonly commonRevision: () => number;
   readonly propose: (write: Write, done: Done) => void;
 }
 
@@ -46,7 +38,6 @@ export class ExpiryPruner {
       if (isQuiet && this.#from === null && stateMachine.isWorthPruning()) this.#from = START;
     }
     if (this.#from === null || this.#isProposing || !isQuiet || !this.#wasQuiet) return;
-    if (!mayUse(this.#options, PeerRevision.KeptExpiries)) return;
     this.#isProposing = true;
     propose({ type: 'tick', pruneFrom: this.#from, keepsExpired: true }, (result) => {
       this.#isProposing = false;

@@ -7,7 +7,6 @@
  * keys, to log a jump of the time at a start, or to set the offset and restore deadlines after the wall clocks were set.
  */
 
-import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import type { Clock, Timer } from '../io/clock.ts';
 import type { Logger } from '../io/logger.ts';
@@ -123,7 +122,6 @@ export class GroupTime {
       settlingMs: options.settlingMs,
       applied: () => options.stateMachine.state,
       agreedMs: (shownMs) => this.#agreedMs(shownMs),
-      mayCorrect: () => this.#mayCorrect(),
     });
     this.#alarm = new ClockAlarm(options.logger, { node: options.id });
     this.#pruner = new ExpiryPruner(options);
@@ -156,13 +154,12 @@ export class GroupTime {
 
   /** Attaches the group's time, and this node's wall clock, to the message types that carry them. */
   stamp(message: Message): TimedMessage {
-    if (message.type === 'heartbeat-reply' && this.#reading !== null && this.#mayCorrect()) {
+    if (message.type === 'heartbeat-reply' && this.#reading !== null) {
       // Every round of reads has one, and a spread allocates several times as much.
       const { type, term, round, sentAtMs } = message;
       return { type, term, round, sentAtMs, clock: this.#reading };
     }
-    if (message.type === 'vote-reply' && this.#mayCorrect())
-      return { clock: this.#read(0), ...this.#withTime(message) };
+    if (message.type === 'vote-reply') return { clock: this.#read(0), ...this.#withTime(message) };
     if (message.type === 'vote' && message.term !== this.#campaign.term)
       this.#campaign = { term: message.term, atMs: this.#options.clock.monotonicMs() };
     return this.#withTime(message);
@@ -251,10 +248,6 @@ export class GroupTime {
     this.#indexingPause?.cancel();
   }
 
-  #mayCorrect(): boolean {
-    return mayUse(this.#options, PeerRevision.CorrectedTime);
-  }
-
   #isCaughtUp(): boolean {
     const { raft, log, stateMachine } = this.#options;
     if (this.#caughtUpIn === raft.term) return true;
@@ -280,8 +273,7 @@ export class GroupTime {
     const { raft, clock } = this.#options;
     if (!this.#isCaughtUp()) return null;
     const agreedMs = this.#clocks.agreedMs(raft.configuration, shownMs);
-    // Members of 1.2.0 report no clock.
-    return agreedMs ?? (this.#steady.report === null || !this.#mayCorrect() ? clock.wallMs() : null);
+    return agreedMs ?? (this.#steady.report === null ? clock.wallMs() : null);
   }
 
   /** A sleeping shard hears no clocks, so its leader's own must tell that they may have been set. */
@@ -332,7 +324,6 @@ export class GroupTime {
   #migrate(nowMs: number): void {
     const { stateMachine, propose } = this.#options;
     if (!stateMachine.hasOldForms || nowMs < this.#nextMigrationMs) return;
-    if (!mayUse(this.#options, PeerRevision.VectorFronts)) return;
     this.#nextMigrationMs = Number.POSITIVE_INFINITY;
     propose({ type: 'tick', migrates: true }, () => {
       this.#nextMigrationMs = nowMs + SWEEP_PAUSE_MS;

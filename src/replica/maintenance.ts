@@ -98,7 +98,6 @@ export class Maintenance {
   onMessage(from: NodeId, message: SnapshotMessage): void {
     const { sendSnapshot } = this.#options.replica;
     if (message.type === 'range-fetch') sendSnapshot(from, this.#ranges.answer(from, message));
-    else if (message.type === 'plain-fetch') sendSnapshot(from, { type: 'plain-fetch-refused' });
     else if (message.type === 'range-chunk') {
       // Each receiver ignores chunks with another request id.
       this.tableRepair.onChunk(from, message);

@@ -26,7 +26,7 @@ import type { TimedMessage } from './message_codec.ts';
 import type { OpenAnswers } from './open_answers.ts';
 import type { ResultBudget } from './recent_results.ts';
 import type { ReplayBudget } from './replay_budget.ts';
-import type { SentMessage } from './transfer/codec.ts';
+import type { SnapshotMessage } from './transfer/codec.ts';
 import type { SnapshotLimits } from './transfer/snapshots.ts';
 import type { Turns } from './turns.ts';
 
@@ -82,7 +82,7 @@ export interface ReplicaOptions {
   /** Best effort; a message that cannot be sent is dropped and `onPeerReset` called. */
   readonly send: (to: NodeId, message: TimedMessage) => void;
   /** Like `send`, for snapshot and digest messages. */
-  readonly sendSnapshot: (to: NodeId, message: SentMessage) => void;
+  readonly sendSnapshot: (to: NodeId, message: SnapshotMessage) => void;
   /** The revision of the protocol that every member is known to understand. */
   readonly commonRevision: () => number;
   readonly turns: Turns;

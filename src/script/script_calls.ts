@@ -6,7 +6,6 @@
 import { describeDenial, Rights } from '../access/rights.ts';
 import { applyRules } from '../access/user.ts';
 import { fractions } from '../base/fractions.ts';
-import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import type { ScriptStore } from '../kv/evaluation/evaluation.ts';
 import { isStep, isWrite, operationOf } from '../kv/operations/operation.ts';
 import { answerTooLong } from '../kv/requests/answers.ts';
@@ -41,7 +40,6 @@ export interface ScriptEnvironment {
 }
 
 const NOT_ALLOWED = errorReply('This Redis command is not allowed from script');
-const NOT_YET = errorReply('FT.* commands are not allowed from script until the upgrade is finished');
 const READ_ONLY = errorReply('Write commands are not allowed from read-only scripts.');
 const PUBLISH_STEPS = 10;
 /** A whole turn of the event loop. */
@@ -119,9 +117,8 @@ export class ScriptCalls {
       if (from === null) return errorReply(unknownCursor(command.cursor));
       request = { ...command.request, from };
     }
-    const { scriptRefusal, usesIndexes } = operationOf(request);
+    const { scriptRefusal } = operationOf(request);
     if (scriptRefusal !== null) return errorReply(scriptRefusal);
-    if (usesIndexes && !mayUse(this.#context, PeerRevision.SearchChanges)) return NOT_YET;
     if (!isStep(request) || request.type === 'script') return NOT_ALLOWED;
     // V8 caches these loads for any number of shapes, but not the operator `in`.
     const { readLevel, seed } = request as { readLevel?: unknown; seed?: unknown };

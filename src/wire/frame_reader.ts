@@ -13,7 +13,7 @@ export const Feature = {
   Relay: 'relay',
   RelayPieces: 'relay-pieces',
   RelayWritePieces: 'relay-write-pieces',
-  /** Every node has these two. Drivers of 1.2.0 ask for them, and send their calls only to a node that grants them. */
+  /** Every node has these two. A driver may ask for them all the same. */
   Collections: 'collections',
   Subscriptions: 'subscriptions',
 } as const;

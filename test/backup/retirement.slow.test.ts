@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { PromotionLink } from '../../src/backup/standby/promotion_link.ts';
-import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { keyIn, ShardRig } from '../shards/rig.ts';
 import { QUIET, runTool, toolMachine } from '../shards/tool_rig.ts';
 import { HistoryRig } from './history_rig.ts';
@@ -115,11 +114,5 @@ describe('a retired cluster', () => {
       expect(() => retire(rig, { successor: ['third:9000'], ids: ['two'], isServing })).toThrow(
         /in favour of other/,
       );
-  });
-
-  it('needs all members to be upgraded', () => {
-    const rig = new ShardRig(3, { peerRevision: OLDEST_PEER_REVISION });
-    expect(() => retire(rig)).toThrow(/upgrade/);
-    expect(rig.client().ask('SET a 1')).toBe('OK');
   });
 });

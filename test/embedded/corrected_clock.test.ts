@@ -1,10 +1,9 @@
 /** An embedded store that was once opened with a wrong clock. */
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Engine } from '../../src/embedded/engine.ts';
 import { storeKey } from '../../src/kv/records/key_space.ts';
 import type { Expiry } from '../../src/kv/requests/request.ts';
-import { Store } from '../../src/lsm/store.ts';
 import { EngineRig } from './rig.ts';
 
 const HOUR_MS = 3_600_000;
@@ -91,15 +90,4 @@ it.each([
   const write = { type: 'tick', wallOffsetMs: 5000, restores: true } as const;
   fork.applyWrite(fork.appliedIndex + 1, { timeMs, write }, 'not-wanted');
   expect(storedMs() - beforeMs).toBe(byMs);
-});
-
-it('marks a store whose time was corrected, so that earlier releases refuse it', () => {
-  const saveMark = vi.spyOn(Store.prototype, 'saveMark');
-  onTestFinished(() => saveMark.mockRestore());
-  const { put, reopen } = openStore();
-  put('first', { type: 'after', ms: 1000 });
-  expect(saveMark).not.toHaveBeenCalled();
-  reopen(-HOUR_MS);
-  put('second', { type: 'after', ms: 1000 });
-  expect(saveMark.mock.calls.map(([mark]) => mark)).toEqual([21]);
 });

@@ -7,7 +7,6 @@ import { setTinySizes } from '../../src/base/sizes.ts';
 import { Engine } from '../../src/embedded/engine.ts';
 import { type Database, open, type SearchIndexInfo, type SearchSchema } from '../../src/index.ts';
 import { Records } from '../../src/kinds/search/records.ts';
-import { Store } from '../../src/lsm/store.ts';
 import { scratchFolder } from '../scratch_folder.ts';
 import { clustered, nearest } from '../vector/samples.ts';
 
@@ -292,18 +291,6 @@ describe('an index', () => {
     await index().drop();
     await db.compact();
     expect(db.stats().logWrittenBytes).toBe(0);
-  });
-
-  it('marks the store with its first index, so that earlier releases refuse it', async () => {
-    const saveMark = vi.spyOn(Store.prototype, 'saveMark');
-    await films().put('up', UP);
-    expect(saveMark).not.toHaveBeenCalled();
-    await withFilms();
-    await db.compact();
-    await reopen();
-    await films().put('up', UP);
-    expect(saveMark.mock.calls.map(([mark]) => mark)).toEqual([21]);
-    saveMark.mockRestore();
   });
 
   it('names what is wrong with a call', async () => {

@@ -1,8 +1,6 @@
 /** The typed calls for filters, sketches, series and bitmaps. Their answers are tested with the commands. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { type Database, open } from '../../src/index.ts';
-import { Store } from '../../src/lsm/store.ts';
 import { scratchFolder } from '../scratch_folder.ts';
 
 let root = '';
@@ -18,11 +16,9 @@ afterEach(async () => {
   await db.close();
 });
 
-it('keeps a Bloom filter, which marks the store, and is no value', async () => {
-  const saveMark = vi.spyOn(Store.prototype, 'saveMark');
+it('keeps a Bloom filter, which is no value', async () => {
   const seen = () => db.bloomFilter(bucket(), 'seen');
   await seen().create({ capacity: 3, errorRate: 0.0001, nonScaling: true });
-  expect(saveMark.mock.calls.map(([mark]) => mark)).toEqual([PEER_REVISION]);
   expect([await seen().add(1), await seen().addMany([1, 2])]).toEqual([true, [false, true]]);
   await expect(seen().addMany([3, 4])).rejects.toThrow('item 2 was not added');
   await db.close();

@@ -2,7 +2,7 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { PEER_REVISION } from '../../src/base/peer_revision.ts';
+import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { type Database, open } from '../../src/index.ts';
 import { Store } from '../../src/lsm/store.ts';
 import { scratchFolder } from '../scratch_folder.ts';
@@ -38,15 +38,15 @@ it('completes a prefix, with scores and decoded payloads', async () => {
   await expect(titles().complete('x', { count: 1 } as never)).rejects.toMatchObject({ code: 'INVALID' });
 });
 
-it('marks the store with its first suggestion, also if a crash has come between the two', async () => {
+it('marks the store with its first write, also if a crash has come between the two', async () => {
   const saveMark = vi.spyOn(Store.prototype, 'saveMark').mockImplementation(() => {});
   await titles().add('Alien');
-  expect(saveMark.mock.calls.map(([mark]) => mark)).toEqual([PEER_REVISION]);
+  expect(saveMark.mock.calls.map(([mark]) => mark)).toEqual([OLDEST_PEER_REVISION]);
   cpSync(join(root, 'a'), join(root, 'crashed'), { recursive: true });
   await db.close();
   saveMark.mockClear();
   db = await open(join(root, 'crashed'), { background: 'steps' });
-  expect(saveMark.mock.calls.map(([mark]) => mark)).toEqual([PEER_REVISION]);
+  expect(saveMark.mock.calls.map(([mark]) => mark)).toEqual([OLDEST_PEER_REVISION]);
 });
 
 it('finds, marks and summarizes by synonyms', async () => {

@@ -2,8 +2,8 @@
 
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
 import * as encode from '../../src/kinds/rdb/encode.ts';
 import { ValueType } from '../../src/kinds/rdb/layout.ts';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
@@ -14,6 +14,7 @@ import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import type { Conversation } from '../../src/server/frontends/conversation/conversation.ts';
 import { type BatchOwner, PendingBatch } from '../../src/server/frontends/resp/pending_batch.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
+import { loneMachine } from '../kinds/lone_machine.ts';
 import { IS_LONG } from '../long.ts';
 import { ShardRig } from '../shards/rig.ts';
 import { bytesOf, moduleId, payloadOf, string } from './payloads.ts';
@@ -186,16 +187,20 @@ describe('RESTORE', () => {
   });
 
   it.each([
-    [OLDEST_PEER_REVISION, '[1e2]'],
-    [PEER_REVISION, '[100.0]'],
-  ])('of a packed document stores at peer revision %i what all members store', (holdRevision, stored) => {
-    setTinySizes(['parsed-payload-bytes']);
-    onTestFinished(() => setTinySizes([]));
-    const text = `[1e2]${' '.repeat(40)}`;
-    const payload = payloadOf(ValueType.module, moduleId('ReJSON-RL', 3), 5, string(text), 0);
-    const client = new ShardRig(1, { holdRevision }).client();
-    expect(client.pipeline(['RESTORE', 'k', '0', payload], 'GET k')).toEqual(['OK', stored]);
-  });
+    [20, '[1e2]'],
+    [21, '[100.0]'],
+  ])(
+    'of a packed document stores what an entry of peer revision %i has always stored',
+    (revision, stored) => {
+      setTinySizes(['parsed-payload-bytes']);
+      onTestFinished(() => setTinySizes([]));
+      const text = `[1e2]${' '.repeat(40)}`;
+      const payload = payloadOf(ValueType.module, moduleId('ReJSON-RL', 3), 5, string(text), 0);
+      const { run } = loneMachine();
+      run(['RESTORE', 'k', '0', payload], revision);
+      expect(run('GET k')).toEqual({ type: 'value', value: utf8(stored) });
+    },
+  );
 
   it.skipIf(!HAS_REDIS_8).each(['parsed', 'applied'])(
     'takes or refuses any damaged payload whose checksum is right, and the node goes on: read when it is %s',

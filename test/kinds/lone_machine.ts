@@ -8,14 +8,18 @@ import { Rig, TINY } from '../lsm/rig.ts';
 import { asOf } from '../migrate/old_requests.ts';
 import { CONTEXT } from '../protocol/readable.ts';
 
+type Line = string | readonly (string | Uint8Array)[];
+
 const MIB = 1024 * 1024;
 
 /** A state machine without a node around it. `revision` is the peer revision that a command's parser may count on. */
 export function loneMachine(usualRevision = PEER_REVISION) {
   const store = new Rig('lone machine').open({ ...TINY, memtableBytes: 16 * MIB });
   const machine = new StateMachine(store);
-  const requestOf = (line: string, revision = usualRevision) => {
-    const [verb, ...args] = line.split(' ').map(utf8);
+  const requestOf = (line: Line, revision = usualRevision) => {
+    const [verb, ...args] = (typeof line === 'string' ? line.split(' ') : line).map((word) =>
+      typeof word === 'string' ? utf8(word) : word,
+    );
     const command = makeCommand(verb, args, {
       ...CONTEXT,
       valueBytes: 16 * MIB,
@@ -23,7 +27,7 @@ export function loneMachine(usualRevision = PEER_REVISION) {
     });
     return command.verb === 'ask' ? asOf(revision, command.request) : expect.fail(JSON.stringify(command));
   };
-  const run = (line: string, revision?: number) => {
+  const run = (line: Line, revision?: number) => {
     const point = requestOf(line, revision);
     if (!isPoint(point)) return expect.fail(`not a point request: ${line}`);
     const write = { type: 'transaction', guards: [], success: [point], failure: [] } as const;

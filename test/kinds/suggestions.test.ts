@@ -4,7 +4,6 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { Draft, type Records, TIMELESS } from '../../sim/database/model/database.ts';
 import { execute } from '../../sim/database/model/execute.ts';
 import { describe as describeReply, matches, type Reply } from '../../sim/database/model/reply.ts';
-import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { repairCollections } from '../../src/kinds/repair_collections.ts';
@@ -12,9 +11,7 @@ import { Dictionary } from '../../src/kinds/suggestions/dictionary.ts';
 import { keysIn, memberRange } from '../../src/kv/records/collections.ts';
 import { Reading } from '../../src/kv/records/reading.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
-import { makeCommand } from '../../src/protocol/command_table.ts';
 import { runs } from '../long.ts';
-import { CONTEXT } from '../protocol/readable.ts';
 import { keyIn, ShardRig } from '../shards/rig.ts';
 import { loneMachine } from './lone_machine.ts';
 import { DUMP_OF_REDIS } from './suggestions_dump.ts';
@@ -167,14 +164,6 @@ describe('on shards', () => {
         `FT.SUGGET ${there} g`,
       );
     expect(replies.slice(2)).toEqual([3, ...Array(2).fill(expect.stringMatching(/^-NOPERM/))]);
-  });
-});
-
-it('is not restored while a node of the last release could not apply it', () => {
-  const context = { ...CONTEXT, valueBytes: 1024, commonRevision: () => OLDEST_PEER_REVISION };
-  expect(makeCommand(utf8('RESTORE'), [utf8('d'), utf8('0'), DUMP_OF_REDIS], context)).toMatchObject({
-    verb: 'invalid',
-    message: expect.stringContaining('trietype0'),
   });
 });
 

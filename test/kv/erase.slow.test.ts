@@ -4,7 +4,6 @@
  */
 
 import { describe, expect, it } from 'vitest';
-import { PEER_REVISION, PeerRevision } from '../../src/base/peer_revision.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { vectorIndexes } from '../../src/kinds/search/define/vector_index.ts';
 import { Collection } from '../../src/kinds/vector_set/collection.ts';
@@ -30,7 +29,6 @@ class Bench {
   readonly rig = new Rig('erase');
   readonly store = this.rig.open({ memtableBytes: 1 << 22, blockBytes: 256, reclaimAfterMs: 0 });
   readonly machine = new StateMachine(this.store);
-  revision = PEER_REVISION;
   /** False logs drops and ticks in their old form. */
   isErasing = true;
   timeMs = 1;
@@ -220,7 +218,6 @@ describe('the expiry pruner', () => {
     let ticks = 0;
     const pruner = new ExpiryPruner({
       stateMachine: bench.machine,
-      commonRevision: () => bench.revision,
       propose: (write, done) => {
         ticks++;
         done(bench.apply(write) ?? { type: 'ok' });
@@ -253,12 +250,9 @@ describe('the expiry pruner', () => {
     expect([bench.records(userRange), bench.records(sessionRange)]).toEqual([0, 0]);
   });
 
-  it('proposes nothing when no expiry entry is stale, under load, or while a member runs an earlier version', () => {
+  it('proposes nothing when no expiry entry is stale, or under load', () => {
     expect(prune(new Bench().fill('a', 2000, DAY_MS))).toBe(0);
     const busy = withStaleEntries();
     expect(prune(busy, () => busy.fill('c', 150))).toBe(0);
-    const mixed = withStaleEntries();
-    mixed.revision = PeerRevision.KeptExpiries - 1;
-    expect(prune(mixed)).toBe(0);
   });
 });

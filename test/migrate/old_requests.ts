@@ -12,8 +12,19 @@ const SINCE: readonly [RegExp, number][] = [
 ];
 
 /** The request as a cluster of that peer revision had it. */
-export function asOf(revision: number, request: Request): Request {
+export function asOf(revision: number, today: Request): Request {
+  const request = revision < 21 ? beforeRevision21(today) : today;
   const [tag, ...fields] = encodeRequest(request) as [string, ...unknown[]];
   const isLater = SINCE.some(([pattern, since]) => revision < since && pattern.test(tag));
   return isLater ? decodeRequest([tag.slice(0, -'-v2'.length), ...fields]) : request;
+}
+
+function beforeRevision21(request: Request): Request {
+  if (request.type === 'restore-packed') return { ...request, revision: undefined };
+  if (request.type === 'search-define' && request.action === 'create') {
+    const { migrates: _, text, ...rest } = request;
+    return { ...rest, text: JSON.stringify({ ...JSON.parse(text), rules: 1 }) };
+  }
+  const { isLoaded: _isLoaded, isLong: _isLong, ...rest } = request as Request & Record<string, unknown>;
+  return rest as Request;
 }

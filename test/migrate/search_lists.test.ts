@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { Records } from '../../src/kinds/search/records.ts';
-import type { RequestOf, Write } from '../../src/kv/requests/request.ts';
+import type { Write } from '../../src/kv/requests/request.ts';
 import { loneMachine } from '../kinds/lone_machine.ts';
 import { checksumOf } from '../lsm/rig.ts';
 
@@ -22,13 +22,6 @@ const DEFINITION = {
     { path: 'n', name: 'n', type: 'NUMERIC', flags: [] },
   ],
 };
-
-it('takes a filter during an upgrade, with the released rules', () => {
-  const { text } = loneMachine(20).requestOf(
-    'FT.CREATE i FILTER @g!="x" SCHEMA g TAG',
-  ) as RequestOf<'search-define'>;
-  expect(JSON.parse(text).rules).toBe(1);
-});
 
 it('writes nothing for tags that only come in another order, as the release did', () => {
   const { store, machine, requestOf } = loneMachine(20);

@@ -1,6 +1,6 @@
 /** The vector indexes of 1.2.0 become search indexes. */
+
 import { expect, it } from 'vitest';
-import { PEER_REVISION, PeerRevision } from '../../src/base/peer_revision.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { vectorIndexes } from '../../src/kinds/search/define/vector_index.ts';
 import { changesOfIndexes, commonIndexes, definedIndexes } from '../../src/kinds/search/repair.ts';
@@ -8,11 +8,11 @@ import { Collection } from '../../src/kinds/vector_set/collection.ts';
 import { headerKey } from '../../src/kinds/vector_set/records.ts';
 import { catalogueKey, keysIn, loadCatalogue } from '../../src/kv/records/collections.ts';
 import type { Write } from '../../src/kv/requests/request.ts';
+import { applyOld, holdMigration } from './held_migration.ts';
 import '../../src/migrate/index.ts';
 import { loneMachine } from '../kinds/lone_machine.ts';
 import { ShardRig } from '../shards/rig.ts';
 
-const HELD = { peerRevision: PEER_REVISION, holdRevision: PeerRevision.VectorFronts - 1 };
 const SETTINGS = { dimensions: 1, metric: 'l2', quantization: 'pq', links: 5, buildEffort: 7 } as const;
 const CREATION = { index: 'i', bucket: 'b', prefix: Uint8Array.of(0xff), path: '$', ...SETTINGS };
 const MIGRATION = { type: 'tick', migrates: true } as const;
@@ -61,8 +61,8 @@ it.each([
   expect([indexes(), keysIn(store, { gte: headerKey(1), lt: catalogueKey })]).toEqual([[], []]);
 });
 
-it('shards migrate when the upgrade is finished, and every search is whole meanwhile', () => {
-  const rig = new ShardRig(3, HELD);
+it('shards migrate by themselves, and every search is whole meanwhile', () => {
+  const rig = new ShardRig(3);
   rig.operate('SHARD SPLIT INTO 2');
   const client = rig.client();
   const oldForms = (): boolean[] =>
@@ -82,10 +82,12 @@ it('shards migrate when the upgrade is finished, and every search is whole meanw
       rig.run(50);
     }
   };
-  expect(client.ask('VINDEX CREATE i PATH $ DIM 1 METRIC l2')).toBe('OK');
+  const creation = { ...CREATION, bucket: 'default', prefix: utf8(''), quantization: 'none' } as const;
+  const release = holdMigration();
+  applyOld(rig, { type: 'index-create', ...creation });
   writeAndSearch();
   expect(oldForms()).toEqual(Array(6).fill(true));
-  rig.client().send('MEMBER FINISHUPGRADE');
+  release();
   writeAndSearch();
   expect(oldForms()).toEqual(Array(6).fill(false));
   rig.expectNoFailure();

@@ -1,6 +1,5 @@
 /** Writes that answer an old value which is longer than a value may be, at a node and through the proxy. */
 import { afterEach, expect, it } from 'vitest';
-import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { setRareProbe } from '../../src/base/rare.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -105,12 +104,6 @@ it('a value stays where its answer cannot be sent', () => {
   expect(rig.client().pipeline('MULTI', 'GETDEL k', 'EXEC')[2]).toEqual(TOO_LONG);
   expect(client.ask('EXISTS huge k')).toBe(2);
   expectNothingHeld(rig);
-});
-
-it('a cluster with a node of the last release logs the write as before', () => {
-  const rig = new ShardRig(3, { peerRevision: OLDEST_PEER_REVISION });
-  const replies = rig.client().pipeline('SET a 1', 'GETDEL a', ...fill('k', LONG), 'GETDEL k');
-  expect(replies).toEqual(['OK', '1', 0, 0, TOO_LONG]);
 });
 
 it('a proxy of the last release, which would refuse the answer if it lacks memory, leaves the value', () => {

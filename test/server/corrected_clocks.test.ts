@@ -1,6 +1,5 @@
 /** Once a majority's wall clocks are right, so are points in time. Durations stay accurate, and a minority moves nothing. */
 import { describe, expect, it } from 'vitest';
-import { PeerRevision } from '../../src/base/peer_revision.ts';
 import { isRestoring } from '../../src/kv/expiry/restore_deadlines.ts';
 import { keyIn, ShardRig } from '../shards/rig.ts';
 
@@ -306,12 +305,4 @@ it('restores deadlines on shards, also of values that have moved between them', 
   expect(rig.ask(...reads, `HPEXPIRETIME {${high}}h FIELDS 1 f`).flat()).toEqual([atMs, atMs, atMs, atMs]);
   expect(Math.abs(rig.ask(`PEXPIRETIME {${low}}lock`)[0] - endsAtMs)).toBeLessThan(5000);
   rig.expectNoFailure();
-});
-
-it('logs no offset while a member has an earlier release', () => {
-  const rig = new ClockRig(3, { peerRevision: PeerRevision.CorrectedTime - 1, clockSettlingMs: 0 });
-  rig.ask('SET k v EX 100');
-  rig.setClocks(-WRONG_MS);
-  rig.run(1000);
-  expect(rig.shardsOf(rig.leader()).first.stateMachine.state.wallOffsetMs).toBe(0);
 });

@@ -503,8 +503,3 @@ describe('the hello frame', () => {
     expect(decoded([0, 1, 1, 2, 'node1:9000', 1, 1, '', 'more', ['more']])).toEqual(HELLO);
   });
 });
-
-it('the single request of 1.2.0 is read as a batch', () => {
-  const [frame] = decodePeerFrames(encode([2, 1, 7, ['get', 'b', new Uint8Array(0)]]));
-  expect(encodePeerFrame(frame)).toEqual(encodePeerFrame(request(1, 7)));
-});

@@ -1,8 +1,10 @@
 /** Once clients need a login, a peer must prove that it belongs, and a node that does not know the users serves nobody. */
+
 import { describe, expect, it } from 'vitest';
 import { nodeLogin } from '../../sim/database/world/node_login.ts';
 import { SimClock } from '../../sim/env/clock.ts';
 import { SimProcess } from '../../sim/env/process.ts';
+import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { concatBytes } from '../../src/codec/bytes.ts';
 import type { NodeOptions } from '../../src/server/node/node.ts';
 import {
@@ -56,7 +58,7 @@ function helloFrom(rig: ServerRig, from: number): PeerFrame {
     to: 1,
     address: 'stranger:9000',
     identity: from,
-    revision: 21,
+    revision: PEER_REVISION,
     founders: '',
   };
 }
@@ -192,16 +194,6 @@ describe('a cluster that needs a login', () => {
     expectServing(rig, [3, 4]);
   });
 
-  it('gets there by a rolling upgrade', () => {
-    const rig = lock(started({ peerRevision: 20 }));
-    for (const { id } of rig.machines) {
-      rig.kill(id);
-      rig.bootWith(id, { peerRevision: 21 });
-      expectServing(rig);
-    }
-    expect(greet(rig, helloFrom(rig, 4))).toMatchObject(TURNED_AWAY);
-  });
-
   it('lets a founder that starts late in by a login with the right to add members', () => {
     const rig = new ServerRig(3);
     rig.crash(3);
@@ -235,10 +227,10 @@ describe('a cluster that needs a login', () => {
 });
 
 it('a node on another machine joins by a login while the upgrade is held', () => {
-  const rig = lock(started({ peerRevision: 20 }));
+  const rig = lock(started({ holdRevision: OLDEST_PEER_REVISION }));
   for (const id of [1, 2, 3, 4]) rig.network.foreignHosts.add(`node${id}`);
   expect(admin(rig, rig.leader()).ask('MEMBER ADD node4:9000 44\r\n')).toBe(':4\r\n');
-  rig.join(44, { ...loginOf(rig, 'default', 'pw'), peerRevision: 21 });
+  rig.join(44, loginOf(rig, 'default', 'pw'));
   expectServing(rig, [4]);
 });
 

@@ -98,12 +98,6 @@ it('INFO shows a cluster at the cluster port', () => {
   expect(client.fields('INFO')).toMatchObject({ redis_mode: 'cluster', cluster_enabled: '1' });
 });
 
-it('AGGREGATE COUNT waits until all members know it', () => {
-  const client = new ShardRig(3, { peerRevision: 20 }).client();
-  expect(client.ask('ZINTERSTORE b 1 a AGGREGATE COUNT')).toMatch(/upgrade all nodes first/);
-  expect(client.ask('ZINTERSTORE b 1 a AGGREGATE MAX')).toBe(0);
-});
-
 it('an option of Redis 8 that is missing is refused by name', () => {
   expect(new ShardRig(1).client().ask('XREADGROUP GROUP g c CLAIM 5 STREAMS s >')).toMatch(
     /CLAIM.*XAUTOCLAIM/,

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
-import { decodeSnapshotMessage, type SnapshotMessage } from '../../src/replica/transfer/codec.ts';
 import type { NodeOptions } from '../../src/server/node/node.ts';
+import { pretendUnionIsNew } from '../newest_request.ts';
 import { ServerRig } from './rig.ts';
 
 const OLD = { peerRevision: OLDEST_PEER_REVISION };
@@ -90,6 +90,7 @@ describe('a hold', () => {
 
 describe('MEMBER FINISHUPGRADE', () => {
   it.each([1, 3])('marks %i nodes for good, even if the setting stays', (nodes) => {
+    using _ = pretendUnionIsNew();
     const rig = heldCluster(nodes);
     const client = rig.connect((rig.leader() % nodes) + 1);
     expect(client.ask(NEWEST_COMMAND)).toContain('finish the upgrade first');
@@ -171,14 +172,4 @@ describe('a peer below the oldest revision', () => {
     for (const id of [rig.leader(), 4])
       expect(JSON.stringify(nodeOf(rig, id).status())).toContain('upgrade that node');
   });
-});
-
-it('the plain fetch of 1.2.0 is refused, so that it asks for a range instead', () => {
-  const rig = new ServerRig(3, HELD);
-  const { replica, internals } = nodeOf(rig, rig.leader());
-  const send = vi.spyOn(internals.peers, 'send');
-  replica.stepSnapshot(2, decodeSnapshotMessage([1, 0, 0, new Uint8Array(0)]) as SnapshotMessage);
-  // The fourth field is the chunk's number plus one. With 0, that release gives up its fetch and starts another.
-  const refusal = { kind: 'snapshot', group: 1, message: [2, 0, 0, 0, new Uint8Array(0), false] };
-  expect(send).toHaveBeenCalledWith(2, refusal);
 });

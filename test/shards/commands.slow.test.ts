@@ -2,9 +2,11 @@
 
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
+import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { setRareProbe } from '../../src/base/rare.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { Peers } from '../../src/server/peers/peers.ts';
+import { pretendUnionIsNew } from '../newest_request.ts';
 import { keyIn, type ShardClient, ShardRig } from './rig.ts';
 
 const [A, B, C, D] = [0, 1, 2, 3].map((shard) => keyIn(shard, 4));
@@ -282,8 +284,11 @@ describe('commands over several shards', () => {
 });
 
 it('a transaction over shards is refused if a member does not know one of its commands', () => {
+  using _ = pretendUnionIsNew();
   const client = split().client(1);
-  const earliest = vi.spyOn(Peers.prototype, 'earliestMember').mockReturnValue({ id: 3, revision: 20 });
+  const earliest = vi
+    .spyOn(Peers.prototype, 'earliestMember')
+    .mockReturnValue({ id: 3, revision: OLDEST_PEER_REVISION });
   onTestFinished(() => earliest.mockRestore());
   const run = () =>
     client.pipeline('MULTI', `SET ${B} 1`, `ZUNIONSTORE ${A} 1 ${A} AGGREGATE COUNT`, 'EXEC').at(-1);

@@ -1,8 +1,10 @@
 /** What a split cluster must keep as it was while the last release may still be a member. */
+
 import { expect, it } from 'vitest';
 import { OLDEST_PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { changeOf } from '../../src/kv/reads/change_pages.ts';
 import { itemsOf } from '../../src/kv/requests/division.ts';
+import { pretendUnionIsNew } from '../newest_request.ts';
 import { keyIn, ShardRig } from './rig.ts';
 
 const HELD = { holdRevision: OLDEST_PEER_REVISION };
@@ -18,6 +20,7 @@ function split() {
 }
 
 it('a session cannot write a newer request', () => {
+  using _ = pretendUnionIsNew();
   const { client } = split();
   expect(
     client.ask(`SESSION DO ${client.ask('SESSION OPEN')} 1 ZUNIONSTORE ${A} 1 ${A} AGGREGATE COUNT`),
@@ -26,6 +29,7 @@ it('a session cannot write a newer request', () => {
 });
 
 it('a script with a newer request fails alone in its round', () => {
+  using _ = pretendUnionIsNew();
   const { rig, client } = split();
   // A slow disk makes the first round last, so that the other two scripts share the next.
   rig.machine(1).disk.setFaults({ syncUs: { min: 60_000, max: 60_000 } });

@@ -1,6 +1,5 @@
 /** What commands across shards cost and lock, and what becomes of them when their coordinator is lost. */
 import { describe, expect, it, vi } from 'vitest';
-import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { isWrite } from '../../src/kv/operations/operation.ts';
 import { DEFAULT_BUCKET } from '../../src/kv/requests/request.ts';
@@ -275,20 +274,4 @@ describe('a transfer whose coordinator is frozen', () => {
     rig.run(5000);
     expect(client.ask(`GET ${A}`)).toBe('0');
   });
-});
-
-it('a coordinator of the last release gets no requests, since it would run them outside their lane', () => {
-  const rig = new ShardRig(3, { peerRevision: OLDEST_PEER_REVISION });
-  rig.operate('SHARD SPLIT INTO 3');
-  rig.kill(3);
-  rig.bootWith(3, { peerRevision: PEER_REVISION });
-  rig.run(3000);
-  const client = rig.client(3);
-  loop(rig, [rig.client(1), rig.client(1), client], TRANSFER, 100);
-  const sent = vi.spyOn(rig.shardsOf(3).peers.bus, 'send');
-  const membersSent = () => sent.mock.calls.filter(([, [type]]) => type === 36).length;
-  expect(client.ask(`MSET ${A} 1 ${B} 2`)).toBe('OK');
-  expect(client.ask(`ZUNIONSTORE ${A} 1 ${B} AGGREGATE COUNT`)).toMatch(/upgrade all nodes first/);
-  expect(membersSent()).toBe(0);
-  expect(client.ask(`GET ${B}`)).toBe('2');
 });

@@ -6,12 +6,11 @@
  */
 
 import type { Address } from '../../base/address.ts';
-import { EnvelopeError } from '../../base/errors.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { Index } from '../../log/entry.ts';
 import { GROUP } from '../../tools/inspect/new_store.ts';
 import { type EntryRun, type MarkedEntry, unpackEntries } from '../../wire/backup/history_transfer.ts';
-import { ANY_HISTORY, OTHER_HISTORY } from '../../wire/backup/table_transfer.ts';
+import { ANY_HISTORY } from '../../wire/backup/table_transfer.ts';
 import { again, type Cut, coversAllSlots, type Replica } from './cut_taker.ts';
 import type { HeldGroup, HeldTables, HoldingParts } from './held_tables.ts';
 import { readLog } from './log_reader.ts';
@@ -38,7 +37,7 @@ export interface HeldMoment {
 export function* holdMoment(parts: MomentParts): Steps<HeldMoment> {
   const { cuts, tables, from } = parts;
   // Any index of a single group is a cut. The tool then needs no other node, and the cluster writes nothing.
-  const first = yield* holdFirstGroup(parts);
+  const first = yield* tables.holdAt(ANY_HISTORY, new Map([[GROUP, { address: from }]]));
   if (coversAllSlots(first)) return { groups: first, log: null };
 
   const { history, groups: all } = yield* insist(parts, () => cuts.findGroups());
@@ -53,16 +52,6 @@ export function* holdMoment(parts: MomentParts): Steps<HeldMoment> {
     runs.push(...(yield* readRuns(parts, history, held?.index, end)));
   }
   return { groups, log: { cut, runs } };
-}
-
-function* holdFirstGroup({ tables, from }: MomentParts): Steps<HeldGroup[]> {
-  try {
-    return yield* tables.holdAt(ANY_HISTORY, new Map([[GROUP, { address: from }]]));
-  } catch (error) {
-    // A node of 1.2.0 wants the history's name, which a cut provides.
-    if (error instanceof EnvelopeError && error.message.includes(OTHER_HISTORY)) return [];
-    throw error;
-  }
 }
 
 /** @param after Undefined for a shard that was split off after the tables were held. */

@@ -11,7 +11,7 @@ import { isRetryable, type RemoteOptions } from './remote_tables.ts';
 const REPLY_MS = 2000;
 /** A follower that somebody only tries out is not missed afterwards. */
 export const TRIAL_MS = 5 * 60_000;
-/** A node of release 1.2.0 refuses every report, and counts that as an error. */
+/** A node counts each refused report as an error, as when the user lacks the right to send one. */
 const AFTER_REFUSAL_MS = 5000;
 
 export class LagReporter {

@@ -1,7 +1,6 @@
 /** Makes the kind of a filter. Its export records are restored with LOADCHUNK, so they also serve a Redis. */
 
 import { toError } from '../../base/errors.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
 import type { Definition, Kind } from '../../protocol/definition.ts';
 import { type Exporting, integerOf, itemsOf, type Words } from '../../protocol/kind_exchange.ts';
@@ -53,7 +52,7 @@ export function filterKind(type: FilterType, commands: readonly Definition[], rd
       name: type.name,
       versions: rdb.versions,
       writtenVersion: RDB_VERSION,
-      peerRevision: PeerRevision.Sketches,
+      peerRevision: 21,
       module: 'RedisBloom',
       hasRedisCommands: true,
       read: rdb.read,

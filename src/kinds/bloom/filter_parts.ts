@@ -3,7 +3,6 @@
  * one array of bytes. It grows by a table at the end.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
@@ -26,7 +25,6 @@ export interface FilterType extends ArrayType {
 
 export type OfItems = OfKey & { readonly items: readonly Uint8Array[] };
 
-export const NEW = { peerRevision: PeerRevision.Sketches };
 /** That of Redis, for a filter's first table. */
 export const CAPACITY_MAX = 2 ** 30;
 export const EXPANSION_MAX = 32_768;

@@ -6,7 +6,6 @@
  *     {"key":"c","count_min":"bytes","offset":4100,"value_base64":"AQ=="}
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
@@ -79,7 +78,6 @@ export function arrayTransfer(type: ArrayType) {
 function definitionsOf(type: ArrayType): Definition[] {
   const { name, prefix, category, marker } = type;
   const [reads, writes] = [readsKey('sketches', category), writesKey('sketches', category)];
-  const peerRevision = PeerRevision.Sketches;
   return [
     define(`${marker}-get-head`, {
       commands: {
@@ -91,7 +89,6 @@ function definitionsOf(type: ArrayType): Definition[] {
         },
       },
       is: 'point-read',
-      peerRevision,
       fields: field.ofKey,
       run: (keys: LiveKeys, read: OfKey) =>
         valueResult(StoredCollection.find(keys, read, LAYOUTS[name])?.extra.slice() ?? null),
@@ -109,7 +106,6 @@ function definitionsOf(type: ArrayType): Definition[] {
         },
       },
       is: 'point-write',
-      peerRevision,
       fields: { ...field.ofKey, head: field.bytes },
       run: (keys: LiveKeys, write: OfKey & { head: Uint8Array }) =>
         setHead(type, StoredCollection.open(keys, write, LAYOUTS[name]), write.head),
@@ -129,7 +125,6 @@ function definitionsOf(type: ArrayType): Definition[] {
         },
       },
       is: 'point-read',
-      peerRevision,
       fields: { ...field.ofKey, offset: field.number },
       answersValues: true,
       run: (keys: LiveKeys, read: OfKey & { offset: number }) =>
@@ -153,7 +148,6 @@ function definitionsOf(type: ArrayType): Definition[] {
         },
       },
       is: 'point-write',
-      peerRevision,
       fields: { ...field.ofKey, offset: field.number, bytes: field.bytes },
       run(keys: LiveKeys, write: OfKey & Run) {
         const stored = StoredCollection.find(keys, write, LAYOUTS[name]);

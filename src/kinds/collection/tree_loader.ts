@@ -3,32 +3,22 @@
  * for each member and copy its leaf. The leaves end up full, so the records differ from those that `set` makes.
  */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { byteTextOf } from '../../codec/byte_text.ts';
 import { slabBytes } from '../../codec/slab.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import type { CommandContext } from '../../protocol/command.ts';
 import { Leaf } from './leaf.ts';
 import { entryLength, HEADER_BYTES, writeEntry } from './node_format.ts';
 import { INLINE_VALUE_BYTES, NODE_BYTES, NODE_ENTRIES, type Tree } from './tree.ts';
 
 /** A request that builds a collection from others. */
 export interface Building {
-  /** It merges its inputs and uses a loader. Without this it sets each member, as nodes of 1.2.0 do. */
+  /** It merges its inputs and uses a loader. Without this it sets each member, as entries of revision 20 do. */
   readonly isLoaded?: boolean;
 }
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 export const BUILDING = { isLoaded: field.optional(field.flag) };
-
-export function buildingIn(context: CommandContext): Building {
-  return mayUse(context, PeerRevision.LoadedTrees) ? { isLoaded: true } : {};
-}
-
-export function peerRevisionOfBuilding({ isLoaded }: Building): number {
-  return isLoaded === undefined ? 0 : PeerRevision.LoadedTrees;
-}
 
 export class TreeLoader {
   readonly #tree: Tree;

@@ -1,6 +1,5 @@
 /** The commands of count-min sketches. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import { OK } from '../../kv/requests/answers.ts';
@@ -37,8 +36,8 @@ declare module '../../kv/requests/request.ts' {
 
 const READS = readsKey('sketches', 'cms');
 const WRITES = writesKey('sketches', 'cms');
-const POINT_READ = { is: 'point-read', peerRevision: PeerRevision.Sketches } as const;
-const POINT_WRITE = { is: 'point-write', peerRevision: PeerRevision.Sketches } as const;
+const POINT_READ = { is: 'point-read' } as const;
+const POINT_WRITE = { is: 'point-write' } as const;
 const OVERFLOW = errorResult('invalid', 'CMS: INCRBY overflow');
 
 export const SKETCH_COMMANDS = [

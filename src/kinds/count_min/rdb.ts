@@ -1,6 +1,5 @@
 /** A count-min sketch of RedisBloom is its width, its depth, the sum of its increments, and one string with all counters. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { SparseString } from '../rdb/byte_queue.ts';
 import type { KeyReading, KeyWrites } from '../rdb/key_writes.ts';
 import type { ModuleFormat } from '../rdb/module_format.ts';
@@ -15,7 +14,7 @@ export const SKETCH_RDB: ModuleFormat = {
   name: SKETCH_TYPE.name,
   versions: [0],
   writtenVersion: 0,
-  peerRevision: PeerRevision.Sketches,
+  peerRevision: 21,
   module: 'RedisBloom',
   read: readSketch,
   write(newQueue) {

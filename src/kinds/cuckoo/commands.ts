@@ -22,7 +22,6 @@ import {
   fresh,
   ifOfType,
   infoResult,
-  NEW,
   NO,
   NOT_FOUND,
   type OfItems,
@@ -131,7 +130,6 @@ export const CUCKOO_COMMANDS = [
       },
     },
     is: 'point-write',
-    ...NEW,
     label: 'cf.reserve',
     fields: {
       ...field.ofKey,
@@ -173,7 +171,6 @@ export const CUCKOO_COMMANDS = [
       },
     },
     is: 'point-write',
-    ...NEW,
     label: 'cf.add',
     fields: {
       ...field.ofKey,
@@ -207,7 +204,6 @@ export const CUCKOO_COMMANDS = [
       },
     },
     is: 'point-read',
-    ...NEW,
     label: 'cf.exists',
     fields: { ...field.ofKey, items: field.list(field.bytes), answer: field.oneOf('flag', 'flags', 'count') },
     answersValues: ({ answer }) => answer === 'flags',
@@ -233,7 +229,6 @@ export const CUCKOO_COMMANDS = [
       },
     },
     is: 'point-write',
-    ...NEW,
     label: 'cf.del',
     fields: { ...field.ofKey, item: field.bytes },
     *run(keys, write) {
@@ -253,7 +248,6 @@ export const CUCKOO_COMMANDS = [
       },
     },
     is: 'point-write',
-    ...NEW,
     label: 'cf.compact',
     fields: field.ofKey,
     *run(keys, write) {
@@ -273,7 +267,6 @@ export const CUCKOO_COMMANDS = [
       },
     },
     is: 'point-read',
-    ...NEW,
     label: 'cf.info',
     fields: field.ofKey,
     run(keys, read) {
@@ -295,7 +288,6 @@ export const CUCKOO_COMMANDS = [
       },
     },
     is: 'point-read',
-    ...NEW,
     label: 'cf.debug',
     fields: field.ofKey,
     run(keys, read) {
@@ -323,7 +315,6 @@ export const CUCKOO_COMMANDS = [
       },
     },
     is: 'point-read',
-    ...NEW,
     label: 'cf.scandump',
     fields: { ...field.ofKey, cursor: field.number },
     answersValues: true,
@@ -352,7 +343,6 @@ export const CUCKOO_COMMANDS = [
       },
     },
     is: 'point-write',
-    ...NEW,
     label: 'cf.loadchunk',
     fields: { ...field.ofKey, cursor: field.number, bytes: field.bytes },
     run: load,

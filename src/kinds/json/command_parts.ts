@@ -28,7 +28,7 @@ export interface WithAnswers {
 
 export const ANSWERS_FIELD = { answers: field.optional(field.oneOf('redis', 'exact')) };
 
-/** The request as 1.2.0 makes it by default, which keeps all digits. Decoding attaches its execution. */
+/** The request in the form of revision 20, which keeps all digits. Decoding attaches its execution. */
 export function withoutAnswers({ answers: _, ...request }: Point & WithAnswers): Point {
   return decodeRequest(encodeRequest(request as Point)) as Point;
 }

@@ -1,6 +1,5 @@
 /** How TYPE and SCAN tell a document from other strings. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { strictUtf8 } from '../../codec/bytes.ts';
 import { kindOfValue } from '../../kv/records/kind.ts';
 import { isDocument, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts';
@@ -26,7 +25,6 @@ declare module '../../kv/requests/request.ts' {
 export const NOTE_UNMARKED = define('note-unmarked', {
   is: 'large-write',
   fields: {},
-  peerRevision: PeerRevision.RedisAnswers,
   apply({ store, keys }) {
     if (keys.state.catalogue.unmarkedUpTo === undefined)
       store.updateCatalogue({ unmarkedUpTo: keys.revision });

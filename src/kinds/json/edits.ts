@@ -1,6 +1,5 @@
 /** The `JSON.*` commands that change each selected value of one type in place, and those that remove parts. */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { NO_VALUE, ONE, ZERO } from '../../kv/requests/answers.ts';
@@ -22,7 +21,6 @@ import {
   numberResult,
   type WithAnswers,
   WRITES,
-  withoutAnswers,
 } from './command_parts.ts';
 import { Document, NO_DOCUMENT, noSuchPath, type Operand, operandOf, WHOLE } from './document.ts';
 import { openJson, type StepCounter } from './json_tree.ts';
@@ -86,7 +84,6 @@ export const JSON_EDITS = [
       ),
     },
     is: 'point-write',
-    peerRevision: ({ answers }) => (answers === 'exact' ? PeerRevision.RedisAnswers : 0),
     fields: {
       ...FIELDS,
       action: field.oneOf(...GROWING),
@@ -136,7 +133,7 @@ export const JSON_EDITS = [
 /** @param indexCount How many of the words after the path are integers. The others are JSON. */
 function edits(action: Write['action'], help: Help, args: Documented['args'], indexCount = 0): Documented {
   const type = REMOVING.some((one) => one === action) ? 'json-remove' : 'json-change';
-  const parse = keyAndTexts((key, all, limits) => {
+  const parse = keyAndTexts((key, all) => {
     const hasFormat =
       action === 'arrpop' && all[0]?.toUpperCase() === 'FORMAT' && /^[a-z]/i.test(all[1] ?? '');
     const [reply, words] = hasFormat ? [parseFormat(all[1], 'STRINGS'), all.slice(2)] : [{}, all];
@@ -147,10 +144,7 @@ function edits(action: Write['action'], help: Help, args: Documented['args'], in
     const indexes = integersOf(rest.slice(0, indexCount));
     if (indexes === null) return NOT_AN_INTEGER;
     const write = { type, ...key, ...reply, path, indexes, values: rest.slice(indexCount), action } as Write;
-    if (!isArithmetic(write)) return write;
-    if (mayUse(limits, PeerRevision.RedisAnswers)) return { ...write, answers: 'exact' };
-    // With `redis`, 1.2.0 rounds integers beyond 63 bits. Digits matter more than the spelling of a float.
-    return /[.eE]/.test(rest[0]) ? write : withoutAnswers(write);
+    return isArithmetic(write) ? { ...write, answers: 'exact' } : write;
   });
   return { ...WRITES, help, args, parse };
 }

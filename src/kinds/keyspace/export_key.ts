@@ -6,7 +6,6 @@
  * of parts. They hold the frames of `protocol/export_frames.ts`, and nulls follow. If the last is no null, the client asks for more.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
@@ -36,7 +35,6 @@ declare module '../../kv/requests/request.ts' {
 
 const PART_BYTES = size('export-part-bytes', 64 * 1024, 64);
 const CANNOT_READ = 'EXPORT cannot read this value';
-const REVISION = PeerRevision.WholeKeyExports;
 
 export function exportCommand(installed: Installed): Definition {
   const run = (keys: LiveKeys, read: RequestOf<'export-key'>): Work<Result> =>
@@ -56,7 +54,6 @@ export function exportCommand(installed: Installed): Definition {
     },
     is: 'point-read',
     fields: { ...field.ofKey, parts: field.number, ...IN_PIECES },
-    peerRevision: REVISION,
     answersValues: true,
     run,
     list: run,

@@ -30,7 +30,7 @@ import {
   writesKey,
 } from '../../protocol/definition.ts';
 import { redisTypeOf } from '../json/document_type.ts';
-import { longIn, MAY_BE_LONG, type MayBeLong, peerRevisionOfLong } from '../string/long_bitmaps.ts';
+import { MAY_BE_LONG, type MayBeLong } from '../string/long_bitmaps.ts';
 import { divideCopy, divideRename } from './across_shards.ts';
 import { linkedRename } from './linked_rename.ts';
 
@@ -54,7 +54,7 @@ declare module '../../kv/requests/request.ts' {
 }
 
 interface Target {
-  /** A node of 1.2.0 needs these two to divide the command among shards. */
+  /** Nothing reads these two, but they have their places in the log. */
   readonly namesEvents?: boolean;
   readonly keepsMark?: boolean;
   readonly to: Uint8Array;
@@ -155,7 +155,6 @@ export const KEYS = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, toBucket: field.text, ...targetFields, ...MAY_BE_LONG },
-    peerRevision: peerRevisionOfLong,
     keys: (write) => [write, { bucket: write.toBucket, key: write.to }],
     onlyReadsFirstKey: true,
     divide: divideCopy,
@@ -315,7 +314,7 @@ function parseCopy([key, to, ...options]: readonly Uint8Array[], context: Comman
     return invalid('source and destination objects are the same');
   return (
     checkKeys([key, to], context) ??
-    ask({ type: 'copy', bucket, key, toBucket, to, target, ...DIVISION_FLAGS, ...longIn(context) })
+    ask({ type: 'copy', bucket, key, toBucket, to, target, ...DIVISION_FLAGS, isLong: true })
   );
 }
 

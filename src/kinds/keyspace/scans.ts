@@ -1,6 +1,5 @@
 /** Commands that list the keys of a bucket, of any kind: SCAN, KEYS, RANDOMKEY and RANGE. */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { copyRange, equalBytes } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
 import type { ScanContext } from '../../kv/operations/operation.ts';
@@ -169,7 +168,7 @@ function parseScan(args: readonly Uint8Array[], context: CommandContext): Client
       if (isInvalid(parsed)) return parsed;
       pattern = parsed;
     } else if (isWord(args[at], 'TYPE')) {
-      kind = parseType(argument, context);
+      kind = parseType(argument);
       // An unknown type matches no key.
       to = kind === undefined ? EMPTY : null;
     } else if (isWord(args[at], 'COUNT')) {
@@ -195,10 +194,9 @@ function parseScan(args: readonly Uint8Array[], context: CommandContext): Client
   return isRemembered ? { verb: 'scan-on', cursor, request } : ask(request, 'page');
 }
 
-function parseType(word: Uint8Array, context: CommandContext): string | undefined {
+function parseType(word: Uint8Array): string | undefined {
   const kind = valueKinds().find(({ name }) => isWord(word, name.toUpperCase()))?.name;
-  if (printable(word).toUpperCase() === JSON_TYPE.toUpperCase())
-    return mayUse(context, PeerRevision.RedisAnswers) ? 'document' : 'possible-document';
+  if (printable(word).toUpperCase() === JSON_TYPE.toUpperCase()) return 'document';
   return kind === 'string' ? 'plain-string' : kind;
 }
 

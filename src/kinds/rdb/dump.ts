@@ -1,6 +1,5 @@
 /** DUMP. It runs the exporter of the key's kind against the keys themselves, and encodes its records as an RDB export does. */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
@@ -58,13 +57,12 @@ export function dumpCommand(installed: Installed): Definition {
             type: 'dump-payload',
             bucket: context.bucket,
             key,
-            ...(mayUse(context, PeerRevision.WholeKeyExports) && { isWhole: true }),
+            isWhole: true,
           }),
       },
     },
     is: 'point-read',
     fields: { ...field.ofKey, isWhole: field.optional(field.flag), ...IN_PIECES },
-    peerRevision: ({ isWhole }) => (isWhole === true ? PeerRevision.WholeKeyExports : 0),
     answersValues: true,
     run: (keys, read) => dump(keys, read, installed()),
     *list(keys, read) {

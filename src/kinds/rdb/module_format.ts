@@ -3,7 +3,6 @@
  * running Redis all go through it. `suggestions/rdb.ts` is a small example, and `module_items.ts` has the items.
  */
 
-import { knows } from '../../base/peer_revision.ts';
 import type { Kind } from '../../protocol/definition.ts';
 import type { Exporting, ExportRecord } from '../../protocol/kind_exchange.ts';
 import type { ByteQueue } from './byte_queue.ts';
@@ -23,8 +22,8 @@ export interface ModuleFormat {
   /** The versions that `read` understands. */
   readonly versions: readonly number[];
   readonly writtenVersion: number;
-  /** The first peer revision that has the commands of `read`. */
-  readonly peerRevision: Parameters<typeof knows>[1];
+  /** The first peer revision that has the commands of `read`. A logged RESTORE keeps the rules of its own revision. */
+  readonly peerRevision: number;
   /** What a Redis needs to load the value, such as 'RedisBloom'. */
   readonly module: string;
   /** Redis builds the value from its records' `words` or `redisWords`. Otherwise a file of Redis commands has one RESTORE. */
@@ -67,7 +66,6 @@ export function formatOfMarker(marker: string): ModuleFormat | undefined {
 /** The format that reads this version of a type, with the commands of that peer revision. */
 export function formatOfType(name: string, version: number, revision: number): ModuleFormat | undefined {
   return [...FORMATS.values()].find(
-    (format) =>
-      format.name === name && format.versions.includes(version) && knows(revision, format.peerRevision),
+    (format) => format.name === name && format.versions.includes(version) && revision >= format.peerRevision,
   );
 }

@@ -3,7 +3,7 @@
  * JSON values, vector sets and the kinds that have a `ModuleFormat` are carried over.
  */
 
-import { knows, PEER_REVISION, PeerRevision } from '../../base/peer_revision.ts';
+import { PEER_REVISION } from '../../base/peer_revision.ts';
 import { fewerLinks, LINKS_MAX } from '../../vector/spec.ts';
 import { JSON_TYPE } from '../json/document_type.ts';
 import { JSON_VERSIONS, readDocument } from './json_value.ts';
@@ -11,6 +11,9 @@ import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { formatOfType } from './module_format.ts';
 import { string, Tag, unsigned } from './module_items.ts';
 import { RdbError, type RdbInput, type Reading, TOO_LONG } from './rdb_input.ts';
+
+/** From this peer revision, a logged RESTORE keeps pending ids, refuses a large `M`, and takes strings longer than a value. */
+export const WHOLE_REVISION = 21;
 
 export const OTHER_PROJECTION =
   'it was made with REDUCE: its vectors are copied, but new vectors and queries are projected differently';
@@ -69,8 +72,7 @@ function* readVectorSet(input: RdbInput, writes: KeyWrites, revision: number): K
   const inputDimensions = flags & HAS_PROJECTION ? yield* unsigned(input) : null;
   if (inputDimensions !== null) yield* string(input);
   const links = settings >> 8 || DEFAULT_LINKS;
-  if (links > LINKS_MAX && knows(revision, PeerRevision.WholeKeyExports))
-    yield* writes.omit(fewerLinks(links));
+  if (links > LINKS_MAX && revision >= WHOLE_REVISION) yield* writes.omit(fewerLinks(links));
   const options = [quantization, 'M', String(Math.min(links, LINKS_MAX))];
   for (let left = count; left > 0; left--) {
     const name = yield* string(input);

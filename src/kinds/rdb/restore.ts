@@ -106,7 +106,7 @@ function parse(
     ? writes
     : ask(
         isPacked
-          ? { type: 'restore-packed', ...named, writes, payload, ...laterRevision(payload, context) }
+          ? { type: 'restore-packed', ...named, writes, payload, ...laterRevision(payload) }
           : { type: 'restore-payload', ...named, writes },
       );
   const items = ITEMS_MAX - budget.items + (BYTES_MAX - budget.expandedBytes) / BYTES_PER_ITEM;

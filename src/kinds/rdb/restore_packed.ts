@@ -7,7 +7,6 @@
  */
 
 import { toError } from '../../base/errors.ts';
-import { knows, mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { isPointWrite, runPoint } from '../../kv/operations/operation.ts';
 import { nested } from '../../kv/operations/request_codec.ts';
@@ -31,7 +30,7 @@ import { LONG_PIECE_BYTES, readLongString } from './long_string.ts';
 import { formatOfType } from './module_format.ts';
 import { ENDS_EARLY, openPayload } from './payload.ts';
 import { MORE, OVER_BUDGET, RdbError, RdbInput, type Reading } from './rdb_input.ts';
-import { moduleName } from './read_module.ts';
+import { moduleName, WHOLE_REVISION } from './read_module.ts';
 import { readValue } from './read_value.ts';
 import { BAD_FORMAT, describeDamage, notWhole, replaceKey, writeOf } from './restored_key.ts';
 
@@ -62,7 +61,7 @@ const REDIS_8_TYPES: readonly number[] = [
   ValueType.templateArray,
 ];
 const REDIS_8_REVISION = 20;
-/** From peer revision 21, these keep their pending ids, are refused for their `M`, or may be longer than a value. */
+/** The types whose rules changed with `WHOLE_REVISION`. */
 const WHOLE_TYPES: readonly number[] = [
   ValueType.string,
   ValueType.module,
@@ -98,7 +97,7 @@ export function restorePacked(commands: () => Commands): Definition {
 /** Keeps out of the log what this release would refuse, and a later one that replays the entry might read. */
 export function checkType(payload: Uint8Array, context: CommandContext): Invalid | null {
   const [type] = payload;
-  if (type !== ValueType.module && laterRevision(payload, context) !== null) return null;
+  if (type !== ValueType.module && laterRevision(payload) !== null) return null;
   if (type > ValueType.stream5) return invalid(describeDamage(`the type ${type} is not supported`));
   if (type !== ValueType.module) return null;
   if (payload[1] !== LENGTH_64) return invalid(BAD_FORMAT);
@@ -111,9 +110,8 @@ export function checkType(payload: Uint8Array, context: CommandContext): Invalid
 }
 
 /** The request's `revision`, if the payload needs one. */
-export function laterRevision([type]: Uint8Array, context: CommandContext): { revision: number } | null {
-  if (WHOLE_TYPES.includes(type) && mayUse(context, PeerRevision.WholeKeyExports))
-    return { revision: PeerRevision.WholeKeyExports };
+export function laterRevision([type]: Uint8Array): { revision: number } | null {
+  if (WHOLE_TYPES.includes(type)) return { revision: WHOLE_REVISION };
   return REDIS_8_TYPES.includes(type) ? { revision: REDIS_8_REVISION } : null;
 }
 
@@ -140,8 +138,8 @@ export function* build(keys: LiveKeys, restore: Restore, commands: Commands, par
     if (isInvalid(write)) throw new Refused(write.message);
     isEmpty &&= isWord(part.words[0], 'DEL');
     yield COMMAND_STEPS + part.words.length + recordCost(key.length, 0);
-    // 1.2.0 stores a document with its numbers spelled as they are given.
-    const isAsGiven = write.type === 'json-put' && !knows(revision, PeerRevision.RedisAnswers);
+    // An entry of revision 20 stores a document with its numbers spelled as they are given.
+    const isAsGiven = write.type === 'json-put' && revision < WHOLE_REVISION;
     yield* run(keys, isAsGiven ? (withoutAnswers(write) as PointWrite) : write);
   }
   if (isEmpty) throw new Refused(BAD_FORMAT);
@@ -171,7 +169,7 @@ function* partsOf(key: Buffer, payload: Buffer, revision: number): Generator<Key
     const head = { type: body[0], version, expiresAtMs: null, nowMs: null, revision };
     let { expandedBytes } = budget;
     const writes = new KeyWrites(key);
-    const isLong = knows(revision, PeerRevision.StagedBitmaps) && isLongString(body);
+    const isLong = revision >= WHOLE_REVISION && isLongString(body);
     for (const part of isLong ? longStringParts(input, writes) : readValue(input, head, writes)) {
       yield STEP_ITEMS_MAX - budget.items + (expandedBytes - budget.expandedBytes) / BYTES_PER_STEP;
       [budget.items, expandedBytes] = [STEP_ITEMS_MAX, budget.expandedBytes];

@@ -1,6 +1,5 @@
 /** What the two requests of RESTORE share. */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { isPointWrite } from '../../kv/operations/operation.ts';
 import { nameOf } from '../../kv/records/key_name.ts';
 import { storeKey } from '../../kv/records/key_space.ts';
@@ -39,7 +38,7 @@ export function writeOf(
   );
   if (command.verb === 'invalid') return command;
   if (command.verb !== 'ask' || !isPointWrite(command.request)) return invalid(BAD_FORMAT);
-  return mayUse(context, PeerRevision.WholeKeyExports) ? keepingDeleted(command.request) : command.request;
+  return keepingDeleted(command.request);
 }
 
 /** Like a transaction, but to subscribers it is one write. @param build Writes the value, or throws `Refused`. */

@@ -1,6 +1,5 @@
 /** A pending id of a restored stream. XCLAIM and XNACK skip an id whose entry was deleted, but its group must still report it. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { fromWallMs } from '../../kv/records/wall_time.ts';
 import { OK } from '../../kv/requests/answers.ts';
@@ -36,7 +35,6 @@ export const RESTORE_PENDING = define('restore-pending', {
     deliveredAtMs: field.number,
     deliveries: field.number,
   },
-  peerRevision: PeerRevision.WholeKeyExports,
   isBlind: () => true,
   run: restorePending,
 });

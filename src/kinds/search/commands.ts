@@ -1,6 +1,5 @@
 /** The `FT.*` commands. */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { wrongTypeResult } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -31,7 +30,7 @@ import {
 import { explanationReply, hybridReply, infoReply, namesReply, searchReply } from './answer/replies.ts';
 import { readsGraphs, sourcesOfSearch } from './answer/sources.ts';
 import { parseSynonyms, synonymsReply } from './answer/synonyms.ts';
-import { DEFINITION_BYTES_MAX, needsSearchChanges } from './define/definition.ts';
+import { DEFINITION_BYTES_MAX } from './define/definition.ts';
 import { checkNewFields, parseDefinition, parseFields } from './define/definition_parser.ts';
 import { Schema } from './define/schema.ts';
 import { stepsOfDefine } from './drop_documents.ts';
@@ -55,15 +54,11 @@ export const SEARCH_COMMANDS = [
           'Creates a search index',
         ],
         [3, ANY],
-        (words, context) => {
+        (words) => {
           const index = nameIn(words);
           const { definition } = new Schema(parseDefinition(words));
           checkNewFields(definition.fields);
-          if (mayUse(context, PeerRevision.SearchChanges))
-            return { index, action: 'create', text: JSON.stringify(definition), migrates: true };
-          // A filter must still work during an upgrade, and so gets the rules that all nodes have.
-          const { definition: released } = new Schema({ ...definition, rules: 1 });
-          return { index, action: 'create', text: JSON.stringify(released) };
+          return { index, action: 'create', text: JSON.stringify(definition), migrates: true };
         },
       ),
       'FT.ALTER': writes(
@@ -131,10 +126,6 @@ export const SEARCH_COMMANDS = [
       text: field.text,
       migrates: field.optional(field.flag),
     },
-    peerRevision: ({ action, text, migrates }) =>
-      migrates !== undefined || action === 'add-synonyms' || needsSearchChanges(text)
-        ? PeerRevision.SearchChanges
-        : 0,
     apply: defineIndex,
     asSteps: stepsOfDefine,
   }),
@@ -201,7 +192,6 @@ export const SEARCH_COMMANDS = [
       statistics: field.optional(field.bytes),
       visible: field.patterns,
     },
-    peerRevision: ({ command }) => (command === 'synonyms' ? PeerRevision.SearchChanges : 0),
     scan: scanShard,
     sources: sourcesOfSearch,
     indexWaitMs,
@@ -232,8 +222,14 @@ function reads(help: Help, args: readonly [number, number], command: Read['comma
     ...{ group: 'search', access: 'read', keys: 'none', categories: ['read', 'search'], help, args },
     parse: (words, context) =>
       refusing(() => {
-        const from = mayUse(context, PeerRevision.SearchChanges) ? PACKED_PARTS : NO_CURSOR;
-        const read: Read = { type: 'search', bucket: context.bucket, command, words, limit: 1, from };
+        const read: Read = {
+          type: 'search',
+          bucket: context.bucket,
+          command,
+          words,
+          limit: 1,
+          from: PACKED_PARTS,
+        };
         const parsed = parseRead(read);
         return counted(askFor(read, parsed, context), parsed, context);
       }),
@@ -257,9 +253,7 @@ function askFor(read: Read, parsed: Parsed, { bucket, searchUse }: CommandContex
   if (parsed.is === 'synonyms') return ask(read, formOf(synonymsReply));
   if (parsed.is === 'hybrid') return ask(read, formOf(hybridReply));
   if (parsed.is !== 'aggregate') return ask(read, formOf(namesReply));
-  const { pageRows, selection } = parsed.options;
-  if (selection.isExpanded && read.from !== PACKED_PARTS)
-    refuse('FORMAT EXPAND needs the upgrade to be finished');
+  const { pageRows } = parsed.options;
   const form = pageRows === null ? linesForm(parsed.options) : PAGE_FORM;
   return ask({ ...read, limit: pageRows ?? Number.MAX_SAFE_INTEGER }, form);
 }

@@ -3,7 +3,6 @@
  * has each shard delete them in lots, until at most one lot is left (`server/cluster/long_drops.ts`).
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { bytesOfText } from '../../codec/byte_text.ts';
 import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import { hasKey } from '../../codec/slots.ts';
@@ -53,7 +52,6 @@ const START = new Uint8Array(0);
 export const DELETE_LOT: Operation = operation('search-delete-lot', {
   is: 'other-write',
   fields: { bucket: field.text, index: field.text, from: field.bytes, once: field.list(field.number) },
-  peerRevision: PeerRevision.SearchChanges,
   apply: deleteLot,
 });
 

@@ -21,13 +21,7 @@ import {
   StoredCollection,
 } from '../collection/stored_collection.ts';
 import { MEMBER_OVERHEAD_BYTES } from '../collection/tree.ts';
-import {
-  BUILDING,
-  type Building,
-  buildingIn,
-  peerRevisionOfBuilding,
-  TreeLoader,
-} from '../collection/tree_loader.ts';
+import { BUILDING, type Building, TreeLoader } from '../collection/tree_loader.ts';
 import { type Combination, canCombineInOrder, combine, combineInOrder, intersect } from './algebra.ts';
 import { listMembers, MemberList, READS, WRITES } from './stored_set.ts';
 
@@ -71,7 +65,6 @@ export const SET_COMBINATIONS = [
     },
     is: 'point-write',
     ...SEVERAL_KEYS,
-    peerRevision: peerRevisionOfBuilding,
     fields: { ...COMBINATION, ...BUILDING },
     onlyWritesFirstKey: true,
     run: store,
@@ -103,7 +96,7 @@ function answers(combination: Combination, summary: string): Documented {
 function stores(combination: Combination, summary: string): Documented {
   const parse: Documented['parse'] = (keys, context) =>
     checkKeys(keys, context) ??
-    ask({ type: 'set-store', bucket: context.bucket, keys, combination, ...buildingIn(context) });
+    ask({ type: 'set-store', bucket: context.bucket, keys, combination, isLoaded: true });
   return { ...WRITES, help: ['destination key...', summary], keys: 'all', args: [2, ANY], parse };
 }
 

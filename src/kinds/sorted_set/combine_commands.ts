@@ -1,6 +1,5 @@
 /** Commands that answer, store or count a union, an intersection or a difference. `combination.ts` computes them. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -21,13 +20,7 @@ import { AnswerList, countResult, doubleResult } from '../collection/answer_list
 import { parseDouble, parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { parseChoice } from '../collection/pop_first.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
-import {
-  BUILDING,
-  type Building,
-  buildingIn,
-  peerRevisionOfBuilding,
-  TreeLoader,
-} from '../collection/tree_loader.ts';
+import { BUILDING, type Building, TreeLoader } from '../collection/tree_loader.ts';
 import { POINT_READ, POINT_WRITE, READS, WRITES } from './categories.ts';
 import {
   AGGREGATES,
@@ -75,7 +68,6 @@ export const COMBINE_COMMANDS = [
       },
     },
     ...POINT_READ,
-    peerRevision: revisionOf,
     fields: { ...combinationFields, shown: field.oneOf(...SHOWN), ...BUILDING },
     answersValues: true,
     divide: divideByCopying,
@@ -88,7 +80,6 @@ export const COMBINE_COMMANDS = [
       ZDIFFSTORE: { ...STORES, help: ['destination numkeys key ...', 'Stores the result of ZDIFF'] },
     },
     ...POINT_WRITE,
-    peerRevision: revisionOf,
     fields: { ...combinationFields, ...BUILDING },
     onlyWritesFirstKey: true,
     divide: divideByCopying,
@@ -110,13 +101,6 @@ export const COMBINE_COMMANDS = [
     },
   }),
 ];
-
-function revisionOf(request: Combination & Building): number {
-  return Math.max(
-    request.aggregate === 'count' ? PeerRevision.CountingAggregate : 0,
-    peerRevisionOfBuilding(request),
-  );
-}
 
 /** Parses `numkeys key ...`, and leaves the options. */
 function parseInputs(args: readonly Uint8Array[], verb: string): readonly Uint8Array[] | Invalid {
@@ -163,7 +147,7 @@ function parseCombine(args: readonly Uint8Array[], context: CommandContext, verb
   if (isInvalid(parsed)) return parsed;
   return (
     checkKeys(parsed.keys, context) ??
-    ask({ type: 'zset-combine', bucket: context.bucket, ...parsed, ...buildingIn(context) })
+    ask({ type: 'zset-combine', bucket: context.bucket, ...parsed, isLoaded: true })
   );
 }
 
@@ -175,7 +159,7 @@ function parseStore(args: readonly Uint8Array[], context: CommandContext, verb: 
   const { bucket } = context;
   return (
     checkKeys(keys, context) ??
-    ask({ type: 'zset-store-combined', bucket, keys, operator, weights, aggregate, ...buildingIn(context) })
+    ask({ type: 'zset-store-combined', bucket, keys, operator, weights, aggregate, isLoaded: true })
   );
 }
 

@@ -3,14 +3,12 @@
  * combine than as many bytes of members. They decide what a log entry yields, so other limits need another form of the requests.
  */
 
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { BUILT_BITMAP_BYTES_MAX } from '../../kv/records/chunked_strings.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import { TRANSACTION_VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
-import type { CommandContext } from '../../protocol/command.ts';
 
 export interface MayBeLong {
-  /** Without this a bitmap has the limits of 1.2.0. */
+  /** Without this, as in entries of revision 20, a bitmap has `USUAL_LIMITS`. */
   readonly isLong?: boolean;
 }
 
@@ -27,14 +25,6 @@ export const USUAL_LIMITS: BitmapLimits = { builtBytesMax: TRANSACTION_VALUE_BYT
 export const LONG_LIMITS: BitmapLimits = { builtBytesMax: BUILT_BITMAP_BYTES_MAX, bytesPerMetByte: 16 };
 
 export const MAY_BE_LONG = { isLong: field.optional(field.flag) };
-
-export function longIn(context: CommandContext): MayBeLong {
-  return mayUse(context, PeerRevision.Sketches) ? { isLong: true } : {};
-}
-
-export function peerRevisionOfLong({ isLong }: MayBeLong): number {
-  return isLong === undefined ? 0 : PeerRevision.Sketches;
-}
 
 export function limitsOf({ isLong }: MayBeLong): BitmapLimits {
   return isLong === true ? LONG_LIMITS : USUAL_LIMITS;

@@ -1,7 +1,6 @@
 /** Reads more of a bitmap than a value may have, for an answer in pieces (`kv/reads/long_answer.ts`). */
 
 import { assert } from '../../base/assert.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { IN_PIECES, PIECE_BYTES } from '../../kv/reads/long_answer.ts';
 import { CHUNKED_TAG, isLongString, stringLength } from '../../kv/records/chunked_strings.ts';
 import { type LiveKeys, WrongType } from '../../kv/records/live_keys.ts';
@@ -17,7 +16,6 @@ import { readRange } from './chunks.ts';
 /** The trailing fields and the traits of a write that may answer its key's old value in pieces. */
 export const WRITE_IN_PIECES = { ...IN_PIECES, oldBytesMax: field.optional(field.number) };
 export const LISTS_OLD_VALUE = {
-  peerRevision: ({ inPieces }: WriteInPieces) => (inPieces === true ? PeerRevision.WritesInPieces : 0),
   list(keys: LiveKeys, write: OfKey): Work<Result> {
     const found = keys.find(write.bucket, write.key);
     assert(found !== null, 'the state before the write has the old value');

@@ -7,7 +7,6 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
@@ -96,7 +95,6 @@ export const BITMAP_BUILD = define('bitmap-build', {
     first: field.number,
     end: field.number,
   },
-  peerRevision: PeerRevision.StagedBitmaps,
   run: build,
 });
 

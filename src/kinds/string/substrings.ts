@@ -21,7 +21,7 @@ import { chunkedFormOf } from '../collection/collection_head.ts';
 import { READS, WRITES } from './categories.ts';
 import { ChunkedString, extendedBytes, writesChunks } from './chunked_string.ts';
 import { findString, readRange, rewrittenBytes } from './chunks.ts';
-import { longIn, MAY_BE_LONG, type MayBeLong, peerRevisionOfLong } from './long_bitmaps.ts';
+import { MAY_BE_LONG, type MayBeLong } from './long_bitmaps.ts';
 import { answerRange } from './long_ranges.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -121,7 +121,6 @@ export const BITMAP_RANGE = define('bitmap-set-range', {
     valueBytes: field.number,
     ...MAY_BE_LONG,
   },
-  peerRevision: peerRevisionOfLong,
   run(keys, write) {
     if (write.isLong === true)
       return writeChunks(keys, write, findString(keys, write), write.offset, 'bitmap');
@@ -199,7 +198,7 @@ function parseSetRange([key, word, value]: readonly Uint8Array[], context: Comma
     return checkKeys([key], context) ?? ask({ type: 'set-range', bucket, key, offset, value });
   if (value.length > valueBytes) return valueTooLong(end, context);
   // This is how a long bitmap is uploaded. An operator's lower limit still holds for other strings.
-  const long = valueBytes === VALUE_BYTES_MAX && longIn(context);
+  const long = valueBytes === VALUE_BYTES_MAX && { isLong: true };
   return (
     checkKeys([key], context) ??
     ask({ type: 'bitmap-set-range', bucket, key, offset, value, valueBytes, ...long })

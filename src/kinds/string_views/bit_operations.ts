@@ -11,7 +11,7 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { ANY, define, valueLength } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { limitsOf, longIn, MAY_BE_LONG, type MayBeLong, peerRevisionOfLong } from '../string/long_bitmaps.ts';
+import { limitsOf, MAY_BE_LONG, type MayBeLong } from '../string/long_bitmaps.ts';
 import { WRITES } from './bit_offsets.ts';
 import { SELECTORS } from './bit_selection.ts';
 import { divideBitOperation } from './bit_windows.ts';
@@ -44,7 +44,6 @@ export const BIT_OPERATIONS = define('bit-combine', {
   },
   is: 'point-write',
   fields: { ...field.ofKeys, operator: field.oneOf(...OPERATORS), ...MAY_BE_LONG },
-  peerRevision: peerRevisionOfLong,
   onlyWritesFirstKey: true,
   // Only the first source counts, since this trait cannot pause. `MET_BYTES_MAX` bounds the others.
   wholeValueBytes: (keys, write) => valueLength(keys, { bucket: write.bucket, key: write.keys[1] }),
@@ -65,7 +64,7 @@ function parse([word, ...keys]: readonly Uint8Array[], context: CommandContext):
     return invalid('BITOP NOT must be called with a single source key.');
   return (
     checkKeys(keys, context) ??
-    ask({ type: 'bit-combine', bucket: context.bucket, keys, operator, ...longIn(context) })
+    ask({ type: 'bit-combine', bucket: context.bucket, keys, operator, isLong: true })
   );
 }
 
@@ -76,7 +75,7 @@ function parseSelection(word: Uint8Array, keys: Uint8Array[], context: CommandCo
     return invalid(`BITOP ${operator.toUpperCase()} must be called with at least two source keys.`);
   return (
     checkKeys(keys, context) ??
-    ask({ type: 'bit-select', bucket: context.bucket, keys, operator, ...longIn(context) })
+    ask({ type: 'bit-select', bucket: context.bucket, keys, operator, isLong: true })
   );
 }
 

@@ -21,7 +21,7 @@ import type { Work } from '../../kv/work.ts';
 import { define, valueLength } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { CHUNK_BYTES, CHUNK_COST, ChunkReader, findString } from '../string/chunks.ts';
-import { limitsOf, MAY_BE_LONG, type MayBeLong, peerRevisionOfLong } from '../string/long_bitmaps.ts';
+import { limitsOf, MAY_BE_LONG, type MayBeLong } from '../string/long_bitmaps.ts';
 import { divideBitOperation } from './bit_windows.ts';
 import {
   type ChunkSink,
@@ -51,7 +51,6 @@ type Role = 'one' | 'other' | 'both';
 export const BIT_SELECTION = define('bit-select', {
   is: 'point-write',
   fields: { ...field.ofKeys, operator: field.oneOf(...SELECTORS), ...MAY_BE_LONG },
-  peerRevision: peerRevisionOfLong,
   onlyWritesFirstKey: true,
   wholeValueBytes: (keys, write) => valueLength(keys, { bucket: write.bucket, key: write.keys[1] }),
   divide(write, group) {

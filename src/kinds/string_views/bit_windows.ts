@@ -4,7 +4,6 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { PLAIN_BITMAP_BYTES_MAX } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
@@ -54,7 +53,6 @@ export const BIT_WINDOWS = [
   define('bit-source', {
     is: 'point-read',
     fields: { ...field.ofKey, bytesMax: field.number },
-    peerRevision: PeerRevision.StagedBitmaps,
     answersValues: true,
     run: dumpIfShort,
   }),
@@ -66,7 +64,6 @@ export const BIT_WINDOWS = [
       first: field.number,
       end: field.number,
     },
-    peerRevision: PeerRevision.StagedBitmaps,
     answersValues: true,
     run: readWindow,
   }),

@@ -1,6 +1,5 @@
 /** FT.SUGADD, FT.SUGGET, FT.SUGDEL and FT.SUGLEN, and FT.SUGRANGE, with which an export reads a dictionary. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { bytesOfText, byteTextOf } from '../../codec/byte_text.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -60,7 +59,6 @@ declare module '../../kv/requests/request.ts' {
 
 const READS = readsKey('search', 'search');
 const WRITES = writesKey('search', 'search');
-const NEW = { peerRevision: PeerRevision.SearchChanges };
 const NO_PAYLOAD = new Uint8Array(0);
 const DEFAULT_COUNT = 5;
 const RANGE_MAX = 1024;
@@ -87,7 +85,6 @@ export const SUGGESTION_COMMANDS = [
       },
     },
     is: 'point-write',
-    ...NEW,
     label: 'ft.sugadd',
     fields: {
       ...field.ofKey,
@@ -110,7 +107,6 @@ export const SUGGESTION_COMMANDS = [
     },
     is: 'point-write',
     freesSpace: true,
-    ...NEW,
     label: 'ft.sugdel',
     fields: { ...field.ofKey, text: field.bytes },
     *run(keys, write) {
@@ -133,7 +129,6 @@ export const SUGGESTION_COMMANDS = [
       },
     },
     is: 'point-read',
-    ...NEW,
     label: 'ft.sugget',
     fields: {
       ...field.ofKey,
@@ -154,7 +149,6 @@ export const SUGGESTION_COMMANDS = [
       },
     },
     is: 'point-read',
-    ...NEW,
     label: 'ft.suglen',
     fields: field.ofKey,
     run: (keys, read) => countResult(Dictionary.open(keys, read).size),
@@ -180,7 +174,6 @@ export const SUGGESTION_COMMANDS = [
       },
     },
     is: 'point-read',
-    ...NEW,
     label: 'ft.sugrange',
     fields: { ...field.ofKey, after: field.bytes, count: field.number },
     answersValues: true,

@@ -3,7 +3,6 @@
  * version 2 a number that only indexes use. Each string ends with a zero byte.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { ExportRecord } from '../../protocol/kind_exchange.ts';
 import { Members } from '../rdb/byte_queue.ts';
 import type { KeyReading, KeyWrites } from '../rdb/key_writes.ts';
@@ -19,7 +18,7 @@ export const SUGGESTIONS_RDB: ModuleFormat = {
   versions: [0, 1, 2],
   // Every release of RediSearch reads it.
   writtenVersion: 1,
-  peerRevision: PeerRevision.SearchChanges,
+  peerRevision: 21,
   module: 'RediSearch',
   hasRedisCommands: true,
   read: readSuggestions,

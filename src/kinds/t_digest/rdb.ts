@@ -5,7 +5,6 @@
  * The buffer is merged before it is saved. Only a single observation stays there in Redis 8.8, and is known from the minimum.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { finish } from '../../kv/work.ts';
 import { wordOf } from '../../protocol/kind_changes.ts';
 import type { KeyReading, KeyWrites } from '../rdb/key_writes.ts';
@@ -20,7 +19,7 @@ export const DIGEST_RDB: ModuleFormat = {
   name: T_DIGEST_TYPE,
   versions: [0],
   writtenVersion: 0,
-  peerRevision: PeerRevision.Sketches,
+  peerRevision: 21,
   module: 'RedisBloom',
   read: readDigest,
   write() {

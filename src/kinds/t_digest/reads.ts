@@ -1,6 +1,5 @@
 /** The commands that read a t-digest. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -37,7 +36,7 @@ declare module '../../kv/requests/request.ts' {
 }
 
 export const READS = readsKey('sketches', 'tdigest');
-export const POINT_READ = { is: 'point-read', peerRevision: PeerRevision.Sketches } as const;
+export const POINT_READ = { is: 'point-read' } as const;
 /** What Redis counts for a digest besides its nodes. */
 const SUMMARY_BYTES = 80;
 const STEP_ESTIMATES = 256;

@@ -1,6 +1,5 @@
 /** TDIGEST.CREATE, TDIGEST.RESET, TDIGEST.ADD and TDIGEST.MERGE. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
 import { OK } from '../../kv/requests/answers.ts';
@@ -35,7 +34,7 @@ declare module '../../kv/requests/request.ts' {
 }
 
 export const WRITES = writesKey('sketches', 'tdigest');
-export const POINT_WRITE = { is: 'point-write', peerRevision: PeerRevision.Sketches } as const;
+export const POINT_WRITE = { is: 'point-write' } as const;
 const DEFAULT_COMPRESSION = 100;
 const WRONG_KEYWORD = invalid('T-Digest: wrong keyword');
 

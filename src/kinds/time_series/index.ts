@@ -1,6 +1,5 @@
 /** Time series: numbers by their time, compressed in chunks. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { SERIES_CHANGES } from './changes.ts';
@@ -26,7 +25,7 @@ export const TIME_SERIES: Kind = {
     name: SERIES_TYPE,
     versions: [7, 8, 9],
     writtenVersion: 9,
-    peerRevision: PeerRevision.Sketches,
+    peerRevision: 21,
     module: 'RedisTimeSeries',
     hasRedisCommands: true,
     read: readSeries,

@@ -1,6 +1,5 @@
 /** TS.GET, TS.RANGE, TS.REVRANGE and TS.INFO. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -32,7 +31,7 @@ declare module '../../kv/requests/request.ts' {
 }
 
 export const READS = readsKey('timeseries', 'timeseries');
-export const READ = { is: 'point-read', peerRevision: PeerRevision.Sketches } as const;
+export const READ = { is: 'point-read' } as const;
 const RANGE_HELP =
   'key from to [LATEST] [FILTER_BY_TS time...] [FILTER_BY_VALUE min max] [COUNT count] [[ALIGN time] AGGREGATION aggregators ms [BUCKETTIMESTAMP which] [EMPTY]]';
 const RANGES = { ...READS, args: [3, ANY], parse: parseRangeCommand } as const;

@@ -1,7 +1,6 @@
 /** TS.CREATE, TS.ALTER, TS.ADD, TS.MADD, TS.INCRBY, TS.DECRBY and TS.DEL. */
 
 import { addTo } from '../../base/add_to.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { type ByteText, byteTextOf } from '../../codec/byte_text.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import { slotOf } from '../../codec/slots.ts';
@@ -78,7 +77,7 @@ interface Added {
 }
 
 export const WRITES = writesKey('timeseries', 'timeseries');
-export const WRITE = { is: 'point-write', peerRevision: PeerRevision.Sketches } as const;
+export const WRITE = { is: 'point-write' } as const;
 const SETTINGS_HELP = '[RETENTION ms] [DUPLICATE_POLICY policy] [IGNORE ms change] [LABELS name value...]';
 const ADDITION = {
   ...field.ofKey,

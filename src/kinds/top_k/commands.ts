@@ -1,6 +1,5 @@
 /** The commands of top-k lists. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -44,8 +43,8 @@ declare module '../../kv/requests/request.ts' {
 
 export const READS = readsKey('sketches', 'topk');
 export const WRITES = writesKey('sketches', 'topk');
-export const POINT_READ = { is: 'point-read', peerRevision: PeerRevision.Sketches } as const;
-export const POINT_WRITE = { is: 'point-write', peerRevision: PeerRevision.Sketches } as const;
+export const POINT_READ = { is: 'point-read' } as const;
+export const POINT_WRITE = { is: 'point-write' } as const;
 /** Those of Redis. */
 const DEFAULTS = { width: 8, depth: 7, decay: 0.9 };
 const INCREMENT_MAX = 100_000;

@@ -3,7 +3,6 @@
  * each place with a zero byte after it. A place has 24 bytes: the item's fingerprint and length, a pointer, the count, and padding.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { MEMBER_BYTES_MAX } from '../collection/member_arguments.ts';
 import { PIECE_BYTES } from '../count_min/rdb.ts';
 import { type ByteQueue, SparseString } from '../rdb/byte_queue.ts';
@@ -29,7 +28,7 @@ export const LIST_RDB: ModuleFormat = {
   name: LIST_TYPE.name,
   versions: [0],
   writtenVersion: 0,
-  peerRevision: PeerRevision.Sketches,
+  peerRevision: 21,
   module: 'RedisBloom',
   read: readList,
   write: listWriter,

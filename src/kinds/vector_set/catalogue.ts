@@ -16,7 +16,7 @@ export interface VectorIndex {
 
 declare module '../../kv/records/live_keys.ts' {
   interface Catalogue {
-    /** The vector indexes in the form of 1.2.0. They become search indexes when the upgrade is finished: see `migrate/vectors`. */
+    /** The vector indexes in the form of revision 20. A tick turns them into search indexes: see `migrate/vectors`. */
     readonly indexes: readonly VectorIndex[];
   }
 }

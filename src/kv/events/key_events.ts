@@ -20,8 +20,8 @@ import { type KeyEvent, type Manner, mannerOf, ruleOf } from './event_names.ts';
 
 export const Channels = { Keyspace: 1, Keyevent: 2 } as const;
 /**
- * Beside the channels: this event is numbered apart from the others. An event must have the same id at all nodes, those of 1.2.0
- * included, or a proxy would pass some on twice.
+ * Beside the channels: this event is numbered apart from the others. An event must have the same id in every release,
+ * or a proxy would pass some on twice.
  */
 export const ADDED = 4;
 /** A target's `EARLY` events are sent before its source's `OVERTAKEN` ones, but numbered after them. */

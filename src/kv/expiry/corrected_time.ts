@@ -28,8 +28,6 @@ export interface CorrectedTimeOptions extends SteadyTimeOptions {
    * Defaults to this machine's clock.
    */
   readonly agreedMs?: (shownMs: number) => number | null;
-  /** False while the log may not carry an offset. The time then slews to meet any difference. */
-  readonly mayCorrect?: () => boolean;
 }
 
 export class CorrectedTime {
@@ -106,19 +104,19 @@ export class CorrectedTime {
   }
 
   #noteJump(byMs: number): void {
-    const { applied, mayCorrect } = this.#options;
+    const { applied } = this.#options;
     // Without a deadline, a jump takes time from nobody.
-    if (byMs <= SLEWED_MS_MAX || !Number.isFinite(applied().nextDueMs) || mayCorrect?.() === false) return;
+    if (byMs <= SLEWED_MS_MAX || !Number.isFinite(applied().nextDueMs)) return;
     this.#jumpedMs = Math.max(this.#jumpedMs, this.#appliedJumpedMs) + Math.ceil(byMs);
   }
 
   #target(pacedMs: number, phase: 'settling' | 'settled'): number {
-    const { clock, applied, agreedMs, mayCorrect } = this.#options;
+    const { clock, applied, agreedMs } = this.#options;
     const { wallOffsetMs } = applied();
     const wallMs = agreedMs === undefined ? clock.wallMs() : agreedMs(pacedMs - wallOffsetMs);
     this.#foundOffsetMs = null;
     if (wallMs === null) return pacedMs;
-    if (wallMs < PLAUSIBLE_MS || mayCorrect?.() === false) return wallMs + wallOffsetMs;
+    if (wallMs < PLAUSIBLE_MS) return wallMs + wallOffsetMs;
     const fits = (offsetMs: number): boolean => {
       const gapMs = wallMs + offsetMs - pacedMs;
       return gapMs >= -SLEWED_MS_MAX && (gapMs <= SLEWED_MS_MAX || phase === 'settling');

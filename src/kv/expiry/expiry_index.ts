@@ -41,7 +41,7 @@ export function clearExpiryIndex(store: KeyValueStore, keys: LiveKeys): void {
 /**
  * Deletes some stale entries from `from` on. Returns where to continue; null at the end of the index.
  * @param expired What becomes of the entries of an expired key. The sweep puts off a locked key with an entry at a later
- * time, and without that entry would never find the key again. `pruned` is the rule of 1.2.0.
+ * time, and without that entry would never find the key again. `pruned` is the rule of entries up to revision 20.
  */
 export function pruneExpiryIndex(
   store: KeyValueStore,

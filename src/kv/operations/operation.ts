@@ -5,7 +5,6 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { maybe } from '../../base/rare.ts';
 import { sendsEvents } from '../events/event_flags.ts';
 import { runWithEvents } from '../events/key_events.ts';
@@ -336,11 +335,6 @@ export function isStep(request: Request): request is Step {
 
 export function usesIndexes(request: Request): boolean {
   return operationOf(request).usesIndexes;
-}
-
-/** The last release takes no command of an index as a step. */
-export function peerRevisionOfStep(step: Step): number {
-  return Math.max(peerRevisionNeeded(step), usesIndexes(step) ? PeerRevision.SearchChanges : 0);
 }
 
 /** Whether the answer may be as long as a value, or longer. */

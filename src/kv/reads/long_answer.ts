@@ -6,7 +6,6 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { SLOTS } from '../../codec/slots.ts';
 import { answersValues, operationOf } from '../operations/operation.ts';
@@ -35,15 +34,14 @@ export interface Piece {
 }
 
 /** Marks a request whose sender can take the answer in pieces. */
-export function inPiecesIfLong(request: Request, cluster: Parameters<typeof mayUse>[0]): Request {
+export function inPiecesIfLong(request: Request): Request {
   // The most common request skips the lookup and the spread.
   if (request.type === 'get' && request.readLevel === undefined)
     return { type: 'get', bucket: request.bucket, key: request.key, inPieces: true };
   if (request.type === 'get-many') return { inPieces: true, splitsLong: true, ...request };
   const { list, is } = operationOf(request);
   if (list === null) return request;
-  if (is === 'point-write' && !(answersValues(request) && mayUse(cluster, PeerRevision.WritesInPieces)))
-    return request;
+  if (is === 'point-write' && !answersValues(request)) return request;
   return { inPieces: true, ...request } as Request;
 }
 

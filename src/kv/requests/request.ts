@@ -234,7 +234,7 @@ export interface Script extends OfKeys {
   readonly user?: string | undefined;
   /** The SCAN cursors found among the script's keys and arguments, each with the key at which its scan continues. */
   readonly cursors?: readonly { readonly cursor: number; readonly key: Uint8Array }[];
-  /** Always true, as is the next. Only a leader of 1.2.0 reads them. */
+  /** Nothing reads this and the next, but they have their places in the encoding. */
   readonly knowsForms?: boolean;
   readonly takesMessages?: boolean;
   /** Only between nodes: the script has that one of its batch's sources. See `shared_sources.ts`. */

@@ -16,7 +16,6 @@
 
 import { decode, encode } from '@msgpack/msgpack';
 import { assert } from '../../base/assert.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { unpack } from '../../codec/message_pack_reader.ts';
@@ -53,7 +52,6 @@ import type { Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
 import { Draft } from '../transactions/draft.ts';
 import { branchOf, runPoints } from '../transactions/transaction.ts';
-import { peerRevisionOfGuards } from '../transactions/watch.ts';
 import type { Work } from '../work.ts';
 import { writeInLane } from './lane_writes.ts';
 import { type Once, writeOnceInShard } from './shard_sessions.ts';
@@ -166,11 +164,8 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
       points: pointsField,
       write: field.optional(onceWrite),
     },
-    peerRevision: ({ guards, points, write }) =>
-      Math.max(
-        peerRevisionOfGuards(guards),
-        highestPeerRevision(write === undefined ? points : [...points, write]),
-      ),
+    peerRevision: ({ points, write }) =>
+      highestPeerRevision(write === undefined ? points : [...points, write]),
     answersValues: true,
     apply: prepare,
   }),
@@ -183,8 +178,7 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
       step: field.optional(field.number),
       piece: field.optional(field.bytes),
     },
-    peerRevision: ({ points, step }) =>
-      Math.max(highestPeerRevision(points), step === undefined ? 0 : PeerRevision.StagedBitmaps),
+    peerRevision: ({ points }) => highestPeerRevision(points),
     answersValues: true,
     apply: (applying, { txn, earlier, points, step, piece }) => {
       const { keys } = applying;

@@ -3,7 +3,6 @@
  * keys is still as it was at an index.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { compareBytes } from '../../codec/bytes.ts';
 import type { Journal } from '../journal.ts';
 import { JournaledCells } from '../journaled_cells.ts';
@@ -50,7 +49,6 @@ export const UNDER_LOCK = { lock: field.optional(field.text) };
 export const SCAN_CHECK: Operation = operation('scan-check', {
   is: 'point-read',
   fields: { ...field.ofKeys, since: field.number, end: field.number, gte: field.bytes, lt: field.bytes },
-  peerRevision: PeerRevision.InstantScans,
   run({ cells, state }, { since, end, gte, lt }): Result {
     const value =
       state.shard?.end === end &&
@@ -70,13 +68,11 @@ export const SEARCH_PIN_OPERATIONS: readonly Operation[] = [
   operation('search-pin', {
     is: 'key-scan',
     fields: { read: searchField, since: field.number, ...UNDER_LOCK, visible: field.patterns },
-    peerRevision: PeerRevision.SearchChanges,
     start: () => ({ step: () => OK, cancel: () => {} }),
   }),
   operation('search-pinned', {
     is: 'key-scan',
     fields: { id: field.number, read: searchField, visible: field.patterns },
-    peerRevision: PeerRevision.SearchChanges,
     answersValues: true,
     start: () => ({ step: () => WRONG_SHARD, cancel: () => {} }),
   }),

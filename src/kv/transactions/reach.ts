@@ -8,7 +8,6 @@
  * answers `leaves-shard` again, and the round executes its `divideInOrder`.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import { unpack } from '../../codec/message_pack_reader.ts';
 import { hasKey } from '../../codec/slots.ts';
@@ -65,7 +64,6 @@ const APART = {
     answers: field.list<Result>({ encode: encodeResult, decode: decodeResult }),
   },
   keys: ({ point }: Apart) => keysOf(point),
-  peerRevision: PeerRevision.Sketches,
   answersValues: true,
   run: runApart,
 } as const;

@@ -8,7 +8,6 @@
  * Journals differ between replicas, so only the leader evaluates such a guard, and logs a plain one (`replica/watch_guards.ts`).
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import type { Index } from '../../log/entry.ts';
 import { JournaledCells } from '../journaled_cells.ts';
 import { type Operation, operation } from '../operations/operation.ts';
@@ -36,7 +35,6 @@ declare module '../requests/request.ts' {
 export const WATCH: Operation = operation('watch', {
   is: 'point-read',
   fields: { ...field.ofKeys, since: field.numberOrNull, withTimes: field.optional(field.flag) },
-  peerRevision: ({ withTimes }) => (withTimes ? PeerRevision.WatchedFields : 0),
   divide: divideAndList,
   *run(keys, { bucket, keys: names, since, withTimes }): Work<Result> {
     const { cells } = keys;
@@ -75,11 +73,4 @@ export function guardOfWatch({ bucket, key }: OfKey, found: Result): Guard {
   return untilMs === undefined
     ? { type: 'missing', bucket, key, since: index }
     : { type: 'timed', bucket, key, revision: index, untilMs };
-}
-
-/** The peer revision that understands the guards. */
-export function peerRevisionOfGuards(guards: readonly Guard[]): number {
-  if (guards.some((guard) => guard.type === 'missing' && guard.seesDeletions))
-    return PeerRevision.AbsentSince;
-  return guards.some(({ type }) => type === 'timed') ? PeerRevision.WatchedFields : 0;
 }

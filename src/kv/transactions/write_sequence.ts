@@ -1,6 +1,5 @@
 /** The log entry for the effects of a script or transaction that has changed definitions of indexes between its other writes. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
 import { isOnceWrite, type Operation, operation, runWrite } from '../operations/operation.ts';
 import { nested } from '../operations/request_codec.ts';
 import * as field from '../requests/field_codecs.ts';
@@ -28,7 +27,6 @@ const partField = nested(
 export const WRITE_SEQUENCE: Operation = operation('write-sequence', {
   is: 'other-write',
   fields: { writes: field.list(partField) },
-  peerRevision: PeerRevision.SearchChanges,
   *apply(applying, { writes }): Work<Result> {
     const { watcher } = applying.store;
     for (const write of writes) {

@@ -9,11 +9,7 @@ import type { WindowDigest } from '../../kv/state_digest.ts';
 import type { Index, Term } from '../../log/entry.ts';
 import { type Cursor, RecordKind } from '../../lsm/record.ts';
 
-type CommonMessage = RangeFetch | RangeChunk | DigestMessage;
-
-/** 1.2.0 asks for a snapshot by a **plain fetch** if its link has had no pong yet. After the refusal it sends a `RangeFetch`. */
-export type SnapshotMessage = CommonMessage | { readonly type: 'plain-fetch' };
-export type SentMessage = CommonMessage | { readonly type: 'plain-fetch-refused' };
+export type SnapshotMessage = RangeFetch | RangeChunk | DigestMessage;
 
 /** Requests chunk `number` of the live keys in `[low, end)`, starting after the key `after`. */
 export interface RangeFetch {
@@ -73,8 +69,6 @@ export function isAboutDigests(message: SnapshotMessage): message is DigestMessa
   return message.type.startsWith('state-');
 }
 
-const PLAIN_FETCH = 1;
-const PLAIN_CHUNK = 2;
 const RANGE_FETCH = 12;
 const RANGE_CHUNK = 13;
 const STATE_DIGESTS = 18;
@@ -84,10 +78,8 @@ const STATE_ANSWER = 21;
 /** The most digests that one message may carry. */
 const WINDOWS_MAX = 64;
 
-export function encodeSnapshotMessage(message: SentMessage): unknown[] {
+export function encodeSnapshotMessage(message: SnapshotMessage): unknown[] {
   switch (message.type) {
-    case 'plain-fetch-refused':
-      return [PLAIN_CHUNK, 0, 0, 0, new Uint8Array(0), false];
     case 'range-fetch': {
       const { request, low, end, atLeast, number, after } = message;
       return [RANGE_FETCH, request, low, end, atLeast, number, after];
@@ -117,7 +109,6 @@ export function decodeSnapshotMessage(fields: readonly unknown[]): SnapshotMessa
   const [type] = fields;
   if (typeof type === 'number' && type > STATE_ANSWER) return null;
   const uint = (at: number): number => unsigned(fields[at]);
-  if (type === PLAIN_FETCH) return { type: 'plain-fetch' };
   if (type === RANGE_FETCH && fields.length === 7) {
     return {
       type: 'range-fetch',

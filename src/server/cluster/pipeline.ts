@@ -11,7 +11,6 @@
  */
 
 import { addTo } from '../../base/add_to.ts';
-import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { footprintOf } from '../../kv/operations/footprint.ts';
 import { indexWaitMsOf, isOnceWrite, isPoint, isWrite } from '../../kv/operations/operation.ts';
@@ -300,8 +299,7 @@ export class Pipeline {
   }
 
   #needsLots(request: Request): boolean {
-    if (!isLongDrop(request) || (this.#lots !== null && request === this.#batch[0])) return false;
-    return mayUse(this.#shards.peers, PeerRevision.SearchChanges);
+    return isLongDrop(request) && (this.#lots === null || request !== this.#batch[0]);
   }
 
   #onLots(drop: Request, outcome: Lots | Result): void {

@@ -80,7 +80,7 @@ export class Introduction {
       trust.presumesGuard = answer.isGuarded;
       return;
     }
-    // 1.2.0 does not know the command, and an open cluster takes no password.
+    // An open cluster takes no password.
     if (reply.type === 'denied') trust.presumesGuard = false;
     const why = 'why' in answer ? answer.why : answer.type;
     if (why === this.#problem || !trust.isRefused) return;

@@ -2,7 +2,7 @@
  * The exchange by which two nodes show each other that they own their keys. The dialler's hello or inquiry carries its
  * **offer**. The acceptor answers with its own offer and a proof, and the dialler with a proof. A proof signs both offers with
  * the secret on which the two keys agree (Diffie-Hellman). It also signs its side and the dialled node, so that it cannot be
- * replayed elsewhere. 1.2.0 ignores the offer.
+ * replayed elsewhere.
  */
 import type { Secrets } from '../../io/secrets.ts';
 import * as field from '../../kv/requests/field_codecs.ts';

@@ -271,7 +271,7 @@ export class PeerLink {
     else this.#setTimer(DIAL_MS, this.#giveUpDialling);
   }
 
-  /** Handles the answer to the hello: a proof, or from 1.2.0 a pong. Returns false if the connection has ended. */
+  /** Handles the answer to the hello: a proof, or a pong. Returns false if the connection has ended. */
   #onFirstAnswer(keys: KeyExchange, frame: PeerFrame): boolean {
     const offer = frame.kind === 'key-proof' ? frame.offer : undefined;
     const proof = offer === undefined ? null : keys.answer(offer);

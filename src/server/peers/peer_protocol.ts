@@ -32,7 +32,6 @@ export { PEER_REVISION } from '../../base/peer_revision.ts';
 export const FrameKind = {
   Hello: 0,
   Raft: 1,
-  Request: 2,
   Ping: 4,
   Pong: 5,
   Snapshot: 6,
@@ -203,9 +202,6 @@ function frameOf(fields: unknown): PeerFrame {
       };
     case FrameKind.Raft:
       return { kind: 'raft', group: unsigned(a), message: array(b) };
-    case FrameKind.Request:
-      // 1.2.0 forwards a read like this until its link has had a pong. It takes the answer to a batch for it.
-      return { kind: 'batch', group: unsigned(a), id: unsigned(b), requests: [array(c)] };
     case FrameKind.Snapshot:
       return { kind: 'snapshot', group: unsigned(a), message: array(b) };
     case FrameKind.RequestBatch:

@@ -1,21 +1,3 @@
-/**
- * Decides whether the other end of a peer connection belongs to the cluster.
- *
- * Each node has a key pair, and proves its key on every connection (`key_exchange.ts`). A node records a member's public key
- * before it first admits that member, and passes the keys that it knows on to its peers. So the members of an open cluster
- * know each other long before anybody sets a password. Nothing secret is shared, and a key is tied to one id, so it is of no use
- * once that member is removed.
- *
- * A node is **guarded** once clients need a login. It then talks only to a peer that proves its recorded key, the cluster secret
- * or a node's certificate. A new node without the last two logs in, and so gets its key recorded (`discovery/introduction.ts`).
- *
- * A member that was down while a node joined has no key of it, and may need it for a majority. So each peer gives a node a
- * **voucher** for each other member: the node's id and key, signed with the secret on which that peer and that member agree.
- *
- * The founders of a restored cluster are guarded before they have met. They share the users of their backup, whose password
- * hashes have random salts. That **seed** signs the voucher of a founder that has no key recorded.
- */
-import { knows, PeerRevision } from '../../base/peer_revision.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { type NodeOptions, secretsOf } from '../options/node_options.ts';
 import type { Dialled } from '../options/security.ts';
@@ -28,6 +10,8 @@ import type { UpgradeState } from './upgrade.ts';
 
 const MessageType = messageTypes({ MemberKeys: 90 });
 
+/** The peer revision that brought keys. A directory with a lower mark may lack those of its peers. */
+const KEYS_MARK = 21;
 /** A refused node dials again within two seconds. */
 const REFUSED_FOR_MS = 5000;
 /** After this, a node of an open cluster admits new members again, which may be the only ones left. */
@@ -39,8 +23,6 @@ export const WARY = 'this node has just started, and has not heard yet whether i
 
 export interface PeerTrustOptions {
   readonly node: NodeOptions;
-  /** The peer revision that this node announces. */
-  readonly revision: number;
   readonly keyring: Keyring;
   readonly bus: Bus;
   readonly upgrade: UpgradeState;
@@ -76,13 +58,12 @@ export class PeerTrust {
     });
   }
 
-  /** Members of 1.2.0 have no keys, so a cluster is guarded only after its upgrade. */
+  /** A cluster is guarded only once its stored mark says that all members have keys. */
   get isGuarded(): boolean {
     const { node, upgrade } = this.#options;
-    if (!this.#hasKeys) return false;
     if (this.presumesGuard && this.keyring.notes.loginRevision === null) return true;
     const isRestored = this.keyring.notes.seed !== null && upgrade.hold === 0;
-    if (!knows(upgrade.mark, PeerRevision.PeerProofs) && !isRestored) return this.presumesGuard;
+    if (upgrade.mark < KEYS_MARK && !isRestored) return this.presumesGuard;
     return node.security?.clientsNeed === 'certificate' || this.needsLogin();
   }
 
@@ -90,7 +71,7 @@ export class PeerTrust {
   get isWary(): boolean {
     const { node, upgrade, bus } = this.#options;
     if (node.clock.monotonicMs() >= this.#waryUntilMs || this.isGuarded) return false;
-    return knows(upgrade.mark, PeerRevision.PeerProofs) && bus.peers.length > 0;
+    return upgrade.mark >= KEYS_MARK && bus.peers.length > 0;
   }
 
   /** This node's copy of the users is as new as a peer's. */
@@ -108,9 +89,7 @@ export class PeerTrust {
     return [[this.#options.node.id, this.keyring.publicKey], ...this.keyring.keys];
   }
 
-  /** Null if this node acts as 1.2.0. */
-  newExchange(side: 'dialler' | 'acceptor', dialled: Dialled, peer: NodeId = 0): KeyExchange | null {
-    if (!this.#hasKeys) return null;
+  newExchange(side: 'dialler' | 'acceptor', dialled: Dialled, peer: NodeId = 0): KeyExchange {
     const { privateKey, publicKey: key } = this.keyring;
     const { seed, vouchers } = this.keyring.notes;
     const ofSeed = seed === null ? [] : [this.#voucher(seed, this.#options.node.id, key)];
@@ -147,7 +126,7 @@ export class PeerTrust {
   /** Takes the keys that a trusted peer knows. They replace none, since that peer's may be older. */
   #learn(keys: MemberKeys): void {
     const unknown = keys.filter(([id]) => id !== this.#options.node.id && !this.keyring.keys.has(id));
-    if (unknown.length > 0 && this.#hasKeys) this.#add(unknown);
+    if (unknown.length > 0) this.#add(unknown);
   }
 
   setSeed(users: Uint8Array): void {
@@ -156,7 +135,6 @@ export class PeerTrust {
   }
 
   sendKeys(to: NodeId): void {
-    if (!this.#hasKeys) return;
     const { bus } = this.#options;
     const { keys } = this.keyring;
     const own = keys.get(to);
@@ -176,10 +154,6 @@ export class PeerTrust {
     }
   }
 
-  get #hasKeys(): boolean {
-    return knows(this.#options.revision, PeerRevision.PeerProofs);
-  }
-
   #add(keys: MemberKeys): void {
     this.keyring.add(keys);
     for (const peer of this.#options.bus.peers) this.sendKeys(peer);
@@ -191,7 +165,7 @@ export class PeerTrust {
       const kept = vouchers[member] ?? [];
       return kept.length >= VOUCHERS_MAX || kept.includes(voucher) ? [] : [[member, [...kept, voucher]]];
     });
-    if (added.length === 0 || !this.#hasKeys) return;
+    if (added.length === 0) return;
     const needed = Object.entries(vouchers).filter(([member]) => !this.#options.isRemoved(Number(member)));
     this.keyring.note({ vouchers: Object.fromEntries([...needed, ...added]) });
   }

@@ -138,7 +138,6 @@ export class Peers {
     keyring.onFailure = onFailure;
     this.trust = new PeerTrust({
       node: options,
-      revision: this.revision,
       keyring,
       bus: this.bus,
       upgrade: this.upgrade,

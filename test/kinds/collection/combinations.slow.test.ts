@@ -1,9 +1,8 @@
 import { afterEach, expect, it } from 'vitest';
 import { problemOfRecords } from '../../../sim/database/world/audit/records.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../../src/base/peer_revision.ts';
+import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
-import { peerRevisionNeeded } from '../../../src/kv/operations/operation.ts';
 import { loneMachine } from '../lone_machine.ts';
 
 const SCORES = ['0', '-0', '1', '1', '0.1', '-0.3', '1e308', 'inf', '-inf'];
@@ -15,7 +14,7 @@ it.each([[[]], [['tree-node-bytes']], [['tree-node-bytes', 'tree-inline-value-by
   (tiny) => {
     setTinySizes(tiny);
     const random = new SimRandom('combinations');
-    const { run, requestOf, store } = loneMachine();
+    const { run, store } = loneMachine();
     for (const [at, length] of [1, 20, 20, 150].entries()) {
       const draw = () => Array.from({ length }, () => `m${random.below(2 * length)}`);
       run(`SADD s${at} ${draw().join(' ')}`);
@@ -37,9 +36,7 @@ it.each([[[]], [['tree-node-bytes']], [['tree-node-bytes', 'tree-inline-value-by
         `Z${operator}STORE scored ${inputs}`,
         `S${operator}STORE plain ${names(['s'])}`,
       ];
-      const [during, after] = [OLDEST_PEER_REVISION, PEER_REVISION].map((revision) => {
-        for (const line of lines)
-          expect(peerRevisionNeeded(requestOf(line, revision))).toBeLessThanOrEqual(revision);
+      const [during, after] = [20, PEER_REVISION].map((revision) => {
         const reads = ['ZRANGE scored 0 -1 WITHSCORES', 'ZSCAN scored 0 COUNT 1000', 'SMEMBERS plain'];
         return JSON.stringify(
           [...lines, ...reads].map((line) => run(line, revision)),

@@ -1,6 +1,5 @@
 /** A `JSON.*` write marks its string as a document. TYPE and SCAN see the mark, and string commands do not. */
 import { expect, it } from 'vitest';
-import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { keyIn, type ShardClient, ShardRig } from '../../shards/rig.ts';
 
 const KEYS = [
@@ -25,21 +24,6 @@ it('a key has one type', () => {
   client.ask(`JSON.SET ${a} $ 1`);
   for (const other of [`{${a}}2`, b])
     expect(client.ask(['EVAL', script, '2', a, other])).toEqual(['ReJSON-RL', 'none']);
-});
-
-it('SCAN takes the objects and arrays from before an upgrade for documents, and no later ones', () => {
-  const old = new ShardRig(3, { peerRevision: OLDEST_PEER_REVISION });
-  old.operate('SHARD SPLIT INTO 2');
-  old.client().pipeline(`SET ${a} [1]`, `SET ${b} {"a":1}`, 'SET n 1');
-  for (const { id } of old.machines) {
-    expect(scan(old.client(), 'ReJSON-RL')).toEqual([a, b].sort());
-    old.crash(id);
-    old.bootWith(id, { peerRevision: PEER_REVISION });
-    old.run(3000);
-  }
-  const own = old.client();
-  own.pipeline(`SET {${a}}2 [1]`, `SET {${b}}2 [1]`, 'JSON.SET doc $ 1');
-  expect(scan(own, 'ReJSON-RL')).toEqual([a, b, 'doc'].sort());
 });
 
 it.each<[string | string[], string, string]>([

@@ -114,12 +114,6 @@ describe('arithmetic on integers of 64 bits without a sign', () => {
 
   it('is exact', () => expect(outcome(json, command)).toEqual(exact));
 
-  it('is exact during an upgrade, in a form that 1.2.0 knows', () => {
-    const held = request(`JSON.${command}`.split(' '), 20);
-    expect(held).not.toHaveProperty('answers');
-    expect([request(['SET', 'k', json]), held, request(['GET', 'k'])].map(applied).slice(1)).toEqual(exact);
-  });
-
   it('rounds in an entry of `--answers redis`', () =>
     expect(oldOutcome('redis', json, command)[0]).toBe('1.8446744073709552e19'));
 });

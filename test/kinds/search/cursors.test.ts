@@ -1,5 +1,4 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { type ShardClient, ShardRig } from '../../shards/rig.ts';
 
@@ -181,22 +180,4 @@ describe('a cursor', () => {
     };
     expect(readAll(client, OLDEST_50, others)).toEqual(keysUpTo(50));
   });
-});
-
-it('pages, groups and cuts on shards while a node has the last release', () => {
-  const rig = new ShardRig(3, { peerRevision: OLDEST_PEER_REVISION });
-  const client = rig.client();
-  rig.operate('SHARD SPLIT 0');
-  fill(client, 60);
-  expect(readAll(client, `${OLDEST_50} LIMIT 5 40`)).toEqual(keysUpTo(45, 5));
-  expect(readAll(client, 'FT.AGGREGATE i * GROUPBY 1 @g REDUCE TOLIST 1 @n WITHCURSOR COUNT 7')).toHaveLength(
-    30,
-  );
-  expect(readAll(client, 'FT.AGGREGATE i * LOAD 1 @__key WITHCURSOR COUNT 7')).toHaveLength(60);
-  expect(heldBy(client)).toBe(0);
-  const moving = () => {
-    client.ask('HSET k3 n 20.5');
-    return client;
-  };
-  expect(readAll(client, OLDEST_50, moving)).toEqual([...keysUpTo(10), CHANGED]);
 });

@@ -1,7 +1,7 @@
 /** Buffered posting lists and stale keys. A store that was never migrated changes each list at once, and so is the reference. */
 import fc from 'fast-check';
 import { afterEach, expect, it } from 'vitest';
-import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../../src/base/peer_revision.ts';
+import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { setTinySizes, sizeNames } from '../../../src/base/sizes.ts';
 import { Hit } from '../../../src/kinds/search/answer/search.ts';
 import { StoredLists } from '../../../src/kinds/search/match/stored_lists.ts';
@@ -41,7 +41,7 @@ function indexed(layout: 'migrated' | 'direct') {
     while (machine.isIndexing || machine.hasBacklog) apply({ type: 'tick' });
     while (machine.unmergedBytes !== null) apply({ type: 'tick', merges: true });
   };
-  const revision = layout === 'direct' ? OLDEST_PEER_REVISION : PEER_REVISION;
+  const revision = layout === 'direct' ? 20 : PEER_REVISION;
   apply(requestOf('FT.CREATE i ON JSON SCHEMA $.t AS t TEXT $.g AS g TAG', revision) as Write);
   const records = new Records(store, machine.state.catalogue.searches?.[0].id ?? 0);
   return { store, machine, clock, apply, run, search, rest, records };

@@ -1,7 +1,5 @@
 /** The query language and the options of FT.SEARCH and FT.CREATE: what is accepted has its effect, and the rest is refused in Redis' words. */
 import { beforeAll, describe, expect, it } from 'vitest';
-import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
-import { ShardRig } from '../../shards/rig.ts';
 import { blobOf, objectOf, searcher } from './searcher.ts';
 
 const { client, keys, info } = searcher();
@@ -113,15 +111,4 @@ it.each([
   client.ask(['FT.CREATE', 'f', 'PREFIX', '1', 'f:', 'FILTER', filter, 'SCHEMA', 's', 'TAG']);
   const [[, ...names]] = client.pipeline('FT.SEARCH f * NOCONTENT SORTBY s', 'FT.DROPINDEX f DD');
   expect(names.join(' ').replaceAll('f:', '')).toBe(found);
-});
-
-it('only a field that the last release cannot index waits for the end of an upgrade', () => {
-  const old = new ShardRig(1, { peerRevision: OLDEST_PEER_REVISION }).client();
-  const replies = old.pipeline(
-    'FT.CREATE i SCHEMA "phonetic":" TEXT',
-    'FT.CREATE j FILTER 1 SCHEMA t TEXT',
-    'FT.CREATE j SCHEMA s GEOSHAPE',
-    'FT.ALTER i SCHEMA ADD t TEXT PHONETIC dm:en',
-  );
-  expect(replies).toEqual(['OK', 'OK', ...Array(2).fill(expect.stringMatching(/upgrade/))]);
 });

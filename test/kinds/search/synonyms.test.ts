@@ -1,8 +1,5 @@
 /** FT.SYNUPDATE and FT.SYNDUMP. `test/shards/search_sample.ts` takes synonyms through exports, backups and repairs. */
 import { beforeEach, expect, it } from 'vitest';
-import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../../src/base/peer_revision.ts';
-import { highestPeerRevision } from '../../../src/kv/operations/operation.ts';
-import { loneMachine } from '../lone_machine.ts';
 import { objectOf, searcher } from './searcher.ts';
 
 const { rig, client, keys } = searcher();
@@ -97,12 +94,4 @@ it('ranks the word itself above a rare synonym, with the same scores after a spl
   expect(scores()).toEqual(before);
   expect(cluster.client.ask('FT.SYNUPDATE i g bus')).toBe('OK');
   expect(cluster.search('bus', 'LIMIT 0 0')).toEqual([10]);
-});
-
-it('waits for the end of an upgrade', () => {
-  const { requestOf } = loneMachine();
-  const revisions = ['FT.SYNUPDATE i g a', 'FT.SYNDUMP i', 'FT.DROPINDEX i'].map((line) =>
-    Math.max(OLDEST_PEER_REVISION, highestPeerRevision([requestOf(line)])),
-  );
-  expect(revisions).toEqual([PEER_REVISION, PEER_REVISION, OLDEST_PEER_REVISION]);
 });

@@ -2,7 +2,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { problemOfRecords } from '../../../sim/database/world/audit/records.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { isPoint, runPoint } from '../../../src/kv/operations/operation.ts';
@@ -50,12 +49,12 @@ describe('a bitmap', () => {
     ]);
   });
 
-  it('of 300 million dense bits is built and copied, but not by the requests of 1.2.0', () => {
+  it('of 300 million dense bits is built and copied, but not by the requests of revision 20', () => {
     const { run } = opened();
     run('SETBIT one 299999999 1');
-    expect(() => run('BITOP NOT all one', OLDEST_PEER_REVISION)).toThrow('max built collection bytes');
+    expect(() => run('BITOP NOT all one', 20)).toThrow('max built collection bytes');
     run('BITOP NOT all one');
-    expect(() => run('COPY all copy', OLDEST_PEER_REVISION)).toThrow('max transaction value bytes');
+    expect(() => run('COPY all copy', 20)).toThrow('max transaction value bytes');
     run('COPY all copy');
     run('BITOP ONE all copy one');
     expect(run('BITCOUNT all')).toEqual({ type: 'count', count: 300_000_000 });

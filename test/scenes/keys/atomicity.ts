@@ -8,6 +8,7 @@ import { Refusal } from '../../../sim/database/model/reply.ts';
 import type { Words } from '../../../sim/database/model/syntax.ts';
 import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import type { ScriptLimits } from '../../../src/kv/transactions/script_limits.ts';
+import { pretendUnionIsNew } from '../../newest_request.ts';
 import { expectLast, lastReply } from '../rigs/cases.ts';
 import { THREE_SHARDS } from '../rigs/cluster.ts';
 import { callsOf, scriptOf, transactionOf } from '../rigs/pipelines.ts';
@@ -165,6 +166,7 @@ function countScripts(t: Talk): void {
 
 /** No wrapping gets a command past a member that lacks it, and its refusal fails no other script. */
 function refuseNewer(t: Talk, newer: string): void {
+  using _ = pretendUnionIsNew();
   const refusal = new Refusal('upgrade');
   const session = lastReply(t, 'SESSION OPEN');
   const counted = `${newer.split(' ').length} ${newer}`;

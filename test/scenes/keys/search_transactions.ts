@@ -3,7 +3,6 @@
 import { SCRATCH, type Talk } from '../../../sim/database/explore/talks/talk.ts';
 import { type Expected, Refusal, type Reply } from '../../../sim/database/model/reply.ts';
 import type { Words } from '../../../sim/database/model/syntax.ts';
-import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { THREE_SHARDS } from '../rigs/cluster.ts';
 import { type Check, type Place, scene } from '../rigs/scene.ts';
 
@@ -61,18 +60,6 @@ export const SCENES = [
     t.expect([1, 'a'], ['EVAL', `${call(['DEL', 'b'])} return ${call(nearest)}`, '0']);
     t.expect([1, 'a'], nearest);
   }),
-  scene(
-    'transactions and scripts refuse FT.* until the upgrade is finished',
-    (first) => {
-      const t = first.aside();
-      run(t, CREATE);
-      const replies = run(t, 'MULTI', 'HSET a n 1', 'FT.SEARCH i *', 'EXEC');
-      t.compare(replies.slice(2), [new Refusal('upgrade'), new Refusal('EXECABORT')]);
-      t.expect(new Refusal('upgrade'), ['EVAL', "return redis.call('FT.DROPINDEX', 'i')", '0']);
-      t.expect([0], wordsOf('FT.SEARCH i *'));
-    },
-    { nodes: 2, splits: [8000], revision: OLDEST_PEER_REVISION },
-  ),
 ];
 
 function everywhere(title: string, check: Check) {

@@ -3,6 +3,7 @@
 import { textLike } from '../../../sim/database/explore/talks/talk.ts';
 import { Refusal } from '../../../sim/database/model/reply.ts';
 import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../../src/base/peer_revision.ts';
+import { pretendUnionIsNew } from '../../newest_request.ts';
 import { type Installation, installing, type Options } from '../rigs/installation.ts';
 
 const OLD: Options = { peerRevision: OLDEST_PEER_REVISION, version: '1.0.0' };
@@ -68,6 +69,7 @@ function heldUpgrade(site: Installation): void {
 }
 
 function refuseNewest(site: Installation): void {
+  using _ = pretendUnionIsNew();
   site.found(() => OLD);
   site.start(1, NEW);
   site.lead(2);

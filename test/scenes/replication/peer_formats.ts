@@ -34,7 +34,6 @@ import {
   lastKeyIn,
   packRecords,
   RecordUnpacker,
-  type SentMessage,
   type SnapshotMessage,
 } from '../../../src/replica/transfer/codec.ts';
 import { batchFrame, batchOf } from '../../../src/server/cluster/routing/batch_frames.ts';
@@ -161,7 +160,7 @@ function sendRaftMessages(t: Talk, { numbers: [a, b, c, d, term], bytes, flag }:
 
 function sendTransfers(t: Talk, { numbers: [a, b, c, index, term], bytes, flag }: Sample): void {
   const chunk = { index, term, number: a - 1, records: bytes, isLast: flag };
-  const messages: (SnapshotMessage & SentMessage)[] = [
+  const messages: (SnapshotMessage & SnapshotMessage)[] = [
     { type: 'range-chunk', request: b, ...chunk },
     {
       type: 'range-fetch',

@@ -7,7 +7,6 @@
  * - In a cluster that works, clients see the time of a majority's wall clocks, however those were set before.
  */
 
-import { knows, PeerRevision } from '../../../../src/base/peer_revision.ts';
 import { isQuorum } from '../../../../src/raft/quorum.ts';
 import type { HostedGroup } from '../../../../src/server/cluster/groups/hosted_group.ts';
 import type { Machine } from '../../world/machine.ts';
@@ -77,8 +76,7 @@ export class ClusterTime {
     for (const { replica } of members) {
       const { configuration } = replica.raft;
       if (isDisturbed && isQuorum(configuration, isUninformed)) this.#isSettled = false;
-      if (replica.isLeader && (configuration.voters.length < 2 || !mayCorrect(replica)))
-        this.#isAgreed = false;
+      if (replica.isLeader && configuration.voters.length < 2) this.#isAgreed = false;
     }
     for (const { replica } of members) if (replica.raft.leader !== null) this.#informed.add(replica);
   }
@@ -110,7 +108,7 @@ export class ClusterTime {
 
 function wallTimeProblem(members: readonly Member[]): string | null {
   const leader = members.find(({ replica }) => replica.isLeader);
-  if (leader === undefined || !mayCorrect(leader.replica)) return null;
+  if (leader === undefined) return null;
   const followers = members.filter(
     ({ replica }) => replica.raft.leader === leader.machine.id && replica.lag === 0,
   );
@@ -135,8 +133,4 @@ function shownMsOf({ machine, replica }: Member): number {
 
 function nameOf({ machine, group }: Member): string {
   return `the leader ${machine.id} of group ${group}`;
-}
-
-function mayCorrect(replica: Member['replica']): boolean {
-  return knows(replica.commonRevision, PeerRevision.CorrectedTime);
 }

@@ -2,7 +2,7 @@
  * A shard's part of an aggregation. Its **entries** are lines or partial groups.
  *
  *     [rows counted, cost, first slot, last id, block...]     a block is packed entries
- *     [entry...]                                              until all nodes have `PeerRevision.SearchChanges`
+ *     [entry...]                                              for a request without `PACKED_PARTS`
  */
 
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';

@@ -8,7 +8,7 @@ import type { KeyRange } from '../../../kv/records/key_value_store.ts';
 import type { Catalogue } from '../../../kv/records/live_keys.ts';
 import type { Quantization } from '../../../vector/spec.ts';
 import { refuse } from '../words.ts';
-import { LATER_LANGUAGES, type Language } from './stemmers.ts';
+import type { Language } from './stemmers.ts';
 
 export const FIELD_TYPES = ['TEXT', 'TAG', 'NUMERIC', 'GEO', 'GEOSHAPE', 'VECTOR'] as const;
 export const COORDINATE_SYSTEMS = ['SPHERICAL', 'FLAT'] as const;
@@ -121,14 +121,6 @@ export function indexNotFound(name: string): string {
 /** It also has the text of earlier versions, which libraries look for after a search. */
 export function noSuchIndex(name: string): string {
   return `${indexNotFound(name)} (No such index ${name.slice(0, 256)})`;
-}
-
-/** Whether the JSON of a definition, or of its fields, needs `PeerRevision.SearchChanges`. Within a JSON string, quotes are escaped. */
-export function needsSearchChanges(text: string): boolean {
-  return (
-    /"rules":[23]|"phonetic":"|"coordinates":"/.test(text) ||
-    LATER_LANGUAGES.some((language) => text.includes(`"language":"${language}"`))
-  );
 }
 
 const NONE: readonly SearchIndex[] = [];

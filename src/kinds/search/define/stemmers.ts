@@ -79,7 +79,7 @@ export const STEMMERS = {
 
 export type Language = keyof typeof STEMMERS;
 
-/** They need `PeerRevision.SearchChanges`. */
+/** The first version of an index's rules lacks them. */
 export const LATER_LANGUAGES: readonly Language[] = ['chinese', 'hindi', 'yiddish'];
 
 export function isLanguage(name: string): name is Language {

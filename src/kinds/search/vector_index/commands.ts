@@ -1,6 +1,5 @@
 /** VINDEX and VSEARCH: the commands of vector indexes (`define/vector_index.ts`). */
 
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import * as field from '../../../kv/requests/field_codecs.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import { commandsOnly, define, family } from '../../../protocol/definition.ts';
@@ -21,7 +20,7 @@ export const VECTOR_INDEX_TRAITS = {
   label: 'vindex',
   scriptRefusal: 'VSEARCH and VINDEX are not allowed from script',
 };
-const WRITE = { is: 'large-write', ...VECTOR_INDEX_TRAITS, peerRevision: PeerRevision.VectorFronts } as const;
+const WRITE = { is: 'large-write', ...VECTOR_INDEX_TRAITS } as const;
 const SCAN = {
   is: 'collection-scan',
   ...VECTOR_INDEX_TRAITS,
@@ -120,17 +119,11 @@ function create(args: VectorArguments): Request {
     else args.takeSetting();
   }
   if (path === '' || dimensions === 0) args.refuse('VINDEX CREATE needs PATH path and DIM n');
-  const type = isUpgrading(args) ? 'index-create' : 'vindex-create';
-  return { type, index, bucket, prefix, path, dimensions, ...args.settings };
+  return { type: 'vindex-create', index, bucket, prefix, path, dimensions, ...args.settings };
 }
 
 function drop(args: VectorArguments): Request {
-  return { type: isUpgrading(args) ? 'index-drop' : 'vindex-drop', index: args.name('index') };
-}
-
-/** A member may be of 1.2.0, and then needs that release's requests: see `migrate/vectors`. */
-function isUpgrading({ context }: VectorArguments): boolean {
-  return !mayUse(context, PeerRevision.VectorFronts);
+  return { type: 'vindex-drop', index: args.name('index') };
 }
 
 function search(args: VectorArguments): Request {

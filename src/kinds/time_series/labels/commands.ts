@@ -1,6 +1,5 @@
 /** TS.QUERYINDEX, TS.MGET, TS.MRANGE and TS.MREVRANGE. */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
 import { bucketRange } from '../../../kv/records/key_space.ts';
 import { type Invalid, isInvalid, isWord, wrongCount } from '../../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../../protocol/command.ts';
@@ -55,7 +54,6 @@ export const QUERY_COMMANDS = define('series-query', {
   is: 'collection-scan',
   label: 'a query by labels',
   fields: QUERY_FIELDS,
-  peerRevision: PeerRevision.Sketches,
   answersValues: true,
   usesIndexes: true,
   // Any key of the bucket may have got the labels.

@@ -1,6 +1,5 @@
 /** TS.CREATERULE and TS.DELETERULE. Each runs in the source's shard, which consults the target and has it changed by a follow-up. */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
 import { equalBytes } from '../../../codec/bytes.ts';
 import { notify } from '../../../kv/events/key_events.ts';
 import { storeKey } from '../../../kv/records/key_space.ts';
@@ -54,7 +53,6 @@ const COMMAND = { ...writesKey('timeseries', 'timeseries'), keys: 'two' } as con
 const ENDS = { ...field.ofKey, target: field.bytes, isDivided: field.flag };
 const TRAITS = {
   is: 'point-write',
-  peerRevision: PeerRevision.Sketches,
   mayReach: () => true,
   ...namingEnds<RuleWrite>(({ target }) => [target]),
 } as const;
@@ -99,7 +97,6 @@ export const RULE_COMMANDS = [
   define('series-set-source', {
     is: 'point-write',
     fields: { ...field.ofKey, source: field.bytesOrNull },
-    peerRevision: PeerRevision.Sketches,
     *run(keys, { source, ...target }): Work<Result> {
       const series = seriesAt(keys, target);
       if (series === null) return OK;

@@ -5,7 +5,6 @@
  * samples in a row share that work, and so do rules with the same buckets.
  */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
 import { byteTextOf } from '../../../codec/byte_text.ts';
 import { notify } from '../../../kv/events/key_events.ts';
 import { storeKey } from '../../../kv/records/key_space.ts';
@@ -70,7 +69,6 @@ export const COMPACTION = define('series-compact', {
     times: field.list(field.number),
     values: field.list(field.double),
   },
-  peerRevision: PeerRevision.Sketches,
   mayReach: () => true,
   run: reaching(changeTarget),
 });

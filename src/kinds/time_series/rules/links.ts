@@ -6,7 +6,6 @@
  * pending entries link only its own keys. Therefore RENAME tells the other ends, and COPY, MOVE and RESTORE cut the links.
  */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
 import { byteTextOf } from '../../../codec/byte_text.ts';
 import { equalBytes } from '../../../codec/bytes.ts';
 import type { LiveKeys } from '../../../kv/records/live_keys.ts';
@@ -49,13 +48,11 @@ export const LINKS = [
   define('series-end', {
     is: 'point-read',
     fields: field.ofKey,
-    peerRevision: PeerRevision.Sketches,
     run: describeEnd,
   }),
   define('series-renamed', {
     is: 'point-write',
     fields: { ...field.ofKey, from: field.bytes },
-    peerRevision: PeerRevision.Sketches,
     mayReach: () => true,
     run: reaching((keys, { bucket, key, from }) => {
       const series = seriesAt(keys, { bucket, key });
@@ -68,7 +65,6 @@ export const LINKS = [
   define('series-unlink', {
     is: 'point-write',
     fields: field.ofKey,
-    peerRevision: PeerRevision.Sketches,
     *run(keys, key): Work<Result> {
       const series = seriesAt(keys, key);
       if (series === null || !series.isLinked) return OK;
@@ -81,7 +77,6 @@ export const LINKS = [
   define('series-relink', {
     is: 'point-write',
     fields: { ...field.ofKey, from: field.bytes, to: field.bytesOrNull },
-    peerRevision: PeerRevision.Sketches,
     *run(keys, { from, to, ...key }): Work<Result> {
       const series = seriesAt(keys, key);
       const isChanged = (other: Uint8Array): boolean => equalBytes(other, from) || isKey(to, other);

@@ -15,7 +15,6 @@
 // The package's types need these declarations of the scans.
 import '../../../kinds/keyspace/buckets.ts';
 import '../../../kinds/keyspace/scans.ts';
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { witness } from '../../../base/witness.ts';
 import { WRONG_SHARD } from '../../../kv/operations/footprint.ts';
@@ -74,12 +73,9 @@ export class InstantScans {
 
   /** Takes any read that needs no round. A `wrong-shard` result means that the map was outdated. */
   execute(read: Read, requester: Requester): Task<Result> {
-    const { peers, reads } = this.#parts;
-    if (isInstantScan(read) && mayUse(peers, PeerRevision.InstantScans))
-      return this.#scanInstant(read, requester);
-    if (isInstantSearch(read) && mayUse(peers, PeerRevision.SearchChanges))
-      return this.#search(read, requester);
-    return reads.execute(read, requester);
+    if (isInstantScan(read)) return this.#scanInstant(read, requester);
+    if (isInstantSearch(read)) return this.#search(read, requester);
+    return this.#parts.reads.execute(read, requester);
   }
 
   *#scanInstant(read: InstantScan, requester: Requester): Task<Result> {

@@ -7,7 +7,6 @@
  */
 
 import { addTo } from '../../../base/add_to.ts';
-import { PeerRevision } from '../../../base/peer_revision.ts';
 import { maybe } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { witness } from '../../../base/witness.ts';
@@ -74,8 +73,6 @@ export class RoundExchange {
     const { peers, options } = this.#parts;
     // An earlier version would end the link at a request that it cannot decode.
     if (highestPeerRevision(requests) > peers.peerRevisionOf(peer)) return false;
-    // The last release would run a member outside its lane. A peer may have gone back to it since its offer.
-    if (!peers.bus.knows(peer, PeerRevision.MemberLanes)) return false;
     // The first id is random, so that no answer to an earlier process of this node fits.
     this.#lastId ||= options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);
     const [id, nowMs] = [++this.#lastId, this.#nowMs];
@@ -141,8 +138,7 @@ export class RoundExchange {
       const requester = this.#received.get(from)?.get(decodeNumber(id));
       if (requester !== undefined) requester.hasGivenUp = true;
     }
-    if (offers === true && this.#parts.peers.bus.knows(from, PeerRevision.MemberLanes))
-      this.offers.set(from, this.#nowMs);
+    if (offers === true) this.offers.set(from, this.#nowMs);
     else this.offers.delete(from);
     for (const id of decodeList(ids)) {
       const sent = this.#sent.get(decodeNumber(id));

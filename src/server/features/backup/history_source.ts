@@ -7,7 +7,6 @@
  */
 
 import { CorruptionError, DiskError } from '../../../base/errors.ts';
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { size } from '../../../base/sizes.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { crc32 } from '../../../codec/crc32.ts';
@@ -73,7 +72,7 @@ export class HistorySource {
   /** @param args For how many milliseconds to put off the commits of later entries, unless CONFIRM comes first. */
   mark(client: ClientState, [word]: readonly Uint8Array[]): Reply {
     if (client.rights?.seesAll !== true) return FORBIDDEN;
-    const { options, first, peers } = this.#shards;
+    const { options, first } = this.#shards;
     const delayMs = integerIn(word, 0, COMMIT_DELAY_MS_MAX);
     if (delayMs === null) return errorReply(`a delay lasts 0 to ${COMMIT_DELAY_MS_MAX} milliseconds`);
     const led = this.markLed(delayMs);
@@ -89,7 +88,7 @@ export class HistorySource {
         .filter(isServing)
         .map(({ group }) => group),
       led,
-      takesCuts: mayUse(peers, PeerRevision.NearCuts),
+      takesCuts: true,
     });
   }
 

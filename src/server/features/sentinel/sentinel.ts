@@ -98,8 +98,6 @@ export class Sentinel {
     if (reply.type === 'error') return reply;
     this.#told.set(connection, master);
     for (const name of args.length > 1 ? [printable(args[1])] : this.names) this.peers.onNameAsked(name);
-    if (printable(args[0]).toLowerCase() === 'get-master-addr-by-name')
-      this.peers.onAddressAsked(connection, master.id);
     return reply;
   }
 

@@ -1,12 +1,3 @@
-/**
- * What the sentinels of a cluster share. A client asks one node, connects to the master that it names, and listens at any of
- * them. So every node must learn under which name it has asked.
- *
- * The message is `[64, sentinel port or 0, names, host or null]`.
- */
-
-import { PeerRevision } from '../../../base/peer_revision.ts';
-import type { Connection } from '../../../io/network.ts';
 import { decodeList, decodeNumber, decodeText } from '../../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { NodeOptions } from '../../options/node_options.ts';
@@ -39,17 +30,11 @@ export class SentinelPeers {
   onNameAsked(name: string): void {
     const isNew = !this.askedNames.has(name);
     this.#remember(name);
-    if (isNew) for (const peer of this.#bus.peers) this.#send(peer, [name], null);
-  }
-
-  /** A master of 1.2.0 gives `role:master`, which ioredis demands, only to a host that it knows has asked. */
-  onAddressAsked({ remote }: Connection, master: NodeId): void {
-    if (master !== this.#options.id && !this.#bus.knows(master, PeerRevision.RedisAnswers))
-      this.#send(master, [], remote.replace(/:\d+$/, ''));
+    if (isNew) for (const peer of this.#bus.peers) this.#send(peer, [name]);
   }
 
   onLinkUp(peer: NodeId): void {
-    if (this.#options.sentinelPort || this.askedNames.size > 0) this.#send(peer, [...this.askedNames], null);
+    if (this.#options.sentinelPort || this.askedNames.size > 0) this.#send(peer, [...this.askedNames]);
   }
 
   #onMessage(from: NodeId, [, port, names]: NodeMessage): void {
@@ -64,7 +49,7 @@ export class SentinelPeers {
     if (names.size > NAMES_MAX) names.delete(oldest);
   }
 
-  #send(to: NodeId, names: readonly string[], host: string | null): void {
-    this.#bus.send(to, [MessageType.Sentinel, this.#options.sentinelPort ?? 0, names, host]);
+  #send(to: NodeId, names: readonly string[]): void {
+    this.#bus.send(to, [MessageType.Sentinel, this.#options.sentinelPort ?? 0, names]);
   }
 }

@@ -3,7 +3,6 @@
  * finishes, each shard notes its index, so that SCAN suspects only the strings from before it (`kinds/json/document_type.ts`).
  */
 
-import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import type { Timer } from '../../../io/clock.ts';
 import { routeAside } from '../../cluster/pipeline.ts';
 import { feature } from '../feature.ts';
@@ -25,7 +24,7 @@ export const UNMARKED_DOCUMENTS = feature({
       // A node that joins a cluster of this revision gets here with an empty log.
       if (shards.first.log.lastIndex > 0) note(RETRY_MS);
     };
-    if (!knows(upgrade.mark, PeerRevision.RedisAnswers)) upgrade.waiters.add(onFinished);
+    if (upgrade.mark < 21) upgrade.waiters.add(onFinished);
     return { state };
   },
   on: { stop: ({ state }) => state.retry?.cancel() },

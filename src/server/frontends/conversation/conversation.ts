@@ -5,7 +5,6 @@
 
 import { describeDenial, type Rights } from '../../../access/rights.ts';
 import { assert, unreachable } from '../../../base/assert.ts';
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { isRequestType, isStep, isWrite, usesIndexes } from '../../../kv/operations/operation.ts';
 import { defectResult } from '../../../kv/requests/defect.ts';
 import { type Guard, isEvaluated, type Request } from '../../../kv/requests/request.ts';
@@ -294,14 +293,6 @@ export class Conversation {
       'request' in command && command.verb !== 'watch' && !isHeld && !('readLevel' in command.request)
         ? bind(this.parts, this.client, command)
         : null;
-    if (
-      isRequest(request) &&
-      usesIndexes(request) &&
-      !mayUse(this.parts.limits, PeerRevision.SearchChanges)
-    ) {
-      queue.refuse();
-      return errorReply('FT.* commands are not allowed in a transaction until the upgrade is finished');
-    }
     if (isRequest(request) && isStep(request)) {
       const call = command.verb === 'fcall' ? command.request : null;
       if (call !== null) queue.libraries ??= this.parts.functions.libraries;

@@ -4,7 +4,6 @@
  */
 
 import { assert } from '../../../base/assert.ts';
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { utf8 } from '../../../codec/bytes.ts';
 import { isPoint, isPointWrite, isWrite, operationOf } from '../../../kv/operations/operation.ts';
 import { plainPut } from '../../../kv/requests/plain_put.ts';
@@ -195,7 +194,7 @@ export class Translator {
 
   /** A hash keeps its revision when a field expires, so a driver's guard also needs the time of that. */
   #withNextExpiry(point: Point): Point {
-    if (point.type !== 'revisions' || !mayUse(this.#context, PeerRevision.WatchedFields)) return point;
+    if (point.type !== 'revisions') return point;
     return { ...point, type: 'watch', since: null, withTimes: true };
   }
 

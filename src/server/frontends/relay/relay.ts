@@ -355,7 +355,7 @@ export class Relay extends FramedCall implements LongAnswerSender {
   /** Unlike a read, a write cannot try a whole answer first: its lane would keep the refusal. */
   #allowPieces(write: PointWrite): void {
     if (!this.#relays.takesWritePieces) return;
-    const marked = inPiecesIfLong(write, this.executor.parts.limits);
+    const marked = inPiecesIfLong(write);
     if (marked === write) return;
     this.requests = [{ oldBytesMax: OLD_BYTES_MAX, ...marked } as Request];
     witness?.onDerived(this.requests[0], write);
@@ -405,7 +405,7 @@ export class Relay extends FramedCall implements LongAnswerSender {
     else if (!this.#sendsPieces) this.#end({ status: RelayStatus.SINGLY });
     else {
       // Most replies fit into a frame, so that was tried first.
-      this.requests = [inPiecesIfLong(requests[0], this.executor.parts.limits)];
+      this.requests = [inPiecesIfLong(requests[0])];
       this.executor.parts.clock.later(() => this.run());
     }
     return null;

@@ -13,7 +13,7 @@ export class Relays {
   readonly executor: Executor;
   /** False if the proxy takes only whole replies. */
   readonly takesPieces: boolean;
-  /** False for a proxy of 1.2.0. Short of memory it would answer `overloaded`, although the write has taken effect. */
+  /** False if the proxy takes the reply to a write only whole. */
   readonly takesWritePieces: boolean;
   /** The long replies that are being sent, each with the function that fetches its next piece. */
   readonly longReplies = new Map<LongAnswerRest, () => void>();

@@ -128,10 +128,7 @@ export class PendingBatch extends Call {
   take(command: ClientCommand, kind: CommandClass): void {
     const { client, conversation } = this;
     const taken = conversation.take(command);
-    const { request, reply } = this.add(
-      command,
-      isRequest(taken) ? inPiecesIfLong(taken, conversation.parts.limits) : taken,
-    );
+    const { request, reply } = this.add(command, isRequest(taken) ? inPiecesIfLong(taken) : taken);
     witness?.onCommand(client, request);
     client.tracker?.onCommand(command, request, conversation.isQueueing);
     this.#isAlone ||= kind === 'alone';
