@@ -6,11 +6,16 @@
  * 2. It collects the garbage, and returns freed memory to the system.
  * 3. If that is not enough, connections with much input need a permit (`read_admission.ts`).
  *
+ * Should the process still come near the limit at which it is killed, it raises the alarm of `base/memory_alarm.ts`.
+ *
  * It sets no limit on V8's heap: a committed entry that met one would abort every replica.
  */
+
+import { totalmem } from 'node:os';
 import { PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics } from 'node:v8';
-import { loadTrim, privateBytesReader } from '../io/node/process_memory.ts';
+import { raiseMemoryAlarm } from '../base/memory_alarm.ts';
+import { containerLimitBytes, loadTrim, privateBytesReader } from '../io/node/process_memory.ts';
 import type { ClientMemory } from '../server/connection/client_memory.ts';
 import { collectGarbage, sizeHeap } from './heap.ts';
 
@@ -27,6 +32,10 @@ const PAUSE_FACTOR = 4;
 /** While memory stays high, it must grow by this share of the budget before another collection is worth its time. */
 const GROWTH_SHARE = 0.05;
 const RETRY_MS = 5000;
+/** The alarm comes at these shares of the container's or machine's memory, and of V8's limit. V8 may give up from 0.8 on. */
+const ALARM_SHARES = { process: 0.92, heap: 0.7 };
+/** Memory that stays high is not a running request's doing. So a further alarm needs this much growth. */
+const ALARM_GROWTH = 0.03;
 
 /**
  * @param budget `apartBytes` are alive and beyond the guard's reach, like vector indexes. `bytes` is for the rest.
@@ -46,6 +55,27 @@ export function guardMemory(
     const { bytes, apartBytes } = budget();
     return Math.max((privateBytes() - apartBytes) / bytes, heap.used_heap_size / heap.heap_size_limit);
   };
+  const limitBytes = containerLimitBytes() ?? totalmem();
+  /** 1 at the level of the alarm. */
+  const danger = (): number => {
+    const heap = getHeapStatistics();
+    return Math.max(
+      privateBytes() / (ALARM_SHARES.process * limitBytes),
+      heap.used_heap_size / (ALARM_SHARES.heap * heap.heap_size_limit),
+    );
+  };
+  let dangerMax = 1;
+  const raiseAlarmIfDue = (): void => {
+    let level = danger();
+    if (level > dangerMax) {
+      collectGarbage();
+      trim?.();
+      level = danger();
+      if (level > dangerMax) raiseMemoryAlarm();
+      dangerMax = Number.POSITIVE_INFINITY;
+    }
+    dangerMax = Math.max(1, Math.min(dangerMax, level + ALARM_GROWTH));
+  };
   const look = (): void => {
     const nowMs = performance.now();
     if (nowMs < lookAtMs) return;
@@ -64,6 +94,7 @@ export function guardMemory(
       last = { share, earliestMs: endMs + PAUSE_FACTOR * (endMs - nowMs), retryMs: endMs + RETRY_MS };
     }
     clients.isPressed = share > COLLECT_SHARE;
+    raiseAlarmIfDue();
   };
   const onTimer = (): void => {
     look();

@@ -11,6 +11,7 @@
  */
 
 import { toError } from '../base/errors.ts';
+import { memoryAlarms, outOfMemory } from '../base/memory_alarm.ts';
 import { Queue } from '../base/queue.ts';
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
@@ -28,7 +29,7 @@ import {
   unmixedPrefix,
 } from '../kv/operations/request_batch.ts';
 import { entryTimeOf } from '../kv/operations/write_codec.ts';
-import { DEFECT } from '../kv/requests/defect.ts';
+import { DEFECT, defectResult } from '../kv/requests/defect.ts';
 import type { EntryOrigin } from '../kv/requests/origin.ts';
 import { isEvaluated, type Read, type Request, type Write } from '../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../kv/requests/result.ts';
@@ -103,6 +104,8 @@ interface RunningEvaluation {
   readonly lastIndex: Index;
   /** The SCRIPT KILL commands that wait until it has run for `KILL_AFTER_MS`. */
   readonly kills: Done[];
+  /** `memoryAlarms` at its start. */
+  readonly alarms: number;
 }
 
 /**
@@ -258,6 +261,7 @@ export class MixedBatches {
     this.#sliceStartMs = clock.monotonicMs();
     this.#sliceSteps = 0;
     this.#killIfDue();
+    this.#failAtMemoryAlarm();
     this.#abandonIfOutdated();
     while (!this.isIdle) {
       if (this.#advance() === 'wait') {
@@ -308,6 +312,13 @@ export class MixedBatches {
     if (this.#sliceStartMs < startedAtMs + KILL_AFTER_MS) return;
     this.#endEvaluation({ type: 'flag', value: true });
     this.#fail(job, failedEvaluation(job.batch[job.count], KILLED));
+  }
+
+  #failAtMemoryAlarm(): void {
+    const [job, running] = [this.#withScripts.first, this.#running];
+    if (job === null || running === null || running.alarms === memoryAlarms) return;
+    this.#endEvaluation({ type: 'flag', value: false });
+    this.#fail(job, defectResult(outOfMemory(), 'script'));
   }
 
   #endEvaluation(answerToKills: Result): void {
@@ -394,7 +405,13 @@ export class MixedBatches {
     else {
       const started = this.#forecast.evaluate(request, job.term, job.timeMs, job.arrivedAtMs);
       if (isWork(started))
-        this.#running = { work: started, term: job.term, lastIndex: log.lastIndex, kills: [] };
+        this.#running = {
+          work: started,
+          term: job.term,
+          lastIndex: log.lastIndex,
+          kills: [],
+          alarms: memoryAlarms,
+        };
       else this.#conclude(job, started);
     }
   }

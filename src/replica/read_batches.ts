@@ -7,6 +7,7 @@
  * A defect in a read becomes its result, and the batch goes on.
  */
 
+import { memoryAlarms, outOfMemory } from '../base/memory_alarm.ts';
 import { Queue } from '../base/queue.ts';
 import { size } from '../base/sizes.ts';
 import type { Clock } from '../io/clock.ts';
@@ -240,6 +241,7 @@ export class ReadBatches {
   #step(batch: ReadBatch, read: SteppedRead): void {
     const { clock, refusal } = this.#options;
     const places = mayBuildLargeReply(batch.reads[batch.results.length]) ? 1 : 0;
+    const alarms = memoryAlarms;
     this.#longReads += places;
     batch.cancel = () => read.cancel();
     this.#waiting.add(batch);
@@ -247,7 +249,7 @@ export class ReadBatches {
       // `stop` has already answered these reads.
       if (!this.#waiting.has(batch)) return;
       const refused = refusal();
-      const result = refused === null ? stepOrFail(read, TURN_RECORDS.value) : null;
+      const result = refused === null ? stepOrFail(read, TURN_RECORDS.value, alarms) : null;
       if (refused === null && result === null) {
         if (read.waits?.(resume) !== true) clock.after(0, resume);
         return;
@@ -317,8 +319,10 @@ export class ReadBatches {
   }
 }
 
-function stepOrFail(read: SteppedRead, records: number): Result | null {
+/** @param alarms `memoryAlarms` when the read began. */
+function stepOrFail(read: SteppedRead, records: number, alarms = memoryAlarms): Result | null {
   try {
+    if (memoryAlarms !== alarms) throw outOfMemory();
     return read.step(records);
   } catch (error) {
     read.cancel();

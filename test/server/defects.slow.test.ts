@@ -2,6 +2,7 @@
 
 import { beforeAll, describe, expect, it } from 'vitest';
 import { assert } from '../../src/base/assert.ts';
+import { raiseMemoryAlarm } from '../../src/base/memory_alarm.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { defectLog } from '../../src/io/defect_log.ts';
 import type { LogFields } from '../../src/io/logger.ts';
@@ -14,6 +15,7 @@ import { Sandbox } from '../../src/script/sandbox/sandbox.ts';
 import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { MAINTENANCE } from '../../src/server/features/maintenance/index.ts';
 import { PERSISTENCE } from '../../src/server/features/persistence/index.ts';
+import { Relay } from '../../src/server/frontends/relay/relay.ts';
 import { ProxyRig } from '../proxy/rig.ts';
 import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
 import { command, RawDriver } from './driver/raw_driver.ts';
@@ -207,6 +209,22 @@ describe.each([1, 2])('with %i shards', (shards) => {
     expectAllFreed();
   });
 
+  it.each<string[]>([
+    ['HGETALL', 'h'],
+    ['EVAL_RO', "return redis.call('hgetall', KEYS[1])", '1', 'h'],
+    ['EVAL_RO', "return redis.call('hgetall', 'h')", '2', A, B],
+  ])('a memory alarm fails a request that would never end: %s %s', (...words) => {
+    const [stages, expectAllFreed] = [expectDefects(), watchResources(rig)];
+    let slices = 0;
+    const hoard = function* () {
+      for (; ; yield SLICE_COST) if (++slices % 5 === 0) raiseMemoryAlarm();
+    };
+    for (const trait of ['run', 'list']) plantInOperation('hash-all', trait, hoard);
+    expect(ways.follower.pipeline(words, 'HGET h f')).toEqual([FAILED, 'v']);
+    expect(stages).not.toEqual([]);
+    expectAllFreed();
+  });
+
   it("a defect in a connection's own work closes only that connection", () => {
     const stages = expectDefects();
     const { raw } = rig.client();
@@ -228,6 +246,34 @@ it("a defect fails only its request at a standby's view", () => {
     'v',
   ]);
   expect(stages).toEqual(['read', 'shards', ...Array(5).fill('script')]);
+});
+
+describe('a call of the proxy that is in flight at each loss', () => {
+  /** Calls `lose` for the node of each attempt. Returns the reply, and how many attempts there were. */
+  function meet(lose: (rig: ProxyRig, id: number) => void) {
+    const rig = new ProxyRig(1, {}, 5);
+    const client = rig.application();
+    client.ask('PING');
+    const { start } = Relay.prototype;
+    const nodes: number[] = [];
+    plant(Relay.prototype, 'start', function (this: Relay) {
+      const { id } = this.conversation.parts.shards.options;
+      if (nodes.push(id) > 4) start.call(this);
+      else rig.scheduler.after(300_000, () => lose(rig, id));
+    });
+    return [client.ask('GET a'), nodes.length];
+  }
+
+  it('fails when the third node has died with it', () => {
+    expect(meet((rig, id) => rig.kill(id))).toEqual([
+      expect.stringMatching(/^-ERR three nodes were lost/),
+      3,
+    ]);
+  });
+
+  it('goes on if only connections have broken', () => {
+    expect(meet((rig, id) => rig.network.resetConnections('proxy', `node${id}`))).toEqual([null, 5]);
+  });
 });
 
 describe('a node still ends', () => {

@@ -448,6 +448,28 @@ describe('a router whose process was paused', () => {
   });
 });
 
+describe('a router whose leaders vanish while they have a read', () => {
+  /** Returns whether the read reaches a third leader, and the answers. */
+  function loseTwo(goodbye: 'with' | 'without', second = 3) {
+    const bench = new Bench();
+    bench.ask(READ);
+    for (const [lost, next] of [
+      [2, second],
+      [second, 4],
+    ]) {
+      const [id] = bench.takeSent(lost);
+      bench.lose(lost, goodbye === 'with' ? id : null);
+      bench.unreachable.clear();
+      bench.move(next);
+    }
+    return [bench.takeSent(4).length > 0, bench.answers];
+  }
+
+  it('does not send it to a third', () => expect(loseTwo('without')).toEqual([false, [[1, 'unavailable']]]));
+  it('counts no leader that stops in order', () => expect(loseTwo('with')).toEqual([true, []]));
+  it('counts a link that breaks twice once', () => expect(loseTwo('without', 2)).toEqual([true, []]));
+});
+
 describe('a router that learns of a new leader', () => {
   it('resends its reads to the new leader at once', () => {
     const bench = new Bench();

@@ -139,6 +139,7 @@ export class ForwardedBatches {
     const lastMs = this.#options.clock.monotonicMs() + waitMs;
     for (const [id, job] of this.#jobs) {
       if (job.peer !== peer || job.isCutOff) continue;
+      if (lastRead === null) job.lostPeers = (job.lostPeers ?? new Set()).add(peer);
       const isUnread = lastRead !== null && id > lastRead;
       if (isUnread || !isWriting(job)) {
         if (isUnread) sometimes('a peer that stops has not read a request');

@@ -6,6 +6,8 @@
  * A node may execute only a prefix of a batch. The caller gets those results and routes the rest again. The router retries a
  * write only if it certainly did not execute. If an answer is lost, `lost_batches.ts` finds out whether it did.
  *
+ * A batch may itself be what has ended its leader. So it goes to one more leader, which keeps a failover a pause, but to no third.
+ *
  * A read that hits disk damage is retried on the leader and on this node in turn, since one copy may be intact or repaired
  * soon. The caller sees the corruption error only when the time is up.
  *
@@ -44,6 +46,7 @@ import {
   isWriting,
   Job,
   LOST,
+  LOST_TWICE,
   NO_LEADER,
   prefixUnderstoodBy,
   type Requester,
@@ -349,6 +352,10 @@ export class Router {
     sometimes('a request comes back unexecuted');
     if (job.results.length > 0) {
       this.#finish(job, []);
+      return;
+    }
+    if (job.lostPeers !== null && job.lostPeers.size > 1) {
+      this.#giveUp(job, LOST_TWICE);
       return;
     }
     job.settle();

@@ -53,6 +53,11 @@ export const LOST = errorResult(
   'the leader was lost before it answered: the write may or may not take effect',
 );
 
+export const LOST_TWICE = errorResult(
+  'unavailable',
+  'the leader was lost twice while it had this request, so it is not sent to a third',
+);
+
 /** The client that waits for a batch. */
 export interface Requester {
   /** Set only for a blocked client: whether a leader has called it to take an element. */
@@ -105,6 +110,8 @@ export class Job implements Caller {
   isAbandoned = false;
   /** The corruption error that the first read hit. It is the result unless a retry succeeds in time. */
   damage: Result | null = null;
+  /** The peers that have vanished without a goodbye while they had the batch. Null until there is one. */
+  lostPeers: Set<NodeId> | null = null;
   /** The result if no node accepts the batch in time. */
   refusal = NO_LEADER;
   /** When a replica or a peer last got the batch. */

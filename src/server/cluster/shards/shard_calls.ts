@@ -2,8 +2,10 @@
  * Runs work that spans several shards. The work is a generator: it yields the batches to send in parallel, or a pause, and is
  * resumed with their results.
  */
+
 import type { Stage } from '../../../base/defects.ts';
 import { toError } from '../../../base/errors.ts';
+import { memoryAlarms, outOfMemory } from '../../../base/memory_alarm.ts';
 import { maybe } from '../../../base/rare.ts';
 import { formatSlots } from '../../../codec/slots.ts';
 import type { Clock } from '../../../io/clock.ts';
@@ -140,10 +142,24 @@ function simulatedDelayOf({ batch: [{ type }] }: Call): number {
   return (type === 'search-pin' || type === 'search-pinned') && maybe('slow-scan') ? LATE_SEARCH_MS : 0;
 }
 
-/** Makes a defect the result of a task that writes nothing. */
+/** Makes a defect the result of a task that stores nothing. A memory alarm is one too. */
 export function* orDefect<T>(task: Task<T>, stage: Stage = 'shards'): Task<T | Result> {
+  const alarms = memoryAlarms;
   try {
-    return yield* task;
+    let next = task.next([]);
+    while (next.done !== true) {
+      let results: readonly (readonly Result[])[];
+      try {
+        results = yield next.value;
+        if (memoryAlarms !== alarms) throw outOfMemory();
+      } catch (alarm) {
+        // The task must free what it holds. The alarm may also come from an outer call of this function.
+        next = task.throw(alarm);
+        continue;
+      }
+      next = task.next(results);
+    }
+    return next.value;
   } catch (error) {
     return defectResult(error, stage);
   }

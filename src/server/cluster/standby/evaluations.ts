@@ -51,6 +51,7 @@ export class Evaluations {
     view.hold();
     this.#running.add(running);
     this.#calls.start(orDefect(this.#drive(running), 'script'), (result) => {
+      cancel(slices.work);
       this.#running.delete(running);
       view.release();
       if (this.#waiting.size > 0) this.#calls.pause(0, this.#resume);
