@@ -1,13 +1,16 @@
 /**
  * Reads a time as people and their tools write it, and prints one so that it reads back exactly.
  *
- * chrono reads dates, clock times and spans. It is made to find something in any prose, so it guesses: the order of day and
+ * chrono reads dates and clock times. It is made to find something in any prose, so it guesses: the order of day and
  * month, a year, the place of an abbreviation. A restore to the wrong hour looks like a success, so this file refuses such a text
  * with its cause. Zones come from moment-timezone, which unlike `Intl` has the abbreviations that `date` prints.
+ *
+ * chrono computes in the process's zone, and so is an hour off near a clock change. Only the fields that it reads are used here.
  */
 import { createRequire } from 'node:module';
 import type * as Chrono from 'chrono-node/en';
 import type Moment from 'moment-timezone';
+import spanMs from 'ms';
 import { EnvelopeError } from '../base/errors.ts';
 
 export interface TimeContext {
@@ -32,8 +35,17 @@ const EXAMPLES =
 const ADD_ZONE = 'write Z, an offset such as +02:00, or a zone such as America/Chicago';
 const FORMAT = 'YYYY-MM-DDTHH:mm:ss.SSSZ';
 const MINUTE_MS = 60_000;
+const DAY_MS = 86_400_000;
+const DAYS_BACK = new Map([
+  ['', 0],
+  ['today', 0],
+  ['yesterday', 1],
+]);
+/** No zone changed its clocks on that day, so chrono finds every time of day on it. */
+const ORDINARY_DAY = new Date('2002-01-16T12:00Z');
 const TEXT_LENGTH_MAX = 200;
 const SPAN = /^((and )?(\d+(\.\d+)? ?|an? )(s|m|h|d|w|(sec|second|min|minute|hr|hour|day|week)s?) ?)+ago$/;
+const SPAN_PART = /([\d.]+|\ban?\b) ?([a-z]+)/g;
 const CLOCK = /(?:\bat )?\b(\d\d?(?::\d\d){1,2}(?:\.\d{3})?(?: ?[ap]\.?m\b\.?)?|\d\d? ?[ap]\.?m\b\.?)/;
 /** The zone follows the clock time, or in the output of git the year. */
 const ZONE =
@@ -74,8 +86,8 @@ function plainWords(text: string): string {
 }
 
 /** Returns null unless chrono reads the whole text as one time. */
-function readWhole(words: string, nowMs: number): Chrono.ParsedResult['start'] | null {
-  const [result] = chrono().casual.parse(words, { instant: new Date(nowMs), timezone: 0 });
+function readWhole(words: string): Chrono.ParsedResult['start'] | null {
+  const [result] = chrono().casual.parse(words, { instant: ORDINARY_DAY, timezone: 0 });
   return result?.text === words && !result.end ? result.start : null;
 }
 
@@ -83,11 +95,12 @@ function readWhole(words: string, nowMs: number): Chrono.ParsedResult['start'] |
 function readCount(words: string, nowMs: number): number | null {
   if (words === 'now') return nowMs;
   if (words.endsWith('ago')) {
-    const time = SPAN.test(words) ? readWhole(words, nowMs) : null;
-    return (
-      time?.date().getTime() ??
-      refuse("count in seconds, minutes, hours, days or weeks, as in '10 minutes ago'")
+    if (!SPAN.test(words)) refuse("count in seconds, minutes, hours, days or weeks, as in '10 minutes ago'");
+    const parts = words.replace(/and|ago/g, ' ').matchAll(SPAN_PART);
+    const spans = parts.map(([, count, unit]) =>
+      spanMs(`${count.replace(/an?/, '1')} ${unit}` as spanMs.StringValue),
     );
+    return nowMs - Math.round(spans.reduce((sum, span) => sum + span, 0));
   }
   const [, digits, fraction = '0'] = /^@?(\d+)(?:\.(\d+))?$/.exec(words) ?? [];
   if (digits === undefined) return null;
@@ -128,15 +141,16 @@ function readWallClock(words: string, nowMs: number): number {
   if (month > 12) refuse(`there is no month ${month}: the order is year, month, day`);
   const [, clock] = CLOCK.exec(words) ?? [];
   const day = words.replace(CLOCK, '').replace(/ +/g, ' ').trim();
-  const date = day === '' ? null : readWhole(day, nowMs);
-  if (date === null && day !== '') refuse(`'${day}' is not a day of the calendar: ${EXAMPLES}`);
+  const daysBack = DAYS_BACK.get(day);
+  const date = daysBack === undefined ? readWhole(day) : null;
+  if (date === null && daysBack === undefined) refuse(`'${day}' is not a day of the calendar: ${EXAMPLES}`);
   if (clock === undefined)
     refuse(day === '' ? EXAMPLES : 'it has no time of day: add one, such as 00:00 or 23:59:59');
-  const time = /^0?0\b.*m/.test(clock) ? null : readWhole(clock, nowMs);
+  const time = /^0?0\b.*m/.test(clock) ? null : readWhole(clock);
   if (time === null) refuse('a time of day is 00:00:00 to 23:59:59, and with am or pm its hour is 1 to 12');
-  const midnight = new Date(date?.date() ?? nowMs);
-  midnight.setUTCHours(0, 0, 0, 0);
-  if (date !== null && day !== 'today' && day !== 'yesterday') {
+  const midnight = new Date(nowMs - (nowMs % DAY_MS) - (daysBack ?? 0) * DAY_MS);
+  if (date !== null) {
+    midnight.setUTCFullYear(Number(date.get('year')), Number(date.get('month')) - 1, Number(date.get('day')));
     if (/\+| -/.test(day) || date.isCertain('hour') || date.isCertain('timezoneOffset')) refuse(EXAMPLES);
     const isWhole = date.isCertain('day') && day.includes(String(date.get('year')).padStart(4, '0'));
     if (!isWhole) refuse('it has no year or no day: write all of the date, as in 2027-01-04');

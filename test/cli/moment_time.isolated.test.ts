@@ -36,6 +36,8 @@ describe('a time', () => {
     ['2027-01-04T13:05:00.129', ['2027-01-04 07:05:00.129456789 -0600', '1799067900129456789']],
     ['2027-01-04T19:50:00', ['10 minutes ago', '10m ago', '600 s ago']],
     ['2027-01-04T18:30:00', ['1h30m ago', '1.5 hours ago', 'an hour and 30 minutes ago']],
+    ['2026-12-25T08:00:00', ['1.5 weeks ago', '10.5 days ago', 'a week and 3.5 d ago']],
+    ['2027-01-04T19:59:58.500', ['1.5 s ago', '0.025 min ago']],
     ['2027-01-04T20:00:00', ['now']],
   ])('that is %s needs no zone: %j', (expected, texts) => {
     for (const text of texts.flatMap((text) => [text, text.toUpperCase(), text.toLowerCase()]))
@@ -137,6 +139,25 @@ describe('a time', () => {
     for (const text of ['2026-07-04 20:05', `Sat Jul  4 20:05:00 ${zone.slice(0, 2)}T 2026`])
       expect(() => parse(text, zone), text).toThrow('write Z, an offset');
     expect(parse('2026-07-04 20:05Z', zone).ms).toBe(utc('2026-07-04T20:05'));
+  });
+
+  it.each([
+    ['America/New_York', '2027-03-14T07:00'],
+    ['America/New_York', '2027-11-07T06:00'],
+    ['America/Santiago', '2027-09-05T04:00'],
+    ['Australia/Lord_Howe', '2027-10-02T15:30'],
+  ])('is the same whatever the clocks of %s do around %s', (zone, change) => {
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv('TZ', zone);
+    for (let halfHours = -60; halfHours <= 60; halfHours++) {
+      const nowMs = utc(change) + halfHours * 1_800_000;
+      const [date, clock] = new Date(nowMs).toISOString().split('T');
+      const texts = ['10 minutes ago', '1 day ago', `yesterday ${clock}`, clock, `${date} ${clock}`];
+      expect(
+        texts.map((text) => nowMs - parseTime(text, { nowMs, zone }).ms),
+        `${date} ${clock}`,
+      ).toEqual([600_000, 86_400_000, 86_400_000, 0, 0]);
+    }
   });
 
   it('is printed so that it reads back exactly, and without its offset is exact or refused', () => {
