@@ -1,7 +1,6 @@
 /** Parses and formats the amounts of options: `256MiB`, `1.5 GB`, `2s`. An amount's kind is its option's `valueName`. */
 import ms from 'ms';
 import prettyBytes from 'pretty-bytes';
-import xbytes from 'xbytes';
 
 interface Kind {
   readonly units: string;
@@ -12,9 +11,9 @@ interface Kind {
 
 const KINDS: Readonly<Partial<Record<string, Kind>>> = {
   BYTES: {
-    units: 'TiB, GiB, MiB, KiB, TB, GB, MB, kB, B',
-    parse: (text) => xbytes.parseSize(text, { bits: false }),
-    format: (amount) => prettyBytes(amount, { binary: amount % 1024 === 0, space: false }),
+    units: 'KiB to TiB, also spelled Ki or kb, or k, m, g, t for powers of 1000',
+    parse: parseSize,
+    format: (amount) => prettyBytes(amount, { binary: true, space: false }),
   },
   MS: {
     units: 'h, min, s, ms',
@@ -23,6 +22,16 @@ const KINDS: Readonly<Partial<Record<string, Kind>>> = {
     format: (amount) => ms(amount).replace(/m$/, 'min'),
   },
 };
+
+/**
+ * As in redis.conf and Kubernetes, `1g` is 10^9 bytes, and `1gb` and `1Gi` are 2^30. The libraries for sizes give `g` and `gb` one
+ * meaning.
+ */
+function parseSize(text: string): number | null {
+  const [, count, prefix, suffix] = /^(\d*\.?\d+)\s*(?:([kmgt])(i?b?)|b)$/.exec(text.toLowerCase()) ?? [];
+  if (count === undefined) return null;
+  return Number(count) * (suffix ? 1024 : 1000) ** (prefix === undefined ? 0 : 1 + 'kmgt'.indexOf(prefix));
+}
 
 /** The end of a message that asks for a whole number. */
 export function amountHint(kind: string): string {

@@ -60,7 +60,7 @@ describe('settings', () => {
     ['vector-backfill-pause-ms = 5', 'vector-backfill-pause-ms was removed: delete it'],
     ['clear = true', 'clear can only be given as --clear'],
     ['\nhost: a', 'node.toml, line 2'],
-    ['memory-bytes = "2G"', "not '2G'; it may have a unit: TiB, GiB"],
+    ['memory-bytes = "2 gigs"', "not '2 gigs'; it may have a unit: KiB to TiB"],
     ['memtable-bytes = 64', 'memtable-bytes takes a whole number from 1024'],
     ['restore-at = 2027-02-30T14:05:00Z', 'restore-at is not a day of the calendar'],
     ['host = true', 'host must be text'],
@@ -119,7 +119,7 @@ describe('settings', () => {
       const other =
         option.type === 'integer' ? option.default + 1 : String('choices' in option && option.choices?.[1]);
       expect(
-        made({ [name]: { 'hold-revision': 20, 'memory-bytes': 2 ** 31 }[name] ?? other }),
+        made({ [name]: { 'hold-revision': 21, 'memory-bytes': 2 ** 31 }[name] ?? other }),
         name,
       ).not.toEqual(made({}));
     }
