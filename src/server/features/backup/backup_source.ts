@@ -28,7 +28,7 @@ import { directoryOf } from '../../cluster/groups/node_opening.ts';
 import type { ShardContext } from '../../cluster/shards/shard_context.ts';
 import { type NodeOptions, secretsOf } from '../../options/node_options.ts';
 import { endOf } from './history_source.ts';
-import { FORBIDDEN, transferReply } from './transfer_reply.ts';
+import { transferReply } from './transfer_reply.ts';
 
 /** The most backups open at once. Each one keeps tables on disk that compaction has already replaced. */
 const BACKUPS_MAX = 4;
@@ -137,7 +137,6 @@ export class BackupSource {
 
   /** Opens a backup on the connection unless one is open. Returns why it cannot, or null. */
   #admit(client: ClientState): Reply | null {
-    if (client.rights?.seesAll !== true) return FORBIDDEN;
     if (this.#readers.has(client)) return null;
     if (this.#readers.size >= BACKUPS_MAX) return TOO_MANY;
     this.#readers.set(client, { backups: new Map(), idle: null });
@@ -186,11 +185,10 @@ export class BackupSource {
     return transferReply(this.#options, kept);
   }
 
-  /** Runs a task after checking that the backup is still open and allowed. */
+  /** Runs a task after checking that the backup is still open. */
   #guarded<Value>(client: ClientState, task: (reader: Reader) => Value): Value | Reply {
     const reader = this.#readers.get(client);
     if (reader === undefined) return NOT_OPEN;
-    if (client.rights?.seesAll !== true) return FORBIDDEN;
     reader.idle?.cancel();
     reader.idle = this.#options.clock.after(IDLE_MS, () => this.close(client));
     try {

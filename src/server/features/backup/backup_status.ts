@@ -11,9 +11,8 @@ import { plainAnswer } from '../../../protocol/answer.ts';
 import { integerIn } from '../../../protocol/arguments.ts';
 import { errorReply, type Reply } from '../../../protocol/reply.ts';
 import { HISTORY_KEY, NO_MOMENT } from '../../../wire/backup/history_transfer.ts';
-import type { ClientState } from '../../clients/client_state.ts';
 import { routeAside } from '../../cluster/pipeline.ts';
-import { FORBIDDEN, transferReply } from './transfer_reply.ts';
+import { transferReply } from './transfer_reply.ts';
 
 type Shards = Parameters<typeof routeAside>[0];
 
@@ -51,8 +50,7 @@ export class BackupStatus {
   }
 
   /** @param args The age in milliseconds, or `NO_MOMENT`. A backup that has not read its store yet gives neither. */
-  report(client: ClientState, [word]: readonly Uint8Array[]): Reply {
-    if (client.rights?.seesAll !== true) return FORBIDDEN;
+  report([word]: readonly Uint8Array[]): Reply {
     const { options } = this.#shards;
     const nowMs = options.clock.monotonicMs();
     this.#refresh();

@@ -17,13 +17,12 @@ import { plainAnswer } from '../../../protocol/answer.ts';
 import { integerIn, printable } from '../../../protocol/arguments.ts';
 import { errorReply, type Reply } from '../../../protocol/reply.ts';
 import { HISTORY_KEY, NO_MOMENT } from '../../../wire/backup/history_transfer.ts';
-import type { ClientState } from '../../clients/client_state.ts';
 import type { Shards } from '../../cluster/shards.ts';
 import { SystemValue } from '../../cluster/system_value.ts';
 import { messageTypes } from '../../peers/node_messages.ts';
 import type { Services } from '../feature.ts';
 import { readSystemKey } from './backup_status.ts';
-import { FORBIDDEN, transferReply } from './transfer_reply.ts';
+import { transferReply } from './transfer_reply.ts';
 
 const MessageType = messageTypes({ FollowerReport: 54 });
 const FOLLOWERS_KEY = 'followers';
@@ -89,8 +88,7 @@ export class FollowerStatus {
   }
 
   /** @param words The use, the name, the life, the lag in milliseconds or `NO_MOMENT`, and optionally the percentage. */
-  report(client: ClientState, words: readonly Uint8Array[]): Reply {
-    if (client.rights?.seesAll !== true) return FORBIDDEN;
+  report(words: readonly Uint8Array[]): Reply {
     const { shards, bus, peers } = this.#parts;
     const report = parseReport(words);
     if (report === null) return errorReply('a report has a use, a plain name, a life and a lag');

@@ -34,7 +34,7 @@ import type { ShardContext } from '../../cluster/shards/shard_context.ts';
 import { secretsOf } from '../../options/node_options.ts';
 import { hasContinuousBackup, readSystemKey } from './backup_status.ts';
 import { storedFollowers } from './follower_status.ts';
-import { FORBIDDEN, transferReply } from './transfer_reply.ts';
+import { transferReply } from './transfer_reply.ts';
 
 /** For how long after its last word the log is kept for a continuous backup, and for a single one. */
 const KEEP_LOG_MS = { continuous: 24 * 60 * 60_000, single: 10 * 60_000 };
@@ -71,7 +71,6 @@ export class HistorySource {
 
   /** @param args For how many milliseconds to put off the commits of later entries, unless CONFIRM comes first. */
   mark(client: ClientState, [word]: readonly Uint8Array[]): Reply {
-    if (client.rights?.seesAll !== true) return FORBIDDEN;
     const { options, first } = this.#shards;
     const delayMs = integerIn(word, 0, COMMIT_DELAY_MS_MAX);
     if (delayMs === null) return errorReply(`a delay lasts 0 to ${COMMIT_DELAY_MS_MAX} milliseconds`);
@@ -135,8 +134,8 @@ export class HistorySource {
   }
 
   /** @param args The history, a group, and the first and last index. The first is 0 for the beginning of a shard. */
-  entries(client: ClientState, [history, ...numbers]: readonly Uint8Array[]): Reply {
-    const refusal = this.refusalOf(client, history);
+  entries([history, ...numbers]: readonly Uint8Array[]): Reply {
+    const refusal = this.refusalOf(history);
     if (refusal !== null) return refusal;
     const [group, from, to] = numbers.map((word) => integerIn(word, 0, Number.MAX_SAFE_INTEGER));
     if (group === null || from === null || to === null) return errorReply('groups and indices are numbers');
@@ -152,9 +151,8 @@ export class HistorySource {
     }
   }
 
-  /** Null if the client may read this history here. */
-  refusalOf(client: ClientState, history: Uint8Array): Reply | null {
-    if (client.rights?.seesAll !== true) return FORBIDDEN;
+  /** Null if this node has that history. */
+  refusalOf(history: Uint8Array): Reply | null {
     return this.#history() === fromUtf8(history) ? null : failureReply('unavailable', OTHER_HISTORY);
   }
 

@@ -12,8 +12,9 @@ import { FollowerStatus } from './follower_status.ts';
 import { HistorySource } from './history_source.ts';
 import { lagFields, lagMetrics } from './lag_figures.ts';
 import { NearCut } from './near_cut.ts';
+import { forReadersOfAll } from './transfer_reply.ts';
 
-export const BACKUP = feature({
+const UNGUARDED = feature({
   needs: ['options', 'shards', 'bus', 'peers'],
   start({ options, shards, bus, peers }) {
     const history = new HistorySource(shards);
@@ -52,19 +53,19 @@ export const BACKUP = feature({
     'backup|read': (args, client, { backups }, done) => done(backups.read(client, args, 'bytes')),
     'backup|hash': (args, client, { backups }, done) => done(backups.read(client, args, 'hash')),
     'backup|mark': (args, client, { history }, done) => done(history.mark(client, args)),
-    'backup|report': (args, client, { history, status }, done) => {
-      const reply = status.report(client, args);
+    'backup|report': (args, _client, { history, status }, done) => {
+      const reply = status.report(args);
       if (reply.type !== 'error') history.onReport();
       done(reply);
     },
-    'backup|follows': (args, client, { followers }, done) => done(followers.report(client, args)),
+    'backup|follows': (args, _client, { followers }, done) => done(followers.report(args)),
     'backup|forget': ([name], _client, { status, followers }, done) =>
       name === undefined ? status.forget(done) : followers.forget(name, done),
     'backup|confirm': (_none, client, { history }, done) => history.confirm(client, done),
-    'backup|cut': (args, client, { cuts }, done) => cuts.take(client, args, done),
-    'backup|log': (args, client, { history }, done) => done(history.entries(client, args)),
+    'backup|cut': (args, _client, { cuts }, done) => cuts.take(args, done),
+    'backup|log': (args, _client, { history }, done) => done(history.entries(args)),
     'backup|keep': ([name, ...groups], client, { backups, history }, done) => {
-      const refusal = fromUtf8(name) === ANY_HISTORY ? null : history.refusalOf(client, name);
+      const refusal = fromUtf8(name) === ANY_HISTORY ? null : history.refusalOf(name);
       const groupOf = (word: Uint8Array) => history.groupOf(integerIn(word, 0, 2 ** 32) ?? 0);
       if (refusal === null) backups.keep(client, [...new Set(groups.map(groupOf))], done);
       else done(refusal);
@@ -102,3 +103,5 @@ export const BACKUP = feature({
     stop: ({ history }) => history.stop(),
   },
 });
+
+export const BACKUP = forReadersOfAll(UNGUARDED);

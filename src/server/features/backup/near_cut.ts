@@ -14,12 +14,11 @@ import {
   type Confirmed,
   type MarkedEntry,
 } from '../../../wire/backup/history_transfer.ts';
-import type { ClientState } from '../../clients/client_state.ts';
 import type { NodeOptions } from '../../options/node_options.ts';
 import type { Bus, Query } from '../../peers/bus.ts';
 import { messageTypes } from '../../peers/node_messages.ts';
 import type { HistorySource } from './history_source.ts';
-import { FORBIDDEN, transferReply } from './transfer_reply.ts';
+import { transferReply } from './transfer_reply.ts';
 
 /** For each of the two steps. The tool waits for longer than both. */
 const ANSWER_MS = 1000;
@@ -59,11 +58,10 @@ export class NearCut {
   }
 
   /** @param args The delay as in MARK, and then the nodes that lead. */
-  take(client: ClientState, [delay, ...words]: readonly Uint8Array[], done: (reply: Reply) => void): void {
+  take([delay, ...words]: readonly Uint8Array[], done: (reply: Reply) => void): void {
     const delayMs = integerIn(delay, 0, COMMIT_DELAY_MS_MAX);
     const nodes = words.map((word) => integerIn(word, 1, Number.MAX_SAFE_INTEGER) ?? 0);
-    if (client.rights?.seesAll !== true) done(FORBIDDEN);
-    else if (delayMs === null || nodes.includes(0))
+    if (delayMs === null || nodes.includes(0))
       done(
         errorReply(`a cut takes a delay of 0 to ${COMMIT_DELAY_MS_MAX} milliseconds, and the ids of nodes`),
       );

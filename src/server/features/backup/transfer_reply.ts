@@ -3,8 +3,21 @@
 import { codedReply, type Reply, replyOf } from '../../../protocol/reply.ts';
 import { encodeAnswer, type TransferAnswer } from '../../../wire/backup/table_transfer.ts';
 import { type NodeOptions, secretsOf } from '../../options/node_options.ts';
+import type { Feature, TaskHandler } from '../feature.ts';
 
-export const FORBIDDEN = codedReply('NOPERM', 'a backup needs a user who may read all keys of all buckets');
+const FORBIDDEN = codedReply('NOPERM', 'a backup needs a user who may read all keys of all buckets');
+
+/** Each subcommand shows all data, or decides what the cluster believes about its copies. */
+export function forReadersOfAll<Own extends object, Parts>(
+  feature: Feature<Own, Parts>,
+): Feature<Own, Parts> {
+  const guarded =
+    (task: TaskHandler<Parts>): TaskHandler<Parts> =>
+    (args, client, parts, done) =>
+      client.rights?.seesAll === true ? task(args, client, parts, done) : done(FORBIDDEN);
+  const tasks = Object.entries(feature.tasks ?? {}).map(([name, task]) => [name, guarded(task)]);
+  return { ...feature, tasks: Object.fromEntries(tasks) };
+}
 
 export function transferReply(options: NodeOptions, answer: TransferAnswer): Reply {
   const bytes = encodeAnswer(answer);

@@ -25,10 +25,12 @@ const GRAPH_ROWS = 4;
 const GRAPH_COLUMNS = 80;
 
 export const LATENCY_HANDLERS = {
-  'slowlog|get': ([word], _client, { slowLog }) => {
+  'slowlog|get': ([word], { rights }, { slowLog }) => {
     const count = word === undefined ? 10 : integerIn(word, -1, Number.MAX_SAFE_INTEGER);
     if (count === null) return errorReply('count should be greater than or equal to -1');
-    return replyOf(slowLog.entries.slice(0, count < 0 ? undefined : count));
+    // An entry does not say in which bucket its key is.
+    const form = rights?.seesAll ? 'withKey' : 'withoutKey';
+    return replyOf(slowLog.entries.slice(0, count < 0 ? undefined : count).map((entry) => entry[form]));
   },
   'slowlog|len': (_none, _client, { slowLog }) => replyOf(slowLog.entries.length),
   'slowlog|reset': (_none, _client, { slowLog }) => {

@@ -16,11 +16,16 @@ interface SlowBatch extends AnsweredBatch {
   readonly spansShards: boolean;
 }
 
+interface Entry {
+  readonly withKey: Plain;
+  readonly withoutKey: Plain;
+}
+
 export class SlowLog {
   slowMs: number;
   entriesMax: number;
   /** Oldest first. */
-  #entries: Plain[] = [];
+  #entries: Entry[] = [];
   /** Number of entries added since the node started. */
   count = 0;
   readonly #clock: Clock;
@@ -32,7 +37,7 @@ export class SlowLog {
   }
 
   /** Newest first. */
-  get entries(): Plain[] {
+  get entries(): Entry[] {
     return this.#entries.toReversed().slice(0, this.entriesMax);
   }
 
@@ -44,23 +49,25 @@ export class SlowLog {
     client: { readonly connection: Connection; readonly name: string },
     { name, request, commands, ms, spansShards }: SlowBatch,
   ): void {
-    const words: Plain[] = name.toUpperCase().split('|');
     const key =
       request !== null && 'key' in request
         ? request.key
         : request !== null && 'keys' in request && request.keys[0];
-    if (key) words.push(key.slice(0, KEY_BYTES_MAX));
-    if (spansShards) words.push('(across shards)');
-    if (commands > 1) words.push(`... (${commands - 1} more in the pipeline)`);
-    const seconds = Math.floor(this.#clock.wallMs() / 1000);
-    this.#entries.push([
-      this.count++,
-      seconds,
-      Math.round(1000 * ms),
-      words,
+    const notes = [
+      ...(spansShards ? ['(across shards)'] : []),
+      ...(commands > 1 ? [`... (${commands - 1} more in the pipeline)`] : []),
+    ];
+    const head = [this.count++, Math.floor(this.#clock.wallMs() / 1000), Math.round(1000 * ms)];
+    const rowWith = (keys: Plain[]): Plain => [
+      ...head,
+      [...name.toUpperCase().split('|'), ...keys, ...notes],
       client.connection.remote,
       client.name,
-    ]);
+    ];
+    this.#entries.push({
+      withKey: rowWith(key ? [key.slice(0, KEY_BYTES_MAX)] : []),
+      withoutKey: rowWith([]),
+    });
     while (this.#entries.length > this.entriesMax) this.#entries.shift();
   }
 
