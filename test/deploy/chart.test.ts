@@ -25,7 +25,7 @@ const CUSTOM_KINDS = {
 const EVERYTHING = {
   replicas: 5,
   shards: 16,
-  holdRevision: 20,
+  holdRevision: 21,
   image: { repository: 'registry.example:5000/envelopedb', tag: '1.10', pullSecrets: ['123'] },
   settings: { 'log-format': 'json', 'log-bytes': 1_073_741_824, 'server-name': ODD_TEXT },
   storage: { className: 'true', size: '1Ti' },

@@ -113,11 +113,11 @@ describe.skipIf(!HAS_SITE)(`a release${NO_SITE}`, () => {
   });
 
   it('is upgraded one pod at a time, holds the revision, and changes no secret', async () => {
-    const site = await install('holdRevision=20');
+    const site = await install('holdRevision=21');
     const secrets = await site.plane.secrets(NAMESPACE);
     const endLoad = await site.startLoad();
     // Every tag runs the same program here, and another tag would also restart the proxy.
-    await site.manual('holdRevision=20', '--set settings.slowlog-entries=256');
+    await site.manual('holdRevision=21', '--set settings.slowlog-entries=256');
     await site.expectVoters(3);
     expect(nodeStarts(site).slice(3)).toEqual(['envelopedb-2', 'envelopedb-1', 'envelopedb-0']);
     expect(await site.admin('member list --versions')).toContain('upgrade: held');

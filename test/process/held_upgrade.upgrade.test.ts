@@ -1,4 +1,4 @@
-/** The manual's upgrade from 1.2.0, and the way back, while that release's drivers and proxy keep writing. */
+/** The manual's upgrade from the last release, and the way back, while that release's drivers and proxy keep writing. */
 import { execFile, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -7,22 +7,23 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { open } from '../../src/index.ts';
 import { TARGET as RUST_TARGET } from '../drivers/rust.ts';
 import { Agent } from '../drivers/support/agent.ts';
 import { hostsOf } from '../drivers/support/stage.ts';
 import type { Program } from '../drivers/toolchain.ts';
-import { release } from '../earlier.ts';
+import { lastRelease } from '../earlier.ts';
 import { LOADER } from '../loader.ts';
 import { IS_LONG } from '../long.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
 
-const RELEASE = await release('1.2.0');
+const RELEASE = await lastRelease();
 const OLD = RELEASE.program;
 const NEW = ProcessCluster.program;
-const HOLD = ['--hold-revision', '20'];
-const TOO_NEW = 'holds data of peer revision 21';
+const HOLD = ['--hold-revision', `${OLDEST_PEER_REVISION}`];
+const TOO_NEW = `holds data of peer revision ${PEER_REVISION}`;
 /** Adds a member to four collections, and returns the least of their sizes. */
 const ADD_MEMBER = `
   local hash, set, zset, stream = KEYS[1], KEYS[1] .. 's', KEYS[1] .. 'z', KEYS[1] .. 'x'
@@ -130,7 +131,7 @@ async function expectRefusal(directory: string, why: string, ...args: string[]):
   expect(digestsOf(directory)).toEqual(before);
 }
 
-describe.skipIf(!RELEASE.isBuilt)('release 1.2.0', () => {
+describe.skipIf(!RELEASE.isBuilt)('the last release', () => {
   if (IS_LONG)
     it.each([1, 2])(
       'takes back a held cluster of %i shards under load, and is refused by a finished one',
@@ -205,7 +206,8 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.2.0', () => {
         const status = async () => [...((await cluster.info(joiner)) ?? [])].join();
         await expect.poll(status, { timeout: 60_000 }).toContain('has finished its upgrade');
         expect((await cluster.info(joiner))?.get('applied_index')).toBe('0');
-        for (const port of ports) expect((await cluster.info(port))?.get('common_peer_revision')).toBe('21');
+        for (const port of ports)
+          expect((await cluster.info(port))?.get('common_peer_revision')).toBe(`${PEER_REVISION}`);
       },
     );
 

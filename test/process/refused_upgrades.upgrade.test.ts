@@ -29,7 +29,7 @@ function send(cluster: ProcessCluster, port: number, ...lines: string[]) {
 }
 
 describe.skipIf(!RELEASE.isBuilt)('release 1.2.0', () => {
-  it('is refused while it is held at a lower revision, keeps its hold, and is upgraded by a full restart', async () => {
+  it('is refused beside this version, keeps its hold, and is upgraded by a full restart', async () => {
     const hold = ['--hold-revision', '16'];
     const cluster = await prepare(3, hold);
     const [first, , last] = cluster.ports;
@@ -45,7 +45,7 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.2.0', () => {
     for (const port of [first, last])
       await expect
         .poll(async () => JSON.stringify(await status(port)), PATIENCE)
-        .toMatch(/has peer revision 16, and the version of node 3 needs 20: start node 3 with its previous/);
+        .toMatch(/has peer revision 16, and the version of node 3 needs 21: start node 3 with its previous/);
     await send(cluster, first, 'HSET a g 2', 'HSET b g 2');
 
     await cluster.end(last, 'SIGKILL');

@@ -11,7 +11,7 @@ import { eventually, ProcessCluster } from '../cluster.ts';
 import { readAll, writeRandomly } from './random_data.ts';
 
 const earlier = await lastRelease();
-const HOLD = ['--hold-revision', '20'];
+const HOLD = ['--hold-revision', '21'];
 const ACCOUNTS = Array.from({ length: 8 }, (_none, at) => `account${at}`);
 
 const run = (program: readonly string[], ...words: string[]) =>
