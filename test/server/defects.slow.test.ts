@@ -148,6 +148,14 @@ describe.each([1, 2])('with %i shards', (shards) => {
     expect(stages).toEqual(['read', 'read']);
   });
 
+  it('a read fails only its transaction, if that writes nothing', () => {
+    expectDefects();
+    plantInOperation('hash-size', 'run');
+    for (const client of Object.values(ways))
+      expect(client.pipeline('MULTI', 'HGET h f', 'HLEN h', 'EXEC').at(-1)).toEqual(FAILED);
+    rig.expectNoFailure();
+  });
+
   it('a write that cannot be encoded fails alone', () => {
     expectDefects();
     plantInOperation('append', 'fields', { encode: fail });
@@ -287,6 +295,12 @@ describe('a node still ends', () => {
     const stages = expectDefects();
     plantInOperation('hash-set', 'run');
     expect([failureAt('HSET h f v'), stages]).toEqual(['a planted defect', []]);
+  });
+
+  it('at a defect in a read that decides whether a transaction writes', () => {
+    expectDefects();
+    plantInOperation('hash-size', 'run');
+    expect(failureAt('MULTI\r\nSET a 1\r\nHLEN h\r\nEXEC')).toBe('a planted defect');
   });
 
   it('at a defect in Raft, although a connection has called it', () => {

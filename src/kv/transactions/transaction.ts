@@ -5,12 +5,13 @@
 
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../codec/bytes.ts';
-import { formOf, runPoint } from '../operations/operation.ts';
+import { formOf, isWrite, runPoint } from '../operations/operation.ts';
 import { answerBytes } from '../operations/request_batch.ts';
 import { readableString } from '../records/chunked_strings.ts';
 import type { CommandWatcher } from '../records/command_watcher.ts';
 import { LiveKeys } from '../records/live_keys.ts';
 import { answerTooLong, tooManyBytesRead } from '../requests/answers.ts';
+import { defectResult } from '../requests/defect.ts';
 import {
   ANSWER_BYTES_MAX,
   type Guard,
@@ -36,7 +37,14 @@ export function* runTransaction(
   const draft = new Draft(keys.cells);
   const drafted = new LiveKeys(draft, keys.state);
   drafted.revision = keys.revision;
-  const results = yield* runPoints(drafted, transaction[branch]);
+  let results: Result[];
+  try {
+    results = yield* runPoints(drafted, transaction[branch]);
+  } catch (error) {
+    // With a write, a replica that does not meet the defect would have other keys. Without one, only the answer can differ.
+    if (transaction[branch].some(isWrite)) throw error;
+    return defectResult(error, 'read');
+  }
   // An aborted transaction still counts the bytes that it has read.
   keys.touchedBytes += drafted.touchedBytes;
   const last = results.at(-1);
