@@ -3,13 +3,18 @@
  * `postMessage` would copy them all at once, each with its whole underlying buffer. It also refuses functions, so lazy
  * parts of a reply are made here, as their turn comes.
  */
-import { LazyList, type Reply, replyByProtocol } from '../protocol/reply.ts';
 import { bytesOf, textOf } from '../script/values.ts';
 
 export interface Tree {
   readonly type: string;
   readonly items?: readonly Tree[];
   readonly value?: unknown;
+  /** A lazy list has these, and asking for its `items` would make them all. */
+  readonly each?: () => Iterable<Tree>;
+  readonly length?: number;
+  /** A reply for each protocol. They travel as two items. */
+  readonly 2?: Tree;
+  readonly 3?: Tree;
 }
 
 /** A node without its items. Short bytes travel as `latin1`, which is cheaper than a buffer of their own. */
@@ -53,11 +58,9 @@ export function* piecesOf(tree: Tree): Generator<Piece, void, void> {
 /** Null for a node without items. */
 function branchOf(node: Tree): { readonly flat: Flat; readonly items: Iterable<Tree> } | null {
   const { type } = node;
-  if (node instanceof LazyList) return { flat: { type, itemCount: node.length }, items: node.each() };
-  if (type === 'by-protocol') {
-    const { 2: inResp2, 3: inResp3 } = node as Tree & Record<2 | 3, Tree>;
-    return { flat: { type, itemCount: 2 }, items: [inResp2, inResp3] };
-  }
+  if (node.each !== undefined) return { flat: { type, itemCount: node.length ?? 0 }, items: node.each() };
+  const { 2: inResp2, 3: inResp3 } = node;
+  if (inResp2 && inResp3) return { flat: { type, itemCount: 2 }, items: [inResp2, inResp3] };
   if (!('items' in node)) return null;
   const { items = [], ...fields } = node;
   return { flat: { ...fields, itemCount: items.length }, items };
@@ -98,6 +101,14 @@ export class PieceJoiner {
     const items: Tree[] = [];
     this.#open.push({ items, itemCount });
     if (flat.type !== 'by-protocol') return { ...fields, items };
-    return replyByProtocol((protocol) => items[protocol - 2] as Reply);
+    return {
+      type: flat.type,
+      get 2() {
+        return items[0];
+      },
+      get 3() {
+        return items[1];
+      },
+    };
   }
 }
