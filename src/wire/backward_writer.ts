@@ -11,6 +11,8 @@ const KEPT_BYTES = 256 * 1024;
 const WireType = { Varint: 0, Double: 1, Delimited: 2 } as const;
 /** Room for the tags and lengths around a byte string, so that a long one makes the buffer grow only once. */
 const MARGIN_BYTES = 256;
+const DOUBLE_BYTES = new Uint8Array(8);
+const DOUBLE = new DataView(DOUBLE_BYTES.buffer);
 
 export class BackwardWriter {
   readonly #kept = new Uint8Array(KEPT_BYTES);
@@ -45,7 +47,8 @@ export class BackwardWriter {
 
   double(field: number, value: number): void {
     this.#reserve(8);
-    new DataView(this.#bytes.buffer).setFloat64(this.#at, value, true);
+    DOUBLE.setFloat64(0, value, true);
+    this.#bytes.set(DOUBLE_BYTES, this.#at);
     this.#varint(8 * field + WireType.Double);
   }
 

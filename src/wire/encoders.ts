@@ -3,6 +3,7 @@
  * 3 to 5 µs for the result of a get. Tests compare these encoders with the library's.
  */
 import { create, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
+import { VarintReader } from '../codec/varint.ts';
 import type { BackwardWriter } from './backward_writer.ts';
 import {
   type ChangesSchema,
@@ -21,6 +22,23 @@ export type ResponseInit = MessageInitShape<typeof ResponseSchema>;
 export type ResultInit = MessageInitShape<typeof ResultSchema>;
 export type ValueInit = MessageInitShape<typeof ValueSchema>;
 export type ErrorInit = MessageInitShape<typeof ErrorSchema>;
+
+/** The field numbers of a `Value` in a list, and of the list in its `Value`. */
+export const ITEM_FIELD = 1;
+export const LIST_FIELDS = { list: 6, map: 7 } as const;
+
+/** The `Value` of a response, put together beforehand from `encodeItem` and `encodeListHead`. */
+export class EncodedValue {
+  readonly kind = { case: undefined };
+  readonly bytes: Uint8Array;
+
+  /** @param item The value as the item of a list. */
+  constructor(item: Uint8Array) {
+    const afterTag = new VarintReader(item, 1);
+    afterTag.read();
+    this.bytes = item.subarray(afterTag.offset);
+  }
+}
 
 /** Writes a get, a put or a usual relay. Returns false, having written nothing, for any other request. */
 export function writeRequest(writer: BackwardWriter, request: RequestInit): boolean {
@@ -103,7 +121,8 @@ export function writeResponse(writer: BackwardWriter, { id, body }: ResponseInit
       writer.enclose(7, 0);
       break;
     case 'reply':
-      writeValue(writer, 8, body.value);
+      if (body.value instanceof EncodedValue) writer.bytes(8, body.value.bytes);
+      else writeValue(writer, 8, body.value);
       break;
     case 'relayed': {
       const { replies, status, bucket, watched, anchor, touched, arrival } = body.value;
@@ -158,7 +177,7 @@ function writeChanges(writer: BackwardWriter, page: MessageInitShape<typeof Chan
   writer.enclose(6, 0);
 }
 
-function writeValue(writer: BackwardWriter, field: number, { kind }: ValueInit): void {
+export function writeValue(writer: BackwardWriter, field: number, { kind }: ValueInit): void {
   const before = writer.length;
   switch (kind?.case) {
     case 'data':
@@ -178,8 +197,8 @@ function writeValue(writer: BackwardWriter, field: number, { kind }: ValueInit):
       break;
     case 'list':
     case 'map':
-      for (const item of reversed(kind.value.items)) writeValue(writer, 1, item);
-      writer.enclose(kind.case === 'list' ? 6 : 7, before);
+      for (const item of reversed(kind.value.items)) writeValue(writer, ITEM_FIELD, item);
+      writer.enclose(LIST_FIELDS[kind.case], before);
       break;
     case 'error':
       writer.bytes(8, toBinary(ErrorSchema, create(ErrorSchema, kind.value)));

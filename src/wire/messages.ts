@@ -4,7 +4,16 @@ import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { slabBytes } from '../codec/slab.ts';
 import { BackwardWriter } from './backward_writer.ts';
 import { readRequest, readResponse } from './decoders.ts';
-import { type RequestInit, type ResponseInit, writeRequest, writeResponse } from './encoders.ts';
+import {
+  ITEM_FIELD,
+  LIST_FIELDS,
+  type RequestInit,
+  type ResponseInit,
+  type ValueInit,
+  writeRequest,
+  writeResponse,
+  writeValue,
+} from './encoders.ts';
 import { type Request, RequestSchema, type Response, ResponseSchema } from './envelopedb_pb.ts';
 import { LENGTH_BYTES } from './frame_reader.ts';
 
@@ -23,6 +32,20 @@ export function encodeResponse(response: ResponseInit): Uint8Array {
   writer.reset();
   if (writeResponse(writer, response)) return writer.finish();
   return frameOf(toBinary(ResponseSchema, create(ResponseSchema, response)));
+}
+
+/** A value as the item of a list: see `EncodedValue`. */
+export function encodeItem(value: ValueInit): Uint8Array {
+  writer.reset();
+  writeValue(writer, ITEM_FIELD, value);
+  return writer.finish().subarray(LENGTH_BYTES);
+}
+
+/** Like `encodeItem` for a list, without the bytes of its items, which follow. */
+export function encodeListHead(kind: keyof typeof LIST_FIELDS, itemBytes: number): Uint8Array {
+  writer.reset();
+  for (const field of [LIST_FIELDS[kind], ITEM_FIELD]) writer.enclose(field, -itemBytes);
+  return writer.finish().subarray(LENGTH_BYTES);
 }
 
 /** Byte fields are views of the message. @throws Error if it is malformed. */

@@ -1,6 +1,6 @@
 /** Pushes the replies of commands onto the stack of a Lua 5.1 state. Lists and strings need no JavaScript values on the way. */
 import type { Work } from '../../kv/work.ts';
-import { eachOf, itemsInScript, lengthOf, type Reply } from '../../protocol/reply.ts';
+import { eachOf, itemsInScript, LazyList, lengthOf, type Reply } from '../../protocol/reply.ts';
 import { valueOfReply } from '../conversion.ts';
 import type { RunningScript } from '../running_script.ts';
 import type { Machine } from './machine.ts';
@@ -18,7 +18,7 @@ export function isLongReply(reply: Reply): boolean {
 /** Counts those of nested lists too, but stops once the reply is long. */
 function countItems(reply: Reply): number {
   if (reply.type !== 'array') return 0;
-  if (lengthOf(reply) >= ITEMS_PER_PAUSE) return ITEMS_PER_PAUSE;
+  if (reply instanceof LazyList) return ITEMS_PER_PAUSE;
   const { items } = reply;
   let count = items.length;
   for (let at = 0; at < items.length && count < ITEMS_PER_PAUSE; at++) count += countItems(items[at]);

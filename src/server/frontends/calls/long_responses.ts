@@ -3,12 +3,14 @@
  * slices, while the connection has room. Short responses overtake them.
  */
 
+import { Queue } from '../../../base/queue.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { ValueList } from '../../../kv/requests/value_list.ts';
 import { Slices } from '../../../kv/slices.ts';
 import type { Work } from '../../../kv/work.ts';
 import { UNREAD_BYTES_MAX } from '../../connection/client_session.ts';
+import type { Call } from './call.ts';
 
 /** The object of a result, which `answerBytes` does not count. */
 const OBJECT_BYTES = 64;
@@ -32,11 +34,19 @@ function objectsIn(result: Result): number {
   return count;
 }
 
+interface Making {
+  readonly call: Call;
+  readonly slices: Slices<void>;
+  /** That of its result, and of the bytes that it has made. */
+  readonly held: { bytes: number };
+  readonly aheadBytes: number;
+}
+
 export class LongResponses {
-  /** That of the results. */
   heldBytes = 0;
   #aheadBytes = 0;
-  readonly #waiting: { readonly slices: Slices<void>; readonly memory: ResultMemory }[] = [];
+  readonly #waiting = new Queue<Making>();
+  #first: Making | null = null;
   readonly #wake: () => void;
 
   /** @param wake Leads to a call of `pump` in a later turn. */
@@ -44,25 +54,43 @@ export class LongResponses {
     this.#wake = wake;
   }
 
-  /** @param work Makes the response, and ends its call. */
-  add(work: Work<void>, memory: ResultMemory): void {
-    const slices = new Slices(work);
-    if (slices.next() !== 'unfinished') return;
-    this.#waiting.push({ slices, memory });
-    this.heldBytes += memory.knownBytes;
-    this.#aheadBytes += memory.aheadBytes;
+  /** @param start Its work makes the response and ends the call. It tells `hold` of the memory that it takes. */
+  add(
+    call: Call,
+    { knownBytes, aheadBytes }: ResultMemory,
+    start: (hold: (bytes: number) => void) => Work<void>,
+  ): void {
+    const held = { bytes: 0 };
+    const hold = (bytes: number): void => {
+      held.bytes += bytes;
+      this.heldBytes += bytes;
+    };
+    hold(knownBytes);
+    this.#aheadBytes += aheadBytes;
+    const making = { call, slices: new Slices(start(hold)), held, aheadBytes };
+    // Most end in their first slice.
+    if (this.#step(making)) return;
+    this.#waiting.push(making);
     this.#wake();
   }
 
   /** Does one slice of work. @param unreadBytes The responses that the client has not read. */
   pump(unreadBytes: number): void {
-    if (this.#waiting.length === 0 || unreadBytes >= UNREAD_BYTES_MAX + this.#aheadBytes) return;
-    const [{ slices, memory }] = this.#waiting;
-    if (slices.next() !== 'unfinished') {
-      this.#waiting.shift();
-      this.heldBytes -= memory.knownBytes;
-      this.#aheadBytes -= memory.aheadBytes;
-    }
+    this.#first ??= this.#waiting.shift();
+    if (this.#first === null || unreadBytes >= UNREAD_BYTES_MAX + this.#aheadBytes) return;
+    if (this.#step(this.#first)) this.#first = null;
     this.#wake();
+  }
+
+  /** Returns whether the response is made. */
+  #step({ call, slices, held, aheadBytes }: Making): boolean {
+    try {
+      if (slices.next() === 'unfinished') return false;
+    } catch (error) {
+      call.onDefect(error);
+    }
+    this.heldBytes -= held.bytes;
+    this.#aheadBytes -= aheadBytes;
+    return true;
   }
 }

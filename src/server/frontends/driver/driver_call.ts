@@ -1,10 +1,13 @@
 /** A driver's request as a call of one command, and its result as a response. A stream makes one for each of its reads. */
 
 import { witness } from '../../../base/witness.ts';
+import { answerTooLong } from '../../../kv/requests/answers.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
+import type { Work } from '../../../kv/work.ts';
 import type { FoundCommand, TaskCommand } from '../../../protocol/command.ts';
-import type { FailureCode, Reply } from '../../../protocol/reply.ts';
+import { type FailureCode, inProtocol, type Reply } from '../../../protocol/reply.ts';
+import { isShort } from '../../../protocol/reply_parts.ts';
 import { ErrorCode } from '../../../wire/envelopedb_pb.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { Done } from '../../cluster/routing/router_job.ts';
@@ -19,9 +22,11 @@ import {
 } from '../calls/errors.ts';
 import type { Executor } from '../calls/executor.ts';
 import { type CallDone, type Frame, FramedCall } from '../calls/framed_call.ts';
+import { type LongResponses, memoryOf } from '../calls/long_responses.ts';
 import { NO_SESSION } from '../calls/session_claims.ts';
 import { type Conversation, isRequest } from '../conversation/conversation.ts';
 import type { CallQueues } from './call_queues.ts';
+import { encodeLongValue } from './long_value.ts';
 import type { Meaning } from './meaning.ts';
 import { wireValueOf } from './responses.ts';
 
@@ -30,6 +35,7 @@ const RIGHTS_CHANGED: Problem = {
   code: ErrorCode.UNAVAILABLE,
   message: 'the user was changed while the request waited',
 };
+const TOO_LONG = problemOfResult(answerTooLong() as Result & { type: 'error' }, null);
 const COUNTED_AS = new Map<ErrorCode, FailureCode>([
   [ErrorCode.UNAVAILABLE, 'unavailable'],
   [ErrorCode.TIMEOUT, 'unavailable'],
@@ -50,6 +56,7 @@ export interface DriverCallHost {
   readonly executor: Executor;
   readonly conversation: Conversation;
   readonly queues: CallQueues;
+  readonly longResponses: LongResponses;
 }
 
 export class DriverCall extends FramedCall {
@@ -136,7 +143,7 @@ export class DriverCall extends FramedCall {
     const result = request === null ? null : results[0];
     if (request === null || result === null) {
       if (reply?.type === 'error') this.refuse(problemOfReply(reply));
-      else this.#end({ case: 'reply', value: wireValueOf(reply as Reply) }, null, null);
+      else this.#endWith(reply as Reply, null);
     } else if (result.type === 'error' || result.type === 'script-error') {
       // The conversation logs what a script was denied.
       if (result.type === 'script-error') this.conversation.replyTo('resp', command, request, result);
@@ -148,9 +155,21 @@ export class DriverCall extends FramedCall {
     } else {
       // The text dialect's cursors hold the whole key, so a SCAN may continue at any node.
       const dialect = command.verb === 'ask' && command.form === 'page' ? 'text' : 'resp';
-      const value = wireValueOf(this.conversation.replyTo(dialect, command, request, result));
-      this.#end({ case: 'reply', value }, result, null);
+      this.#endWith(this.conversation.replyTo(dialect, command, request, result), result);
     }
+  }
+
+  #endWith(given: Reply, result: Result | null): void {
+    const reply = inProtocol(given, 3);
+    if (isShort(reply)) this.#end({ case: 'reply', value: wireValueOf(reply) }, result, null);
+    else
+      this.#host.longResponses.add(this, memoryOf(result), (hold) => this.#endInSlices(reply, result, hold));
+  }
+
+  *#endInSlices(reply: Reply, result: Result | null, hold: (bytes: number) => void): Work<void> {
+    const value = yield* encodeLongValue(reply, hold);
+    if (value === null) this.refuse(TOO_LONG, result);
+    else this.#end({ case: 'reply', value }, result, null);
   }
 
   refuse(problem: Problem, result: Result | null = null): void {

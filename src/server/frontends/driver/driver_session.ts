@@ -29,6 +29,7 @@ import { ALLOWANCE_BYTES } from '../../connection/read_admission.ts';
 import { type Body, defectBody, errorBody, type Problem, refusal } from '../calls/errors.ts';
 import { Executor } from '../calls/executor.ts';
 import type { CallDone, FramedCall } from '../calls/framed_call.ts';
+import { LongResponses } from '../calls/long_responses.ts';
 import { Conversation } from '../conversation/conversation.ts';
 import type { FrontendParts } from '../conversation/frontend_parts.ts';
 import { Relay } from '../relay/relay.ts';
@@ -73,6 +74,7 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
   readonly conversation: Conversation;
   readonly executor: Executor;
   readonly queues: CallQueues;
+  readonly longResponses = new LongResponses(() => this.wake());
   readonly #parts: FrontendParts;
   readonly #hub: DriverHub;
   readonly #frames = new FrameReader();
@@ -144,7 +146,7 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
   }
 
   protected get ownBytes(): number {
-    const output = this.#outputBytes + (this.#relays?.longReplyBytes ?? 0);
+    const output = this.#outputBytes + this.longResponses.heldBytes + (this.#relays?.longReplyBytes ?? 0);
     const streams = this.#streamBytes + (this.#subscriptions?.heldBytes ?? 0);
     return this.#callBytes + this.#relayBytes + streams + this.#frames.unreadBytes + output;
   }
@@ -264,6 +266,7 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
     this.executor.onTurnEnd();
     this.queues.pump();
     this.#subscriptions?.pump();
+    this.longResponses.pump(this.#outputBytes + this.connection.bufferedBytes);
     if (this.#relays !== null && this.#outputBytes + this.connection.bufferedBytes < PIECES_BYTES_MAX)
       this.#relays.pump();
     if (!this.isTaking && (this.#calls.size === 0 || !this.hasRoom)) this.close();
@@ -396,7 +399,9 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
       this.#greeting = 'done';
       this.#wantsMaps = hello.features.includes(Feature.ShardMap);
       if (client.isRelaying)
-        this.#relays = new Relays(this.executor, hello, (to, body) => this.send(to, body));
+        this.#relays = new Relays(this.executor, this.longResponses, hello, (to, body) =>
+          this.send(to, body),
+        );
       const value = {
         version: PROTOCOL_VERSION,
         features: Object.values(Feature).filter((feature) => hello.features.includes(feature)),

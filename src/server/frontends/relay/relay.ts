@@ -27,7 +27,7 @@ import type { Message } from '../../../kv/transactions/messages.ts';
 import { isEmptyAnswer } from '../../../kv/transactions/readiness.ts';
 import { hasLostAnswer, isNotOpen } from '../../../kv/transactions/sessions.ts';
 import { KeyCollector } from '../../../kv/transactions/touched_keys.ts';
-import { finish, type Work } from '../../../kv/work.ts';
+import type { Work } from '../../../kv/work.ts';
 import { ClientParser } from '../../../protocol/client_parser.ts';
 import type { ClientCommand, TaskCommand } from '../../../protocol/command.ts';
 import { say } from '../../../protocol/node_commands.ts';
@@ -50,6 +50,7 @@ import {
   refusal,
 } from '../calls/errors.ts';
 import { type CallDone, FramedCall } from '../calls/framed_call.ts';
+import { memoryOf } from '../calls/long_responses.ts';
 import { NO_SESSION } from '../calls/session_claims.ts';
 import { NO_FUNCTION } from '../conversation/binder.ts';
 import { Conversation, isRequest } from '../conversation/conversation.ts';
@@ -242,7 +243,10 @@ export class Relay extends FramedCall implements LongAnswerSender {
     const rests = this.#rests;
     if (rests === null) this.#end(answer);
     else if (this.#sendsPieces) this.#sendPieces(answer, replies, rests[0].rest);
-    else finish(this.#collect(answer, replies, rests));
+    else
+      this.#relays.longResponses.add(this, memoryOf({ type: 'list', items: results }), (hold) =>
+        this.#collect(answer, replies, rests, hold),
+      );
   }
 
   addLongAnswer(rest: LongAnswerRest): Uint8Array[] {
@@ -451,14 +455,21 @@ export class Relay extends FramedCall implements LongAnswerSender {
       else this.#end({ ...answer, replies: replies.with(-1, last) });
     };
     let isFetching = false;
+    const onPiece = (bytes: Uint8Array | null): void => {
+      isFetching = false;
+      if (bytes === null || rest.isDone) end(bytes);
+      else if (longReplies.has(rest)) sendPiece(bytes);
+    };
     longReplies.set(rest, () => {
       if (isFetching) return;
       isFetching = true;
-      rest.next((bytes) => {
-        isFetching = false;
-        if (bytes === null || rest.isDone) end(bytes);
-        else if (longReplies.has(rest)) sendPiece(bytes);
-      }, patience);
+      try {
+        rest.next(onPiece, patience);
+      } catch (error) {
+        rest.close();
+        longReplies.delete(rest);
+        this.onDefect(error);
+      }
     });
     this.#interrupt = () => end(null);
     sendPiece(replies[replies.length - 1]);
@@ -466,7 +477,12 @@ export class Relay extends FramedCall implements LongAnswerSender {
   }
 
   /** Joins the pieces of each long reply, for a call whose replies share one frame. Only a call of one command has pinned answers. */
-  *#collect(answer: Answer, replies: Uint8Array[], rests: readonly Rest[]): Work<void> {
+  *#collect(
+    answer: Answer,
+    replies: Uint8Array[],
+    rests: readonly Rest[],
+    hold: (bytes: number) => void,
+  ): Work<void> {
     let bytes = 0;
     for (const { rest, following } of rests) {
       const pieces = replies.splice(-1);
@@ -475,6 +491,7 @@ export class Relay extends FramedCall implements LongAnswerSender {
         const piece = takePiece(rest);
         pieces.push(piece);
         bytes += piece.length;
+        hold(piece.length);
         if (bytes > RESPONSE_BYTES_MAX) return this.refuse(NOT_REPEATABLE);
         yield SLICE_COST;
       }

@@ -6,11 +6,13 @@ import type { MemoryHolder } from '../../connection/client_memory.ts';
 import { Subscriber } from '../../connection/subscriber.ts';
 import type { Body } from '../calls/errors.ts';
 import type { Executor } from '../calls/executor.ts';
+import type { LongResponses } from '../calls/long_responses.ts';
 import type { LongAnswerRest } from '../resp/long_list.ts';
 
 export class Relays {
   /** Its client is the proxy's connection, which has the user and the subscriptions. */
   readonly executor: Executor;
+  readonly longResponses: LongResponses;
   /** False if the proxy takes only whole replies. */
   readonly takesPieces: boolean;
   /** False if the proxy takes the reply to a write only whole. */
@@ -22,8 +24,14 @@ export class Relays {
   /** The id of the `Listen` request, or 0. */
   #listeningId = 0;
 
-  constructor(executor: Executor, { features }: wire.Hello, send: Relays['send']) {
+  constructor(
+    executor: Executor,
+    longResponses: LongResponses,
+    { features }: wire.Hello,
+    send: Relays['send'],
+  ) {
     this.executor = executor;
+    this.longResponses = longResponses;
     this.takesPieces = features.includes(Feature.RelayPieces);
     this.takesWritePieces = features.includes(Feature.RelayWritePieces);
     this.send = send;

@@ -5,6 +5,7 @@ import { isWrite } from '../../../kv/operations/operation.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import { errorResult, type PiecesResult, type Result } from '../../../kv/requests/result.ts';
 import { ValueList } from '../../../kv/requests/value_list.ts';
+import { replyAfterDefect } from '../../../protocol/defects.ts';
 import type { Reply } from '../../../protocol/reply.ts';
 import { isShort } from '../../../protocol/reply_parts.ts';
 import { type RetryAdvice, styledReply } from '../../../protocol/styled_reply.ts';
@@ -58,13 +59,24 @@ export function respond(
       for (const source of pieces?.sources ?? []) exchange.close(source);
       pieces = null;
     }
-    // Tasks and messages have their replies by now.
-    const reply =
-      request === null || result === null
-        ? (slot.reply as Reply)
-        : call.conversation.replyTo(dialect, command, request, failure ?? result);
-    const long = isShort(reply) ? null : new LongReply(reply, slot, result);
-    const bytes = long?.head() ?? styledReply(reply, slot, retry);
+    let reply: Reply;
+    let long: LongReply | null = null;
+    let bytes: Uint8Array;
+    try {
+      // Tasks and messages have their replies by now.
+      reply =
+        request === null || result === null
+          ? (slot.reply as Reply)
+          : call.conversation.replyTo(dialect, command, request, failure ?? result);
+      if (!isShort(reply)) long = new LongReply(reply, slot, result);
+      bytes = long?.head() ?? styledReply(reply, slot, retry);
+    } catch (error) {
+      reply = replyAfterDefect(error, slot);
+      bytes = styledReply(reply, slot, 'unsafe');
+      for (const source of pieces?.sources ?? []) exchange.close(source);
+      pieces = null;
+      long = null;
+    }
     executor.count(slot, result, reply.type === 'error' ? (reply.code ?? 'rejected') : null, ms);
     if (reply.type === 'error')
       features.events.errorReply(
