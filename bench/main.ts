@@ -26,6 +26,7 @@ import { benchRebuild } from './rebuild.ts';
 import { benchRig } from './rig.ts';
 import { benchScale } from './scale.ts';
 import { benchSearch } from './search/main.ts';
+import { benchSeries } from './series.ts';
 import { benchShards } from './shards/main.ts';
 import { benchSketches } from './sketches.ts';
 import { benchSoak } from './soak.ts';
@@ -60,6 +61,7 @@ const BENCHES = [
   benchVectors,
   benchSearch,
   benchSketches,
+  benchSeries,
   benchRig,
 ];
 

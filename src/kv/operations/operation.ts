@@ -95,7 +95,15 @@ export type Execution<R> = R extends PointRead
             };
 
 /** The result of a scan of all shards, or another scan that they must answer first. */
-export type Combined = Result | { readonly again: LongRead };
+export type Combined =
+  | Result
+  | {
+      readonly again: LongRead;
+      /** Takes their answers to it in place of the operation's own, and so keeps what it has made of the earlier ones. */
+      readonly combine?: Combine;
+    };
+
+export type Combine = (read: LongRead, results: readonly Result[], holder: Holder) => Work<Combined>;
 
 export interface Anchor {
   readonly read: PointRead;
@@ -194,7 +202,7 @@ const DEFAULTS = {
   divide: null as ((point: Point, group: Grouping) => Division) | null,
   divideInOrder: null as ((point: Point) => Division) | null,
   merge: null as ((read: LongRead, one: Result, other: Result) => Result) | null,
-  combine: null as ((read: LongRead, results: readonly Result[], holder: Holder) => Work<Combined>) | null,
+  combine: null as Combine | null,
   sources: null as ((reading: Reading, read: CollectionScan) => ScanSources) | null,
   indexWaitMs: (_read: Request): number => 0,
   narrow: (read: LongRead, _merged: Result): LongRead => read,

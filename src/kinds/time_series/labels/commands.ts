@@ -1,5 +1,6 @@
 /** TS.QUERYINDEX, TS.MGET, TS.MRANGE and TS.MREVRANGE. */
 
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { bucketRange } from '../../../kv/records/key_space.ts';
 import { type Invalid, isInvalid, isWord, wrongCount } from '../../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../../protocol/command.ts';
@@ -7,7 +8,7 @@ import { ANY, define, readsKey } from '../../../protocol/definition.ts';
 import { parseRange } from '../series/range.ts';
 import { indexOfWord, parseAggregator, refusal, type Words } from '../series/words.ts';
 import { combineQuery } from './combine.ts';
-import { parseFilters } from './filters.ts';
+import { type Filter, parseFilters } from './filters.ts';
 import { QUERY_FIELDS, type Query } from './query.ts';
 import { type Presentation, queryReply } from './replies.ts';
 import { scanLabels } from './scan.ts';
@@ -30,7 +31,7 @@ export const QUERY_COMMANDS = define('series-query', {
       ...COMMAND,
       help: ['filter...', 'The keys of the series whose labels match'],
       args: [1, ANY],
-      parse: (args, context) => commandOf(context, args, { shows: 'keys' }, PLAIN),
+      parse: (args, context) => commandOf(context, parseFilters(args), { shows: 'keys' }, PLAIN),
     },
     'TS.MGET': {
       ...COMMAND,
@@ -54,6 +55,7 @@ export const QUERY_COMMANDS = define('series-query', {
   is: 'collection-scan',
   label: 'a query by labels',
   fields: QUERY_FIELDS,
+  peerRevision: ({ isCompact }) => (isCompact === true ? PeerRevision.LongReplies : 0),
   answersValues: true,
   usesIndexes: true,
   // Any key of the bucket may have got the labels.
@@ -63,16 +65,15 @@ export const QUERY_COMMANDS = define('series-query', {
 });
 
 function commandOf(
-  { bucket }: CommandContext,
-  words: Words,
+  context: CommandContext,
+  filters: Filter[] | Invalid,
   options: Pick<Query, 'shows'> & Partial<Query>,
   presentation: Presentation,
 ): ClientCommand {
-  const filters = parseFilters(words);
   if (isInvalid(filters)) return filters;
   const query: Query = {
     type: 'series-query',
-    bucket,
+    bucket: context.bucket,
     filters,
     range: null,
     showsLatest: false,
@@ -81,6 +82,10 @@ function commandOf(
     reducer: null,
     askedRules: [],
     openBuckets: null,
+    ...(mayUse(context, PeerRevision.LongReplies) && {
+      isCompact: true,
+      selected: presentation.selected ?? undefined,
+    }),
     ...options,
   };
   return ask(query, (result) => queryReply(query, presentation, result));
@@ -93,7 +98,7 @@ function parseLast(args: Words, context: CommandContext, verb: string): ClientCo
   if (isInvalid(shown)) return shown;
   const { withLabels, selected } = shown;
   const options = { shows: 'last', showsLatest: indexOfWord(args, 'LATEST') >= 0, withLabels } as const;
-  return commandOf(context, args.slice(filterAt + 1), options, { ...PLAIN, selected });
+  return commandOf(context, parseFilters(args.slice(filterAt + 1)), options, { ...PLAIN, selected });
 }
 
 function parseRanges(args: Words, context: CommandContext, verb: string, direction: 1 | -1): ClientCommand {
@@ -104,23 +109,26 @@ function parseRanges(args: Words, context: CommandContext, verb: string, directi
   const shown = parseShownLabels(args);
   if (isInvalid(shown)) return shown;
   if (groupAt >= 0 && groupAt < filterAt) return refusal('GROUPBY should always come after filter');
-  const filters = args.slice(filterAt + 1, groupAt < 0 ? undefined : groupAt);
-  if (filters.length === 0) return refusal('missing labels for filter argument');
+  const words = args.slice(filterAt + 1, groupAt < 0 ? undefined : groupAt);
+  if (words.length === 0) return refusal('missing labels for filter argument');
+  const filters = parseFilters(words);
   const { withLabels, selected } = shown;
   const options = { shows: 'range', range, showsLatest: range.showsLatest, withLabels } as const;
-  const ungrouped = commandOf(context, filters, options, { ...PLAIN, selected });
-  if (groupAt < 0 || isInvalid(ungrouped)) return ungrouped;
+  if (groupAt < 0 || isInvalid(filters)) return commandOf(context, filters, options, { ...PLAIN, selected });
   if (args.length !== groupAt + 4 || !isWord(args[groupAt + 2], 'REDUCE')) return wrongCount(verb);
   const reducer = parseAggregator(args[groupAt + 3]);
   if (reducer === null || ['first', 'last', 'twa'].includes(reducer)) return refusal('Invalid reducer type');
   if (range.aggregators.length > 1)
     return refusal('GROUPBY is not allowed when multiple aggregators are specified');
-  const count = direction === 1 ? range.count : Number.MAX_SAFE_INTEGER;
+  const grouped = { ...options, groupBy: args[groupAt + 1], reducer };
+  if (direction === 1 || mayUse(context, PeerRevision.LongReplies))
+    return commandOf(context, filters, grouped, { ...PLAIN, selected });
+  const ascending = { ...range, direction: 1, count: Number.MAX_SAFE_INTEGER } as const;
   return commandOf(
     context,
     filters,
-    { ...options, range: { ...range, direction: 1, count }, groupBy: args[groupAt + 1], reducer },
-    { selected, reversedCount: direction === 1 ? null : range.count },
+    { ...grouped, range: ascending },
+    { selected, reversedCount: range.count },
   );
 }
 

@@ -1,10 +1,8 @@
 /** The filters of a query by labels, such as `room=(hall,attic)`. */
 
 import { bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
-import { equalBytes } from '../../../codec/bytes.ts';
 import * as field from '../../../kv/requests/field_codecs.ts';
 import type { Invalid } from '../../../protocol/arguments.ts';
-import type { Label } from '../series/properties.ts';
 import { refusal, type Words } from '../series/words.ts';
 
 export interface Filter {
@@ -32,8 +30,8 @@ const SIGNS = [
   { sign: '=', separator: /=+/, type: 'in', withoutValue: 'absent' },
 ] as const;
 
-/** A query compares each series that it finds with each value. */
-const VALUES_MAX = 16_384;
+/** They are parsed and forwarded without a pause. */
+const VALUES_MAX = 32_768;
 
 export function parseFilters(words: Words): Filter[] | Invalid {
   const filters: Filter[] = [];
@@ -62,13 +60,4 @@ function parseFilter(text: string): Filter | null {
   if (value === undefined || !value.endsWith(')')) return null;
   const values = value === ')' ? [] : value.slice(0, -1).split(',', VALUES_MAX + 1);
   return values.includes('') ? null : filterOf(form.type, values);
-}
-
-/** A series may have one name several times. */
-export function matches({ type, name, values }: Filter, labels: readonly Label[]): boolean {
-  const needsValue = type === 'in' || type === 'not-in';
-  const isFound = labels.some(
-    (label) => equalBytes(label[0], name) && (!needsValue || values.some((one) => equalBytes(label[1], one))),
-  );
-  return isFound === (type === 'in' || type === 'present');
 }

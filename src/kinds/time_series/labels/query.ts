@@ -1,15 +1,14 @@
 /** A query by labels as it travels between nodes, and its answer. The client's node makes the reply of that (`replies.ts`). */
 
-import { slabBytes } from '../../../codec/slab.ts';
 import { bytesOf, itemsOf } from '../../../kv/requests/division.ts';
 import * as field from '../../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { listResult, valueResult } from '../../collection/answer_list.ts';
 import { RANGE, type Range } from '../series/range.ts';
-import { DOUBLE_BYTES, type Samples } from '../series/samples.ts';
 import { AGGREGATORS, type Aggregator } from '../series/summary.ts';
 import { FILTER, type Filter } from './filters.ts';
+import type { PackedRows } from './packed_rows.ts';
 
 declare module '../../../kv/requests/request.ts' {
   interface CollectionScans {
@@ -27,11 +26,31 @@ declare module '../../../kv/requests/request.ts' {
       readonly askedRules: readonly Uint8Array[];
       /** Those answers. Null until they were asked for. */
       readonly openBuckets: readonly Uint8Array[] | null;
+      /** The answer may have compressed rows, and a shard may answer in pages. Only such a query has the fields below. */
+      readonly isCompact?: boolean | undefined;
+      /** With `withLabels`: the answer needs only these. */
+      readonly selected?: readonly Uint8Array[] | undefined;
+      /** Only these shards answer, each with its next page. */
+      readonly pageStarts?: readonly PageStart[] | undefined;
     };
   }
 }
 
 export type Query = RequestOf<'series-query'>;
+
+export interface PageStart {
+  /** The first of the shard. */
+  readonly slot: number;
+  readonly key: Uint8Array;
+}
+
+const PAGE_START: field.Codec<PageStart> = {
+  encode: ({ slot, key }) => [slot, key],
+  decode(raw) {
+    const [slot, key] = field.decodeList(raw);
+    return { slot: field.decodeNumber(slot), key: field.decodeBytes(key) };
+  },
+};
 
 export const QUERY_FIELDS = {
   bucket: field.text,
@@ -45,6 +64,9 @@ export const QUERY_FIELDS = {
   askedRules: field.list(field.bytes),
   openBuckets: field.nullable(field.list(field.bytes)),
   visible: field.patterns,
+  isCompact: field.optional(field.flag),
+  selected: field.optional(field.list(field.bytes)),
+  pageStarts: field.optional(field.list(PAGE_START)),
 };
 
 /** One series or one group of an answer. */
@@ -53,21 +75,24 @@ export interface Found {
   readonly key: Uint8Array;
   /** As a series stores them. Empty if the query does not need them. */
   readonly labels: Uint8Array;
-  /** See `packRows`. */
-  readonly rows: Uint8Array;
+  readonly rows: PackedRows;
   /** The keys of a group's series. */
   readonly sources: readonly Uint8Array[];
 }
 
 export const EMPTY: Uint8Array = new Uint8Array(0);
 
-export function foundResult({ key, labels, rows, sources }: Found): Result {
-  return listResult([key, labels, rows, ...sources].map(valueResult));
+/** A list of the fields, with the sources inlined. Rows with blocks are a list too, which begins with the plain ones. */
+export function foundResult({ key, labels, rows: { plain, blocks }, sources }: Found): Result {
+  const rows = blocks.length === 0 ? valueResult(plain) : listResult([plain, ...blocks].map(valueResult));
+  return listResult([valueResult(key), valueResult(labels), rows, ...sources.map(valueResult)]);
 }
 
 export function foundOf(result: Result): Found {
   const all = bytesIn(result);
-  return { key: all[0], labels: all[1], rows: all[2], sources: all.slice(3) };
+  const packed = itemsOf(result)[2];
+  const [plain, ...blocks] = packed.type === 'list' ? bytesIn(packed) : [all[2]];
+  return { key: all[0], labels: all[1], rows: { plain, blocks }, sources: all.slice(3) };
 }
 
 export function bytesIn(list: Result): Uint8Array[] {
@@ -77,39 +102,4 @@ export function bytesIn(list: Result): Uint8Array[] {
 /** How many values a row has. */
 export function widthOf({ range }: Query): number {
   return Math.max(1, range?.aggregators.length ?? 0);
-}
-
-/** Row after row, each with its time and its values as little-endian doubles. */
-export function packRows({ times, values }: Samples): Uint8Array {
-  const bytes = slabBytes(DOUBLE_BYTES * (times.length + values.length));
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  const width = values.length / times.length;
-  for (let row = 0, offset = 0; row < times.length; row++) {
-    view.setFloat64(offset, times[row], true);
-    offset += DOUBLE_BYTES;
-    for (let at = row * width; at < (row + 1) * width; at++, offset += DOUBLE_BYTES)
-      view.setFloat64(offset, values[at], true);
-  }
-  return bytes;
-}
-
-/** Reads what `packRows` has written. */
-export class PackedRows {
-  readonly length: number;
-  readonly width: number;
-  readonly #view: DataView;
-
-  constructor(bytes: Uint8Array, width = 1) {
-    this.width = width;
-    this.length = bytes.length / DOUBLE_BYTES / (1 + width);
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  }
-
-  time(row: number): number {
-    return this.value(row, -1);
-  }
-
-  value(row: number, column = 0): number {
-    return this.#view.getFloat64(DOUBLE_BYTES * (row * (1 + this.width) + 1 + column), true);
-  }
 }

@@ -3,171 +3,136 @@
  * the other filters. So the cost follows that filter's matches, and not the number of keys.
  */
 
+import { size } from '../../../base/sizes.ts';
 import { type ByteText, bytesOfText, byteTextOf } from '../../../codec/byte_text.ts';
-import { concatBytes, equalBytes } from '../../../codec/bytes.ts';
-import { hasKey } from '../../../codec/slots.ts';
-import { answerBytes } from '../../../kv/operations/request_batch.ts';
+import { equalBytes } from '../../../codec/bytes.ts';
+import { hasKey, SLOTS } from '../../../codec/slots.ts';
 import { Visibility } from '../../../kv/reads/visibility.ts';
-import type { KeyRange } from '../../../kv/records/key_value_store.ts';
-import { Refused } from '../../../kv/records/live_keys.ts';
 import type { Reading, Steps } from '../../../kv/records/reading.ts';
-import { answerTooLong } from '../../../kv/requests/answers.ts';
-import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
-import { listResult, valueResult } from '../../collection/answer_list.ts';
+import type { Work } from '../../../kv/work.ts';
+import { countResult, listResult, valueResult } from '../../collection/answer_list.ts';
 import { openSampleOf, seriesAt } from '../rules/links.ts';
-import { decodeLabels } from '../series/properties.ts';
+import { encodeLabels } from '../series/properties.ts';
 import { rowsOf } from '../series/rows.ts';
 import type { Sample } from '../series/samples.ts';
 import { SERIES_LAYOUT, Series } from '../series/series.ts';
-import { finishQuery, mergeRuns } from './combine.ts';
-import { type Filter, matches } from './filters.ts';
-import { isListedWhole, postingsOf } from './label_index.ts';
-import { EMPTY, foundResult, PackedRows, packRows, type Query } from './query.ts';
+import { Answer } from './answer.ts';
+import { candidatesOf } from './candidates.ts';
+import { Groups } from './groups.ts';
+import { labelNamed, Selection } from './label_lists.ts';
+import { Matcher } from './matcher.ts';
+import { packPlain, unpackPlain } from './packed_rows.ts';
+import { EMPTY, foundResult, type Query } from './query.ts';
 
 /** In nanoseconds. */
 const SERIES_WORK = 3000;
-const COMPARISON_WORK = 10;
-const VALUE_WORK = 30;
-const RANGE_WORK = 5000;
-/** The memory of a key in a list, or of a series in an answer, besides its bytes. */
-const KEY_BYTES = 48;
-const FOUND_BYTES = 600;
-/** The filters' postings are read up to this many, and then up to ever more, until those of one filter end. */
-const FIRST_LIMIT = 128;
-const LIMIT_FACTOR = 8;
+/** The memory of the pages of all shards together: see `combine.ts`. A page ends with the series that fills it. */
+const PAGES_BYTES = size('series-pages-bytes', 8 * 1024 * 1024, 1024);
 
 export function* scanLabels(reading: Reading, query: Query): Steps<Result> {
   if (query.askedRules.length > 0) return yield* answerRules(reading, query);
-  const { keys } = reading;
-  const { shard } = keys.state;
-  const { bucket } = query;
-  const visibility = new Visibility(query.visible);
-  const openBuckets = new OpenBuckets(reading, query);
-  const { names, filters } = yield* candidatesOf(reading, query);
-  const comparisons = filters.reduce((sum, { values }) => sum + 1 + values.length, 0);
-  const answer = new Answer(reading);
-  for (const name of names) {
-    if (reading.spend(SERIES_WORK)) yield;
-    const key = bytesOfText(name);
-    if (!visibility.shows(key) || (shard !== null && !hasKey(shard, key))) continue;
-    const found = keys.find(bucket, key);
-    if (found?.tag !== SERIES_LAYOUT.tag) continue;
-    const series =
-      query.shows === 'keys' && filters.length === 0 ? null : Series.of(keys, { bucket, key }, found);
-    if (series !== null && filters.length > 0) {
-      const labels = decodeLabels(series.labelBytes);
-      reading.spend(COMPARISON_WORK * comparisons * labels.length);
-      if (!filters.every((filter) => matches(filter, labels))) continue;
-    }
-    if (series === null || query.shows === 'keys') {
-      answer.add(valueResult(key));
-      continue;
-    }
-    const latest = query.showsLatest ? openBuckets.of(key, series) : null;
-    const rows = yield* readRows(reading, query, series, latest, answer);
-    const needsLabels = query.withLabels || query.groupBy !== null;
-    answer.add(foundResult({ key, labels: needsLabels ? series.labelBytes : EMPTY, rows, sources: [] }));
-  }
-  if (shard === null) return yield* reading.run(finishQuery(query, answer.items, reading));
-  return listResult([listResult(answer.items), listResult(openBuckets.missing.map(valueResult))]);
+  return yield* new LabelScan(reading, query).run();
 }
 
-/** The items of an answer, within its limit and the memory of reads. */
-class Answer {
-  readonly items: Result[] = [];
+class LabelScan {
   readonly #reading: Reading;
-  #bytes = 0;
+  readonly #query: Query;
+  readonly #answer: Answer;
+  readonly #openBuckets: OpenBuckets;
+  readonly #selection: Selection | null;
+  /** Null on a shard, which leaves the groups to the client's node. */
+  readonly #groups: Groups | null;
+  readonly #pageBytes: number;
+  /** The key with which the next page begins. */
+  #next: Uint8Array | null = null;
 
-  constructor(reading: Reading) {
+  constructor(reading: Reading, query: Query) {
+    const { shard } = reading.keys.state;
+    const { groupBy, selected, isCompact } = query;
+    const share = shard === null ? 1 : (shard.end - shard.first) / SLOTS;
     this.#reading = reading;
+    this.#query = query;
+    this.#answer = new Answer(query, reading, share);
+    this.#openBuckets = new OpenBuckets(reading, query);
+    this.#selection = selected === undefined ? null : new Selection(selected);
+    this.#groups = groupBy !== null && shard === null ? new Groups(query, reading) : null;
+    this.#pageBytes =
+      groupBy !== null && isCompact === true ? share * PAGES_BYTES.value : Number.POSITIVE_INFINITY;
   }
 
-  /** @throws Refused if so many more bytes would not fit. */
-  check(bytes: number): void {
-    if (this.#bytes + bytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());
+  *run(): Steps<Result> {
+    const { shard } = this.#reading.keys.state;
+    const { pageStarts } = this.#query;
+    const from = pageStarts === undefined ? EMPTY : pageStarts.find(({ slot }) => slot === shard?.first)?.key;
+    if (from !== undefined) yield* this.#scan(byteTextOf(from));
+    if (this.#groups !== null) return yield* this.#reading.run(this.#groups.finish());
+    const found = listResult(this.#answer.items);
+    if (shard === null) return found;
+    const next = this.#next === null ? [] : [countResult(shard.first), valueResult(this.#next)];
+    return listResult([found, listResult(this.#openBuckets.missing.map(valueResult)), ...next]);
   }
 
-  add(item: Result): void {
-    const bytes = answerBytes(item);
-    this.check(bytes);
-    this.#bytes += bytes;
-    this.#reading.hold(bytes + (item.type === 'list' ? FOUND_BYTES : FOUND_BYTES / 4));
-    this.items.push(item);
-  }
-}
-
-interface Candidates {
-  /** The keys that may match, in order and each once. */
-  readonly names: readonly ByteText[];
-  /** Those that their postings have not proved. */
-  readonly filters: readonly Filter[];
-}
-
-function* candidatesOf(reading: Reading, { bucket, filters }: Query): Steps<Candidates> {
-  const choices = filters.filter(({ type }) => type === 'in');
-  for (let limit = choices.length === 1 ? Number.POSITIVE_INFINITY : FIRST_LIMIT; ; limit *= LIMIT_FACTOR) {
-    for (const choice of choices) {
-      const { name, values } = choice;
-      const ranges = values.map((value) => postingsOf(bucket, [name, value]));
-      const runs = yield* keysIn(reading, [postingsOf(bucket, null), ...ranges], limit);
-      if (runs === null) continue;
-      const isProved = runs[0].length === 0 && isListedWhole(name) && values.every(isListedWhole);
-      const names = yield* reading.run(mergeRuns(runs, compareTexts));
-      return { names, filters: isProved ? filters.filter((filter) => filter !== choice) : filters };
+  *#scan(from: ByteText): Steps<void> {
+    const [reading, query] = [this.#reading, this.#query];
+    const { keys } = reading;
+    const { shard } = keys.state;
+    const { bucket } = query;
+    const visibility = new Visibility(query.visible);
+    const { names, filters } = yield* candidatesOf(reading, query);
+    const matcher = new Matcher();
+    for (const filter of names.length > 0 ? filters : []) yield* reading.run(matcher.add(filter));
+    for (const name of names) {
+      if (name < from) continue;
+      if (reading.spend(SERIES_WORK)) yield;
+      const key = bytesOfText(name);
+      if (!visibility.shows(key) || (shard !== null && !hasKey(shard, key))) continue;
+      // The limit on what a command reads applies to each series, since none is kept.
+      keys.touchedBytes = 0;
+      const found = keys.find(bucket, key);
+      if (found?.tag !== SERIES_LAYOUT.tag) continue;
+      const series =
+        query.shows === 'keys' && filters.length === 0 ? null : Series.of(keys, { bucket, key }, found);
+      if (series !== null && filters.length > 0 && !(yield* reading.run(matcher.matches(series.labelBytes))))
+        continue;
+      if (series === null || query.shows === 'keys') {
+        this.#answer.add(valueResult(key));
+        continue;
+      }
+      const latest = query.showsLatest ? this.#openBuckets.of(key, series) : null;
+      if (this.#answer.heldBytes >= this.#pageBytes) this.#next ??= key;
+      if (this.#next === null) yield* reading.run(this.#add(key, series, latest));
+      // The first page asks for the open buckets of all pages.
+      else if (!query.showsLatest || query.openBuckets !== null) return;
     }
   }
-}
 
-function compareTexts(one: ByteText, other: ByteText): number {
-  return one < other ? -1 : Number(one > other);
-}
-
-/** The keys of each range of postings. Null if the ranges after the first have more than `limit`. */
-function* keysIn(
-  reading: Reading,
-  ranges: readonly Required<KeyRange>[],
-  limit: number,
-): Steps<ByteText[][] | null> {
-  const runs: ByteText[][] = [];
-  let count = 0;
-  for (const range of ranges) {
-    const run: ByteText[] = [];
-    yield* reading.each(range, (at) => {
-      const posting = at.key();
-      run.push(byteTextOf(posting, range.gte.length));
-      reading.hold(KEY_BYTES + posting.length - range.gte.length);
-      return runs.length > 0 && ++count > limit ? 'end' : 'more';
-    });
-    if (count > limit) return null;
-    runs.push(run);
-    if (reading.spend(RANGE_WORK)) yield;
+  *#add(key: Uint8Array, series: Series, latest: Sample | null): Work<void> {
+    const { range, groupBy } = this.#query;
+    const takeCost = (): number => series.takeCost();
+    const label = groupBy === null ? null : yield* labelNamed(series.labelBytes, groupBy);
+    if (groupBy !== null && label === null) return;
+    if (this.#groups !== null && label !== null && range !== null)
+      return yield* this.#groups.add(key, label[1], rowsOf(series, range, latest), takeCost);
+    const labels = label === null ? yield* this.#shownLabels(series) : encodeLabels([label]);
+    const rows =
+      range === null
+        ? { plain: packSample(latest ?? series.last), blocks: [] }
+        : yield* this.#answer.pack(rowsOf(series, range, latest), takeCost);
+    this.#answer.add(foundResult({ key, labels, rows, sources: [] }));
+    yield takeCost();
   }
-  return runs;
-}
 
-function* readRows(
-  reading: Reading,
-  { range }: Query,
-  series: Series,
-  latest: Sample | null,
-  answer: Answer,
-): Steps<Uint8Array> {
-  if (range === null) return packSample(latest ?? series.last);
-  const pieces: Uint8Array[] = [];
-  let bytes = 0;
-  for (const rows of rowsOf(series, range, latest)) {
-    const piece = packRows(rows);
-    if (piece.length > 0) pieces.push(piece);
-    bytes += piece.length;
-    answer.check(bytes);
-    if (reading.spend(1000 * series.takeCost() + VALUE_WORK * rows.values.length)) yield;
+  *#shownLabels(series: Series): Work<Uint8Array> {
+    if (!this.#query.withLabels) return EMPTY;
+    if (this.#selection === null) return series.labelBytes;
+    const picked = new Set(yield* this.#selection.pick(series.labelBytes));
+    return encodeLabels([...picked].filter((label) => label !== undefined)).slice();
   }
-  return pieces.length === 1 ? pieces[0] : concatBytes(pieces);
 }
 
 function packSample(sample: Sample | null): Uint8Array {
-  return sample === null ? EMPTY : packRows({ times: [sample.ms], values: [sample.value] });
+  return sample === null ? EMPTY : packPlain({ times: [sample.ms], values: [sample.value] });
 }
 
 /** Finds the samples of LATEST. The source of a rule may be in another shard: see `combine.ts`. */
@@ -190,8 +155,10 @@ class OpenBuckets {
     if (source === null) return null;
     if (shard === null || hasKey(shard, source)) return openBucketOf(this.#reading, this.#query, source, key);
     if (this.#query.openBuckets === null) this.missing.push(source, key);
-    const rows = new PackedRows(this.#given.get(byteTextOf(key)) ?? EMPTY);
-    return rows.length === 0 ? null : { ms: rows.time(0), value: rows.value(0) };
+    const given = this.#given.get(byteTextOf(key)) ?? EMPTY;
+    if (given.length === 0) return null;
+    const { times, values } = unpackPlain(given, 1, 0, 1);
+    return { ms: times[0], value: values[0] };
   }
 }
 
@@ -210,7 +177,7 @@ function openBucketOf(
 function* answerRules(reading: Reading, query: Query): Steps<Result> {
   const { shard } = reading.keys.state;
   const { askedRules } = query;
-  const answer = new Answer(reading);
+  const answer = new Answer(query, reading);
   for (let at = 0; at < askedRules.length; at += 2) {
     if (reading.spend(SERIES_WORK)) yield;
     if (shard !== null && !hasKey(shard, askedRules[at])) continue;

@@ -8,7 +8,14 @@ import type { CommandTarget } from '../../../kv/evaluation/evaluation.ts';
 import { type Action, NEW_SESSION } from '../../../kv/evaluation/locked_shard.ts';
 import type { Footprint } from '../../../kv/operations/footprint.ts';
 import { footprintOf } from '../../../kv/operations/footprint.ts';
-import { isLongRead, isPoint, isWrite, keysOf, operationOf } from '../../../kv/operations/operation.ts';
+import {
+  type Combined,
+  isLongRead,
+  isPoint,
+  isWrite,
+  keysOf,
+  operationOf,
+} from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { inOnePiece } from '../../../kv/reads/long_answer.ts';
 import { wrongTypeResult } from '../../../kv/records/live_keys.ts';
@@ -236,19 +243,21 @@ export class LockedShards<Part extends { readonly first: number } = Shard> imple
   *#callAll(step: Command): Work<Result> {
     const held = this.#joins.open();
     try {
-      return yield* this.#joinAll(step, held);
+      let joined = yield* this.#joinAll(step, held);
+      while ('again' in joined) joined = yield* this.#joinAll(joined.again as Command, held, joined.combine);
+      return joined;
     } finally {
       held.close();
     }
   }
 
-  *#joinAll(step: Command, held: Holder): Work<Result> {
+  *#joinAll(step: Command, held: Holder, combine = operationOf(step).combine): Work<Combined> {
     if (
       this.#all.reduce((slots, { shard, end, keys }) => slots + (keys === null ? end - shard.first : 0), 0) <
       SLOTS
     )
       throw new NotLocked('all');
-    const { merge, combine, finish, label } = operationOf(step);
+    const { merge, finish, label } = operationOf(step);
     if (isLongRead(step) && merge === null && combine === null)
       return errorResult('invalid', `'${label}' cannot read several shards`);
     const results: Result[] = [];
@@ -272,7 +281,8 @@ export class LockedShards<Part extends { readonly first: number } = Shard> imple
     }
     if (isLongRead(step) && combine !== null) {
       const combined = yield* combine(step, results, held);
-      return 'again' in combined ? yield* this.#callAll(combined.again as Command) : combined;
+      for (const result of results) held.hold(-heapBytesOf(result));
+      return combined;
     }
     if (!isLongRead(step) || merge === null) return results[0];
     // Merging in pairs copies each item only log(shards) times.

@@ -13,10 +13,10 @@ import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { SLOTS, type SlotRange } from '../../../codec/slots.ts';
 import { footprintOf, WRONG_SHARD } from '../../../kv/operations/footprint.ts';
 import {
+  type Combine,
   isCollectionScan,
   isPoint,
   keysOf,
-  type Operation,
   operationOf,
 } from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
@@ -254,13 +254,13 @@ export class ShardReads<Some extends ReadShard = Shard> {
 
   *#scanAndCombine(
     asked: LongRead & Read,
-    combine: NonNullable<Operation['combine']>,
+    firstCombine: Combine,
     firstParts: readonly Part<Some>[],
     marks: Mark[],
     requester: Requester,
     memory: JoinMemory,
   ): Task<Result> {
-    for (let read = asked; ;) {
+    for (let [read, combine] = [asked, firstCombine]; ;) {
       const results: Result[] = [];
       let bytes = 0;
       marks.length = 0;
@@ -286,6 +286,7 @@ export class ShardReads<Some extends ReadShard = Shard> {
       for (const result of results) memory.forget(result);
       witness?.onDerived(combined.again, read);
       read = combined.again as LongRead & Read;
+      combine = combined.combine ?? firstCombine;
     }
   }
 
