@@ -30,6 +30,11 @@ const DATA = [`SET ${A} a`, `SET ${B} b`, 'HSET h f v', 'FT.CREATE i SCHEMA f TA
 
 const rowOf = (verb: string) => COMMAND_TABLE.find(utf8(verb));
 
+function plantInReply(verb: string): void {
+  const { parse } = rowOf(verb) ?? expect.unreachable();
+  plant(rowOf(verb), 'parse', (...args: Parameters<typeof parse>) => ({ ...parse(...args), form: fail }));
+}
+
 /** Returns a check that the pins from now on were released, and that no node holds memory for reads or a lock. */
 function watchResources(rig: ShardRig): () => void {
   const pins = new Set<object>();
@@ -83,6 +88,7 @@ const CASES: Record<string, readonly [plantIt: () => void, command: string | str
     () => plantInOperation('length', 'run'),
     ['EVAL', "redis.call('del', KEYS[1], KEYS[2]) return redis.call('strlen', KEYS[2])", '2', A, B],
   ],
+  reply: [() => plantInReply('HLEN'), 'HLEN h'],
   interpreter: [() => plant(Sandbox.prototype, 'takeResult'), ['EVAL', 'return 1', '0']],
   compiler: [() => plant(Sandbox.prototype, 'compile'), ['SCRIPT', 'LOAD', 'return 2']],
 };
@@ -178,11 +184,17 @@ describe.each([1, 2])('with %i shards', (shards) => {
     expect(ways.leader.raw.ask('HLEN h\r\nPING\r\n', 10)).toMatch(/^-ERR a defect .*\r\n\+PONG\r\n$/);
   });
 
+  it('a write whose reply cannot be made is not reported as not executed', () => {
+    expectDefects();
+    plantInReply('INCR');
+    for (const client of Object.values(ways))
+      expect(client.pipeline('SET {h}n 1', 'INCR {h}n', 'GET {h}n')).toEqual(['OK', UNKNOWN, '2']);
+  });
+
   it("a driver's write whose response cannot be made is not reported as not executed", () => {
     expectDefects();
     const once = driver.open();
-    const { parse } = rowOf('INCR') ?? expect.unreachable();
-    plant(rowOf('INCR'), 'parse', (...args: Parameters<typeof parse>) => ({ ...parse(...args), form: fail }));
+    plantInReply('INCR');
     expect(driver.call(command('INCR driven', once(0, 1))).error).toMatchObject({
       code: 'UNKNOWN_OUTCOME',
       retryable: false,
