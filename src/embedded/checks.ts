@@ -94,10 +94,10 @@ export function checkDeletedRange(range: Range<unknown>): void {
 
 /** @throws EnvelopeError `INVALID` */
 export function checkedTtlMs(ttlMs: number): number {
-  if (Number.isSafeInteger(ttlMs) && ttlMs > 0 && ttlMs <= TIME_MS_MAX) return ttlMs;
+  if (Number.isSafeInteger(ttlMs) && ttlMs > 0) return Math.min(ttlMs, TIME_MS_MAX);
   throw new EnvelopeError(
     'INVALID',
-    `ttlMs is ${describeValue(ttlMs)}: it is a whole number of milliseconds from 1 to ${TIME_MS_MAX}`,
+    `ttlMs is ${describeValue(ttlMs)}: it is a whole number of milliseconds from 1 to ${Number.MAX_SAFE_INTEGER}`,
   );
 }
 

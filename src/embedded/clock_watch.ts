@@ -35,7 +35,7 @@ export class ClockWatch {
     if (this.#isStopped || this.#isTicking) return;
     const state = this.#options.state();
     if (isRestoring(state)) this.#tick();
-    else if (remembersJump(state)) this.#lookLater();
+    else if (remembersJump(state) || state.catalogue.hasFixedDeadlines) this.#lookLater();
   }
 
   stop(): void {

@@ -134,6 +134,7 @@ it('tells of the expiries that a correction of the clocks has moved', () => {
   const { rig, client, changes } = following();
   const copy = new EventCopy();
   client.pipeline('SET k v EX 90000', 'HSETEX h EX 90000 FIELDS 1 f v', 'SET lasting v', 'XADD s * f v');
+  client.pipeline('SET point v EXAT 2000000000', 'HSETEX points EXAT 2000000000 FIELDS 1 f v');
   copy.apply(changes.take());
   rig.machine(1).clock.jumpWallMs(-3_600_000);
   rig.run(5000);

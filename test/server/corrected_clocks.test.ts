@@ -1,5 +1,6 @@
 /** Once a majority's wall clocks are right, so are points in time. Durations stay accurate, and a minority moves nothing. */
 import { describe, expect, it } from 'vitest';
+import { PeerRevision } from '../../src/base/peer_revision.ts';
 import { isRestoring } from '../../src/kv/expiry/restore_deadlines.ts';
 import { keyIn, ShardRig } from '../shards/rig.ts';
 
@@ -150,11 +151,11 @@ describe.each([1, 3])('%i nodes', (nodes) => {
     (ms) => {
       const rig = new ClockRig(nodes, { clockSettlingMs: 0 });
       const atMs = rig.trueMs + HOUR_MS;
-      rig.ask(`SET old v PXAT ${atMs}`);
+      rig.ask(`SET old v PXAT ${atMs}`, `SET lock v PX ${HOUR_MS}`);
       for (const aheadMs of [ms, 0]) {
         rig.setClocks(aheadMs);
         rig.run(500);
-        rig.expectTrue(atMs - rig.ask('PTTL old')[0]);
+        rig.expectTrue(atMs - rig.ask('PTTL lock')[0]);
       }
       rig.expectRightTimes();
       expect(rig.ask('PEXPIRETIME old')).toEqual([atMs]);
@@ -258,6 +259,144 @@ it('restores each of many deadlines once, through a crash and corrections in two
   rig.expectNoFailure();
 });
 
+describe.each([1, 2])('points in time on %i shards', (shards) => {
+  const LONG = 'v'.repeat(200_000);
+  /** Each gives the key `k` that deadline, and then keeps or copies it. `t` is in the other shard. */
+  const ways = (ms: number, k: string, t: string): (string | string[])[][] => [
+    [`SET ${k} 1 PXAT ${ms}`],
+    [`SET ${k} 1 EXAT ${ms / 1000}`, `SET ${k} 2 KEEPTTL`, `INCR ${k}`],
+    [`SET ${k} 1`, `SET ${k} 2 IFNE 3 PXAT ${ms}`],
+    [`SET ${k} 1`, `GETEX ${k} PXAT ${ms}`],
+    [`MSETEX 2 ${k} 1 ${t} 1 PXAT ${ms}`],
+    [`RPUSH ${k} a`, `EXPIREAT ${k} ${ms / 1000}`, `RPUSH ${k} b`],
+    [`SET ${t} 1 PXAT ${ms}`, `RENAME ${t} ${k}`],
+    [`SADD ${t} a`, `PEXPIREAT ${t} ${ms}`, `COPY ${t} ${k}`],
+    [`SETBIT ${t} 200000000 1`, `PEXPIREAT ${t} ${ms}`, `RENAME ${t} ${k}`],
+    ['SELECT 1', `SET ${k} 1 PXAT ${ms}`, `MOVE ${k} 0`],
+    ...['v', LONG].map((value) => [
+      ['SET', t, value],
+      ['EVAL', `redis.call('RESTORE', KEYS[2], '${ms}', redis.call('DUMP', KEYS[1]), 'ABSTTL')`, '2', t, k],
+    ]),
+  ];
+  const fieldWays = (ms: number, k: string, t: string): string[][] => [
+    [`HSETEX ${k} PXAT ${ms} FIELDS 1 f v`, `HSETEX ${k} KEEPTTL FIELDS 1 f w`],
+    [`HSET ${k} f v`, `HGETEX ${k} EXAT ${ms / 1000} FIELDS 1 f`],
+    [`HSET ${t} f v`, `HPEXPIREAT ${t} ${ms} FIELDS 1 f`, `RENAME ${t} ${k}`],
+  ];
+  const keysAt = (name: string) => [keyIn(0, 2, `${name}-`), keyIn(1, 2, `${name}-`)] as const;
+
+  /** Returns a function that reads all the deadlines. */
+  function give(rig: ClockRig, ms: number): () => Set<number> {
+    const reads = [
+      ...ways(ms, '', '').map((_way, at) => {
+        const [key, other] = keysAt(`key${at}`);
+        expect(rig.ask(...ways(ms, key, other)[at]).join()).not.toContain('-ERR');
+        return `PEXPIRETIME ${key}`;
+      }),
+      ...fieldWays(ms, '', '').map((_way, at) => {
+        const [key, other] = keysAt(`hash${at}`);
+        rig.ask(...fieldWays(ms, key, other)[at]);
+        return `HPEXPIRETIME ${key} FIELDS 1 f`;
+      }),
+    ];
+    return () => new Set(rig.ask(...reads).flat());
+  }
+
+  function start(): ClockRig {
+    const rig = new ClockRig(1, { clockSettlingMs: 0 });
+    if (shards > 1) rig.operate(`SHARD SPLIT INTO ${shards}`);
+    return rig;
+  }
+
+  function setClocks(rig: ClockRig, aheadMs: number): void {
+    rig.setClocks(aheadMs);
+    rig.run(1500);
+  }
+
+  it.each([HOUR_MS, -HOUR_MS])('stay when they were given under a clock that was %i ms off', (offMs) => {
+    const rig = start();
+    setClocks(rig, offMs);
+    const atMs = 1000 * Math.floor((rig.trueMs + 2 * HOUR_MS) / 1000);
+    const read = give(rig, atMs);
+    const endsAtMs = rig.trueMs + HOUR_MS;
+    rig.ask(`SET lock v PX ${HOUR_MS}`);
+    for (const aheadMs of [0, offMs, 0]) {
+      setClocks(rig, aheadMs);
+      expect(read()).toEqual(new Set([atMs]));
+      rig.expectTrue(endsAtMs - rig.ask('PTTL lock')[0]);
+    }
+    rig.expectTrue(atMs - rig.ask(`PTTL ${keysAt('key0')[0]}`)[0]);
+    rig.expectNoFailure();
+  });
+
+  it('may be the end of the year 9999', () => {
+    const rig = start();
+    const read = give(rig, 253_402_300_799_000);
+    for (const aheadMs of [0, -HOUR_MS]) {
+      setClocks(rig, aheadMs);
+      expect(read()).toEqual(new Set([253_402_300_799_000]));
+    }
+  });
+});
+
+it('ends a key or field whose point in time a correction has passed', () => {
+  const rig = new ClockRig(3, { clockSettlingMs: 0 });
+  rig.setClocks(-HOUR_MS);
+  rig.run(500);
+  const atMs = rig.trueMs + 1000;
+  // The first such deadline of a group is kept within its own entry too.
+  rig.ask('MULTI', `SET k 1 PXAT ${atMs}`, 'INCR k', `HSETEX h PXAT ${atMs} FIELDS 1 f v`, 'EXEC');
+  rig.run(2000);
+  expect(rig.ask('EXISTS k h')).toEqual([2]);
+  rig.setClocks(0);
+  rig.run(500);
+  expect(rig.ask('EXISTS k h', 'DBSIZE')).toEqual([0, 0]);
+  rig.expectNoFailure();
+});
+
+it('keeps the point in time of a key that is renamed behind the walk', () => {
+  const rig = new ClockRig(1, { clockSettlingMs: 0 });
+  const atMs = rig.trueMs + DAY_MS;
+  const pairs = Array.from({ length: 3000 }, (_none, at) => [`n${at}`, 'v']).flat();
+  rig.ask(['MSETEX', '3001', ...pairs, 'z', 'v', 'PXAT', `${atMs}`]);
+  const [client, { stateMachine }] = [rig.client(), rig.shardsOf(1).first];
+  client.ask('PING');
+  rig.setClocks(HOUR_MS);
+  while (!isRestoring(stateMachine.state)) rig.run(0.1);
+  expect(client.pipeline('PEXPIRETIME z', 'RENAME z a')).toEqual([atMs, 'OK']);
+  expect(stateMachine.state.catalogue.jumps?.isRepeated).toBe(true);
+  rig.run(1000);
+  expect(rig.ask('PEXPIRETIME a')).toEqual([atMs]);
+});
+
+it('takes every time that Redis takes for a key', () => {
+  const rig = new ClockRig(1);
+  const latest = Number.MAX_SAFE_INTEGER;
+  for (const seconds of [2 ** 31 - 1, 1e10, 1e11, 1e12])
+    expect(rig.ask(`SET k v EX ${seconds}`, 'TTL k')).toEqual(['OK', seconds]);
+  const farthest = [`PEXPIREAT k ${latest}`, `PEXPIRE k ${latest}`, 'PEXPIREAT k 9223372036854775807'];
+  for (const command of [...farthest, 'EXPIRE k 9223370000000000', `PSETEX k ${latest} v`])
+    expect(rig.ask('SET k v', command, 'PEXPIRETIME k')[2], command).toBe(latest);
+  for (const command of ['EXPIREAT k 9223372036854776', 'PEXPIRE k 9223372036854770000'])
+    expect(rig.ask(command)[0]).toContain('invalid expire time');
+  expect(rig.ask('PEXPIRE k -9223372036854775808', 'EXISTS k')).toEqual([1, 0]);
+});
+
+it('finds a document with a far deadline', () => {
+  const rig = new ClockRig(1);
+  rig.ask('FT.CREATE i SCHEMA t TAG');
+  for (const [key, ms] of Object.entries({ a: 2 ** 48 + 1, b: Number.MAX_SAFE_INTEGER }))
+    rig.ask(`HSET ${key} t x`, `PEXPIREAT ${key} ${ms}`);
+  expect(rig.ask('FT.SEARCH i @t:{x} NOCONTENT')[0][0]).toBe(2);
+});
+
+it('fixes no deadline, and takes no far one, while a member has the last release', () => {
+  const rig = new ClockRig(1, { peerRevision: PeerRevision.FixedDeadlines - 1 });
+  const [set, far] = rig.ask(`SET k v PXAT ${rig.trueMs + DAY_MS}`, 'EXPIREAT k 253402300799');
+  expect([set, far]).toEqual(['OK', expect.stringContaining('invalid expire time')]);
+  expect(rig.shardsOf(1).first.stateMachine.state.catalogue.hasFixedDeadlines).toBeUndefined();
+});
+
 it('does not count a restored deadline as a write', () => {
   const rig = new ClockRig(1);
   const atMs = rig.trueMs + DAY_MS;
@@ -273,7 +412,7 @@ it('does not count a restored deadline as a write', () => {
 it('gives no real stop back when clocks return from a step ahead', () => {
   const rig = new ClockRig(1, { clockSettlingMs: 1000 });
   const atMs = rig.trueMs + DAY_MS;
-  rig.ask(`SET k v PXAT ${atMs}`);
+  rig.ask(`SET k v PX ${DAY_MS}`);
   rig.restart(() => rig.run(HOUR_MS));
   for (const aheadMs of [0, WRONG_MS, 0]) {
     rig.setClocks(aheadMs);

@@ -1,5 +1,5 @@
 /** The model's data: immutable records, and a draft in which one request reads and changes them. */
-import { Refusal } from './reply.ts';
+import { type Expected, Matcher, Refusal } from './reply.ts';
 import { Rights } from './rights.ts';
 
 /** What a key of each type holds. Families add their types by declaration merging. */
@@ -39,6 +39,8 @@ export interface Moment {
   expiredThroughMs(key: string): number;
   /** How far `nowMs` is ahead of the times that clients name and read. Absent: 0. */
   wallOffsetMs?(key: string): number;
+  /** The offsets before corrections of the clocks. */
+  earlierOffsetsMs?(key: string): readonly number[] | undefined;
   revision(key: string): number;
   /** The first slot of the key's shard. Absent if there is only one. */
   shard?(key: string): number;
@@ -172,6 +174,22 @@ export class Database {
   /** A stored time as clients read it. 0 and -1 stand for no time. */
   toWallMs(key: string, ms = this.nowMs(key)): number {
     return ms <= 0 ? ms : Math.max(0, ms - this.wallOffsetMs(key));
+  }
+
+  /**
+   * A deadline as clients read it. One that was given as a point in time shows that point before a tick has moved it. The model
+   * does not know which those are, so after a correction it also takes the point under an earlier offset.
+   */
+  pointOf(key: string, atMs: number, inUnit: (ms: number) => number): Expected {
+    const earlier = this.draft.moment.earlierOffsetsMs?.(key) ?? [];
+    const points = [this.wallOffsetMs(key), ...earlier].map((offsetMs) =>
+      inUnit(Math.max(0, atMs - offsetMs)),
+    );
+    if (earlier.length === 0) return points[0];
+    return new Matcher(
+      () => points.join(' or '),
+      (reply) => points.includes(Number(reply)),
+    );
   }
 
   find(key: string): Stored | undefined {

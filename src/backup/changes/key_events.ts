@@ -14,7 +14,6 @@ import type { Cells } from '../../kv/records/key_value_store.ts';
 import { LiveKeys, type MachineState } from '../../kv/records/live_keys.ts';
 import { hasEnded, memberTimesOf, TIMED_TAG } from '../../kv/records/member_times.ts';
 import { isDocument, NEVER, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts';
-import { toWallMs } from '../../kv/records/wall_time.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import { recordCost, UNREPORTED_COST } from '../../kv/slices.ts';
 import { DONE, type Work } from '../../kv/work.ts';
@@ -263,7 +262,7 @@ function changesOf(found: StoredValue): KindChanges {
 
 function expiryOf(version: ValueVersion | null): number | null {
   if (version === null || version.found.expiresAtMs === NEVER) return null;
-  return toWallMs(version.keys.state, version.found.expiresAtMs);
+  return version.keys.pointOf(version.key, version.found.expiresAtMs);
 }
 
 function isEventFull(members: readonly MemberChange[], bytes: number): boolean {

@@ -192,7 +192,7 @@ export class WatchedGroup implements CommandWatcher {
     yield* staged.commit();
   }
 
-  /** Each deadline keeps its remaining time when the clocks are corrected, so its Unix time moves. */
+  /** A duration keeps its remaining time when the clocks are corrected, so its Unix time moves. */
   #correctExpiries(applying: Applying): Work<void> {
     sometimes('the change stream follows a correction of the clocks');
     const { state } = applying;

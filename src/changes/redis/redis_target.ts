@@ -24,6 +24,14 @@ import { retrying, type Target, type TargetContext } from '../target.ts';
 import { RedisLink } from './redis_link.ts';
 import { releaseExpiries } from './release_expiries.ts';
 
+/** Redis refuses a later deadline for a field. It is in the year 4199. */
+const FIELD_DEADLINE_MS_MAX = 2 ** 46 - 1;
+
+function withinRedisLimit(words: Words): Words {
+  const isFar = words[0] === 'HPEXPIREAT' && Number(words[2]) > FIELD_DEADLINE_MS_MAX;
+  return isFar ? words.with(2, String(FIELD_DEADLINE_MS_MAX)) : words;
+}
+
 export interface RedisOptions extends RedisPlace {
   /** Whether a new stream may begin in a Redis that has keys. */
   readonly overwrites: boolean;
@@ -127,7 +135,7 @@ export class RedisTarget implements Target {
       const isBetween =
         event.cause === 'snapshot' || event.transaction !== this.#pending.at(-1)?.event.transaction;
       if (this.#pendingBytes >= (isBetween ? MULTI_BYTES : MULTI_BYTES_MAX)) await this.flush();
-      const commands = commandsOf(event, (unixMs) => Number(String(held(unixMs))));
+      const commands = commandsOf(event, (unixMs) => Number(String(held(unixMs)))).map(withinRedisLimit);
       this.#pending.push({ event, database: this.#databaseOf(event), commands });
       for (const words of commands) for (const word of words) this.#pendingBytes += WORD_BYTES + word.length;
     }

@@ -11,7 +11,7 @@ import { assert } from '../../base/assert.ts';
 import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
-import { clampTime } from '../../kv/operations/conditions.ts';
+import { shiftTime } from '../../kv/operations/conditions.ts';
 import { BUILT_BITMAP_BYTES_MAX } from '../../kv/records/chunked_strings.ts';
 import {
   leadingVarint,
@@ -21,6 +21,7 @@ import {
   pack,
 } from '../../kv/records/collections.ts';
 import { movedStamp } from '../../kv/records/deadline_stamp.ts';
+import { loadFixedOffset } from '../../kv/records/fixed_deadlines.ts';
 import { kindOfValue, type Members, type ValueKind } from '../../kv/records/kind.ts';
 import { LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
 import { memberTimesOf, TIMED_TAG } from '../../kv/records/member_times.ts';
@@ -35,7 +36,7 @@ import { BUILT_BYTES_MAX, isCollectionTag, LAYOUTS, storedBytes } from './stored
 /** The iterator passes at most this many tombstones between two yields. */
 const STEP_RECORDS = size('collection-step-records', 16, 2);
 
-const Flag = { HasId: 1, IsAhead: 2, IsBehind: 4, HasStamp: 8 } as const;
+const Flag = { HasId: 1, IsAhead: 2, IsBehind: 4, HasStamp: 8, MayHaveFixed: 16 } as const;
 
 const MEMBERS: Members = {
   *size(keys, key) {
@@ -119,6 +120,7 @@ export function* dumpValue(keys: LiveKeys, { bucket, key }: OfKey): Work<Uint8Ar
   const flags =
     (stamped.length === 0 ? 0 : Flag.HasStamp) |
     (found.collection === 0 ? 0 : Flag.HasId) |
+    (tag === TIMED_TAG && loadFixedOffset(keys.cells) !== null ? Flag.MayHaveFixed : 0) |
     (wallOffsetMs > 0 ? Flag.IsAhead : 0) |
     (wallOffsetMs < 0 ? Flag.IsBehind : 0);
   const head = pack(
@@ -156,12 +158,12 @@ export function* restoreValue(
   const headEnd = headStart + length;
   const collection = yield* restoreRecords(keys, [dump.subarray(headEnd)], (flags & Flag.HasId) !== 0);
   const byMs = keys.state.wallOffsetMs - sourceOffsetMs;
-  const shiftedMs = byMs === 0 || expiresAtMs === NEVER ? expiresAtMs : clampTime(expiresAtMs + byMs);
+  const shiftedMs = byMs === 0 || expiresAtMs === NEVER ? expiresAtMs : shiftTime(expiresAtMs, byMs);
   keys.put(bucket, key, dump.subarray(headStart, headEnd), expiry ?? shiftedMs, { tag, collection });
   const jumpedMs = (keys.state.catalogue.jumps?.totalMs ?? 0) - sourceJumpedMs;
   const stamp = movedStamp(dump.subarray(reader.offset, headStart), { jumpedMs, wallOffsetMs: byMs });
   if (expiry === undefined) keys.setStamp({ bucket, key }, shiftedMs, stamp);
-  if (byMs !== 0 || (jumpedMs !== 0 && tag === TIMED_TAG))
+  if (byMs !== 0 || (jumpedMs !== 0 && tag === TIMED_TAG) || flags & Flag.MayHaveFixed)
     yield* shiftMembers(keys, { bucket, key }, byMs, jumpedMs);
 }
 

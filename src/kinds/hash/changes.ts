@@ -1,8 +1,9 @@
 /** The changes of a hash: each `field` that was added, removed or given another value or expiry. */
 
+import { concatBytes, equalBytes } from '../../codec/bytes.ts';
 import { VARINT_BYTES_MAX } from '../../codec/varint.ts';
+import { pointOf } from '../../kv/records/deadline_stamp.ts';
 import { decodeTime } from '../../kv/records/member_times.ts';
-import { toWallMs } from '../../kv/records/wall_time.ts';
 import {
   type Comparison,
   type KindChanges,
@@ -36,9 +37,10 @@ function* changesOf(trees: TreeComparison, comparison: Comparison): MemberChange
     if (stored === null || version === null) return null;
     const fields = { field: memberOf(key), value: withoutOrdinal(stored) };
     const time = trees[side].at(1).get(key);
-    return time === null
-      ? fields
-      : { ...fields, [EXPIRY_FIELD]: toWallMs(version.keys.state, decodeTime(time)) };
+    if (time === null) return fields;
+    const atMs = decodeTime(time);
+    const stamp = trees[side].at(2).get(concatBytes([time, key]));
+    return { ...fields, [EXPIRY_FIELD]: pointOf(atMs, stamp, version.keys.state) };
   };
   for (const key of isClockCorrected(comparison) ? timedKeys(trees) : inOrder(trees)) {
     if (typeof key === 'number') {
@@ -46,6 +48,9 @@ function* changesOf(trees: TreeComparison, comparison: Comparison): MemberChange
       continue;
     }
     const [before, after] = [fieldsOf('before', key), fieldsOf('after', key)];
+    // A tick has moved a fixed deadline, or the clocks have changed under one.
+    if (before !== null && after !== null && isSame(before, after) && newOrdinalOf(trees, key) === null)
+      continue;
     // A write to a field that has expired makes a new field.
     if (before === null || after === null || newOrdinalOf(trees, key) === null)
       yield { part: 'field', before, after };
@@ -55,6 +60,14 @@ function* changesOf(trees: TreeComparison, comparison: Comparison): MemberChange
         { part: 'field', before: null, after },
       ];
   }
+}
+
+function isSame(before: MemberFields, after: MemberFields): boolean {
+  return (
+    before[EXPIRY_FIELD] !== undefined &&
+    before[EXPIRY_FIELD] === after[EXPIRY_FIELD] &&
+    equalBytes(before.value as Uint8Array, after.value as Uint8Array)
+  );
 }
 
 /** Null if the later version lacks the field, or has it in its old place. */

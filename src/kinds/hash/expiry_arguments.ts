@@ -1,7 +1,8 @@
 /** Parses what follows the key in the commands on the expiry of fields: options, and `FIELDS n field...` before or after them. */
 
 import { parseInteger } from '../../kv/integer.ts';
-import { type Expiry, type ExpiryTime, TIME_MS_MAX } from '../../kv/requests/request.ts';
+import { MEMBER_DEADLINE_MS_MAX } from '../../kv/records/member_times.ts';
+import type { Expiry, ExpiryTime } from '../../kv/requests/request.ts';
 import {
   type Invalid,
   invalid,
@@ -10,6 +11,8 @@ import {
   NOT_AN_INTEGER,
   printable,
 } from '../../protocol/arguments.ts';
+import type { CommandContext } from '../../protocol/command.ts';
+import { deadlineOf } from '../../protocol/deadlines.ts';
 import { checkMembers, parseIndex } from '../collection/member_arguments.ts';
 
 export interface FieldArguments {
@@ -30,7 +33,11 @@ export interface FieldSyntax {
 
 const TIMES = ['EX', 'PX', 'EXAT', 'PXAT'];
 
-export function parseFields(args: readonly Uint8Array[], syntax: FieldSyntax): FieldArguments | Invalid {
+export function parseFields(
+  args: readonly Uint8Array[],
+  syntax: FieldSyntax,
+  context: CommandContext,
+): FieldArguments | Invalid {
   const { verb, wordsPerField = 1, conditions = [], expiryOr } = syntax;
   let words: readonly Uint8Array[] | null = null;
   let [condition, expiry]: [string | null, Expiry | null] = [null, null];
@@ -51,7 +58,7 @@ export function parseFields(args: readonly Uint8Array[], syntax: FieldSyntax): F
     ) {
       if (expiry !== null)
         return invalid(`Only one of ${TIMES.join(', ')} or ${expiryOr} arguments can be specified`);
-      const parsed = option === expiryOr ? null : parseTime(args[++at], option, verb);
+      const parsed = option === expiryOr ? null : parseTime(args[++at], option, verb, context);
       if (parsed !== null && isInvalid(parsed)) return parsed;
       expiry = parsed ?? { type: option === 'PERSIST' ? 'never' : 'keep' };
     } else return invalid(`unknown argument: ${printable(args[at])}`);
@@ -61,11 +68,17 @@ export function parseFields(args: readonly Uint8Array[], syntax: FieldSyntax): F
 }
 
 /** @param unit One of `TIMES`. */
-export function parseTime(word: Uint8Array, unit: string, verb: string): ExpiryTime | Invalid {
+export function parseTime(
+  word: Uint8Array,
+  unit: string,
+  verb: string,
+  context: CommandContext,
+): ExpiryTime | Invalid {
   const amount = parseInteger(word);
   if (amount === null) return NOT_AN_INTEGER;
   if (amount < 0) return invalid('invalid expire time, must be >= 0');
   const ms = Number(amount) * (unit.startsWith('P') ? 1 : 1000);
-  if (ms > TIME_MS_MAX) return invalid(`invalid expire time in '${verb.toLowerCase()}' command`);
-  return { type: unit.endsWith('AT') ? 'at' : 'after', ms };
+  const expiry =
+    ms > MEMBER_DEADLINE_MS_MAX ? null : deadlineOf(unit.endsWith('AT') ? 'at' : 'after', ms, context);
+  return expiry ?? invalid(`invalid expire time in '${verb.toLowerCase()}' command`);
 }

@@ -1,9 +1,8 @@
 /** HEXPIRE and its relatives: commands that set or read the expiry of fields, and those that also read, write or delete them. */
 
-import { expiryField, resolveExpiry } from '../../kv/operations/conditions.ts';
+import { expiryField, peerRevisionOfExpiry, resolveExpiry } from '../../kv/operations/conditions.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
-import { fromWallMs } from '../../kv/records/wall_time.ts';
 import { ONE, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey, Point, RequestOf } from '../../kv/requests/request.ts';
@@ -67,6 +66,7 @@ export const HASH_EXPIRY = [
     is: 'point-write',
     fields: { ...OF_FIELDS, expiry: expiryField, when: field.oneOf(...WHENS) },
     isBlind: () => true,
+    peerRevision: peerRevisionOfExpiry,
     run: expire,
   }),
   define('hash-expiry', {
@@ -108,6 +108,7 @@ export const HASH_EXPIRY = [
     is: 'point-write',
     fields: { ...OF_FIELDS, expiry: field.nullable(expiryField) },
     answersValues: true,
+    peerRevision: peerRevisionOfExpiry,
     run: getAndExpire,
   }),
   define('hash-set-expire', {
@@ -136,6 +137,7 @@ export const HASH_EXPIRY = [
       expiry: expiryField,
     },
     isBlind: () => true,
+    peerRevision: peerRevisionOfExpiry,
     run: setAndExpire,
   }),
 ];
@@ -145,7 +147,7 @@ function fieldsParser(
   request: (key: OfKey, parsed: FieldArguments) => Point,
 ) {
   return ([key, ...rest]: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand => {
-    const parsed = checkKeys([key], context) ?? parseFields(rest, { verb, ...syntax });
+    const parsed = checkKeys([key], context) ?? parseFields(rest, { verb, ...syntax }, context);
     if (isInvalid(parsed)) return parsed;
     const long = parsed.words.find((word) => word.length > context.valueBytes);
     return (long && checkValue(long, context)) ?? ask(request({ bucket: context.bucket, key }, parsed));
@@ -158,7 +160,7 @@ function expires(unit: string, time: string, summary: string): Documented {
     help: [`key ${time} [NX|XX|GT|LT] ${FIELDS}`, summary],
     args: [5, ANY],
     parse([key, word, ...rest], context, verb) {
-      const expiry = parseTime(word, unit, verb);
+      const expiry = parseTime(word, unit, verb, context);
       if (isInvalid(expiry)) return expiry;
       const parse = fieldsParser({ conditions: WHENS.slice(1) }, (named, { words, condition }) => ({
         type: 'hash-expire',
@@ -194,7 +196,7 @@ function* expire(keys: LiveKeys, write: RequestOf<'hash-expire'>): Work<Result> 
     if (before === null) code = MISSING;
     else if (atMs === NEVER && before === NEVER) code = LASTING;
     else if (!allows(write.when, before, atMs)) code = UNCHANGED;
-    if (code > UNCHANGED) hash.setExpiry(name, atMs);
+    if (code > UNCHANGED) hash.setExpiry(name, atMs, write.expiry);
     isChanged ||= code > UNCHANGED;
     answer.add(countResult(code));
     yield hash.members.takeCost();
@@ -213,13 +215,15 @@ function allows(when: (typeof WHENS)[number], before: number, atMs: number): boo
 function* readExpiries(keys: LiveKeys, read: RequestOf<'hash-expiry'>): Work<Result> {
   const hash = new Hash(keys, read);
   // The remaining time counts from the leader's time, which may be ahead of the state machine's.
-  const fromMs =
-    read.from === 'epoch' ? fromWallMs(keys.state, 0) : Math.max(keys.state.nowMs, Math.floor(keys.asOfMs));
+  const nowMs = Math.max(keys.state.nowMs, Math.floor(keys.asOfMs));
   const answer = new AnswerList();
   for (const name of read.names) {
     const atMs = hash.expiryOf(name);
-    const left = Math.ceil(Math.max(0, (atMs ?? 0) - fromMs) / (read.unit === 's' ? 1000 : 1));
-    answer.add(countResult(atMs === null ? MISSING : atMs === NEVER ? LASTING : left));
+    if (atMs === null || atMs === NEVER) answer.add(countResult(atMs === null ? MISSING : LASTING));
+    else {
+      const ms = read.from === 'epoch' ? hash.pointOf(name, atMs) : Math.max(0, atMs - nowMs);
+      answer.add(countResult(Math.ceil(ms / (read.unit === 's' ? 1000 : 1))));
+    }
     yield hash.members.takeCost();
   }
   return answer.result();
@@ -236,7 +240,7 @@ function* getAndExpire(keys: LiveKeys, write: RequestOf<'hash-get-expire'>): Wor
     const isKept = expiry?.type === 'keep' || (expiry?.type === 'never' && hash.expiryOf(name) === NEVER);
     if (value !== null && !isKept) {
       if (expiry === null) hash.delete(name);
-      else hash.setExpiry(name, resolveExpiry(expiry, keys.state, null));
+      else hash.setExpiry(name, resolveExpiry(expiry, keys.state, null), expiry);
       isChanged = true;
     }
     yield hash.members.takeCost();
@@ -254,7 +258,7 @@ function* setAndExpire(keys: LiveKeys, write: RequestOf<'hash-set-expire'>): Wor
   }
   for (let at = 0; at < pairs.length; at += 2) {
     hash.write(pairs[at], pairs[at + 1], 'kept');
-    if (expiry.type !== 'keep') hash.setExpiry(pairs[at], resolveExpiry(expiry, keys.state, null));
+    if (expiry.type !== 'keep') hash.setExpiry(pairs[at], resolveExpiry(expiry, keys.state, null), expiry);
     yield hash.members.takeCost();
   }
   yield* hash.save();

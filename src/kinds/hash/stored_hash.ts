@@ -9,15 +9,15 @@
 import { concatBytes, copyRange } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
 import { VARINT_BYTES_MAX, varintSize, writeVarint } from '../../codec/varint.ts';
-import { clampTime } from '../../kv/operations/conditions.ts';
+import { isFixed, restoredTime, shiftTime } from '../../kv/operations/conditions.ts';
 import { keyAfter, leadingVarint } from '../../kv/records/collections.ts';
-import { currentStamp, movedStamp, owedTo } from '../../kv/records/deadline_stamp.ts';
+import { currentStamp, fixedStamp, movedStamp, owedTo, pointOf } from '../../kv/records/deadline_stamp.ts';
 import { storeKey } from '../../kv/records/key_space.ts';
 import type { MemberWalk } from '../../kv/records/kind.ts';
 import { type LiveKeys, WrongType } from '../../kv/records/live_keys.ts';
 import { encodeMemberTimes, memberTimesIn } from '../../kv/records/member_times.ts';
 import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
-import type { OfKey } from '../../kv/requests/request.ts';
+import type { Expiry, OfKey } from '../../kv/requests/request.ts';
 import { finish, type Work } from '../../kv/work.ts';
 import { readsKey, writesKey } from '../../protocol/definition.ts';
 import { extraOf } from '../collection/collection_head.ts';
@@ -115,14 +115,21 @@ export class Hash {
     return this.has(name) ? (this.#expiries?.of(this.#keyOf(name)) ?? NEVER) : null;
   }
 
+  /** The deadline of a field that has one, as clients see it. */
+  pointOf(name: Uint8Array, atMs: number): number {
+    return pointOf(atMs, this.#expiries?.stampOf(this.#keyOf(name)) ?? null, this.#keys.state);
+  }
+
   /** The field must exist. A time in the past deletes it. */
-  setExpiry(name: Uint8Array, atMs: number): void {
+  setExpiry(name: Uint8Array, atMs: number, given: Expiry): void {
     const key = this.#keyOf(name);
     if (atMs === NEVER) this.#expiries?.set(key, NEVER);
     else if (atMs <= this.#keys.state.nowMs) this.#remove(key);
     else {
       this.#expiries ??= new FieldExpiries(this.#stored.changeLayout(LAYOUTS.timedHash));
-      this.#expiries.set(key, atMs, currentStamp(this.#keys.state));
+      const stamp = (isFixed(given) ? fixedStamp : currentStamp)(this.#keys.state);
+      this.#expiries.set(key, atMs, stamp);
+      if (isFixed(given)) this.#keys.noteStamp(atMs, stamp);
     }
   }
 
@@ -133,7 +140,9 @@ export class Hash {
     for (let rank = 0; rank < expiries.size; rank++) {
       const key = expiries.keyAt(rank);
       const stamp = movedStamp(expiries.stampOf(key), { jumpedMs, wallOffsetMs: byMs });
-      expiries.set(key, clampTime(expiries.of(key) + byMs), stamp);
+      const atMs = shiftTime(expiries.of(key), byMs);
+      expiries.set(key, atMs, stamp);
+      this.#keys.noteStamp(atMs, stamp);
       yield this.members.takeCost();
     }
     yield* this.save();
@@ -148,9 +157,9 @@ export class Hash {
     let next = expiries.from(from ?? EMPTY);
     while (next !== null) {
       const { position, key, atMs, stamp } = next;
-      const owed = atMs > state.nowMs ? owedTo(stamp, state) : null;
+      const owed = atMs > state.nowMs ? owedTo(atMs, stamp, state) : null;
       if (owed !== null) {
-        const restoredMs = clampTime(atMs + owed.byMs);
+        const restoredMs = restoredTime(atMs, owed, state);
         expiries.set(key, restoredMs, owed.stamp);
         onRestored(memberOf(key), restoredMs - atMs);
         isChanged = true;

@@ -5,7 +5,13 @@ import { PLAIN_BITMAP_BYTES_MAX } from '../../kv/records/chunked_strings.ts';
 import { type ValueKind, valueKinds } from '../../kv/records/kind.ts';
 import { OK, ONE, ZERO } from '../../kv/requests/answers.ts';
 import { bytesOf, countOf, crossSlot, type Division, itemsOf, settled } from '../../kv/requests/division.ts';
-import type { Expiry, OfKey, PointWrite, RequestOf } from '../../kv/requests/request.ts';
+import {
+  type Expiry,
+  type OfKey,
+  type PointWrite,
+  type RequestOf,
+  TIME_MS_MAX,
+} from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { LAYOUTS } from '../collection/stored_collection.ts';
 import { JSON_TYPE } from '../json/document_type.ts';
@@ -51,13 +57,14 @@ function transfer(
 ): Division {
   return {
     parts: [
-      { type: 'expiry', bucket, key, from: 'epoch', unit: 'ms' },
+      { type: 'expiry', bucket, key, from: 'epoch', unit: 'ms', listsFixed: true },
       { type: 'get-many', bucket, keys: [key], skipsLong: true },
       { type: 'exists', bucket: to.bucket, keys: [to.key] },
       { type: 'kind', bucket, key },
     ],
     next([expiresAt, values, existing, kind]) {
-      const [ms, value] = [countOf(expiresAt), bytesOf(itemsOf(values)[0])];
+      const isFixed = expiresAt.type === 'list';
+      const [ms, value] = [countOf(isFixed ? expiresAt.items[0] : expiresAt), bytesOf(itemsOf(values)[0])];
       if (ms === MISSING) return settled(ifMissing);
       // A string without a value is a long bitmap.
       const hasDump = kind.type === 'word' && (kind.word === 'string' || kind.word in LAYOUTS);
@@ -72,10 +79,13 @@ function transfer(
           return write({ type: 'restore', ...to, dump }, valueKind);
         },
       };
-      const expiry: Expiry = ms === LASTING ? { type: 'never' } : { type: 'at', ms };
+      const isExact = isFixed || ms > TIME_MS_MAX;
+      const expiry: Expiry =
+        ms === LASTING ? { type: 'never' } : { type: 'at', ms, ...(isExact && { isExact }) };
       if (value === null && kind.type === 'word' && kind.word === 'string')
         return divideLongBitmap({ bucket, key }, { target: to, expiry, finish: write }, dumped);
-      if (value === null || (kind.type === 'word' && kind.word === JSON_TYPE)) return dumped;
+      // A dump carries the deadline's stamp.
+      if (value === null || isExact || (kind.type === 'word' && kind.word === JSON_TYPE)) return dumped;
       const set = write({
         type: 'set-if',
         ...to,

@@ -1,24 +1,34 @@
 /** Commands that set, read and remove the expiry of a key of any kind. */
 
-import { expiryTimeField, resolveExpiry } from '../../kv/operations/conditions.ts';
+import {
+  expiryTimeField,
+  isFixed,
+  peerRevisionOfExpiry,
+  resolveExpiry,
+} from '../../kv/operations/conditions.ts';
+import { isFixedStamp } from '../../kv/records/deadline_stamp.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
-import { toWallMs } from '../../kv/records/wall_time.ts';
 import { ONE, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import type { ExpiryTime, RequestOf } from '../../kv/requests/request.ts';
-import { TIME_MS_MAX } from '../../kv/requests/request.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { badTime, checkKeys, integerIn, invalid, isWord, syntaxError } from '../../protocol/arguments.ts';
+import { checkKeys, invalid, isInvalid, isWord, syntaxError } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
+import { parseDeadline } from '../../protocol/deadlines.ts';
 import type { Documented } from '../../protocol/definition.ts';
 import { ANY, define, fast, oneKey, readsKey, valueLength, writesKey } from '../../protocol/definition.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** When a key expires. The answer is -1 if it never does, and -2 if it is missing. */
-    expiry: OfKey & { readonly from: 'now' | 'epoch'; readonly unit: 's' | 'ms' };
+    expiry: OfKey & {
+      readonly from: 'now' | 'epoch';
+      readonly unit: 's' | 'ms';
+      /** A fixed deadline is answered as a list of one. A node that ignores this has none. */
+      readonly listsFixed?: boolean;
+    };
   }
   interface PointWrites {
     expire: OfKey & { readonly expiry: ExpiryTime; readonly when: When };
@@ -58,6 +68,7 @@ export const EXPIRY = [
       when: field.oneOf('always', 'never-expires', 'expires', 'later', 'sooner', 'expires-and-sooner'),
     },
     wholeValueBytes: valueLength,
+    peerRevision: peerRevisionOfExpiry,
     run: expire,
   }),
   define('expiry', {
@@ -74,8 +85,18 @@ export const EXPIRY = [
       },
     },
     is: 'point-read',
-    fields: { ...field.ofKey, from: field.oneOf('now', 'epoch'), unit: field.oneOf('s', 'ms') },
-    run: (keys, read) => ({ type: 'count', count: expiryOf(keys, read) }),
+    fields: {
+      ...field.ofKey,
+      from: field.oneOf('now', 'epoch'),
+      unit: field.oneOf('s', 'ms'),
+      listsFixed: field.optional(field.flag),
+    },
+    run(keys, read) {
+      const count: Result = { type: 'count', count: expiryOf(keys, read) };
+      const found = read.listsFixed ? keys.find(read.bucket, read.key) : null;
+      const isListed = found !== null && isFixedStamp(keys.stampOf(read, found.expiresAtMs));
+      return isListed ? { type: 'list', items: [count] } : count;
+    },
   }),
   define('persist', {
     commands: {
@@ -101,9 +122,10 @@ export const EXPIRY = [
 function parseExpire(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
   const [key, time, ...options] = args;
   const { bucket } = context;
-  const unit = verb.startsWith('P') ? 1 : MS_PER_SECOND;
-  const amount = integerIn(time, -TIME_MS_MAX / unit, TIME_MS_MAX / unit);
-  if (amount === null) return badTime(verb, time);
+  const unitMs = verb.startsWith('P') ? 1 : MS_PER_SECOND;
+  const type = verb.endsWith('AT') ? 'at' : 'after';
+  const expiry = parseDeadline(time, { verb, type, unitMs, sign: 'any' }, context);
+  if (isInvalid(expiry)) return expiry;
   const unknown = options.find((option) => !EXPIRE_OPTIONS.some((word) => isWord(option, word)));
   if (unknown !== undefined) return syntaxError(verb, unknown);
   const given = EXPIRE_OPTIONS.filter((word) => options.some((option) => isWord(option, word)));
@@ -112,7 +134,6 @@ function parseExpire(args: readonly Uint8Array[], context: CommandContext, verb:
     return invalid(
       `${given[0] === 'NX' ? 'NX and XX, GT or LT' : 'GT and LT'} options at the same time are not compatible`,
     );
-  const expiry: ExpiryTime = { type: verb.endsWith('AT') ? 'at' : 'after', ms: amount * unit };
   return checkKeys([key], context) ?? ask({ type: 'expire', bucket, key, expiry, when });
 }
 
@@ -131,6 +152,7 @@ function expire(keys: LiveKeys, write: RequestOf<'expire'>): Result {
     (write.when === 'sooner' && expiresAtMs < before);
   if (!mayChange) return ZERO;
   keys.setExpiry(write.bucket, write.key, found, expiresAtMs);
+  if (isFixed(write.expiry)) keys.fixDeadline(write, expiresAtMs);
   return ONE;
 }
 
@@ -146,7 +168,7 @@ function expiryOf(keys: LiveKeys, read: RequestOf<'expiry'>): number {
   // The remaining time counts from the leader's time, which may be ahead of the state machine's.
   const nowMs = Math.max(keys.state.nowMs, Math.floor(keys.asOfMs));
   const ms =
-    read.from === 'epoch' ? toWallMs(keys.state, found.expiresAtMs) : Math.max(0, found.expiresAtMs - nowMs);
+    read.from === 'epoch' ? keys.pointOf(read, found.expiresAtMs) : Math.max(0, found.expiresAtMs - nowMs);
   // Round to the nearest second, as Redis does, so that TTL right after EXPIRE 10 returns 10.
   return read.unit === 'ms' ? ms : Math.floor((ms + MS_PER_SECOND / 2) / MS_PER_SECOND);
 }

@@ -3,6 +3,7 @@
  * not depend on which encodings a replica can read. That cannot pause, so a large payload goes to `restore_packed.ts`.
  */
 
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
@@ -106,11 +107,23 @@ function parse(
     ? writes
     : ask(
         isPacked
-          ? { type: 'restore-packed', ...named, writes, payload, ...laterRevision(payload) }
+          ? {
+              type: 'restore-packed',
+              ...named,
+              writes,
+              payload,
+              ...laterRevision(payload),
+              ...deadlineRevision(context),
+            }
           : { type: 'restore-payload', ...named, writes },
       );
   const items = ITEMS_MAX - budget.items + (BYTES_MAX - budget.expandedBytes) / BYTES_PER_ITEM;
   return items > FREE_ITEMS + payload.length / 2 ? { ...command, wasCostly: true } : command;
+}
+
+/** The key's deadline, and those of its fields, are parsed by this revision. */
+function deadlineRevision(context: CommandContext): { revision: number } | null {
+  return mayUse(context, PeerRevision.FixedDeadlines) ? { revision: PeerRevision.FixedDeadlines } : null;
 }
 
 function parseOptions(words: readonly Uint8Array[]): Options | Invalid {

@@ -1,7 +1,7 @@
 /** DIGEST, DELEX, and the conditions that DELEX shares with SET. They compare a string, or its digest, with an argument. */
 
 import { equalBytes, utf8 } from '../../codec/bytes.ts';
-import { expiryField, resolveExpiry } from '../../kv/operations/conditions.ts';
+import { expiryField, isFixed, peerRevisionOfExpiry, resolveExpiry } from '../../kv/operations/conditions.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
 import { stringLength } from '../../kv/records/chunked_strings.ts';
 import { type LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
@@ -90,6 +90,7 @@ export const COMPARISONS = [
     },
     ...TRAITS,
     answersValues: ({ answer }) => answer === 'old',
+    peerRevision: peerRevisionOfExpiry,
     run: setCompared,
   }),
   define('delete-compared', {
@@ -164,6 +165,7 @@ function* setCompared(keys: LiveKeys, write: RequestOf<'set-compared'>): Work<Re
   const expiresAtMs = resolveExpiry(write.expiry, keys.state, found);
   if (!(yield* compare(found, write))) return old;
   keys.put(bucket, key, write.value, expiresAtMs);
+  if (isFixed(write.expiry)) keys.fixDeadline(write, expiresAtMs);
   if (answer === 'revision') return { type: 'count', count: keys.revision };
   return answer === 'old' ? old : OK;
 }

@@ -1,6 +1,13 @@
 /** GET, SET and their variants: commands that read or replace a whole value. */
 
-import { conditionField, expiryField, holds, resolveExpiry } from '../../kv/operations/conditions.ts';
+import {
+  conditionField,
+  expiryField,
+  holds,
+  isFixed,
+  peerRevisionOfExpiry,
+  resolveExpiry,
+} from '../../kv/operations/conditions.ts';
 import { IN_PIECES, inOnePiece } from '../../kv/reads/long_answer.ts';
 import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import { type LiveKeys, WrongType } from '../../kv/records/live_keys.ts';
@@ -8,14 +15,12 @@ import { NEVER, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts
 import { NO_VALUE, OK, ONE, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { Condition, Expiry, RequestOf } from '../../kv/requests/request.ts';
-import { TIME_MS_MAX } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { isWork, type ResultOrWork } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import type { Invalid } from '../../protocol/arguments.ts';
 import {
   badRevision,
-  badTime,
   checkKeys,
   checkValue,
   integerIn,
@@ -28,6 +33,7 @@ import {
 } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
+import { parseDeadline } from '../../protocol/deadlines.ts';
 import { ANY, define, fast, oneKey, valueLength } from '../../protocol/definition.ts';
 import { takesArgument } from '../../protocol/text_arguments.ts';
 import { READS, WRITES } from './categories.ts';
@@ -144,6 +150,7 @@ export const GET_AND_SET = [
     ...LISTS_OLD_VALUE,
     answersValues: ({ answer }) => answer === 'old',
     isBlind: ({ condition, answer }) => condition.type === 'always' && answer !== 'old',
+    peerRevision: peerRevisionOfExpiry,
     run: setIf,
   }),
   define('get-delete', {
@@ -180,6 +187,7 @@ export const GET_AND_SET = [
     ...LISTS_OLD_VALUE,
     answersValues: true,
     wholeValueBytes: valueLength,
+    peerRevision: peerRevisionOfExpiry,
     run: getExpire,
   }),
   define('get-revision', {
@@ -211,7 +219,9 @@ function setIf(keys: LiveKeys, write: RequestOf<'set-if'>): Result {
     found = comparesValue ? keys.findValue(write.bucket, write.key) : keys.find(write.bucket, write.key);
   const isMet = holds(write.condition, found);
   if (isMet) {
-    keys.replace(write.bucket, write.key, found, write.value, resolveExpiry(write.expiry, keys.state, found));
+    const expiresAtMs = resolveExpiry(write.expiry, keys.state, found);
+    keys.replace(write.bucket, write.key, found, write.value, expiresAtMs);
+    if (isFixed(write.expiry)) keys.fixDeadline(write, expiresAtMs);
   }
   switch (write.answer) {
     case 'status':
@@ -231,6 +241,7 @@ function getExpire(keys: LiveKeys, write: RequestOf<'get-expire'>): Result {
   const { found, result } = old;
   const expiresAtMs = resolveExpiry(write.expiry, keys.state, found);
   if (expiresAtMs !== found.expiresAtMs) keys.setExpiry(write.bucket, write.key, found, expiresAtMs);
+  if (isFixed(write.expiry)) keys.fixDeadline(write, expiresAtMs);
   return result;
 }
 
@@ -261,7 +272,7 @@ function setWithOptions(
     const argument = takesArgument(option) ? options[++at] : undefined;
     if (takesArgument(option) && argument === undefined) return syntaxError('SET', undefined);
     const nextCondition = conditionOf(option, argument, context);
-    const nextExpiry = expiryOption('SET', option, argument);
+    const nextExpiry = expiryOption('SET', option, argument, context);
     if (nextCondition !== null) {
       if (isInvalid(nextCondition)) return nextCondition;
       if (condition !== ALWAYS && condition !== nextCondition)
@@ -320,24 +331,23 @@ export function expiryOption(
   verb: string,
   option: Uint8Array,
   argument: Uint8Array | undefined,
+  context: CommandContext,
 ): Expiry | Invalid | null {
   if (isWord(option, 'KEEPTTL')) return { type: 'keep' };
   const name = EXPIRY_OPTIONS.find((word) => isWord(option, word));
   if (name === undefined || argument === undefined) return null;
-  const unit = name.startsWith('P') ? 1 : SECOND;
-  const amount = integerIn(argument, 1, TIME_MS_MAX / unit);
-  if (amount === null) return badTime(verb, argument);
-  return { type: name.endsWith('AT') ? 'at' : 'after', ms: amount * unit };
+  const unitMs = name.startsWith('P') ? 1 : SECOND;
+  const type = name.endsWith('AT') ? 'at' : 'after';
+  return parseDeadline(argument, { verb, type, unitMs, sign: 'positive' }, context);
 }
 
 /** SETEX and PSETEX. */
 function parseSetEx(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
   const [key, time, value] = args;
   const { bucket } = context;
-  const unit = verb === 'SETEX' ? SECOND : 1;
-  const amount = integerIn(time, 1, TIME_MS_MAX / unit);
-  if (amount === null) return badTime(verb, time);
-  const expiry: Expiry = { type: 'after', ms: amount * unit };
+  const unitMs = verb === 'SETEX' ? SECOND : 1;
+  const expiry = parseDeadline(time, { verb, type: 'after', unitMs, sign: 'positive' }, context);
+  if (isInvalid(expiry)) return expiry;
   return (
     checkKeys([key], context) ??
     checkValue(value, context) ??
@@ -368,7 +378,7 @@ function parseGetEx(args: readonly Uint8Array[], context: CommandContext): Clien
   let expiry: Expiry = { type: 'keep' };
   for (let at = 1; at < args.length; at++) {
     const option = args[at];
-    const next = isWord(option, 'PERSIST') ? NO_EXPIRY : expiryOption('GETEX', option, args[++at]);
+    const next = isWord(option, 'PERSIST') ? NO_EXPIRY : expiryOption('GETEX', option, args[++at], context);
     if (next !== null && isInvalid(next)) return next;
     if (next === null || next.type === 'keep' || !isWord(option, printable(first).toUpperCase()))
       return syntaxError('GETEX', option);

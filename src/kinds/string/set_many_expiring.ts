@@ -1,6 +1,6 @@
 /** MSETEX: writes several strings with one expiry, if all or none of their keys exist. */
 
-import { expiryField, resolveExpiry } from '../../kv/operations/conditions.ts';
+import { expiryField, isFixed, peerRevisionOfExpiry, resolveExpiry } from '../../kv/operations/conditions.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { ONE, ZERO } from '../../kv/requests/answers.ts';
 import { countOf, type Division, type Grouping, pick, settled } from '../../kv/requests/division.ts';
@@ -50,6 +50,7 @@ export const SET_MANY_EXPIRING = define('set-many-expiring', {
     expiry: expiryField,
   },
   isBlind: ({ condition }) => condition === 'always',
+  peerRevision: peerRevisionOfExpiry,
   divide,
   run,
 });
@@ -59,7 +60,7 @@ function parse(args: readonly Uint8Array[], context: CommandContext): ClientComm
   if (count === null) return invalid('invalid numkeys value');
   const end = 1 + 2 * count;
   if (end > args.length) return invalid('wrong number of key-value pairs');
-  const options = parseOptions(args.slice(end));
+  const options = parseOptions(args.slice(end), context);
   if (isInvalid(options)) return options;
   const pairs = parsePairs(args.slice(1, end), context);
   if (isInvalid(pairs)) return pairs;
@@ -67,7 +68,7 @@ function parse(args: readonly Uint8Array[], context: CommandContext): ClientComm
 }
 
 /** As in Redis an option may be repeated, and the last one counts. */
-function parseOptions(words: readonly Uint8Array[]): Options | Invalid {
+function parseOptions(words: readonly Uint8Array[], context: CommandContext): Options | Invalid {
   const options: Options = { condition: 'always', expiry: { type: 'never' } };
   let expiryName: string | null = null;
   for (let at = 0; at < words.length; at++) {
@@ -76,7 +77,7 @@ function parseOptions(words: readonly Uint8Array[]): Options | Invalid {
     else if (isWord(word, 'XX') && options.condition !== 'all-absent') options.condition = 'all-present';
     else {
       expiryName ??= printable(word).toUpperCase();
-      const expiry = expiryOption('MSETEX', word, takesArgument(word) ? words[++at] : undefined);
+      const expiry = expiryOption('MSETEX', word, takesArgument(word) ? words[++at] : undefined, context);
       if (expiry === null || !isWord(word, expiryName)) return SYNTAX_ERROR;
       if (isInvalid(expiry)) return expiry;
       options.expiry = expiry;
@@ -102,6 +103,7 @@ function* run(keys: LiveKeys, { bucket, keys: names, values, condition, expiry }
   if (refusal !== null) return refusal;
   yield* eachKey(keys, names, (key, at) => {
     keys.put(bucket, key, values[at], expiries[at]);
+    if (isFixed(expiry)) keys.fixDeadline({ bucket, key }, expiries[at]);
     return null;
   });
   return ONE;

@@ -10,7 +10,7 @@ import { assert } from '../../base/assert.ts';
 import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
-import { expiryField, resolveExpiry } from '../../kv/operations/conditions.ts';
+import { expiryField, isFixed, resolveExpiry } from '../../kv/operations/conditions.ts';
 import { pack } from '../../kv/records/collections.ts';
 import { type LiveKeys, wrongTypeResult } from '../../kv/records/live_keys.ts';
 import { stagedKey } from '../../kv/records/shard_state.ts';
@@ -235,5 +235,6 @@ function* build(keys: LiveKeys, write: RequestOf<'bitmap-build'>): Work<Result> 
     }
   }
   yield* result.save();
+  if (isFixed(write.expiry)) keys.fixDeadline(write, expiresAtMs);
   return countResult(length);
 }

@@ -1,5 +1,6 @@
 /**
- * Gives deadlines back the time that a start with wrong clocks has taken from them.
+ * Moves deadlines after a correction of the clocks. A fixed one (`records/fixed_deadlines.ts`) gets its point in time again, in
+ * either direction. Any other gets back the time that a start with wrong clocks has taken from it.
  *
  * Clocks that are ahead at a start look like a long stop, so the time jumps. When they are corrected, the offset grows, and each
  * deadline keeps its remaining time. For a deadline that was given before the jump, that is too little. So ticks then walk the
@@ -12,10 +13,10 @@
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { ChangeKind } from '../journal.ts';
-import { clampTime } from '../operations/conditions.ts';
+import { restoredTime } from '../operations/conditions.ts';
 import type { ApplyContext } from '../operations/operation.ts';
 import { keyAfter, keysIn } from '../records/collections.ts';
-import { owedTo, type RestoreCursor } from '../records/deadline_stamp.ts';
+import { type Jumps, owedTo, type RestoreCursor } from '../records/deadline_stamp.ts';
 import { nameOf } from '../records/key_name.ts';
 import { expiryKey, expiryRange, isUserKey, parseExpiryKey, userKeyOf } from '../records/key_space.ts';
 import { kindOfValue, type MemberWalk } from '../records/kind.ts';
@@ -46,17 +47,20 @@ export function remembersJump({ catalogue: { jumps }, nowMs }: State): boolean {
 export function noteJumps({ store, keys: { state } }: ApplyContext, totalMs: number): void {
   const { jumps } = state.catalogue;
   if (totalMs > (jumps?.totalMs ?? 0))
-    store.updateCatalogue({ jumps: { totalMs, lastAtMs: state.nowMs, cursor: jumps?.cursor ?? null } });
+    store.updateCatalogue({
+      jumps: { ...jumps, totalMs, lastAtMs: state.nowMs, cursor: jumps?.cursor ?? null },
+    });
 }
 
 /** Call it when the offset has grown. */
 export function startRestoring(applying: ApplyContext): void {
-  if (remembersJump(applying.keys.state)) saveCursor(applying, { entry: expiryRange.gte, member: null });
+  if (remembersJump(applying.keys.state)) beginWalk(applying, {});
 }
 
 /** Does a bounded part of the walk. Answers three items for each moved deadline: store key, member or nil, and by how much. */
 export function restoreDeadlines(applying: ApplyContext): Result {
   const { store, keys } = applying;
+  store.alignFixedDeadlines('at-once');
   const cursor = keys.state.catalogue.jumps?.cursor ?? null;
   const slice: Slice = { left: RESTORED_DEADLINES.value, items: [] };
   if (cursor === null) return { type: 'list', items: slice.items };
@@ -98,7 +102,7 @@ function restoreKey(applying: ApplyContext, cursor: RestoreCursor, slice: Slice)
   if (found === null) return null;
   slice.left -= Math.floor(found.length / SWEPT_BYTES_PER_KEY);
   applying.keys.touchedBytes += found.length;
-  const owed = found.expiresAtMs === expiresAtMs ? owedTo(store.get(cursor.entry), state) : null;
+  const owed = found.expiresAtMs === expiresAtMs ? owedTo(expiresAtMs, store.get(cursor.entry), state) : null;
   const hasMembers =
     found.tag === TIMED_TAG && (cursor.member !== null || memberTimesOf(found).dueAtMs <= expiresAtMs);
   if (owed === null && !hasMembers) return null;
@@ -115,7 +119,8 @@ function restoreKey(applying: ApplyContext, cursor: RestoreCursor, slice: Slice)
   };
   if (owed !== null) {
     sometimes('a deadline is restored after a wrong start');
-    const atMs = clampTime(expiresAtMs + owed.byMs);
+    const atMs = restoredTime(expiresAtMs, owed, state);
+    state.nextDueMs = Math.min(state.nextDueMs, atMs);
     store.put(name, encodeWithExpiry(found, found.revision, atMs));
     // The entry may also stand for members.
     if (found.tag !== TIMED_TAG) store.delete(cursor.entry);
@@ -129,7 +134,14 @@ function restoreKey(applying: ApplyContext, cursor: RestoreCursor, slice: Slice)
   return member === null ? null : { entry: cursor.entry, member };
 }
 
-function saveCursor({ store, keys }: ApplyContext, cursor: RestoreCursor | null): void {
-  const { jumps } = keys.state.catalogue;
-  if (jumps !== undefined) store.updateCatalogue({ jumps: { ...jumps, cursor } });
+function saveCursor(applying: ApplyContext, cursor: RestoreCursor | null): void {
+  const { jumps } = applying.keys.state.catalogue;
+  if (cursor === null && jumps?.isRepeated) beginWalk(applying, { isOnlyFixed: true });
+  else if (jumps !== undefined) applying.store.updateCatalogue({ jumps: { ...jumps, cursor } });
+}
+
+function beginWalk({ store, keys }: ApplyContext, kind: Pick<Jumps, 'isOnlyFixed'>): void {
+  const { totalMs = 0, lastAtMs = 0 } = keys.state.catalogue.jumps ?? {};
+  const cursor = { entry: expiryRange.gte, member: null };
+  store.updateCatalogue({ jumps: { totalMs, lastAtMs, cursor, ...kind } });
 }

@@ -9,6 +9,7 @@
  * - `00 'c'`: the membership configuration, once it has changed;
  * - `00 'd' bucket`: a dropped bucket that is still being swept;
  * - `00 'e'`: the group has retired, see `retirement_record.ts`;
+ * - `00 'f'`: some deadlines are points in time, see `fixed_deadlines.ts`;
  * - `00 'i'`, `00 'j'`, `00 'o'`, `00 'r'`: a shard's records, see `records/shard_state.ts`;
  * - `00 'l' session lane`: the number and the answer of a lane's last write, see `lanes.ts`;
  * - `00 'm'`: the index of labels, see `kinds/time_series/labels`;
@@ -144,6 +145,7 @@ export const Owner = {
   Configuration: 0x63,
   Drop: 0x64,
   Retirement: 0x65,
+  Fixed: 0x66,
   Intent: 0x69,
   IntentWrites: 0x6a,
   Lane: 0x6c,
@@ -162,6 +164,7 @@ const NUMBER_BYTES = 8;
 const TWO_TO_32 = 2 ** 32;
 
 export const timeKey: Uint8Array = new Uint8Array([SYSTEM_SPACE, Owner.Time]);
+export const fixedKey: Uint8Array = new Uint8Array([SYSTEM_SPACE, Owner.Fixed]);
 export const reachKey: Uint8Array = new Uint8Array([SYSTEM_SPACE, Owner.Reach]);
 export const configurationKey: Uint8Array = new Uint8Array([SYSTEM_SPACE, Owner.Configuration]);
 export const expiryRange: Required<KeyRange> = rangeOf(Owner.Expiry);

@@ -14,7 +14,16 @@ import type { Listing } from '../requests/listing.ts';
 import type { OfKey, PointRead, PointWrite } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
 import { errorResult, FAILURES, failure } from '../requests/result.ts';
-import { currentStamp, type Jumps } from './deadline_stamp.ts';
+import {
+  currentStamp,
+  decodeStamp,
+  fixedStamp,
+  isFixedStamp,
+  type Jumps,
+  owedTo,
+  pointOf,
+} from './deadline_stamp.ts';
+import { loadFixedOffset, saveFixedOffset } from './fixed_deadlines.ts';
 import { nameOf } from './key_name.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
@@ -59,6 +68,8 @@ export interface Catalogue {
   readonly sets: number;
   /** Absent until the time has jumped while a key had a deadline. */
   readonly jumps?: Jumps;
+  /** Set from the end of the entry that wrote the first: see `fixed_deadlines.ts`. */
+  readonly hasFixedDeadlines?: boolean;
 }
 
 export const WRONG_TYPE = FAILURES['wrong-type'][1];
@@ -236,15 +247,37 @@ export class LiveKeys {
     return new Uint8Array(stamp ?? EMPTY);
   }
 
-  /** Call it after `put`, if the key has taken its deadline from another key. */
-  setStamp({ bucket, key }: OfKey, expiresAtMs: number, stamp: Uint8Array): void {
-    if (expiresAtMs > this.state.nowMs && (stamp.length > 0 || this.#hasStamps))
-      this.cells.put(expiryKey(expiresAtMs, lentStoreKey(bucket, key, 0, key.length)), stamp);
+  /** A key's deadline as clients see it. */
+  pointOf(key: OfKey, expiresAtMs: number): number {
+    const stamp = this.state.catalogue.hasFixedDeadlines ? this.stampOf(key, expiresAtMs) : null;
+    return pointOf(expiresAtMs, stamp, this.state);
   }
 
-  /** False until a tick has corrected the time, which needs peer revision 21. Up to then an entry must write no stamp. */
+  /** Call it after `put`, if the key has taken its deadline from another key. */
+  setStamp({ bucket, key }: OfKey, expiresAtMs: number, stamp: Uint8Array): void {
+    if (expiresAtMs <= this.state.nowMs || (stamp.length === 0 && !this.#hasStamps)) return;
+    this.#index(lentStoreKey(bucket, key, 0, key.length), expiresAtMs, stamp);
+    this.noteStamp(expiresAtMs, stamp);
+  }
+
+  /** Call it after `put`, if a client has given the key's deadline as a point in time. */
+  fixDeadline(key: OfKey, expiresAtMs: number): void {
+    this.setStamp(key, expiresAtMs, fixedStamp(this.state));
+  }
+
+  /** Call it for each stamp that a key or a member gets, unless that is the `currentStamp`. */
+  noteStamp(atMs: number, stamp: Uint8Array): void {
+    if (!isFixedStamp(stamp)) return;
+    const { wallOffsetMs } = owedTo(atMs, stamp, this.state) === null ? this.state : decodeStamp(stamp);
+    saveFixedOffset(this.cells, wallOffsetMs);
+  }
+
+  /** False until the time was corrected or a deadline fixed. Up to then a write that keeps a deadline puts its entry again. */
   get #hasStamps(): boolean {
-    return this.state.catalogue.jumps !== undefined || this.state.wallOffsetMs !== 0;
+    const { catalogue, wallOffsetMs } = this.state;
+    if (catalogue.jumps !== undefined || wallOffsetMs !== 0 || catalogue.hasFixedDeadlines) return true;
+    // The running entry may have fixed the first one.
+    return loadFixedOffset(this.cells) !== null;
   }
 
   /** @param beforeMs The key's expiry so far, if the caller knows it. */
@@ -257,7 +290,10 @@ export class LiveKeys {
       this.cells.delete(name);
     } else {
       // A deadline that the write keeps has its entry, and keeps its stamp.
-      const isKept = this.#hasStamps && (beforeMs ?? this.#storedExpiry(name)) === expiresAtMs;
+      const isKept =
+        (beforeMs ?? expiresAtMs) === expiresAtMs &&
+        this.#hasStamps &&
+        (beforeMs ?? this.#storedExpiry(name)) === expiresAtMs;
       this.cells.put(name, stored);
       if (!isKept) this.#index(name, expiresAtMs, currentStamp(this.state));
     }

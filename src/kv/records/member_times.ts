@@ -12,6 +12,9 @@ export const TIMED_TAG = 7;
 /** Big-endian, so that times sort as bytes. */
 export const TIME_BYTES = 6;
 
+/** The latest deadline that a client may give a member, in the year 10209. With today's time added it still fits those bytes. */
+export const MEMBER_DEADLINE_MS_MAX = 2.6e14;
+
 export interface MemberTimes {
   /** When the first member expires. The expiry index has an entry for this time. */
   readonly dueAtMs: number;
@@ -45,7 +48,11 @@ export function hasEnded({ endsAtMs }: MemberTimes, nowMs: number): boolean {
 
 export function encodeTime(ms: number): Uint8Array {
   const bytes = new Uint8Array(TIME_BYTES);
-  for (let at = TIME_BYTES - 1, rest = ms; at >= 0; at--, rest = Math.floor(rest / 256))
+  for (
+    let at = TIME_BYTES - 1, rest = Math.min(ms, 256 ** TIME_BYTES - 1);
+    at >= 0;
+    at--, rest = Math.floor(rest / 256)
+  )
     bytes[at] = rest % 256;
   return bytes;
 }

@@ -24,7 +24,8 @@ import {
   saveCatalogue,
 } from './collections.ts';
 import type { CommandWatcher } from './command_watcher.ts';
-import { isUserKey } from './key_space.ts';
+import { loadFixedOffset, saveFixedOffset } from './fixed_deadlines.ts';
+import { expiryRange, fixedKey, isUserKey } from './key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView, StoreView } from './key_value_store.ts';
 import type { Follower, FollowerHost } from './kind.ts';
 import { KEY_FOLLOWERS, valueKinds } from './kind.ts';
@@ -57,6 +58,8 @@ export class Upkeep implements FollowerHost {
   #keys: Uint8Array[] = [];
   /** The collections that this entry has created or released. They are freed unless a key holds them when it ends. */
   #loose: number[] = [];
+  /** This entry has written the record of `fixed_deadlines.ts`. */
+  #hasNotedFixed = false;
 
   constructor(store: KeyValueStore & { readonly watcher?: CommandWatcher }, state: MachineState) {
     this.watcher = store.watcher;
@@ -87,6 +90,7 @@ export class Upkeep implements FollowerHost {
     if (this.needsSettling) {
       this.needsSettling = false;
       this.#loose = [];
+      this.#hasNotedFixed = false;
       for (const follower of this.followers) follower.reset?.();
     }
     this.unwatched.beginEntry(index);
@@ -152,6 +156,22 @@ export class Upkeep implements FollowerHost {
     saveCatalogue(this.unwatched, this.state.catalogue);
   }
 
+  /** Has ticks walk the expiry index if the offset has changed, or a fixed deadline was written under another one. */
+  alignFixedDeadlines(start: 'at-once' | 'after-this-walk'): void {
+    const { wallOffsetMs, catalogue } = this.state;
+    if ((loadFixedOffset(this) ?? wallOffsetMs) === wallOffsetMs) return;
+    saveFixedOffset(this.unwatched, wallOffsetMs);
+    const { jumps = { totalMs: 0, lastAtMs: 0, cursor: null } } = catalogue;
+    const cursor = { entry: expiryRange.gte, member: null };
+    const change =
+      jumps.cursor === null
+        ? { cursor, isOnlyFixed: true }
+        : start === 'at-once'
+          ? { cursor }
+          : { isRepeated: true };
+    this.updateCatalogue({ jumps: { ...jumps, ...change } });
+  }
+
   /** Converts records from an old form. Only an entry that needs the newest peer revision may call it. */
   migrate(): void {
     for (const follower of this.followers) follower.migrate?.();
@@ -159,6 +179,10 @@ export class Upkeep implements FollowerHost {
 
   /** Ends an entry for which `needsSettling` is set. @throws CorruptionError, DiskError */
   *settle(): Work<void> {
+    if (this.#hasNotedFixed) {
+      if (!this.state.catalogue.hasFixedDeadlines) this.updateCatalogue({ hasFixedDeadlines: true });
+      this.alignFixedDeadlines('after-this-walk');
+    }
     const followed: Uint8Array[] = [];
     const held = yield* this.#updateOwners(followed);
     for (const follower of this.followers) {
@@ -204,6 +228,7 @@ export class Upkeep implements FollowerHost {
 
   #noteRecord(key: Uint8Array, value: AnyValue): void {
     for (const follower of this.followers) follower.onRecordWritten?.(key);
+    if (equalBytes(key, fixedKey)) this.#hasNotedFixed = this.needsSettling = true;
     if (!equalBytes(key, lastIdKey)) return;
     // A transaction can create a collection and delete its key again, so that no owner record ever names it.
     for (let id = leadingVarint(this.get(lastIdKey)) + 1; id <= leadingVarint(wholeOf(value)); id++)

@@ -16,11 +16,14 @@ export interface MachineTime {
   wallOffsetMs: number;
 }
 
+/** The latest deadline, in the year 287396. It stands for all later ones, under any offset. */
+export const DEADLINE_MS_MAX = Number.MAX_SAFE_INTEGER;
+
 const EMPTY = new Uint8Array(0);
 
 /** A stored time as clients see it. 0 stands for no time, and stays. */
 export function toWallMs({ wallOffsetMs }: Pick<MachineTime, 'wallOffsetMs'>, ms: number): number {
-  return ms === 0 ? 0 : Math.max(0, ms - wallOffsetMs);
+  return ms === 0 || ms === DEADLINE_MS_MAX ? ms : Math.max(0, Math.min(ms - wallOffsetMs, DEADLINE_MS_MAX));
 }
 
 /** The time to store for a client's. It may be negative. */

@@ -92,15 +92,14 @@ function expire(args: Arguments, db: Database): Expected {
 function readExpiries(args: Arguments, db: Database): Expected {
   const edit = new Edit(args, db);
   const verb = args.list[0].word;
-  const [fromMs, unitMs] = [
-    verb.endsWith('TTL') ? edit.nowMs : db.wallOffsetMs(args.one('key')),
-    verb.startsWith('HP') ? 1 : 1000,
-  ];
+  const inUnit = (ms: number): number => Math.ceil(ms / (verb.startsWith('HP') ? 1 : 1000));
   return args.all('member').map((field) => {
     if (!edit.fields.has(field)) return -2;
-    return edit.expiryOf(field) === NEVER
-      ? -1
-      : Math.ceil(Math.max(0, edit.expiryOf(field) - fromMs) / unitMs);
+    const atMs = edit.expiryOf(field);
+    if (atMs === NEVER) return -1;
+    return verb.endsWith('TTL')
+      ? inUnit(Math.max(0, atMs - edit.nowMs))
+      : db.pointOf(args.one('key'), atMs, inUnit);
   });
 }
 

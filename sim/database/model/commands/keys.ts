@@ -91,7 +91,7 @@ export const KEYS: Family = {
     inspect('(EXPIRETIME|PEXPIRETIME) anyKey', -2, ({ key, expiresAtMs }, args, db) =>
       expiresAtMs === null
         ? -1
-        : Math.round(db.toWallMs(key, expiresAtMs) / (args.has('EXPIRETIME') ? 1000 : 1)),
+        : db.pointOf(key, expiresAtMs, (ms) => Math.round(ms / (args.has('EXPIRETIME') ? 1000 : 1))),
     ),
   ],
 };

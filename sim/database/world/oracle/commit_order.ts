@@ -24,6 +24,7 @@ interface Part {
   readonly first: number;
   readonly nowMs: number;
   readonly wallOffsetMs: number;
+  readonly earlierOffsetsMs?: readonly number[] | undefined;
   readonly index: number;
 }
 
@@ -187,8 +188,9 @@ export class CommitOrder implements Witness {
     this.#isSplit ||= isSplit || first !== null;
     const newOffsetMs = isDone && write.type === 'tick' ? write.wallOffsetMs : undefined;
     if (first !== null || !this.#isSplit) timeline.setTime(first ?? 0, nowMs, newOffsetMs);
-    const { wallOffsetMs = 0 } = shardAt(timeline.latest.shards, first ?? 0);
-    if (isDone && !isSplit) this.#onEntry(write, result, { first: first ?? 0, nowMs, wallOffsetMs, index });
+    const { wallOffsetMs = 0, earlierOffsetsMs } = shardAt(timeline.latest.shards, first ?? 0);
+    if (isDone && !isSplit)
+      this.#onEntry(write, result, { first: first ?? 0, nowMs, wallOffsetMs, earlierOffsetsMs, index });
     for (const watcher of this.watchers) watcher.onApplied(group, index, term);
   }
 
@@ -286,6 +288,7 @@ function momentOf(parts: readonly Part[], chosen: readonly string[]): Moment {
     nowMs,
     expiredThroughMs: nowMs,
     wallOffsetMs: (key) => partOf(key).wallOffsetMs,
+    earlierOffsetsMs: (key) => partOf(key).earlierOffsetsMs,
     revision: (key) => partOf(key).index,
     shard: (key) => partOf(key).first,
     chosen,

@@ -107,6 +107,7 @@ function* placementsOf(call: Call, timeline: Timeline, floor: number): Iterable<
     const state = timeline.at(position);
     const shard = (key: string): number => shardAt(state.shards, slotOfKey(key)).first;
     const wallOffsetMs = (key: string): number => wallOffsetIn(state, key);
+    const earlierOffsetsMs = (key: string) => shardAt(state.shards, slotOfKey(key)).earlierOffsetsMs;
     for (const times of readings) {
       const nowMs = (key: string): number =>
         Math.max(timeIn(state, key), shardAt(times, slotOfKey(key)).nowMs);
@@ -114,7 +115,15 @@ function* placementsOf(call: Call, timeline: Timeline, floor: number): Iterable<
       const expiredThroughMs = (key: string): number => Math.min(nowMs(key), timeIn(latest, key));
       yield {
         position,
-        moment: { ...TIMELESS, nowMs, expiredThroughMs, wallOffsetMs, shard, revision: () => UNLOGGED },
+        moment: {
+          ...TIMELESS,
+          nowMs,
+          expiredThroughMs,
+          wallOffsetMs,
+          earlierOffsetsMs,
+          shard,
+          revision: () => UNLOGGED,
+        },
       };
     }
   }

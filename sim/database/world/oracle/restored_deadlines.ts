@@ -1,6 +1,6 @@
 /**
- * Follows the ticks that restore deadlines after a wrong start. Their results say which deadlines they have reached. The model
- * demands that each belongs to a live key or field, and moves to a later time.
+ * Follows the ticks that restore deadlines after a correction of the clocks. Their results say which deadlines they have reached. The model
+ * demands that each belongs to a live key or field, and stays ahead. A point in time may also come closer.
  */
 import { assert } from '../../../../src/base/assert.ts';
 import { userKeyOf } from '../../../../src/kv/records/key_space.ts';
@@ -17,7 +17,7 @@ export function restoreDeadlines(timeline: Timeline, first: number, result: Resu
   for (let at = 0; at < result.items.length; at += 3) {
     const [storeKey, member, by] = result.items.slice(at, at + 3);
     assert(storeKey.type === 'value' && storeKey.value !== null, 'a restored deadline has a key');
-    assert(member.type === 'value' && by.type === 'count' && by.count >= 0, 'a deadline is only put off');
+    assert(member.type === 'value' && by.type === 'count', 'a restored deadline has a distance');
     const { bucket, key } = userKeyOf(storeKey.value);
     const name = nameOf(databaseOfBucket(bucket) ?? Number.NaN, textOf(key));
     const stored = records.get(name);
@@ -41,6 +41,9 @@ function withField({ content }: Stored, field: string, byMs: number, nowMs: numb
 }
 
 function putOff(atMs: number | null, byMs: number, nowMs: number): number {
-  assert(atMs !== null && atMs > nowMs, 'a restored deadline has not passed', { atMs, nowMs });
+  assert(atMs !== null && Math.min(atMs, atMs + byMs) > nowMs, 'a restored deadline has not passed', {
+    atMs,
+    nowMs,
+  });
   return atMs + byMs;
 }

@@ -11,6 +11,8 @@ export interface ShardTime {
   readonly nowMs: number;
   /** Absent: 0. */
   readonly wallOffsetMs?: number | undefined;
+  /** See `Moment`. */
+  readonly earlierOffsetsMs?: readonly number[] | undefined;
 }
 
 export interface State {
@@ -119,10 +121,16 @@ export class Timeline {
     const known = shardAt(shards, first);
     if (known.first === first && known.nowMs >= nowMs && newOffsetMs === undefined) return;
     const wallOffsetMs = newOffsetMs ?? known.wallOffsetMs;
+    const earlierOffsetsMs =
+      newOffsetMs === undefined
+        ? known.earlierOffsetsMs
+        : [...(known.earlierOffsetsMs ?? []), known.wallOffsetMs ?? 0];
     const others = shards.filter((shard) => shard.first !== first);
     this.#add(
       records,
-      [...others, { first, nowMs, wallOffsetMs }].sort((one, other) => one.first - other.first),
+      [...others, { first, nowMs, wallOffsetMs, earlierOffsetsMs }].sort(
+        (one, other) => one.first - other.first,
+      ),
     );
   }
 

@@ -12,6 +12,7 @@ import { pack } from '../../../kv/records/collections.ts';
 import { type LiveKeys, Refused } from '../../../kv/records/live_keys.ts';
 import { memberTimesOf, TIMED_TAG } from '../../../kv/records/member_times.ts';
 import { NEVER, type StoredValue } from '../../../kv/records/stored_value.ts';
+import { TIME_MS_MAX } from '../../../kv/requests/request.ts';
 import { recordCost } from '../../../kv/slices.ts';
 import type { Work } from '../../../kv/work.ts';
 import { bytesOf, componentProblem } from '../../../vector/floats.ts';
@@ -237,7 +238,9 @@ export class IndexWriter {
  * the next one expires. It then stays due.
  */
 function dueTimeOf(found: StoredValue): number {
-  if (found.tag !== TIMED_TAG) return found.expiresAtMs;
+  // The time never gets further, and a later deadline might not fit the record's six bytes.
+  const endsAtMs = Math.min(found.expiresAtMs, TIME_MS_MAX);
+  if (found.tag !== TIMED_TAG) return endsAtMs;
   const dueMs = memberTimesOf(found).dueAtMs;
-  return found.expiresAtMs === NEVER ? dueMs : Math.min(dueMs, found.expiresAtMs);
+  return endsAtMs === NEVER ? dueMs : Math.min(dueMs, endsAtMs);
 }

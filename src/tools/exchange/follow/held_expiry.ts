@@ -1,14 +1,13 @@
 /**
  * While a move follows Redis, only Redis may expire keys: the copy lags, and a key that expired here could still get a write that
  * Redis accepted in time. So every expiry is stored about 1,585 years too late, and `--finish` sets it back. An expiry that
- * is merely shifted still goes with its key through RENAME, COPY and KEEPTTL.
+ * is merely shifted still goes with its key through RENAME, COPY and KEEPTTL. One that is centuries away needs no shift.
  */
 
 import {
   EXPIRY_FIELD,
   integerOf,
   itemsOf,
-  LATEST_EXPIRY_MS,
   type ReadReply,
   type Words,
 } from '../../../protocol/kind_exchange.ts';
@@ -16,12 +15,23 @@ import type { Link } from '../export_run.ts';
 import { readKeys } from '../from_redis/read_keys.ts';
 import { toBuffer } from '../record.ts';
 
-const SHIFT_MS = LATEST_EXPIRY_MS / 2;
-const TOO_FAR = Buffer.from(String(LATEST_EXPIRY_MS));
+const SHIFT_MS = 5e13;
+/** Held expiries lie from `SHIFT_MS` to here. Redis takes that for a field too. */
+const HELD_END_MS = 7e13;
+const TOO_FAR = Buffer.from(String(HELD_END_MS));
 
-/** An expiry after the year 3554 comes out wrong. The final comparison finds that, and copies the key again. */
+/**
+ * An expiry in the years 3554 to 4188 would pass for a held one, so it moves to their end. The final comparison of a move finds
+ * that, and copies the key again.
+ */
 export function held(expiresAtMs: number): Buffer {
-  return expiresAtMs > SHIFT_MS ? TOO_FAR : Buffer.from(String(Math.max(0, expiresAtMs) + SHIFT_MS));
+  if (isHeld(expiresAtMs)) return TOO_FAR;
+  const shiftedMs = Math.max(0, expiresAtMs) + SHIFT_MS;
+  return Buffer.from(String(isHeld(shiftedMs) ? shiftedMs : Math.min(expiresAtMs, Number.MAX_SAFE_INTEGER)));
+}
+
+function isHeld(ms: number): boolean {
+  return ms >= SHIFT_MS && ms < HELD_END_MS;
 }
 
 /** Whether `held` has made this word of such an expiry. */
@@ -34,7 +44,7 @@ export function asIfReleased(link: Link, onHeld: (key: Buffer) => void): Link {
   const shown = (key: Words[number], reply: ReadReply): ReadReply => {
     if (reply.type === 'array')
       return { type: 'array', items: reply.items?.map((item) => shown(key, item)) ?? null };
-    if (reply.type !== 'integer' || reply.value < SHIFT_MS) return reply;
+    if (reply.type !== 'integer' || !isHeld(reply.value)) return reply;
     onHeld(toBuffer(key));
     return { type: 'integer', value: reply.value - SHIFT_MS };
   };
@@ -60,7 +70,7 @@ export async function* releases(
 ): AsyncGenerator<Buffer[]> {
   const expiries = (await link.ask(keys.map((key) => ['PEXPIRETIME', key]))).map(integerOf);
   for (const [at, key] of keys.entries())
-    if (expiries[at] >= SHIFT_MS) yield ['PEXPIREAT', key, released(expiries[at])].map(toBuffer);
+    if (isHeld(expiries[at])) yield ['PEXPIREAT', key, released(expiries[at])].map(toBuffer);
   if (scope === 'fields') yield* fieldReleases(link, keys);
 }
 
@@ -71,7 +81,7 @@ async function* fieldReleases(link: Link, keys: readonly Buffer[]): AsyncGenerat
     for await (const records of pages) {
       for (const { words, fields } of records) {
         const ms = Number(fields[EXPIRY_FIELD]);
-        if (words[0] === 'HPEXPIREAT' && ms >= SHIFT_MS)
+        if (words[0] === 'HPEXPIREAT' && isHeld(ms))
           yield [words[0], words[1], released(ms), ...words.slice(3)].map(toBuffer);
       }
     }
@@ -88,7 +98,7 @@ export async function* namedFieldReleases(
   // The key may have another type by now.
   const expiries = reply.type === 'array' ? itemsOf(reply) : [];
   for (const [at, ms] of expiries.map(integerOf).entries())
-    if (ms >= SHIFT_MS) yield ['HPEXPIREAT', key, released(ms), 'FIELDS', '1', names[at]].map(toBuffer);
+    if (isHeld(ms)) yield ['HPEXPIREAT', key, released(ms), 'FIELDS', '1', names[at]].map(toBuffer);
 }
 
 function released(heldMs: number): string {

@@ -10,6 +10,7 @@ import { hasCode } from '../../../../../src/backup/history/history_store.ts';
 import { sometimes } from '../../../../../src/base/rare.ts';
 import { hasKey } from '../../../../../src/codec/slots.ts';
 import type { Steps } from '../../../../../src/io/steps.ts';
+import { isRestoring } from '../../../../../src/kv/expiry/restore_deadlines.ts';
 import { storeKey } from '../../../../../src/kv/records/key_space.ts';
 import { isLocked, lockName } from '../../../../../src/kv/records/shard_state.ts';
 import { shardOfGroup } from '../../../../../src/kv/shard/shard_group.ts';
@@ -165,6 +166,8 @@ export class ChangeReader implements Actor {
     if (!isSelected) return found === undefined ? null : 'against the filter';
     // The model has a transaction's writes from its commit on, and this shard gives their events when it learns of that.
     if (shard !== null && isLocked(shard, lockName({ bucket, key: bytesOf(key) }))) return null;
+    // The stream shows a fixed deadline's point before the walk has moved it, and the model only afterwards.
+    if (isRestoring(machine.state)) return null;
     const toWallMs = (ms: number): number => (ms === 0 ? 0 : Math.max(0, ms - wallOffsetMs));
     // An expiry gives its event when it is swept.
     const isStored = this.#following.machine.look(() => machine.draft().has(storeKey(bucket, bytesOf(key))));

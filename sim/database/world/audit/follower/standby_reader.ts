@@ -206,6 +206,7 @@ export class StandbyReader {
         nowMs: (key) => of(times, key).nowMs,
         expiredThroughMs: (key) => of(logTimes, key).nowMs,
         wallOffsetMs: (key) => of(logTimes, key).wallOffsetMs ?? 0,
+        earlierOffsetsMs: (key) => of(logTimes, key).earlierOffsetsMs,
         shard: (key) => of(logTimes, key).first,
       });
   }
