@@ -62,12 +62,6 @@ export type Parsed =
 export class UsageError extends Error {}
 
 const HELP_WIDTH = 100;
-const REMOVED_SETTINGS = ['vector-backfill-pause-ms'];
-
-/** @param label The setting as the user has spelled it. @throws UsageError if that setting no longer exists. */
-export function refuseRemoved(name: string, label: string): void {
-  if (REMOVED_SETTINGS.includes(name)) throw new UsageError(`${label} was removed: delete it`);
-}
 
 /** @param argv The arguments after the program's name. */
 export function parse(argv: readonly string[], specs: readonly CommandSpec[], program: Program): Parsed {
@@ -100,8 +94,6 @@ export function parse(argv: readonly string[], specs: readonly CommandSpec[], pr
     root.parse(argv, { from: 'user' });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    const unknown = /unknown option '--([\w-]+)/.exec(error.message)?.[1];
-    if (unknown !== undefined) refuseRemoved(unknown, `--${unknown}`);
     return { kind: 'print', text, exitCode: error.exitCode === 0 ? 0 : 2 };
   }
   assert(parsed !== undefined, 'a command line that is accepted names a command');

@@ -7,7 +7,7 @@ import { closest, distance } from 'fastest-levenshtein';
 import { parse, stringify, TomlDate, TomlError } from 'smol-toml';
 import { toError } from '../base/errors.ts';
 import { decodeText } from '../codec/text_encoding.ts';
-import { type CommandSpec, optionValue, refuseRemoved, UsageError, type Values } from './args.ts';
+import { type CommandSpec, optionValue, UsageError, type Values } from './args.ts';
 import { givenPath } from './given.ts';
 import { formatAmount } from './units.ts';
 
@@ -45,7 +45,6 @@ export function configure(
   const file = givenPath(String(flags.config || (environment[`${PREFIX}CONFIG`] ?? '')));
   for (const [name, text] of file === '' ? [] : readSettings(file, switches)) {
     if (FLAGS_ONLY.includes(name)) throw new UsageError(`${file}: ${name} can only be given as --${name}`);
-    refuseRemoved(name, `${file}: ${name}`);
     if (!names.includes(name))
       throw new UsageError(
         `${file}: ${spec.name} has no setting '${name}'; did you mean '${nearest(name, names)}'?`,
@@ -57,7 +56,6 @@ export function configure(
   for (const [variable, text = ''] of Object.entries(environment)) {
     // Kubernetes sets ENVELOPEDB_PORT=tcp://... in every pod when a service has that name.
     if (!variable.startsWith(PREFIX) || text.trim() === '' || text.startsWith('tcp://')) continue;
-    refuseRemoved(variable.slice(PREFIX.length).toLowerCase().replaceAll('_', '-'), variable);
     const meant = closest(variable.toUpperCase(), variables);
     if (meant === variable) set(names[variables.indexOf(meant)], text, variable, variable);
     else if (distance(meant, variable.toUpperCase()) <= TYPO_EDITS_MAX)

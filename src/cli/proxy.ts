@@ -22,7 +22,7 @@ import { keepObjectsFast, spaceOutCollections } from './heap.ts';
 import { guardMemory } from './memory_guard.ts';
 import { bytes, ms, port, textOption } from './options.ts';
 import { accessOf, TLS_FLAGS } from './security_flags.ts';
-import { checkAnswers, SETTINGS, sentinelNamesOf } from './settings.ts';
+import { SETTINGS, sentinelNamesOf } from './settings.ts';
 import { setStopper } from './stop_request.ts';
 import { version } from './version.ts';
 
@@ -34,7 +34,6 @@ const SHARED = [
   'admin-host',
   'log-level',
   'log-format',
-  'answers',
   'sentinel-names',
   'connections-max',
   'idle-timeout-seconds',
@@ -78,7 +77,6 @@ export const PROXY_COMMAND: Subcommand = {
 
 /** Validates the options as far as possible without starting. */
 export function checkProxy(values: Values): { nodes: readonly Address[]; listen: Address[] } {
-  checkAnswers(values);
   const host = given('--host', parseHost(String(values.host)));
   if (!isLoopback(host))
     throw new UsageError(

@@ -103,7 +103,6 @@ export const SETTINGS = {
     DEFAULT_SENTINEL_NAMES.join(),
   ),
   databases: count(DATABASES, DATABASES, DATABASES_MAX, 'How many numbered databases SELECT can choose'),
-  answers: textOption('NAME', "Has no effect: the answers are always Redis'", 'redis'),
   'server-name': textOption('NAME', 'What HELLO calls the server', SERVER_NAME),
   'hold-revision': count(
     0,
@@ -267,7 +266,6 @@ export function tuningOf(given: Values, limitBytes: number | null = null): Parti
   const number = (name: keyof typeof SETTINGS): number => Number(values[name]);
   const numbers = (fields: readonly string[]): Record<string, number> =>
     Object.fromEntries(fields.map((field) => [field, Number(values[flagOf(field)])]));
-  checkAnswers(values);
   const [heartbeatMs, electionTimeoutMs] = [number('heartbeat-ms'), number('election-timeout-ms')];
   if (electionTimeoutMs < HEARTBEATS_MIN * heartbeatMs)
     throw new UsageError(
@@ -329,14 +327,6 @@ export function tuningOf(given: Values, limitBytes: number | null = null): Parti
     throw new UsageError(toError(error).message);
   }
   return tuning;
-}
-
-/** @throws UsageError */
-export function checkAnswers({ answers = 'redis' }: Values): void {
-  if (String(answers).toLowerCase() === 'redis') return;
-  throw new UsageError(
-    `answers is '${answers}', but only Redis' answers are given: adapt programs that rely on the others, as CHANGELOG.md says under 2.0.0, and remove the setting`,
-  );
 }
 
 export function sentinelNamesOf(values: Values): string[] {

@@ -33,12 +33,6 @@ describe('settings', () => {
     expect(Object.fromEntries(sources)).toEqual({ data: '--data', host: 'ENVELOPEDB_HOST', listen: file });
   });
 
-  it("accept `answers` only as 'redis'", () => {
-    const tuningWith = (answers: string) => () => tuningOf(load('', {}, '--answers', answers).values);
-    expect(tuningWith('redis')).not.toThrow();
-    expect(tuningWith('envelopedb')).toThrow(/only Redis' answers.*remove the setting/);
-  });
-
   const TEXT =
     'peers = ["a:1", "ä:2"]\nmemory_bytes = "1.5 GiB"\nanswerTimeoutMs = "2s"\n[Log]\nlevel = "WARN"';
   it.each([TEXT, `\uFEFF${TEXT.replaceAll('\n', ' \r\n')}`, Buffer.from(`\uFEFF${TEXT}`, 'utf16le')])(
@@ -57,7 +51,6 @@ describe('settings', () => {
     ['log-levle = "warn"', "no setting 'log-levle'; did you mean 'log-level'?"],
     ['max-connections = 5', "did you mean 'connections-max'?"],
     ['[snapshots]\nbytesPerSecondMax = 1', "did you mean 'snapshot-bytes-per-second'?"],
-    ['vector-backfill-pause-ms = 5', 'vector-backfill-pause-ms was removed: delete it'],
     ['clear = true', 'clear can only be given as --clear'],
     ['\nhost: a', 'node.toml, line 2'],
     ['memory-bytes = "2 gigs"', "not '2 gigs'; it may have a unit: KiB to TiB"],
@@ -115,7 +108,7 @@ describe('settings', () => {
     for (const [name, option] of Object.entries(SETTINGS)) {
       expect(manual).toContain(`\`${name}\``);
       // The process tests cover these.
-      if (/^(admin-|log-(level|format))/.test(name) || option.type === 'flag' || name === 'answers') continue;
+      if (/^(admin-|log-(level|format))/.test(name) || option.type === 'flag') continue;
       const other =
         option.type === 'integer' ? option.default + 1 : String('choices' in option && option.choices?.[1]);
       expect(

@@ -35,12 +35,11 @@ import {
 } from './lines.ts';
 import { Loader } from './loader.ts';
 import { MatchedTerms } from './matched_terms.ts';
-import { formAskedBy, type PartForm, PartWriter } from './parts.ts';
+import { PartWriter } from './parts.ts';
 import { decodeCursor, lastIdOf, type Progress, parsePageRows } from './progress.ts';
 
 export interface Aggregation extends Pipeline {
   readonly words: readonly Uint8Array[];
-  readonly form: PartForm;
   /** Null on the first page. */
   readonly progress: Progress | null;
 }
@@ -51,18 +50,18 @@ export type Arrange = Stage & { is: 'arrange' };
 const LINE_WORK = 1000;
 const STAGE_WORK = 30;
 
-/** @param from That of the request. @throws Refused */
-export function parseAggregation(words: readonly Uint8Array[], from: Uint8Array): Aggregation {
-  return { ...parsePipeline(new Words(words)), words, form: formAskedBy(from), progress: null };
+/** @throws Refused */
+export function parseAggregation(words: readonly Uint8Array[]): Aggregation {
+  return { ...parsePipeline(new Words(words)), words, progress: null };
 }
 
 /** @param given The words of FT.CURSOR READ. @throws Refused */
 export function parseContinued(given: readonly Uint8Array[], cursor: Uint8Array): Aggregation {
   const progress = decodeCursor(cursor);
-  const { words, horizons } = progress;
+  const { words } = progress;
   const pipeline = parsePipeline(new Words(words));
   const pageRows = parsePageRows(new Words(given.slice(2)), pipeline.pageRows ?? PAGE_ROWS);
-  return { ...pipeline, pageRows, words, form: horizons.length > 0 ? 'packed' : 'plain', progress };
+  return { ...pipeline, pageRows, words, progress };
 }
 
 export function needsAllLines({ is }: Stage): boolean {
@@ -77,12 +76,12 @@ export function cutOf(stages: readonly Stage[]): number {
 
 /** Answers the shard's part: see `parts.ts`. */
 export function* aggregateShard(view: IndexView, matches: Matches, aggregation: Aggregation): Steps<Value> {
-  const { stages, form } = aggregation;
+  const { stages } = aggregation;
   const { reading } = view;
   const stage = stages.at(cutOf(stages));
   const held = new HeldBytes(reading);
   const source = new LineSource(view, matches, aggregation, held);
-  const part = new PartWriter(form, held);
+  const part = new PartWriter(held);
   if (stage?.is === 'group') {
     const groups = new Groups(stage, [], held);
     for (let line = yield* source.next(); line !== null; line = yield* source.next())
@@ -98,7 +97,7 @@ export function* aggregateShard(view: IndexView, matches: Matches, aggregation: 
 function* writeLines(
   { reading }: IndexView,
   source: LineSource,
-  { stages, pageRows, progress, counts, form }: Aggregation,
+  { stages, pageRows, progress, counts }: Aggregation,
   part: PartWriter,
   held: Holder,
 ): Steps<void> {
@@ -110,7 +109,7 @@ function* writeLines(
       : { keys: [], offset: 0, count: (pageRows ?? Number.POSITIVE_INFINITY) + 1 };
   const isDescending = keys.map((key) => key.isDescending);
   // A later stage that needs all lines makes other ranks than these.
-  const skipsSent = stage === undefined || (form === 'packed' && !stages.slice(cut + 1).some(needsAllLines));
+  const skipsSent = !stages.slice(cut + 1).some(needsAllLines);
   const after = skipsSent ? progress?.after : undefined;
   if (after !== undefined && keys.length === 0) source.skipTo(numberIn(after[0]));
   const first = new FirstLines(offset + count, isDescending, held);
@@ -253,14 +252,12 @@ class LineSource {
   }
 
   *#load(id: number, { source, how }: Stage & { is: 'load' }): Steps<Value | undefined> {
-    const { hasScores, form, selection } = this.#aggregation;
+    const { hasScores, selection } = this.#aggregation;
     if (source === TERMS_COLUMN) {
       this.#terms ??= yield* MatchedTerms.of(this.#view, selection);
       return yield* this.#terms.in(id);
     }
     if (this.#distances.includes(source) || (source === SCORE_COLUMN && hasScores)) return undefined;
-    // A plain part cannot carry a value's marks.
-    if (form === 'plain') return yield* this.#loader[how](id, source);
     return yield* how === 'typed'
       ? this.#loader.loaded(id, source)
       : this.#loader.named(id, source, selection);

@@ -43,7 +43,7 @@ export function finishAggregate(
   aggregation: Aggregation,
   holder: Holder,
 ): Work<Value> {
-  return new Finish(aggregation, new HeldBytes(holder), costIn(parts, aggregation.form)).ofParts(parts);
+  return new Finish(aggregation, new HeldBytes(holder), costIn(parts)).ofParts(parts);
 }
 
 export class Finish {
@@ -105,9 +105,9 @@ export class Finish {
   }
 
   *#merge(parts: readonly Value[]): Work<Value[]> {
-    const { stages, form, progress, selection } = this.#aggregation;
-    const entries = entriesIn(parts, form);
-    const horizons = progress?.horizons ?? horizonsIn(parts, form);
+    const { stages, progress, selection } = this.#aggregation;
+    const entries = entriesIn(parts);
+    const horizons = progress?.horizons ?? horizonsIn(parts);
     const cut = cutOf(stages);
     const stage = stages.at(cut);
     this.#isInOrder = stage === undefined && parts.length === 1;
@@ -116,10 +116,7 @@ export class Finish {
       for (const entry of entries) yield* groups.merge(entry);
       return yield* this.#fromStage(cut + 1, this.#flowOfGroups(groups), horizons);
     }
-    this.#total = Math.min(
-      countedIn(parts, form),
-      selection.query.nearest?.count ?? Number.POSITIVE_INFINITY,
-    );
+    this.#total = Math.min(countedIn(parts), selection.query.nearest?.count ?? Number.POSITIVE_INFINITY);
     return yield* this.#fromCut(function* () {
       const entry = entries.next();
       if (entry.done === true) return null;
@@ -141,7 +138,7 @@ export class Finish {
   }
 
   *#fromStage(start: number, lines: Flow, horizons: readonly Horizon[]): Work<Value[]> {
-    const { stages, form, progress } = this.#aggregation;
+    const { stages } = this.#aggregation;
     let [flow, pending] = [lines, [] as Stage[]];
     for (const stage of stages.slice(start)) {
       if ('expression' in stage) pending.push(stage);
@@ -151,8 +148,7 @@ export class Finish {
       if (needsAllLines(stage)) pending = [];
     }
     flow = this.#through(flow, pending);
-    if (!this.#isInOrder || (form === 'plain' && progress !== null))
-      flow = yield* this.#arrange(flow, ALL_LINES);
+    if (!this.#isInOrder) flow = yield* this.#arrange(flow, ALL_LINES);
     return yield* this.#answer(flow, horizons);
   }
 
@@ -194,9 +190,8 @@ export class Finish {
 
   /** Sorts and cuts. At the last such stage, a cursor leaves out the lines that it has sent, and has that much less of its limit. */
   *#arrange(flow: Flow, stage: Arrange): Work<Flow> {
-    const { stages, progress, form } = this.#aggregation;
-    // Plain parts have the lines of the earlier pages too, and their cursors do not count those.
-    const isLast = stage === ALL_LINES || (form === 'packed' && stage === stages.findLast(needsAllLines));
+    const { stages, progress } = this.#aggregation;
+    const isLast = stage === ALL_LINES || stage === stages.findLast(needsAllLines);
     const after = isLast ? progress?.after : undefined;
     const isDescending = [...stage.keys.map((key) => key.isDescending), ...this.#isDescending];
     const [offset, count] =
@@ -224,7 +219,7 @@ export class Finish {
   }
 
   *#answer(flow: Flow, horizons: readonly Horizon[]): Work<Value[]> {
-    const { stages, pageRows, words, form, idleMs, progress } = this.#aggregation;
+    const { stages, pageRows, words, idleMs, progress } = this.#aggregation;
     const page: Value[] = [];
     const expected = progress?.rest ?? null;
     let [bytes, after, checksum] = [0, [] as readonly Value[], 0];
@@ -255,7 +250,7 @@ export class Finish {
     const cursor = encodeCursor(state);
     // Without these stages the next page begins where this one ends, which is cheap.
     if (!stages.some(needsAllLines)) return [page, cursor, ...this.#totals(page.length), [], idleMs];
-    const room = form === 'packed' ? ANSWER_BYTES_MAX - FRAME_BYTES - bytes - cursor.length : 0;
+    const room = ANSWER_BYTES_MAX - FRAME_BYTES - bytes - cursor.length;
     const [blocks, rest] = yield* this.#rest(flow, room);
     if (expected !== null && checksum + rest !== expected) refuse(ROWS_CHANGED);
     return [page, encodeCursor({ ...state, rest }), ...this.#totals(page.length), blocks, idleMs];

@@ -10,18 +10,13 @@ import type { Work } from '../../../kv/work.ts';
 import type { IndexView } from '../match/index_view.ts';
 import { Matches } from '../match/matches.ts';
 import { unpack } from '../packing.ts';
-import { DISTANCE_COLUMN, type HybridOptions, parseHybridOptions } from '../parse/hybrid.ts';
+import { DISTANCE_COLUMN, type HybridOptions } from '../parse/hybrid.ts';
 import { SCORE_COLUMN, type Stage } from '../parse/pipeline.ts';
 import { bytesIn, costOfValue, heapBytesOf, listIn, numberIn, type Value } from '../values.ts';
-import type { Words } from '../words.ts';
 import { aggregateShard } from './aggregate.ts';
 import { Finish } from './finish.ts';
 import { decodeLine, FirstLines, HeldBytes, type Line, setColumn } from './lines.ts';
-import { entriesIn, type PartForm } from './parts.ts';
-
-export interface Hybrid extends HybridOptions {
-  readonly form: PartForm;
-}
+import { entriesIn } from './parts.ts';
 
 const LINE_COST = 2;
 const COLUMN_COST = 0.1;
@@ -40,20 +35,16 @@ const BY_SCORE: Stage = {
   count: Number.POSITIVE_INFINITY,
 };
 
-export function parseHybrid(words: Words, form: PartForm): Hybrid {
-  return { ...parseHybridOptions(words), form };
-}
-
 /** Answers the lines of each side, and whether the distances are Euclidean. @param ofText They have started. */
 export function* hybridShard(
   view: IndexView,
   ofText: Matches,
-  { sides, field, form }: Hybrid,
+  { sides, field }: HybridOptions,
 ): Steps<Value[]> {
-  const textLines = yield* aggregateShard(view, ofText, { ...NO_CURSOR, ...sides[0], form });
+  const textLines = yield* aggregateShard(view, ofText, { ...NO_CURSOR, ...sides[0] });
   const ofVector = yield* Matches.plan(view, sides[1].selection);
   yield* ofVector.start(null);
-  const vectorLines = yield* aggregateShard(view, ofVector, { ...NO_CURSOR, ...sides[1], form });
+  const vectorLines = yield* aggregateShard(view, ofVector, { ...NO_CURSOR, ...sides[1] });
   return [textLines, vectorLines, Number(view.schema.field(field)?.vector?.metric === 'L2')];
 }
 
@@ -61,8 +52,8 @@ export function* hybridShard(
  * Returns the total, the pairs of the lines that the stages keep, and the estimated work of all shards.
  * @param parts What `hybridShard` has answered in each shard, and then its work.
  */
-export function* fuseSides(parts: readonly Value[], hybrid: Hybrid, holder: Holder): Work<Value> {
-  const { selection, form } = hybrid;
+export function* fuseSides(parts: readonly Value[], hybrid: HybridOptions, holder: Holder): Work<Value> {
+  const { selection } = hybrid;
   const held = new HeldBytes(holder);
   const spentMs = parts.map((part) => numberIn(listIn(part)[3]));
   const aggregation = {
@@ -70,7 +61,6 @@ export function* fuseSides(parts: readonly Value[], hybrid: Hybrid, holder: Hold
     selection,
     stages: [BY_SCORE, ...hybrid.stages],
     hasScores: true,
-    form,
   };
   const finish = new Finish(aggregation, held, 1000 * Math.max(...spentMs));
   const [kept, , total] = yield* finish.ofLines(yield* finish.timed(fuse(parts, hybrid, held)));
@@ -78,16 +68,13 @@ export function* fuseSides(parts: readonly Value[], hybrid: Hybrid, holder: Hold
 }
 
 /** Returns a line for each document that is among the best of a side. Its rank begins with its fused score. */
-function* fuse(parts: readonly Value[], hybrid: Hybrid, held: Holder): Work<Line[]> {
-  const { sides, fusion, scoreNames, leading, form } = hybrid;
+function* fuse(parts: readonly Value[], hybrid: HybridOptions, held: Holder): Work<Line[]> {
+  const { sides, fusion, scoreNames, leading } = hybrid;
   const isEuclidean = listIn(parts[0])[2] === 1;
   const fused = new Map<string, Line>();
   for (const [side, { hasScores, count, alias }] of sides.entries()) {
     const best = new FirstLines(count, [hasScores], held);
-    for (const entry of entriesIn(
-      parts.map((part) => listIn(part)[side]),
-      form,
-    ))
+    for (const entry of entriesIn(parts.map((part) => listIn(part)[side])))
       yield LINE_COST + costOfValue(entry) + best.add(decodeLine(entry));
     for (const [place, { text }] of (yield* best.sorted()).entries()) {
       const encoded = unpack(text);

@@ -5,8 +5,6 @@
  *
  * If the command sorts, groups or has a limit, a write can move a row past the cursor. So a further run must find the very rows that
  * the first has left, which their checksum tells.
- *
- * A node of peer revision 20 writes and reads only the first two. A cursor that begins while there is such a node has no horizons.
  */
 
 import { decode, encode } from '@msgpack/msgpack';

@@ -21,6 +21,7 @@ import { IndexView } from '../match/index_view.ts';
 import { decodeStatistics, encodeStatistics, lacksStatistics, Matches } from '../match/matches.ts';
 import type { Statistics } from '../match/scorer.ts';
 import { withinTime } from '../match/time_limit.ts';
+import { type HybridOptions, parseHybridOptions } from '../parse/hybrid.ts';
 import { parseSearch, type SearchOptions, TIMEOUT_MS_MAX } from '../parse/options.ts';
 import { listIn, resultOfValue, type Value, valueOfResult } from '../values.ts';
 import { refuse, Words } from '../words.ts';
@@ -28,9 +29,8 @@ import { type Aggregation, aggregateShard, parseAggregation, parseContinued } fr
 import { explain } from './explain.ts';
 import { finishAggregate } from './finish.ts';
 import { NEEDS_RESP3 } from './formats.ts';
-import { fuseSides, type Hybrid, hybridShard, parseHybrid } from './hybrid.ts';
+import { fuseSides, hybridShard } from './hybrid.ts';
 import { describeShard, joinDescriptions, joinNames, tagsOfShard } from './inspect.ts';
-import { formAskedBy } from './parts.ts';
 import { withPackedRows } from './rows.ts';
 import { pageOf, searchShard } from './search.ts';
 import { dumpSynonyms } from './synonyms.ts';
@@ -67,7 +67,7 @@ type Read = RequestOf<'search'>;
 
 export type Parsed =
   | { readonly is: 'search'; readonly options: SearchOptions }
-  | { readonly is: 'hybrid'; readonly options: Hybrid }
+  | { readonly is: 'hybrid'; readonly options: HybridOptions }
   | { readonly is: 'explain'; readonly options: SearchOptions }
   | { readonly is: 'aggregate'; readonly options: Aggregation }
   | { readonly is: 'info' | 'tags' | 'synonyms'; readonly index: string; readonly field: string }
@@ -79,7 +79,7 @@ const parsedByWords = new WeakMap<readonly Uint8Array[], Parsed>();
 export function parseRead(read: Pick<Read, 'command' | 'words' | 'from'>): Parsed {
   let parsed = parsedByWords.get(read.words);
   if (parsed === undefined) {
-    parsed = withScoresOfAll(parseWords(read), read);
+    parsed = withScoresOfAll(parseWords(read));
     parsedByWords.set(read.words, parsed);
   }
   return parsed;
@@ -88,23 +88,23 @@ export function parseRead(read: Pick<Read, 'command' | 'words' | 'from'>): Parse
 function parseWords({ command, words: given, from }: Pick<Read, 'command' | 'words' | 'from'>): Parsed {
   const words = new Words(given);
   if (command === 'list') return { is: command };
-  if (command === 'hybrid') return { is: command, options: parseHybrid(words, formAskedBy(from)) };
+  if (command === 'hybrid') return { is: command, options: parseHybridOptions(words) };
   if (command === 'search' || command === 'explain') return { is: command, options: parseSearch(words) };
-  if (command === 'aggregate') return { is: command, options: parseAggregation(given, from) };
+  if (command === 'aggregate') return { is: command, options: parseAggregation(given) };
   if (command === 'cursor') return { is: 'aggregate', options: parseContinued(given, from) };
   const index = words.text('the index');
   return { is: command, index, field: command === 'tags' ? words.text('the field') : '' };
 }
 
-/** Lets the query `*` score if the client asks for scores. A node that sends plain parts expects no round of statistics for it. */
-function withScoresOfAll<Some extends Parsed>(parsed: Some, { from }: Pick<Read, 'from'>): Some {
+/** Lets the query `*` score if the client asks for scores. */
+function withScoresOfAll<Some extends Parsed>(parsed: Some): Some {
   if (!('options' in parsed)) return parsed;
   const { options } = parsed;
   const { query, scorer } = options.selection;
   if (query.clause.is !== 'all' || query.nearest !== null || scorer === null) return parsed;
   const isAsked =
     'stages' in options || !('flags' in options) || options.flags.has('WITHSCORES') || scorer !== 'BM25STD';
-  if (!isAsked || ('form' in options ? options.form : formAskedBy(from)) === 'plain') return parsed;
+  if (!isAsked) return parsed;
   return { ...parsed, options: { ...options, selection: { ...options.selection, scoresAll: true } } };
 }
 
@@ -143,14 +143,13 @@ export function* scanShard(
   const isJoined = shard === null && parsed.is !== 'search';
   const answer = isJoined ? yield* reading.run(joinParts(parsed, [part], reading)) : part;
   return resultOfValue(
-    isJoined || parsed.is === 'search' ? yield* reading.run(packed(parsed, read, answer, reading)) : answer,
+    isJoined || parsed.is === 'search' ? yield* reading.run(packed(parsed, answer, reading)) : answer,
   );
 }
 
-/** Packs the rows of a long answer, if all nodes can read that. */
-function* packed(parsed: Parsed, { from }: Read, answer: Value, holder: Holder): Work<Value> {
+/** Packs the rows of a long answer. */
+function* packed(parsed: Parsed, answer: Value, holder: Holder): Work<Value> {
   if (!('options' in parsed) || parsed.is === 'explain') return answer;
-  if ((parsed.is === 'search' ? formAskedBy(from) : parsed.options.form) === 'plain') return answer;
   return yield* withPackedRows(answer, parsed.is === 'aggregate' ? 0 : 1, holder);
 }
 
@@ -205,7 +204,7 @@ export function* combineParts(read: Read, results: readonly Result[], holder: Ho
     const isQuery = 'options' in parsed && parsed.is !== 'explain';
     if (isQuery && lacksStatistics(parsed.options.selection, statisticsIn(read.statistics)))
       return { again: { ...read, statistics: encode(encodeStatistics(decodeStatistics(parts))) } };
-    return resultOfValue(yield* packed(parsed, read, yield* joinParts(parsed, parts, holder), holder));
+    return resultOfValue(yield* packed(parsed, yield* joinParts(parsed, parts, holder), holder));
   } catch (error) {
     return wrongTypeResult(error);
   }
