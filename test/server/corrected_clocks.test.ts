@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { PeerRevision } from '../../src/base/peer_revision.ts';
 import { isRestoring } from '../../src/kv/expiry/restore_deadlines.ts';
 import { keyIn, ShardRig } from '../shards/rig.ts';
+import { ask, operationOn, RawDriver } from './driver/raw_driver.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -379,6 +380,8 @@ it('takes every time that Redis takes for a key', () => {
     expect(rig.ask('SET k v', command, 'PEXPIRETIME k')[2], command).toBe(latest);
   for (const command of ['EXPIREAT k 9223372036854776', 'PEXPIRE k 9223372036854770000'])
     expect(rig.ask(command)[0]).toContain('invalid expire time');
+  new RawDriver(rig, 1).call(ask('operation', operationOn('d', 'put', { ttlMs: BigInt(latest) })));
+  expect(rig.ask('PEXPIRETIME d')).toEqual([latest]);
   expect(rig.ask('PEXPIRE k -9223372036854775808', 'EXISTS k')).toEqual([1, 0]);
 });
 

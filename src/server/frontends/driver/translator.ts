@@ -5,16 +5,17 @@
 
 import { assert } from '../../../base/assert.ts';
 import { utf8 } from '../../../codec/bytes.ts';
+import { INTEGER_MAX } from '../../../kv/integer.ts';
 import { isPoint, isPointWrite, isWrite, operationOf } from '../../../kv/operations/operation.ts';
 import { plainPut } from '../../../kv/requests/plain_put.ts';
 import {
   type Condition,
   DEFAULT_BUCKET,
   DEFAULT_MAX_AGE_MS,
+  type Expiry,
   type Guard,
   type Point,
   type ReadLevel,
-  TIME_MS_MAX,
 } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import {
@@ -35,6 +36,7 @@ import {
   type ProtocolLimits,
 } from '../../../protocol/command.ts';
 import { makeCommand, understand } from '../../../protocol/command_table.ts';
+import { deadlineOf } from '../../../protocol/deadlines.ts';
 import { commandAfterDefect } from '../../../protocol/defects.ts';
 import { withConsistency } from '../../../protocol/read_level.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
@@ -203,12 +205,17 @@ export class Translator {
     refuseIf(checkValue(value, this.#context));
     const put = plainPut(bucket, key, value);
     if (ttlMs === 0n && condition.case === undefined) return put;
-    if (ttlMs > TIME_MS_MAX) refuse(invalid(`the time to live is above ${TIME_MS_MAX} ms`));
+    const expiry = ttlMs === 0n ? put.expiry : this.#expiryAfter(ttlMs);
     return {
       ...put,
       condition: this.#condition(condition),
-      expiry: ttlMs === 0n ? put.expiry : { type: 'after', ms: Number(ttlMs) },
+      expiry,
     };
+  }
+
+  #expiryAfter(ttlMs: bigint): Expiry {
+    const expiry = ttlMs > INTEGER_MAX ? null : deadlineOf('after', Number(ttlMs), this.#context);
+    return expiry ?? refuse(invalid(`the time to live of ${ttlMs} ms is too long`));
   }
 
   #condition(condition: wire.Put['condition']): Condition {
