@@ -17,4 +17,5 @@ import './search/direct_lists.ts';
 import './search/first_rules.ts';
 import './streams.ts';
 import './strings.ts';
+import './time_series/buckets_as_read.ts';
 import './vectors/index.ts';

@@ -1,5 +1,6 @@
 /** TS.GET, TS.RANGE, TS.REVRANGE and TS.INFO. */
 
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -13,10 +14,12 @@ import { byProtocol } from '../../protocol/script_forms.ts';
 import { AnswerList, countResult, doubleResult, listResult, valueResult } from '../collection/answer_list.ts';
 import { storedBytes } from '../collection/stored_collection.ts';
 import { latestOf, liveLinks } from './rules/links.ts';
+import { aggregate, unmigrated } from './series/buckets.ts';
 import { decodeChunk } from './series/chunk.ts';
+import { FieldReader } from './series/field_reader.ts';
 import type { Rule } from './series/properties.ts';
 import { parseRange, RANGE, type Range } from './series/range.ts';
-import { labelsResult, rowResult, rowsOf, sampleResult } from './series/rows.ts';
+import { rowResult, rowsOf, sampleResult } from './series/rows.ts';
 import { DOUBLE_BYTES, type Samples, TIME_MAX } from './series/samples.ts';
 import { Series } from './series/series.ts';
 import { refusal, type Words } from './series/words.ts';
@@ -24,7 +27,12 @@ import { refusal, type Words } from './series/words.ts';
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'series-get': OfKey & { readonly showsLatest: boolean };
-    'series-range': OfKey & { readonly range: Range; readonly inPieces?: boolean | undefined };
+    'series-range': OfKey & {
+      readonly range: Range;
+      readonly inPieces?: boolean | undefined;
+      /** The aggregates depend on the samples' times alone, and not on the direction or the ends of the range. */
+      readonly isByTime?: boolean | undefined;
+    };
     /** `isUnchecked`: it shows the links as stored, also dead ones, and so reads no other key. */
     'series-info': OfKey & { readonly showsChunks: boolean; readonly isUnchecked: boolean };
   }
@@ -37,6 +45,7 @@ const RANGE_HELP =
 const RANGES = { ...READS, args: [3, ANY], parse: parseRangeCommand } as const;
 /** The cost of answering a row, as `Work` yields it. */
 const ROW_COST = 0.3;
+const LABELS_AT_ONCE = 1024;
 
 export const SERIES_READS = [
   define('series-get', {
@@ -71,7 +80,8 @@ export const SERIES_READS = [
     },
     ...READ,
     label: 'ts.range',
-    fields: { ...field.ofKey, range: RANGE, ...IN_PIECES },
+    fields: { ...field.ofKey, range: RANGE, ...IN_PIECES, isByTime: field.optional(field.flag) },
+    peerRevision: ({ isByTime }) => (isByTime === undefined ? 0 : PeerRevision.PresentRetention),
     answersValues: true,
     mayReach: ({ range }) => range.showsLatest,
     run: readRange,
@@ -106,14 +116,17 @@ export const SERIES_READS = [
 function parseRangeCommand([key, ...words]: Words, context: CommandContext, verb: string): ClientCommand {
   const range = parseRange(words, verb === 'TS.RANGE' ? 1 : -1, verb);
   if (isInvalid(range)) return range;
-  return checkKeys([key], context) ?? ask({ type: 'series-range', bucket: context.bucket, key, range });
+  const isByTime = mayUse(context, PeerRevision.PresentRetention) || undefined;
+  return (
+    checkKeys([key], context) ?? ask({ type: 'series-range', bucket: context.bucket, key, range, isByTime })
+  );
 }
 
 function* readRange(keys: LiveKeys, read: RequestOf<'series-range'>): Work<Result> {
   const series = Series.existing(keys, read);
   const latest = read.range.showsLatest ? latestOf(keys, read, series) : null;
   const answer = AnswerList.whole(keys, null);
-  for (const rows of rowsOf(series, read.range, latest)) {
+  for (const rows of rowsOf(series, read.range, latest, read.isByTime ? aggregate : unmigrated.aggregate)) {
     for (let at = 0; at < rows.times.length; at++) answer.add(rowResult(rows, at));
     yield 1 + series.takeCost() + ROW_COST * rows.values.length;
   }
@@ -137,13 +150,23 @@ function* info(keys: LiveKeys, read: RequestOf<'series-info'>): Work<Result> {
     chunkSize: countResult(settings.chunkBytes),
     chunkType: wordResult(settings.isCompressed ? 'compressed' : 'uncompressed'),
     duplicatePolicy: wordResult(settings.policy),
-    labels: labelsResult(series.labels),
+    labels: yield* labelsResult(series),
     sourceKey: valueResult(source),
     rules: rulesResult(rules),
     ignoreMaxTimeDiff: countResult(settings.ignoredMs),
     ignoreMaxValDiff: doubleResult(settings.ignoredChange),
     ...(read.showsChunks && { keySelfName: valueResult(read.key), Chunks: yield* chunksResult(series) }),
   });
+}
+
+function* labelsResult(series: Series): Work<Result> {
+  const labels: Result[] = [];
+  // A pause may invalidate a view of the store.
+  for (const reader = new FieldReader(new Uint8Array(series.labelBytes)); !reader.isAtEnd;) {
+    labels.push(listResult([valueResult(reader.sized()), valueResult(reader.sized())]));
+    if (labels.length % LABELS_AT_ONCE === 0) yield ROW_COST * LABELS_AT_ONCE;
+  }
+  return listResult(labels, 'pair-map');
 }
 
 function rulesResult(rules: readonly Rule[]): Result {

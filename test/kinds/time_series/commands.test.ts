@@ -50,14 +50,6 @@ it('answers as Redis 8.8 has', () => {
       ],
     ],
     [
-      'TS.REVRANGE t - + AGGREGATION first,last 30 BUCKETTIMESTAMP end',
-      [
-        [90, '1E20', '1E20'],
-        [60, '6', '-2'],
-        [30, '9.25', '5E-1'],
-      ],
-    ],
-    [
       'TS.RANGE t 5 + ALIGN start AGGREGATION last,sum,avg 10 EMPTY',
       [
         [5, '4', '4.5', '2.25'],
@@ -119,6 +111,31 @@ it('answers as Redis 8.8 has', () => {
     ['TS.RANGE t - + AGGREGATION avg, 5', '-ERR TSDB: Empty aggregation type in list'],
   ];
   expect(cases.map(([command]) => [command, client.ask(command)])).toEqual(cases);
+});
+
+it('takes `last` by time, and fills the ends of a range, also for several series', () => {
+  client.pipeline(
+    `TS.CREATE ${here} LABELS room hall`,
+    `TS.MADD ${here} 100 1 ${here} 500 0 ${here} 181000 70 ${here} 200000 64`,
+  );
+  const cases: [verb: string, options: string, rows: unknown][] = [
+    ['REVRANGE', '- + COUNT 1 AGGREGATION last 60000', [[180_000, '64']]],
+    [
+      'RANGE',
+      '200 399 AGGREGATION last 100 EMPTY',
+      [
+        [200, '1'],
+        [300, '1'],
+      ],
+    ],
+  ];
+  for (const [verb, options, rows] of cases) {
+    expect(client.ask(`TS.${verb} ${here} ${options}`)).toEqual(rows);
+    expect(client.ask(`TS.M${verb} ${options} FILTER room=hall`)).toEqual([[here, [], rows]]);
+    expect(client.ask(`TS.M${verb} ${options} FILTER room=hall GROUPBY room REDUCE max`)).toEqual([
+      ['room=hall', [], rows],
+    ]);
+  }
 });
 
 it('sends a value as a simple string in RESP2, and as a double in RESP3', () => {

@@ -72,6 +72,10 @@ const LEFT_OUT: Readonly<Record<string, Test>> = {
   "a module's clock goes on during a MULTI": like(/^TS.ADD .* \* |^TS.(IN|DE)CRBY (?!.* TIMESTAMP \d)/s),
   "Redis' index of labels mixes up the databases": (text, stored) =>
     /^(MOVE|COPY .* DB) /s.test(text) && stored?.type === 'TSDB-TYPE',
+  'Redis 8.8 aggregates in the order of reading, and looks for no neighbours outside the range': (text) =>
+    /^TS.M?(REV)?RANGE .* AGGREGATION /s.test(text) &&
+    (/^TS.M?REVRANGE .* AGGREGATION \S*(first|last)/s.test(text) ||
+      (/ EMPTY\b| AGGREGATION (?=\S*last)(?=\S*count(nan|all))/.test(text) && !/ - \+ /.test(text))),
   'Redis shows or counts samples that retention has ended': (text, stored) =>
     /^TS.(DEL|ALTER .* RETENTION) /s.test(text) &&
     stored?.type === 'TSDB-TYPE' &&

@@ -31,7 +31,7 @@ export function lastSampleOf(args: Arguments, db: Database, key: string): Expect
 }
 
 export function rangeOf(args: Arguments, db: Database, key: string): Expected {
-  return limited(args, rowsOf(args, shownSeries(args, db, key), { isReversed: goesBack(args) }));
+  return limited(args, rowsOf(args, shownSeries(args, db, key)));
 }
 
 export function queryIndex(args: Arguments, db: Database): Expected {
@@ -54,7 +54,7 @@ export function rangeMany(args: Arguments, db: Database): Expected {
   const values = [...new Set(all.flatMap(([, series]) => labelOf(series, label) || []))].sort();
   return values.map((value) => {
     const keys = all.flatMap(([key, series]) => (labelOf(series, label) === value ? key : []));
-    const rows = keys.flatMap((key) => rowsOf(args, shownSeries(args, db, key), { isReversed: false }));
+    const rows = keys.flatMap((key) => rowsOf(args, shownSeries(args, db, key)));
     const times = [...new Set(rows.map(([ms]) => ms))].sort((one, other) => one - other);
     const reduced = times.map((ms): Row => {
       const numbers = rows.flatMap(([at, number]) => (at === ms ? Number(number) : []));
@@ -139,37 +139,53 @@ export function spanOf(args: Arguments): [fromMs: number, toMs: number] {
   return [args.number('from', 0), args.number('to', Number.POSITIVE_INFINITY)];
 }
 
-/** By rising time. As in Redis, `first` and `last` go by the direction in which the samples are read. */
-function rowsOf(args: Arguments, series: Series, { isReversed }: { isReversed: boolean }): Row[] {
+/** By rising time. */
+function rowsOf(args: Arguments, series: Series): Row[] {
   const times = args.all('time').map(Number);
-  const samples = samplesIn(series, ...spanOf(args)).filter(
+  const kept = series.samples.filter(
     ([ms, value]) =>
       (times.length === 0 || times.includes(ms)) &&
       (!args.has('least') || (value >= args.number('least') && value <= args.number('most'))),
   );
-  if (!args.has('AGGREGATION')) return samples;
+  const [fromMs, toMs] = spanOf(args);
+  const samples = kept.filter(([ms]) => ms >= fromMs && ms <= toMs);
+  if (!args.has('AGGREGATION') || fromMs > toMs) return samples;
+  const numbers = kept.filter(([, value]) => !Number.isNaN(value));
   const buckets = { bucketMs: args.number('bucketMs'), alignMs: args.number('alignMs', 0) };
   const aggregators = args.one('aggregator').split(',');
   const stampMs = Math.floor((buckets.bucketMs * ['-', '~', '+'].indexOf(args.optional('stamp') ?? '-')) / 2);
-  return startsOf(args, samples, buckets).flatMap((startMs): Row[] => {
+  return startsOf(args, samples, numbers, buckets).flatMap((startMs): Row[] => {
     const inside = samples.filter(([ms]) => bucketOf(ms, buckets) === startMs);
-    const values = (isReversed ? inside.toReversed() : inside).map(([, value]) => value);
+    const values = inside.map(([, value]) => value);
     if (!args.has('EMPTY') && aggregators.every((name) => takenBy(name, values).length === 0)) return [];
+    const endMs = startMs + buckets.bucketMs;
     const results = aggregators.map((name) => {
-      if (name === 'twa') return weightedMean(args, series, inside, startMs, startMs + buckets.bucketMs);
-      if (name !== 'last' || takenBy(name, values).length > 0) return aggregated(name, values);
-      // A bucket without a value repeats the one that was shown before it.
-      const passed = samples.filter(([ms, value]) => !Number.isNaN(value) && ms >= startMs === isReversed);
-      return passed.at(isReversed ? 0 : -1)?.[1] ?? Number.NaN;
+      if (name === 'twa') return weightedMean(args, series, inside, startMs, endMs);
+      if (name !== 'last') return aggregated(name, values);
+      // A bucket without a value repeats the one before it.
+      return numbers.findLast(([ms]) => ms < endMs && ms <= toMs)?.[1] ?? Number.NaN;
     });
     return [[Math.max(0, startMs) + stampMs, ...results]];
   });
 }
 
-/** EMPTY adds the buckets between those with samples. A gap may be years long, so only what COUNT can reach of it is listed. */
-function startsOf(args: Arguments, samples: readonly Sample[], buckets: Buckets): number[] {
+/**
+ * EMPTY adds the buckets between those with samples, and those at an end of the range that lie between two numbers. A gap may be years
+ * long, so only what COUNT can reach of it is listed.
+ */
+function startsOf(
+  args: Arguments,
+  samples: readonly Sample[],
+  numbers: readonly Sample[],
+  buckets: Buckets,
+): number[] {
   const starts = new Set(samples.map(([ms]) => bucketOf(ms, buckets)));
-  const [first, last] = [Math.min(...starts), Math.max(...starts)];
+  const [fromMs, toMs] = spanOf(args);
+  const shownEnds = [fromMs, toMs].filter(
+    (endMs) => numbers.some(([ms]) => ms < endMs) && numbers.some(([ms]) => ms > endMs),
+  );
+  const known = [...starts, ...shownEnds.map((ms) => bucketOf(ms, buckets))];
+  const [first, last] = [Math.min(...known), Math.max(...known)];
   for (let at = 0; args.has('EMPTY') && at < args.number('count'); at++) {
     const startMs = goesBack(args) ? last - at * buckets.bucketMs : first + at * buckets.bucketMs;
     if (startMs >= first && startMs <= last) starts.add(startMs);

@@ -1,16 +1,34 @@
 /**
- * Aggregates samples by buckets of time, in either direction. EMPTY adds the buckets without samples that lie between two others.
- * With `twa` it adds all buckets of the range through which the series' line passes.
+ * Aggregates samples by buckets of time. Both directions give the same rows, but for the rounding of sums.
+ *
+ * A bucket without a value takes its `last` and `twa` from its **neighbours**: the nearest samples on each side that pass the filters
+ * and are not NaN, also outside the range. EMPTY adds the buckets between two with samples, and those at the ends of the range that
+ * have neighbours on both sides.
  */
 
+import { assert } from '../../../base/assert.ts';
 import { Refused } from '../../../kv/records/live_keys.ts';
-import type { Range } from './range.ts';
+import type { Range, Span } from './range.ts';
 import { noSamples, type Sample, type Samples, TIME_MAX } from './samples.ts';
 import type { Series } from './series.ts';
-import { bucketStart, interpolate, Summary } from './summary.ts';
+import { type Aggregator, bucketStart, interpolate, Summary } from './summary.ts';
 
 /** Rows, and between them empty batches at which the caller may pause. */
 type Batches<T = void> = Generator<Samples, T, void>;
+type Side = 1 | -1;
+
+export interface Stretch extends Span {
+  readonly direction: Side;
+}
+
+/** Gives the samples that pass the range's filters. */
+type Reader = (stretch: Stretch) => Iterable<Samples>;
+
+/** Up to two on each side, the nearest first. */
+interface Neighbours {
+  readonly before: readonly Sample[];
+  readonly after: readonly Sample[];
+}
 
 const BATCH_ROWS = 512;
 /** Two samples far apart would otherwise keep a node busy for days. */
@@ -18,59 +36,66 @@ const EMPTY_BUCKETS_MAX = 10_000_000;
 /** As `Work` yields it. */
 const ROW_COST = 0.2;
 const NO_SAMPLES = new Summary();
+const NO_NEIGHBOURS: Neighbours = { before: [], after: [] };
 
-export function aggregate(series: Series, range: Range, source: Iterable<Samples>): Batches {
-  return new Buckets(series, range).run(source);
+export function aggregate(series: Series, range: Range, read: Reader): Batches {
+  return new Buckets(series, range, read).run();
 }
+
+/** How a request without `isByTime` aggregates. `src/migrate` sets it. */
+export const unmigrated: { aggregate: typeof aggregate } = {
+  aggregate: () => assert(false, 'the program has imported src/migrate') as never,
+};
 
 class Buckets {
   readonly #series: Series;
   readonly #range: Range;
+  readonly #read: Reader;
   readonly #isWeighted: boolean;
   #rows = noSamples();
   #rowCount = 0;
   #emptyCount = 0;
-  /** The last search of `#neighbours` in each direction. Without it each bucket in a run of NaN would read the whole run. */
-  readonly #searches = new Map<number, { readonly fromMs: number; readonly found: readonly Sample[] }>();
+  /** The last `#search` on each side. Without it each bucket in a run of NaN would read the whole run. */
+  readonly #searches = new Map<Side, { readonly fromMs: number; readonly found: readonly Sample[] }>();
   /** The open bucket. Its start is NaN before the first sample. */
   #startMs = Number.NaN;
   #summary = new Summary();
-  /** `last` repeats it in a bucket without samples. */
-  #lastValue = Number.NaN;
-  #knownExtent: readonly number[] | null = null;
+  /** Whether the sample that the open bucket has got last is NaN. */
+  #endsInNaN = false;
 
-  constructor(series: Series, range: Range) {
+  constructor(series: Series, range: Range, read: Reader) {
     this.#series = series;
     this.#range = range;
+    this.#read = read;
     this.#isWeighted = range.aggregators.includes('twa');
   }
 
-  *run(source: Iterable<Samples>): Batches {
+  *run(): Batches {
     const { showsEmpty, direction, bucketMs, fromMs, toMs } = this.#range;
-    for (const samples of source) {
+    if (fromMs > toMs) return;
+    const [firstMs, lastMs] = (direction === 1 ? [fromMs, toMs] : [toMs, fromMs]).map((ms) =>
+      this.#startOf(ms),
+    );
+    const stepMs = direction * bucketMs;
+    for (const samples of this.#read(this.#range)) {
       const { times, values } = samples;
       for (let at = this.#fill(samples, 0); at < times.length; at = this.#fill(samples, at)) {
-        const next = { ms: times[at], value: values[at] };
-        if (Number.isNaN(this.#startMs)) yield* this.#openFirst(next.ms);
-        else if (showsEmpty || this.#isWeighted) yield* this.#advance(next);
+        const startMs = this.#startOf(times[at]);
+        if (Number.isNaN(this.#startMs)) {
+          if (showsEmpty) yield* this.#addEnd(firstMs, startMs - stepMs);
+          this.#open(startMs, yield* this.#lineBeyond(startMs, direction === 1 ? -1 : 1));
+        } else if (showsEmpty || this.#isWeighted || this.#summary.count === 0)
+          yield* this.#advance({ ms: times[at], value: values[at] });
         else {
-          this.#close(Number.NaN);
-          this.#open(next.ms, null);
+          this.#close(NO_NEIGHBOURS);
+          this.#open(startMs, null);
         }
       }
       yield this.#take();
     }
-    const { last } = this.#summary;
     const isOpen = !Number.isNaN(this.#startMs);
-    if (this.#isWeighted && last !== null)
-      this.#summary.leave(this.#edge(direction), yield* this.#outside(last.ms, direction));
-    if (isOpen) this.#close(yield* this.#lineOfOpen());
-    if (showsEmpty && this.#isWeighted) {
-      const [firstMs, lastMs] = (direction === 1 ? [fromMs, toMs] : [toMs, fromMs]).map((ms) =>
-        this.#startOf(ms),
-      );
-      yield* this.#addEmpty(isOpen ? this.#startMs + direction * bucketMs : firstMs, lastMs);
-    }
+    if (isOpen) yield* this.#leave(yield* this.#lineBeyond(this.#startMs, direction));
+    if (showsEmpty) yield* this.#addEnd(isOpen ? this.#startMs + stepMs : firstMs, lastMs);
     yield this.#take();
   }
 
@@ -82,40 +107,53 @@ class Buckets {
     let at = from;
     for (; at < times.length && times[at] >= startMs && times[at] < endMs; at++)
       summary.add(times[at], values[at]);
+    if (at > from) this.#endsInNaN = Number.isNaN(values[at - 1]);
     return at;
   }
 
-  *#openFirst(ms: number): Batches {
-    const { showsEmpty, direction, bucketMs, fromMs, toMs } = this.#range;
-    if (showsEmpty && this.#isWeighted)
-      yield* this.#addEmpty(
-        this.#startOf(direction === 1 ? fromMs : toMs),
-        this.#startOf(ms) - direction * bucketMs,
-      );
-    this.#open(ms, this.#isWeighted ? yield* this.#outside(ms, direction === 1 ? -1 : 1) : null);
-  }
-
+  /**
+   * Goes on to the bucket of the next sample. As in a rule, the line of `twa` leaves the earlier of two buckets towards the first sample
+   * of the later one unless that is NaN, and enters the later one from the last number in the earlier one.
+   */
   *#advance(next: Sample): Batches {
-    const { showsEmpty, direction, bucketMs } = this.#range;
+    const { showsEmpty, direction, bucketMs, fromMs } = this.#range;
     const { last } = this.#summary;
-    this.#summary.leave(this.#edge(direction), next);
-    this.#close(yield* this.#lineOfOpen());
-    const stepMs = direction * bucketMs;
-    if (showsEmpty) yield* this.#addEmpty(this.#startMs + stepMs, this.#startOf(next.ms) - stepMs);
-    this.#open(next.ms, last);
+    const startMs = this.#startOf(next.ms);
+    const isNumber = !Number.isNaN(next.value);
+    let towards = next;
+    if (this.#isWeighted && direction === -1 && !isNumber) {
+      const [earlier = next] = yield* this.#search(next.ms - 1, -1);
+      if (earlier.ms >= Math.max(startMs, fromMs)) towards = earlier;
+    }
+    yield* this.#leave(towards);
+    const [firstMs, lastMs] = [this.#startMs + direction * bucketMs, startMs - direction * bucketMs];
+    if (showsEmpty && firstMs !== startMs) {
+      const [earlier, later] = direction === 1 ? [last, next] : [next, last];
+      const neighbours =
+        isNumber && earlier !== null && later !== null
+          ? { before: [earlier], after: [later] }
+          : yield* this.#neededAround(firstMs, lastMs);
+      yield* this.#addEmpty(firstMs, lastMs, neighbours);
+    }
+    this.#open(startMs, direction === -1 && this.#endsInNaN ? null : last);
   }
 
-  #open(ms: number, before: Sample | null): void {
-    this.#startMs = this.#startOf(ms);
+  /** @param from Where the line of `twa` comes from. */
+  #open(startMs: number, from: Sample | null): void {
+    this.#startMs = startMs;
     this.#summary = new Summary();
-    this.#summary.enter(this.#edge(-this.#range.direction), before);
+    this.#summary.enter(this.#edge(-this.#range.direction), from);
   }
 
-  /** @param line The `twa` of the bucket if it has only NaN. */
-  #close(line: number): void {
-    const summary = this.#summary;
-    if (summary.count > 0) this.#lastValue = summary.lastValue;
-    if (this.#isShown()) this.#addRow(this.#startMs, summary, line);
+  /** Closes the open bucket. @param towards Where the line of `twa` goes. */
+  *#leave(towards: Sample | null): Batches {
+    this.#summary.leave(this.#edge(this.#range.direction), towards);
+    const needsNeighbours = this.#summary.count === 0 && this.#isShown();
+    this.#close(needsNeighbours ? yield* this.#neededAround(this.#startMs, this.#startMs) : NO_NEIGHBOURS);
+  }
+
+  #close(neighbours: Neighbours): void {
+    if (this.#isShown()) this.#addRow(this.#startMs, this.#summary, neighbours);
   }
 
   #isShown(): boolean {
@@ -123,96 +161,108 @@ class Buckets {
     return showsEmpty || aggregators.some((aggregator) => this.#summary.has(aggregator));
   }
 
-  #addRow(startMs: number, summary: Summary, line: number): void {
+  #addRow(startMs: number, summary: Summary, neighbours: Neighbours): void {
     const { aggregators, stamp, bucketMs } = this.#range;
     const offsetMs = stamp === 'start' ? 0 : stamp === 'end' ? bucketMs : Math.floor(bucketMs / 2);
     this.#rowCount++;
     this.#rows.times.push(Math.min(TIME_MAX, Math.max(0, startMs) + offsetMs));
-    for (const aggregator of aggregators) {
-      if (aggregator === 'last') this.#rows.values.push(this.#lastValue);
-      else
-        this.#rows.values.push(
-          aggregator === 'twa' && summary.count === 0 ? line : summary.result(aggregator),
-        );
+    for (const aggregator of aggregators)
+      this.#rows.values.push(this.#valueOf(aggregator, startMs, summary, neighbours));
+  }
+
+  #valueOf(aggregator: Aggregator, startMs: number, summary: Summary, neighbours: Neighbours): number {
+    if (summary.count === 0) {
+      if (aggregator === 'last') return neighbours.before[0]?.value ?? Number.NaN;
+      if (aggregator === 'twa') return this.#meanOfLine(startMs, neighbours);
+    } else if (this.#range.direction === -1) {
+      // A summary knows only the order in which it has got its samples.
+      if (aggregator === 'first') return summary.lastValue;
+      if (aggregator === 'last') return summary.firstValue;
     }
+    return summary.result(aggregator);
+  }
+
+  /** As `#addEmpty`, for buckets at an end of the range. */
+  *#addEnd(firstMs: number, lastMs: number): Batches {
+    const { direction, fromMs } = this.#range;
+    if (direction * (lastMs - firstMs) < 0) return;
+    const [lowMs, highMs] = direction === 1 ? [firstMs, lastMs] : [lastMs, firstMs];
+    // Most ranges reach beyond the series, which the side that lies outside the range shows at once.
+    if (lowMs > fromMs && (yield* this.#beyond(highMs, 1)).length === 0) return;
+    const before = yield* this.#beyond(lowMs, -1);
+    const after = before.length === 0 ? [] : yield* this.#beyond(highMs, 1);
+    if (after.length > 0) yield* this.#addEmpty(firstMs, lastMs, { before, after });
   }
 
   /** Adds the buckets with these starts and those between, which have no samples. */
-  *#addEmpty(firstMs: number, lastMs: number): Batches {
+  *#addEmpty(firstMs: number, lastMs: number, neighbours: Neighbours): Batches {
     const { direction, bucketMs } = this.#range;
-    if (direction * (lastMs - firstMs) < 0) return;
-    const [lowMs] = this.#spanOf(firstMs);
-    const [before] = this.#isWeighted ? yield* this.#neighbours(lowMs - 1, -1) : [];
-    const [after] = before === undefined ? [] : yield* this.#neighbours(lowMs, 1);
-    if (this.#isWeighted && after === undefined) return;
-    // If a filter has dropped the samples at an end of the series, the range may reach far beyond it.
-    const [leastMs, greatestMs] = this.#isWeighted ? this.#extent() : [-TIME_MAX, TIME_MAX];
-    const endMs = Math.max(leastMs, Math.min(lastMs, greatestMs));
-    const count = Math.min(Math.abs(endMs - firstMs) / bucketMs + 1, this.#range.count - this.#rowCount);
+    const count = Math.min(Math.abs(lastMs - firstMs) / bucketMs + 1, this.#range.count - this.#rowCount);
     this.#emptyCount += Math.max(0, count);
     if (this.#emptyCount > EMPTY_BUCKETS_MAX)
       throw new Refused(
         `TSDB: the range has more than ${EMPTY_BUCKETS_MAX} empty buckets (max empty buckets): use longer ones, or COUNT`,
       );
     for (let at = 0, ms = firstMs; at < count; at++, ms += direction * bucketMs) {
-      this.#addRow(ms, NO_SAMPLES, before && after ? this.#meanOfLine(ms, before, after) : Number.NaN);
+      this.#addRow(ms, NO_SAMPLES, neighbours);
       if (this.#rows.times.length >= BATCH_ROWS) yield this.#take();
     }
   }
 
-  /** The `twa` of an open bucket that has only NaN. Beyond an end of the series, the last value holds for half of the last step. */
-  *#lineOfOpen(): Batches<number> {
-    if (!this.#isWeighted || this.#summary.count > 0 || !this.#isShown()) return Number.NaN;
-    const [lowMs, highMs] = this.#spanOf(this.#startMs);
-    const before = yield* this.#neighbours(lowMs - 1, -1);
-    const after = yield* this.#neighbours(highMs, 1);
-    if (before.length > 0 && after.length > 0) return this.#meanOfLine(this.#startMs, before[0], after[0]);
+  /** The `twa` of a bucket without a value. Beyond an end of the series, the last value holds for half of the last step. */
+  #meanOfLine(startMs: number, { before, after }: Neighbours): number {
+    const [lowMs, highMs] = this.#spanOf(startMs);
+    if (before.length > 0 && after.length > 0)
+      return (interpolate(before[0], after[0], lowMs) + interpolate(before[0], after[0], highMs)) / 2;
     const [near, far] = [...before, ...after];
     if (far === undefined) return Number.NaN;
     const distanceMs = before.length > 0 ? lowMs - near.ms : near.ms - highMs;
     return distanceMs < Math.floor(Math.abs(far.ms - near.ms) / 2) ? near.value : Number.NaN;
   }
 
-  #meanOfLine(startMs: number, before: Sample, after: Sample): number {
-    const [lowMs, highMs] = this.#spanOf(startMs);
-    return (interpolate(before, after, lowMs) + interpolate(before, after, highMs)) / 2;
+  /** The neighbours that the aggregators need, of the buckets with these starts and those between. */
+  *#neededAround(firstMs: number, lastMs: number): Batches<Neighbours> {
+    if (!this.#isWeighted && !this.#range.aggregators.includes('last')) return NO_NEIGHBOURS;
+    return {
+      before: yield* this.#beyond(Math.min(firstMs, lastMs), -1),
+      after: this.#isWeighted ? yield* this.#beyond(Math.max(firstMs, lastMs), 1) : [],
+    };
   }
 
-  /** The nearest sample on one side of a sample that is not within its bucket, where a filter may have dropped some. */
-  *#outside(ms: number, side: 1 | -1): Batches<Sample | null> {
-    const [lowMs, highMs] = this.#spanOf(this.#startOf(ms));
-    const fromMs = side === 1 ? Math.max(ms + 1, highMs) : Math.min(ms - 1, lowMs);
-    const [found = null] = yield* this.#neighbours(fromMs, side);
-    return found;
+  /** The neighbour to which `twa` joins the first or last bucket with samples. */
+  *#lineBeyond(startMs: number, side: Side): Batches<Sample | null> {
+    const [nearest = null] = this.#isWeighted ? yield* this.#beyond(startMs, side) : [];
+    return nearest;
   }
 
-  /** The two nearest samples from a time on that are not NaN. The range and its filters do not apply. */
-  *#neighbours(ms: number, direction: 1 | -1): Batches<readonly Sample[]> {
-    const known = this.#searches.get(direction);
-    const leadsToKnown = known !== undefined && direction * (known.fromMs - ms) > 0;
-    if (known !== undefined && !leadsToKnown && known.found.every((one) => direction * (one.ms - ms) >= 0))
+  /** The neighbours on one side of the part of a bucket that lies in the range. */
+  #beyond(startMs: number, side: Side): Batches<readonly Sample[]> {
+    const { fromMs, toMs, bucketMs } = this.#range;
+    return this.#search(
+      side === 1 ? Math.min(startMs + bucketMs, toMs + 1) : Math.max(startMs, fromMs) - 1,
+      side,
+    );
+  }
+
+  /** The neighbours from a time on. Only `twa` needs a second one. */
+  *#search(ms: number, side: Side): Batches<readonly Sample[]> {
+    const wanted = this.#isWeighted ? 2 : 1;
+    const known = this.#searches.get(side);
+    const leadsToKnown = known !== undefined && side * (known.fromMs - ms) > 0;
+    if (known !== undefined && !leadsToKnown && known.found.every((one) => side * (one.ms - ms) >= 0))
       return known.found;
-    const endMs = leadsToKnown ? known.fromMs - direction : direction === 1 ? TIME_MAX : 0;
+    const endMs = leadsToKnown ? known.fromMs - side : side === 1 ? TIME_MAX : 0;
+    const [fromMs, toMs] = side === 1 ? [ms, endMs] : [endMs, ms];
     const found: Sample[] = [];
-    const chunks = direction === 1 ? this.#series.read(ms, endMs) : this.#series.read(endMs, ms, -1);
-    for (const { times, values } of chunks) {
-      for (let at = 0; at < times.length && found.length < 2; at++)
+    for (const { times, values } of this.#read({ fromMs, toMs, direction: side })) {
+      for (let at = 0; at < times.length && found.length < wanted; at++)
         if (!Number.isNaN(values[at])) found.push({ ms: times[at], value: values[at] });
-      if (found.length === 2) break;
       yield this.#take();
+      if (found.length === wanted) break;
     }
-    if (leadsToKnown) found.push(...known.found.slice(0, 2 - found.length));
-    this.#searches.set(direction, { fromMs: ms, found });
+    if (leadsToKnown) found.push(...known.found.slice(0, wanted - found.length));
+    this.#searches.set(side, { fromMs: ms, found });
     return found;
-  }
-
-  /** The starts of the series' first and last bucket. */
-  #extent(): readonly number[] {
-    if (this.#knownExtent === null) {
-      const [oldest] = this.#series.read(0, TIME_MAX);
-      this.#knownExtent = [oldest?.times[0] ?? 0, this.#series.last?.ms ?? 0].map((ms) => this.#startOf(ms));
-    }
-    return this.#knownExtent;
   }
 
   #startOf(ms: number): number {

@@ -1,9 +1,8 @@
 /** Answers a range: reads the samples, filters them, and has them aggregated. It holds one chunk at a time. */
 
 import type { Result } from '../../../kv/requests/result.ts';
-import { countResult, listResult, valueResult } from '../../collection/answer_list.ts';
-import { aggregate } from './buckets.ts';
-import type { Label } from './properties.ts';
+import { countResult, listResult } from '../../collection/answer_list.ts';
+import { aggregate, type Stretch } from './buckets.ts';
 import type { Range } from './range.ts';
 import { countBefore, noSamples, type Sample, type Samples } from './samples.ts';
 import type { Series } from './series.ts';
@@ -12,11 +11,16 @@ import type { Series } from './series.ts';
  * The rows of a range, in batches of bounded size. A batch may be empty, so that the caller can yield `series.takeCost()`.
  * @param latest A sample to show after the stored ones.
  */
-export function* rowsOf(series: Series, range: Range, latest: Sample | null): Generator<Samples, void, void> {
-  const samples = filteredSamples(series, range, latest);
+export function* rowsOf(
+  series: Series,
+  range: Range,
+  latest: Sample | null,
+  aggregated = aggregate,
+): Generator<Samples, void, void> {
+  const read = (stretch: Stretch) => filteredSamples(series, range, stretch, latest);
   const width = Math.max(1, range.aggregators.length);
   let left = range.count;
-  for (const rows of range.aggregators.length === 0 ? samples : aggregate(series, range, samples)) {
+  for (const rows of range.aggregators.length === 0 ? read(range) : aggregated(series, range, read)) {
     if (rows.times.length > left) {
       rows.times.length = left;
       rows.values.length = width * left;
@@ -30,14 +34,16 @@ export function* rowsOf(series: Series, range: Range, latest: Sample | null): Ge
 function* filteredSamples(
   series: Series,
   range: Range,
+  stretch: Stretch,
   latest: Sample | null,
 ): Generator<Samples, void, void> {
-  const { fromMs, toMs, direction, times } = range;
+  const { fromMs, toMs, direction } = stretch;
   const isShown =
     latest !== null && latest.ms >= fromMs && latest.ms <= toMs && latest.ms > (series.last?.ms ?? -1);
   const open = isShown ? filtered({ times: [latest.ms], values: [latest.value] }, range) : null;
   if (open !== null && direction === -1) yield open;
-  const stored = times.length === 0 ? series.read(fromMs, toMs, direction) : chunksWithTimes(series, range);
+  const stored =
+    range.times.length === 0 ? series.read(fromMs, toMs, direction) : chunksWithTimes(series, range, stretch);
   for (const samples of stored) yield filtered(samples, range);
   if (open !== null && direction === 1) yield open;
 }
@@ -45,14 +51,15 @@ function* filteredSamples(
 /** Reads only the chunks that FILTER_BY_TS asks for. */
 function* chunksWithTimes(
   series: Series,
-  { fromMs, toMs, direction, times }: Range,
+  range: Range,
+  { fromMs, toMs, direction }: Stretch,
 ): Generator<Samples, void, void> {
-  let readMs = direction === 1 ? -1 : Number.POSITIVE_INFINITY;
-  for (const ms of direction === 1 ? times : times.toReversed()) {
-    if (ms < fromMs || ms > toMs || direction * (ms - readMs) <= 0) continue;
+  const nextFrom = (ms: number): number | undefined =>
+    range.times[direction === 1 ? countBefore(range, ms) : countBefore(range, ms + 1) - 1];
+  for (let ms = nextFrom(direction === 1 ? fromMs : toMs); ms !== undefined && ms >= fromMs && ms <= toMs;) {
     const [samples] = direction === 1 ? series.read(ms, toMs) : series.read(fromMs, ms, -1);
     if (samples === undefined) return;
-    readMs = samples.times[samples.times.length - 1];
+    ms = nextFrom(samples.times[samples.times.length - 1] + direction);
     yield samples;
   }
 }
@@ -87,11 +94,4 @@ export function rowResult({ times, values }: Samples, at: number): Result {
     countResult(times[at]),
     ...values.slice(width * at, width * (at + 1)).map(valueOfSample),
   ]);
-}
-
-export function labelsResult(labels: readonly Label[]): Result {
-  return listResult(
-    labels.map((label) => listResult(label.map(valueResult))),
-    'pair-map',
-  );
 }
