@@ -16,6 +16,8 @@ const MIB = 1024 * 1024;
 export function loneMachine(usualRevision = PEER_REVISION) {
   const store = new Rig('lone machine').open({ ...TINY, memtableBytes: 16 * MIB });
   const machine = new StateMachine(store);
+  /** The time of the next entries. */
+  const clock = { timeMs: 1 };
   const requestOf = (line: Line, revision = usualRevision) => {
     const [verb, ...args] = (typeof line === 'string' ? line.split(' ') : line).map((word) =>
       typeof word === 'string' ? utf8(word) : word,
@@ -31,7 +33,7 @@ export function loneMachine(usualRevision = PEER_REVISION) {
     const point = requestOf(line, revision);
     if (!isPoint(point)) return expect.fail(`not a point request: ${line}`);
     const write = { type: 'transaction', guards: [], success: [point], failure: [] } as const;
-    const result = machine.applyWrite(store.appliedIndex + 1, { timeMs: 1, write }, 'wanted');
+    const result = machine.applyWrite(store.appliedIndex + 1, { timeMs: clock.timeMs, write }, 'wanted');
     return result?.type === 'transaction' ? result.results[0] : expect.fail(JSON.stringify(result));
   };
   const writtenBy = (line: string, revision?: number): number => {
@@ -41,5 +43,5 @@ export function loneMachine(usualRevision = PEER_REVISION) {
     put.mockRestore();
     return bytes;
   };
-  return { store, machine, requestOf, run, writtenBy };
+  return { store, machine, clock, requestOf, run, writtenBy };
 }

@@ -1,7 +1,8 @@
 /**
  * The changes of a series: its `settings` with the labels, each `sample` that was added, deleted or given another value, and its
  * `links`, which are its rules and source. A sample that retention has passed is no change, since it passes in a copy too. Nor is the
- * open bucket of a rule, which the copy fills from the same samples.
+ * open bucket of a rule, which the copy fills from the same samples. While samples in the future keep retention from counting back from
+ * the last one, a `horizon` says where it ends.
  *
  * Deletions come first: under the new retention, a last sample that is about to go could push out samples that stay.
  */
@@ -34,8 +35,13 @@ export const SERIES_CHANGES: KindChanges = {
     );
     const spans = yield* changedSpans(comparison, before, after);
     if (before !== null) yield* changedSamples(spans, before, after, 'deleted');
+    const [oldHorizon, horizon] = [before, after].map(heldHorizonOf);
+    const moved =
+      oldHorizon?.from === horizon?.from ? [] : [{ part: 'horizon', before: oldHorizon, after: horizon }];
+    if (horizon !== null) yield* moved;
     if (before === null || after === null || !hasSameSettings(before, after))
       yield { part: 'settings', before: before && fieldsOf(before), after: after && fieldsOf(after) };
+    if (horizon === null) yield* moved;
     if (after !== null) yield* changedSamples(spans, before, after, 'set');
     if (!equalLinks(before, after)) yield { part: 'links', before: linksOf(before), after: linksOf(after) };
   },
@@ -48,6 +54,13 @@ export const SERIES_CHANGES: KindChanges = {
 
 function fieldsOf({ settings, labels }: Series): MemberFields {
   return settingsFields(settings, labels.flat());
+}
+
+/** Null if the horizon follows from the last sample. */
+function heldHorizonOf(series: Series | null): { readonly from: number } | null {
+  if (series === null || series.settings.retentionMs === 0) return null;
+  const { horizonMs, last, settings } = series;
+  return horizonMs < (last?.ms ?? 0) - settings.retentionMs ? { from: horizonMs } : null;
 }
 
 function hasSameSettings(before: Series, after: Series): boolean {
@@ -66,7 +79,14 @@ function linksOf(series: Series | null): MemberFields | null {
 function equalLinks(before: Series | null, after: Series | null): boolean {
   const [oldSource, source] = [before?.source ?? null, after?.source ?? null];
   const [oldRules, rules] = [before, after].map((series) =>
-    encodeRules((series?.rules ?? []).map((rule) => ({ ...rule, openMs: null, open: new Summary() }))),
+    encodeRules(
+      (series?.rules ?? []).map((rule) => ({
+        ...rule,
+        openMs: null,
+        open: new Summary(),
+        checkpoint: undefined,
+      })),
+    ),
   );
   return (
     (oldSource && source ? equalBytes(oldSource, source) : oldSource === source) &&
@@ -144,6 +164,7 @@ function sampleFields({ ms, value }: Sample): MemberFields {
 
 function commandsOf({ key }: ChangedMembers, { part, before, after }: MemberChange): Words[] {
   if (part === 'sample') return sampleCommands(key, before, after);
+  if (part === 'horizon') return [];
   const fields = exportedFields((after ?? { rules: [] }) as Values);
   if (part === 'links') return [linkWords(key, fields)];
   return after === null ? [] : [settingsWords(before === null ? 'TS.CREATE' : 'TS.ALTER', key, fields)];

@@ -19,13 +19,14 @@ import { type NamesEnds, namingEnds, saveLinks } from './rules/links.ts';
 import { countOfChunk, decodeChunk } from './series/chunk.ts';
 import type { Rule } from './series/properties.ts';
 import type { Samples } from './series/samples.ts';
-import { Series } from './series/series.ts';
+import { Series, type TimedWrite } from './series/series.ts';
 import { refusal, type Words } from './series/words.ts';
-import { WRITE, WRITES } from './writes.ts';
+import { knowsPresentIn, TIMED } from './timed_write.ts';
+import { TIMED_WRITE, WRITE, WRITES } from './writes.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
-    'series-load': OfKey & { readonly chunk: Uint8Array };
+    'series-load': OfKey & TimedWrite & { readonly chunk: Uint8Array };
     'series-set-links': NamesEnds & { readonly source: Uint8Array | null; readonly rules: Words };
   }
   interface PointReads {
@@ -44,12 +45,19 @@ export const SERIES_TRANSFER = [
         help: ['key chunk', 'Appends compressed samples without applying rules, for an import'],
         args: [2, 2],
         parse: ([key, chunk], context) =>
-          checkKeys([key], context) ?? ask({ type: 'series-load', bucket: context.bucket, key, chunk }),
+          checkKeys([key], context) ??
+          ask({
+            type: 'series-load',
+            bucket: context.bucket,
+            key,
+            chunk,
+            knowsPresent: knowsPresentIn(context),
+          }),
       },
     },
-    ...WRITE,
+    ...TIMED_WRITE,
     label: 'ts.load',
-    fields: { ...field.ofKey, chunk: field.bytes },
+    fields: { ...field.ofKey, chunk: field.bytes, ...TIMED },
     run: load,
   }),
   define('series-get-links', {
@@ -102,6 +110,7 @@ function* load(keys: LiveKeys, write: RequestOf<'series-load'>): Work<Result> {
   const series = Series.existing(keys, write);
   const samples = samplesOfClient(write.chunk);
   if (samples === null) throw new Refused('TSDB: invalid chunk');
+  yield* series.prepare(write);
   series.load(samples);
   yield series.takeCost();
   yield* series.save();

@@ -6,7 +6,6 @@ import { equalBytes } from '../../codec/bytes.ts';
 import { slotOf } from '../../codec/slots.ts';
 import { LEAVES_SHARD } from '../../kv/operations/footprint.ts';
 import { type LiveKeys, Refused, wrongTypeResult } from '../../kv/records/live_keys.ts';
-import { toWallMs } from '../../kv/records/wall_time.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import { type Division, itemsOf, pick } from '../../kv/requests/division.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -36,24 +35,26 @@ import { Compactor, checkDeletion, TargetWrites } from './rules/compaction.ts';
 import { linkedKeys, seriesAt } from './rules/links.ts';
 import { parseSpan, type Span } from './series/range.ts';
 import { TIME_MAX } from './series/samples.ts';
-import { SERIES_LAYOUT, Series } from './series/series.ts';
+import { entryTime, SERIES_LAYOUT, Series, type TimedWrite } from './series/series.ts';
 import { DEFAULT_SETTINGS, type Policy } from './series/settings.ts';
 import { indexOfWord, parseTime, parseValue, refusal, type Words } from './series/words.ts';
+import { knowsPresentIn, TIMED, timedRevision } from './timed_write.ts';
 
 /** `options` are for a missing key. A time of null is that of the log entry. */
-type Addition = OfKey & {
-  readonly ms: number | null;
-  readonly value: number;
-  readonly options: Options | null;
-};
+type Addition = OfKey &
+  TimedWrite & {
+    readonly ms: number | null;
+    readonly value: number;
+    readonly options: Options | null;
+  };
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'series-create': OfKey & { readonly options: Options };
-    'series-alter': OfKey & { readonly options: Options };
+    'series-alter': OfKey & TimedWrite & { readonly options: Options };
     'series-add': Addition & { readonly policy: Policy | null };
     'series-increment': Addition & { readonly isDecrement: boolean };
-    'series-add-many': {
+    'series-add-many': TimedWrite & {
       readonly bucket: string;
       readonly keys: readonly Uint8Array[];
       /** A text is the error to answer for that sample. */
@@ -62,7 +63,7 @@ declare module '../../kv/requests/request.ts' {
       /** Other shards have further samples of the command. */
       readonly isDivided: boolean;
     };
-    'series-delete': OfKey & Span;
+    'series-delete': OfKey & TimedWrite & Span;
   }
 }
 
@@ -78,6 +79,7 @@ interface Added {
 
 export const WRITES = writesKey('timeseries', 'timeseries');
 export const WRITE = { is: 'point-write' } as const;
+export const TIMED_WRITE = { ...WRITE, peerRevision: timedRevision } as const;
 const SETTINGS_HELP = '[RETENTION ms] [DUPLICATE_POLICY policy] [IGNORE ms change] [LABELS name value...]';
 const ADDITION = {
   ...field.ofKey,
@@ -130,9 +132,9 @@ export const SERIES_WRITES = [
         parse: parserOfOptions('series-alter'),
       },
     },
-    ...WRITE,
+    ...TIMED_WRITE,
     label: 'ts.alter',
-    fields: { ...field.ofKey, options: OPTIONS },
+    fields: { ...field.ofKey, options: OPTIONS, ...TIMED },
     run: alter,
   }),
   define('series-add', {
@@ -147,9 +149,9 @@ export const SERIES_WRITES = [
         parse: parseAdd,
       },
     },
-    ...WRITE,
+    ...TIMED_WRITE,
     label: 'ts.add',
-    fields: { ...ADDITION, policy: field.nullable(POLICY) },
+    fields: { ...ADDITION, policy: field.nullable(POLICY), ...TIMED },
     mayReach: () => true,
     run: reaching(add),
   }),
@@ -170,9 +172,9 @@ export const SERIES_WRITES = [
         ],
       },
     },
-    ...WRITE,
+    ...TIMED_WRITE,
     label: 'ts.incrby',
-    fields: { ...ADDITION, isDecrement: field.flag },
+    fields: { ...ADDITION, isDecrement: field.flag, ...TIMED },
     mayReach: () => true,
     run: reaching(increment),
   }),
@@ -189,13 +191,14 @@ export const SERIES_WRITES = [
         parse: parseAddMany,
       },
     },
-    ...WRITE,
+    ...TIMED_WRITE,
     label: 'ts.madd',
     fields: {
       ...field.ofKeys,
       times: field.list(TIME_OR_ERROR),
       values: field.list(field.double),
       isDivided: field.flag,
+      ...TIMED,
     },
     divide: (write, group) => divideAddMany({ ...write, isDivided: true }, group(write.keys)),
     divideInOrder: (write) => divideAddMany(write, [...runsOf(write.keys)]),
@@ -212,15 +215,22 @@ export const SERIES_WRITES = [
           const span = parseSpan(times);
           if (isInvalid(span)) return span;
           return (
-            checkKeys([key], context) ?? ask({ type: 'series-delete', bucket: context.bucket, key, ...span })
+            checkKeys([key], context) ??
+            ask({
+              type: 'series-delete',
+              bucket: context.bucket,
+              key,
+              ...span,
+              knowsPresent: knowsPresentIn(context),
+            })
           );
         },
       },
     },
-    ...WRITE,
+    ...TIMED_WRITE,
     label: 'ts.del',
     freesSpace: true,
-    fields: { ...field.ofKey, fromMs: field.number, toMs: field.number },
+    fields: { ...field.ofKey, fromMs: field.number, toMs: field.number, ...TIMED },
     mayReach: () => true,
     run: reachingOnDraft(deleteSpan),
   }),
@@ -230,7 +240,15 @@ function parserOfOptions(type: 'series-create' | 'series-alter') {
   return ([key, ...words]: Words, context: CommandContext, verb: string): ClientCommand => {
     const options = parseOptions(words, verb);
     if (isInvalid(options)) return options;
-    return checkKeys([key], context) ?? ask({ type, bucket: context.bucket, key, options });
+    const fields = { bucket: context.bucket, key, options };
+    return (
+      checkKeys([key], context) ??
+      ask(
+        type === 'series-create'
+          ? { type, ...fields }
+          : { type, ...fields, knowsPresent: knowsPresentIn(context) },
+      )
+    );
   };
 }
 
@@ -260,7 +278,16 @@ function parseAdd(args: Words, context: CommandContext, verb: string): ClientCom
   if (isRefusal(policy)) return policy;
   return (
     checkKeys([key], context) ??
-    ask({ type: 'series-add', bucket: context.bucket, key, ms, value, options, policy })
+    ask({
+      type: 'series-add',
+      bucket: context.bucket,
+      key,
+      ms,
+      value,
+      options,
+      policy,
+      knowsPresent: knowsPresentIn(context),
+    })
   );
 }
 
@@ -280,7 +307,16 @@ function parseIncrement(
   const isDecrement = verb === 'TS.DECRBY';
   return (
     checkKeys([key], context) ??
-    ask({ type: 'series-increment', bucket: context.bucket, key, ms, value, options, isDecrement })
+    ask({
+      type: 'series-increment',
+      bucket: context.bucket,
+      key,
+      ms,
+      value,
+      options,
+      isDecrement,
+      knowsPresent: knowsPresentIn(context),
+    })
   );
 }
 
@@ -298,7 +334,15 @@ function parseAddMany(args: Words, context: CommandContext, verb: string): Clien
   }
   return (
     checkKeys(keys, context) ??
-    ask({ type: 'series-add-many', bucket: context.bucket, keys, times, values, isDivided: false })
+    ask({
+      type: 'series-add-many',
+      bucket: context.bucket,
+      keys,
+      times,
+      values,
+      isDivided: false,
+      knowsPresent: knowsPresentIn(context),
+    })
   );
 }
 
@@ -334,6 +378,7 @@ function create(keys: LiveKeys, write: OfKey & { readonly options: Options | nul
 function* alter(keys: LiveKeys, write: RequestOf<'series-alter'>): Work<Result> {
   const { options } = write;
   const series = Series.existing(keys, write);
+  yield* series.prepare(write);
   yield* series.alter(withOptions(series.settings, { ...options, isCompressed: null }));
   if (options.labels !== null) {
     series.labels = labelsIn(options.labels);
@@ -341,10 +386,6 @@ function* alter(keys: LiveKeys, write: RequestOf<'series-alter'>): Work<Result> 
   }
   yield* series.save();
   return OK;
-}
-
-function entryTime({ state }: LiveKeys): number {
-  return Math.floor(toWallMs(state, state.nowMs));
 }
 
 /** Null if the key is missing. Redis has its own error here for another type. @throws Refused */
@@ -361,21 +402,25 @@ class Adder {
   readonly #series: Series;
   #isChanged = false;
 
-  constructor(key: OfKey, series: Series) {
-    this.compactor = series.hasRules ? new Compactor(key, series) : null;
+  /** @param series Prepared for the write. */
+  constructor(write: OfKey & TimedWrite, series: Series) {
+    this.compactor = series.hasRules ? new Compactor(write, series) : null;
     this.#series = series;
   }
 
   /** Returns the answer for the sample. */
   *add(ms: number, value: number, policy?: Policy): Work<Result> {
     const series = this.#series;
-    if (this.compactor !== null && ms > (series.last?.ms ?? -1)) yield* this.compactor.catchUp();
+    const { compactor } = this;
+    const lastMs = compactor === null ? -1 : (series.last?.ms ?? -1);
+    if (compactor !== null && ms > lastMs) yield* compactor.beforeAppend();
     const outcome = series.add(ms, value, policy);
     if (outcome === 'too-old') return TOO_OLD;
     if (outcome === 'blocked') return BLOCKED;
     if (outcome === 'ignored') return countResult(series.last?.ms ?? 0);
     this.#isChanged = true;
-    if (this.compactor !== null) yield* this.compactor.onChange({ type: outcome, ms, value });
+    if (compactor !== null)
+      yield* outcome === 'appended' ? compactor.onAppended({ ms, value }, lastMs) : compactor.onUpserted(ms);
     if (series.chunks.tree.isCostDue) yield series.takeCost();
     return countResult(ms);
   }
@@ -386,7 +431,9 @@ class Adder {
 }
 
 function* add(keys: LiveKeys, write: RequestOf<'series-add'>): Work<Result> {
-  const adder = new Adder(write, findForAdding(keys, write) ?? create(keys, write));
+  const series = findForAdding(keys, write) ?? create(keys, write);
+  yield* series.prepare(write);
+  const adder = new Adder(write, series);
   const result = yield* adder.add(write.ms ?? entryTime(keys), write.value, write.policy ?? undefined);
   yield* adder.save();
   adder.compactor?.writes.follow(keys);
@@ -400,6 +447,7 @@ function* increment(keys: LiveKeys, write: RequestOf<'series-increment'>): Work<
   if (ms < last.ms)
     throw new Refused('TSDB: timestamp must be equal to or higher than the maximum existing timestamp');
   if (Number.isNaN(last.value)) throw new Refused('TSDB: cannot increment/decrement NaN value');
+  yield* series.prepare(write);
   const adder = new Adder(write, series);
   const result = yield* adder.add(
     ms,
@@ -489,12 +537,13 @@ function* addToOne(
   { results, targets }: Added,
   mustWait: (key: Uint8Array, series: Series) => boolean,
 ): Work<void> {
-  const key = { bucket: write.bucket, key: write.keys[places[0]] };
+  const key = { bucket: write.bucket, key: write.keys[places[0]], knowsPresent: write.knowsPresent };
   yield 2 * recordCost(key.key.length, 0) + places.length / 4;
   try {
     const series = findForAdding(keys, key);
     if (series === null) throw new Refused(NOT_A_SERIES);
     if (mustWait(key.key, series)) return;
+    yield* series.prepare(write);
     const adder = new Adder(key, series);
     const { compactor } = adder;
     if (compactor !== null) targets.reserve(places.length, compactor.ruleCount);
@@ -518,10 +567,11 @@ function* addToOne(
 function* deleteSpan(keys: LiveKeys, write: RequestOf<'series-delete'>): Work<Result> {
   const series = Series.existing(keys, write);
   const { fromMs, toMs } = write;
+  yield* series.prepare(write);
   checkDeletion(series, fromMs);
   const count = yield* series.delete(fromMs, toMs);
   const compactor = series.hasRules ? new Compactor(write, series) : null;
-  if (compactor !== null) yield* compactor.onChange({ type: 'deleted', fromMs, toMs });
+  if (compactor !== null) yield* compactor.onDeleted(write);
   yield* (compactor ?? series).save();
   compactor?.writes.follow(keys);
   return countResult(count);

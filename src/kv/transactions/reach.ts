@@ -19,6 +19,7 @@ import {
   type Operation,
   operation,
   operationOf,
+  peerRevisionNeeded,
   runPoint,
 } from '../operations/operation.ts';
 import { nested } from '../operations/request_codec.ts';
@@ -64,6 +65,7 @@ const APART = {
     answers: field.list<Result>({ encode: encodeResult, decode: decodeResult }),
   },
   keys: ({ point }: Apart) => keysOf(point),
+  peerRevision: ({ point }: Apart) => peerRevisionNeeded(point),
   answersValues: true,
   run: runApart,
 } as const;

@@ -116,6 +116,7 @@ it('frees the chunks that retention has passed, a few with each write', () => {
     'series-altered-chunks',
   ]);
   const machine = loneMachine();
+  machine.clock.timeMs = 1000;
   machine.run('TS.CREATE t');
   for (let ms = 0; ms < 120; ms++) machine.run(`TS.ADD t ${ms} 1`);
   expect(seriesIn(machine).chunks.size).toBe(20);
@@ -144,7 +145,10 @@ it('shows what a map of its samples would, and so does a copy that follows its c
       ),
       (groups) => {
         const [now, earlier, copy] = [loneMachine(), loneMachine(), loneMachine()];
-        for (const { run } of [now, earlier, copy]) run('TS.CREATE t DUPLICATE_POLICY SUM');
+        for (const { clock, run } of [now, earlier, copy]) {
+          clock.timeMs = 1e6;
+          run('TS.CREATE t DUPLICATE_POLICY SUM');
+        }
         const expected = new Map<number, number>();
         let retentionMs = 0;
         const lastMs = (): number => Math.max(0, ...expected.keys());

@@ -13,6 +13,7 @@ import {
   type Series,
   samplesIn,
   withAdded,
+  withHorizon,
 } from './series_content.ts';
 import { getMany, lastSampleOf, queryIndex, rangeMany, rangeOf, spanOf } from './series_ranges.ts';
 import { createRule, deleteRule, liveRulesOf, putAdded, putWithout, ruleInto } from './series_rules.ts';
@@ -25,10 +26,12 @@ const NEW_SERIES: Series = {
   ignoredMs: 0,
   ignoredChange: 0,
   labels: [],
+  horizonMs: 0,
   samples: [],
   rules: [],
   source: null,
 };
+const FAR_FUTURE_MS = 9e12;
 const POLICIES = ['block', 'first', 'last', 'last', 'min', 'max', 'sum'];
 const LABELS = ['room', 'unit'];
 const LABEL_VALUES = ['a', 'b', 'c'];
@@ -135,10 +138,11 @@ export const SERIES: Family = {
   ],
 };
 
-/** After the last sample, or at or near any. */
+/** After the last sample, or at or near any. Rarely it lies decades ahead. */
 function drawTime({ random, stored }: Draws, laterPermille: number): number {
   const samples = stored?.type === SERIES_TYPE ? stored.content.samples : [];
   if (samples.length === 0) return random.below(100);
+  if (random.chance(10)) return FAR_FUTURE_MS + random.below(100);
   if (random.chance(laterPermille))
     return samples[samples.length - 1][0] + random.between(1, random.pick([3, 10, 40]));
   return Math.max(0, random.pick(samples)[0] + random.pick([0, 0, -1, 1, -25]));
@@ -165,15 +169,16 @@ function create(args: Arguments, db: Database): Expected {
 }
 
 function alter(args: Arguments, db: Database): Expected {
-  putSeries(db, args.one('key'), withSettings(existingSeries(db, args.one('key')), args));
+  const key = args.one('key');
+  putSeries(db, key, withHorizon(db, key, withSettings(existingSeries(db, key), args), 'either'));
   return 'OK';
 }
 
 /** Returns the sample's time, or that of the last one if it is ignored. */
 function addTo(db: Database, key: string, series: Series, sample: Sample, policy = series.policy): number {
-  const after = withAdded(series, sample, policy);
+  const after = withAdded(withHorizon(db, key, series, 'back'), sample, policy);
   if (after === null) return lastMsOf(series);
-  putAdded(db, key, series, after, sample);
+  putAdded(db, key, series, withHorizon(db, key, after, 'forwards'), sample);
   return sample[0];
 }
 
@@ -225,7 +230,7 @@ function increase(args: Arguments, db: Database): Expected {
 
 function remove(args: Arguments, db: Database): Expected {
   const [key, span] = [args.one('key'), spanOf(args)];
-  const series = existingSeries(db, key);
+  const series = withHorizon(db, key, existingSeries(db, key), 'back');
   putWithout(db, key, series, ...span);
   return samplesIn(series, ...span).length;
 }

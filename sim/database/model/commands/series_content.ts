@@ -26,6 +26,8 @@ export interface Series {
   readonly ignoredMs: number;
   readonly ignoredChange: number;
   readonly labels: readonly (readonly [name: string, value: string])[];
+  /** Retention has ended what lies before this time. */
+  readonly horizonMs: number;
   /** By time, and none before the horizon. */
   readonly samples: readonly Sample[];
   readonly rules: readonly Rule[];
@@ -54,16 +56,29 @@ export function existingSeries(db: Database, key: string): Series {
 }
 
 export function putSeries(db: Database, key: string, series: Series): void {
-  db.put(key, { type: SERIES_TYPE, content: { ...series, samples: samplesIn(series, horizonOf(series)) } });
+  db.put(key, { type: SERIES_TYPE, content: series });
 }
 
 export function lastMsOf({ samples }: Series): number {
   return samples.at(-1)?.[0] ?? 0;
 }
 
-/** Retention ends what lies before this time. */
-export function horizonOf(series: Series): number {
-  return series.retentionMs === 0 ? 0 : lastMsOf(series) - series.retentionMs;
+/**
+ * Counts retention back from the latest sample that does not lie in the future. A sample moves the horizon only forwards, and a deletion
+ * only back. Each write begins by moving it back, since the clocks may have been set.
+ */
+export function withHorizon(
+  db: Database,
+  key: string,
+  series: Series,
+  way: 'forwards' | 'back' | 'either',
+): Series {
+  if (series.retentionMs === 0) return { ...series, horizonMs: 0 };
+  const presentMs = samplesIn(series, 0, Math.floor(db.toWallMs(key))).at(-1)?.[0] ?? 0;
+  const dueMs = Math.max(0, presentMs - series.retentionMs);
+  const horizonMs =
+    way === 'either' ? dueMs : (way === 'back' ? Math.min : Math.max)(series.horizonMs, dueMs);
+  return { ...series, horizonMs, samples: samplesIn(series, horizonMs) };
 }
 
 /** Both times are included. */
@@ -83,7 +98,7 @@ export function withSample(series: Series, sample: Sample): Series {
 
 /** Null if the sample is ignored, as too close to the last one. @throws Refusal */
 export function withAdded(series: Series, [ms, value]: Sample, policy: string): Series | null {
-  if (ms < horizonOf(series)) throw new Refusal('older than retention');
+  if (ms < series.horizonMs) throw new Refusal('older than retention');
   const [lastMs, lastValue] = series.samples.at(-1) ?? [0, Number.NaN];
   const isClose = ms - lastMs <= series.ignoredMs && Math.abs(value - lastValue) <= series.ignoredChange;
   if (policy === 'last' && ms >= lastMs && isClose) return null;

@@ -6,7 +6,6 @@ import {
   aggregated,
   bucketOf,
   existingSeries,
-  horizonOf,
   lastMsOf,
   putSeries,
   type Rule,
@@ -15,6 +14,7 @@ import {
   type Series,
   samplesIn,
   takenBy,
+  withHorizon,
   withoutSamples,
   withSample,
 } from './series_content.ts';
@@ -97,8 +97,11 @@ function applyRules(
       relink(db, key, target, null);
       return [];
     }
-    for (const span of deleted) changed = withoutSamples(changed, ...span);
-    for (const sample of added) if (sample[0] >= horizonOf(changed)) changed = withSample(changed, sample);
+    changed = withHorizon(db, target, changed, 'back');
+    for (const span of deleted) changed = withHorizon(db, target, withoutSamples(changed, ...span), 'back');
+    for (const sample of added)
+      if (sample[0] >= changed.horizonMs)
+        changed = withHorizon(db, target, withSample(changed, sample), 'forwards');
     putSeries(db, target, changed);
     return target;
   });
@@ -156,9 +159,9 @@ export function putAdded(
 
 /** @throws Refusal if retention has taken a part of a bucket that the deletion touches. */
 export function putWithout(db: Database, key: string, before: Series, fromMs: number, toMs: number): void {
-  if (before.rules.some((rule) => startOf(fromMs, rule) < horizonOf(before)))
+  if (before.rules.some((rule) => startOf(fromMs, rule) < before.horizonMs))
     throw new Refusal('beyond the series retention period');
-  const after = withoutSamples(before, fromMs, toMs);
+  const after = withHorizon(db, key, withoutSamples(before, fromMs, toMs), 'back');
   applyRules(db, key, after, (rule, correction) => {
     if (fromMs > toMs) return rule;
     const [firstMs, lastMs, oldMs] = [startOf(fromMs, rule), startOf(toMs, rule), rule.openMs ?? 0];

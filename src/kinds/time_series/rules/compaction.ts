@@ -1,8 +1,8 @@
 /**
  * Keeps the targets of a series' rules up to date. Each rule sums up its **open** bucket in the source, so most samples write no other
  * key. A sample of a later bucket closes it, and a follow-up (`kv/transactions/reach.ts`) adds it to the target. A late sample or a
- * deletion has the buckets that it touches summed up again, as in Redis: the digits of a sum depend on the order of its terms. Late
- * samples in a row share that work, and so do rules with the same buckets.
+ * deletion has the buckets that it touches summed up again (`bucket_sums.ts`). A late sample only marks its bucket as **stale**, which is
+ * summed up when it closes or the command ends. A request without `knowsPresent` does that before each append.
  */
 
 import { byteTextOf } from '../../../codec/byte_text.ts';
@@ -17,15 +17,18 @@ import { follow, reaching } from '../../../kv/transactions/reach.ts';
 import { DONE, type Work } from '../../../kv/work.ts';
 import { define } from '../../../protocol/definition.ts';
 import type { Rule } from '../series/properties.ts';
+import type { Span } from '../series/range.ts';
 import { type Sample, TIME_MAX } from '../series/samples.ts';
-import type { Change, Series } from '../series/series.ts';
-import { bucketStart, Summary } from '../series/summary.ts';
+import type { Series, TimedWrite } from '../series/series.ts';
+import { Summary } from '../series/summary.ts';
+import { TIMED, timedRevision } from '../timed_write.ts';
+import { BucketSums, changedFrom, endOf, firstOf, startOf } from './bucket_sums.ts';
 import { isKey, seriesAt } from './links.ts';
 
 declare module '../../../kv/requests/request.ts' {
   interface PointWrites {
     /** Changes the target of a rule, unless that rule is dead. */
-    'series-compact': OfKey & TargetChange & { readonly source: Uint8Array };
+    'series-compact': OfKey & TargetChange & TimedWrite & { readonly source: Uint8Array };
   }
 }
 
@@ -46,13 +49,9 @@ interface Corrections {
   readonly values: number[];
 }
 
-/** The buckets that other rules have summed up, while the series stays as it is. */
-type Sums = Map<string, Summary>;
-
 type TargetWrite = RequestOf<'series-compact'> & Corrections;
 
-/** As `Work` yields them. */
-const SAMPLE_COST = 0.02;
+/** As `Work` yields it. */
 const RULE_COST = 0.25;
 /** So few samples stay far below the limits of one command, even if each rewrites another chunk. */
 const MERGED_SAMPLES_MAX = 1024;
@@ -68,7 +67,9 @@ export const COMPACTION = define('series-compact', {
     deleted: field.list(field.number),
     times: field.list(field.number),
     values: field.list(field.double),
+    ...TIMED,
   },
+  peerRevision: timedRevision,
   mayReach: () => true,
   run: reaching(changeTarget),
 });
@@ -119,14 +120,16 @@ export class TargetWrites {
 /** Applies the rules of one series to its changes. */
 export class Compactor {
   readonly writes = new TargetWrites();
-  readonly #key: OfKey;
+  readonly #write: OfKey & TimedWrite;
   readonly #series: Series;
   readonly #rules: Rule[];
   /** The times of the late samples whose buckets are not summed up yet. */
   readonly #late: number[] = [];
+  /** For each rule, the starts of those buckets. Each has the horizon after its last late sample, from which it is summed up. */
+  readonly #stale: (Map<number, number> | undefined)[] = [];
 
-  constructor(key: OfKey, series: Series) {
-    this.#key = key;
+  constructor(write: OfKey & TimedWrite, series: Series) {
+    this.#write = write;
     this.#series = series;
     this.#rules = [...series.rules];
   }
@@ -135,35 +138,76 @@ export class Compactor {
     return this.#rules.length;
   }
 
-  /** Call it after each change of the series. */
-  *onChange(change: Change): Work<void> {
-    const rules = this.#rules;
-    if (change.type === 'upserted') this.#late.push(change.ms);
-    else
-      for (const [at, rule] of rules.entries()) {
-        const target = noCorrections(change.type);
-        if (change.type === 'deleted') rules[at] = yield* onDeleted(this.#series, rule, change, target);
-        else rules[at] = onAppended(rule, change, target);
-        this.#send(rule, target);
+  /** Call it before a sample is offered that is later than the last one. */
+  beforeAppend(): Work<void> {
+    return this.#write.knowsPresent === true || this.#late.length === 0 ? DONE : this.#sumUp();
+  }
+
+  /** @param previousMs The time of the sample that was the last one. */
+  *onAppended(sample: Sample, previousMs: number): Work<void> {
+    const [series, rules] = [this.#series, this.#rules];
+    let sums: BucketSums | undefined;
+    for (const [at, rule] of rules.entries()) {
+      const openMs = startOf(rule, previousMs);
+      const horizonMs = this.#stale[at]?.get(openMs);
+      if (horizonMs !== undefined) {
+        if (startOf(rule, sample.ms) === openMs) continue;
+        sums ??= new BucketSums(series, this.#write);
+        rules[at] = yield* opened(rule, openMs, sums, horizonMs);
+        this.#stale[at]?.delete(openMs);
       }
+      const target = noCorrections('appended');
+      rules[at] = withAppended(rules[at], sample, target);
+      this.#send(rule, target);
+    }
     yield RULE_COST * rules.length;
   }
 
-  /** Sums up the buckets of the late samples. Call it before an append, which may close a bucket or end samples by retention. */
-  catchUp(): Work<void> {
-    return this.#late.length === 0 ? DONE : this.#sumUp(Float64Array.from(this.#late.splice(0)).sort());
+  *onUpserted(ms: number): Work<void> {
+    const rules = this.#rules;
+    const { horizonMs } = this.#series;
+    this.#late.push(ms);
+    for (const [at, rule] of rules.entries()) {
+      rules[at] = changedFrom(rule, ms);
+      this.#stale[at] ??= new Map();
+      this.#stale[at].set(startOf(rule, ms), horizonMs);
+    }
+    yield RULE_COST * rules.length;
   }
 
-  *#sumUp(times: Float64Array): Work<void> {
+  *onDeleted(span: Span): Work<void> {
     const [series, rules] = [this.#series, this.#rules];
-    for (const [place, ms] of times.entries()) {
-      const sums: Sums = new Map();
+    const shared = this.#write.knowsPresent === true ? new BucketSums(series, this.#write) : null;
+    for (const [at, rule] of rules.entries()) {
+      const target = noCorrections('deleted');
+      rules[at] = yield* withDeleted(
+        series,
+        rule,
+        span,
+        target,
+        shared ?? new BucketSums(series, this.#write),
+      );
+      this.#send(rule, target);
+    }
+    yield RULE_COST * rules.length;
+  }
+
+  /** Sums up the stale buckets, in the order of time. */
+  *#sumUp(): Work<void> {
+    const [series, rules] = [this.#series, this.#rules];
+    for (const ms of Float64Array.from(this.#late.splice(0)).sort()) {
+      let sums: BucketSums | undefined;
       for (const [at, rule] of rules.entries()) {
         const startMs = startOf(rule, ms);
-        if (place > 0 && times[place - 1] >= startMs) continue;
+        const horizonMs = this.#stale[at]?.get(startMs);
+        if (horizonMs === undefined) continue;
+        this.#stale[at]?.delete(startMs);
+        sums ??= new BucketSums(series, this.#write);
         const target = noCorrections('upserted');
-        if (startMs === startOf(rule, series.last?.ms ?? ms)) rules[at] = yield* reopen(series, rule, sums);
-        else yield* correct(series, rule, ms, target, sums);
+        rules[at] =
+          startMs === startOf(rule, series.last?.ms ?? ms)
+            ? yield* opened(rule, startMs, sums, horizonMs)
+            : yield* corrected(series, rule, ms, target, sums, horizonMs);
         this.#send(rule, target);
       }
       yield RULE_COST * rules.length;
@@ -171,20 +215,20 @@ export class Compactor {
   }
 
   #send({ target }: Rule, corrections: Corrections): void {
-    const { bucket, key: source } = this.#key;
+    const { bucket, key: source, knowsPresent } = this.#write;
     if (corrections.times.length + corrections.deleted.length > 0)
-      this.writes.add({ type: 'series-compact', bucket, key: target, source, ...corrections });
+      this.writes.add({ type: 'series-compact', bucket, key: target, source, ...corrections, knowsPresent });
   }
 
   /** Saves the series with its open buckets. */
   *save(): Work<void> {
-    yield* this.catchUp();
+    if (this.#late.length > 0) yield* this.#sumUp();
     this.#series.rules = this.#rules;
     yield* this.#series.save();
   }
 }
 
-function noCorrections(change: Change['type']): Corrections {
+function noCorrections(change: 'appended' | 'upserted' | 'deleted'): Corrections {
   return { isClosing: change === 'appended', deleted: [], times: [], values: [] };
 }
 
@@ -197,7 +241,7 @@ export function checkDeletion(series: Series, fromMs: number): void {
   );
 }
 
-function onAppended(rule: Rule, sample: Sample, target: Corrections): Rule {
+function withAppended(rule: Rule, sample: Sample, target: Corrections): Rule {
   const { openMs, aggregator } = rule;
   const startMs = startOf(rule, sample.ms);
   let { open } = rule;
@@ -212,76 +256,61 @@ function onAppended(rule: Rule, sample: Sample, target: Corrections): Rule {
   return { ...rule, openMs: startMs, open };
 }
 
-function* onDeleted(
+function* withDeleted(
   series: Series,
-  rule: Rule,
-  { fromMs, toMs }: Extract<Change, { type: 'deleted' }>,
+  before: Rule,
+  { fromMs, toMs }: Span,
   target: Corrections,
+  sums: BucketSums,
 ): Work<Rule> {
-  if (fromMs > toMs) return rule;
-  const { last } = series;
+  if (fromMs > toMs) return before;
+  let rule = changedFrom(before, fromMs);
+  const { last, horizonMs } = series;
   // The bucket of the last sample is open, also if the deletion has emptied a later one.
   const openMs = last === null ? TIME_MAX : startOf(rule, last.ms);
   const [firstMs, lastMs] = [startOf(rule, fromMs), startOf(rule, toMs)];
-  const wasClosed = last !== null && rule.openMs !== null && openMs < rule.openMs;
-  if (wasClosed) target.deleted.push(openMs, rule.openMs);
+  const wasClosed = last !== null && before.openMs !== null && openMs < before.openMs;
+  if (wasClosed) target.deleted.push(openMs, before.openMs);
   if (firstMs < Math.max(openMs, rule.openMs ?? 0)) target.deleted.push(firstMs, lastMs);
   if (last === null) return yield* reopen(series, rule);
-  for (const ms of new Set([firstMs, lastMs])) if (ms < openMs) yield* correct(series, rule, ms, target);
-  return wasClosed || lastMs >= openMs ? yield* reopen(series, rule) : rule;
+  for (const ms of new Set([firstMs, lastMs]))
+    if (ms < openMs) rule = yield* corrected(series, rule, ms, target, sums, horizonMs);
+  return wasClosed || lastMs >= openMs ? yield* opened(rule, openMs, sums, horizonMs) : rule;
 }
 
 /** The rule, with the bucket of the last sample open. */
-export function* reopen(series: Series, rule: Rule, sums?: Sums): Work<Rule> {
-  const { last } = series;
-  if (last === null) return { ...rule, openMs: null, open: new Summary() };
-  const openMs = startOf(rule, last.ms);
-  return { ...rule, openMs, open: yield* summaryOf(series, rule, openMs, sums) };
+export function* reopen(series: Series, rule: Rule): Work<Rule> {
+  const { last, horizonMs } = series;
+  if (last === null) return { ...rule, openMs: null, open: new Summary(), checkpoint: undefined };
+  return yield* opened(rule, startOf(rule, last.ms), new BucketSums(series, {}), horizonMs);
+}
+
+function* opened(rule: Rule, openMs: number, sums: BucketSums, horizonMs: number): Work<Rule> {
+  const { summary, checkpoint } = yield* sums.of(rule, openMs, horizonMs);
+  return { ...rule, openMs, open: summary, checkpoint };
 }
 
 /** Sums up the closed bucket of that time again. */
-function* correct(series: Series, rule: Rule, ms: number, target: Corrections, sums?: Sums): Work<void> {
+function* corrected(
+  series: Series,
+  rule: Rule,
+  ms: number,
+  target: Corrections,
+  sums: BucketSums,
+  horizonMs: number,
+): Work<Rule> {
   const { aggregator } = rule;
   const [startMs, endMs] = [startOf(rule, ms), endOf(rule, ms)];
-  const summary = yield* summaryOf(series, rule, startMs, sums);
-  if (aggregator === 'twa') summary.leave(endMs, firstOf(series, endMs, TIME_MAX, 1));
+  const { summary, checkpoint } = yield* sums.of(rule, startMs, horizonMs);
+  if (aggregator === 'twa') summary.leave(endMs, firstOf(series.read(endMs, TIME_MAX, 1, horizonMs)));
   if (summary.has(aggregator)) put(target, startMs, summary.result(aggregator));
   else target.deleted.push(startMs, startMs);
-}
-
-function* summaryOf(series: Series, rule: Rule, startMs: number, sums?: Sums): Work<Summary> {
-  const [endMs, isWeighted] = [endOf(rule, startMs), rule.aggregator === 'twa'];
-  const name = `${startMs} ${endMs} ${isWeighted}`;
-  const known = sums?.get(name);
-  if (known !== undefined) return known.copy();
-  const summary = new Summary();
-  if (isWeighted) summary.enter(startMs, firstOf(series, 0, startMs - 1, -1));
-  for (const { times, values } of series.read(startMs, endMs - 1)) {
-    for (let at = 0; at < times.length; at++) summary.add(times[at], values[at]);
-    yield series.takeCost() + SAMPLE_COST * times.length;
-  }
-  sums?.set(name, summary.copy());
-  return summary;
-}
-
-function firstOf(series: Series, fromMs: number, toMs: number, direction: 1 | -1): Sample | null {
-  const [samples] = series.read(fromMs, toMs, direction);
-  return samples === undefined ? null : { ms: samples.times[0], value: samples.values[0] };
+  return { ...rule, checkpoint };
 }
 
 function put({ times, values }: Corrections, ms: number, value: number): void {
   times.push(ms);
   values.push(value);
-}
-
-/** The first bucket may begin before 0, and is written at 0. */
-function startOf({ bucketMs, alignMs }: Rule, ms: number): number {
-  return Math.max(0, bucketStart(ms, bucketMs, alignMs));
-}
-
-/** The time after the bucket. */
-function endOf({ bucketMs, alignMs }: Rule, ms: number): number {
-  return bucketStart(ms, bucketMs, alignMs) + bucketMs;
 }
 
 function* changeTarget(keys: LiveKeys, write: RequestOf<'series-compact'>): Work<Result> {
@@ -291,6 +320,7 @@ function* changeTarget(keys: LiveKeys, write: RequestOf<'series-compact'>): Work
     follow(keys, { type: 'series-relink', bucket, key: source, from: key, to: null });
     return OK;
   }
+  yield* series.prepare(write);
   for (let at = 0; at < deleted.length; at += 2) yield* series.delete(deleted[at], deleted[at + 1]);
   for (const [at, ms] of times.entries()) {
     series.put(ms, values[at], 'last');

@@ -3,12 +3,16 @@
  * (`properties.ts`), each under one letter. The latest samples are the **tail** (`tail.ts`), which is empty only if the series is. The
  * `extra` of the head is:
  *
- *     varint  4 * policy + (2 if a double follows) + (1 if uncompressed); then perhaps the double `ignoredChange`
- *     varint  retention, chunk size, `ignoredMs`, stored samples, `#trimMs`, samples in the tail, last time
+ *     varint  (32 with a horizon) + 4 * policy + (2 if a double follows) + (1 if uncompressed); then perhaps the double `ignoredChange`
+ *     varint  retention, chunk size, `ignoredMs`, stored samples, `#trimMs`, perhaps the horizon, samples in the tail, last time
  *     rest    the tail
  *
  * Retention sets a **horizon**. Samples before it are hidden at once, and each write frees a few of their chunks. Before the horizon
  * moves back they are all deleted, so what a series shows never depends on where its chunks begin.
+ *
+ * A write counts retention back from the **present** sample: the latest one that is not later than the write's log entry. So a sample
+ * with a wrong time in the future ends no others, and old history stays however long ago it ends. The head stores that horizon, since
+ * time alone must not move it. A series that has had no write with `knowsPresent` counts back from its last sample.
  */
 
 import { size } from '../../../base/sizes.ts';
@@ -16,8 +20,9 @@ import { ByteWriter } from '../../../codec/byte_writer.ts';
 import { utf8 } from '../../../codec/bytes.ts';
 import { type LiveKeys, Refused } from '../../../kv/records/live_keys.ts';
 import type { StoredValue } from '../../../kv/records/stored_value.ts';
+import { toWallMs } from '../../../kv/records/wall_time.ts';
 import type { OfKey } from '../../../kv/requests/request.ts';
-import type { Work } from '../../../kv/work.ts';
+import { DONE, type Work } from '../../../kv/work.ts';
 import { extraOf } from '../../collection/collection_head.ts';
 import { LAYOUTS, StoredCollection } from '../../collection/stored_collection.ts';
 import { Chunks, deleteSamples } from './chunks.ts';
@@ -39,13 +44,20 @@ const TRIMMED_CHUNKS_BY_ALTER = size('series-altered-chunks', 4096, 3);
 
 const [LABELS, RULES, SOURCE] = ['l', 'r', 's'].map(utf8);
 const EMPTY: Uint8Array = new Uint8Array(0);
+const HAS_HORIZON = 32;
+
+/** A write of samples or of the retention. */
+export interface TimedWrite {
+  /** Retention counts back from the present sample, and rules sum up each bucket once (`rules/compaction.ts`). */
+  readonly knowsPresent?: boolean | undefined;
+}
+
+/** The time of the log entry, on the scale of samples. */
+export function entryTime({ state }: LiveKeys): number {
+  return Math.floor(toWallMs(state, state.nowMs));
+}
 
 export type Outcome = 'appended' | 'upserted' | 'ignored' | 'too-old' | 'blocked';
-
-/** What a write has done to the samples. */
-export type Change =
-  | ({ readonly type: 'appended' | 'upserted' } & Sample)
-  | { readonly type: 'deleted'; readonly fromMs: number; readonly toMs: number };
 
 export class Series {
   readonly chunks: Chunks;
@@ -59,6 +71,10 @@ export class Series {
   #trimMs = 0;
   /** Whether `#trimMs` may be out of date. */
   #isRearranged = false;
+  /** Null if it follows the last sample. */
+  #horizonMs: number | null = null;
+  /** The time of the present sample, or 0 if there is none. Null until it is needed. */
+  #presentMs: number | null = null;
 
   /** @param settings For a new series. */
   constructor(keys: LiveKeys, stored: StoredCollection, settings = DEFAULT_SETTINGS) {
@@ -73,7 +89,7 @@ export class Series {
     const reader = new FieldReader(stored.extra);
     const flags = reader.varint();
     this.#settings = {
-      policy: POLICIES[flags >> 2],
+      policy: POLICIES[(flags % HAS_HORIZON) >> 2],
       isCompressed: (flags & 1) === 0,
       ignoredChange: flags & 2 ? reader.double() : 0,
       retentionMs: reader.varint(),
@@ -83,6 +99,7 @@ export class Series {
     this.chunks = new Chunks(stored.members, this.#settings);
     this.#count = reader.varint();
     this.#trimMs = reader.varint();
+    if (flags & HAS_HORIZON) this.#horizonMs = reader.varint();
     const tailCount = reader.varint();
     const lastMs = reader.varint();
     this.#tail = new Tail(stored.extra, reader.offset, tailCount, lastMs);
@@ -115,9 +132,53 @@ export class Series {
     return this.#settings;
   }
 
+  /** Call it before `alter`, `add`, `put`, `load` or `delete`. */
+  prepare({ knowsPresent }: TimedWrite): Work<void> {
+    const horizonMs = this.#horizonMs;
+    if (horizonMs === null && knowsPresent === true) {
+      // What a last sample in the future has hidden comes back, unless it is freed.
+      this.#horizonMs = 0;
+      this.#horizonMs = this.#dueHorizon();
+    } else if (horizonMs && horizonMs + this.#settings.retentionMs > entryTime(this.#keys))
+      // The clocks were set back.
+      return this.#retreat(horizonMs);
+    return DONE;
+  }
+
+  /** Where the present sample puts the horizon. */
+  #dueHorizon(): number {
+    const { retentionMs } = this.#settings;
+    if (retentionMs === 0) return 0;
+    this.#presentMs ??= this.#findPresent();
+    return Math.max(0, this.#presentMs - retentionMs);
+  }
+
+  #findPresent(): number {
+    const [lastMs, nowMs] = [this.last?.ms ?? 0, entryTime(this.#keys)];
+    if (lastMs <= nowMs) return lastMs < this.horizonMs ? 0 : lastMs;
+    const [samples] = this.read(0, nowMs, -1);
+    return samples?.times[0] ?? 0;
+  }
+
+  /** Call it after a sample was written. */
+  #advance(ms: number): void {
+    if (this.#horizonMs === null || this.#settings.retentionMs === 0) return;
+    if (this.#presentMs !== null && ms <= entryTime(this.#keys))
+      this.#presentMs = Math.max(this.#presentMs, ms);
+    this.#horizonMs = Math.max(this.#horizonMs, this.#dueHorizon());
+  }
+
+  /** Moves the horizon back from there, if the sample that had set it is gone or lies in the future. */
+  *#retreat(horizonMs: number): Work<void> {
+    this.#presentMs = null;
+    if (this.#horizonMs !== null) this.#horizonMs = Math.min(horizonMs, this.#dueHorizon());
+    if (this.horizonMs < horizonMs) yield* this.#deleteStored(0, horizonMs - 1);
+  }
+
   *alter(settings: Settings): Work<void> {
     const { horizonMs } = this;
     this.#settings = settings;
+    if (this.#horizonMs !== null) this.#horizonMs = this.#dueHorizon();
     if (this.horizonMs < horizonMs) yield* this.#deleteStored(0, horizonMs - 1);
     else yield* this.#trim(TRIMMED_CHUNKS_BY_ALTER.value);
   }
@@ -174,7 +235,12 @@ export class Series {
   /** The earliest time that a sample may have. */
   get horizonMs(): number {
     const { retentionMs } = this.#settings;
-    return retentionMs === 0 ? 0 : Math.max(0, (this.last?.ms ?? 0) - retentionMs);
+    return retentionMs === 0 ? 0 : (this.#horizonMs ?? Math.max(0, (this.last?.ms ?? 0) - retentionMs));
+  }
+
+  /** The time of the first sample, even if it is hidden. 0 if there is none. */
+  get firstStoredMs(): number {
+    return this.chunks.size > 0 ? this.chunks.startOf(0) : (this.tail.times[0] ?? 0);
   }
 
   /** The samples that are in no chunk, with hidden ones. The caller must not change them. */
@@ -208,6 +274,7 @@ export class Series {
     if (this.#tail.count >= TAIL_SAMPLES.value) this.#compressTail(this.#tail.count);
     this.#tail.append(ms, value);
     this.#count++;
+    this.#advance(ms);
     return 'appended';
   }
 
@@ -218,6 +285,8 @@ export class Series {
       this.#tail.append(samples.times[at], samples.values[at] + 0);
     this.#count += samples.times.length - from;
     if (this.#tail.count > TAIL_SAMPLES.value) this.#compressTail(this.#tail.count - 1);
+    this.#presentMs = null;
+    this.#advance(0);
   }
 
   #isNegligible(last: Sample, ms: number, value: number): boolean {
@@ -244,6 +313,7 @@ export class Series {
       chunks.replace(rank, samples);
       this.#isRearranged = true;
     } else if (this.#tail.count > TAIL_SAMPLES.value) this.#compressTail(TAIL_SAMPLES.value);
+    this.#advance(ms);
     return 'upserted';
   }
 
@@ -259,7 +329,7 @@ export class Series {
   *delete(fromMs: number, toMs: number): Work<number> {
     const { horizonMs } = this;
     const count = yield* this.#deleteStored(Math.max(fromMs, horizonMs), toMs);
-    if (this.horizonMs < horizonMs) yield* this.#deleteStored(0, horizonMs - 1);
+    yield* this.#retreat(horizonMs);
     return count;
   }
 
@@ -277,10 +347,18 @@ export class Series {
     return count;
   }
 
-  /** The samples between two times, both included, a chunk at a time. The caller owns them, and must not change the series meanwhile. */
-  *read(fromMs: number, toMs: number, direction: 1 | -1 = 1): Generator<Samples, void, void> {
+  /**
+   * The samples between two times, both included, a chunk at a time. The caller owns them, and must not change the series meanwhile.
+   * @param horizonMs One that the series has had since it was opened. Only `save` frees what added samples have hidden.
+   */
+  *read(
+    fromMs: number,
+    toMs: number,
+    direction: 1 | -1 = 1,
+    horizonMs = this.horizonMs,
+  ): Generator<Samples, void, void> {
     const { chunks, tail } = this;
-    const startMs = Math.max(fromMs, this.horizonMs);
+    const startMs = Math.max(fromMs, horizonMs);
     if (tail.times.length === 0 || startMs > toMs) return;
     // The tail has the rank after the last chunk.
     const rankAt = (ms: number): number => (ms >= tail.times[0] ? chunks.size : chunks.rankAt(ms));
@@ -347,13 +425,16 @@ export class Series {
   #write(): Work<void> {
     const { policy, isCompressed, ignoredChange, retentionMs, chunkBytes, ignoredMs } = this.#settings;
     const writer = new ByteWriter(this.#stored.extra.length + 48);
-    writer.varint(4 * POLICIES.indexOf(policy) + (ignoredChange === 0 ? 0 : 2) + (isCompressed ? 0 : 1));
+    const horizonMs = retentionMs === 0 ? null : this.#horizonMs;
+    const flags = 4 * POLICIES.indexOf(policy) + (ignoredChange === 0 ? 0 : 2) + (isCompressed ? 0 : 1);
+    writer.varint(horizonMs === null ? flags : HAS_HORIZON + flags);
     if (ignoredChange !== 0) writeDouble(writer, ignoredChange);
     writer.varint(retentionMs);
     writer.varint(chunkBytes);
     writer.varint(ignoredMs);
     writer.varint(this.#count);
     writer.varint(this.#trimMs);
+    if (horizonMs !== null) writer.varint(horizonMs);
     writer.varint(this.#tail.count);
     writer.varint(this.last?.ms ?? 0);
     this.#tail.write(writer);

@@ -5,7 +5,7 @@ export const POLICIES = ['block', 'last', 'first', 'min', 'max', 'sum'] as const
 export type Policy = (typeof POLICIES)[number];
 
 export interface Settings {
-  /** How far a sample may lie before the last one. 0: no limit. */
+  /** How far a sample may lie before the present one (`series.ts`). 0: no limit. */
   readonly retentionMs: number;
   /** It is only reported, and passed on to Redis. */
   readonly chunkBytes: number;

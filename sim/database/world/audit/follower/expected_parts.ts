@@ -208,6 +208,8 @@ function partsOfSeries(series: Series): Part[] {
     ['settings', settings],
     ...samples.map(([time, value]): Part => ['sample', { time, value: numberField(value) }]),
   ];
+  if (series.retentionMs > 0 && series.horizonMs < (samples.at(-1)?.[0] ?? 0) - series.retentionMs)
+    parts.push(['horizon', { from: series.horizonMs }]);
   return source === null && rules.length === 0
     ? parts
     : [...parts, ['links', { ...(source !== null && { source }), rules }]];

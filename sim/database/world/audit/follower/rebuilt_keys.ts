@@ -149,7 +149,8 @@ function applyRetention(rows: Map<string, Row>): void {
   const retentionMs = Number(rows.get('settings')?.retention_ms ?? 0);
   if (retentionMs === 0) return;
   const lastMs = Math.max(...Array.from(rows.values(), ({ time }) => Number(time ?? 0)));
-  for (const [name, { time }] of rows) if (Number(time) < lastMs - retentionMs) rows.delete(name);
+  const horizonMs = Number(rows.get('horizon')?.from ?? lastMs - retentionMs);
+  for (const [name, { time }] of rows) if (Number(time) < horizonMs) rows.delete(name);
 }
 
 function changeRow(
