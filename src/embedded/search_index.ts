@@ -135,10 +135,11 @@ export class SearchIndex<K = string, D = unknown> {
     const change = this.#changeOf('FT.CREATE', [...head, 'SCHEMA', '$', 'TAG']);
     const definition: Definition = { ...JSON.parse(change.text), fields: this.#parseFields(schema.fields) };
     const wanted = textOf(parsing(() => new Schema(definition)).definition);
+    await this.#host.ticks.takeStrings();
     let isNew = false;
     await this.#define(options, (reading) => {
       isNew = this.#find(reading) === undefined;
-      if (isNew) return { ...change, text: wanted };
+      if (isNew) return { ...change, text: wanted, indexedJson: undefined };
       if (JSON.stringify(this.#schema(reading).definition) === wanted) return null;
       throw new EnvelopeError('EXISTS', `${this.#title} has another schema: drop it first, or alter it`);
     });

@@ -1,5 +1,6 @@
 /** The operations that belong to no kind: transactions, sessions, batches, drops, ticks, feeds, scripts and membership. */
 
+import { PeerRevision } from '../base/peer_revision.ts';
 import { eraseBuckets } from './expiry/erase.ts';
 import { pruneExpiryIndex } from './expiry/expiry_index.ts';
 import { noteJumps, restoreDeadlines, startRestoring } from './expiry/restore_deadlines.ts';
@@ -123,7 +124,9 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       restores: field.optional(field.flag),
       migrates: field.optional(field.flag),
       merges: field.optional(field.flag),
+      indexedJson: field.optional(field.oneOf('documents', 'strings')),
     },
+    peerRevision: ({ indexedJson }) => (indexedJson === undefined ? 0 : PeerRevision.OnlyDocuments),
     apply: applyTick,
   }),
   // The state machine answers a feed from its journal, and the replica executes the requests below.
@@ -210,11 +213,14 @@ export function* applyTick(
     restores,
     migrates,
     merges,
+    indexedJson,
   }: Omit<RequestOf<'tick'>, 'type'>,
   sweptBytesPerKey = SWEPT_BYTES_PER_KEY,
 ): Work<Result> {
   const { store, keys } = applying;
   if (migrates === true) store.migrate();
+  if (indexedJson !== undefined)
+    for (const follower of store.followers) follower.setIndexedJson?.(indexedJson);
   if (jumpedMs !== undefined) noteJumps(applying, jumpedMs);
   if (wallOffsetMs !== undefined) {
     if (wallOffsetMs > keys.state.wallOffsetMs) startRestoring(applying);

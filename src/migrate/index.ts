@@ -10,6 +10,7 @@
 import '../kinds/index.ts';
 import './drops.ts';
 import './json/index.ts';
+import './json/note_unmarked.ts';
 import './keyspace.ts';
 import './pops.ts';
 import './restore.ts';

@@ -7,9 +7,11 @@
  * keys, to log a jump of the time at a start, or to set the offset and restore deadlines after the wall clocks were set.
  */
 
+import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import type { Clock, Timer } from '../io/clock.ts';
 import type { Logger } from '../io/logger.ts';
+import { hasIndexesOfStrings } from '../kinds/search/write/only_documents.ts';
 import { ClockAlarm } from '../kv/expiry/clock_alarm.ts';
 import { type AppliedTime, CorrectedTime } from '../kv/expiry/corrected_time.ts';
 import { isRestoring } from '../kv/expiry/restore_deadlines.ts';
@@ -323,11 +325,20 @@ export class GroupTime {
 
   #migrate(nowMs: number): void {
     const { stateMachine, propose } = this.#options;
-    if (!stateMachine.hasOldForms || nowMs < this.#nextMigrationMs) return;
+    const endsStrings =
+      hasIndexesOfStrings(stateMachine.state.catalogue) && mayUse(this.#options, PeerRevision.OnlyDocuments);
+    if (!(stateMachine.hasOldForms || endsStrings) || nowMs < this.#nextMigrationMs) return;
     this.#nextMigrationMs = Number.POSITIVE_INFINITY;
-    propose({ type: 'tick', migrates: true }, () => {
-      this.#nextMigrationMs = nowMs + SWEEP_PAUSE_MS;
-    });
+    propose(
+      {
+        type: 'tick',
+        ...(stateMachine.hasOldForms && { migrates: true }),
+        ...(endsStrings && { indexedJson: 'documents' }),
+      },
+      () => {
+        this.#nextMigrationMs = nowMs + SWEEP_PAUSE_MS;
+      },
+    );
   }
 
   #onTicked(): void {

@@ -36,8 +36,7 @@ import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
 import { ANY, define, readsKey } from '../../protocol/definition.ts';
 import { parseCursor } from '../../protocol/scan_cursor.ts';
-import { chunkedFormOf } from '../collection/collection_head.ts';
-import { JSON_TYPE, looksLikeDocument, redisTypeOf } from '../json/document_type.ts';
+import { JSON_TYPE, redisTypeOf } from '../json/document_type.ts';
 import { listKeys } from './listed_keys.ts';
 import { mergeKeys, mergePages, mergeRandomKeys, narrowToPage, PAGE_BYTES } from './merged_scans.ts';
 import { drawKey } from './random_key.ts';
@@ -57,8 +56,8 @@ const FIRST = new Uint8Array([0x2d]);
 const LAST = new Uint8Array([0x2b]);
 const READS = { ...readsKey('keyspace', 'keyspace'), keys: 'none' } as const;
 
-/** What a `range` may ask for besides the name of a kind. `possible-document` suspects every string to be one without a mark. */
-const STRING_FILTERS = ['document', 'possible-document', 'plain-string'];
+/** What a `range` may ask for besides the name of a kind. */
+const STRING_FILTERS = ['document', 'plain-string'];
 
 const kindName: field.Codec<string> = {
   encode: (name) => name,
@@ -317,16 +316,10 @@ class Page implements KeyCollector {
   readonly #live: LiveKeys;
   /** Null if the page needs no snapshot: it reads no values, or no value lies outside its key's record. */
   readonly #reading: Reading | null;
-  /** Strings up to this revision count as documents if they look like one. */
-  readonly #unmarkedUpTo: number;
 
   constructor({ store, state }: ScanContext, read: RequestOf<'range'>) {
-    const noted = read.kind === 'document' ? (state.catalogue.unmarkedUpTo ?? 0) : 0;
-    this.#unmarkedUpTo = read.kind === 'possible-document' ? Number.POSITIVE_INFINITY : noted;
     this.#reading =
-      (read.answer === 'entries' || this.#unmarkedUpTo > 0) && state.catalogue.sets > 0
-        ? new Reading(store, state, null)
-        : null;
+      read.answer === 'entries' && state.catalogue.sets > 0 ? new Reading(store, state, null) : null;
     this.#live = this.#reading?.keys ?? new LiveKeys(store, state);
     this.#read = read;
     this.#match = read.match === undefined ? null : new Glob(read.match);
@@ -347,7 +340,7 @@ class Page implements KeyCollector {
     if (this.#read.order === 'descending') this.#last = this.#nameIn(key);
     this.#bytes += key.length - this.#prefixBytes;
     if (this.#match?.matches(key, this.#prefixBytes) === false) return 'more';
-    if (this.#read.kind !== undefined && !this.#isOfKind(found, this.#read.kind)) return 'more';
+    if (this.#read.kind !== undefined && !isOfKind(found, this.#read.kind)) return 'more';
     this.#items.push({ type: 'value', value: this.#last ?? this.#nameIn(key) });
     if (this.#read.answer === 'entries') {
       const string = readableString(this.#live, found);
@@ -359,15 +352,6 @@ class Page implements KeyCollector {
 
   #nameIn(key: Uint8Array): Uint8Array {
     return copyOfRest(key, this.#prefixBytes, slabBytes(key.length - this.#prefixBytes));
-  }
-
-  #isOfKind(stored: StoredValue, kind: string): boolean {
-    if (kind === 'plain-string') return redisTypeOf(stored) === 'string';
-    if (!STRING_FILTERS.includes(kind)) return kind === kindOfValue(stored).name;
-    if (isDocument(stored) || stored.revision > this.#unmarkedUpTo) return isDocument(stored);
-    const found = chunkedFormOf(stored) === 'text' ? (this.#live.asString(stored) ?? stored) : stored;
-    this.#bytes += found.length;
-    return looksLikeDocument(found);
   }
 
   release(): void {
@@ -383,6 +367,11 @@ class Page implements KeyCollector {
       ],
     };
   }
+}
+
+function isOfKind(stored: StoredValue, kind: string): boolean {
+  if (kind === 'document') return isDocument(stored);
+  return kind === 'plain-string' ? redisTypeOf(stored) === 'string' : kind === kindOfValue(stored).name;
 }
 
 /** Runs several reads as one. Each starts when the one before it has its result. */

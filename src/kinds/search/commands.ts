@@ -1,5 +1,6 @@
 /** The `FT.*` commands. */
 
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { wrongTypeResult } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -39,7 +40,7 @@ import { refuse, Words } from './words.ts';
 import { ACTIONS, defineIndex } from './write/upkeep.ts';
 
 type Read = RequestOf<'search'>;
-type Change = Pick<RequestOf<'search-define'>, 'index' | 'action' | 'text' | 'migrates'>;
+type Change = Pick<RequestOf<'search-define'>, 'index' | 'action' | 'text' | 'migrates' | 'indexedJson'>;
 
 const NAME_BYTES_MAX = 1024;
 const NO_CURSOR = new Uint8Array(0);
@@ -54,11 +55,17 @@ export const SEARCH_COMMANDS = [
           'Creates a search index',
         ],
         [3, ANY],
-        (words) => {
+        (words, context) => {
           const index = nameIn(words);
           const { definition } = new Schema(parseDefinition(words));
           checkNewFields(definition.fields);
-          return { index, action: 'create', text: JSON.stringify(definition), migrates: true };
+          return {
+            index,
+            action: 'create',
+            text: JSON.stringify(definition),
+            migrates: true,
+            ...onlyDocuments(context),
+          };
         },
       ),
       'FT.ALTER': writes(
@@ -76,11 +83,12 @@ export const SEARCH_COMMANDS = [
       'FT.DROPINDEX': writes(
         ['index [DD]', 'Drops a search index, and with DD its documents'],
         [1, 2],
-        (words) => {
+        (words, context) => {
           const index = nameIn(words);
           const option = words.keyword();
           if (option !== '' && option !== 'DD') words.unknown();
-          return { index, action: option === 'DD' ? 'drop-with-documents' : 'drop', text: '' };
+          if (option === '') return { index, action: 'drop', text: '' };
+          return { index, action: 'drop-with-documents', text: '', ...onlyDocuments(context) };
         },
       ),
       'FT.ALIASADD': writes(
@@ -125,7 +133,9 @@ export const SEARCH_COMMANDS = [
       action: field.oneOf(...ACTIONS),
       text: field.text,
       migrates: field.optional(field.flag),
+      indexedJson: field.optional(field.oneOf('documents', 'strings')),
     },
+    peerRevision: ({ indexedJson }) => (indexedJson === undefined ? 0 : PeerRevision.OnlyDocuments),
     apply: defineIndex,
     asSteps: stepsOfDefine,
   }),
@@ -199,6 +209,10 @@ export const SEARCH_COMMANDS = [
     combine: combineParts,
   }),
 ];
+
+function onlyDocuments(context: CommandContext): Pick<Change, 'indexedJson'> {
+  return mayUse(context, PeerRevision.OnlyDocuments) ? { indexedJson: 'documents' } : {};
+}
 
 function writes(
   help: Help,

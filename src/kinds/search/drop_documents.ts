@@ -22,6 +22,7 @@ import type { Work } from '../../kv/work.ts';
 import { findIndex, knownIndex, type SearchIndex } from './define/definition.ts';
 import { Part, Records } from './records.ts';
 import { refuse } from './words.ts';
+import { isUnchecked, setIndexedJson } from './write/only_documents.ts';
 import { DUE_KEYS_MAX, dueKeys, searchUpkeepOf } from './write/upkeep.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -98,6 +99,7 @@ export function* stepsOfDefine(store: FollowerHost, write: Define): Work<(Point 
     if (lots < TRANSACTION_LOTS_MAX) return;
     refuse('the index has too many documents for FT.DROPINDEX DD in a transaction or script: send it alone');
   };
+  if (write.indexedJson !== undefined) setIndexedJson(store, write.indexedJson);
   // An expired field may have made a document of a key, or none.
   if (dueIn(store, indexNow()).length > 0) yield* searchUpkeepOf(store).catchUp();
   for (let catchUps = 0; isBehind(store, indexNow()); catchUps++) {
@@ -122,7 +124,8 @@ export function* stepsOfDefine(store: FollowerHost, write: Define): Work<(Point 
  * sweep, which no catching up changes.
  */
 function isBehind(store: FollowerHost, index: SearchIndex): boolean {
-  if (store.state.catalogue.staleKeys || index.backlog !== null) return true;
+  const { catalogue } = store.state;
+  if (catalogue.staleKeys || index.backlog !== null || isUnchecked(catalogue, index)) return true;
   const keys = new LiveKeys(store, store.state);
   return dueIn(store, index).some((key) => keys.find(index.bucket, key) === null);
 }

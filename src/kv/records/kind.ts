@@ -4,7 +4,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import type { OfKey, PointWrite } from '../requests/request.ts';
+import type { IndexedJson, OfKey, PointWrite } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
 import type { Work } from '../work.ts';
 import type { KeyRange, KeyValueStore } from './key_value_store.ts';
@@ -111,6 +111,8 @@ export interface Follower {
   readonly unmergedBytes?: number | null;
   /** Does a bounded part of the work that only makes reads cheaper. A tick with `merges` calls it. */
   merge?(): Work<void>;
+  /** A tick with `indexedJson` calls it. */
+  setIndexedJson?(indexedJson: IndexedJson): void;
   /** For a follower in `src/migrate`: whether `migrate` would convert records. */
   readonly hasOldForms?: boolean;
   migrate?(): void;

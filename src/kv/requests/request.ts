@@ -193,8 +193,12 @@ export interface OtherWrites {
     readonly migrates?: boolean;
     /** Merges some buffered changes of indexes: see `Follower.merge`. */
     readonly merges?: boolean;
+    readonly indexedJson?: IndexedJson;
   };
 }
+
+/** Whether search indexes take only documents, or also strings that hold JSON: see `kinds/search/write/only_documents.ts`. */
+export type IndexedJson = 'documents' | 'strings';
 
 type Union<Fields> = { [Type in keyof Fields]: { readonly type: Type } & Fields[Type] }[keyof Fields];
 

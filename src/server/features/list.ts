@@ -17,5 +17,4 @@ export { SENTINEL } from './sentinel/index.ts';
 export { TOPOLOGY } from './topology/index.ts';
 export { TRACKING } from './tracking/index.ts';
 export { TRAFFIC } from './traffic/index.ts';
-export { UNMARKED_DOCUMENTS } from './unmarked_documents/index.ts';
 export { USERS } from './users/index.ts';

@@ -326,8 +326,8 @@ describe('large input', () => {
     const [numbers, objects] = ['1,', '{},'].map((item) => `{"a": [${item.repeat(140_000)}null, 7]}`);
     client.pipeline(
       'FT.CREATE i ON JSON SCHEMA $.a AS a NUMERIC',
-      ['SET', 'k', numbers],
-      ['SET', 'l', objects],
+      ['JSON.SET', 'k', '$', numbers],
+      ['JSON.SET', 'l', '$', objects],
     );
     expect(keys('@a:[7 7]')).toBe('k');
     expect(info().skipped_keys).toEqual([['l', 'field `a`: expected a number, got an object']]);

@@ -35,11 +35,9 @@ describe('a long string', () => {
     expect(run('APPEND k z')).toMatchObject({ count: VALUE_BYTES_MAX + 1 });
   });
 
-  it('is found as a possible document, and can go to another shard at its longest', () => {
-    const { machine, requestOf, run } = loneMachine();
+  it('can go to another shard at its longest', () => {
+    const { machine, run } = loneMachine();
     run(`APPEND k ["${LONG}"]`);
-    const page = machine.walk(requestOf('SCAN 0 TYPE ReJSON-RL', 20) as never).step(100);
-    expect(page).toMatchObject({ items: [{ value: null }, { items: [{ value: utf8('k') }] }] });
     run(`APPEND k ${'x'.repeat(VALUE_BYTES_MAX - LONG.length - 4)}`);
     const dump = finish(dumpValue(machine.reading().keys, { bucket: CONTEXT.bucket, key: utf8('k') }));
     expect(dump?.length).toBeGreaterThan(VALUE_BYTES_MAX);

@@ -49,7 +49,10 @@ it.each([{}, SPLIT])('FLUSHDB in a transaction empties an index and keeps it, wi
 
 it('groups by the whole first tag of a JSON array, even if that is too long for its row', () => {
   const create = 'FT.CREATE values ON JSON STOPWORDS 0 SCHEMA $.a AS T TAG $.n AS N NUMERIC';
-  expectToHold({ nodes: 1 }, send('a@1', create, `SET search0 {"a":[null,"${'x'.repeat(300)}","red"]}`));
+  expectToHold(
+    { nodes: 1 },
+    send('a@1', create, `JSON.SET search0 $ {"a":[null,"${'x'.repeat(300)}","red"]}`),
+  );
 });
 
 const READS = readsOfIndex({

@@ -8,6 +8,7 @@ import { type Expected, Refusal } from '../reply.ts';
 import type { Arguments, Words } from '../syntax.ts';
 import { FIELD_EXPIRY } from './field_expiry.ts';
 import { JSON_VALUES } from './json.ts';
+import { JSON_PATHS } from './json_paths.ts';
 import { KEYS, TRANSFERS } from './keys.ts';
 import {
   aggregate,
@@ -62,8 +63,9 @@ const WRITES = [
   redrawn(KEYS, 'PEXPIRE ', 'PEXPIRE key ms'),
   redrawn(KEYS, 'PEXPIRE ', 'PEXPIRE key ms:soonMs'),
   setTo('document'),
-  setTo('document PX ms'),
-  setTo('document PX ms:soonMs'),
+  ...Array.from({ length: 3 }, () =>
+    redrawn(JSON_PATHS, 'JSON.SET key path:root', 'JSON.SET key path:root json:document'),
+  ),
 ];
 
 export const SEARCH: Family = {
@@ -78,7 +80,7 @@ export const SEARCH: Family = {
     synonym: ({ random }) => random.pick([...WORDS, 'insect']),
     prefix: ({ random }) => random.pick(PREFIXES),
     ...constants({ tagField: PATHS.HASH.T, numberField: PATHS.HASH.N, wordField: PATHS.HASH.W }),
-    ...constants({ vectorField: PATHS.HASH.V, tagPath: PATHS.JSON.T, numberPath: PATHS.JSON.N }),
+    ...constants({ root: '$', vectorField: PATHS.HASH.V, tagPath: PATHS.JSON.T, numberPath: PATHS.JSON.N }),
     ...constants({ wordPath: PATHS.JSON.W, vectorPath: PATHS.JSON.V, parameter: 'from' }),
     // As slots, they keep their letter case.
     ...constants({ columnT: '@T', columnN: '@N' }),

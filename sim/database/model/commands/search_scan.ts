@@ -117,9 +117,8 @@ function readerOfHash(stored: Stored): Reader | null {
   };
 }
 
-/** A plain string counts if it is an object or an array. */
 function readerOfJson({ type, content, isDocument }: Stored): Reader | null {
-  if (type !== 'string' || !(isDocument || /^[[{]/.test(content)) || !isUtf8(bytesOf(content))) return null;
+  if (type !== 'string' || !isDocument || !isUtf8(bytesOf(content))) return null;
   try {
     const root = JSON.parse(Buffer.from(content, 'latin1').toString());
     return (field) => {

@@ -16,6 +16,7 @@ import { printJson } from '../../json/json_tree.ts';
 import type { Definition } from '../define/definition.ts';
 import type { Path } from '../define/schema.ts';
 import { documentIn } from './indexed_document.ts';
+import { takesStrings } from './only_documents.ts';
 
 /** The bytes of a hash's field, or the text of a JSON value. */
 export type Found = Uint8Array | string;
@@ -31,7 +32,7 @@ const ROOT = utf8('$');
 const OPENING = [...'{['].map((bracket) => bracket.charCodeAt(0));
 
 /**
- * Null if the key holds something else. A plain string counts as JSON if it is an object or an array.
+ * Null if the key holds something else. For a plain string, see `only_documents.ts`.
  * @param paths All that will be read. A JSON value is opened only as deep as they need.
  * @throws Refused if a JSON value is too deep or too large.
  */
@@ -48,6 +49,7 @@ export function* openDocument(
     const isHash = found.tag === LAYOUTS.hash.tag || found.tag === LAYOUTS.timedHash.tag;
     return isHash ? new HashFields(new Hash(keys, key, found)) : null;
   }
+  if (!isDocument(found) && !takesStrings(keys.state.catalogue)) return null;
   const string = documentIn(keys, found);
   if (string.tag !== PLAIN.tag || !(isDocument(string) || OPENING.includes(string.value[0]))) return null;
   // The bytes, and not a resident document: what is resident differs between replicas.

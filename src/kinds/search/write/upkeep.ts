@@ -29,7 +29,7 @@ import {
   wrongTypeResult,
 } from '../../../kv/records/live_keys.ts';
 import { OK } from '../../../kv/requests/answers.ts';
-import type { RequestOf } from '../../../kv/requests/request.ts';
+import type { IndexedJson, RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { recordCost } from '../../../kv/slices.ts';
 import type { Work } from '../../../kv/work.ts';
@@ -53,6 +53,7 @@ import { graphSpecOf } from '../define/vectors.ts';
 import { idText, Part, Records } from '../records.ts';
 import { refuse } from '../words.ts';
 import { IndexUpdates } from './index_updates.ts';
+import { checkSomeKeys, isUnchecked, setIndexedJson } from './only_documents.ts';
 import { listedKeysMax, queueRange } from './stale_keys.ts';
 
 export const ACTIONS = [
@@ -77,6 +78,8 @@ declare module '../../../kv/requests/request.ts' {
       readonly text: string;
       /** As for a tick. So a store's first index never writes in the old form. */
       readonly migrates?: boolean | undefined;
+      /** As for a tick. So no index is created with strings, or drops them as its documents, before that tick has come. */
+      readonly indexedJson?: IndexedJson | undefined;
     };
   }
 }
@@ -105,7 +108,8 @@ export class SearchUpkeep implements Follower {
   }
 
   get hasBacklog(): boolean {
-    return this.#indexes.some(hasBacklog) || Boolean(this.#store.state.catalogue.staleKeys);
+    const { staleKeys, uncheckedIndexes } = this.#store.state.catalogue;
+    return this.#indexes.some(hasBacklog) || Boolean(staleKeys ?? uncheckedIndexes);
   }
 
   get unmergedBytes(): number | null {
@@ -168,8 +172,13 @@ export class SearchUpkeep implements Follower {
     yield* updates.followStale();
     for (const index of this.#indexes)
       if (updates.hasRoom) yield* this.#updateDue(updates, index, DUE_KEYS_MAX);
+    if (updates.hasRoom) yield* checkSomeKeys(this.#store, updates.update);
     const index = this.#indexes.find(hasBacklog);
     if (index !== undefined) this.#replace(index, yield* this.#backfill(index, 1, updates));
+  }
+
+  setIndexedJson(indexedJson: IndexedJson): void {
+    setIndexedJson(this.#store, indexedJson);
   }
 
   *merge(): Work<void> {
@@ -178,9 +187,12 @@ export class SearchUpkeep implements Follower {
   }
 
   /** @throws Refused before it has written anything. */
-  *define(keys: LiveKeys, { bucket, index: name, action, text }: RequestOf<'search-define'>): Work<void> {
+  *define(
+    keys: LiveKeys,
+    { bucket, index: name, action, text, indexedJson }: RequestOf<'search-define'>,
+  ): Work<void> {
     const { catalogue } = this.#store.state;
-    if (action === 'create') return yield* this.create(bucket, name, JSON.parse(text));
+    if (action === 'create') return yield* this.create(bucket, name, JSON.parse(text), indexedJson);
     if (action === 'add-alias' || action === 'move-alias' || action === 'delete-alias') {
       const holder = findIndex(catalogue, bucket, text);
       const target = action === 'delete-alias' ? undefined : knownIndex(catalogue, bucket, name);
@@ -201,12 +213,13 @@ export class SearchUpkeep implements Follower {
     const index = knownIndex(catalogue, bucket, name);
     if (action === 'alter' || action === 'alter-without-scan')
       return yield* this.#alter(index, JSON.parse(text), action);
+    if (indexedJson !== undefined) this.setIndexedJson(indexedJson);
     if (action === 'drop-with-documents') yield* this.#deleteDocuments(keys, index);
     this.drop(index);
   }
 
   /** @throws Refused before it has written anything. */
-  *create(bucket: string, name: string, definition: Definition): Work<void> {
+  *create(bucket: string, name: string, definition: Definition, indexedJson?: IndexedJson): Work<void> {
     const store = this.#store;
     const { catalogue } = store.state;
     if (definition.isVectorIndex === true) checkNewVectorIndex(catalogue, name);
@@ -216,6 +229,7 @@ export class SearchUpkeep implements Follower {
         refuse(`there are ${INDEXES_MAX} search indexes already (max search indexes)`);
       new Schema(definition);
     }
+    if (indexedJson !== undefined) this.setIndexedJson(indexedJson);
     const index = newIndex(store, bucket, name, definition);
     const backlog = definition.options.includes('SKIPINITIALSCAN') ? null : backlogOf(store, index);
     const filled = yield* this.#backfill({ ...index, backlog }, FIRST_BACKFILLS.value);
@@ -250,6 +264,7 @@ export class SearchUpkeep implements Follower {
   *#deleteDocuments(keys: LiveKeys, index: SearchIndex): Work<void> {
     const updates = this.#updates('unbounded');
     while (this.#store.state.catalogue.staleKeys) yield* updates.followStale();
+    while (isUnchecked(this.#store.state.catalogue, index)) yield* checkSomeKeys(this.#store, updates.update);
     yield* this.#backfill(index, Number.POSITIVE_INFINITY, updates);
     yield* this.#updateDue(updates, index, Number.POSITIVE_INFINITY);
     const records = this.#recordsOf(index);

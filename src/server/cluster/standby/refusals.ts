@@ -14,13 +14,7 @@ export const NO_MESSAGES = errorResult(
 );
 
 /** These concern the node itself, and go to its own group. */
-const OWN: ReadonlySet<string> = new Set([
-  'session-open',
-  'session-close',
-  'session-touch',
-  'member-list',
-  'note-unmarked',
-]);
+const OWN: ReadonlySet<string> = new Set(['session-open', 'session-close', 'session-touch', 'member-list']);
 
 export function isOwn({ type }: Request): boolean {
   return OWN.has(type);
