@@ -173,7 +173,11 @@ class Document {
 
 function open(db: Database, key: string): Document | null {
   const text = db.get(key, 'string');
-  return text === undefined ? null : new Document(db, key, parseJson(text));
+  try {
+    return text === undefined ? null : new Document(db, key, parseJson(text));
+  } catch (error) {
+    throw error instanceof SyntaxError ? new Refusal('WRONGTYPE') : error;
+  }
 }
 
 function pathOf(args: Arguments): string {

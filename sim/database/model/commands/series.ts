@@ -40,7 +40,8 @@ const SETTINGS =
 const LABELLED = '[LABELS name:room labelValue [name:unit labelValue]]';
 const SPAN = '(-|from:time) (+|to:time)';
 const FILTERS = '[FILTER_BY_TS time...] [FILTER_BY_VALUE least most]';
-const SHOWN_LABELS = '[WITHLABELS|SELECTED_LABELS label [label]]';
+/** It keeps its place, since an option such as LATEST would be taken for a further label. */
+const SHOWN_LABELS = '([WITHLABELS|SELECTED_LABELS label [label]])';
 const SELECTION = 'filter:matcher [filter]';
 const aggregation = (slot: string): string =>
   `[ALIGN alignMs] AGGREGATION aggregator:${slot} bucketMs [BUCKETTIMESTAMP stamp]`;
