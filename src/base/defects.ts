@@ -2,7 +2,7 @@
  * Keeps a defect in its request. Code that runs for one request, and has stored nothing, catches what it did not expect and asks
  * here whether it may fail only that request.
  *
- * That needs somebody to report the defect to, so the process of a node or a proxy sets a reporter. Without one nothing is
+ * That needs somebody to report the defect to, so each `envelopedb` process sets a reporter. Without one nothing is
  * contained: the caller of the library gets the exception, and a simulated node fails, so that no test passes over a defect.
  */
 import { CorruptionError, DiskError, toError } from './errors.ts';

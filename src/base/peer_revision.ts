@@ -5,8 +5,6 @@ import { EnvelopeError } from './errors.ts';
  * each hello and pong, and is sent nothing newer. A leader proposes a new kind of entry only once every member knows it.
  */
 export const PeerRevision = {
-  /** A request that has ended leaders is not tried at all of them. */
-  ContainedDefects: 22,
   /** Queries by labels reduce their groups as they go. */
   LongReplies: 22,
   /** Retention counts from the present at the latest. */

@@ -1,6 +1,9 @@
 /** Picks the subcommand of `envelopedb`, gathers its options and runs it. */
 import { parsePort } from '../base/address.ts';
+import { setDefectReporter } from '../base/defects.ts';
 import { toError } from '../base/errors.ts';
+import { defectLog } from '../io/defect_log.ts';
+import { NodeLogger } from '../io/node/logger.ts';
 import { type CommandSpec, parse, type Subcommand, UsageError } from './args.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given } from './given.ts';
@@ -67,7 +70,13 @@ async function main(argv: readonly string[]): Promise<void> {
     return;
   }
   const [command] = commands.filter(({ name }) => name === parsed.command);
-  if (!NODE_NAMES.includes(command.name)) return await command.run(parsed.values, parsed.positionals);
+  if (!NODE_NAMES.includes(command.name)) {
+    // A tool that replays the log must get past each defect that the nodes got past.
+    setDefectReporter(
+      defectLog(new NodeLogger({ level: 'error' }), { monotonicMs: () => performance.now() }),
+    );
+    return await command.run(parsed.values, parsed.positionals);
+  }
   const { configure, describeConfiguration } = await import('./config.ts');
   const [port] = parsed.positionals;
   const flags =

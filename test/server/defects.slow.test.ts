@@ -144,23 +144,60 @@ describe.each([1, 2])('with %i shards', (shards) => {
   it('a read between two writes fails alone', () => {
     const stages = expectDefects();
     plantInOperation('hash-size', 'run');
-    for (const client of [ways.leader, ways.follower])
+    for (const client of Object.values(ways))
       expect(client.pipeline('SET {h}n 1', 'HLEN h', 'INCR {h}n', 'GET {h}n')).toEqual([
         'OK',
         FAILED,
         2,
         '2',
       ]);
-    expect(stages).toEqual(['read', 'read']);
+    expect(new Set(stages)).toEqual(new Set(['read']));
   });
 
-  it('a read fails only its transaction, if that writes nothing', () => {
+  it('a read fails alone in its transaction, whose writes take effect', () => {
     expectDefects();
     plantInOperation('hash-size', 'run');
-    for (const client of Object.values(ways))
-      expect(client.pipeline('MULTI', 'HGET h f', 'HLEN h', 'EXEC').at(-1)).toEqual(FAILED);
+    for (const client of Object.values(ways)) {
+      const exec = (...lines: string[]) => client.pipeline('MULTI', ...lines, 'EXEC').at(-1);
+      expect(exec('HGET h f', 'HLEN h')).toEqual(['v', FAILED]);
+      expect(exec('SET {h}n 1', 'HLEN h', 'INCR {h}n')).toEqual(['OK', FAILED, 2]);
+    }
     rig.expectNoFailure();
   });
+
+  it("a driver's transaction with a failed read gives no made-up result", () => {
+    expectDefects();
+    plantInOperation('get-revision', 'run');
+    const key = utf8('{h}driven');
+    const put = { bucket: 'default', key, kind: { case: 'put', value: { value: key } } } as const;
+    const get = { bucket: 'default', key, kind: { case: 'get', value: {} } } as const;
+    expect(
+      driver.call({ ...driver.open()(0, 1), body: { case: 'transaction', value: { success: [put, get] } } })
+        .error,
+    ).toMatchObject({
+      code: 'UNKNOWN_OUTCOME',
+      mayHaveApplied: true,
+    });
+    expect(ways.leader.ask('EXISTS {h}driven')).toBe(1);
+  });
+
+  if (shards > 1)
+    it.each(['length', 'append'] as const)('%s aborts its transaction over shards', (type) => {
+      const [, expectAllFreed] = [expectDefects(), watchResources(rig)];
+      plantInOperation(type, 'run');
+      for (const client of Object.values(ways)) {
+        const replies = client.pipeline(
+          'MULTI',
+          `APPEND ${A} !`,
+          `STRLEN ${B}`,
+          `DEL ${B}`,
+          'EXEC',
+          `MGET ${A} ${B}`,
+        );
+        expect(replies.slice(-2)).toEqual([expect.stringMatching(/^-EXECABORT .*a defect/), ['a', 'b']]);
+      }
+      expectAllFreed();
+    });
 
   it('a write that cannot be encoded fails alone', () => {
     expectDefects();
@@ -307,12 +344,6 @@ describe('a node still ends', () => {
     const stages = expectDefects();
     plantInOperation('hash-set', 'run');
     expect([failureAt('HSET h f v'), stages]).toEqual(['a planted defect', []]);
-  });
-
-  it('at a defect in a read that decides whether a transaction writes', () => {
-    expectDefects();
-    plantInOperation('hash-size', 'run');
-    expect(failureAt('MULTI\r\nSET a 1\r\nHLEN h\r\nEXEC')).toBe('a planted defect');
   });
 
   it('at a defect in Raft, although a connection has called it', () => {

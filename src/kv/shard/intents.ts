@@ -45,6 +45,7 @@ import {
   transactionKey,
 } from '../records/shard_state.ts';
 import { OK } from '../requests/answers.ts';
+import { defectResult } from '../requests/defect.ts';
 import { bytesOf, countOf, itemsOf } from '../requests/division.ts';
 import * as field from '../requests/field_codecs.ts';
 import type { OfKey, OnceWrite, Point, PointWrite, Request, RequestOf } from '../requests/request.ts';
@@ -352,9 +353,15 @@ function* draftPoints(
   const shard: ShardState = { ...shardOf(keys), isInRound: true };
   const drafted = new LiveKeys(new Draft(keys.cells), { ...stateAt(intent, keys), shard });
   drafted.revision = intent.revision;
-  // All rounds together may pass a limit that none did alone. The points would then miss some of the earlier writes.
-  const replayed = (yield* runPoints(drafted, earlier)).at(-1);
-  const results = replayed?.type === 'error' ? [replayed] : yield* runPoints(drafted, points);
+  let results: Result[];
+  try {
+    // All rounds together may pass a limit that none did alone. The points would then miss some of the earlier writes.
+    const replayed = (yield* runPoints(drafted, earlier)).at(-1);
+    results = replayed?.type === 'error' ? [replayed] : yield* runPoints(drafted, points);
+  } catch (error) {
+    // The draft is dropped, and the coordinator aborts at the error.
+    results = [defectResult(error, 'shards')];
+  }
   keys.touchedBytes += drafted.touchedBytes;
   return { type: 'transaction', branch: 'success', results };
 }

@@ -1,6 +1,9 @@
 /**
  * Evaluates the guards, then runs one of two lists of commands atomically at one revision. If a command fails, nothing is
  * written.
+ *
+ * A read that meets a defect is the exception: it only loses its answer. So the transaction writes the same on a replica, or in a
+ * later release, that does not meet the defect.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -11,7 +14,7 @@ import { readableString } from '../records/chunked_strings.ts';
 import type { CommandWatcher } from '../records/command_watcher.ts';
 import { LiveKeys } from '../records/live_keys.ts';
 import { answerTooLong, tooManyBytesRead } from '../requests/answers.ts';
-import { defectResult } from '../requests/defect.ts';
+import { DEFECT, defectResult } from '../requests/defect.ts';
 import {
   ANSWER_BYTES_MAX,
   type Guard,
@@ -37,19 +40,12 @@ export function* runTransaction(
   const draft = new Draft(keys.cells);
   const drafted = new LiveKeys(draft, keys.state);
   drafted.revision = keys.revision;
-  let results: Result[];
-  try {
-    results = yield* runPoints(drafted, transaction[branch]);
-  } catch (error) {
-    // With a write, a replica that does not meet the defect would have other keys. Without one, only the answer can differ.
-    if (transaction[branch].some(isWrite)) throw error;
-    return defectResult(error, 'read');
-  }
+  const results = yield* runPoints(drafted, transaction[branch]);
   // An aborted transaction still counts the bytes that it has read.
   keys.touchedBytes += drafted.touchedBytes;
   const last = results.at(-1);
   if (last?.type === 'error' && last.reason === 'leaves-shard') return last;
-  if (last?.type === 'error') return aborted(results.length - 1, last.message);
+  if (last?.type === 'error' && last !== DEFECT) return aborted(results.length - 1, last.message);
   if (watcher !== undefined && results.length > 1) yield* watcher.beforeCommit(keys, transaction[branch]);
   yield* draft.commit();
   return { type: 'transaction', branch, results };
@@ -67,7 +63,7 @@ export function* branchOf(keys: LiveKeys, guards: readonly Guard[]): Work<'succe
   return 'success';
 }
 
-/** Returns the results up to and including the first error. */
+/** Returns the results up to and including the first error, other than `DEFECT`. */
 export function* runPoints(keys: LiveKeys, points: readonly Point[]): Work<Result[]> {
   const results: Result[] = [];
   let bytes = 0;
@@ -76,13 +72,19 @@ export function* runPoints(keys: LiveKeys, points: readonly Point[]): Work<Resul
     const before = keys.touchedBytes;
     changedBytes += formOf(point).wholeValueBytes(keys, point);
     if (changedBytes > TRANSACTION_VALUE_BYTES_MAX) return [...results, errorResult('invalid', TOO_MUCH)];
-    const started = runPoint(keys, point);
-    let result = isWork(started) ? yield* started : started;
+    let result: Result;
+    try {
+      const started = runPoint(keys, point);
+      result = isWork(started) ? yield* started : started;
+    } catch (error) {
+      if (isWrite(point)) throw error;
+      result = defectResult(error, 'read');
+    }
     bytes += answerBytes(result);
     if (bytes > ANSWER_BYTES_MAX) result = answerTooLong();
     else if (keys.touchedBytes > MET_BYTES_MAX) result = tooManyBytesRead();
     results.push(result);
-    if (result.type === 'error') break;
+    if (result.type === 'error' && result !== DEFECT) break;
     // The draft copies what is written.
     keys.unreportedCost +=
       2 * recordCost((point as Partial<OfKey>).key?.length ?? 0, keys.touchedBytes - before);

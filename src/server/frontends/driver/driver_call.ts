@@ -2,6 +2,7 @@
 
 import { witness } from '../../../base/witness.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
+import { DEFECT_AFTER_WRITE } from '../../../kv/requests/defect.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
 import type { Work } from '../../../kv/work.ts';
@@ -148,6 +149,13 @@ export class DriverCall extends FramedCall {
       // The conversation logs what a script was denied.
       if (result.type === 'script-error') this.conversation.replyTo('resp', command, request, result);
       this.refuse(problemOfResult(result, this.requests[0]), result);
+    } else if (
+      respond !== null &&
+      result.type === 'transaction' &&
+      result.results.some(({ type }) => type === 'error')
+    ) {
+      // A typed result has no place for the error of a read that has met a defect.
+      this.refuse(problemOfResult(DEFECT_AFTER_WRITE, this.requests[0]), DEFECT_AFTER_WRITE);
     } else if (respond !== null) {
       const { counts } = this.executor.parts.clients;
       if (request.type === 'get-revision') counts[result.type === 'list' ? 'hits' : 'misses']++;
