@@ -25,7 +25,7 @@ export type ThreadMessage =
   | ({
       readonly type: 'end';
       readonly items: readonly [Result];
-      /** The thread's memory outside V8's heap, which includes the interpreters that it has dropped. */
+      /** The memory that the thread may keep while it is idle: garbage in V8's heap, or outside it, as the interpreters that it has dropped. */
       readonly externalBytes: number;
     } & Omit<LuaEnding, 'result'>);
 

@@ -28,8 +28,9 @@ function runJob(channel: ChannelEnd): void {
     sendMessage(channel, { type: 'call', purpose, items: call.map(wordOf) });
     return receiveMessage(channel);
   });
-  // Node 26 leaves WebAssembly's memory out of this statistic.
-  const externalBytes = Math.max(getHeapStatistics().external_memory, lastDroppedBytes());
+  // V8 leaves WebAssembly's memory out of its statistics. The heap has the long replies that the script has got.
+  const { external_memory, used_heap_size } = getHeapStatistics();
+  const externalBytes = Math.max(external_memory, used_heap_size, lastDroppedBytes());
   sendMessage(channel, { type: 'end', end, steps, externalBytes, items: [result] });
 }
 

@@ -44,12 +44,8 @@ function wordOf(value: Value): Uint8Array | null {
   return typeof value === 'string' ? bytesOfText(value) : null;
 }
 
-/** Executes a command. Returns its reply, and whether that is an error. */
-export const command: Native = (script, args) => {
-  const words = wordsOf(script, args.slice());
-  const reply = Array.isArray(words) ? script.call(words, 'run') : words;
-  return [valueOfReply(reply, script), reply.type === 'error'];
-};
+/** Executes a command. Returns its reply, and whether that is an error. The sandbox executes it itself. */
+export const command: Native = () => [];
 
 /** For `library_source.ts`. It takes a library's name, a function, and the tables that are not the library's own. The sandbox executes it itself. */
 export const watchVariables: Native = () => [];

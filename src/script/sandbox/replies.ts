@@ -1,6 +1,13 @@
 /** Pushes the replies of commands onto the stack of a Lua 5.1 state. Lists and strings need no JavaScript values on the way. */
 import type { Work } from '../../kv/work.ts';
-import { eachOf, itemsInScript, LazyList, lengthOf, type Reply } from '../../protocol/reply.ts';
+import {
+  eachOf,
+  itemsInScript,
+  LazyList,
+  type ListReply,
+  lengthOf,
+  type Reply,
+} from '../../protocol/reply.ts';
 import { valueOfReply } from '../conversion.ts';
 import type { RunningScript } from '../running_script.ts';
 import type { Machine } from './machine.ts';
@@ -36,10 +43,13 @@ export class Replies {
 
   push(state: number, reply: Reply, script: RunningScript): void {
     if (reply.type === 'bulk' && reply.value !== null) this.#stack.pushString(state, reply.value);
-    else if (reply.type === 'array') this.#pushItems(state, reply.items, reply.items.length, script);
-    else if (reply.type === 'flat-map' && script.protocol === 2)
-      this.#pushItems(state, itemsInScript(reply), 0, script);
-    else this.#stack.push(state, valueOfReply(reply, script));
+    else if (reply.type === 'array') this.#pushItems(state, reply, lengthOf(reply), script);
+    else if (reply.type === 'by-protocol') this.push(state, reply[script.protocol], script);
+    else if (reply.type !== 'map' && reply.type !== 'flat-map')
+      this.#stack.push(state, valueOfReply(reply, script));
+    else if (script.protocol === 3) this.#pushMap(state, reply, script);
+    else if (reply instanceof LazyList) this.#pushItems(state, reply, 0, script);
+    else this.#pushItems(state, { type: 'array', items: itemsInScript(reply) }, 0, script);
   }
 
   /**
@@ -67,13 +77,30 @@ export class Replies {
   }
 
   /** @param capacity It decides the length that Lua finds once a script has removed items. */
-  #pushItems(state: number, items: readonly Reply[], capacity: number, script: RunningScript): void {
-    script.budget.spendShare(items.length);
+  #pushItems(state: number, list: ListReply, capacity: number, script: RunningScript): void {
+    script.budget.spendShare(lengthOf(list));
     this.#beginList(state, capacity);
-    for (let at = 0; at < items.length; at++) {
-      this.push(state, items[at], script);
-      this.#machine.api.lua_rawseti(state, -2, at + 1);
+    let at = 0;
+    for (const item of eachOf(list)) {
+      this.push(state, item, script);
+      this.#machine.api.lua_rawseti(state, -2, ++at);
     }
+  }
+
+  /** Pushes `{map = {...}}`. */
+  #pushMap(state: number, map: ListReply, script: RunningScript): void {
+    const { api } = this.#machine;
+    script.budget.spendShare(lengthOf(map));
+    this.#beginList(state, 0);
+    this.#stack.pushString(state, 'map');
+    this.#stack.reserve(state, 3);
+    api.lua_createtable(state, 0, 0);
+    let count = 0;
+    for (const item of eachOf(map)) {
+      this.push(state, item, script);
+      if (++count % 2 === 0) api.lua_rawset(state, -3);
+    }
+    api.lua_rawset(state, -3);
   }
 
   #beginList(state: number, capacity: number): void {

@@ -214,17 +214,19 @@ export class Sandbox {
   #onCommand(state: number): number {
     const { budget } = this;
     const script = this.#script;
-    if (script === null || this.#call === null || !this.#mayYield(state)) return this.#onCall(state, command);
+    assert(script !== null, 'commands are called by a running script');
+    const pausing = this.#call !== null && this.#mayYield(state) ? this.#call : null;
     budget.beginTransfer();
     const words = wordsOf(script, this.#stack.readWords(state));
     budget.endTransfer();
-    let reply = Array.isArray(words) ? this.#call(words, 'run') : words;
+    let reply = Array.isArray(words) ? (pausing ?? script.call)(words, 'run') : words;
     if (isWork(reply)) {
       const first = reply.next();
       if (first.done !== true) return this.#yield(state, first.value, reply);
       reply = first.value;
     }
-    if (budget.isPauseDue || isLongReply(reply)) return this.#yield(state, budget.pause(), reply);
+    if (pausing !== null && (budget.isPauseDue || isLongReply(reply)))
+      return this.#yield(state, budget.pause(), reply);
     this.#api.lua_settop(state, 0);
     this.#replies.push(state, reply, script);
     this.#api.lua_pushboolean(state, reply.type === 'error' ? 1 : 0);
