@@ -5,6 +5,7 @@
 
 import { assert } from '../../../base/assert.ts';
 import { compareBytes } from '../../../codec/bytes.ts';
+import { Refused } from '../../../kv/records/live_keys.ts';
 import type { Holder } from '../../../kv/records/read_memory.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Work } from '../../../kv/work.ts';
@@ -18,6 +19,8 @@ import { Reduction } from './reduction.ts';
 
 /** The memory of a group besides its rows, its value and its keys. */
 const GROUP_BYTES = 500;
+/** EMPTY makes rows of nothing, and no limit of an answer stops those that are reduced. So many take about a minute. */
+const ROWS_WITH_EMPTY_MAX = 100_000_000;
 
 interface Group {
   readonly value: Uint8Array;
@@ -30,6 +33,7 @@ export class Groups {
   readonly #holder: Holder;
   readonly #byValue = new BytesMap<Group>();
   readonly #all: Group[] = [];
+  #rows = 0;
 
   constructor(query: Query, holder: Holder) {
     this.#query = query;
@@ -51,7 +55,14 @@ export class Groups {
     // A view may keep a whole frame.
     group.sources.push(key.slice());
     this.#holder.hold(KEY_BYTES + key.length);
-    for (const rows of batches) yield takeCost() + group.rows.add(rows);
+    for (const rows of batches) {
+      this.#rows += rows.times.length;
+      if (this.#rows > ROWS_WITH_EMPTY_MAX && this.#query.range?.showsEmpty === true)
+        throw new Refused(
+          `TSDB: with EMPTY, GROUPBY reduces up to ${ROWS_WITH_EMPTY_MAX} buckets (max empty buckets): use longer ones, or COUNT`,
+        );
+      yield takeCost() + group.rows.add(rows);
+    }
   }
 
   /** A list of `Found`, in the order of the values. @throws Refused */
