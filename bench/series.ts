@@ -15,12 +15,13 @@ type Words = readonly string[];
 
 interface Case {
   readonly writes: Iterable<Words>;
-  readonly command: Words;
+  readonly measured: readonly Words[];
 }
 
 const MIB = 1024 * 1024;
 const HOST = '127.0.0.1';
 const SAMPLE_MS = 10;
+const COMMAND_SAMPLES_MAX = 40_000;
 /** The reply to this follows that of the measured command. */
 const END = 'end-of-the-reply';
 
@@ -33,7 +34,7 @@ function labelled(series: number, filters: number): Case {
   const labels = times(30_000, (at) => [`l${at}`, 'v']).flat();
   return {
     writes: times(series, (at) => ['TS.CREATE', `wide${at}`, 'LABELS', ...labels]),
-    command: ['TS.QUERYINDEX', ...times(filters, (at) => `l${29_999 - at}=v`)],
+    measured: [['TS.QUERYINDEX', ...times(filters, (at) => `l${29_999 - at}=v`)]],
   };
 }
 
@@ -49,21 +50,31 @@ function grouped(series: number, samples: number, startOf: (at: number) => numbe
       yield ['TS.MADD', ...times(samples, sample).flat()];
     }
   }
-  return { writes: writes(), command: words('TS.MRANGE - + FILTER app=web GROUPBY app REDUCE sum') };
+  return { writes: writes(), measured: [words('TS.MRANGE - + FILTER app=web GROUPBY app REDUCE sum')] };
+}
+
+/** As few commands as the limit on their words allows. */
+function inCommands(samples: readonly Words[]): Words[] {
+  return times(Math.ceil(samples.length / COMMAND_SAMPLES_MAX), (at) => [
+    'TS.MADD',
+    ...samples.slice(at * COMMAND_SAMPLES_MAX, (at + 1) * COMMAND_SAMPLES_MAX).flat(),
+  ]);
 }
 
 const CASES = {
   /** A million rows from two samples. */
   rows: (scale) => ({
     writes: [words('TS.ADD s 0 1 LABELS room hall'), words(`TS.ADD s ${1e6 * scale - 1} 1`)],
-    command: words('TS.MRANGE - + AGGREGATION sum 1 EMPTY FILTER room=hall'),
+    measured: [words('TS.MRANGE - + AGGREGATION sum 1 EMPTY FILTER room=hall')],
   }),
   /** 50 names, over 1,000 series of 50 labels. */
   selected: (scale) => ({
     writes: times(1000 * scale, (at) =>
       words(`TS.ADD s${at} 1 1 LABELS ${times(50, (label) => `label${100 + label} v`).join(' ')}`),
     ),
-    command: ['TS.MGET', 'SELECTED_LABELS', ...times(50, (at) => `label${100 + at}`), 'FILTER', 'label100=v'],
+    measured: [
+      ['TS.MGET', 'SELECTED_LABELS', ...times(50, (at) => `label${100 + at}`), 'FILTER', 'label100=v'],
+    ],
   }),
   /** 3,000 filters, on a series with 30,000 labels. */
   filters: (scale) => labelled(1, 3000 * scale),
@@ -75,7 +86,7 @@ const CASES = {
   /** Samples in the order 1 0 3 2, under a rule. */
   swapped: (scale) => ({
     writes: ['TS.CREATE raw', 'TS.CREATE sums', 'TS.CREATERULE raw sums AGGREGATION sum 3600000'].map(words),
-    command: ['TS.MADD', ...times(12_000 * scale, (at) => ['raw', `${at ^ 1}`, '1']).flat()],
+    measured: inCommands(times(12_000 * scale, (at) => ['raw', `${at ^ 1}`, '1'])),
   }),
 } satisfies Record<string, (scale: number) => Case>;
 
@@ -93,14 +104,14 @@ export const benchSeries = new Command('series')
       }
   });
 
-async function measure({ writes, command }: Case, shards: number): Promise<(string | number)[]> {
+async function measure({ writes, measured }: Case, shards: number): Promise<(string | number)[]> {
   const server = await startCluster(1, ['--memory-bytes', '512MiB']);
   const [[port], [pid]] = [server.ports, server.pids];
   try {
     if (shards > 1) await splitCluster(server, shards);
     await fill(port, writes);
     const other = await Client.connect({ host: HOST, port });
-    const input = encode(command);
+    const input = measured.map(encode).join('');
     const startUs = processorUs(pid);
     let [isOver, peakBytes, waitMs] = [false, 0, 0];
     const sampler = setInterval(() => {

@@ -3,6 +3,12 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
+import { utf8 } from '../../../src/codec/bytes.ts';
+import { Groups } from '../../../src/kinds/time_series/labels/groups.ts';
+import type { Query } from '../../../src/kinds/time_series/labels/query.ts';
+import { parseRange } from '../../../src/kinds/time_series/series/range.ts';
+import { Refused } from '../../../src/kv/records/live_keys.ts';
+import { finish } from '../../../src/kv/work.ts';
 import { ShardRig } from '../../shards/rig.ts';
 import { stepped, times } from '../search/stepped.ts';
 
@@ -33,7 +39,7 @@ describe('the cost of a query', () => {
   it('does not include the labels that SELECTED_LABELS leaves out', () => {
     client.ask(`TS.CREATE heavy LABELS kind heavy Room hall room attic text ${'x'.repeat(100_000)}`);
     const command = 'TS.MGET SELECTED_LABELS ROOM none room FILTER kind=heavy';
-    expect(run(command).bytesMax).toBeLessThan(2000);
+    expect(run(command).refusableBytesMax).toBeLessThan(2000);
     expect(client.ask(command)[0][1].flat()).toEqual(['Room', 'hall', 'none', null, 'Room', 'hall']);
   });
 
@@ -42,7 +48,7 @@ describe('the cost of a query', () => {
       ...times(100, (at) => [`TS.ADD sum${at} 0 1 LABELS kind sum`, `TS.ADD sum${at} 1999 2`]).flat(),
     );
     const command = 'TS.MRANGE - + AGGREGATION sum 1 EMPTY FILTER kind=sum GROUPBY kind REDUCE sum';
-    expect(run(command).bytesMax).toBeLessThan(150_000);
+    expect(run(command).refusableBytesMax).toBeLessThan(150_000);
     const [[, , rows]] = client.ask(command);
     expect([rows.length, rows[0], rows[1999]]).toEqual([2000, [0, '100'], [1999, '200']]);
   });
@@ -62,6 +68,13 @@ describe('the cost of a query', () => {
     });
     expect(many).toBeLessThan(4.5 * few);
   });
+});
+
+it('GROUPBY refuses more empty buckets than it can reduce in about a minute', () => {
+  const range = parseRange('- + AGGREGATION sum 1 EMPTY'.split(' ').map(utf8), 1);
+  const groups = new Groups({ range, reducer: 'sum' } as Query, { hold: () => {} });
+  const rows = { times: new Array<number>(100_000_001), values: [] };
+  expect(() => finish(groups.add(utf8('key'), utf8('value'), [rows]))).toThrow(Refused);
 });
 
 it('groups and rows have the same digits on shards, in pages, compressed, and during an upgrade', () => {
