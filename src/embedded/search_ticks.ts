@@ -8,7 +8,6 @@ import { byteTextOf } from '../codec/byte_text.ts';
 import { monotonicMs, nextTurn } from '../io/node/timers.ts';
 import { searchIndexes } from '../kinds/search/define/definition.ts';
 import { Records } from '../kinds/search/records.ts';
-import { takesStrings } from '../kinds/search/write/only_documents.ts';
 import { dueKeys } from '../kinds/search/write/upkeep.ts';
 import { hasBacklog } from '../kv/records/followed_index.ts';
 import { MergePace } from '../kv/records/merge_pace.ts';
@@ -38,12 +37,6 @@ export class SearchTicks {
       this.#ticking = null;
     });
     return this.#ticking;
-  }
-
-  /** A store that was a server's indexes only documents, and no value that is put here is one. */
-  async takeStrings(): Promise<void> {
-    if (!takesStrings(this.#engine.machine.state.catalogue))
-      await written(this.#engine, { type: 'tick', indexedJson: 'strings' }, 'buffered');
   }
 
   /** Removes the documents that have expired by now. */

@@ -1,8 +1,12 @@
 /** Retention beside samples whose time lies in the future. */
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
+import { setTinySizes } from '../../../src/base/sizes.ts';
+import { utf8 } from '../../../src/codec/bytes.ts';
+import { SERIES_CHANGES } from '../../../src/kinds/time_series/changes.ts';
 import { encodeChunk } from '../../../src/kinds/time_series/series/chunk.ts';
 import { countOf, itemsOf } from '../../../src/kv/requests/division.ts';
+import { CONTEXT } from '../../protocol/readable.ts';
 import { keyIn, ShardRig } from '../../shards/rig.ts';
 import { loneMachine } from '../lone_machine.ts';
 
@@ -88,6 +92,32 @@ it('gives back what an entry of the last release has hidden and not freed', () =
   expect(timesOf('t')).toEqual(times);
 });
 
+it('tells the change stream where it ends while the last sample does not', () => {
+  const key = { bucket: CONTEXT.bucket, key: utf8('t') };
+  const version = () => {
+    const { keys, view } = machine.machine.reading();
+    onTestFinished(() => view.release());
+    return { keys, key, found: keys.find(key.bucket, key.key) ?? expect.fail('the series is missing') };
+  };
+  const changesBy = (line: string) => {
+    const before = version();
+    run(line);
+    const changes = SERIES_CHANGES.compare({ before, after: version(), touched: null });
+    return [...changes].flatMap((change) =>
+      typeof change === 'number' ? [] : [[change.part, change.after]],
+    );
+  };
+  expect(changesBy(`TS.ADD t ${NOW_MS} 1`)).toEqual([['sample', { time: NOW_MS, value: 1 }]]);
+  expect(changesBy(`TS.ADD t ${STRAY} 1`)).toEqual([
+    ['horizon', { from: NOW_MS - 30 * DAY_MS }],
+    ['sample', { time: STRAY, value: 1 }],
+  ]);
+  expect(changesBy(`TS.DEL t ${STRAY} +`)).toEqual([
+    ['sample', null],
+    ['horizon', null],
+  ]);
+});
+
 it('keeps the samples through TS.LOAD, RESTORE and a target in another shard', () => {
   const rig = new ShardRig(1);
   const client = rig.client();
@@ -101,5 +131,10 @@ it('keeps the samples through TS.LOAD, RESTORE and a target in another shard', (
   );
   client.ask(['TS.LOAD', here, Buffer.from(encodeChunk({ times: [2 * STRAY], values: [1] }))]);
   client.ask(['EVAL', copy, '2', here, 'copy']);
-  expect([here, there, 'copy'].map((key) => client.ask(`TS.RANGE ${key} - +`).length)).toEqual([5, 3, 5]);
+  setTinySizes(['parsed-payload-bytes']);
+  onTestFinished(() => setTinySizes([]));
+  client.ask(['EVAL', copy, '2', here, 'packed']);
+  expect([here, there, 'copy', 'packed'].map((key) => client.ask(`TS.RANGE ${key} - +`).length)).toEqual([
+    5, 3, 5, 5,
+  ]);
 });
