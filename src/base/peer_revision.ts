@@ -7,7 +7,7 @@ import { EnvelopeError } from './errors.ts';
 export const PeerRevision = {
   /** Queries by labels reduce their groups as they go. */
   LongReplies: 22,
-  /** Retention counts from the present at the latest. */
+  /** Retention of a series counts from the present, rules sum up a bucket once, and ranges aggregate by time. */
   PresentRetention: 22,
   /** Indexes of JSON take only documents. */
   OnlyDocuments: 22,

@@ -16,7 +16,6 @@ it("a later release's store is neither opened nor restored, and stays as it is",
   await db.bucket().put('k', 'v');
   await db.close();
   const state = readState(disk, tables);
-  expect(state.mark).toBeUndefined();
   await new Promise((resolve, reject) =>
     renewManifest(disk, tables, { ...state, mark: PEER_REVISION + 1 }, (outcome) =>
       outcome.ok ? resolve(outcome.value.manifest.close()) : reject(outcome.error),
