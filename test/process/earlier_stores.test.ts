@@ -22,6 +22,7 @@ import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
 import { HELD as FINISHED_UPGRADE } from '../fixtures/with_finished_upgrade.ts';
 import { HELD as FIRST_RULES } from '../fixtures/with_first_rules.ts';
+import { HELD as INDEXED_STRINGS } from '../fixtures/with_indexed_strings.ts';
 import { HELD as JUMPS } from '../fixtures/with_jumps.ts';
 import { exchange, writesOf } from '../fixtures/with_lanes.ts';
 import { HELD as LARGE } from '../fixtures/with_large_values.ts';
@@ -147,6 +148,7 @@ it.each([
   ['with-loaded-trees', '122c0964', LOADED_TREES],
   ['with-sketches', '01d7d376', SKETCHES],
   ['with-staged-bitmaps', '2f6ffefd', STAGED_BITMAPS],
+  ['with-indexed-strings', '2105d1cc', INDEXED_STRINGS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });

@@ -216,7 +216,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'failed-command-passed-over',
     what: 'a transaction skips a failed command instead of aborting',
     file: 'src/kv/transactions/transaction.ts',
-    find: "    results.push(result);\n    if (result.type === 'error') break;\n",
+    find: "    results.push(result);\n    if (result.type === 'error' && result !== DEFECT) break;\n",
     replace: "    if (result.type === 'error') continue;\n    results.push(result);\n",
   },
   {
