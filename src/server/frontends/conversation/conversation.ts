@@ -230,7 +230,7 @@ export class Conversation {
       });
     const form = formOf(command);
     // Rows that were found under earlier rights must not be held for later pages.
-    const isOutdated = request.type === 'search' && this.client.rights?.isCurrentIn(request) !== true;
+    const isOutdated = typeof form === 'function' && this.client.rights?.isCurrentIn(request) !== true;
     const remember = isOutdated ? (key: Uint8Array) => this.#remember(key) : this.#remember;
     if (result.type !== 'list' || isWrite(request) || !reportsRevision(request.readLevel))
       return answer(dialect, form, result, remember);
@@ -296,7 +296,8 @@ export class Conversation {
     if (isRequest(request) && isStep(request)) {
       const call = command.verb === 'fcall' ? command.request : null;
       if (call !== null) queue.libraries ??= this.parts.functions.libraries;
-      const form = usesIndexes(request) ? formOf(command) : nameOf(command) === 'scan' ? 'page' : 'plain';
+      const own = formOf(command);
+      const form = typeof own === 'function' ? own : nameOf(command) === 'scan' ? 'page' : 'plain';
       return queue.add(
         { verb: 'ask', request, form, waitMs: 0 },
         used,
