@@ -5,7 +5,7 @@
 
 import { describeDenial, type Rights } from '../../../access/rights.ts';
 import { assert, unreachable } from '../../../base/assert.ts';
-import { isRequestType, isStep, isWrite, usesIndexes } from '../../../kv/operations/operation.ts';
+import { isRequestType, isStep, isWrite } from '../../../kv/operations/operation.ts';
 import { defectResult } from '../../../kv/requests/defect.ts';
 import { type Guard, isEvaluated, type Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
