@@ -24,12 +24,15 @@ import { eventually, ProcessCluster } from './cluster.ts';
 import { nodeFlag } from './moving.ts';
 
 const PROGRAMS = ['redis-server', ...(process.env.ENVELOPEDB_REDIS_SERVERS?.split(delimiter) ?? [])];
+/** See `BackLengths` in `src/kinds/rdb/encode.ts`. */
+const SHORT_BACK_LENGTHS = /^(Redis 8\.(8\.[0-4]|10\.[0-3])|Valkey 9\.1\.[0-2])$/;
 const SERVERS = PROGRAMS.map((program) => {
   const said = spawnSync(program, ['--version'], { encoding: 'utf8' }).stdout ?? '';
   const [, family = '', version = '0'] = /^(\w+) server v=(\S+)/.exec(said) ?? [];
   const since = (redis: number, valkey: number): boolean =>
     Number.parseFloat(version) >= (family === 'Valkey' ? valkey : redis);
-  return { name: `${family} ${version}`, program, since };
+  const name = `${family} ${version}`;
+  return { name, program, since, misreadsLengths: SHORT_BACK_LENGTHS.test(name) };
 });
 const NEVER = Number.POSITIVE_INFINITY;
 /** Redis compresses it. */
@@ -80,7 +83,7 @@ describe.skipIf(!HAS_REDIS_8)('a node', () => {
     expect(loaded).toEqual(await back.link.ask(reads));
   });
 
-  describe.each(SERVERS)('with $name', ({ program, since }) => {
+  describe.each(SERVERS)('with $name', ({ program, since, misreadsLengths }) => {
     const data = sampleData(since(7.4, 9) ? 8 : 7);
 
     /** Before version 7, Redis has neither PEXPIRETIME nor a stream's counters. So Redis 8 stands in for it, and they are ignored. */
@@ -125,7 +128,7 @@ describe.skipIf(!HAS_REDIS_8)('a node', () => {
     /** Returns the keys, without what the manual says that this server cannot take. */
     async function fillNode(): Promise<Buffer[]> {
       await node.ask(sampleData(since(7.4, NEVER) ? 8 : 7));
-      if (!since(8.8, 9.1)) await node.ask([['XDEL', 'stream', '300-0']]);
+      if (misreadsLengths) await node.ask([['XDEL', 'stream', '300-0']]);
       if (!since(7, 0)) await node.ask([['DEL', 'stream', 'empty stream']]);
       return Object.keys(await contentOf(node)).map(bytesOf);
     }
@@ -148,8 +151,7 @@ describe.skipIf(!HAS_REDIS_8)('a node', () => {
     it.runIf(since(7, 0))('exports a file that it loads', async () => {
       await fillNode();
       await node.ask([['FUNCTION', 'LOAD', LIBRARY]]);
-      const { rdb, stderr } = await exported();
-      expect(stderr.includes("the stream 'stream' has a field or value of 16378")).toBe(since(8.8, 9.1));
+      const { rdb } = await exported();
       const server = await RealRedis.start({ program, rdb, config: ['sanitize-dump-payload yes'] });
       expect(await contentOf(server.link)).toEqual(await contentOf(node));
       expect(await server.text('FCALL', 'one', '0')).toBe('1');

@@ -1,5 +1,6 @@
 /** DUMP. It runs the exporter of the key's kind against the keys themselves, and encodes its records as an RDB export does. */
 
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
@@ -35,6 +36,8 @@ declare module '../../kv/requests/request.ts' {
       InPieces & {
         /** A stream keeps the pending ids whose entries were deleted. */
         readonly isWhole?: boolean | undefined;
+        /** Without it they are `short`. A logged transaction stores the answer, so that must not change. */
+        readonly backLengths?: encode.BackLengths | undefined;
       };
   }
 }
@@ -58,11 +61,18 @@ export function dumpCommand(installed: Installed): Definition {
             bucket: context.bucket,
             key,
             isWhole: true,
+            ...(mayUse(context, PeerRevision.Redis812) && { backLengths: 'usual' }),
           }),
       },
     },
     is: 'point-read',
-    fields: { ...field.ofKey, isWhole: field.optional(field.flag), ...IN_PIECES },
+    fields: {
+      ...field.ofKey,
+      isWhole: field.optional(field.flag),
+      ...IN_PIECES,
+      backLengths: field.optional(field.oneOf('usual', 'short')),
+    },
+    peerRevision: ({ backLengths }) => (backLengths === undefined ? 0 : PeerRevision.Redis812),
     answersValues: true,
     run: (keys, read) => dump(keys, read, installed()),
     *list(keys, read) {
@@ -118,7 +128,8 @@ function* dump(
   } else {
     const exchange = kinds.find((kind) => kind.value?.name === name)?.exchange;
     const nowMs = toWallMs(keys.state, Math.floor(Math.max(keys.asOfMs, keys.state.nowMs)));
-    const writer = exchange && newValueWriter(exchange.marker, { key: read.key, nowMs, newQueue });
+    const { key, backLengths = 'short' } = read;
+    const writer = exchange && newValueWriter(exchange.marker, { key, nowMs, newQueue, backLengths });
     if (!exchange || !writer) throw new Refused(`DUMP cannot write a ${name}; use envelopedb export`);
     value = yield* encodeCollection(exchange, read, writer, reads);
   }

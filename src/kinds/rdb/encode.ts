@@ -47,21 +47,19 @@ export function rawId(text: string): Buffer {
 
 export type ListpackItem = Uint8Array | number | bigint;
 
-export function listpack(items: readonly ListpackItem[]): Buffer {
-  const encoded = items.map(listpackItem).flatMap((item) => [item, backLength(item.length)]);
+/**
+ * How an item of a listpack ends whose length is 2^14 - 1, 2^21 - 1 or 2^28 - 1. Redis and Valkey put a zero before that length.
+ * Redis 8.8.0 to 8.8.4 and 8.10.0 to 8.10.3, and Valkey 9.1.0 to 9.1.2, left it out by mistake, and misread the usual form.
+ * No form suits both, and a string of that size has no other encoding.
+ */
+export type BackLengths = 'usual' | 'short';
+
+export function listpack(items: readonly ListpackItem[], form: BackLengths = 'usual'): Buffer {
+  const encoded = items.map(listpackItem).flatMap((item) => [item, backLength(item.length, form)]);
   const bytes = Buffer.concat([Buffer.alloc(6), ...encoded, Buffer.of(0xff)]);
   bytes.writeUInt32LE(bytes.length);
   bytes.writeUInt16LE(Math.min(items.length, 0xffff), 4);
   return bytes;
-}
-
-/**
- * Whether servers disagree on the length of this item in a listpack. If its back length has all bits set, Redis 8.8 and Valkey 9.1
- * expect it as it is written here, and Redis up to 8.6 with a leading zero. No form suits both.
- */
-export function isDisputed(item: Uint8Array): boolean {
-  const bytes = LONG_HEAD_BYTES + item.length;
-  return bytes === 2 ** 14 - 1 || bytes === 2 ** 21 - 1;
 }
 
 function listpackItem(item: ListpackItem): Buffer {
@@ -78,8 +76,8 @@ function listpackItem(item: ListpackItem): Buffer {
 }
 
 /** It is read from its end, so every byte but the first has the high bit. */
-function backLength(value: number): Buffer {
-  const bytes = Buffer.alloc(backLengthBytes(value));
+function backLength(value: number, form: BackLengths): Buffer {
+  const bytes = Buffer.alloc(backLengthBytes(form === 'usual' && value > 0x7f ? value + 1 : value));
   for (let at = 0; at < bytes.length; at++)
     bytes[at] = ((value >>> (7 * (bytes.length - 1 - at))) & 0x7f) | (at === 0 ? 0 : 0x80);
   return bytes;

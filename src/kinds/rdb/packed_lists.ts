@@ -61,7 +61,7 @@ export function* listpackItems(bytes: Buffer): Generator<Buffer, void> {
     const start = cursor.at - 1;
     const item = listpackItem(cursor, first);
     const width = backLengthBytes(cursor.at - start);
-    // Redis 7.0 writes a length whose bits are all set with a leading zero, and Redis 8.8 without.
+    // A length whose bits are all set may have a leading zero: see `BackLengths` in `encode.ts`.
     if (cursor.take(width)[0] === 0) cursor.take(1);
     yield item;
   }

@@ -16,6 +16,7 @@ export interface Writing {
   /** The time from which the idle times of a stream's records count back. */
   readonly nowMs: number;
   readonly newQueue: () => ByteQueue;
+  readonly backLengths?: encode.BackLengths;
 }
 
 export interface ValueWriter {
@@ -31,8 +32,6 @@ export interface ValueWriter {
 export interface WrittenValue {
   readonly type: number;
   readonly chunks: Iterable<Buffer>;
-  /** It has a listpack that only some servers read: see `isDisputed`. */
-  readonly isDisputed?: boolean;
   /** What a Redis needs to load it. */
   readonly module?: string;
 }
@@ -167,6 +166,7 @@ interface Group {
 class StreamWriter implements ValueWriter {
   readonly #nodes: Members;
   readonly #nowMs: number;
+  readonly #backLengths: encode.BackLengths | undefined;
   #entries = 0;
   #firstId = '0-0';
   #node: {
@@ -177,12 +177,12 @@ class StreamWriter implements ValueWriter {
   } | null = null;
   #counters: Fields | null = null;
   #retention: Fields | null = null;
-  #isDisputed = false;
   readonly #groups: Group[] = [];
 
   constructor(writing: Writing) {
     this.#nodes = new Members(writing.newQueue);
     this.#nowMs = writing.nowMs;
+    this.#backLengths = writing.backLengths;
   }
 
   add(part: string, fields: Fields): void {
@@ -213,7 +213,7 @@ class StreamWriter implements ValueWriter {
       ...this.#groups.map((group) => encodeGroup(group, type)),
       ...(type === ValueType.stream5 ? idempotency.map((number) => encode.length(number)) : []),
     ];
-    return { type, chunks: this.#nodes.chunks([], tail), isDisputed: this.#isDisputed };
+    return { type, chunks: this.#nodes.chunks([], tail) };
   }
 
   discard(): void {
@@ -229,7 +229,6 @@ class StreamWriter implements ValueWriter {
     for (const field of fields) {
       node.items.push(field);
       node.bytes += field.length;
-      this.#isDisputed ||= encode.isDisputed(field);
     }
     node.items.push(fields.length + 4);
     if (++node.entries === NODE_ENTRIES || node.bytes >= NODE_BYTES.value) this.#endNode();
@@ -238,7 +237,8 @@ class StreamWriter implements ValueWriter {
   #endNode(): void {
     if (this.#node === null) return;
     const { id, entries, items } = this.#node;
-    this.#nodes.add([encode.rawId(id), encode.listpack([entries, 0, 0, 0, ...items])].map(encode.string));
+    const listpack = encode.listpack([entries, 0, 0, 0, ...items], this.#backLengths);
+    this.#nodes.add([encode.rawId(id), listpack].map(encode.string));
     this.#node = null;
   }
 

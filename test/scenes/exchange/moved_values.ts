@@ -35,7 +35,6 @@ import {
   textOf,
 } from '../../../sim/database/model/reply.ts';
 import type { Words } from '../../../sim/database/model/syntax.ts';
-import { isDisputed } from '../../../src/kinds/rdb/encode.ts';
 import { VALUE_WRITERS } from '../../../src/kinds/rdb/value_writers.ts';
 import { type Case, expectAll } from '../rigs/cases.ts';
 import { scene } from '../rigs/scene.ts';
@@ -298,7 +297,7 @@ function exportSample(t: Talk, sample: string): void {
 }
 
 /** The value as an RDB export writes it. Its queue, like a file, does not keep the borders of chunks. */
-function written(marker: string, { records }: Exported<void>): { body: string; isDisputed: boolean } {
+function written(marker: string, { records }: Exported<void>): { body: string } {
   const chunks: Buffer[] = [];
   const drain = (): Buffer[] => [Buffer.concat(chunks).subarray(0, 3), Buffer.concat(chunks).subarray(3)];
   const writer = VALUE_WRITERS[marker]({
@@ -308,7 +307,7 @@ function written(marker: string, { records }: Exported<void>): { body: string; i
   });
   for (const { fields } of records.slice(1)) writer.add(`${fields[marker]}`, fields);
   const value = writer.finish();
-  return { body: Array.from(value?.chunks ?? [], textOf).join(''), isDisputed: value?.isDisputed === true };
+  return { body: Array.from(value?.chunks ?? [], textOf).join('') };
 }
 
 function exportSparse(t: Talk): void {
@@ -429,9 +428,11 @@ function exportBusyStream(t: Talk): void {
     'XCLAIM k g d 0 1',
   );
   run(t, `DEL k; XADD k 1 ${'_'.repeat(16_378)} v; XADD k 2 f v`);
-  const disputed = [
-    written('stream', exportAmid(t, 'stream')).isDisputed,
-    ...[2_097_146, 16_379].map((length) => isDisputed(new Uint8Array(length))),
-  ];
-  t.compare(disputed.map(Number), [1, 1, 0]);
+  // Redis and Valkey expect a zero before a back length whose bits are all set.
+  const usual = `${'_'.repeat(10)}\0\xff\xff\x81v`;
+  const bodies = [written('stream', exportAmid(t, 'stream')).body, `${run(t, 'DUMP k')[0]}`];
+  t.compare(
+    bodies.map((body) => Number(body.includes(usual))),
+    [1, 1],
+  );
 }

@@ -117,10 +117,6 @@ class KeyWriter {
         this.#content.note(
           `the stream '${printable(key)}' has released entries or settings (XNACK, XCFGSET), so the file needs Redis 8.8`,
         );
-      if (value.isDisputed === true)
-        this.#content.note(
-          `the stream '${printable(key)}' has a field or value of 16378 or 2097146 bytes, so the file needs Redis 8.8 or Valkey 9.1: earlier servers misread it`,
-        );
       yield* this.#head(value.type, key, expiresAtMs);
       yield* value.chunks;
     }
