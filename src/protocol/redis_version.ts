@@ -1,8 +1,11 @@
-/** The version of Redis whose commands clients may expect. */
-export const REDIS_VERSION = '7.4.0';
+/**
+ * The version of Redis whose commands clients may expect. Libraries and tools switch features on by it. With 8.8 they would offer
+ * arrays, which a node lacks. RDB files and payloads have versions of their own.
+ */
+export const REDIS_VERSION = '8.6.2';
 /** The default answer of HELLO for `server`. */
 export const SERVER_NAME = 'redis';
-/** Libraries look for these before they use their commands. The first two versions came with our `REDIS_VERSION`, the others with Redis 8.8. */
+/** Libraries look for these before they use their commands. The first two versions came with Redis 7.4, the others with Redis 8.8. */
 export const MODULES = [
   { name: 'search', ver: 21_005, path: '', args: [] },
   { name: 'ReJSON', ver: 20_803, path: '', args: [] },
