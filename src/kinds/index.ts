@@ -37,6 +37,7 @@ import { JSON_DOCUMENT, JSON_PATHS } from './json/index.ts';
 import { BUCKETS } from './keyspace/buckets.ts';
 import { EXPIRY } from './keyspace/expiry.ts';
 import { exportCommand } from './keyspace/export_key.ts';
+import { exportKeys } from './keyspace/export_keys.ts';
 import { KEY_SIZES } from './keyspace/key_sizes.ts';
 import { KEYS } from './keyspace/keys.ts';
 import { NOTIFICATIONS } from './keyspace/notifications.ts';
@@ -89,6 +90,7 @@ export const DATA_TYPES: readonly Kind[] = [
 
 const DUMP = dumpCommand(() => ({ kinds: KINDS, commands: DATA_COMMANDS }));
 const EXPORT = exportCommand(() => ({ kinds: KINDS, commands: DATA_COMMANDS }));
+const EXPORT_KEYS = exportKeys(() => ({ kinds: KINDS, commands: DATA_COMMANDS }));
 const RESTORE_PACKED = restorePacked(() => DATA_COMMANDS);
 const ALL: readonly Kind[] = [
   ...BUILT_IN,
@@ -99,6 +101,7 @@ const ALL: readonly Kind[] = [
       ...NOTIFICATIONS,
       DUMP,
       EXPORT,
+      EXPORT_KEYS,
       RESTORE,
       RESTORE_PACKED,
       RESTORE_PENDING,

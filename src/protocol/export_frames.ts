@@ -1,5 +1,6 @@
 /**
  * The bytes that EXPORT answers: a frame for each page of a key's records or each warning, and an empty frame at the end.
+ * `export_stream.ts` has the same frames and records.
  *
  *     frame    length (4 bytes, big-endian) | MessagePack of a warning's text, or of a list of records
  *     record   [names, values, words, words for Redis or nil]
@@ -14,7 +15,7 @@ import type { ExportRecord, ExportStep, Words } from './kind_exchange.ts';
 export type Frame = Extract<ExportStep, { records: unknown } | { warning: unknown }>;
 type Value = ExportRecord['fields'][string];
 type PackedWords = readonly (Words[number] | number)[];
-type PackedRecord = [string[], (Value | readonly number[])[], PackedWords, PackedWords | null];
+export type PackedRecord = [string[], (Value | readonly number[])[], PackedWords, PackedWords | null];
 
 /** The most parts that EXPORT takes. They hold 256 GiB. */
 export const EXPORT_PARTS_MAX = 2 ** 22;
@@ -22,36 +23,46 @@ const LENGTH_BYTES = 4;
 export const END_FRAME: Uint8Array = new Uint8Array(LENGTH_BYTES);
 
 export function encodeFrame(key: Uint8Array, frame: Frame): Uint8Array {
-  const content = 'warning' in frame ? frame.warning : frame.records.map((record) => packRecord(key, record));
+  return frameOf('warning' in frame ? frame.warning : frame.records.map((record) => packRecord(key, record)));
+}
+
+export function frameOf(content: unknown): Uint8Array {
   const bytes = Buffer.from(packIntoSharedBuffer(content, LENGTH_BYTES));
   bytes.writeUInt32BE(bytes.length - LENGTH_BYTES);
   return bytes;
 }
 
-/** The chunks may be cut anywhere. */
-export function* decodeFrames(key: Uint8Array, chunks: Iterable<Uint8Array>): Generator<Frame> {
-  let held: Uint8Array[] = [];
-  let [heldBytes, neededBytes] = [0, LENGTH_BYTES];
-  for (const chunk of chunks) {
-    held.push(chunk);
-    heldBytes += chunk.length;
-    if (heldBytes < neededBytes) continue;
-    let rest = Buffer.concat(held);
-    for (;;) {
-      neededBytes = LENGTH_BYTES + (rest.length < LENGTH_BYTES ? 0 : rest.readUInt32BE(0));
-      if (rest.length < neededBytes) break;
-      if (neededBytes === LENGTH_BYTES) return;
-      const content = unpack(rest.subarray(LENGTH_BYTES, neededBytes)) as string | PackedRecord[];
-      yield typeof content === 'string'
-        ? { warning: content }
-        : { records: content.map((record) => unpackRecord(key, record)) };
-      rest = rest.subarray(neededBytes);
-    }
-    [held, heldBytes] = [[rest], rest.length];
+/** Takes chunks that may be cut anywhere. */
+export class FrameReader {
+  #rest: Buffer = Buffer.alloc(0);
+  /** The chunks after `#rest`. They are joined only once they complete a frame. */
+  #chunks: Uint8Array[] = [];
+  #bytes = 0;
+
+  push(chunk: Uint8Array): void {
+    this.#chunks.push(chunk);
+    this.#bytes += chunk.length;
+  }
+
+  /** The content of the next frame, or undefined if that is not whole yet. */
+  next(): unknown {
+    if (!this.#has(LENGTH_BYTES)) return undefined;
+    const end = LENGTH_BYTES + this.#rest.readUInt32BE(0);
+    if (!this.#has(end)) return undefined;
+    const content = this.#rest.subarray(LENGTH_BYTES, end);
+    this.#rest = this.#rest.subarray(end);
+    this.#bytes -= end;
+    return unpack(content);
+  }
+
+  #has(bytes: number): boolean {
+    if (this.#bytes < bytes) return false;
+    if (this.#rest.length < bytes) this.#rest = Buffer.concat([this.#rest, ...this.#chunks.splice(0)]);
+    return true;
   }
 }
 
-function packRecord(key: Uint8Array, { fields, words, redisWords }: ExportRecord): PackedRecord {
+export function packRecord(key: Uint8Array, { fields, words, redisWords }: ExportRecord): PackedRecord {
   const values = Object.values(fields);
   const places = new Map<unknown, number>();
   for (const [at, bytes] of byteStrings(key, values).entries()) places.set(bytes, at);
@@ -60,7 +71,10 @@ function packRecord(key: Uint8Array, { fields, words, redisWords }: ExportRecord
   return [Object.keys(fields), packed, pack(words), redisWords === undefined ? null : pack(redisWords)];
 }
 
-function unpackRecord(key: Uint8Array, [names, packed, words, redisWords]: PackedRecord): ExportRecord {
+export function unpackRecord(
+  key: Uint8Array,
+  [names, packed, words, redisWords]: PackedRecord,
+): ExportRecord {
   const values = packed.map((value) =>
     Array.isArray(value) && typeof value[0] === 'number' ? new Float32Array(value) : (value as Value),
   );

@@ -57,16 +57,25 @@ export interface ImportedObject {
   refuse(why: string): never;
 }
 
+/** The fields of a key's links at the instant of the export. Null if it had none, and `outside` if the export does not cover it. */
+export type LinksOf = (key: Uint8Array) => ExportRecord['fields'] | null | 'outside';
+
 export interface KindExchange {
   /** The JSON field that marks the kind's records. */
   readonly marker: string;
   /** The first `ask` must be answered WRONGTYPE if the key is of another kind. */
   exportKey(key: Uint8Array): Exporting;
-  /**
-   * Inside a node `exportKey` can read only its key, since others may be in other shards. The tool runs this for each page of
-   * records that EXPORT has answered, to add what depends on them. Null if the page needs nothing.
-   */
-  readonly complete?: (key: Uint8Array, page: readonly ExportRecord[]) => Exporting<ExportRecord[]> | null;
+  /** For a kind whose keys name each other. Inside a node an exporter can read only its key, since others may be in other shards. */
+  readonly links?: {
+    /** Makes one record if the key names others. An export begins with those of all its keys. */
+    read(key: Uint8Array): Exporting;
+    /** The tool runs this for each page of such a key, to add what depends on the others. Null if the page needs nothing. */
+    complete(
+      key: Uint8Array,
+      page: readonly ExportRecord[],
+      linksOf: LinksOf,
+    ): Exporting<ExportRecord[]> | null;
+  };
   importCommand(object: ImportedObject): Words;
   /** For a kind that has an EVAL as `redisWords`, which an import refuses: the command that it stands for. Null for another script. */
   readonly ownWords?: (words: readonly Uint8Array[]) => Words | null;

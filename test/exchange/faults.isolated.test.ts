@@ -9,7 +9,6 @@ import { NODE_SEAMS } from '../../src/client/seams.ts';
 import { itemsOf } from '../../src/protocol/kind_exchange.ts';
 import { BucketLink } from '../../src/tools/exchange/bucket_link.ts';
 import { Importer } from '../../src/tools/exchange/importer.ts';
-import { readBucket } from '../../src/tools/exchange/read_bucket.ts';
 import { readWrites } from '../../src/tools/exchange/read_writes.ts';
 import { bulkOf } from '../../src/tools/exchange/record.ts';
 
@@ -87,25 +86,6 @@ it.each([[[TIMEOUT_MS]], [['drop', EXPIRED]], [['drop', '-NOPERM no']], [['-INTE
     expect(heard).toHaveLength(1 + steps.length);
   },
 );
-
-it('export uses a transaction to read a key that keeps changing', async () => {
-  const page = '*2\r\n$-1\r\n*2\r\n$1\r\nk\r\n$1\r\na';
-  const changed = ['*2\r\n:1\r\n$1\r\na', ':-1', '*2\r\n:2\r\n$1\r\nb'];
-  const transaction = ['+OK', '+QUEUED', '+QUEUED', '*2\r\n$1\r\nc\r\n:99'];
-  const { link } = await scripted([page, ...Array(4).fill(changed).flat(), ...transaction]);
-  const { value } = await readBucket(link, Buffer.alloc(0), expect.fail).next();
-  expect(value).toEqual([{ key: Buffer.from('k'), value: Buffer.from('c'), expiresAtMs: 99 }]);
-});
-
-it('export begins a long key again after a broken link, and reads one that has become a short string', async () => {
-  const page = '*2\r\n$-1\r\n*2\r\n$1\r\nk\r\n$-1';
-  const other = ['-WRONGTYPE x', ':-1', '-WRONGTYPE x', '*2\r\n$1\r\na\r\n$1\r\nb'];
-  const string = ['*2\r\n:1\r\n$1\r\na', ':-1', '*2\r\n:1\r\n$1\r\na'];
-  const { link, heard } = await scripted([page, ...other, 'drop', '-WRONGTYPE x', ...string]);
-  const entries = (await Readable.from(readBucket(link, Buffer.alloc(0), expect.fail)).toArray()).flat();
-  expect(entries).toEqual([{ key: Buffer.from('k'), value: Buffer.from('a'), expiresAtMs: null }]);
-  expect(heard.slice(4, 7)).toEqual(['EXPORT k 2', 'EXPORT k 4096', 'EXPORT k 4096']);
-});
 
 it('keeps no page of a list that is larger than 24 MiB, unless it is one element', async () => {
   const element = (mib: number) => `$${mib << 20}\r\n${'x'.repeat(mib << 20)}`;

@@ -10,10 +10,11 @@ import type { Words } from '../../src/protocol/kind_exchange.ts';
 import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { requireSuccess } from '../../src/tools/exchange/bucket_link.ts';
 import { formatJson } from '../../src/tools/exchange/json_format.ts';
-import { readBucket } from '../../src/tools/exchange/read_bucket.ts';
+import { Instant } from '../../src/tools/exchange/read_instant.ts';
 import { readWrites } from '../../src/tools/exchange/read_writes.ts';
 import { toBuffer } from '../../src/tools/exchange/record.ts';
 import { formatRedis } from '../../src/tools/exchange/redis_format.ts';
+import { linkThrough } from '../exchange/simulated_link.ts';
 import { ServerRig } from '../server/rig.ts';
 import { TALLY } from './tally.ts';
 
@@ -106,13 +107,11 @@ describe('a newly registered data type', () => {
   it.each([formatJson, formatRedis])(
     'survives an export by %o and an import, beside a vector set',
     async (format) => {
-      const { say, call } = start();
+      const { rig, say, call } = start();
       say('TPUSH t a\nTPUSH t b\nSET s 1\nVADD v VALUES 2 2 0 e');
-      const send = async (commands: readonly Words[]) => commands.map(call);
-      const link = { send, ask: async (commands: readonly Words[]) => requireSuccess(await send(commands)) };
-      const chunks: Buffer[] = [];
-      for await (const records of readBucket(link, Buffer.alloc(0), expect.fail))
-        chunks.push(...records.map(format));
+      const options = { scope: 'BUCKET', prefix: Buffer.alloc(0), warn: expect.fail } as const;
+      const { instant } = await Instant.open(linkThrough(rig.connect(1)), options, async () => null);
+      const chunks = (await Array.fromAsync(instant.pages())).flatMap(({ records }) => records.map(format));
       say('USE other');
       for await (const { words } of readWrites(Readable.from(chunks), null)) requireSuccess([call(words)]);
       expect(say('TGET t 0\nTGET t 1\nTGET t 2\nGET s\nVCARD v')).toBe('$1 a $1 b $-1 $1 1 :1');

@@ -2,12 +2,10 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { BucketLink } from '../../src/tools/exchange/bucket_link.ts';
 import { differences } from '../../src/tools/exchange/from_redis/compare_keys.ts';
 import { copyKeys } from '../../src/tools/exchange/from_redis/copy_keys.ts';
-import { readBucket } from '../../src/tools/exchange/read_bucket.ts';
 import { exportBucket, importBucket } from '../../src/tools/exchange/transfer.ts';
 import { runCli } from '../cli/run_cli.ts';
 import { RealRedis, textOf } from '../exchange/real_redis.ts';
@@ -167,35 +165,4 @@ it('a copy keeps documents, and its comparison sees values instead of their spel
   expect(await found()).toEqual(['its expiry differs']);
   await ask(own, 'JSON.NUMINCRBY doc $.y 1');
   expect(await found()).toEqual(['its content differs']);
-});
-
-it('an export gives a value its own mark, and not that of the value that replaces it', async () => {
-  const link = linkTo(own);
-  await link.ask([['SET', 'racy', '[1]']]);
-  const send: BucketLink['send'] = async (commands) => {
-    if (commands[0][0] === 'JSON.DEBUG')
-      await link.ask([
-        ['DEL', 'racy'],
-        ['JSON.SET', 'racy', '$', '[2]'],
-      ]);
-    return await link.send(commands);
-  };
-  const racing = { send, ask: (commands: Parameters<typeof send>[0]) => link.ask(commands) };
-  const pages = await Readable.from(readBucket(racing, Buffer.from('racy'), expect.fail)).toArray();
-  await link.ask([['DEL', 'racy']]);
-  expect(pages.flat()).toMatchObject([{ value: Buffer.from('[2]'), isDocument: true }]);
-});
-
-it('an export warns once if its user may not see the marks', async () => {
-  const link = linkTo(own);
-  await link.ask(
-    ['ACL SETUSER reader on >secret ~* +@all -json.debug', 'AUTH reader secret'].map((line) =>
-      line.split(' '),
-    ),
-  );
-  const warnings: string[] = [];
-  const pages = await Readable.from(
-    readBucket(link, Buffer.alloc(0), (message) => warnings.push(message)),
-  ).toArray();
-  expect([pages.flat().length, warnings]).toEqual([3, [expect.stringContaining('JSON.DEBUG TYPE')]]);
 });

@@ -208,7 +208,7 @@ export class TestClient {
   }
 
   /** Like `askUntilAnswered`, for a binary reply. */
-  askForBytes(bytes: string): Uint8Array {
+  askForBytes(bytes: string | Uint8Array): Uint8Array {
     this.send(bytes);
     const isWhole = (): boolean => {
       const reader = new ReplyReader();

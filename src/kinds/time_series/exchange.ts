@@ -21,6 +21,7 @@ import {
   integerOf,
   itemsOf,
   type KindExchange,
+  type LinksOf,
   type ReadReply,
 } from '../../protocol/kind_exchange.ts';
 import {
@@ -64,7 +65,16 @@ const PARTS: CollectionFormat<Part>['parts'] = {
 
 export const SERIES_EXCHANGE: KindExchange = {
   ...exchangeWith('stored links'),
-  complete: (key, [record]) => (record?.fields.series === 'links' ? withOtherEnds(key, record) : null),
+  links: {
+    *read(key) {
+      const [reply] = yield { ask: [['TS.GETLINKS', key]] };
+      const [source, ...rules] = itemsOf(reply);
+      if (bulkBytesOf(source) !== null || rules.length > 0)
+        yield { records: [recordOfLinks(key, bulkBytesOf(source), rules.map(bytesOfReply))] };
+    },
+    complete: (key, [record], linksOf) =>
+      record?.fields.series === 'links' ? withOtherEnds(key, record, linksOf) : null,
+  },
   ownWords: (words) =>
     words.length > 7 && isWord(words[0], 'EVAL') && equalBytes(words[1], utf8(CREATE_RULES))
       ? ['TS.SETLINKS', words[3], ...words.slice(7)]
@@ -143,22 +153,36 @@ function recordOfLinks(
 }
 
 /** Drops the record's dead links, and adds the script for Redis, which needs the source's rule too. */
-function* withOtherEnds(key: Uint8Array, { fields }: ExportRecord): Exporting<ExportRecord[]> {
-  const [stored, storedSource] = [
-    fields.rules as readonly Uint8Array[],
-    fields.source as Uint8Array | undefined,
-  ];
-  const [own, ofSource] = yield { send: [key, storedSource ?? key].map((one) => ['TS.INFO', one]) };
-  // If the key has gone meanwhile, its links stay as they were.
-  const live = own.type === 'error' ? null : infoOf(own);
-  const targets = live && new Set(rulesOf(live).map(([target]) => byteTextOf(target)));
-  const rules = stored.filter(
-    (_word, at) => targets?.has(byteTextOf(stored[at - (at % RULE_WORDS)])) ?? true,
-  );
-  const source = live !== null && bulkBytesOf(live.sourceKey) === null ? null : (storedSource ?? null);
+function* withOtherEnds(
+  key: Uint8Array,
+  { fields }: ExportRecord,
+  linksOf: LinksOf = () => 'outside',
+): Exporting<ExportRecord[]> {
+  const stored = rulesIn(fields);
+  const storedSource = (fields.source as Uint8Array | undefined) ?? null;
+  const ofSource = storedSource && linksOf(storedSource);
+  const needsNow = ofSource === 'outside' || stored.some(([target]) => linksOf(target) === 'outside');
+  const [own, sourceNow] = needsNow
+    ? yield { send: [key, storedSource ?? key].map((one) => ['TS.INFO', one]) }
+    : [];
+  // If the key has gone meanwhile, its links to the outside stay as they were.
+  const now = own === undefined || own.type === 'error' ? null : infoOf(own);
+  const targetsNow = now && new Set(rulesOf(now).map(([target]) => byteTextOf(target)));
+  const isLive = ([target]: readonly Uint8Array[]): boolean => {
+    const links = linksOf(target);
+    if (links === 'outside') return targetsNow?.has(byteTextOf(target)) ?? true;
+    return links?.source instanceof Uint8Array && equalBytes(links.source, key);
+  };
+  const rules = stored.filter(isLive).flat();
+  let sourceRules: Uint8Array[][] = [];
+  if (ofSource !== 'outside') sourceRules = ofSource === null ? [] : rulesIn(ofSource);
+  else if (sourceNow.type !== 'error') sourceRules = rulesOf(infoOf(sourceNow));
+  const rule = sourceRules.find(([target]) => equalBytes(target, key));
+  const hasSource =
+    ofSource === 'outside' ? now === null || bulkBytesOf(now.sourceKey) !== null : rule !== undefined;
+  const source = hasSource ? storedSource : null;
   if (source === null && rules.length === 0) return [];
-  const ofKey = source === null || ofSource.type === 'error' ? [] : rulesOf(infoOf(ofSource));
-  const incoming = ofKey.find(([target]) => equalBytes(target, key))?.slice(1) ?? ['', '', ''];
+  const incoming = (hasSource ? rule?.slice(1, RULE_WORDS - 1) : undefined) ?? ['', '', ''];
   const unopened = rules.map((word, at) => (at % RULE_WORDS === RULE_WORDS - 1 ? LAST_BUCKET : word));
   const made = recordOfLinks(key, source, rules);
   return [
@@ -168,6 +192,14 @@ function* withOtherEnds(key: Uint8Array, { fields }: ExportRecord): Exporting<Ex
       redisWords: ['EVAL', CREATE_RULES, '1', key, ...incoming, ...made.words.slice(2)],
     },
   ];
+}
+
+/** The words of each rule in a record of links. */
+function rulesIn(fields: ExportRecord['fields']): Uint8Array[][] {
+  const words = fields.rules as readonly Uint8Array[];
+  return Array.from({ length: words.length / RULE_WORDS }, (_none, at) =>
+    words.slice(at * RULE_WORDS, (at + 1) * RULE_WORDS),
+  );
 }
 
 /** The words of each rule, without its open bucket. */

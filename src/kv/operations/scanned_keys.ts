@@ -7,7 +7,7 @@ import type { KeyRange } from '../records/key_value_store.ts';
 import type { Holdings } from '../records/shard_state.ts';
 import type { Request, RequestOf } from '../requests/request.ts';
 
-export type KeyScan = RequestOf<'keys' | 'range' | 'count' | 'list-buckets' | 'random-key'>;
+export type KeyScan = RequestOf<'keys' | 'range' | 'count' | 'list-buckets' | 'random-key' | 'export-keys'>;
 
 /** Ends the id of a transaction that locks whole shards only to scan them. It writes nothing, so no scan waits for it. */
 export const SCAN_LOCK_MARK = '/scan';
@@ -17,6 +17,7 @@ const KEY_SCANS: ReadonlySet<Request['type']> = new Set([
   'count',
   'list-buckets',
   'random-key',
+  'export-keys',
 ]);
 
 export function isKeyScan(request: Request): request is KeyScan {
@@ -42,6 +43,7 @@ export function storeRange(
 /** The store keys on which the scan's result depends. */
 export function rangeOfScan(read: KeyScan): Required<KeyRange> {
   if (read.type === 'list-buckets') return userRange;
+  if (read.type === 'export-keys') return read.of === null ? userRange : prefixRange(read.of, read.prefix);
   if (read.type === 'range') return storeRange(read.bucket, read.prefix, read.from, read.to);
   return read.type === 'keys' ? prefixRange(read.bucket, read.prefix) : bucketRange(read.bucket);
 }

@@ -20,6 +20,7 @@ import type { ClientState } from '../clients/client_state.ts';
 import type { ClientEvents, Clients } from '../clients/clients.ts';
 import type { DiskMonitor } from '../cluster/disk/disk_monitor.ts';
 import type { HostedGroup } from '../cluster/groups/hosted_group.ts';
+import type { PieceExchange } from '../cluster/piece_exchange.ts';
 import type { Shards } from '../cluster/shards.ts';
 import type { NodeOptions } from '../options/node_options.ts';
 import type { Bus } from '../peers/bus.ts';
@@ -38,6 +39,8 @@ export interface Services {
   readonly peers: Peers;
   /** The way to the keys, also in a cluster that was never split. */
   readonly shards: Shards;
+  /** The long answers of all nodes. */
+  readonly pieces: PieceExchange;
   /** The replicas on this node. */
   readonly groups: ReadonlyMap<GroupId, HostedGroup>;
   readonly disk: DiskMonitor;

@@ -4,6 +4,7 @@ export { BLOCKING } from './blocking/index.ts';
 export { CLIENT_LIST } from './client_list/index.ts';
 export { CONFIG } from './config/index.ts';
 export { CURSORS } from './cursors/index.ts';
+export { EXPORTS } from './exports/index.ts';
 export { INFO } from './info/index.ts';
 export { LATENCY } from './latency/index.ts';
 export { MAINTENANCE } from './maintenance/index.ts';

@@ -380,6 +380,7 @@ export class Node {
       bus: peers.bus,
       peers,
       shards: this.#shards,
+      pieces: this.#pieces,
       groups: this.#groups,
       disk: this.diskMonitor,
       clients: this.#clients,

@@ -1,6 +1,6 @@
 /** Redis may have more databases than the 16 that a node's SELECT chooses by default. */
 
-import { DATABASES, DATABASES_MAX, databaseOfBucket } from '../../protocol/databases.ts';
+import { DATABASES } from '../../protocol/databases.ts';
 import { itemsOf } from '../../protocol/kind_exchange.ts';
 import { BucketLink, type LinkOptions } from './bucket_link.ts';
 import type { Link, Warn } from './export_run.ts';
@@ -15,19 +15,6 @@ export async function countDatabases(link: Link): Promise<number> {
   const [reply] = await link.send([['CONFIG', 'GET', 'databases']]);
   const value = reply.type === 'array' ? itemsOf(reply).at(1) : undefined;
   return value === undefined ? DATABASES : Number(String(bulkOf(value)));
-}
-
-/** The numbers above 15 whose buckets have keys, whatever the node's setting. */
-export async function higherDatabases(link: Link, note: Warn): Promise<number[]> {
-  const [reply] = await link.send([['LIST', 'BUCKETS']]);
-  if (reply.type === 'error') {
-    note(`databases beyond the node's setting are left out, if there are any: ${reply.text}`);
-    return numbersBelow(await countDatabases(link)).slice(DATABASES);
-  }
-  return itemsOf(reply)
-    .map((name) => databaseOfBucket(String(bulkOf(name)), DATABASES_MAX) ?? 0)
-    .filter((number) => number >= DATABASES)
-    .sort((one, other) => one - other);
 }
 
 /** Warns of the imported databases that clients will not find by their numbers. */

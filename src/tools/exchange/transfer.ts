@@ -1,10 +1,13 @@
 /** An export or an import from start to end: files, standard streams and signals. */
 
+import { statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { pipeline } from 'node:stream/promises';
 import { EnvelopeError, toError } from '../../base/errors.ts';
 import { HEADER_BYTES, isRdb } from '../../kinds/rdb/read_rdb.ts';
+import { EXPORT_LOST } from '../../protocol/export_stream.ts';
+import type { ExportRecord } from '../../protocol/kind_exchange.ts';
 import { type AofOptions, importAof } from './aof/import_aof.ts';
 import { appendOnlyFiles, isOnlyPart, isPartName } from './aof/manifest.ts';
 import { BucketLink, type LinkOptions } from './bucket_link.ts';
@@ -15,7 +18,7 @@ import { formatJson } from './json_format.ts';
 import { importerFor, type Kept } from './keeping_importer.ts';
 import { exportRdb } from './rdb/export_rdb.ts';
 import { type ImportedDatabase, INCOMPLETE_RDB, importRdb, verifyRdb } from './rdb/import_rdb.ts';
-import { readBucket } from './read_bucket.ts';
+import { Instant } from './read_instant.ts';
 import { readDefinitions } from './read_kinds.ts';
 import { readWrites } from './read_writes.ts';
 import type { Entry, KindRecord } from './record.ts';
@@ -51,31 +54,21 @@ const ONLY_A_PART =
   'this is only one file of an appendonlydir, and lacks the writes in the others: import the directory';
 const KEEPS_NO_LOG =
   "--keep-existing needs whole keys, but Redis' append-only data is a log of changes: import an RDB file instead";
+const EXPORT_ATTEMPTS = 3;
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
 /** @returns the number of keys; null when the reader closed the pipe. @throws EnvelopeError */
 export async function exportBucket(options: ExportOptions): Promise<number | null> {
-  const { path, format, prefix, onProgress } = options;
-  const link = new BucketLink(options);
-  const formatRecord = format === 'redis' ? formatRedis : formatJson;
+  const { path, format, onProgress } = options;
   let keys = 0;
-  async function* pages(): AsyncGenerator<readonly (Entry | KindRecord)[]> {
-    for await (const entries of readBucket(link, Buffer.from(prefix), warn, options.documents)) {
-      yield entries;
-      keys += entries.filter((entry) => !('words' in entry) || entry.isFirst).length;
-    }
-  }
-  async function* lines(): AsyncGenerator<Buffer> {
-    if (format === 'redis') yield* redisCommands(pages(), note);
-    else for await (const entries of pages()) yield Buffer.concat(entries.map(formatJson));
-    for await (const { records } of readDefinitions(link, options.bucket, Buffer.from(prefix), warn))
-      yield Buffer.concat(records.map(formatRecord));
-  }
   async function* chunks(): AsyncGenerator<Buffer> {
     const bucket = options.isBucketNamed === true ? options.bucket : null;
-    const reports = { warn: omitting(options), note, onKey: () => keys++ };
+    const onKey = (): number => keys++;
+    keys = 0;
     let bytes = 0;
-    for await (const chunk of format === 'rdb' ? exportRdb({ ...options, bucket, ...reports }) : lines()) {
+    for await (const chunk of format === 'rdb'
+      ? exportRdb({ ...options, bucket, warn: omitting(options), note, onKey })
+      : exportLines(options, onKey)) {
       yield chunk;
       bytes += chunk.length;
       onProgress(bytes, null);
@@ -84,13 +77,59 @@ export async function exportBucket(options: ExportOptions): Promise<number | nul
   const outcome = path === null ? 'The output is incomplete.' : `${path} was not written.`;
   const restoreSignals = exitOnSignal(() => `interrupted\n${outcome}`);
   try {
-    await (path === null ? pipeline(chunks(), process.stdout) : writeWhole(path, chunks()));
+    await (path === null ? pipeline(chunks(), process.stdout) : writeOneInstant(path, chunks));
     return keys;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EPIPE') return null;
     throw new EnvelopeError('EXPORT', `${toError(error).message}\n${outcome}`);
   } finally {
     restoreSignals();
+  }
+}
+
+/** Begins again at a later instant if the nodes have lost theirs. A pipe or a device has passed on its bytes by then. */
+async function writeOneInstant(path: string, chunks: () => AsyncIterable<Buffer>): Promise<void> {
+  const attempts = statSync(path, { throwIfNoEntry: false })?.isFile() === false ? 1 : EXPORT_ATTEMPTS;
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await writeWhole(path, chunks());
+    } catch (error) {
+      if (attempt === attempts || !toError(error).message.includes(EXPORT_LOST)) throw error;
+      note(`${EXPORT_LOST}; beginning again`);
+    }
+  }
+}
+
+async function* exportLines(options: ExportOptions, onKey: () => void): AsyncGenerator<Buffer> {
+  const { format, bucket, documents } = options;
+  const prefix = Buffer.from(options.prefix);
+  const link = new BucketLink(options);
+  async function readIndexes(): Promise<{ records: ExportRecord[]; warnings: string[] }> {
+    const warnings: string[] = [];
+    const pages = await Array.fromAsync(readDefinitions(link, bucket, prefix, (text) => warnings.push(text)));
+    return { records: pages.flatMap(({ records }) => records), warnings };
+  }
+  async function* pagesOf(instant: Instant): AsyncGenerator<readonly (Entry | KindRecord)[]> {
+    for await (const { records } of instant.pages()) {
+      yield records;
+      for (const record of records) if (!('words' in record) || record.isFirst) onKey();
+    }
+  }
+  try {
+    const { instant, rest } = await Instant.open(
+      link,
+      { scope: 'BUCKET', prefix, documents, warn },
+      readIndexes,
+    );
+    try {
+      if (format === 'redis') yield* redisCommands(pagesOf(instant), note);
+      else for await (const records of pagesOf(instant)) yield Buffer.concat(records.map(formatJson));
+    } finally {
+      await instant.close();
+    }
+    for (const message of rest.warnings) warn(message);
+    yield Buffer.concat(rest.records.map(format === 'redis' ? formatRedis : formatJson));
+  } finally {
     link.close();
   }
 }

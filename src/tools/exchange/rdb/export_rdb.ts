@@ -1,11 +1,11 @@
 /** Exports buckets as the databases of an RDB file. */
 
-import { bucketOfDatabase, DATABASES, databaseOfBucket } from '../../../protocol/databases.ts';
+import { bucketOfDatabase, DATABASES, DATABASES_MAX, databaseOfBucket } from '../../../protocol/databases.ts';
 import { BucketLink, type LinkOptions } from '../bucket_link.ts';
-import { higherDatabases, numbersBelow } from '../databases.ts';
+import { numbersBelow } from '../databases.ts';
 import type { Documents } from '../documents.ts';
 import { readLibraries } from '../libraries.ts';
-import { readBucket } from '../read_bucket.ts';
+import { Instant } from '../read_instant.ts';
 import { readDefinitions } from '../read_kinds.ts';
 import { type RdbContent, writeRdb } from './write_rdb.ts';
 
@@ -19,33 +19,51 @@ export interface RdbExportOptions
 }
 
 export async function* exportRdb(options: RdbExportOptions): AsyncGenerator<Buffer> {
-  const { warn } = options;
+  const { warn, note, documents } = options;
   const prefix = Buffer.from(options.prefix);
   const buckets = options.bucket === null ? numbersBelow(DATABASES).map(bucketOfDatabase) : [options.bucket];
-  async function* pages(bucket: string) {
-    const link = new BucketLink({ ...options, bucket });
-    try {
-      yield* readBucket(link, prefix, warn, options.documents);
-      for await (const { exchange, records } of readDefinitions(link, bucket, prefix, warn))
-        for (const { words } of records) warn(exchange.notInRdb(words));
-    } finally {
-      link.close();
-    }
-  }
   const link = new BucketLink({ ...options, bucket: buckets[0] });
-  let [libraries, higher]: [Buffer[], number[]] = [[], []];
+  let aside = null as BucketLink | null;
+  const linkTo = (bucket: string): BucketLink => {
+    if (aside?.bucket === bucket) return aside;
+    aside?.close();
+    aside = new BucketLink({ ...options, bucket });
+    return aside;
+  };
+  const warnOfIndexes = async (bucket: string): Promise<void> => {
+    for await (const { exchange, records } of readDefinitions(linkTo(bucket), bucket, prefix, warn))
+      for (const { words } of records) warn(exchange.notInRdb(words));
+  };
+  async function* pagesOf(instant: Instant): RdbContent['pages'] {
+    let highest = 0;
+    for await (const { bucket, records } of instant.pages()) {
+      const database = databaseOfBucket(bucket, options.bucket === null ? DATABASES_MAX : DATABASES) ?? 0;
+      if (database > highest && database >= DATABASES) await warnOfIndexes(bucket);
+      highest = database;
+      yield { database, records };
+    }
+    if (highest >= DATABASES)
+      note(`the file has database ${highest}: start Redis with --databases ${highest + 1} or more`);
+  }
   try {
-    libraries = await readLibraries(link, warn);
-    if (options.bucket === null) higher = await higherDatabases(link, options.note);
+    for (const bucket of buckets) await warnOfIndexes(bucket);
+    const scope = options.bucket === null ? 'DATABASES' : 'BUCKET';
+    const { instant, rest } = await Instant.open(
+      link,
+      { scope, prefix, documents, warn, linkTo },
+      async () => {
+        const warnings: string[] = [];
+        return { libraries: await readLibraries(link, (message) => warnings.push(message)), warnings };
+      },
+    );
+    try {
+      for (const message of rest.warnings) warn(message);
+      yield* writeRdb({ ...options, libraries: rest.libraries, pages: pagesOf(instant) });
+    } finally {
+      await instant.close();
+    }
   } finally {
     link.close();
+    aside?.close();
   }
-  const highest = higher.at(-1);
-  if (highest !== undefined)
-    options.note(`the file has database ${highest}: start Redis with --databases ${highest + 1} or more`);
-  const databases = [
-    ...buckets.map((bucket) => ({ number: databaseOfBucket(bucket) ?? 0, pages: pages(bucket) })),
-    ...higher.map((number) => ({ number, pages: pages(bucketOfDatabase(number)) })),
-  ];
-  yield* writeRdb({ ...options, libraries, databases });
 }

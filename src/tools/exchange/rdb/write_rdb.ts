@@ -18,9 +18,10 @@ import { Spool } from '../spool.ts';
 
 export interface RdbContent {
   readonly libraries: readonly Buffer[];
-  readonly databases: Iterable<{
-    readonly number: number;
-    readonly pages: AsyncIterable<readonly (Entry | KindRecord)[]>;
+  /** The pages of one database follow each other. */
+  readonly pages: AsyncIterable<{
+    readonly database: number;
+    readonly records: readonly (Entry | KindRecord)[];
   }>;
   /** Gets each key that the file lacks. */
   readonly warn: Warn;
@@ -58,16 +59,16 @@ export async function* writeRdb(content: RdbContent): AsyncGenerator<Buffer> {
       if (heldBytes >= CHUNK_BYTES) yield release();
     }
   }
-  for (const { number, pages } of content.databases) {
-    // Redis refuses a database that it lacks, even if it is empty: in a cluster, any but 0.
-    let isSelected = false;
-    for await (const page of pages) {
-      if (!isSelected && page.length > 0) held.push(Buffer.of(Opcode.database), encode.length(number));
-      isSelected ||= page.length > 0;
-      yield* joined(keys.write(page));
+  let selected: number | null = null;
+  for await (const { database, records } of content.pages) {
+    if (database !== selected) {
+      yield* joined(keys.endCollection());
+      held.push(Buffer.of(Opcode.database), encode.length(database));
+      selected = database;
     }
-    yield* joined(keys.endCollection());
+    yield* joined(keys.write(records));
   }
+  yield* joined(keys.endCollection());
   keys.summarize();
   held.push(Buffer.of(Opcode.end));
   yield release();
@@ -137,9 +138,7 @@ class KeyWriter {
       note('some hashes have fields with an expiry, so the file needs Redis 7.4 or later');
   }
 
-  /** A key that changes its type while it is read begins again. */
   #begin({ key, fields }: KindRecord): void {
-    this.#collection?.writer.discard();
     const [marker] = Object.keys(fields);
     const writer = newValueWriter(marker, { key, nowMs: Date.now(), newQueue: () => new Spool() });
     this.#collection = writer && { key, marker, writer, expiresAtMs: null };
