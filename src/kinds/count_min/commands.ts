@@ -1,6 +1,7 @@
 /** The commands of count-min sketches. */
 
-import { parseInteger } from '../../kv/integer.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { INTEGER_MAX, parseInteger } from '../../kv/integer.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -16,7 +17,7 @@ import { nearestLogarithm } from '../json/logarithm.ts';
 import { COUNT_MAX, type Grid, gridRefusal } from './grid.ts';
 import { merge } from './merge.ts';
 import { namedResult } from './named_result.ts';
-import { encodeHead, SKETCH_LAYOUT, Sketch } from './sketch.ts';
+import { encodeHead, SKETCH_LAYOUT, Sketch, UNDERFLOW } from './sketch.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
@@ -38,7 +39,10 @@ const READS = readsKey('sketches', 'cms');
 const WRITES = writesKey('sketches', 'cms');
 const POINT_READ = { is: 'point-read' } as const;
 const POINT_WRITE = { is: 'point-write' } as const;
-const OVERFLOW = errorResult('invalid', 'CMS: INCRBY overflow');
+const REFUSALS = new Map([
+  [COUNT_MAX, errorResult('invalid', 'CMS: INCRBY overflow')],
+  [UNDERFLOW, errorResult('invalid', 'CMS: INCRBY underflow')],
+]);
 
 export const SKETCH_COMMANDS = [
   define('cms-create', {
@@ -84,15 +88,14 @@ export const SKETCH_COMMANDS = [
       },
     },
     ...POINT_WRITE,
+    peerRevision: ({ increments }) => (increments.some((one) => one < 0n) ? PeerRevision.Redis812 : 0),
     label: 'cms.incrby',
     fields: { ...field.ofKey, items: field.list(field.bytes), increments: field.list(field.bigInteger) },
     *run(keys, write) {
       const sketch = new Sketch(keys, write);
       const estimates = yield* sketch.count(write.items, write.increments);
-      yield* sketch.save(write.increments.reduce((sum, increment) => sum + increment));
-      return listResult(
-        estimates.map((estimate) => (estimate === COUNT_MAX ? OVERFLOW : countResult(estimate))),
-      );
+      yield* sketch.save();
+      return listResult(estimates.map((estimate) => REFUSALS.get(estimate) ?? countResult(estimate)));
     },
   }),
   define('cms-merge', {
@@ -179,7 +182,7 @@ function parseIncrements(args: readonly Uint8Array[], context: CommandContext, v
   for (let at = 1; at < args.length; at += 2) {
     const increment = parseInteger(args[at + 1]);
     if (increment === null) return invalid('CMS: Cannot parse number');
-    if (increment < 0n) return invalid('CMS: Number cannot be negative');
+    if (increment < -INTEGER_MAX) return invalid('CMS: invalid increment');
     items.push(args[at]);
     increments.push(increment);
   }

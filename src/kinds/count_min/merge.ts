@@ -78,7 +78,7 @@ export function* merge(
     yield sources.length / COUNTERS_PER_COST;
     from = next === length ? length : next - (next % block.length);
   }
-  yield* merged.save(count - merged.head.count);
+  yield* merged.save(count);
   return OK;
 }
 

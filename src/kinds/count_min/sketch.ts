@@ -20,6 +20,7 @@ export interface SketchHead extends Grid {
 }
 
 export const COUNTER_BYTES = 4;
+export const UNDERFLOW = -1;
 export const SKETCH_LAYOUT = LAYOUTS['CMSk-TYPE'];
 const HEAD = new Uint8Array(16);
 const VIEW = new DataView(HEAD.buffer);
@@ -56,6 +57,8 @@ export class Sketch {
   readonly head: SketchHead;
   readonly counters: ChunkArray;
   readonly #stored: StoredCollection;
+  /** The head's count, with the increments so far. */
+  #sum: bigint;
 
   /** @throws Refused if the key is missing, WrongType */
   constructor(keys: LiveKeys, key: OfKey) {
@@ -63,21 +66,33 @@ export class Sketch {
     if (stored === null) throw new Refused('CMS: key does not exist');
     this.#stored = stored;
     this.head = decodeHead(stored.extra);
+    this.#sum = this.head.count;
     this.counters = stored.openArray();
   }
 
-  /** Adds each increment to its item, and returns the estimates. A counter stops at its highest value. Without increments it only reads. */
+  /**
+   * Adds each increment to its item, and returns the estimates. A counter stops at its highest value. Without increments it only reads.
+   * A negative increment that would take a counter or the sum below 0 changes nothing, and its estimate is `UNDERFLOW`.
+   */
   *count(items: readonly Uint8Array[], increments: readonly bigint[] | null): Work<number[]> {
     const { counters } = this;
     const { width, depth } = this.head;
     const estimates: number[] = [];
     for (let at = 0; at < items.length; at++) {
       const increment = increments === null ? 0 : Number(increments[at]);
+      if (increments !== null) {
+        const sum = this.#sum + increments[at];
+        if (increment < 0 && (sum < 0n || (yield* this.count([items[at]], null))[0] < -increment)) {
+          estimates.push(UNDERFLOW);
+          continue;
+        }
+        this.#sum = sum;
+      }
       let least = COUNT_MAX;
       for (let row = 0; row < depth; row++) {
         const offset = COUNTER_BYTES * cellOf(items[at], row, width);
         const count = Math.min(COUNT_MAX, counters.uint32(offset) + increment);
-        if (increment > 0) counters.setUint32(offset, count);
+        if (increment !== 0) counters.setUint32(offset, count);
         least = Math.min(least, count);
         counters.charge(hashCost(items[at]), items[at].length);
         if (counters.isCostDue) yield counters.takeCost();
@@ -87,10 +102,9 @@ export class Sketch {
     return estimates;
   }
 
-  /** @param added The sum of the increments. */
-  save(added: bigint): Work<void> {
-    const { width, depth, count } = this.head;
-    this.#stored.extra = encodeHead({ width, depth, count: count + added });
+  save(count = this.#sum): Work<void> {
+    const { width, depth } = this.head;
+    this.#stored.extra = encodeHead({ width, depth, count });
     return this.#stored.save();
   }
 }

@@ -9,6 +9,8 @@
  */
 
 export const Opcode = {
+  /** The next key is never evicted. */
+  noEviction: 241,
   hashTemplate: 242,
   /** In Valkey's own files: a slot that is being imported. */
   keyMetadata: 243,
@@ -48,6 +50,8 @@ export const ValueType = {
   stream3: 21,
   /** Only release candidates of Redis 7.4 wrote this number, with another meaning. */
   valkeyExpiringHash: 22,
+  /** Likewise. */
+  valkeyPathHash: 23,
   expiringHash: 24,
   expiringHashListpack: 25,
   stream4: 26,
@@ -58,6 +62,9 @@ export const ValueType = {
   templateListpackById: 30,
   templateArray: 31,
   templateArrayById: 32,
+  bitmap: 33,
+  expiringSetListpack: 34,
+  expiringSet: 35,
 } as const;
 
 export const LENGTH_32 = 0x80;

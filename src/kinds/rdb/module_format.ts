@@ -24,6 +24,8 @@ export interface ModuleFormat {
   readonly writtenVersion: number;
   /** The first peer revision that has the commands of `read`. A logged RESTORE keeps the rules of its own revision. */
   readonly peerRevision: number;
+  /** The same for each version that needs a later one. */
+  readonly revisions?: Readonly<Record<number, number>>;
   /** What a Redis needs to load the value, such as 'RedisBloom'. */
   readonly module: string;
   /** Redis builds the value from its records' `words` or `redisWords`. Otherwise a file of Redis commands has one RESTORE. */
@@ -66,6 +68,9 @@ export function formatOfMarker(marker: string): ModuleFormat | undefined {
 /** The format that reads this version of a type, with the commands of that peer revision. */
 export function formatOfType(name: string, version: number, revision: number): ModuleFormat | undefined {
   return [...FORMATS.values()].find(
-    (format) => format.name === name && format.versions.includes(version) && revision >= format.peerRevision,
+    (format) =>
+      format.name === name &&
+      format.versions.includes(version) &&
+      revision >= (format.revisions?.[version] ?? format.peerRevision),
   );
 }

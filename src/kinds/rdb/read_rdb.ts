@@ -46,6 +46,8 @@ export function* readRdb(input: RdbInput, wallMs: () => number): Reading<void, R
       hasMetadata = true;
     } else if (type === Opcode.hashTemplate && version < FIRST_VALKEY_VERSION)
       yield* readTemplate(input, templates);
+    // A node evicts no key.
+    else if (type === Opcode.noEviction && version < FIRST_VALKEY_VERSION) continue;
     else if (type >= Opcode.keyMetadata) yield* readOther(input, type);
     else {
       const key = yield* input.string();

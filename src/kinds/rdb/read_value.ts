@@ -3,6 +3,7 @@
  * Log entries depend on those commands: read `restore_packed.ts` before you change them.
  */
 
+import { knows, PEER_REVISION, PeerRevision } from '../../base/peer_revision.ts';
 import { LATEST_EXPIRY_MS } from '../../protocol/kind_exchange.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { FIRST_VALKEY_VERSION, ValueType } from './layout.ts';
@@ -15,6 +16,7 @@ import {
   zipmapItems,
 } from './packed_lists.ts';
 import { RdbError, type RdbInput, type Reading, TOO_LONG } from './rdb_input.ts';
+import { readBitmap } from './read_bitmap.ts';
 import { readModuleValue } from './read_module.ts';
 import { readStream } from './read_stream.ts';
 import { readTemplateArray, readTemplateListpack, type Templates } from './read_template.ts';
@@ -46,8 +48,14 @@ const PACKED_NODE = 2;
 /** Lengths that stand for a score without text. */
 const SPECIAL_SCORES: Readonly<Record<number, string>> = { 253: 'nan', 254: 'inf', 255: '-inf' };
 
+export const LASTING_MEMBERS = 'members of the set have an expiry: in the copy they never expire';
+
 const element: AddMember = (writes, item) => writes.member('RPUSH', item);
 const member: AddMember = (writes, item) => writes.member('SADD', item);
+const expiringMember: AddMember = (writes, item, items) => [
+  ...writes.member('SADD', item),
+  ...(String(nextItem(items)) === '0' ? [] : writes.omit(LASTING_MEMBERS)),
+];
 const scored: AddMember = (writes, item, items) => writes.member('ZADD', nextItem(items), item);
 const field: AddMember = (writes, name, items) => writes.field(name, nextItem(items), null);
 const expiringField: AddMember = (writes, name, items) =>
@@ -127,6 +135,29 @@ const READERS: Readonly<Record<number, ReadMembers>> = {
   },
 };
 
+/** The types that Redis 8.12 and Valkey 9.2 have added. */
+const LATER_READERS: Readonly<Record<number, ReadMembers>> = {
+  [ValueType.bitmap]: readBitmap,
+  *[ValueType.expiringSet](input, writes) {
+    yield* input.time();
+    for (let left = yield* input.length(); left > 0; left--) {
+      if ((yield* input.length()) !== 0) yield* writes.omit(LASTING_MEMBERS);
+      yield* writes.member('SADD', yield* input.string());
+    }
+  },
+  *[ValueType.expiringSetListpack](input, writes) {
+    yield* input.time();
+    yield* packed(listpackItems, expiringMember)(input, writes);
+  },
+  *[ValueType.valkeyPathHash](input, writes) {
+    for (let paths = yield* input.length(); paths > 0; paths--) {
+      yield* input.string();
+      for (let left = 2 * (yield* input.length()); left > 0; left--) yield* input.string();
+    }
+    yield* writes.omit('its type pathhash is not supported');
+  },
+};
+
 /** @throws RdbError */
 export function* readValue(input: RdbInput, head: ValueHead, writes: KeyWrites): KeyReading {
   const { key } = writes;
@@ -144,10 +175,11 @@ export function* readValue(input: RdbInput, head: ValueHead, writes: KeyWrites):
 }
 
 /** A value does not state its length, so one of an unknown type cannot be skipped. */
-function readerOf({ type, version }: ValueHead): ReadMembers {
-  const isValkey = version >= FIRST_VALKEY_VERSION;
-  const isForeign = isValkey ? type > ValueType.valkeyExpiringHash : type === ValueType.valkeyExpiringHash;
-  if (type in READERS && !isForeign) return READERS[type];
+function readerOf({ type, version, revision = PEER_REVISION }: ValueHead): ReadMembers {
+  const isOnlyValkeys = type === ValueType.valkeyExpiringHash || type === ValueType.valkeyPathHash;
+  const isForeign = version >= FIRST_VALKEY_VERSION ? type > ValueType.valkeyPathHash : isOnlyValkeys;
+  const read = READERS[type] ?? (knows(revision, PeerRevision.Redis812) ? LATER_READERS[type] : undefined);
+  if (read !== undefined && !isForeign) return read;
   throw new RdbError(`a value has the unknown type ${type}: the input is damaged, or from a newer server`);
 }
 

@@ -6,14 +6,16 @@
  * retried in halves. That finds the bad record, imports all before it, and gets around a transaction's size limits.
  */
 import { toError } from '../../base/errors.ts';
+import { ClientError } from '../../client/client_error.ts';
 import type { CommandParts } from '../../client/command_connection.ts';
 import type { ClientReply } from '../../client/reply_reader.ts';
 import { runToEnd } from '../../io/node/run_to_end.ts';
 import { itemsOf } from '../../protocol/kind_exchange.ts';
 import { TRANSACTION_COMMANDS_MAX } from '../../protocol/transaction_commands.ts';
 import type { BucketLink } from './bucket_link.ts';
-import type { Warn } from './export_run.ts';
+import { ExportRun, runTogether, type Warn } from './export_run.ts';
 import { BATCH_BYTES, bytesOfCommand } from './key_writer.ts';
+import { keysOfMove, resolveMove } from './moves.ts';
 import { NumberedWrites, reasonIn } from './numbered_writes.ts';
 import { outcomeOf } from './read_kinds.ts';
 import { RecordError, type Write } from './record.ts';
@@ -112,7 +114,9 @@ export class Importer<Item extends Write = Write> {
   /** @returns null when the batch is applied, or the reason why it certainly is not. */
   async #send(batch: readonly Item[]): Promise<string | null> {
     this.#sent = batch;
-    const queued = batch[0].bucket === undefined ? null : this.#queue(batch);
+    const moves = isMove(batch[0]) ? await this.#resolve(batch[0]) : null;
+    if (typeof moves === 'string') return moves;
+    const queued = batch[0].bucket === undefined ? null : this.#queue(batch, moves);
     // If MULTI were refused, the commands after it would run one by one.
     if (queued !== null && !this.#mayQueue) await this.#link.ask([['MULTI'], ['DISCARD']]);
     this.#mayQueue ||= queued !== null;
@@ -130,8 +134,20 @@ export class Importer<Item extends Write = Write> {
     return null;
   }
 
+  /** Returns the writes of a move, or why its keys cannot be read. */
+  async #resolve({ words, bucket = this.#link.bucket }: Write): Promise<CommandParts[] | string> {
+    const run = new ExportRun(resolveMove(words), this.#warn);
+    try {
+      await runToEnd(runTogether([run], this.#link, bucket));
+    } catch (error) {
+      if (error instanceof ClientError && error.code === 'REPLY') return error.message;
+      throw error;
+    }
+    return run.result ?? [];
+  }
+
   /** The commands between MULTI and EXEC. TXN could not change the bucket. A write without words only moves the checkpoint. */
-  #queue(batch: readonly Item[]): Queued<Item>[] {
+  #queue(batch: readonly Item[], moves: readonly CommandParts[] | null): Queued<Item>[] {
     const checkpoint = this.#hooks.checkpoint?.(batch[batch.length - 1]);
     const queued: Queued<Item>[] = checkpoint === undefined ? [] : [{ words: checkpoint }];
     let { bucket } = this.#link;
@@ -141,7 +157,8 @@ export class Importer<Item extends Write = Write> {
         bucket = write.bucket;
         queued.push({ words: ['USE', bucket] });
       }
-      queued.push({ words: write.words, write });
+      if (moves === null) queued.push({ words: write.words, write });
+      else for (const words of moves) queued.push({ words });
     }
     return queued;
   }
@@ -158,6 +175,11 @@ export class Importer<Item extends Write = Write> {
 interface Queued<Item> {
   readonly words: CommandParts;
   readonly write?: Item;
+}
+
+/** It has a batch of its own. Only Redis' own writes, which have buckets, can be one. */
+function isMove({ bucket, words }: Write): boolean {
+  return bucket !== undefined && keysOfMove(words) !== null;
 }
 
 /** The writes of one record are always in one batch. */
@@ -186,7 +208,7 @@ async function* inBatches<Item extends Write>(
         if (batch.length > 0) yield batch.splice(0);
         continue;
       }
-      const isAlone = write.definitions !== undefined;
+      const isAlone = write.definitions !== undefined || isMove(write);
       if (isAlone && batch.length > 0) yield batch.splice(0);
       batch.push(write);
       bytes += bytesOfCommand(write.words);

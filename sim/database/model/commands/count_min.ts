@@ -33,6 +33,7 @@ export const COUNT_MIN: Family = {
     error: ({ random }) => random.pick(['0.25', '0.25', '0.003']),
     probability: ({ random }) => random.pick(['0.3', '0.3', '0.01']),
     increment: ({ random }) => `${random.chance(10) ? 2 ** 31 : random.between(0, 9)}`,
+    decrement: ({ random }) => `${-random.between(1, 9)}`,
     weight: ({ random }) => `${random.pick([0, 1, 1, 2, 7, -1])}`,
   },
   dump: ({ key }) => [
@@ -48,6 +49,7 @@ export const COUNT_MIN: Family = {
     ),
     write('CMS.INITBYPROB key error probability', createForError, 'newest'),
     write('CMS.INCRBY key (item increment)...', increase, 'newest'),
+    write('CMS.INCRBY key item decrement', increase, 'newest'),
     write(
       'CMS.MERGE destination (1 source [WEIGHTS weight]|2 source source [WEIGHTS weight weight])',
       merge,
@@ -88,6 +90,8 @@ function increase(args: Arguments, db: Database): Expected {
     args.all('increment').map(Number),
   ];
   const answers = args.all('item').map((item, at) => {
+    if (increments[at] < -Math.min(content.count, estimateOf(content, item)))
+      return new Refusal('INCRBY underflow');
     for (const cell of cellsOf(item, content))
       content.cells.set(cell, Math.min(CELL_MAX, (content.cells.get(cell) ?? 0) + increments[at]));
     content.count += increments[at];

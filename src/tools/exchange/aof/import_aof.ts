@@ -25,6 +25,7 @@ import { writtenDatabases } from '../follow/written_keys.ts';
 import { fitsHere } from '../from_redis/read_keys.ts';
 import { Importer } from '../importer.ts';
 import { Libraries } from '../libraries.ts';
+import { keysOfMove } from '../moves.ts';
 import { type ImportedDatabase, moduleDataLeftOut, warnOfLostPending } from '../rdb/import_rdb.ts';
 import { notWhole, toBuffer, type Write } from '../record.ts';
 import { ModuleDefaults, type ModuleSettings } from './module_defaults.ts';
@@ -70,6 +71,7 @@ const [DEL, DB, REPLACE] = ['DEL', 'DB', 'REPLACE'].map(toBuffer);
 /** These change no key. PFCOUNT only caches its answer. */
 const IGNORED = new Set(['PUBLISH', 'SPUBLISH', 'SCRIPT', 'PFCOUNT']);
 const SKIPS_NAMED = 100;
+const OMISSIONS_KEPT = 10_000;
 
 /** @param paths The files in their order. @throws Error */
 export async function importAof(paths: readonly string[], options: AofOptions): Promise<ImportedDatabase[]> {
@@ -97,6 +99,8 @@ class Replay {
   readonly #origins = new Map<number, number>();
   readonly #libraries = new Libraries();
   readonly #defaults: ModuleDefaults;
+  /** Recent warnings. Each write of a key may repeat one. */
+  readonly #omissions = new Set<string>();
   #pass: 'survey' | 'replay' = 'survey';
   #hasFieldExpiry = false;
   #readBytes = 0;
@@ -277,7 +281,7 @@ class Replay {
         return complete
           .flatMap((one) => this.#translate(one))
           .flatMap((one): Step[] => {
-            const keys = keysOfWrite(one, COMMAND_TABLE);
+            const keys = keysOfMove(one) ?? keysOfWrite(one, COMMAND_TABLE);
             return typeof keys === 'string'
               ? this.#skip(one, keys)
               : [{ type: 'write', origin, words: one, keys: keys.map(toBuffer) }];
@@ -288,7 +292,11 @@ class Replay {
 
   #translate(words: readonly Buffer[]): (readonly Buffer[])[] {
     const omit = (why: string): void => {
-      if (this.#pass === 'replay') this.#options.warn(notWhole(words[1], why));
+      const message = notWhole(words[1], why);
+      if (this.#pass === 'survey' || this.#omissions.has(message)) return;
+      if (this.#omissions.size === OMISSIONS_KEPT) this.#omissions.clear();
+      this.#omissions.add(message);
+      this.#options.warn(message);
     };
     const commands = translate(upper(words[0]), words, Date.now(), omit);
     for (const command of commands) {

@@ -16,6 +16,7 @@ import { holdsKey, isSameServer, type Master } from '../from_redis/masters.ts';
 import { scanKeys } from '../from_redis/read_keys.ts';
 import type { RedisPlace } from '../from_redis/redis_url.ts';
 import { Importer, PAUSE } from '../importer.ts';
+import { keysOfMove } from '../moves.ts';
 import { notWhole, toBuffer, type Write } from '../record.ts';
 import { hazardsOf } from './hazards.ts';
 import { lossOf, SourceLost } from './history.ts';
@@ -335,7 +336,7 @@ export class Follower {
     try {
       const commands = translate(verb, words, Date.now());
       // Finding a refused command in its batch takes several transactions.
-      return commands.every(([word]) => COMMAND_TABLE.find(word) !== null)
+      return commands.every((one) => COMMAND_TABLE.find(one[0]) !== null || keysOfMove(one) !== null)
         ? commands
         : this.#skip(words, 'there is no such command here');
     } catch (error) {

@@ -5,8 +5,10 @@
  * including those that a node does not know. Before version 7, it sends expiries as durations.
  */
 
+import { COUNTER_BYTES } from '../../../kinds/count_min/sketch.ts';
 import { CHECKSUM_BYTES, Checksum } from '../../../kinds/rdb/layout.ts';
 import { readPayload } from '../../../kinds/rdb/read_rdb.ts';
+import { LASTING_MEMBERS } from '../../../kinds/rdb/read_value.ts';
 import { derivedIdOfWords } from '../../../kinds/stream/idempotency.ts';
 import type { Warn } from '../export_run.ts';
 import { toBuffer } from '../record.ts';
@@ -69,6 +71,28 @@ const TRANSLATIONS: Readonly<Record<string, Translate>> = {
   'BF.INSERT': ([verb, key, ...rest]) => [[verb, key, REDISSIZE, ...rest]],
   'BF.ADD': addToBloom,
   'BF.MADD': addToBloom,
+  'CMS.INITBYDIM': withoutCellSize,
+  'CMS.INITBYPROB': withoutCellSize,
+  // A list here draws its own random numbers.
+  'TOPK._ADD_SEEDED': ([, key, , ...items]) => [[toBuffer('TOPK.ADD'), key, ...items]],
+  'TOPK._INCRBY_SEEDED': ([, key, , ...pairs]) => [[toBuffer('TOPK.INCRBY'), key, ...pairs]],
+  // A native bitmap is a string here. Its conversion creates a missing key.
+  BITCONVERT: ([, key]) => [['SETNX', key, ''].map(toBuffer)],
+  BITROAROP: ([, ...rest]) => [[toBuffer('BITOP'), ...rest]],
+  // A node evicts no key.
+  BLESS: () => [],
+  SADDEX(words, nowMs, omit) {
+    const start = 2 + words.findIndex((word, at) => at >= 2 && upper(word) === 'MEMBERS');
+    const end = start + numberOf(words[start - 1]);
+    if (expiryOf([...words.slice(2, start - 2), ...words.slice(end)], nowMs).length > 1)
+      omit(LASTING_MEMBERS);
+    return [[toBuffer('SADD'), words[1], ...words.slice(start, end)]];
+  },
+  SPEXPIREAT(_words, _nowMs, omit) {
+    omit(LASTING_MEMBERS);
+    return [];
+  },
+  SPERSIST: () => [],
   RESTORE: restore,
   'RESTORE-ASKING': restore,
 };
@@ -76,7 +100,7 @@ const TRANSLATIONS: Readonly<Record<string, Translate>> = {
 /**
  * If there are several commands, repeating them from the first does no harm: at worst a node refuses an XADD that it has.
  * @param verb In upper case.
- * @param omit Gets what RESTORE's value loses.
+ * @param omit Gets what the key loses.
  * @throws RdbError if RESTORE has a value that cannot be read
  */
 export function translate(verb: string, words: Command, nowMs: number, omit: Warn = () => {}): Command[] {
@@ -90,6 +114,13 @@ export function isOfSearchIndex(verb: string): boolean {
 
 export function upper(word: Buffer): string {
   return word.toString('latin1', 0, 32).toUpperCase();
+}
+
+/** Redis skips an increment that overflows a counter, and its append-only files do not tell which. */
+function withoutCellSize(words: Command, _nowMs: number, omit: Warn): Command[] {
+  if (words.length > 5 && numberOf(words[5]) !== COUNTER_BYTES)
+    omit(`its counters have ${COUNTER_BYTES} bytes in the copy, so they overflow at another count`);
+  return [words.slice(0, 4)];
 }
 
 function addToBloom([, key, ...items]: Command): Command[] {

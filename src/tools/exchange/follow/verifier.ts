@@ -21,7 +21,7 @@ import {
   copyLibraries,
   type RedisImportOptions,
 } from '../from_redis/import_from_redis.ts';
-import { farExpiry, omissionsOfServer } from '../from_redis/omissions.ts';
+import { farExpiry, omissionsOfServer, warnOfExpiringMembers } from '../from_redis/omissions.ts';
 import { fitsHere, type KeyWarn } from '../from_redis/read_keys.ts';
 import { RedisSource } from '../from_redis/redis_source.ts';
 import type { Sides } from '../from_redis/small_keys.ts';
@@ -122,6 +122,7 @@ export class Verifier {
       const suspects = new KeySets();
       visit.source.onFarExpiry = (key) => keep(toBuffer(key));
       for await (const page of pages) {
+        await warnOfExpiringMembers(visit.source, page, repairing.warn);
         const large = await this.#compareLarge(visit, page, repairing.warn);
         for (const key of large.suspects) suspects.add(number, key);
         const keys = large.others.filter((key) => kind === 'rehearsal' || !isNeedless(key));
@@ -165,8 +166,10 @@ export class Verifier {
           keep(difference.key);
         };
         source.onFarExpiry = (key) => warn(farExpiry(toBuffer(key)), toBuffer(key));
-        for await (const keys of pages)
+        for await (const keys of pages) {
+          await warnOfExpiringMembers(source, keys, warn);
           await this.#compareAndRepair(visit, keys, { isWritten: isDisturbed, warn, onLeft });
+        }
       },
       async (source, target) => {
         for (const omission of omissionsOfServer(source.info, numbers))

@@ -2,6 +2,7 @@
 
 import { COMMAND_TABLE } from '../../../server/features/command_table.ts';
 import { fitsHere } from '../from_redis/read_keys.ts';
+import { keysOfMove } from '../moves.ts';
 import type { StreamCommand } from './read_commands.ts';
 import { upper } from './translate.ts';
 
@@ -17,6 +18,8 @@ export function writtenDatabases(verb: string, words: readonly Buffer[], selecte
 /** Null if it may have written any key. */
 export function writtenKeys({ words, isWhole }: StreamCommand): readonly Buffer[] | null {
   if (words.length < 2 || upper(words[0]) === 'SWAPDB') return null;
+  const moved = keysOfMove(words);
+  if (moved !== null) return moved;
   const command = COMMAND_TABLE.find(words[0]);
   const keys = (command?.subcommands?.find(words[1]) ?? command)?.keys;
   // These name their destination in an option.

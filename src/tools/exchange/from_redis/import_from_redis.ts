@@ -10,7 +10,7 @@ import { toBuffer } from '../record.ts';
 import { compareKeys, type Difference, MISSING_IN_COPY } from './compare_keys.ts';
 import { copyIndexes } from './copy_indexes.ts';
 import { copyKeys } from './copy_keys.ts';
-import { farExpiry, omissionsOfServer, setupOf } from './omissions.ts';
+import { farExpiry, omissionsOfServer, setupOf, warnOfExpiringMembers } from './omissions.ts';
 import { scanKeys } from './read_keys.ts';
 import { RedisSource } from './redis_source.ts';
 import type { RedisPlace } from './redis_url.ts';
@@ -63,7 +63,13 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
       databases.push(database);
       await withTarget(database, async (target) => {
         const onKeys = (keys: number): void => onProgress('copying', database, keys);
-        database.keys = await copyKeys(source, target, warnOfKey, onKeys, scanKeys(source), kept);
+        async function* pages(): AsyncGenerator<Buffer[]> {
+          for await (const keys of scanKeys(source)) {
+            await warnOfExpiringMembers(source, keys, warnOfKey);
+            yield keys;
+          }
+        }
+        database.keys = await copyKeys(source, target, warnOfKey, onKeys, pages(), kept);
       });
     }
     source.onFarExpiry = () => {};

@@ -4,15 +4,18 @@
  */
 
 import { counted } from '../../../base/counted.ts';
+import { isDenied } from '../../../client/error_reason.ts';
 import { OTHER_PROJECTION } from '../../../kinds/rdb/read_module.ts';
+import { LASTING_MEMBERS } from '../../../kinds/rdb/read_value.ts';
 import { printable } from '../../../protocol/arguments.ts';
-import { type Exporting, itemsOf, type ReadReply } from '../../../protocol/kind_exchange.ts';
+import { type Exporting, integerOf, itemsOf, type ReadReply } from '../../../protocol/kind_exchange.ts';
 import { MODULE_SETTINGS } from '../../../protocol/redis_version.ts';
 import { bulkOf, notWhole } from '../record.ts';
 import type { RedisSource } from './redis_source.ts';
 import type { RedisPlace } from './redis_url.ts';
 
 const USERS_NAMED = 100;
+const SETS_TOGETHER = 100;
 
 /**
  * What lies outside the copied databases.
@@ -81,6 +84,45 @@ export function* withOmissions(key: Uint8Array, exporting: Exporting): Exporting
     next = exporting.next(replies);
   }
   if (isReduced) yield { warning: notWhole(key, OTHER_PROJECTION) };
+}
+
+/** Warns of the sets among the keys that have members with an expiry, as from Redis 8.12. The comparison does not see that. */
+export async function warnOfExpiringMembers(
+  source: RedisSource,
+  keys: readonly Buffer[],
+  warn: (message: string, key: Buffer) => void,
+): Promise<void> {
+  const info = source.info ?? '';
+  const [, major, minor] = (/^redis_version:(\d+)\.(\d+)/m.exec(info) ?? []).map(Number);
+  const mayHaveAny = (major > 8 || (major === 8 && minor >= 12)) && /\bsubexpiry=[1-9]/.test(info);
+  if (!mayHaveAny || keys.length === 0) return;
+  const types = await source.ask(keys.map((key) => ['TYPE', key]));
+  let scans = keys
+    .filter((_key, at) => types[at].type === 'simple' && types[at].text === 'set')
+    .map((key) => ({ key, cursor: '0' }));
+  while (scans.length > 0) {
+    const some = scans.slice(0, SETS_TOGETHER);
+    const pages = await source.send(some.map(({ key, cursor }) => ['SSCAN', key, cursor, 'COUNT', '500']));
+    // A key may have changed its type, and a page may be empty. Both give an error below.
+    const found = pages.map((page) => (page.type === 'array' ? itemsOf(page) : null));
+    const times = await source.send(
+      some.map(({ key }, at) => {
+        const members = found[at] === null ? [] : itemsOf(found[at][1]).flatMap((one) => bulkOf(one) ?? []);
+        return ['SPEXPIRETIME', key, 'MEMBERS', String(members.length), ...members];
+      }),
+    );
+    const unfinished = some.flatMap(({ key }, at) => {
+      const reply = times[at];
+      const cursor = found[at] === null ? '0' : String(bulkOf(found[at][0]));
+      if (reply.type === 'error' && isDenied(reply.text))
+        warn(notWhole(key, `its members may have expiries: ${reply.text}`), key);
+      else if (reply.type === 'array' && itemsOf(reply).some((time) => integerOf(time) > 0))
+        warn(notWhole(key, LASTING_MEMBERS), key);
+      else if (cursor !== '0') return { key, cursor };
+      return [];
+    });
+    scans = [...unfinished, ...scans.slice(some.length)];
+  }
 }
 
 export function farExpiry(key: Uint8Array): string {

@@ -23,11 +23,12 @@ import { ExportRun, type Link, startTogether } from '../export_run.ts';
 import { isWrongTypeError } from '../read_kinds.ts';
 import { bulkOf, commandsOfEntry, type Entry, notWhole, setCommand } from '../record.ts';
 import { exportModuleValue } from './module_values.ts';
+import { asString, NATIVE_BITMAP } from './native_bitmaps.ts';
 import { withOmissions } from './omissions.ts';
 
 export interface ReadKey {
   readonly key: Buffer;
-  /** The answer of TYPE. */
+  /** The answer of TYPE, but `string` for a native bitmap. */
   readonly type: string;
   /** None for a key that is missing, or whose type is not supported. */
   readonly pages: AsyncIterable<readonly ExportRecord[]>;
@@ -45,7 +46,9 @@ const VECTOR_SET = 'vectorset';
 const HYPERLOGLOG = Buffer.from('HYLL');
 
 export function isSupported(type: string): boolean {
-  return ['none', 'string', JSON_TYPE, VECTOR_SET].includes(type) || Object.hasOwn(LAYOUTS, type);
+  return (
+    ['none', 'string', NATIVE_BITMAP, JSON_TYPE, VECTOR_SET].includes(type) || Object.hasOwn(LAYOUTS, type)
+  );
 }
 
 /** Whether a node takes a key of this length. */
@@ -98,7 +101,10 @@ export async function* readKeys(
       runs.push(new ExportRun(exporting, (message) => warn?.(message, keys[at])));
     }
     await startTogether(runs, link);
-    for (const run of runs) yield { key: keys[start], type: types[start++], pages: run.pages(link) };
+    for (const run of runs) {
+      const type = types[start] === NATIVE_BITMAP ? 'string' : types[start];
+      yield { key: keys[start++], type, pages: run.pages(link) };
+    }
   }
 }
 
@@ -107,6 +113,7 @@ function* exportKey(key: Buffer, type: string, wrap: typeof withOmissions): Expo
   const { exchange, rdb } = (type !== 'string' && KINDS.find(({ value }) => value?.name === type)) || {};
   try {
     if (type === 'string') yield* exportString(key);
+    if (type === NATIVE_BITMAP) yield* asString(key, exportString(key));
     if (type === JSON_TYPE) yield* exportValue('JSON.GET', key);
     if (exchange === undefined) return;
     if (rdb === undefined) yield* wrap(key, exchange.exportKey(key));
@@ -118,7 +125,7 @@ function* exportKey(key: Buffer, type: string, wrap: typeof withOmissions): Expo
       };
     // The commands of a module may be outside the category `@read`.
     else if (
-      (rdb !== undefined || [VECTOR_SET, JSON_TYPE].includes(type)) &&
+      (rdb !== undefined || [VECTOR_SET, JSON_TYPE, NATIVE_BITMAP].includes(type)) &&
       isDenied(toError(error).message)
     )
       yield { warning: notWhole(key, toError(error).message) };
