@@ -4,7 +4,6 @@
  */
 
 import { EnvelopeError } from '../base/errors.ts';
-import { TIME_MS_MAX } from '../kv/requests/request.ts';
 
 export type Words = readonly (string | Uint8Array)[];
 
@@ -118,6 +117,3 @@ export function bulkBytesOf(reply: ReadReply): Uint8Array | null {
 function unexpected(reply: ReadReply): EnvelopeError {
   return new EnvelopeError('REPLY', `the node sent an unexpected ${reply.type} reply`);
 }
-
-/** A key that expires later cannot be imported. */
-export const LATEST_EXPIRY_MS = TIME_MS_MAX;

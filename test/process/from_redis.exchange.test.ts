@@ -299,11 +299,9 @@ describe.skipIf(SERVER === undefined)("the tools, with Redis' data types", () =>
         ],
         [
           "'reduced' is not copied whole: it was made with REDUCE",
-          "'far' expires after the year 5138",
-          "'late' expires after the year 5138",
           "'trimmed' has 1 pending ids whose entries were deleted",
           'not copied: database 4, with 2 keys',
-          'no other difference was found\nnot everything was copied: see the 5 warnings above',
+          'no other difference was found\nnot everything was copied: see the 3 warnings above',
         ],
       );
       await source.select(0);

@@ -104,12 +104,7 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     ]);
     const { path, bytes } = await redis.save();
     const { code, stderr } = await runCli(['import', path, '--bucket', 'one', ...nodeFlag(cluster)]);
-    for (const said of [
-      /'long' .*max member bytes/,
-      /'far' .*year 5138/,
-      /'s' .*pending id 1-1/,
-      /not imported: database 2/,
-    ])
+    for (const said of [/'long' .*max member bytes/, /'s' .*pending id 1-1/, /not imported: database 2/])
       expect(stderr).toMatch(said);
     expect(code).toBe(3);
     const reads = [
@@ -321,7 +316,7 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     finisher.send('');
     expect(await finisher.exitCode).toBe(3);
     const [, last] = finisher.errors.split('the writers have paused');
-    for (const said of [/'long' .*max member bytes/g, /'far' .*year 5138/g, /'kkk.*max key bytes/g])
+    for (const said of [/'long' .*max member bytes/g, /'kkk.*max key bytes/g])
       expect(last.match(said), String(said)).toHaveLength(1);
     const calls = ['kept', 'replaced', 'added', 'deleted'].map((name) => ['FCALL', name, '0']);
     expect((await linkTo(cluster.ports).send(calls)).map(textOf).join()).toMatch(/^1,2,3,.*not found/);

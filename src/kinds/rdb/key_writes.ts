@@ -1,7 +1,9 @@
 /** Collects the commands that restore one key of an RDB file. They are those of an export's records, with members joined. */
 
+import { MEMBER_DEADLINE_MS_MAX } from '../../kv/records/member_times.ts';
+import { TIME_MS_MAX } from '../../kv/requests/request.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
-import { LATEST_EXPIRY_MS, type Words } from '../../protocol/kind_exchange.ts';
+import type { Words } from '../../protocol/kind_exchange.ts';
 import { type Reading, TOO_LONG } from './rdb_input.ts';
 
 export type KeyPart =
@@ -19,6 +21,8 @@ const NOTHING: readonly KeyPart[] = [];
 /** Each method returns the parts that are ready, which the reader must yield. */
 export class KeyWrites {
   readonly key: Buffer;
+  /** False for a RESTORE of peer revision 21. */
+  takesFarFields = true;
   /** The command that still takes members, or null. */
   #open: Buffer[] | null = null;
   #openBytes = 0;
@@ -58,9 +62,10 @@ export class KeyWrites {
   field(name: Buffer, value: Buffer, expiresAtMs: number | null): readonly KeyPart[] {
     const ready = this.member('HSET', name, value);
     if (expiresAtMs === null || isTooLong(name) || isTooLong(value)) return ready;
-    if (expiresAtMs > LATEST_EXPIRY_MS)
+    if (expiresAtMs > TIME_MS_MAX && !this.takesFarFields)
       return [...ready, ...this.omit('a field expires after the year 5138: in the copy it never does')];
-    const words = ['HPEXPIREAT', this.key, String(expiresAtMs), 'FIELDS', '1', name].map(toBuffer);
+    const atMs = Math.min(expiresAtMs, MEMBER_DEADLINE_MS_MAX);
+    const words = ['HPEXPIREAT', this.key, String(atMs), 'FIELDS', '1', name].map(toBuffer);
     this.#later.push({ type: 'command', key: this.key, words });
     return ready;
   }

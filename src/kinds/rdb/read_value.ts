@@ -4,7 +4,7 @@
  */
 
 import { knows, PEER_REVISION, PeerRevision } from '../../base/peer_revision.ts';
-import { LATEST_EXPIRY_MS } from '../../protocol/kind_exchange.ts';
+import { DEADLINE_MS_MAX } from '../../kv/records/wall_time.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { FIRST_VALKEY_VERSION, ValueType } from './layout.ts';
 import {
@@ -161,9 +161,9 @@ const LATER_READERS: Readonly<Record<number, ReadMembers>> = {
 /** @throws RdbError */
 export function* readValue(input: RdbInput, head: ValueHead, writes: KeyWrites): KeyReading {
   const { key } = writes;
-  const isFar = (head.expiresAtMs ?? 0) > LATEST_EXPIRY_MS;
-  if (isFar) yield* writes.omit('it expires after the year 5138: in the copy it never does');
-  const expiry = head.expiresAtMs === null || isFar ? null : String(Math.max(1, head.expiresAtMs));
+  const { expiresAtMs } = head;
+  const expiry = expiresAtMs === null ? null : String(Math.max(1, Math.min(expiresAtMs, DEADLINE_MS_MAX)));
+  writes.takesFarFields = knows(head.revision ?? PEER_REVISION, PeerRevision.FarDeadlines);
   if (head.type === ValueType.string) {
     yield* writes.command('SET', key, yield* input.string(), ...(expiry === null ? [] : ['PXAT', expiry]));
     return;

@@ -41,7 +41,8 @@ import { cellsOf } from '../rigs/tables.ts';
 type Sample = readonly [value: string, losses: number, reads: Readonly<Record<string, Expected>>];
 
 const KEY = 'from rdb';
-const LATEST_MS = 1e14;
+/** The latest expiry of a field. A key's may be later. */
+const LATEST_MS = 2.6e14;
 const NO_CHECKSUM = '\0'.repeat(8);
 const MODULE_ITEMS = `\x01${longLengthOf(-1)}\x02\0\x03\0\0\0\0\x04${NO_CHECKSUM}\x05\xc1\0\x01\0`;
 /** A compressed string of 18 MB. */
@@ -134,8 +135,8 @@ function samples(): Sample[] {
     ),
     [
       `\x19${NO_CHECKSUM}${stringOf(listpack([LATEST_MS, LATEST_MS + 1, 0, 5, LATEST_MS + 2].flatMap((ms, at) => [`${at}`, 'v', `${ms}`])))}`,
-      1,
-      { 'HPEXPIRETIME k FIELDS 5 0 1 2 3 4': [LATEST_MS, -1, -1, -2, -1] },
+      0,
+      { 'HPEXPIRETIME k FIELDS 5 0 1 2 3 4': [LATEST_MS, LATEST_MS, -1, -2, LATEST_MS] },
     ],
     // Streams: an empty one, idempotency settings and ids, and released entries.
     [
@@ -272,7 +273,7 @@ function importValues(t: Talk): void {
   const entryOf = (value: string): string => value[0] + stringOf(KEY) + value.slice(1);
   const expiries = [
     [LATEST_MS, 0, LATEST_MS],
-    [LATEST_MS + 1, 1, -1],
+    [2 ** 62, 0, Number.MAX_SAFE_INTEGER],
     [0, 0, -2],
     [-5, 0, -2],
   ];
@@ -396,7 +397,7 @@ function readFrame(t: Talk): void {
   }
 }
 
-/** The fields fill several commands. Each comes once, and before its expiry. One that expires too late begins a command. */
+/** The fields fill several commands. Each comes once, and before its expiry. One that expires too late ends at the limit. */
 function readWideHash(t: Talk): void {
   const fields = times(1100, (at) => ({
     name: `${at}`,
@@ -422,7 +423,7 @@ function readWideHash(t: Talk): void {
   for (const { name, value, atMs } of fields)
     t.compare(
       found.get(name) ?? null,
-      atMs > 0 && atMs <= LATEST_MS ? [value.length, atMs] : [value.length],
+      atMs > 0 ? [value.length, Math.min(atMs, LATEST_MS)] : [value.length],
       [name],
     );
 }

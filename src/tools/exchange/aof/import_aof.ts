@@ -301,7 +301,7 @@ class Replay {
     const commands = translate(upper(words[0]), words, Date.now(), omit);
     for (const command of commands) {
       this.#hasFieldExpiry ||= /^(HPEXPIREAT|HSETEX)$/.test(upper(command[0]));
-      if (command.some(isTooFarToHold)) omit('an expiry after the year 3554 is moved to that year');
+      if (command.some(isTooFarToHold)) omit('an expiry in the years 3554 to 4188 is moved to their end');
     }
     return commands;
   }

@@ -21,7 +21,7 @@ import {
   copyLibraries,
   type RedisImportOptions,
 } from '../from_redis/import_from_redis.ts';
-import { farExpiry, omissionsOfServer, warnOfExpiringMembers } from '../from_redis/omissions.ts';
+import { omissionsOfServer, warnOfExpiringMembers } from '../from_redis/omissions.ts';
 import { fitsHere, type KeyWarn } from '../from_redis/read_keys.ts';
 import { RedisSource } from '../from_redis/redis_source.ts';
 import type { Sides } from '../from_redis/small_keys.ts';
@@ -120,7 +120,6 @@ export class Verifier {
       const isNeedless = (key: Buffer): boolean =>
         this.due.surelyHas(number, key) || this.#forLastRound.surelyHas(number, key);
       const suspects = new KeySets();
-      visit.source.onFarExpiry = (key) => keep(toBuffer(key));
       for await (const page of pages) {
         await warnOfExpiringMembers(visit.source, page, repairing.warn);
         const large = await this.#compareLarge(visit, page, repairing.warn);
@@ -151,7 +150,7 @@ export class Verifier {
     this.#forLastRound = new KeySets();
     return await this.#round(
       async (visit, pages) => {
-        const { database, source } = visit;
+        const { database } = visit;
         // If another last round follows, it must name the same keys again.
         const keep = (key: Buffer): void => this.#forLastRound.add(database.number, key);
         // The copy of a key repeats the warnings of its comparison.
@@ -165,7 +164,6 @@ export class Verifier {
           options.onDifference(database, difference);
           keep(difference.key);
         };
-        source.onFarExpiry = (key) => warn(farExpiry(toBuffer(key)), toBuffer(key));
         for await (const keys of pages) {
           await warnOfExpiringMembers(source, keys, warn);
           await this.#compareAndRepair(visit, keys, { isWritten: isDisturbed, warn, onLeft });

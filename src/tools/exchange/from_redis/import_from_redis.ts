@@ -6,11 +6,10 @@ import { BucketLink, type LinkOptions } from '../bucket_link.ts';
 import type { Warn } from '../export_run.ts';
 import type { Kept } from '../keeping_importer.ts';
 import { loadLibrary, readLibraries } from '../libraries.ts';
-import { toBuffer } from '../record.ts';
 import { compareKeys, type Difference, MISSING_IN_COPY } from './compare_keys.ts';
 import { copyIndexes } from './copy_indexes.ts';
 import { copyKeys } from './copy_keys.ts';
-import { farExpiry, omissionsOfServer, setupOf, warnOfExpiringMembers } from './omissions.ts';
+import { omissionsOfServer, setupOf, warnOfExpiringMembers } from './omissions.ts';
 import { scanKeys } from './read_keys.ts';
 import { RedisSource } from './redis_source.ts';
 import type { RedisPlace } from './redis_url.ts';
@@ -57,7 +56,6 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
     for (const omission of omissionsOfServer(source.info, numbers)) warn(`not copied: ${omission}`);
     for (const number of numbers) {
       const warnOfKey: Warn = (message) => warn(`database ${number}: ${message}`);
-      source.onFarExpiry = (key) => warnOfKey(farExpiry(toBuffer(key)));
       const bucket = options.bucket ?? bucketOfDatabase(number);
       const database = { number, bucket, keys: await source.select(number) };
       databases.push(database);
@@ -72,7 +70,6 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
         database.keys = await copyKeys(source, target, warnOfKey, onKeys, pages(), kept);
       });
     }
-    source.onFarExpiry = () => {};
     await withTarget({ bucket: options.bucket ?? bucketOfDatabase(0) }, async (target) => {
       await copyLibraries(source, target, warn, kept);
       await copyIndexes(source, (options.from.database ?? 0) === 0 ? target : null, warn);

@@ -124,7 +124,3 @@ export async function warnOfExpiringMembers(
     scans = [...unfinished, ...scans.slice(some.length)];
   }
 }
-
-export function farExpiry(key: Uint8Array): string {
-  return `the key '${printable(key)}' expires after the year 5138: in the copy it never does`;
-}

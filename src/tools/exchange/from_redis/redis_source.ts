@@ -7,14 +7,12 @@ import { type Address, formatAddress } from '../../../base/address.ts';
 import { EnvelopeError, toError } from '../../../base/errors.ts';
 import type { CommandParts } from '../../../client/command_connection.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
-import { integerOf, itemsOf, LATEST_EXPIRY_MS } from '../../../protocol/kind_exchange.ts';
+import { integerOf, itemsOf } from '../../../protocol/kind_exchange.ts';
 import { type BucketLink, requireSuccess } from '../bucket_link.ts';
 import { bulkOf, toBuffer } from '../record.ts';
 import { findMasters, holdsKey, linkToRedis, type Topology } from './masters.ts';
 import type { RedisPlace } from './redis_url.ts';
 
-/** The answer of PEXPIRETIME for a key without expiry. */
-const LASTING: ClientReply = { type: 'integer', value: -1 };
 /** An expiry that is computed from the time left is off by the delay of its reply. */
 const INEXACT_EXPIRY_MS = 10_000;
 
@@ -25,8 +23,6 @@ export class RedisSource {
   info: string | null = null;
   /** Until the survey, the server of the URL. */
   topology: Topology;
-  /** Called for a key whose expiry is too far away to be stored. It is read as lasting. */
-  onFarExpiry: (key: CommandParts[number]) => void = () => {};
   readonly #place: RedisPlace;
   readonly #timeoutMs: number;
   /** One for each master. */
@@ -141,9 +137,7 @@ export class RedisSource {
     const sent = this.hasExactExpiry ? commands : commands.map(withoutExactExpiry);
     try {
       const replies = await this.#sendOrSplit(this.#links[master], sent);
-      return replies.map((reply, at) =>
-        commands[at][0] === 'PEXPIRETIME' ? this.#expiryOf(commands[at][1], reply) : reply,
-      );
+      return replies.map((reply, at) => (commands[at][0] === 'PEXPIRETIME' ? this.#expiryOf(reply) : reply));
     } catch (error) {
       throw this.#error(toError(error).message);
     }
@@ -174,12 +168,11 @@ export class RedisSource {
     return replies;
   }
 
-  #expiryOf(key: CommandParts[number], reply: ClientReply): ClientReply {
+  #expiryOf(reply: ClientReply): ClientReply {
     if ((reply.type !== 'integer' && reply.type !== 'big-integer') || reply.value < 0) return reply;
     const value = Number(reply.value) + (this.hasExactExpiry ? 0 : Date.now());
-    if (value <= LATEST_EXPIRY_MS) return { type: 'integer', value };
-    this.onFarExpiry(key);
-    return LASTING;
+    // A node keeps no later deadline.
+    return { type: 'integer', value: Math.min(value, Number.MAX_SAFE_INTEGER) };
   }
 
   /** Redis repeats the arguments of a command that it does not know, and that may be AUTH. */
