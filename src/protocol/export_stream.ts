@@ -9,6 +9,8 @@
  * Databases come in the order of their numbers, and keys in that of their bytes. `["failure", text]` ends a stream early.
  */
 
+import { commonPrefixLength } from '../codec/bytes.ts';
+import { Visibility } from '../kv/reads/visibility.ts';
 import type { PackedRecord } from './export_frames.ts';
 
 export type StreamFrame =
@@ -22,6 +24,15 @@ export type StreamFrame =
   | readonly ['warning', text: string]
   | readonly ['failure', text: string]
   | readonly ['end'];
+
+/** Tells whether an export would have a key, if that existed. @param patterns Those of the stream's first frame. */
+export function coverageOf(
+  prefix: Uint8Array,
+  patterns: readonly Uint8Array[] | null,
+): (key: Uint8Array) => boolean {
+  const visibility = new Visibility(patterns ?? undefined);
+  return (key) => commonPrefixLength(prefix, key) === prefix.length && visibility.shows(key);
+}
 
 /** A node's error once it cannot go on with an export. */
 export const EXPORT_LOST =

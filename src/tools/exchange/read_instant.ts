@@ -7,11 +7,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { EnvelopeError } from '../../base/errors.ts';
 import { ClientError } from '../../client/client_error.ts';
 import { byteTextOf } from '../../codec/byte_text.ts';
-import { commonPrefixLength, compareBytes } from '../../codec/bytes.ts';
-import { Visibility } from '../../kv/reads/visibility.ts';
+import { compareBytes } from '../../codec/bytes.ts';
 import { DATABASES_MAX, databaseOfBucket } from '../../protocol/databases.ts';
 import { FrameReader, unpackRecord } from '../../protocol/export_frames.ts';
-import type { StreamFrame } from '../../protocol/export_stream.ts';
+import { coverageOf, type StreamFrame } from '../../protocol/export_stream.ts';
 import { type ExportRecord, integerOf, itemsOf, type LinksOf } from '../../protocol/kind_exchange.ts';
 import { type Documents, isExportedDocument } from './documents.ts';
 import type { Link, Warn } from './export_run.ts';
@@ -47,7 +46,7 @@ export class Instant {
   readonly #streams: ShardStream[];
   /** The fields of the records with which keys name other keys, by `nameOf`. */
   readonly #links = new Map<string, ExportRecord['fields']>();
-  #visibility = new Visibility(undefined);
+  #covers = (_key: Uint8Array): boolean => true;
 
   /**
    * Close the instant after use.
@@ -126,7 +125,7 @@ export class Instant {
   /** Leaves the stream at its first key. */
   async #readLinks(stream: ShardStream): Promise<void> {
     for (let frame = await stream.advance(); frame[0] !== 'keys'; frame = await stream.advance()) {
-      if (frame[0] === 'visible') this.#visibility = new Visibility(frame[1] ?? undefined);
+      if (frame[0] === 'visible') this.#covers = coverageOf(this.#options.prefix, frame[1]);
       // The copy keeps no piece of the stream alive.
       if (frame[0] === 'links') {
         const { fields } = unpackRecord(frame[1], frame[2]);
@@ -137,13 +136,11 @@ export class Instant {
   }
 
   async *#pagesOfKey(stream: ShardStream): AsyncGenerator<Page> {
-    const { prefix, warn, linkTo } = this.#options;
+    const { warn, linkTo } = this.#options;
     const { bucket } = stream;
     const key = toBuffer(stream.key);
     const linksOf: LinksOf = (other) =>
-      commonPrefixLength(prefix, other) === prefix.length && this.#visibility.shows(other)
-        ? (this.#links.get(nameOf(bucket, other)) ?? null)
-        : 'outside';
+      this.#covers(other) ? (this.#links.get(nameOf(bucket, other)) ?? null) : 'outside';
     const kinds = this.#links.has(nameOf(bucket, key)) ? exchanges() : [];
     let count = 0;
     for (let frame = await stream.advance(); ; frame = await stream.advance()) {
