@@ -130,13 +130,15 @@ describe('RESTORE', () => {
   const restores = [
     ['RESTORE', 'b', '0', payloadOf(ValueType.bitmap, ...BITMAP)],
     ['RESTORE', 'small', '0', payloadOf(ValueType.module, ...sketchOf(1, [5]))],
+    // The log holds so large a payload itself.
+    ['RESTORE', 'large', '0', payloadOf(ValueType.module, ...sketchOf(8, Array(20_000).fill(5)))],
   ];
 
   it('takes the new forms, and refuses a set that would lose its expiries', () => {
     const client = start();
-    expect(client.pipeline(...restores)).toEqual(['OK', 'OK']);
+    expect(client.pipeline(...restores)).toEqual(['OK', 'OK', 'OK']);
     expectBitmap(client);
-    expect(client.ask('CMS.QUERY small x')).toEqual([5]);
+    expect(client.pipeline('CMS.QUERY small x', 'CMS.QUERY large x')).toEqual([[5], [5]]);
     const set = payloadOf(ValueType.expiringSet, encode.time(5000), 1, 1, string('a'));
     expect(client.ask(['RESTORE', 's', '0', set])).toContain(LASTING_MEMBERS);
   });

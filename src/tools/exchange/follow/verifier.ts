@@ -165,7 +165,7 @@ export class Verifier {
           keep(difference.key);
         };
         for await (const keys of pages) {
-          await warnOfExpiringMembers(source, keys, warn);
+          await warnOfExpiringMembers(visit.source, keys, warn);
           await this.#compareAndRepair(visit, keys, { isWritten: isDisturbed, warn, onLeft });
         }
       },
