@@ -210,3 +210,25 @@ describe('the writes of Redis', () => {
     expect((command.startsWith('L') ? lists() : sets()).join(' ')).toBe(expected);
   });
 });
+
+it("a transaction's DUMP keeps its short back lengths until all nodes are upgraded", () => {
+  const lengths = [{}, { peerRevision: OLDEST_PEER_REVISION }].map((options) => {
+    const rig = new ShardRig(3, options);
+    const client = rig.client();
+    client.ask(['XADD', 's', '1-1', 'f', 'v'.repeat(16_378)]);
+    const raw = rig.connect(1);
+    raw.ask('MULTI\r\nSET k v\r\nDUMP s\r\n');
+    return raw.askForBytes('EXEC\r\n').length;
+  });
+  expect(lengths[0] - lengths[1]).toBe(1);
+});
+
+it('a node reports a version from which libraries use its newest commands, and none with arrays', () => {
+  const client = start();
+  const versions = [
+    /redis_version:(\S+)/.exec(client.ask('INFO server'))?.[1],
+    client.ask('HELLO 2')[3],
+    client.ask(['EVAL', 'return redis.REDIS_VERSION', '0']),
+  ];
+  expect(versions).toEqual(['8.6.2', '8.6.2', '8.6.2']);
+});
