@@ -46,7 +46,8 @@ async function until<T>(rig: ShardRig, promise: Promise<T>): Promise<T> {
   let isSettled = false;
   const settle = (): boolean => (isSettled = true);
   promise.then(settle, settle);
-  while (!isSettled) {
+  for (let ms = 0; !isSettled; ms += 5) {
+    expect(ms).toBeLessThan(60_000);
     rig.run(5);
     await new Promise(setImmediate);
   }
