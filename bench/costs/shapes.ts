@@ -400,6 +400,7 @@ const LONE = `
   MONITOR; RESET
   QUIT
   BACKUP KEEP - 1
+  EXPORTS CLOSE 1 0
   STANDBY $stateDigest $stateQuestion
   SAVE
   BGSAVE

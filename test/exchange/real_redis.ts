@@ -18,11 +18,15 @@ const INTEGERS = [0, 12, 13, 127, 128, 4095, 4096, 32_768, 2 ** 23, 2 ** 31, 2n 
   `${n}`,
   `${-n}`,
 ]);
+/** In a stream, some patch releases misread it from any other server: see `BackLengths` in `src/kinds/rdb/encode.ts`. */
+export const DISPUTED = 'x'.repeat(16_378);
 const TEXTS = [
   '',
   BINARY,
   '007',
-  ...[63, 64, 126, 300, 4095, 4096, 16_378, 20_000].map((length) => 'x'.repeat(length)),
+  ...[63, 64, 126, 300, 4095, 4096].map((length) => 'x'.repeat(length)),
+  DISPUTED,
+  'x'.repeat(20_000),
 ];
 
 export const range = (count: number): number[] => Array.from({ length: count }, (_none, at) => at);
@@ -48,7 +52,7 @@ export function sampleData(since: 7 | 8 = 8): Words[] {
       at % 3 ? 'f' : 'g',
       `${at}`,
     ]),
-    ['XADD', 'stream', '300-0', ...TEXTS.flatMap((text) => ['f', text])],
+    ['XADD', 'stream', '300-0', ...TEXTS.flatMap((text) => (text === DISPUTED ? [] : ['f', text]))],
     ['XDEL', 'stream', '200-0'],
     ['XGROUP', 'CREATE', 'stream', 'busy', '0'],
     ['XGROUP', 'CREATE', 'stream', 'late', '$'],

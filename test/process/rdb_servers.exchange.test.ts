@@ -11,6 +11,7 @@ import type { BucketLink } from '../../src/tools/exchange/bucket_link.ts';
 import { runCli } from '../cli/run_cli.ts';
 import {
   contentOf,
+  DISPUTED,
   EXPIRY,
   HOST,
   LIBRARY,
@@ -128,7 +129,7 @@ describe.skipIf(!HAS_REDIS_8)('a node', () => {
     /** Returns the keys, without what the manual says that this server cannot take. */
     async function fillNode(): Promise<Buffer[]> {
       await node.ask(sampleData(since(7.4, NEVER) ? 8 : 7));
-      if (misreadsLengths) await node.ask([['XDEL', 'stream', '300-0']]);
+      if (!misreadsLengths) await node.ask([['XADD', 'stream', '*', 'f', DISPUTED]]);
       if (!since(7, 0)) await node.ask([['DEL', 'stream', 'empty stream']]);
       return Object.keys(await contentOf(node)).map(bytesOf);
     }
