@@ -44,6 +44,7 @@ const RACES: readonly (readonly [string, ...Command[]])[] = [
   [BLPOP, `RPUSH ${FAR} x`, `RENAME ${FAR} ${Q}`, POP],
   [`BRPOP ${FAR} ${Q} 0`, PUSH, POP],
   [`BRPOP ${FAR} ${Q} 0`, PUSH, `LMPOP 2 ${FAR} ${Q} LEFT`],
+  [`BRPOP a b c d e f g h ${FAR} ${Q} 0`, PUSH, POP],
   [`BLMOVE ${Q} ${FAR} LEFT LEFT 0`, PUSH, POP],
   [`BLMPOP 0 1 ${Q} LEFT COUNT 5`, PUSH, POP],
   [`BZPOPMIN ${Q} 0`, `ZADD ${Q} 1 x`, `ZPOPMIN ${Q}`],

@@ -65,10 +65,19 @@ export const READINESS: Operation = operation('readiness', {
 function partsIn(shard: ShardState | null, point: Point): readonly Point[] {
   const isHere = (part: Point): boolean => keysOf(part).every(({ key }) => hasKey(shard, key));
   if (isHere(point)) return [point];
+  return independentParts(point)?.filter(isHere) ?? [point];
+}
+
+/** The command for each of its keys alone, in the order of the keys. */
+export function partsByKey(point: Point): readonly Point[] {
+  const parts = independentParts(point);
+  if (parts !== null || !('keys' in point)) return parts ?? [point];
+  return point.keys.map((key) => ({ ...point, keys: [key] }));
+}
+
+function independentParts(point: Point): readonly Point[] | null {
   const division = operationOf(point).divide?.(point, (keys) => keys.map((_key, at) => [at]));
-  return division !== undefined && ('join' in division || division.areIndependent)
-    ? division.parts.filter(isHere)
-    : [point];
+  return division !== undefined && ('join' in division || division.areIndependent) ? division.parts : null;
 }
 
 /** Whether a blocking command has found nothing, and goes on waiting. */

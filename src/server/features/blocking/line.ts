@@ -13,6 +13,8 @@ export interface Place {
   /** When it began to wait, on this node's monotonic clock. */
   readonly sinceMs: number;
   readonly lines: Line[];
+  /** If it waits for many keys: what it asks of each. */
+  readonly parts: Map<Line, Point[]> | null;
   lapsesAtMs: number;
   /** The number of its call. Calls are numbered from 1, in order; 0 means not called. */
   call: number;

@@ -7,8 +7,10 @@
  * a sleeping client's outcome is never unknown. Lines only decide order: they are not replicated, and nodes join a new leader's again.
  */
 
+import { addTo } from '../../../base/add_to.ts';
 import { toError } from '../../../base/errors.ts';
 import { rarely } from '../../../base/rare.ts';
+import { size } from '../../../base/sizes.ts';
 import { hasKey } from '../../../codec/slots.ts';
 import type { Clock, Timer } from '../../../io/clock.ts';
 import { keysOf } from '../../../kv/operations/operation.ts';
@@ -17,6 +19,7 @@ import { lentStoreKey } from '../../../kv/records/key_space.ts';
 import { itemsOf } from '../../../kv/requests/division.ts';
 import { bytesOfFields, type OfKey, type PointRead } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
+import { partsByKey } from '../../../kv/transactions/readiness.ts';
 import type { Index, Term } from '../../../log/entry.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
@@ -30,6 +33,8 @@ export const CALL_MS = 250;
 /** A place is dropped unless its node renews it. */
 const LAPSE_MS = 5000;
 const SWEEP_MS = 50;
+/** A waiter with more keys is tried on a line's own key first. Trying all its keys in each of its lines would cost their square. */
+const FEW_KEYS = size('few-awaited-keys', 8, 1);
 
 export interface WaitingLinesOptions {
   readonly clock: Clock;
@@ -146,6 +151,8 @@ export class WaitingLines {
   #add(node: NodeId, { ticket, request, ageMs }: LineMessage & { type: 'join' }): Place {
     const { clock, hosted } = this.#options;
     const { stateMachine, log } = hosted;
+    const keys = awaitedKeys(request);
+    const parts = keys.length > FEW_KEYS.value ? partsByKey(request) : null;
     const place: Place = {
       node,
       ticket,
@@ -153,17 +160,19 @@ export class WaitingLines {
       requestBytes: bytesOfFields(request),
       sinceMs: clock.monotonicMs() - ageMs,
       lines: [],
+      parts: parts && new Map(),
       lapsesAtMs: 0,
       call: 0,
       calledAtMs: 0,
       isComing: false,
       attemptIndex: null,
     };
-    for (const key of awaitedKeys(request)) {
+    for (const [at, key] of keys.entries()) {
       if (!hasKey(stateMachine.shard, key.key)) continue;
       const name = lineName(key);
       const line = this.#lines.get(name) ?? new Line(name, key, log.lastIndex);
       this.#lines.set(name, line);
+      if (parts !== null && place.parts !== null) addTo(place.parts, line, parts[at]);
       if (line.places.has(place)) continue;
       line.places.add(place);
       place.lines.push(line);
@@ -263,11 +272,28 @@ export class WaitingLines {
       const { appliedIndex } = replica;
       if (line.isStale || line.checkedIndex < Math.min(appliedIndex, line.addedIndex)) {
         [line.isStale, line.isChecking] = [false, true];
-        this.#tryPage({ line, places: line.oldestFirst(), appliedIndex, next: 0 });
+        this.#begin({ line, places: line.oldestFirst(), appliedIndex, next: 0 });
       }
     }
     this.onReviewed();
   };
+
+  /** The attempt of a waiter with many keys may still lock them all, and `#findsNothingIn` cannot read a locked key. */
+  #begin(check: Check): void {
+    const { stateMachine, router } = this.#options.hosted;
+    const { bucket, key } = check.line;
+    const isWide = check.places.some(({ parts }) => parts !== null);
+    const read: PointRead | null = isWide ? { type: 'exists', bucket, keys: [key] } : null;
+    if (read === null || stateMachine.shardRefusal(read) === null) this.#tryPage(check);
+    else router.route([read], () => this.#tryPageLater(check));
+  }
+
+  #tryPageLater(check: Check): void {
+    this.#later(() => {
+      this.#tryPage(check);
+      this.#review();
+    });
+  }
 
   /** Tries the next sleepers, after the called waiters whose pops the store does not show yet. */
   #tryPage(check: Check): void {
@@ -284,7 +310,7 @@ export class WaitingLines {
     let bytes = tried.reduce((sum, { requestBytes }) => sum + requestBytes, 0);
     while (check.next < places.length && tried.length < CHECKED_WAITERS.value && bytes <= CHECKED_BYTES) {
       const place = places[check.next++];
-      if (!this.#isCallable(place)) continue;
+      if (!this.#isCallable(place) || this.#findsNothingIn(line, place)) continue;
       tried.push(place);
       bytes += place.requestBytes;
     }
@@ -307,6 +333,15 @@ export class WaitingLines {
     }
   }
 
+  /** If another of its keys has something for it, that key's line calls it. False in case of doubt. */
+  #findsNothingIn(line: Line, { parts }: Place): boolean {
+    const { stateMachine, replica } = this.#options.hosted;
+    const requests = parts?.get(line)?.map((request) => ({ request }));
+    if (requests === undefined || !replica.servesReads) return false;
+    const result = stateMachine.readAt(readinessOf(line, requests), 0);
+    return result?.type === 'list' && result.items.every((flag) => flag.type === 'flag' && !flag.value);
+  }
+
   #onTried(check: Check, tried: readonly Place[], result: Result): void {
     const { hosted, send } = this.#options;
     const flags = itemsOf(result);
@@ -318,12 +353,7 @@ export class WaitingLines {
     }
     if (flags.length < tried.length || check.next === check.places.length)
       this.#endCheck(check.line, check.appliedIndex);
-    else {
-      this.#later(() => {
-        this.#tryPage(check);
-        this.#review();
-      });
-    }
+    else this.#tryPageLater(check);
   }
 
   #endCheck(line: Line, checkedIndex: Index): void {
