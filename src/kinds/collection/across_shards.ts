@@ -12,10 +12,11 @@ import {
   runPoint,
 } from '../../kv/operations/operation.ts';
 import { nested } from '../../kv/operations/request_codec.ts';
+import { nameOf } from '../../kv/records/key_name.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
 import { OK } from '../../kv/requests/answers.ts';
-import { bytesOf, type Division, type Grouping } from '../../kv/requests/division.ts';
+import { bytesOf, type Division, type Grouping, pick } from '../../kv/requests/division.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey, Point } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
@@ -81,9 +82,11 @@ export const ACROSS_SHARDS = [
 export function divideByCopying(point: Point, group: Grouping): Division {
   const named = keysOf(point);
   const [{ bucket, key }] = named;
-  const others = group(named.map((one) => one.key))
+  // A key that the command names several times is copied once.
+  const distinct = [...new Map(named.map((one) => [nameOf(one.key), one.key])).values()];
+  const others = group(distinct)
     .filter((positions) => !positions.includes(0))
-    .flatMap((positions) => positions.map((at) => named[at].key));
+    .flatMap((positions) => pick(distinct, positions));
   return {
     parts: others.map((other) => ({ type: 'dump', bucket, key: other })),
     next(results) {
