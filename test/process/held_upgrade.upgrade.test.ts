@@ -105,7 +105,7 @@ async function expectUpgrade(cluster: ProcessCluster, stage: string): Promise<vo
 }
 
 async function expectNoNewCommand(client: Redis): Promise<void> {
-  await expect(client.expireat('d', 253_402_300_799)).rejects.toThrow('finish the upgrade first');
+  await expect(client.expireat('d', 253_402_300_799)).rejects.toThrow('invalid expire time');
 }
 
 /** A node takes its lock, and draws an identity if it has none, before it opens the data. */
