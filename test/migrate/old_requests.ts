@@ -1,4 +1,5 @@
 /** Makes the requests that earlier releases logged. */
+import { withoutAnswers } from '../../src/kinds/json/command_parts.ts';
 import { decodeRequest, encodeRequest } from '../../src/kv/operations/request_codec.ts';
 import type { Request } from '../../src/kv/requests/request.ts';
 import '../../src/migrate/index.ts';
@@ -25,6 +26,7 @@ function beforeRevision21(request: Request): Request {
     const { migrates: _, text, ...rest } = request;
     return { ...rest, text: JSON.stringify({ ...JSON.parse(text), rules: 1 }) };
   }
+  if ('answers' in request && request.answers === 'exact') return withoutAnswers(request);
   const { isLoaded: _isLoaded, isLong: _isLong, ...rest } = request as Request & Record<string, unknown>;
   return rest as Request;
 }

@@ -1,14 +1,15 @@
-/** What this version refuses of release 1.2.0, and that the advice in each refusal works. */
+/** What this version refuses of earlier releases, and that the advice in each refusal works. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { open } from '../../src/index.ts';
-import { release } from '../earlier.ts';
+import { lastRelease, release } from '../earlier.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
-const RELEASE = await release('1.2.0');
+const RELEASE = await lastRelease();
+const WITH_GROUPS = await release('1.2.0');
 const PATIENCE = { timeout: 60_000 };
 
 async function prepare(nodes: number, options: readonly string[] = []): Promise<ProcessCluster> {
@@ -28,9 +29,9 @@ function send(cluster: ProcessCluster, port: number, ...lines: string[]) {
   });
 }
 
-describe.skipIf(!RELEASE.isBuilt)('release 1.2.0', () => {
-  it('is refused beside this version, keeps its hold, and is upgraded by a full restart', async () => {
-    const hold = ['--hold-revision', '16'];
+describe.skipIf(!RELEASE.isBuilt)('the last release', () => {
+  it('is refused while it is held at a lower revision, keeps its hold, and is upgraded by a full restart', async () => {
+    const hold = ['--hold-revision', '20'];
     const cluster = await prepare(3, hold);
     const [first, , last] = cluster.ports;
     const status = async (port: number) => Object.fromEntries((await cluster.info(port)) ?? []);
@@ -45,7 +46,7 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.2.0', () => {
     for (const port of [first, last])
       await expect
         .poll(async () => JSON.stringify(await status(port)), PATIENCE)
-        .toMatch(/has peer revision 16, and the version of node 3 needs 21: start node 3 with its previous/);
+        .toMatch(/has peer revision 20, and the version of node 3 needs 21: start node 3 with its previous/);
     await send(cluster, first, 'HSET a g 2', 'HSET b g 2');
 
     await cluster.end(last, 'SIGKILL');
@@ -53,7 +54,7 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.2.0', () => {
     cluster.start(last, RELEASE.program);
     await send(cluster, last, 'HSET a h 3', 'HSET b h 3');
     for (const port of cluster.ports)
-      expect(await status(port)).toMatchObject({ common_peer_revision: '16', held_peer_revision: '16' });
+      expect(await status(port)).toMatchObject({ common_peer_revision: '20', held_peer_revision: '20' });
 
     await Promise.all(cluster.ports.map((port) => cluster.end(port, 'SIGKILL')));
     cluster.options = [];
@@ -64,13 +65,15 @@ describe.skipIf(!RELEASE.isBuilt)('release 1.2.0', () => {
     }
     expect(cluster.log).not.toMatch(/state-diverged|node-failed/);
   });
+});
 
+describe.skipIf(!WITH_GROUPS.isBuilt)('release 1.2.0', () => {
   it('may have stored a second group, which keeps the node from starting until it is taken out whole', async () => {
     const cluster = await prepare(1);
     const [port] = cluster.ports;
     const [data, store] = [`node-${port}`, 'store'].map((name) => join(cluster.directory, name));
     const program = join(import.meta.dirname, 'fixed_group_node.mjs');
-    const writer = spawn(process.execPath, [program, RELEASE.directory, data, `${port}`]);
+    const writer = spawn(process.execPath, [program, WITH_GROUPS.directory, data, `${port}`]);
     onTestFinished(() => void writer.kill('SIGKILL'));
     await send(cluster, port, 'SET first 1', 'GROUP 2', 'SET flushed 2', 'FLUSH', 'SET logged 3');
     writer.kill('SIGKILL');

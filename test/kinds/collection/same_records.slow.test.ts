@@ -132,6 +132,7 @@ describe('a log over all kinds', () => {
     const version = { ...THIS_VERSION };
     for (const path of [
       'kinds/index',
+      'migrate/index',
       'lsm/store',
       'kv/state_machine',
       'kv/state_digest',
