@@ -143,6 +143,15 @@ describe('RESTORE', () => {
     expect(client.ask(['RESTORE', 's', '0', set])).toContain(LASTING_MEMBERS);
   });
 
+  it('takes a bitmap whose payload goes into the log', () => {
+    const client = start();
+    const heads = Array.from({ length: 20 }, (_none, at) => words16(at, 8191));
+    const portable = [words16(1, 0, 0, 0, 0, 0, 12_346, 0, 20, 0), ...heads, Buffer.alloc(80)];
+    const value = [encode.length(20 * 8192), string(bytesOf(...portable, Buffer.alloc(20 * 8192, 1)))];
+    const restore = ['RESTORE', 'b', '0', payloadOf(ValueType.bitmap, ...value)];
+    expect(client.pipeline(restore, 'BITCOUNT b')).toEqual(['OK', 20 * 8192]);
+  });
+
   it('refuses them until all nodes are upgraded, as CMS.INCRBY does a negative increment', () => {
     const client = new ShardRig(3, { peerRevision: OLDEST_PEER_REVISION }).client();
     expect(client.pipeline('CMS.INITBYDIM c 5 2', 'CMS.INCRBY c a 2')).toEqual(['OK', [2]]);

@@ -7,6 +7,7 @@
  */
 
 import { toError } from '../../base/errors.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { isPointWrite, runPoint } from '../../kv/operations/operation.ts';
 import { nested } from '../../kv/operations/request_codec.ts';
@@ -98,6 +99,8 @@ export function restorePacked(commands: () => Commands): Definition {
 export function checkType(payload: Uint8Array, context: CommandContext): Invalid | null {
   const [type] = payload;
   if (type !== ValueType.module && laterRevision(payload) !== null) return null;
+  if (type >= ValueType.bitmap && type <= ValueType.expiringSet && mayUse(context, PeerRevision.Redis812))
+    return null;
   if (type > ValueType.stream5) return invalid(describeDamage(`the type ${type} is not supported`));
   if (type !== ValueType.module) return null;
   if (payload[1] !== LENGTH_64) return invalid(BAD_FORMAT);

@@ -45,6 +45,7 @@ const LEFT_OUT: Readonly<Record<string, Test>> = {
   'the server decides where a page or a trim ends': like(/^[HSZ]?SCAN |^X(ADD|TRIM) .* ~ /s),
   'our sums are exact in decimal': like(/^H?INCRBYFLOAT /),
   'Redis overflows': like(/^BITFIELD .* (SAT|FAIL) .* -\d{19}\b|^DECRBY .* -9223372036854775808$/s),
+  'Redis counts downwards only from 8.12': like(/^CMS.INCRBY .* -\d$/s),
   'Redis reports more fields': like(/^XINFO STREAM /),
   'Redis checks that the entry exists': like(/^XIDMPRECORD /),
   'Redis refuses a weight that is empty or begins with a blank': (text, stored) =>
