@@ -26,6 +26,8 @@ function beforeRevision21(request: Request): Request {
     const { migrates: _, text, ...rest } = request;
     return { ...rest, text: JSON.stringify({ ...JSON.parse(text), rules: 1 }) };
   }
+  if (request.type === 'vindex-create') return { ...request, type: 'index-create' };
+  if (request.type === 'vindex-drop') return { ...request, type: 'index-drop' };
   if ('answers' in request && request.answers === 'exact') return withoutAnswers(request);
   const { isLoaded: _isLoaded, isLong: _isLong, ...rest } = request as Request & Record<string, unknown>;
   return rest as Request;
