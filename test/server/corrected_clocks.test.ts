@@ -389,7 +389,7 @@ it('finds a document with a far deadline', () => {
   const rig = new ClockRig(1);
   rig.ask('FT.CREATE i SCHEMA t TAG');
   for (const [key, ms] of Object.entries({ a: 2 ** 48 + 1, b: Number.MAX_SAFE_INTEGER }))
-    rig.ask(`HSET ${key} t x`, `PEXPIREAT ${key} ${ms}`);
+    expect(rig.ask(`HSET ${key} t x`, `PEXPIREAT ${key} ${ms}`)).toEqual([1, 1]);
   expect(rig.ask('FT.SEARCH i @t:{x} NOCONTENT')[0][0]).toBe(2);
 });
 
