@@ -1,3 +1,10 @@
+/**
+ * Makes the leader prune the expiry index (`kv/expiry/expiry_index.ts`), one tick at a time.
+ *
+ * Pruning starts after a quiet interval and pauses under load, so that it does not compete with clients. The position is not
+ * stored: a new leader starts from the beginning.
+ */
+
 import type { Write } from '../kv/requests/request.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { Index } from '../log/entry.ts';

@@ -1,3 +1,21 @@
+/**
+ * Decides whether the other end of a peer connection belongs to the cluster.
+ *
+ * Each node has a key pair, and proves its key on every connection (`key_exchange.ts`). A node records a member's public key
+ * before it first admits that member, and passes the keys that it knows on to its peers. So the members of an open cluster
+ * know each other long before anybody sets a password. Nothing secret is shared, and a key is tied to one id, so it is of no use
+ * once that member is removed.
+ *
+ * A node is **guarded** once clients need a login. It then talks only to a peer that proves its recorded key, the cluster secret
+ * or a node's certificate. A new node without the last two logs in, and so gets its key recorded (`discovery/introduction.ts`).
+ *
+ * A member that was down while a node joined has no key of it, and may need it for a majority. So each peer gives a node a
+ * **voucher** for each other member: the node's id and key, signed with the secret on which that peer and that member agree.
+ *
+ * The founders of a restored cluster are guarded before they have met. They share the users of their backup, whose password
+ * hashes have random salts. That **seed** signs the voucher of a founder that has no key recorded.
+ */
+
 import type { NodeId } from '../../raft/message.ts';
 import { type NodeOptions, secretsOf } from '../options/node_options.ts';
 import type { Dialled } from '../options/security.ts';

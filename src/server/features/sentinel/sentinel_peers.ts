@@ -1,3 +1,10 @@
+/**
+ * What the sentinels of a cluster share. A client asks one node, connects to the master that it names, and listens at any of
+ * them. So every node must learn under which name it has asked.
+ *
+ * The message is `[64, sentinel port or 0, names]`.
+ */
+
 import { decodeList, decodeNumber, decodeText } from '../../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { NodeOptions } from '../../options/node_options.ts';
