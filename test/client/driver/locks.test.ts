@@ -12,6 +12,23 @@ async function held() {
 }
 
 describe('a lock', () => {
+  it('is waited for while one node after another dies', async () => {
+    const stage = new Stage(5);
+    const db = await stage.connect();
+    const dead = new Set<number>();
+    stage.onHello = (seen) => (dead.has(seen.node) ? seen.connection.close() : stage.welcome(seen));
+    stage.onRequest = ({ request: { body }, node, connection, answer }) => {
+      if (dead.size === 4) answer(body.case === 'awaitChange' ? NOT_OK : OK);
+      else if (body.case !== 'awaitChange') answer({ case: 'result', value: { value: Uint8Array.of(1) } });
+      else
+        stage.seams.clock.after(1000, () => {
+          dead.add(node);
+          connection.close();
+        });
+    };
+    expect((await stage.until(db.lock('l'))).isHeld).toBe(true);
+  });
+
   it('renews itself every third of its time to live, until a renewal is refused', async () => {
     const { stage, lock } = await held();
     await stage.pass(1000);

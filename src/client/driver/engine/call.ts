@@ -29,7 +29,7 @@ const RETRY: Backoff = { firstMs: 5, lastMs: 200 };
 /** A node that does not lead has the call because the leader has failed. It finds the next one sooner than the map tells. */
 const DETOUR_TICKS = 4;
 
-/** A call may itself be what ends its nodes. So it fails at the next loss after this many of them have died with it. */
+/** A call may itself be what ends its nodes. Once this many have died while they had it, it fails at the next lost connection. */
 const DEATHS_MAX = 2;
 /** Losses within this time have one cause, such as the end of all nodes. */
 const ONE_OUTAGE_MS = 100;
@@ -219,7 +219,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
       });
   }
 
-  /** Notes the loss of the attempt's connection. Streams and blocking commands only wait at their nodes, and outlive any number. */
+  /** Notes the loss of the attempt's connection. Streams, blocking commands and waits for a lock outlive any number of losses. */
   #mayOutliveLoss(): boolean {
     if (isStream(this.body) || isWaiting(this.body)) return true;
     const { pool, seams } = this.#context;
@@ -374,5 +374,6 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
 }
 
 function isWaiting(body: Body<Kind>): boolean {
+  if (body.case === 'awaitChange') return true;
   return Boolean(body.case === 'relay' ? body.value.spareMs : body.case === 'command' && body.value.waitMs);
 }
