@@ -28,6 +28,18 @@ export function replyAfterDefect(
   );
 }
 
+/**
+ * For a task that only reads, and makes its reply in a later turn. No caller is left there to contain a defect.
+ * @throws the error, if it cannot be contained.
+ */
+export function replyOrDefect(makeReply: () => Reply): Reply {
+  try {
+    return makeReply();
+  } catch (error) {
+    return plainAnswer(defectResult(error, 'reply'));
+  }
+}
+
 function mayHaveChanged(command: ClientCommand, request: Request | null): boolean {
   if (request?.type === 'script') return request.mode === 'write';
   if (request !== null) return isWrite(request);

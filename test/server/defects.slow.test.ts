@@ -1,6 +1,7 @@
 /** A defect in a request's code fails that request, on each way in. The node lives, frees what the request held, and serves others. */
 
 import { beforeAll, describe, expect, it } from 'vitest';
+import { Rights } from '../../src/access/rights.ts';
 import { assert } from '../../src/base/assert.ts';
 import { raiseMemoryAlarm } from '../../src/base/memory_alarm.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -8,13 +9,17 @@ import { defectLog } from '../../src/io/defect_log.ts';
 import type { LogFields } from '../../src/io/logger.ts';
 import { findOperation } from '../../src/kv/operations/operation.ts';
 import type { Reading } from '../../src/kv/records/reading.ts';
+import type { Result } from '../../src/kv/requests/result.ts';
 import { SLICE_COST } from '../../src/kv/slices.ts';
+import type { Work } from '../../src/kv/work.ts';
 import { Store } from '../../src/lsm/store.ts';
 import { Raft } from '../../src/raft/raft.ts';
 import { Sandbox } from '../../src/script/sandbox/sandbox.ts';
 import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { MAINTENANCE } from '../../src/server/features/maintenance/index.ts';
 import { PERSISTENCE } from '../../src/server/features/persistence/index.ts';
+import { PubSub } from '../../src/server/features/pubsub/pubsub.ts';
+import { Subscriptions } from '../../src/server/features/pubsub/subscriptions.ts';
 import { Relay } from '../../src/server/frontends/relay/relay.ts';
 import { ProxyRig } from '../proxy/rig.ts';
 import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
@@ -62,6 +67,29 @@ function watchResources(rig: ShardRig): () => void {
   };
 }
 
+function raiseAlarmIn(type: 'search' | 'get-many', trait: 'sources' | 'run'): void {
+  const right = findOperation(type)?.[trait] as (...args: unknown[]) => unknown;
+  plantInOperation(type, trait, (...args: unknown[]) => {
+    raiseMemoryAlarm();
+    return right(...args);
+  });
+}
+
+/** Gives a task of pub/sub answers that it cannot read. */
+function plantInPolls(): void {
+  const { ask } = PubSub.prototype;
+  plant(PubSub.prototype, 'ask', function (this: PubSub, ...[question, done]: Parameters<typeof ask>) {
+    ask.call(this, question, () => done?.([null as never], []));
+  });
+}
+
+function answering(result: Result): () => Work<Result> {
+  return function* () {
+    yield 1;
+    return result;
+  };
+}
+
 function* failLater(reading: Reading) {
   reading.hold(1000);
   yield;
@@ -91,6 +119,8 @@ const CASES: Record<string, readonly [plantIt: () => void, command: string | str
   reply: [() => plantInReply('HLEN'), 'HLEN h'],
   interpreter: [() => plant(Sandbox.prototype, 'takeResult'), ['EVAL', 'return 1', '0']],
   compiler: [() => plant(Sandbox.prototype, 'compile'), ['SCRIPT', 'LOAD', 'return 2']],
+  'list of channels at each node': [() => plant(Subscriptions.prototype, 'list'), 'PUBSUB CHANNELS'],
+  'count of subscribers at each node': [() => plant(Subscriptions.prototype, 'count'), 'PUBSUB NUMSUB c'],
 };
 
 const ON_SHARDS: typeof CASES = {
@@ -280,6 +310,36 @@ describe.each([1, 2])('with %i shards', (shards) => {
     expect(ways.follower.pipeline(words, 'HGET h f')).toEqual([FAILED, 'v']);
     expect(stages).not.toEqual([]);
     expectAllFreed();
+  });
+
+  if (shards > 1)
+    it('a memory alarm while a search pins its shards leaves no pin', () => {
+      const [, expectAllFreed] = [expectDefects(), watchResources(rig)];
+      raiseAlarmIn('search', 'sources');
+      expect(ways.follower.ask('FT.SEARCH i *')).toEqual(FAILED);
+      expectAllFreed();
+    });
+
+  it('a memory alarm spares a read that has all its answers', () => {
+    expectDefects();
+    raiseAlarmIn('get-many', 'run');
+    expect(ways.follower.ask(`MGET ${A} ${B}`)).toEqual(['a', 'b']);
+  });
+
+  it.each<[string, () => void]>([
+    ['TRAFFIC BIGKEYS', () => plant(Rights.prototype, 'mayRead')],
+    ['PUBSUB CHANNELS', plantInPolls],
+    ['PUBSUB NUMSUB c', plantInPolls],
+    [
+      'INFO search',
+      () =>
+        plantInOperation('search', shards > 1 ? 'combine' : 'scan', answering({ type: 'list', items: [] })),
+    ],
+  ])('a defect in the reply to %s, which comes in a later turn, fails only that', (line, plantIt) => {
+    expectDefects();
+    plantIt();
+    expect(ways.leader.pipeline(line, 'PING')).toEqual([FAILED, 'PONG']);
+    rig.expectNoFailure();
   });
 
   it("a defect in a connection's own work closes only that connection", () => {

@@ -142,7 +142,10 @@ function simulatedDelayOf({ batch: [{ type }] }: Call): number {
   return (type === 'search-pin' || type === 'search-pinned') && maybe('slow-scan') ? LATE_SEARCH_MS : 0;
 }
 
-/** Makes a defect the result of a task that stores nothing. A memory alarm is one too. */
+/**
+ * Makes a defect the result of a task that stores nothing. A memory alarm ends the task in the same way, instead of its next step.
+ * The task first gets the results of its last step, since they may name pins that only it can close.
+ */
 export function* orDefect<T>(task: Task<T>, stage: Stage = 'shards'): Task<T | Result> {
   const alarms = memoryAlarms;
   try {
@@ -150,8 +153,8 @@ export function* orDefect<T>(task: Task<T>, stage: Stage = 'shards'): Task<T | R
     while (next.done !== true) {
       let results: readonly (readonly Result[])[];
       try {
-        results = yield next.value;
         if (memoryAlarms !== alarms) throw outOfMemory();
+        results = yield next.value;
       } catch (alarm) {
         // The task must free what it holds. The alarm may also come from an outer call of this function.
         next = task.throw(alarm);

@@ -201,9 +201,10 @@ export class InstantScans {
       if (answer.type === 'pieces') sources.push(...answer.sources);
     });
     const result = yield* orDefect(scan);
-    const isValid = !isError(result) && (validate === null || (yield* validate(result, starts)));
-    if (isValid) return result;
+    const isValid = !isError(result) && (validate === null || (yield* orDefect(validate(result, starts))));
+    if (isValid === true) return result;
     for (const source of sources) closeAnswer(source);
+    if (isValid !== false) return isValid;
     return isError(result) && !hasReason(result, 'locks-late') ? result : null;
   }
 }

@@ -7,6 +7,7 @@ import { utf8 } from '../../../codec/bytes.ts';
 import { type IndexInfo, infoOf } from '../../../kinds/search/answer/inspect.ts';
 import { FIELD_TYPES, type FieldDefinition, ftIndexes } from '../../../kinds/search/define/definition.ts';
 import { valueOfResult } from '../../../kinds/search/values.ts';
+import type { Result } from '../../../kv/requests/result.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { routeAside } from '../../cluster/pipeline.ts';
@@ -34,8 +35,8 @@ export function asksForSearch(args: readonly Uint8Array[]): boolean {
 
 export class SearchSections {
   readonly #parts: Parts;
-  /** For a client's next INFO. */
-  readonly #fetched = new WeakMap<ClientState, IndexTotals>();
+  /** What each index has answered, for a client's next INFO. The handler decodes it, since a defect there fails only that INFO. */
+  readonly #fetched = new WeakMap<ClientState, readonly Result[]>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -48,9 +49,9 @@ export class SearchSections {
     this.#fetched.delete(client);
     if (catalogue === null) return null;
     const left = ftIndexes(catalogue);
-    const totals = new IndexTotals();
+    const answers: Result[] = [];
     if (left.length === 0) {
-      this.#fetched.set(client, totals);
+      this.#fetched.set(client, answers);
       return null;
     }
     return (done) => {
@@ -65,13 +66,13 @@ export class SearchSections {
         if (isOver) return;
         const index = left.pop();
         if (index === undefined) {
-          this.#fetched.set(client, totals);
+          this.#fetched.set(client, answers);
           end();
           return;
         }
         routeAside(shards, { ...INFO_READ, bucket: index.bucket, words: [utf8(index.name)] }, (result) => {
           if (result.type === 'list') {
-            totals.add(infoOf(valueOfResult(result)));
+            answers.push(result);
             clock.later(next);
           } else if (!isOver) end();
         });
@@ -84,8 +85,10 @@ export class SearchSections {
     const { searchUse: use, clients } = this.#parts;
     const queries = clients.statistics.all.filter(({ name }) => QUERIES.includes(name));
     // At EXEC, the transaction may have changed the indexes.
-    const totals = client.lastCommand === 'info' ? this.#fetched.get(client) : undefined;
+    const answers = client.lastCommand === 'info' ? this.#fetched.get(client) : undefined;
     this.#fetched.delete(client);
+    const totals = answers && new IndexTotals();
+    for (const answer of answers ?? []) totals?.add(infoOf(valueOfResult(answer)));
     const cursors = use.openCursors().length;
     return {
       ...totals?.sections(),

@@ -15,6 +15,7 @@ import { size } from '../../../base/sizes.ts';
 import { concatBytes, utf8 } from '../../../codec/bytes.ts';
 import type { Clock, Timer } from '../../../io/clock.ts';
 import type { Logger } from '../../../io/logger.ts';
+import { defectResult } from '../../../kv/requests/defect.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { SLICE_COST } from '../../../kv/slices.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
@@ -183,10 +184,15 @@ export class Delivery {
       case 'last':
         yield 1;
         return [this.#gaps.lastMessageOf(question.node)];
-      case 'count':
-        return [yield* subscriptions.count(question.scope, question.names)];
       default:
-        return [yield* subscriptions.list(question.scope, question.pattern)];
+        // Every node answers these, so a defect that is not contained would end all of them.
+        try {
+          return question.type === 'count'
+            ? [yield* subscriptions.count(question.scope, question.names)]
+            : [yield* subscriptions.list(question.scope, question.pattern)];
+        } catch (error) {
+          return [defectResult(error, 'read')];
+        }
     }
   }
 

@@ -5,6 +5,7 @@ import { nameOf } from '../../../kv/records/key_name.ts';
 import { bytesOf, countOf, itemsOf } from '../../../kv/requests/division.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
+import { replyOrDefect } from '../../../protocol/defects.ts';
 import { codedReply, errorReply, failureReply, type Reply, replyOf } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { Clients } from '../../clients/clients.ts';
@@ -96,19 +97,30 @@ function ask(
   else pubsub.delivery.add(question, (answer) => done([answer]));
 }
 
+/** The first error among the answers is the reply. */
+function replyTo(answers: readonly Result[], makeReply: () => Reply): Reply {
+  return replyOrDefect(() => {
+    const error = answers.find(({ type }) => type === 'error');
+    return error === undefined ? makeReply() : plainAnswer(error);
+  });
+}
+
 function countSubscribers(scope: Scope): TaskHandler<PubSubParts> {
   return (names, client, { pubsub }, done) => {
     const items: Reply[] = [];
     const countFrom = (first: number): void => {
       const some = names.slice(first, first + COUNTED_AT_ONCE);
       ask(pubsub, client, { type: 'count', scope, names: some }, (answers) => {
-        for (const [at, name] of some.entries())
-          items.push(
-            replyOf(name),
-            replyOf(answers.reduce((sum, one) => sum + countOf(itemsOf(one)[at]), 0)),
-          );
-        if (first + some.length < names.length) countFrom(first + some.length);
-        else done({ type: 'array', items });
+        const reply = replyTo(answers, () => {
+          for (const [at, name] of some.entries())
+            items.push(
+              replyOf(name),
+              replyOf(answers.reduce((sum, one) => sum + countOf(itemsOf(one)[at]), 0)),
+            );
+          return { type: 'array', items };
+        });
+        if (reply.type !== 'error' && first + some.length < names.length) countFrom(first + some.length);
+        else done(reply);
       });
     };
     countFrom(0);
@@ -117,10 +129,9 @@ function countSubscribers(scope: Scope): TaskHandler<PubSubParts> {
 
 function listNames(scope: Scope, reply: (names: Uint8Array[]) => Reply): TaskHandler<PubSubParts> {
   return ([pattern = null], client, { pubsub }, done) =>
-    ask(pubsub, client, { type: 'list', scope, pattern }, (answers) => {
-      const error = answers.find(({ type }) => type === 'error');
-      done(error === undefined ? reply(distinctNames(answers)) : plainAnswer(error));
-    });
+    ask(pubsub, client, { type: 'list', scope, pattern }, (answers) =>
+      done(replyTo(answers, () => reply(distinctNames(answers)))),
+    );
 }
 
 function distinctNames(answers: readonly Result[]): Uint8Array[] {

@@ -3,6 +3,7 @@
 import { fromUtf8 } from '../../../codec/bytes.ts';
 import type { OfKey } from '../../../kv/requests/request.ts';
 import { integerIn } from '../../../protocol/arguments.ts';
+import { replyOrDefect } from '../../../protocol/defects.ts';
 import { errorReply, failureReply, type Plain, type Reply, replyOf } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { Handler, Services, TaskHandler } from '../feature.ts';
@@ -51,7 +52,9 @@ export const trafficBigKeys: TaskHandler<TrafficParts> = ([word], client, { bigK
   if (count === null) done(BAD_COUNT);
   else
     bigKeys.refresh(() =>
-      done(readableRows(bigKeys.biggest, count, client, ({ type, bytes }) => [type, bytes])),
+      done(
+        replyOrDefect(() => readableRows(bigKeys.biggest, count, client, ({ type, bytes }) => [type, bytes])),
+      ),
     );
 };
 
