@@ -82,7 +82,7 @@ describe('a cluster that has lost its disks, and came back empty', () => {
     const { site, name } = lost();
     expect(() => site.history.fetch()).toThrow(ASKS);
     expect(() => site.history.fetch(site.history.nowMs)).toThrow(
-      new RegExp(`${name}  \\d+ to \\d+, a base of \\d+ bytes, \\d+ log entries in all\n  \\w+  \\d+ to`),
+      new RegExp(`${name}  \\d+ to \\d+, a base of \\d+ bytes, revisions up to \\d+\n  \\w+  \\d+ to`),
     );
   });
 

@@ -7,7 +7,7 @@ import type { Steps } from '../../io/steps.ts';
 import type { BaseObject, LogObject } from './contents.ts';
 import { describeUnbased, holesOf, nameBefore, unbasedOf } from './damage.ts';
 import type { HistoryStore } from './history_store.ts';
-import { entriesUpTo, type Line, linesNamed, linesOf, originOf, partsOf } from './lines.ts';
+import { type Line, linesNamed, linesOf, originOf, partsOf } from './lines.ts';
 import { baseName, FOLDERS, logName, parseStamp } from './names.ts';
 import { basesOf, type Moment, namesOf, type Outline, spansOf } from './outline.ts';
 
@@ -85,7 +85,9 @@ export function* describeLines(store: HistoryStore, lines: readonly Line[], form
       base
         ? `a base of ${formatBytes(base.files.reduce((sum, { bytes }) => sum + bytes, 0))}`
         : 'a damaged base',
-      ...(last?.positions.length ? [`${entriesUpTo(last.positions)} log entries in all`] : []),
+      ...(last?.positions.length
+        ? [`revisions up to ${Math.max(...last.positions.map(({ index }) => index))}`]
+        : []),
     ];
     rows.push(
       `  ${line.name}  ${formatTime(firstMsOf(line))} to ${formatTime(lastMoment.timeMs)}, ${size.join(', ')}`,

@@ -67,8 +67,9 @@ export function linesNamed(lines: readonly Line[], name: string): Line[] {
   );
 }
 
-export function entriesUpTo(positions: readonly Position[]): number {
-  return positions.reduce((sum, { index }) => sum + index, 0);
+/** Rises with each entry. It is no count, since a restore skips indices, and it may then be above 2^53. */
+export function sumOfIndices(positions: readonly Position[]): bigint {
+  return positions.reduce((sum, { index }) => sum + BigInt(index), 0n);
 }
 
 /** The history of a cluster that was restored from this state has a name that begins with these digits. */
@@ -111,7 +112,7 @@ function* compare(store: HistoryStore, earlier: Tip, later: Tip): Steps<[Kinship
       yield* positionsOf(store, earlier.lastMoment),
       yield* positionsOf(store, later.lastMoment),
     ];
-    const isInOrder = entriesUpTo(early) <= entriesUpTo(late);
+    const isInOrder = sumOfIndices(early) <= sumOfIndices(late);
     const [lower, upper] = isInOrder ? [early, late] : [late, early];
     const [short, long] = isInOrder ? [earlier, later] : [later, earlier];
     const start = yield* positionsOf(store, long.oldest);

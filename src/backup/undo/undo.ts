@@ -29,7 +29,7 @@ import { HistorySource } from '../follower/history_source.ts';
 import type { Gap, Source } from '../follower/source.ts';
 import type { Formats } from '../history/choose_moment.ts';
 import { HistoryStore, type NamingStore } from '../history/history_store.ts';
-import { entriesUpTo } from '../history/lines.ts';
+import { sumOfIndices } from '../history/lines.ts';
 import { drawWriter } from '../history/names.ts';
 import type { Replay } from '../restore/replay.ts';
 import { begin, Waits } from '../waits.ts';
@@ -240,7 +240,7 @@ class UndoRun {
     const isAtEnd = (): boolean => follower.isDrained && (follower.moment?.timeMs ?? 0) >= endMs;
     let gap = yield* this.#followUntil(following, isAtEnd);
     // The nodes may delete their log as soon as the backup has stored it, so the history may have what they lack.
-    for (let reached = -1; cluster === 'same' && reached < entriesOf(follower);) {
+    for (let reached = -1n; cluster === 'same' && reached < progressOf(follower);) {
       const options = {
         ...this.#options,
         from: this.#takers[0].from,
@@ -250,7 +250,7 @@ class UndoRun {
       follower.useSource(new ClusterSource(options));
       gap = yield* this.#followToPresent(following);
       if (gap === null) return true;
-      reached = entriesOf(follower);
+      reached = progressOf(follower);
       follower.useSource(history);
       yield* this.#followUntil(following, () => follower.isDrained);
     }
@@ -412,8 +412,8 @@ function replayOf({ replay }: Follower): Replay {
   return replay;
 }
 
-function entriesOf({ moment }: Follower): number {
-  return entriesUpTo(moment?.positions ?? []);
+function progressOf({ moment }: Follower): bigint {
+  return sumOfIndices(moment?.positions ?? []);
 }
 
 /** A shard that the cut lacks has only later entries. */

@@ -21,9 +21,10 @@ export type FeedPlace = Pick<Feed, 'since' | 'position'>;
 /** Changes whenever this node applies an entry that a feed may show. */
 export function progressOf({ map, first, standby }: Pick<Shards, 'map' | 'first' | 'standby'>): number {
   if (standby !== null) return standby.progress;
+  // Only the low 32 bits count, since the whole indices of a restored cluster may add up to more than a double holds exactly.
   return map.all.reduce(
-    (sum, { hosted }) => sum + (hosted?.store.appliedIndex ?? 0),
-    first.store.appliedIndex,
+    (sum, { hosted }) => sum + ((hosted?.store.appliedIndex ?? 0) >>> 0),
+    first.store.appliedIndex >>> 0,
   );
 }
 

@@ -51,8 +51,8 @@ export class Standby implements Routing {
   readonly following: StandbyOptions;
   /** The moment that new requests see. Null before the first, and after `release`. */
   moment: Moment | null = null;
-  /** The sum of that moment's indices. */
-  offset = 0;
+  /** The sum of that moment's indices. After a restore it may be above 2^53. */
+  offset = 0n;
   /** Changes whenever a moment has brought entries. */
   progress = 0;
   /** See `Events.moment`. */
@@ -165,7 +165,7 @@ export class Standby implements Routing {
 
   #switchTo(copy: ShownCopy, view: View, moment: Moment): void {
     const [oldCopy, oldView] = [this.#copy, this.#view];
-    const offset = view.groups.reduce((sum, { machine }) => sum + machine.appliedIndex, 0);
+    const offset = view.groups.reduce((sum, { machine }) => sum + BigInt(machine.appliedIndex), 0n);
     const isNew = offset !== this.offset || copy !== oldCopy;
     const shares = Math.min(JOURNAL_SHARES_MAX, view.all.length);
     this.journalLimits.changes = Math.ceil(DEFAULT_JOURNAL_LIMITS.changes / shares);

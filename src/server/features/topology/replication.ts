@@ -18,7 +18,8 @@ export const role: Handler<TopologyParts> = (_none, client, parts) => {
   const { standby } = parts.shards;
   if (standby !== null) {
     const { host, port, state } = masterOf(standby);
-    return replyOf(['slave', host, port, state, standby.offset]);
+    const items = ['slave', host, port, state].map(replyOf);
+    return { type: 'array', items: [...items, { type: 'integer', value: standby.offset }] };
   }
   const offset = parts.shards.first.replica.appliedIndex;
   const replicas = replicasOf(client, parts).map(({ host, port }) => [host, String(port), String(offset)]);
@@ -71,13 +72,13 @@ function standbyFields(standby: Standby): Record<string, string | number> {
     master_link_status: state === 'connected' ? 'up' : 'down',
     master_last_io_seconds_ago: lagMs === null ? -1 : Math.floor(lagMs / 1000),
     master_sync_in_progress: Number(state === 'sync'),
-    slave_repl_offset: standby.offset,
+    slave_repl_offset: String(standby.offset),
     // Sentinels and clients never promote such a replica.
     slave_priority: 0,
     slave_read_only: 1,
     standby_lag_ms: lagMs === null ? -1 : Math.round(lagMs),
     connected_slaves: 0,
-    master_repl_offset: standby.offset,
+    master_repl_offset: String(standby.offset),
   };
 }
 

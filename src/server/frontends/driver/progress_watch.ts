@@ -2,7 +2,7 @@
 
 import { size } from '../../../base/sizes.ts';
 import type { Timer } from '../../../io/clock.ts';
-import { rereadMsOf } from '../../cluster/feed_progress.ts';
+import { progressOf, rereadMsOf } from '../../cluster/feed_progress.ts';
 import type { Shards } from '../../cluster/shards.ts';
 
 const POLL_MS = 10;
@@ -35,8 +35,7 @@ export class ProgressWatch {
     const { map, first, standby } = this.#shards;
     if (standby !== null) return standby.progress;
     if (!map.isSplit) return first.store.appliedIndex;
-    if (key !== null) return map.ofKey(key).hosted?.store.appliedIndex ?? 0;
-    return map.all.reduce((sum, { hosted }) => sum + (hosted?.store.appliedIndex ?? 0), 0);
+    return key === null ? progressOf(this.#shards) : (map.ofKey(key).hosted?.store.appliedIndex ?? 0);
   }
 
   add(sleeper: Sleeper): void {
