@@ -28,12 +28,13 @@ import { localPath } from '../io/node/local_path.ts';
 import { NodeLogger } from '../io/node/logger.ts';
 import type { PageCache, PageCacheStatistics } from '../io/node/page_cache.ts';
 import { clearInterval, setInterval } from '../io/node/timers.ts';
+import { takesStrings } from '../kinds/search/write/only_documents.ts';
 import { DEFAULT_BUCKET } from '../kv/requests/request.ts';
 import type { ReadSnapshot } from '../lsm/read_snapshot.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
 import { VectorThreads } from '../threads/vector_threads.ts';
 import { Batch } from './batch.ts';
-import { Bucket, type BucketReader, type WriteOptions } from './bucket.ts';
+import { Bucket, type BucketReader, type WriteOptions, written } from './bucket.ts';
 import { bucketNames } from './bucket_names.ts';
 import { type Backup, type BackupOptions, type Checkpoint, Copies } from './checkpoint.ts';
 import { checkBucketName, checkOptions } from './checks.ts';
@@ -118,11 +119,20 @@ async function openLocked(directory: string, options: OpenOptions, lock: Directo
     void thread?.close();
     throw error;
   });
-  return new Database(engine, disk.pageCache, () => {
+  const database = new Database(engine, disk.pageCache, () => {
     void thread?.close();
     workers?.close();
     lock.release();
   });
+  // The indexes of a store that was a server's take only documents, and no value that is put here is one.
+  if (!takesStrings(engine.machine.state.catalogue))
+    await written(engine, { type: 'tick', indexedJson: 'strings' }, 'buffered').catch(
+      async (error: unknown) => {
+        await database.close().catch(() => {});
+        throw error;
+      },
+    );
+  return database;
 }
 
 /** Whether the directory holds a store, even one whose creation was interrupted. */

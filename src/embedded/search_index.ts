@@ -36,14 +36,13 @@ import {
   valueOfResult,
 } from '../kinds/search/values.ts';
 import { Words } from '../kinds/search/words.ts';
-import { takesStrings } from '../kinds/search/write/only_documents.ts';
 import { Collection } from '../kinds/vector_set/collection.ts';
 import { scanCollection } from '../kv/reads/stepped_reads.ts';
 import { Refused } from '../kv/records/live_keys.ts';
 import type { Reading } from '../kv/records/reading.ts';
 import type { RequestOf } from '../kv/requests/request.ts';
 import { hasReason } from '../kv/requests/result.ts';
-import { Bucket, decided, type WriteOptions, written } from './bucket.ts';
+import { Bucket, decided, type WriteOptions } from './bucket.ts';
 import { checkedDurability, checkOptions } from './checks.ts';
 import { requestOf } from './collection_key.ts';
 import type { Engine } from './engine.ts';
@@ -136,10 +135,6 @@ export class SearchIndex<K = string, D = unknown> {
     const change = this.#changeOf('FT.CREATE', [...head, 'SCHEMA', '$', 'TAG']);
     const definition: Definition = { ...JSON.parse(change.text), fields: this.#parseFields(schema.fields) };
     const wanted = textOf(parsing(() => new Schema(definition)).definition);
-    const { engine } = this.#host;
-    // A store that was a server's indexes only documents, and no value that is put here is one.
-    if (!takesStrings(engine.machine.state.catalogue))
-      await written(engine, { type: 'tick', indexedJson: 'strings' }, 'buffered');
     let isNew = false;
     await this.#define(options, (reading) => {
       isNew = this.#find(reading) === undefined;

@@ -7,13 +7,15 @@ import { scratchFolder } from '../scratch_folder.ts';
 
 it("a store that was a server's, whose indexes take only documents, indexes the values that are put", async () => {
   using calls = vi.spyOn(Engine.prototype, 'assertOpen');
-  const db = await open(join(scratchFolder(), 'a'), { background: 'steps' });
+  const path = join(scratchFolder(), 'a');
+  const server = await open(path, { background: 'steps' });
+  await server.searchIndex(server.bucket('users'), 'numbers').create({ fields: { n: 'numeric' } });
+  await written(calls.mock.contexts[0] as Engine, { type: 'tick', indexedJson: 'documents' }, 'buffered');
+  await server.close();
+
+  const db = await open(path, { background: 'steps' });
   onTestFinished(() => db.close());
   const users = db.bucket<{ n: number }>('users', { values: 'json' });
-  const index = db.searchIndex(users, 'numbers');
-  await index.create({ fields: { n: 'numeric' } });
-  await written(calls.mock.contexts[0] as Engine, { type: 'tick', indexedJson: 'documents' }, 'buffered');
-  expect(await index.create({ fields: { n: 'numeric' } })).toBe(false);
   await users.put('k', { n: 1 });
-  expect(await index.search('*')).toMatchObject({ total: 1 });
+  expect(await db.searchIndex(users, 'numbers').search('*')).toMatchObject({ total: 1 });
 });
