@@ -117,3 +117,6 @@ export function bulkBytesOf(reply: ReadReply): Uint8Array | null {
 function unexpected(reply: ReadReply): EnvelopeError {
   return new EnvelopeError('REPLY', `the node sent an unexpected ${reply.type} reply`);
 }
+
+/** Redis' commands refuse a later deadline for a field. It is in the year 4199. */
+export const REDIS_FIELD_DEADLINE_MS_MAX = 2 ** 46 - 1;

@@ -8,12 +8,13 @@
  * Redis lags, so it must not expire a key that a later event prolongs. Every expiry is held (see `held_expiry.ts`), and expired
  * keys go by their events. `finish` sets the true expiries.
  */
+
 import { randomUUID } from 'node:crypto';
 import type { ChangeEvent, KeyEvent } from '../../backup/changes/event.ts';
 import { commandsOf } from '../../backup/changes/event_commands.ts';
 import { equalBytes, utf8 } from '../../codec/bytes.ts';
 import { DATABASES_MAX, databaseOfBucket } from '../../protocol/databases.ts';
-import type { Words } from '../../protocol/kind_exchange.ts';
+import { REDIS_FIELD_DEADLINE_MS_MAX, type Words } from '../../protocol/kind_exchange.ts';
 import { held } from '../../tools/exchange/follow/held_expiry.ts';
 import type { RedisPlace } from '../../tools/exchange/from_redis/redis_url.ts';
 import { bulkOf } from '../../tools/exchange/record.ts';
@@ -24,12 +25,9 @@ import { retrying, type Target, type TargetContext } from '../target.ts';
 import { RedisLink } from './redis_link.ts';
 import { releaseExpiries } from './release_expiries.ts';
 
-/** Redis refuses a later deadline for a field. It is in the year 4199. */
-const FIELD_DEADLINE_MS_MAX = 2 ** 46 - 1;
-
 function withinRedisLimit(words: Words): Words {
-  const isFar = words[0] === 'HPEXPIREAT' && Number(words[2]) > FIELD_DEADLINE_MS_MAX;
-  return isFar ? words.with(2, String(FIELD_DEADLINE_MS_MAX)) : words;
+  const isFar = words[0] === 'HPEXPIREAT' && Number(words[2]) > REDIS_FIELD_DEADLINE_MS_MAX;
+  return isFar ? words.with(2, String(REDIS_FIELD_DEADLINE_MS_MAX)) : words;
 }
 
 export interface RedisOptions extends RedisPlace {

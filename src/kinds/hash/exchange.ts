@@ -1,7 +1,13 @@
 /** Export and import of hashes: a record for each field, and one for each expiry of a field. */
 
 import { EnvelopeError } from '../../base/errors.ts';
-import { EXPIRY_FIELD, type Exporting, integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
+import {
+  EXPIRY_FIELD,
+  type Exporting,
+  integerOf,
+  itemsOf,
+  REDIS_FIELD_DEADLINE_MS_MAX,
+} from '../../protocol/kind_exchange.ts';
 import { collectionExchange, exportScan, type MakeRecord, MISSING } from '../collection/exchange.ts';
 
 /** The answer of a server that has no expiry of fields. */
@@ -36,8 +42,12 @@ function* exportExpiries(
   const times = itemsOf(reply)
     .map(integerOf)
     .map((ms) => (ms === MISSING ? 1 : ms));
-  const records = fields.flatMap((field, at) =>
-    times[at] < 0 ? [] : record('expire_field', { field, [EXPIRY_FIELD]: times[at] }),
-  );
+  const records = fields.flatMap((field, at) => {
+    if (times[at] < 0) return [];
+    const expiring = (ms: number) => record('expire_field', { field, [EXPIRY_FIELD]: ms });
+    return times[at] <= REDIS_FIELD_DEADLINE_MS_MAX
+      ? expiring(times[at])
+      : { ...expiring(times[at]), redisWords: expiring(REDIS_FIELD_DEADLINE_MS_MAX).words };
+  });
   if (records.length > 0) yield { records };
 }
