@@ -14,7 +14,7 @@ import { ThreadLuaRunner } from '../../src/threads/thread_lua_runner.ts';
 import { STANDBY, StandbyRig } from '../server/standby/rig.ts';
 import { ShardRig } from '../shards/rig.ts';
 import { type Answer, DriverLine, Failure, type Line, RespLine, type Words } from './lines.ts';
-import type { Cost, Meter } from './meter.ts';
+import type { Bounds, Cost, Meter } from './meter.ts';
 
 export type Host = 'node1' | 'proxy' | 'standby';
 export type Protocol = 2 | 3;
@@ -138,11 +138,16 @@ export class Cluster {
   }
 
   /** Like `ask`, while a bystander at the same host sends a PING. */
-  measure(line: Line, commands: readonly Words[], host: Host): { answers: Answer[]; cost: Cost } {
+  measure(
+    line: Line,
+    commands: readonly Words[],
+    host: Host,
+    bounds: Bounds,
+  ): { answers: Answer[]; cost: Cost } {
     const bystander = this.line(host, 2, 'bystander');
     line.send(commands);
     bystander.send([['PING']]);
-    const cost = this.#meter.measure(() => {
+    const cost = this.#meter.measure(bounds, () => {
       this.#await(line, commands.length);
       this.#await(bystander, 1);
     });

@@ -9,7 +9,7 @@ import { memberOf } from '../../bench/types/commands.ts';
 import { COMMON_SLOTS, type Draws } from '../../sim/database/model/command.ts';
 import { TABLE } from '../../sim/database/model/table.ts';
 import { SimRandom } from '../../sim/env/random.ts';
-import type { FoundCommand } from '../../src/protocol/command.ts';
+import { DEFAULT_LIMITS, type FoundCommand } from '../../src/protocol/command.ts';
 import { BASE_MEMBERS, BINARY, repeatably, times } from './data.ts';
 import { FURTHER_SHAPES } from './further_shapes.ts';
 import type { Words } from './lines.ts';
@@ -61,6 +61,9 @@ const SPELLINGS_MAX = 12;
 const SEED_WORDS_MAX = 40;
 const SHORT_BYTES = 64;
 const FEW = 16;
+const WORDS_MAX = 131_072;
+/** A longest list of more expensive runs would take minutes. */
+const LIMIT_RUN_STEPS_MAX = 1000;
 const PARSED_WORD_STEPS = 100;
 
 /** A change counts as more expensive above this factor, since background work adds a little to any input. */
@@ -90,6 +93,8 @@ export class Search {
   readonly #scale: Scale;
   readonly #run: (input: Parsed) => Trial | null;
   readonly #trials = new Map<string, Trial | null>();
+  /** The lists that the command takes, and what one more of their runs costs. */
+  readonly #lists: { readonly make: (n: number) => Words; readonly steps: number }[] = [];
   /** The place of the first argument. */
   readonly #first: number;
 
@@ -128,6 +133,24 @@ export class Search {
     ];
     const isLonger = longest.replyBytes > 2 * heaviest.replyBytes + 100;
     return [...new Set([heaviest, this.#awkward(fullest), ...(isLonger ? [longest] : [])])];
+  }
+
+  /** After `from`: tries a list of as many words as a command may have, and a last word as long as it may be. */
+  tryLimits(): void {
+    const [first] = this.accepted;
+    const lists = this.#lists.filter(({ steps }) => steps <= LIMIT_RUN_STEPS_MAX);
+    if (lists.length > 0) {
+      const { make } = most(lists, ({ steps }) => steps);
+      const [one, two] = [make(1).length, make(2).length];
+      const input = parse(make(1 + Math.floor((WORDS_MAX - one) / (two - one))));
+      if (input !== null) this.#run(input);
+    }
+    const at = first.words.findLastIndex((word) => !KEYWORD.test(word) && !NUMBER.test(word));
+    if (at < this.#first) return;
+    for (const length of [DEFAULT_LIMITS.valueBytes, DEFAULT_LIMITS.keyBytes]) {
+      const input = parse(first.words.with(at, first.words[at].padEnd(length, first.words[at])));
+      if (input !== null && this.#run(input) !== null) return;
+    }
   }
 
   #try(words: Words): Trial | null {
@@ -227,6 +250,7 @@ export class Search {
     if (taken.length === 0) return;
     const make = most(taken, (one) => gainOf(one, start));
     const base = this.#isCheap(largest) && gainOf(make, largest) > gainOf(make, start) ? largest : start;
+    this.#lists.push({ make: (n) => make(start, n), steps: gainOf(make, start) / FEW });
     // Words that only cost their parsing add nothing to an expensive input.
     if (!this.#isCheap(base) && gainOf(make, base) < FEW * PARSED_WORD_STEPS) return;
     for (const steps of [this.#scale.plainSteps, this.#scale.steps / 2]) {
@@ -275,7 +299,12 @@ const REPEATS: readonly Repeat[] = [
   {
     length: 2,
     make: (words, at, n, vary) =>
-      words.toSpliced(at, 2, ...times(n, () => words[at]), ...times(n, (k) => vary(words[at + 1], k))),
+      [
+        words.slice(0, at),
+        times(n, () => words[at]),
+        times(n, (k) => vary(words[at + 1], k)),
+        words.slice(at + 2),
+      ].flat(),
   },
 ];
 
@@ -285,11 +314,8 @@ function runOf(length: number, counted: number): Repeat {
     length,
     make(words, at, n, vary) {
       const run = words.slice(at, at + length);
-      const repeated = words.toSpliced(
-        at + length,
-        0,
-        ...times(n - 1, (k) => run.map((word) => vary(word, k))),
-      );
+      const more = times(n - 1, (k) => run.map((word) => vary(word, k)));
+      const repeated = words.slice(0, at + length).concat(more, words.slice(at + length));
       if (counted === 0) return repeated;
       return NUMBER.test(words[at - 1])
         ? repeated.with(at - 1, `${Number(words[at - 1]) + counted * (n - 1)}`)

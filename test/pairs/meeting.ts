@@ -3,6 +3,7 @@ import { setRareProbe } from '../../src/base/rare.ts';
 import type { FoundCommand } from '../../src/protocol/command.ts';
 import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { mayWrite } from '../../src/server/frontends/calls/errors.ts';
+import { CLIENT_BYTES_MIN } from '../../src/server/options/memory_plan.ts';
 import { IS_LONG } from '../long.ts';
 import { type Cluster, type Protocol, THREAD } from './cluster.ts';
 import { Clusters, type Data } from './clusters.ts';
@@ -32,18 +33,24 @@ const SCALE: Scale = {
   plainSteps: 2_500_000 * FACTOR,
   steps: 1_000_000 * FACTOR,
 };
+
 /**
- * Parsing a command and writing a short answer are not sliced, so the bound of a turn grows with the scale. Work that grows with
- * its square passes it. The bytes are the least that a node's budget leaves to clients.
+ * Parsing a command and writing a short answer are not sliced, so a turn may grow with the scale and the input. Work that grows
+ * with their square passes the bound. The bytes are the least that a node's budget leaves to clients.
  */
-const BOUNDS: Bounds = { turnSteps: 1_000_000 * FACTOR, heldBytes: 96 * MIB, steps: 30_000_000 * FACTOR };
+function boundsOf({ form }: Way, { words }: Parsed): Bounds {
+  const size = words.reduce((sum, word) => sum + 1 + word.length / 256, 0);
+  // A script on the main thread has a share of its own besides the slice.
+  const turnSteps = (form === 'script' ? 2 : 1) * Math.max(1_000_000 * FACTOR, 150 * size);
+  return { turnSteps, steps: Math.max(30_000_000 * FACTOR, 2500 * size), heldBytes: CLIENT_BYTES_MIN };
+}
 
 export const ROWS: readonly FoundCommand[] = COMMAND_TABLE.all.flatMap(
   (row) => row.subcommands?.all ?? [row],
 );
 export { REFUSALS };
 
-const clusters = new Clusters(SCALE.members, new Meter(BOUNDS));
+const clusters = new Clusters(SCALE.members, new Meter());
 
 export function close(): void {
   THREAD.close();
@@ -62,6 +69,7 @@ export function meet(row: FoundCommand): string[] {
   if (inputs.length === 0) meeting.note(PLAINLY, example, 'is never accepted', show(meeting.lastRefusal));
   for (const [at, input] of inputs.entries())
     for (const turn of IS_LONG ? [0, 1] : [at]) meeting.compare(input, turn);
+  if (IS_LONG && search.accepted.length > 0) search.tryLimits();
   if (row.access === 'admin' && mayWrite(example.command)) clusters.discard('small');
   return [...meeting.findings.values()];
 }
@@ -164,20 +172,25 @@ class Meeting {
   }
 
   #check(way: Way, input: Parsed, { turnSteps, stack, heldBytes }: Cost): void {
-    // A script on the main thread has a share of its own besides the slice.
-    if (turnSteps > BOUNDS.turnSteps * (way.form === 'script' ? 2 : 1))
+    const bounds = boundsOf(way, input);
+    if (turnSteps > bounds.turnSteps)
       this.note(way, input, 'stalls', `a turn takes ${turnSteps} steps, in ${stack}`);
-    if (heldBytes > BOUNDS.heldBytes)
+    if (heldBytes > bounds.heldBytes)
       this.note(way, input, 'swells', `it holds ${Math.round(heldBytes / MIB)} MiB`);
   }
 }
 
 /** @throws Error if a node ends, reports a defect, or does not answer. */
-function measure(cluster: Cluster, line: Line, way: Way, { words }: Parsed, protocol: Protocol) {
+function measure(cluster: Cluster, line: Line, way: Way, input: Parsed, protocol: Protocol) {
   const { runs } = cluster.thread;
   if (way.form === 'thread') setRareProbe({ sometimes: () => {}, maybe: (name) => name === 'slow-script' });
   try {
-    const { answers, cost } = cluster.measure(line, commandsOf(way, words, protocol), way.host);
+    const { answers, cost } = cluster.measure(
+      line,
+      commandsOf(way, input.words, protocol),
+      way.host,
+      boundsOf(way, input),
+    );
     const answer = answerIn(way, answers);
     if (cluster.errors.length > 0) throw new Error(cluster.errors[0]);
     if (answer === undefined) throw new Error('no answer');

@@ -48,7 +48,7 @@ function liveBytes(): number {
 }
 
 export class Meter {
-  readonly #bounds: Bounds;
+  #bounds: Bounds = { turnSteps: 0, heldBytes: 0, steps: 0 };
   #cost: Cost | null = null;
   #sampledSteps = 0;
   #heap = getHeapStatistics();
@@ -56,25 +56,22 @@ export class Meter {
   #allocatedBytes = 0;
   #peakBytes = 0;
 
-  constructor(bounds: Bounds) {
-    this.#bounds = bounds;
-  }
-
   watch(scheduler: Scheduler): void {
     scheduler.afterEach = () => this.#onTurn();
   }
 
   /** @param run Lets time pass. Only what happens in the scheduler's events counts. */
-  measure(run: () => void): Cost {
+  measure(bounds: Bounds, run: () => void): Cost {
+    this.#bounds = bounds;
     const cost: Cost = { steps: 0, turnSteps: 0, stack: '', heldBytes: 0 };
     this.#cost = cost;
     this.#heap = getHeapStatistics();
     [this.#sampledSteps, this.#allocatedBytes, this.#peakBytes] = [0, 0, 0];
     counted.take();
-    counted.alarmAt(this.#bounds.turnSteps);
+    counted.alarmAt(bounds.turnSteps);
     counted.onAlarm = () => {
       const isFirst = cost.stack === '';
-      counted.alarmAt(isFirst ? this.#bounds.steps : NO_ALARM);
+      counted.alarmAt(isFirst ? bounds.steps : NO_ALARM);
       if (!isFirst) throw new Error(`a turn does not end, in ${cost.stack}`);
       cost.stack = callers();
     };
