@@ -85,6 +85,15 @@ describe('a write that stores more than its log entry', () => {
     expectWritesToResume(rig, client);
   });
 
+  it('assumes the largest result where the sources are too many to look up', () => {
+    const { machine } = loneMachine();
+    const [few, many] = [4000, 5000].map((length) => {
+      const keys = Array.from({ length }, () => Uint8Array.of(1));
+      return builtBytes({ type: 'set-store', bucket: 'default', keys, combination: 'union' }, machine);
+    });
+    expect([few, many]).toEqual([0, 128 * 1024 * 1024]);
+  });
+
   it('counts the staged pieces of a bitmap once more when it is built', () => {
     const { store, machine } = loneMachine();
     store.beginEntry(1);

@@ -29,6 +29,8 @@ const BUILDING: ReadonlyMap<string, number> = new Map<PointWrite['type'], number
 
 /** Up to this offset a write is assumed to create its value, which saves a lookup. */
 const UNCHECKED_PADDING_BYTES = 1024;
+/** The lookups cannot pause, so a write with more sources is assumed to build the largest value. */
+const CHECKED_SOURCES_MAX = 4096;
 
 /** Whether `builtBytes` can be above 0 for these effects of an evaluation, in any state. */
 export function mayBuild(effects: Write): boolean {
@@ -112,6 +114,7 @@ function stagedBytes({ txn, first, end }: RequestOf<'bitmap-build'>, machine: St
 
 function bytesOfSources(point: Point, machine: StateMachine): number {
   const sources = keysOf(point).filter((_key, at) => at !== BUILDING.get(point.type));
+  if (sources.length > CHECKED_SOURCES_MAX) return BUILT_BITMAP_BYTES_MAX;
   return readBytes(machine, (keys) =>
     sources.reduce((sum, { bucket, key }) => sum + bytesOfKey(keys, bucket, key), 0),
   );
