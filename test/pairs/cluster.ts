@@ -103,6 +103,11 @@ export class Cluster {
     meter.watch(rig.scheduler);
   }
 
+  /** Its simulated disks keep all that it has been sent. */
+  get sentBytes(): number {
+    return [...this.#lines.values()].reduce((sum, line) => sum + line.sentBytes, 0);
+  }
+
   /** A connection that stays open. */
   line(host: Host, protocol: Protocol, user = 'client'): RespLine {
     return this.#lines.getOrInsertComputed(`${host} ${protocol} ${user}`, () =>

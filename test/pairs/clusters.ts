@@ -8,6 +8,7 @@ import type { Way } from './ways.ts';
 /** A command that may change more than the keys that it names gets small data, which are quickly loaded again. */
 export type Data = 'large' | 'small';
 
+const SENT_BYTES_MAX = 256 * 1024 * 1024;
 const LIBRARY = "#!lua name=other\nredis.register_function('other', function() end)";
 
 export class Clusters {
@@ -30,6 +31,12 @@ export class Clusters {
   discard(data: Data, only?: Way['layout']): void {
     for (const layout of only === undefined ? ['whole', 'split'] : [only])
       this.#clusters.delete(`${data} ${layout}`);
+  }
+
+  /** Only the long tests send so much. */
+  discardWorn(): void {
+    for (const [name, { sentBytes }] of this.#clusters)
+      if (sentBytes > SENT_BYTES_MAX) this.#clusters.delete(name);
   }
 
   /** The words of shapes that only a node can make, such as a dump. */

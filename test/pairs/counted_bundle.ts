@@ -79,7 +79,9 @@ function wrappingOf(node: AnyNode): { from: number; before: string; to: number; 
     case 'CallExpression': {
       if (node.callee.type !== 'MemberExpression') return null;
       const { object, property } = node.callee;
-      const loops = property.type === 'Identifier' && LOOPING.test(property.name);
+      const name = property.type === 'Identifier' ? property.name : '';
+      // With one argument, `splice` only takes off the end.
+      const loops = LOOPING.test(name) && (name !== 'splice' || node.arguments.length > 1);
       return loops && isPath(object)
         ? { from: object.start, before: '$passed(', to: object.end, after: ')' }
         : null;

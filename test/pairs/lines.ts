@@ -40,6 +40,7 @@ export abstract class Line {
   readonly answers: Answer[] = [];
   isClosed = false;
   receivedBytes = 0;
+  sentBytes = 0;
   protected readonly connection: Connection;
 
   constructor(network: Network, host: string) {
@@ -81,6 +82,7 @@ export class RespLine extends Line {
       text += `*${words.length}\r\n`;
       for (const word of words) text += `$${word.length}\r\n${word}\r\n`;
     }
+    this.sentBytes += text.length;
     this.connection.write(bytesOf(text));
   }
 

@@ -26,6 +26,8 @@ import {
 } from './ways.ts';
 
 const MIB = 1024 * 1024;
+/** What a turn may spend on each word of the input and on each of its bytes: a few passes. */
+const [WORD_STEPS, BYTE_STEPS] = [100, 4];
 const FACTOR = IS_LONG ? 4 : 1;
 const SCALE: Scale = {
   members: 500 * FACTOR,
@@ -39,10 +41,10 @@ const SCALE: Scale = {
  * with their square passes the bound. The bytes are the least that a node's budget leaves to clients.
  */
 function boundsOf({ form }: Way, { words }: Parsed): Bounds {
-  const size = words.reduce((sum, word) => sum + 1 + word.length / 256, 0);
+  const inputSteps = words.reduce((sum, { length }) => sum + WORD_STEPS + BYTE_STEPS * length, 0);
   // A script on the main thread has a share of its own besides the slice.
-  const turnSteps = (form === 'script' ? 2 : 1) * Math.max(1_000_000 * FACTOR, 150 * size);
-  return { turnSteps, steps: Math.max(30_000_000 * FACTOR, 2500 * size), heldBytes: CLIENT_BYTES_MIN };
+  const turnSteps = (form === 'script' ? 2 : 1) * Math.max(1_000_000 * FACTOR, inputSteps);
+  return { turnSteps, steps: Math.max(30_000_000 * FACTOR, 20 * inputSteps), heldBytes: CLIENT_BYTES_MIN };
 }
 
 export const ROWS: readonly FoundCommand[] = COMMAND_TABLE.all.flatMap(
@@ -71,6 +73,7 @@ export function meet(row: FoundCommand): string[] {
     for (const turn of IS_LONG ? [0, 1] : [at]) meeting.compare(input, turn);
   if (IS_LONG && search.accepted.length > 0) search.tryLimits();
   if (row.access === 'admin' && mayWrite(example.command)) clusters.discard('small');
+  clusters.discardWorn();
   return [...meeting.findings.values()];
 }
 

@@ -80,6 +80,7 @@ export class Meter {
     } finally {
       this.#cost = null;
       counted.alarmAt(NO_ALARM);
+      counted.onAlarm = stopOutsideTurn;
     }
     // What is still alive belongs to the simulated disks, and to caches with bounds of their own.
     if (this.#peakBytes > 0) cost.heldBytes = this.#peakBytes - liveBytes();
@@ -103,6 +104,12 @@ export class Meter {
     this.#allocatedBytes = 0;
     this.#peakBytes = Math.max(this.#peakBytes, liveBytes());
   }
+}
+
+/** The test itself parses each input, and restores keys. */
+function stopOutsideTurn(): never {
+  counted.take();
+  throw new Error(`work does not end, in ${callers()}`);
 }
 
 function callers(): string {
