@@ -1,6 +1,6 @@
 /**
- * Examples of the subcommands that the cost benchmark leaves out and whose arguments cannot be guessed, and of clauses that no
- * syntax spells out. They are written as in `bench/costs/shapes.ts`, and `·` is a space within a word.
+ * Examples that the cost benchmark leaves out: subcommands whose arguments cannot be guessed, clauses that no syntax spells out,
+ * and pops that wait. They are written as in `bench/costs/shapes.ts`, and `·` is a space within a word.
  */
 import type { Words } from './lines.ts';
 
@@ -25,6 +25,8 @@ const LINES = `
   FUNCTION RESTORE $functions REPLACE
   VINDEX CREATE other PATH at DIM 4
   VINDEX DROP index
+  BLMPOP 0.1 1 absent LEFT
+  BZPOPMIN absent 0.1
   XDEL stream $id
   XDELEX stream IDS 1 $id
   XACKDEL stream group IDS 1 $id
