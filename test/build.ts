@@ -5,7 +5,7 @@
 import { execSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
-import { extract } from 'tar';
+import { extractSync } from 'tar';
 import { releaseManifest } from '../scripts/release_manifest.mjs';
 import { ROOT } from '../sim/root.ts';
 import { bundle } from './bundle.ts';
@@ -30,7 +30,7 @@ const name = execSync('npm pack --ignore-scripts --offline --silent', { cwd: sta
 cpSync(join(staged, name.trim()), TARBALL);
 rmSync(staged, { recursive: true });
 mkdirSync(PACKAGE);
-extract({ file: TARBALL, cwd: PACKAGE, strip: 1, sync: true });
+extractSync({ file: TARBALL, cwd: PACKAGE, strip: 1 });
 
 // With splitting, the program still sets up its signals first, and loads only the command that it runs.
 await bundle({

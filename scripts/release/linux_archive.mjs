@@ -1,7 +1,7 @@
 // The archive for Linux: the npm package, its dependencies as the lock file installed them here, and a Node binary.
 import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
-import { create, extract } from 'tar';
+import { createSync, extractSync } from 'tar';
 import { ROOT, readManifest, run } from './tools.mjs';
 
 /** The major version in the archive, as in deploy/Dockerfile. Writes are cheaper on it than on the oldest that we support. */
@@ -43,7 +43,7 @@ export function inspectRuntime(named) {
 export function buildLinuxArchive({ tarball, runtime, scratch, out }) {
   const folder = join(scratch, `envelopedb-${readManifest(ROOT).version}-${runtime.target}`);
   mkdirSync(join(folder, 'bin'), { recursive: true });
-  extract({ file: tarball, cwd: folder, strip: 1, sync: true });
+  extractSync({ file: tarball, cwd: folder, strip: 1 });
   copyDependencies(readManifest(folder), ROOT, folder);
   cpSync(runtime.binary, join(folder, 'runtime/node'));
   cpSync(runtime.license, join(folder, 'runtime/LICENSE'));
@@ -54,7 +54,7 @@ export function buildLinuxArchive({ tarball, runtime, scratch, out }) {
   for (const program of ['bin/envelopedb', 'runtime/node']) chmodSync(join(folder, program), 0o755);
   run('chmod', ['-R', 'a+rX', folder]);
   const name = basename(folder);
-  create({ file: join(out, `${name}.tar.gz`), cwd: scratch, gzip: true, portable: true, sync: true }, [name]);
+  createSync({ file: join(out, `${name}.tar.gz`), cwd: scratch, gzip: true, portable: true }, [name]);
 }
 
 /** Copies what the package in `from` depends on, each to the place that it has in the project. */

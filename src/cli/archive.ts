@@ -8,8 +8,6 @@ import { DIRECTORIES, LIST, storeFiles } from '../directory/paths.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
 import { offlineDisk } from './store_directory.ts';
 
-/** Kept small, because each piece is decompressed in one step and can grow by a factor of up to 1032. */
-const PIECE_BYTES = 16 * 1024;
 const { normalize } = posix;
 
 /** The archive gets its final name only after it is durable. */
@@ -38,24 +36,16 @@ export async function unpack(from: string, directory: string, member?: string): 
   const hasList = (): boolean => existsSync(`${directory}/${LIST}`);
   for (const name of DIRECTORIES) mkdirSync(`${directory}/${name}`, { recursive: true });
   try {
-    const files = extract({
+    await extract({
+      input: from === '-' ? process.stdin : createReadStream(from),
       cwd: directory,
-      sync: true,
       strict: true,
       preserveOwner: false,
       // Zero-filled values and the preallocated end of a log can compress by any factor.
       maxDecompressionRatio: Number.POSITIVE_INFINITY,
       filter: (path, entry) =>
-        'type' in entry &&
-        entry.type === 'File' &&
-        [LIST, member ?? normalize(path)].includes(normalize(path)),
+        entry.type === 'File' && [LIST, member ?? normalize(path)].includes(normalize(path)),
     });
-    const source = from === '-' ? process.stdin : createReadStream(from);
-    for await (const piece of source as AsyncIterable<Buffer>) {
-      for (let at = 0; at < piece.length; at += PIECE_BYTES)
-        files.write(piece.subarray(at, at + PIECE_BYTES));
-    }
-    files.end();
   } catch (error) {
     const { message, syscall, code } = toError(error) as NodeJS.ErrnoException;
     if (code === 'ENOSPC' || code === 'EDQUOT')

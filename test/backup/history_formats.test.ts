@@ -1,5 +1,5 @@
 /** The names of a history's objects and its packed entries come from a store that anybody may have written to. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   baseName,
@@ -29,15 +29,15 @@ function describeNames<Parsed>(
   parse: (name: string) => Parsed | null,
 ): void {
   describe(`the name of ${kind}`, () => {
-    it('is read back, and only by its own parser', () => {
+    it('is read back, and only by its own parser', async () => {
       const property = fc.property(values, (value) => {
         expect(parse(nameOf(value))).toEqual(value);
         expect(PARSERS.filter((other) => other(nameOf(value)) !== null)).toEqual([parse]);
       });
-      fc.assert(property, SEEDED);
+      await fc.assert(property, SEEDED);
     });
 
-    it('has one spelling', () => {
+    it('has one spelling', async () => {
       const inserted = fc.string({ unit: fc.constantFrom(...'019afF-./ \n+e'), maxLength: 2 });
       const property = fc.property(values, fc.nat(), fc.nat(2), inserted, (value, place, removed, text) => {
         const name = nameOf(value);
@@ -46,15 +46,15 @@ function describeNames<Parsed>(
         const parsed = parse(changed);
         if (parsed !== null) expect(nameOf(parsed)).toBe(changed);
       });
-      fc.assert(property, { ...SEEDED, numRuns: 1000 });
+      await fc.assert(property, { ...SEEDED, numRuns: 1000 });
     });
 
     if (kind === 'a piece') return;
-    it('sorts by its time', () => {
+    it('sorts by its time', async () => {
       const property = fc.property(values, values, (one, other) => {
         if (one.timeMs !== other.timeMs) expect(nameOf(one) < nameOf(other)).toBe(one.timeMs < other.timeMs);
       });
-      fc.assert(property, SEEDED);
+      await fc.assert(property, SEEDED);
     });
   });
 }
@@ -76,7 +76,7 @@ describe('packed entries', () => {
     .array(entry, { maxLength: 5 })
     .map((entries) => entries.map((fields, at) => ({ ...fields, index: FIRST + at })));
 
-  it('are read back up to any end of an entry, and refused if they end elsewhere', () => {
+  it('are read back up to any end of an entry, and refused if they end elsewhere', async () => {
     const property = fc.property(runs, fc.nat(), (entries, place) => {
       const bytes = packEntries(entries);
       const ends = [0, ...entries.map((_entry, at) => packEntries(entries.slice(0, at + 1)).length)];
@@ -85,10 +85,10 @@ describe('packed entries', () => {
       for (const end of [place % (bytes.length + 1), ...ends.map((last) => Math.min(last + 1, bytes.length))])
         if (!ends.includes(end)) expect(() => unpack(end)).toThrow('a log entry is cut short');
     });
-    fc.assert(property, { ...SEEDED, numRuns: 50 });
+    await fc.assert(property, { ...SEEDED, numRuns: 50 });
   });
 
-  it('of any bytes end in entries within those bytes, or in a FORMAT error', () => {
+  it('of any bytes end in entries within those bytes, or in a FORMAT error', async () => {
     const bytes = fc.array(fc.oneof(fc.nat(3), fc.nat(255))).map((values) => Uint8Array.from(values));
     const property = fc.property(bytes, (packed) => {
       let usedBytes = 0;
@@ -99,6 +99,6 @@ describe('packed entries', () => {
       }
       expect(usedBytes).toBeLessThanOrEqual(packed.length);
     });
-    fc.assert(property, { ...SEEDED, numRuns: 1000 });
+    await fc.assert(property, { ...SEEDED, numRuns: 1000 });
   });
 });

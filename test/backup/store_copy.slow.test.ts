@@ -1,5 +1,5 @@
 /** Backup and restore of closed stores. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CorruptionError, type Outcome } from '../../src/base/errors.ts';
 import type { CopiedFile } from '../../src/directory/file_copy.ts';
@@ -194,8 +194,8 @@ describe('the file list of a backup', () => {
     .array(fc.tuple(names, sum), { maxLength: 8 })
     .map((files) => new Map<string, CopiedFile>(files));
 
-  it('round-trips', () => {
-    fc.assert(
+  it('round-trips', async () => {
+    await fc.assert(
       fc.property(lists, (list) => {
         const read = decodeList(encodeList(list), 'BACKUP');
         expect(read).toEqual(
@@ -206,9 +206,9 @@ describe('the file list of a backup', () => {
     );
   });
 
-  it('is rejected when any byte is changed, removed or added', () => {
+  it('is rejected when any byte is changed, removed or added', async () => {
     const read = (bytes: Uint8Array) => () => decodeList(bytes, 'BACKUP');
-    fc.assert(
+    await fc.assert(
       fc.property(lists, fc.nat(), fc.integer({ min: 1, max: 255 }), (list, at, change) => {
         const bytes = encodeList(list);
         const place = at % bytes.length;
@@ -218,7 +218,7 @@ describe('the file list of a backup', () => {
       }),
       { numRuns: runs(200) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(read(bytes)).toThrow(CorruptionError);
       }),

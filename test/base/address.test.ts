@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type Address,
@@ -67,9 +67,9 @@ describe('an address', () => {
     expect([describeStored('::1:9001'), describeStored('db-1:9001')]).toEqual(['[::1]:9001', 'db-1:9001']);
   });
 
-  it('parses back to the same value from both forms', () => {
+  it('parses back to the same value from both forms', async () => {
     const hosts = fc.oneof(fc.ipV4(), fc.ipV6(), fc.domain());
-    fc.assert(
+    await fc.assert(
       fc.property(hosts, fc.integer({ min: 1, max: 65_535 }), (host, port) => {
         for (const form of [formatAddress, storedAddress]) {
           expect(parseAddress(form({ host, port }))).toEqual({ ok: true, value: { host, port } });

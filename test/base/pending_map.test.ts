@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { PendingMap } from '../../src/base/pending_map.ts';
 
-it('a pending map holds what a Map holds, in the same order', () => {
-  fc.assert(
+it('a pending map holds what a Map holds, in the same order', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.boolean(), fc.nat(5))), (steps) => {
       const [pending, model] = [new PendingMap<object>(), new Map<number, object>()];
       for (const [at, [isSet, id]] of steps.entries()) {

@@ -1,17 +1,17 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Queue } from '../../src/base/queue.ts';
 import { runs } from '../long.ts';
 
 describe('the queue', () => {
-  it('returns items oldest first under any sequence of calls', () => {
+  it('returns items oldest first under any sequence of calls', async () => {
     const call = fc.oneof(
       { weight: 6, arbitrary: fc.constant('push' as const) },
       { weight: 4, arbitrary: fc.constant('shift' as const) },
       { weight: 2, arbitrary: fc.constant('unshift' as const) },
       { weight: 1, arbitrary: fc.oneof(fc.nat(100), fc.constant('clear' as const)) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(call, { maxLength: 200, size: 'max' }), (calls) => {
         const queue = new Queue<number>();
         let model: number[] = [];

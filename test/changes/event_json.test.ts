@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { LineEncoder } from '../../src/changes/event_json.ts';
 import { parseKafkaUrl } from '../../src/changes/kafka/kafka_url.ts';
@@ -13,13 +13,13 @@ const bytes = fc.oneof(
   fc.string().map((text) => utf8(text.repeat(110))),
 );
 
-it('a JSON line keeps every byte of a key and a value, and every bucket and score', () => {
+it('a JSON line keeps every byte of a key and a value, and every bucket and score', async () => {
   const score = fc.double({ noNaN: true, noDefaultInfinity: true }).map((number) => number + 0);
   const rows = fc.array(fc.record({ key: bytes, after: bytes, bucket: fc.string(), score }), {
     minLength: 1,
     maxLength: 4,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(rows, (all) => {
       const events = all.map(({ score, ...fields }, at) =>
         sampleEvent(at, { ...fields, members: [{ part: 'member', before: null, after: { score } }] }),

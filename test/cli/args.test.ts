@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type CommandSpec, type Parsed, parse } from '../../src/cli/args.ts';
 import { CONSOLE_COMMANDS } from '../../src/cli/console_commands.ts';
@@ -85,8 +85,8 @@ describe('a command line', () => {
     expect(usageError('serve', '80', '--data', '--clear')).toBe('--data needs a value: --data DIR');
   });
 
-  it('accepts exactly the whole numbers within the bounds', () => {
-    fc.assert(
+  it('accepts exactly the whole numbers within the bounds', async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.integer({ min: -20, max: 20 }).map(String), fc.string()), (text) => {
         const parsed = run('serve', '80', `--nodes=${text}`);
         if (/^0*[1-9]$/.test(text.trim())) expect(parsed).toMatchObject({ values: { nodes: Number(text) } });
@@ -141,7 +141,7 @@ describe('a command line', () => {
     expect(usageError('serve', '80', '--data', ' ')).toBe('--data needs a value: --data DIR');
   });
 
-  it('never throws, whatever is typed', () => {
+  it('never throws, whatever is typed', async () => {
     const word = fc.oneof(
       fc.string(),
       fc.constantFrom(
@@ -157,7 +157,7 @@ describe('a command line', () => {
         '--no-clear',
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word, { maxLength: 6 }), (argv) => {
         const parsed = run(...argv);
         if (parsed.kind === 'print') expect(parsed.text.endsWith('\n')).toBe(true);

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse, UsageError } from '../../src/cli/args.ts';
 import { configure, describeConfiguration } from '../../src/cli/config.ts';
@@ -118,11 +118,11 @@ describe('settings', () => {
     }
   });
 
-  it('parse back every size and duration that they print, and report any bad file as a usage error', () => {
+  it('parse back every size and duration that they print, and report any bad file as a usage error', async () => {
     const amounts = fc
       .tuple(fc.nat(5000), fc.constantFrom(1, 1000, 1024, 60_000, 2 ** 30))
       .map(([a, b]) => a * b);
-    fc.assert(
+    await fc.assert(
       fc.property(
         amounts,
         fc.constantFrom('BYTES', 'MS', 'N'),
@@ -134,7 +134,7 @@ describe('settings', () => {
       fc.constantFrom('host', 'port', 'log', '__proto__', '""', 'log.level'),
       fc.constantFrom('1', '"a"', '[]', '[[1]]', '{ a = 1 }', 'nan', '1979-05-27', '"'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(line, { maxLength: 3 }), (lines) => {
         try {
           return Number.isInteger(load(lines.map((parts) => parts.join(' = ')).join('\n')).values.port);

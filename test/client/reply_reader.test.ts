@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type ClientReply, ReplyReader } from '../../src/client/reply_reader.ts';
 import { concatBytes, utf8 } from '../../src/codec/bytes.ts';
@@ -42,8 +42,8 @@ function expected(sent: Reply): unknown {
 }
 
 describe('the reply reader', () => {
-  it("reads a server's replies however the bytes are split", () => {
-    fc.assert(
+  it("reads a server's replies however the bytes are split", async () => {
+    await fc.assert(
       fc.property(fc.array(reply, { maxLength: 5 }), fc.integer({ min: 1, max: 7 }), (replies, piece) => {
         const bytes = concatBytes(replies.map((reply) => writeReply(reply)));
         const reader = new ReplyReader();

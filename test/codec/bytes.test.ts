@@ -1,16 +1,16 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { copyRange, copyWords, utf8 } from '../../src/codec/bytes.ts';
 import { runs } from '../long.ts';
 
 describe('utf8', () => {
-  it('matches TextEncoder for short and long texts, including lone surrogates', () => {
+  it('matches TextEncoder for short and long texts, including lone surrogates', async () => {
     const texts = fc.oneof(fc.string({ maxLength: 70 }), fc.string({ unit: 'binary', maxLength: 70 }));
     const odd = fc.string({
       unit: fc.constantFrom('a', '\u007f', '\u0080', 'ß', '\ud800', '\udc00'),
       maxLength: 40,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(texts, odd), (text) => {
         expect(Array.from(utf8(text))).toEqual(Array.from(new TextEncoder().encode(text)));
       }),
@@ -20,7 +20,7 @@ describe('utf8', () => {
 });
 
 describe('copyRange', () => {
-  it('copies a range of any length and touches no other byte', () => {
+  it('copies a range of any length and touches no other byte', async () => {
     const shape = fc.record({
       bytes: fc.uint8Array({ maxLength: 300 }),
       start: fc.nat(300),
@@ -28,7 +28,7 @@ describe('copyRange', () => {
       at: fc.nat(20),
       isShared: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(shape, ({ bytes, start, end, at, isShared }) => {
         const to = Math.min(end, bytes.length);
         const from = Math.min(start, to);

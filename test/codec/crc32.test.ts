@@ -1,12 +1,12 @@
 import { crc32 as zlibCrc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { crc32, crc32Combine, crc32Range } from '../../src/codec/crc32.ts';
 import { runs } from '../long.ts';
 
 describe('crc32Range', () => {
-  it('matches zlib for any range and seed', () => {
-    fc.assert(
+  it('matches zlib for any range and seed', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 700, size: 'max' }),
         fc.nat(),
@@ -25,9 +25,9 @@ describe('crc32Range', () => {
   });
 });
 
-it('continues a checksum over bytes from their own checksum and length', () => {
+it('continues a checksum over bytes from their own checksum and length', async () => {
   const lengths = fc.oneof(fc.nat(300), fc.nat(3_000_000));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(0xffff_ffff), lengths, fc.nat(255), (seed, length, byte) => {
       const bytes = new Uint8Array(length).fill(byte);
       expect(crc32Combine(seed, crc32(bytes), length)).toBe(crc32(bytes, seed));

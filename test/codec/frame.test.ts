@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { concatBytes } from '../../src/codec/bytes.ts';
 import {
@@ -33,10 +33,10 @@ function cut(bytes: Uint8Array, sizes: readonly number[]): Uint8Array[] {
 }
 
 describe('frames', () => {
-  it('round-trip however the stream is split', () => {
+  it('round-trip however the stream is split', async () => {
     const bodies = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 });
     const sizes = fc.array(fc.integer({ min: 1, max: 400 }), { maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(bodies, sizes, (written, cuts) => {
         const stream = concatBytes(written.map((body) => writeFrame(body)));
         expect(readAll(cut(stream, cuts))).toEqual(written.map((body) => new Uint8Array(body)));

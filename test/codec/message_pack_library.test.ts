@@ -1,6 +1,6 @@
 /** Our reader and writer of MessagePack must agree with the library, which wrote the logs and frames of earlier versions. */
 import { decode, encode } from '@msgpack/msgpack';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { packIntoSharedBuffer } from '../../src/codec/message_pack.ts';
 import { unpack } from '../../src/codec/message_pack_reader.ts';
@@ -33,8 +33,8 @@ const outcomeOf = (read: () => unknown): string => {
   }
 };
 
-it('a value gets the bytes that the library gives it, and is read as the library reads it', () => {
-  fc.assert(
+it('a value gets the bytes that the library gives it, and is read as the library reads it', async () => {
+  await fc.assert(
     fc.property(value, (made) => {
       const bytes = encode(made);
       expect(Buffer.compare(packIntoSharedBuffer(made), bytes)).toBe(0);
@@ -60,8 +60,8 @@ it.each([0, 10, 196, 197, 198, 199, 5000])(
   },
 );
 
-it('cut, extended or changed bytes are read or refused as by the library', () => {
-  fc.assert(
+it('cut, extended or changed bytes are read or refused as by the library', async () => {
+  await fc.assert(
     fc.property(value, fc.nat(), fc.nat(255), fc.integer({ min: -9, max: 1 }), (made, at, byte, longer) => {
       const whole = encode(made);
       const bytes = new Uint8Array(Math.max(0, whole.length + Math.max(longer, -whole.length)));

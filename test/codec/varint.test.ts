@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { VARINT_BYTES_MAX, VarintReader, varintSize, writeVarint } from '../../src/codec/varint.ts';
 
 describe('varints', () => {
-  it('round-trip every unsigned safe integer in the predicted size', () => {
-    fc.assert(
+  it('round-trip every unsigned safe integer in the predicted size', async () => {
+    await fc.assert(
       fc.property(fc.maxSafeNat(), (value) => {
         const bytes = new Uint8Array(VARINT_BYTES_MAX);
         const end = writeVarint(bytes, 0, value);

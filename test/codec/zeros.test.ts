@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { lastNonZero } from '../../src/codec/zeros.ts';
 import { runs } from '../long.ts';
 
 describe('lastNonZero', () => {
-  it('agrees with a byte-by-byte search at every alignment', () => {
+  it('agrees with a byte-by-byte search at every alignment', async () => {
     const mostlyZeros = fc.uint8Array({ max: 1, maxLength: 120 });
-    fc.assert(
+    await fc.assert(
       fc.property(mostlyZeros, fc.nat(100), fc.nat(9), fc.nat(130), (head, zeros, shift, from) => {
         const whole = new Uint8Array(shift + head.length + zeros + 9).fill(0xff);
         whole.set(head, shift);

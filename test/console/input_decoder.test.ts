@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { InputDecoder } from '../../src/tools/console/top/input_decoder.ts';
 
@@ -43,10 +43,10 @@ it('the terminal decoder ignores Alt with a key, but not a key that follows Esca
   expect(decode('\x1b', 'q')).toEqual(['ESCAPE', 'q']);
 });
 
-it('the terminal decoder reports Ctrl-C after any input outside a paste', () => {
+it('the terminal decoder reports Ctrl-C after any input outside a paste', async () => {
   const noise = fc.string({ unit: fc.constantFrom(...'\x1b[[OM<1;~Aé\ufffd ') });
   const property = fc.property(fc.array(noise), (pieces) => {
     expect(decode(...pieces, '\x03').at(-1)).toBe('CTRL_C');
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });

@@ -1,7 +1,7 @@
 import { statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { escapeName, quote } from '../../src/display/escape.ts';
@@ -38,7 +38,7 @@ it('shows a name as it is if that is clear, and otherwise as the prompt reads it
 });
 
 describe('the line splitter', () => {
-  it('reads back any quoted bytes, and keeps JSON as typed', () => {
+  it('reads back any quoted bytes, and keeps JSON as typed', async () => {
     const quoted = fc
       .oneof(fc.uint8Array(), anyText.map(utf8))
       .map((bytes) => ({ typed: quote(bytes), bytes }));
@@ -49,7 +49,7 @@ describe('the line splitter', () => {
       const line = utf8(words.map(({ typed }) => typed).join(' \t'));
       expect(splitLine(line)).toEqual({ ok: true, value: words.map(({ bytes }) => Buffer.from(bytes)) });
     });
-    fc.assert(property, SEEDED);
+    await fc.assert(property, SEEDED);
   });
 
   it('quotes as redis-cli does', () => {
@@ -73,7 +73,7 @@ describe('the prompt', () => {
     );
   });
 
-  it('wraps the numbers of a vector without changing the JSON', () => {
+  it('wraps the numbers of a vector without changing the JSON', async () => {
     expect(prettyJson(utf8('{"a":[1,2],"b":[1.0,-2,3e5,4,5,6],"c":[1,"x"]}'), 16)?.join('\n')).toBe(
       '{\n  "a": [1, 2],\n  "b": [\n    1.0, -2,\n    3e5, 4, 5, 6\n  ],\n  "c": [\n    1,\n    "x"\n  ]\n}',
     );
@@ -86,7 +86,7 @@ describe('the prompt', () => {
       const text = JSON.stringify(items);
       expect(JSON.parse(prettyJson(utf8(text), width)?.join('\n') ?? '')).toEqual(JSON.parse(text));
     });
-    fc.assert(property, SEEDED);
+    await fc.assert(property, SEEDED);
   });
 
   it('lists every command or its group, on one screen', () => {
@@ -140,12 +140,12 @@ describe('the prompt', () => {
 });
 
 describe('top', () => {
-  it('fits any text to its cells, without control characters', () => {
+  it('fits any text to its cells, without control characters', async () => {
     const property = fc.property(anyText, fc.nat(20), (text, width) => {
       expect(widthOf(fitCells(text, width))).toBe(width);
       expect(fitCells(text, width)).not.toMatch(/\p{C}/u);
     });
-    fc.assert(property, SEEDED);
+    await fc.assert(property, SEEDED);
   });
 
   it('gives wide characters two cells, and escapes those that join others', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { setRareProbe } from '../../src/base/rare.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
@@ -85,8 +85,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('the embedded engine', () => {
-  it('recovers a prefix of its writes after any crash, including all acknowledged ones', () => {
-    fc.assert(
+  it('recovers a prefix of its writes after any crash, including all acknowledged ones', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.integer(), (steps, seed) => {
         const rig = new EngineRig(`${seed}`, TUNING);
         let engine = rig.mustOpen();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Database, json, open, type Transaction } from '../../src/index.ts';
 import { runs } from '../long.ts';
@@ -162,7 +162,7 @@ describe('a transaction', () => {
     );
     let run = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
         const bucket = db.bucket(`run${run++}`, { values: json<number>() });
         const model = new Map<string, number>();
         const sum = (): number => [...model.values()].reduce((a, b) => a + b, 0);

@@ -2,7 +2,7 @@
 
 import { copyFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import {
@@ -201,7 +201,7 @@ describe('a search', () => {
     expect(await offersOf(() => check(1))).toBeLessThan(200);
     const changes = fc.constantFrom('attributes', 'vector', 'delete');
     await fc.assert(
-      fc.asyncProperty(fc.nat(4100), fc.nat(9), changes, async (row, n, change) => {
+      fc.property(fc.nat(4100), fc.nat(9), changes, async (row, n, change) => {
         const id = `e${row}`;
         const vector = (change === 'attributes' ? byId.get(id)?.vector : undefined) ?? draw();
         const item = { id, vector, attributes: { n } };
@@ -263,7 +263,7 @@ describe('a search', () => {
     const present = new Set(idsOf(itemsOf(300)));
     const buffered = { durability: 'buffered' } as const;
     await fc.assert(
-      fc.asyncProperty(fc.nat(400), fc.boolean(), async (n, adds) => {
+      fc.property(fc.nat(400), fc.boolean(), async (n, adds) => {
         const [item] = itemsOf(1, n);
         const query = adds ? item.vector : (set.get(item.id)?.vector ?? item.vector);
         const wasThere = present.delete(item.id);

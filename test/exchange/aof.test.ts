@@ -1,5 +1,5 @@
 /** The readers of append-only files. `test/process/move_files` imports those of a real Redis. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { encodeCommand } from '../../src/client/command_connection.ts';
 import { parseManifest } from '../../src/tools/exchange/aof/manifest.ts';
@@ -31,7 +31,7 @@ it('yields the whole commands and transactions of a file that is cut anywhere', 
 });
 
 it('reads a damaged file, or names the place', async () => {
-  const property = fc.asyncProperty(fc.nat(FILE.length - 1), fc.nat(127), async (at, byte) => {
+  const property = fc.property(fc.nat(FILE.length - 1), fc.nat(127), async (at, byte) => {
     await read(Buffer.from(FILE).fill(byte, at, at + 1), 16).catch(({ message }) =>
       expect(message).toMatch(/^unreadable at byte \d+/),
     );

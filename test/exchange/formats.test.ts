@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatJson } from '../../src/tools/exchange/json_format.ts';
 import { readWrites } from '../../src/tools/exchange/read_writes.ts';
@@ -33,7 +33,7 @@ function shown(writes: Write[]): string[] {
 describe.each([formatJson, formatRedis])('%o', (format) => {
   it('is read back exactly, in chunks of any size', () =>
     fc.assert(
-      fc.asyncProperty(fc.array(entry), chunkSize, async (entries, size) => {
+      fc.property(fc.array(entry), chunkSize, async (entries, size) => {
         const writes = await read(Buffer.concat(entries.map(format)), size);
         expect(writes.map(({ words }) => words)).toEqual(entries.map(setCommand));
       }),
@@ -42,7 +42,7 @@ describe.each([formatJson, formatRedis])('%o', (format) => {
 
   it('is refused when it is truncated inside a record', () =>
     fc.assert(
-      fc.asyncProperty(entry, fc.nat(), async (one, cut) => {
+      fc.property(entry, fc.nat(), async (one, cut) => {
         const whole = format(one);
         await expect(read(whole.subarray(0, 1 + (cut % (whole.length - 3))))).rejects.toThrow(RecordError);
       }),
@@ -52,7 +52,7 @@ describe.each([formatJson, formatRedis])('%o', (format) => {
 
 it('imports any JSON object as one value, keyed by the field that --key names', () =>
   fc.assert(
-    fc.asyncProperty(fc.jsonValue(), fc.nat(2), chunkSize, async (data, indent, size) => {
+    fc.property(fc.jsonValue(), fc.nat(2), chunkSize, async (data, indent, size) => {
       const text = JSON.stringify({ data, id: 7, inner: { id: 8 } }, null, indent);
       expect(shown(await read(`[\n${text}]`, size, 'id'))).toEqual([`2: SET|7|${text}`]);
     }),
@@ -61,7 +61,7 @@ it('imports any JSON object as one value, keyed by the field that --key names', 
 
 it('reads any bytes from a quoted word', () =>
   fc.assert(
-    fc.asyncProperty(bytes, async (value) => {
+    fc.property(bytes, async (value) => {
       const [{ words }] = await read(`SET k "${value.toString('hex').replace(/../g, '\\x$&')}"`);
       expect(words[2]).toEqual(value);
     }),

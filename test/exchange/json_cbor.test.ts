@@ -1,5 +1,5 @@
 /** Version 4 of RedisJSON's values. No Redis here has the module, so the bytes are built as its source writes them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { jsonOfCbor } from '../../src/kinds/rdb/json_cbor.ts';
 import { ValueType } from '../../src/kinds/rdb/layout.ts';

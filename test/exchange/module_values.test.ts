@@ -1,5 +1,5 @@
 /** The ways of a module's value through RDB strings, whole keys and files of Redis commands. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { encodeHead } from '../../src/kinds/count_min/sketch.ts';
 import * as encode from '../../src/kinds/rdb/encode.ts';
@@ -40,14 +40,14 @@ function packedItem(packed: Buffer, bytes: number): Buffer {
   return bytesOf(Tag.string, LZF, encode.length(packed.length), encode.length(bytes), packed);
 }
 
-it('reads a long string in pieces, and leaves out those of zeros', () => {
+it('reads a long string in pieces, and leaves out those of zeros', async () => {
   const run = fc.record({
     literal: fc.oneof(fc.constant(Uint8Array.of(0)), fc.uint8Array({ minLength: 1, maxLength: 32 })),
     distance: fc.oneof(fc.constant(0), fc.constant(8191), fc.nat(8191)),
     matches: fc.nat(400),
   });
   const sizes = fc.constantFrom(1000, 4096, 65_536, 300_000);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(run, { minLength: 1, maxLength: 12 }), sizes, sizes, (runs, piece, chunk) => {
       let bytes = 0;
       const tokens = runs.map(({ literal, distance, matches }) => {

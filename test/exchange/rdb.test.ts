@@ -1,5 +1,5 @@
 /** The RDB reader, on what real Redis servers save. Redis also judges the result: it executes the commands that were read. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import * as encode from '../../src/kinds/rdb/encode.ts';
 import { Checksum, Opcode, ValueType } from '../../src/kinds/rdb/layout.ts';
@@ -302,7 +302,7 @@ describe.skipIf(!HAS_REDIS_8)('the RDB reader, with Redis 8,', () => {
       fc.integer({ min: 0, max: 255 }),
       fc.integer({ min: 1, max: 999 }),
     );
-    const property = fc.asyncProperty(damage, async ([file, place, flipped, chunkBytes]) => {
+    const property = fc.property(damage, async ([file, place, flipped, chunkBytes]) => {
       const at = place % file.length;
       const damaged = flipped < 32 ? file.subarray(0, at) : Buffer.from(file);
       if (flipped >= 32) damaged[at] ^= flipped % 2 ? flipped : 1 << ((flipped >> 1) % 8);
@@ -312,7 +312,7 @@ describe.skipIf(!HAS_REDIS_8)('the RDB reader, with Redis 8,', () => {
   });
 });
 
-it('a spool returns its bytes in order, from memory and from files', () => {
+it('a spool returns its bytes in order, from memory and from files', async () => {
   const steps = fc.array(fc.option(fc.uint8Array({ maxLength: 20 }), { freq: 3 }), {
     maxLength: 40,
     size: 'max',
@@ -328,5 +328,5 @@ it('a spool returns its bytes in order, from memory and from files', () => {
       Buffer.concat(chunks.filter((chunk) => chunk !== null)),
     );
   });
-  fc.assert(property, { seed: 53 });
+  await fc.assert(property, { seed: 53 });
 });

@@ -1,6 +1,6 @@
 /** RESTORE of payloads that no Redis would make, at a simulated node. `test/process/dump_restore` has those of real servers. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -241,7 +241,7 @@ describe('RESTORE', () => {
         expect(kept === 1, `${damaged.toString('hex')}: ${restored}`).toBe(restored !== 'OK');
         expect(String(dumped), damaged.toString('hex')).toMatch(/^\d+$|cannot write a vectorset/);
       });
-      fc.assert(property, { seed: 53, numRuns: IS_LONG ? 4000 : 200 });
+      await fc.assert(property, { seed: 53, numRuns: IS_LONG ? 4000 : 200 });
     },
   );
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { itemAsJson, itemAsText } from '../../src/cli/inspect.ts';
@@ -236,7 +236,7 @@ describe('inspecting damaged files', () => {
     }
   });
 
-  it('returns items or a clear error for any bytes under any name', () => {
+  it('returns items or a clear error for any bytes under any name', async () => {
     const rig = makeNode();
     const samples = [
       '/table-',
@@ -273,7 +273,7 @@ describe('inspecting damaged files', () => {
         path,
         bytes: Uint8Array.of(...bytes.slice(0, kept), ...rest),
       }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(changed, anything, begun), ({ path, bytes }) => {
         replace(rig, path, bytes);
         try {

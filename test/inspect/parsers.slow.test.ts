@@ -3,7 +3,7 @@
  * tests corrupt real files, and also build nonsense with valid checksums. `test/lsm/damage_levels` has more for
  * manifests and tables.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { AssertionError, EnvelopeError } from '../../src/base/errors.ts';
 import { concatBytes } from '../../src/codec/bytes.ts';
@@ -70,7 +70,7 @@ function mangled(real: Uint8Array): fc.Arbitrary<Uint8Array> {
 }
 
 describe('a store whose files hold arbitrary bytes', () => {
-  it('is verified, inspected, opened and repaired without an unexpected exception', () => {
+  it('is verified, inspected, opened and repaired without an unexpected exception', async () => {
     const rig = makeStore('anything');
     const originals = rig.disk.files().map((path) => ({ path, bytes: rig.disk.readRaw(path) }));
     const changes = fc
@@ -78,7 +78,7 @@ describe('a store whose files hold arbitrary bytes', () => {
       .chain(({ path, bytes }) => fc.record({ path: fc.constant(path), bytes: mangled(bytes) }));
     let round = 0;
     let [opened, refused] = [0, 0];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(changes, { minLength: 1, maxLength: 3 }), (changed) => {
         for (const { path } of rig.disk.files().map((name) => ({ path: name }))) rig.disk.loseName(path);
         for (const { path, bytes } of originals) replace(rig, path, bytes);
@@ -147,10 +147,10 @@ describe('the parser of the log', () => {
     return bytes.subarray(0, at);
   }
 
-  it('throws no unexpected exception for inconsistent records with valid checksums', () => {
+  it('throws no unexpected exception for inconsistent records with valid checksums', async () => {
     const rig = makeStore('log');
     let [read, refused] = [0, 0];
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.array(record, { maxLength: 8 }), { minLength: 1, maxLength: 3 }),
         fc.constantFrom(1, 1, 7),
@@ -182,7 +182,7 @@ describe('the parser of the log', () => {
 });
 
 describe('the parser of term and vote', () => {
-  it('throws no unexpected exception for any bytes', () => {
+  it('throws no unexpected exception for any bytes', async () => {
     const rig = makeStore('votes');
     inProcess(rig, () => {
       HardStateFile.open(
@@ -202,7 +202,7 @@ describe('the parser of term and vote', () => {
       return bytes;
     });
     const copies = fc.oneof(mangled(real), sealed);
-    fc.assert(
+    await fc.assert(
       fc.property(copies, copies, (a, b) => {
         replace(rig, '/db/vote-a', a);
         replace(rig, '/db/vote-b', b);
@@ -234,7 +234,7 @@ describe('the parser of a fetched snapshot', () => {
     .tuple(fc.constantFrom(1, 2, 2, 3, 9), fc.uint8Array({ maxLength: 30 }))
     .map(([kind, content]) => Uint8Array.of(kind, ...content));
 
-  it('throws no unexpected exception for frames with valid checksums, or any bytes', () => {
+  it('throws no unexpected exception for frames with valid checksums, or any bytes', async () => {
     const rig = makeStore('snapshot');
     const frames = fc.array(body, { maxLength: 6 }).map((bodies) => concatBytes(bodies.map(writeFrame)));
     /** These files also have a valid end frame. */
@@ -245,7 +245,7 @@ describe('the parser of a fetched snapshot', () => {
       new DataView(end.buffer).setUint32(1, checksum, true);
       return concatBytes([...bodies, end].map(writeFrame));
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(frames, ended, fc.uint8Array({ maxLength: 100 })), (bytes) => {
         replace(rig, '/db/snapshot', bytes);
         inProcess(rig, () => {
@@ -262,8 +262,8 @@ describe('the parser of a fetched snapshot', () => {
     );
   });
 
-  it('throws no unexpected exception for any records', () => {
-    fc.assert(
+  it('throws no unexpected exception for any records', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         answer(() => {
           const records = new RecordUnpacker(bytes);
@@ -276,8 +276,8 @@ describe('the parser of a fetched snapshot', () => {
 });
 
 describe('the parsers of log entries, manifest edits and stored values', () => {
-  it('throw no unexpected exception for any bytes', () => {
-    fc.assert(
+  it('throw no unexpected exception for any bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.constantFrom(1, 2, 3, 4), (bytes, operation) => {
         answer(() => decodeWrite(bytes));
         // Start with a valid operation code, so that its fields are parsed.
@@ -293,8 +293,8 @@ describe('the parsers of log entries, manifest edits and stored values', () => {
     );
   });
 
-  it('throw no unexpected exception for a corrupted or truncated write', () => {
-    fc.assert(
+  it('throw no unexpected exception for a corrupted or truncated write', async () => {
+    await fc.assert(
       fc.property(
         writes
           .map((entries) => entries.map(({ write, timeMs }) => encodeWrite(write, timeMs).slice()))

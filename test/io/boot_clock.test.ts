@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BootClock } from '../../src/io/node/boot_clock.ts';
 
@@ -30,13 +30,13 @@ class TestMachine {
 }
 
 describe('the monotonic clock on Linux', () => {
-  it('counts suspend time and ignores jumps of the wall clock', () => {
+  it('counts suspend time and ignores jumps of the wall clock', async () => {
     const step = fc.record({
       passMs: fc.double({ min: 1, max: 10_000, noNaN: true }),
       sleepMs: fc.option(fc.integer({ min: 100, max: 100_000_000 })),
       jumpMs: fc.option(fc.integer({ min: -100_000_000, max: 100_000_000 })),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), (steps) => {
         const machine = new TestMachine();
         const clock = new BootClock(machine.clocks);

@@ -3,7 +3,7 @@
  *
  * The tests wait only for conditions, so they take no real time on a virtual clock, and a few milliseconds on a real one.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Clock, Timer } from '../../src/io/clock.ts';
 
@@ -56,7 +56,7 @@ export function describeClock(name: string, makeClock: () => ClockHarness): void
 
     it('fires each timer once, never before its delay has passed', async () => {
       await fc.assert(
-        fc.asyncProperty(
+        fc.property(
           fc.array(fc.double({ min: 0, max: 5, noNaN: true }), { minLength: 1, maxLength: 30 }),
           async (delaysMs) => {
             const early: number[] = [];

@@ -1,5 +1,5 @@
 /** The contract of every compression, real or simulated. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Compression } from '../../src/io/compression.ts';
 
@@ -11,8 +11,8 @@ export function compressionCompliance(compression: Compression): void {
       fc.nat(70_000).map((length) => new Uint8Array(length).fill(7)),
     );
 
-    it('round-trips its input', () => {
-      fc.assert(
+    it('round-trips its input', async () => {
+      await fc.assert(
         fc.property(bytes, (input) => {
           const packed = compression.compress(input).slice();
           const found = compression.decompress(packed, input.length);
@@ -31,8 +31,8 @@ export function compressionCompliance(compression: Compression): void {
       expect(compression.id).toBeLessThanOrEqual(255);
     });
 
-    it('rejects a wrong length, and never produces more than was requested', () => {
-      fc.assert(
+    it('rejects a wrong length, and never produces more than was requested', async () => {
+      await fc.assert(
         fc.property(bytes, fc.integer({ min: -3, max: 3 }), (input, off) => {
           const length = Math.max(0, input.length + off);
           if (length === input.length) return;
@@ -46,8 +46,8 @@ export function compressionCompliance(compression: Compression): void {
       expect(() => compression.decompress(bomb, 100)).toThrow(Error);
     });
 
-    it('either throws or returns the requested length, for any input', () => {
-      fc.assert(
+    it('either throws or returns the requested length, for any input', async () => {
+      await fc.assert(
         fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(200), (input, length) => {
           try {
             expect(compression.decompress(input, length).length).toBe(length);

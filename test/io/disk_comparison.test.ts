@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SimDisk } from '../../sim/env/disk.ts';
 import { SimProcess } from '../../sim/env/process.ts';
@@ -209,7 +209,7 @@ async function onReal(operations: readonly Operation[]): Promise<string[]> {
 
 it('the simulated disk and the real one give the same answers and the same errors', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(operation, { maxLength: 60, size: 'max' }), async (operations) => {
+    fc.property(fc.array(operation, { maxLength: 60, size: 'max' }), async (operations) => {
       expect(await onSimulated(operations)).toEqual(await onReal(operations));
     }),
     {

@@ -5,7 +5,7 @@
  * No test waits for time to pass. To show that a callback runs only once, a test waits for a later operation of the same
  * kind, by which time a second call would have happened.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DiskError } from '../../src/base/errors.ts';
 import type { AppendFile, Disk, ReadFile } from '../../src/io/disk.ts';
@@ -332,7 +332,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
         file.close();
       });
 
-      it('matches a plain byte array under any sequence of operations', () => {
+      it('matches a plain byte array under any sequence of operations', async () => {
         const command = fc.oneof(
           { weight: 5, arbitrary: fc.record({ kind: fc.constant('append' as const), n: fc.nat(600) }) },
           { weight: 1, arbitrary: fc.record({ kind: fc.constant('truncate' as const), n: fc.nat(1500) }) },
@@ -340,7 +340,7 @@ export function describeDisk(name: string, makeDisk: () => DiskHarness): void {
           { weight: 3, arbitrary: fc.record({ kind: fc.constant('view' as const), n: fc.nat(1500) }) },
         );
         let files = 0;
-        fc.assert(
+        await fc.assert(
           fc.property(fc.array(command, { maxLength: 30 }), (commands) => {
             const path = `${root}/model-${files++}`;
             let file = disk.create(path);

@@ -4,7 +4,7 @@
  * No test waits for time to pass. To show that something does not happen, a test makes a round trip over another connection,
  * by which time anything in flight would have arrived.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Connection, ConnectionHandler, Listener, Network } from '../../src/io/network.ts';
 
@@ -319,7 +319,7 @@ export function describeNetwork(name: string, makeNetwork: () => NetworkHarness)
         });
         const sizes = fc.array(fc.oneof(fc.nat(20), fc.nat(5000), fc.nat(200_000)), { maxLength: 20 });
         await fc.assert(
-          fc.asyncProperty(sizes, sizes, async (there, back) => {
+          fc.property(sizes, sizes, async (there, back) => {
             const near = connect(port);
             await harness.settle(() => near.events.length > 0);
             await harness.settle(() => far.length > 0 && far.at(-1)?.connection !== null);

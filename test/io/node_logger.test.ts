@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LogFields, LogLevel } from '../../src/io/logger.ts';
 import { NodeLogger, type NodeLoggerOptions } from '../../src/io/node/logger.ts';
@@ -78,7 +78,7 @@ describe('the logger', () => {
     expect(lines.map((line) => line.split(' ')[1])).toEqual(written);
   });
 
-  it('keeps an event on one printable line without losing content, whatever its fields hold', () => {
+  it('keeps an event on one printable line without losing content, whatever its fields hold', async () => {
     const value = fc.oneof(
       fc.uint16Array({ maxLength: 10 }).map((units) => String.fromCharCode(...units)),
       fc.string({ unit: fc.constantFrom(' ', '"', '=', '\n', '\\', '\u2028', '\u009b', 'é') }),
@@ -86,7 +86,7 @@ describe('the logger', () => {
       fc.boolean(),
       fc.constant(null),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.dictionary(fc.string({ minLength: 1 }), value, { maxKeys: 3 }), (fields) => {
         for (const format of ['logfmt', 'json'] as const) {
           const lines: string[] = [];

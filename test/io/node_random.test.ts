@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { NodeRandom } from '../../src/io/node/random.ts';
 
 describe('the randomness of Node', () => {
-  it('draws integers from zero to below the bound, for every bound', () => {
+  it('draws integers from zero to below the bound, for every bound', async () => {
     const random = new NodeRandom();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.integer({ min: 1, max: 2 ** 32 }), fc.constantFrom(1, 2, 2 ** 32)), (bound) => {
         for (let i = 0; i < 20; i++) {
           const draw = random.below(bound);

@@ -1,5 +1,5 @@
 import { closeSync, openSync, truncateSync, writeFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DiskError } from '../../src/base/errors.ts';
 import type { ReadFile } from '../../src/io/disk.ts';
@@ -52,7 +52,7 @@ describe('the page cache', () => {
     });
     const look = fc.record({ which: fc.nat(lengths.length - 1), from: fc.nat(), length: fc.nat() });
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.array(look, { maxLength: 60 }), { maxLength: 6 }), async (turns) => {
+      fc.property(fc.array(fc.array(look, { maxLength: 60 }), { maxLength: 6 }), async (turns) => {
         for (const looks of turns) {
           const views = looks.map(({ which, from, length }) => {
             const { bytes, file } = files[which] ?? expect.fail('no file');

@@ -1,5 +1,5 @@
 /** Bloom and cuckoo filters, and the array of bytes below them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { commandsOf } from '../../src/backup/changes/event_commands.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
@@ -34,7 +34,7 @@ const asImported = (words: string[]): string[][] =>
     0,
   ).map((command) => command.map(String));
 
-it('an array in chunks holds what a plain one does, before and after it is saved, and stores no zeros', () => {
+it('an array in chunks holds what a plain one does, before and after it is saved, and stores no zeros', async () => {
   setTinySizes(['array-chunk-bytes', 'array-gap-chunks', 'array-found-chunks', 'tree-listed-changes']);
   const { store, machine } = loneMachine();
   const keys = new LiveKeys(store, { ...machine.state });
@@ -46,7 +46,7 @@ it('an array in chunks holds what a plain one does, before and after it is saved
     finish(stored.save());
   };
   const writes = fc.array(fc.tuple(fc.nat(380), fc.uint8Array({ max: 2, maxLength: 20 })));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(writes, fc.nat(400))), (commands) => {
       const plain = new Uint8Array(400);
       for (const [written, end] of commands)

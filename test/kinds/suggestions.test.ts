@@ -1,5 +1,5 @@
 /** Dictionaries of suggestions. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Draft, type Records, TIMELESS } from '../../sim/database/model/database.ts';
 import { execute } from '../../sim/database/model/execute.ts';
@@ -28,14 +28,14 @@ function plain(result: Result): Reply {
       : expect.fail(JSON.stringify(result));
 }
 
-it('answers as a scan of all suggestions would, while its blocks split and merge', () => {
+it('answers as a scan of all suggestions would, while its blocks split and merge', async () => {
   setTinySizes(['suggestion-block-items']);
   const text = fc.string({ unit: fc.constantFrom(...'abcA'), minLength: 1, maxLength: 5 });
   const entries = fc.array(fc.tuple(text, fc.integer({ min: -3, max: 9 })), {
     minLength: 150,
     maxLength: 250,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.noShrink(fc.noBias(entries)), (added) => {
       const { run, store, machine } = loneMachine();
       let records: Records = new Map();

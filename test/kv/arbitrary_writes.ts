@@ -1,5 +1,5 @@
 /** Random logs with every kind of write. Keys are few and expiry times short, so that the writes interact. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Guard, OnceWrite, PointRead, PointWrite, Write } from '../../src/kv/requests/request.ts';
 import { BatchWriter } from '../../src/kv/requests/write_batch.ts';

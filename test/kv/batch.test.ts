@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -39,8 +39,8 @@ function written(edits: readonly Edit[]): Uint8Array {
 }
 
 describe('the edits of a batch', () => {
-  it('are read as they were written', () => {
-    fc.assert(
+  it('are read as they were written', async () => {
+    await fc.assert(
       fc.property(fc.array(edit, { maxLength: 20 }), (edits) => {
         const bytes = written(edits);
         checkEdits(bytes);
@@ -62,8 +62,8 @@ describe('the edits of a batch', () => {
     );
   });
 
-  it('are either refused or valid, whatever the bytes', () => {
-    fc.assert(
+  it('are either refused or valid, whatever the bytes', async () => {
+    await fc.assert(
       fc.property(
         fc.array(edit, { minLength: 1, maxLength: 4 }),
         fc.nat(),

@@ -1,5 +1,5 @@
 /** Expiry and sweeps in the state machine. The simulator's command trial compares its answers with the model. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Answer, answerOfResult } from '../../sim/database/spec/answer.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
@@ -18,8 +18,8 @@ function plain(result: Result | 'due' | null): Answer {
 }
 
 describe('the state machine', () => {
-  it('keeps no expired keys, dropped buckets or closed sessions once ticks have swept them', () => {
-    fc.assert(
+  it('keeps no expired keys, dropped buckets or closed sessions once ticks have swept them', async () => {
+    await fc.assert(
       fc.property(log, (entries) => {
         const rig = new Rig('swept');
         const store = rig.open(TINY);

@@ -1,5 +1,5 @@
 /** Replicas flush, compact and crash at different times, and only some compute replies. Their stores must still be equal. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import '../../src/kinds/index.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -42,8 +42,8 @@ function apply(
 }
 
 describe('the same log', () => {
-  it('gives the same bytes and replies on stores that flush and compact at different times', () => {
-    fc.assert(
+  it('gives the same bytes and replies on stores that flush and compact at different times', async () => {
+    await fc.assert(
       fc.property(log, fc.nat({ max: 5 }), (entries, pace) => {
         const small = new Rig('small');
         const large = new Rig('large');
@@ -65,8 +65,8 @@ describe('the same log', () => {
     );
   });
 
-  it('gives the same bytes and replies when a replica crashes and replays the entries that it had not flushed', () => {
-    fc.assert(
+  it('gives the same bytes and replies when a replica crashes and replays the entries that it had not flushed', async () => {
+    await fc.assert(
       fc.property(log, fc.array(fc.nat({ max: 44 }), { minLength: 1, maxLength: 4 }), (entries, crashes) => {
         const calm = new Rig('calm');
         const crashing = new Rig('crashing');
@@ -97,8 +97,8 @@ describe('the same log', () => {
     );
   });
 
-  it('is unchanged by encoding and decoding its entries', () => {
-    fc.assert(
+  it('is unchanged by encoding and decoding its entries', async () => {
+    await fc.assert(
       fc.property(log, (entries) => {
         for (const { write, timeMs } of entries) {
           expect(decodeWrite(encodeWrite(write, timeMs))).toEqual({ write, timeMs });
@@ -114,7 +114,7 @@ const OPTIONS = {
   limits: DEFAULT_SCRIPT_LIMITS,
 };
 
-it('a leader that adopts an evaluation gets the records and the digest of a follower that executes its entry', () => {
+it('a leader that adopts an evaluation gets the records and the digest of a follower that executes its entry', async () => {
   const program = fc.array(fc.oneof(pointWrite, pointRead), { minLength: 1, maxLength: 4 });
   const replicaOf = (entries: readonly LogEntry[]) => {
     const store = new Rig('adopting').open({ ...TINY, memtableBytes: 1024 * 1024 });
@@ -128,7 +128,7 @@ it('a leader that adopts an evaluation gets the records and the digest of a foll
     return { machine, state };
   };
   let adoptions = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(log, fc.array(program, { minLength: 5 }), (entries, programs) => {
       const [leader, follower] = [replicaOf(entries), replicaOf(entries)];
       for (const steps of programs) {

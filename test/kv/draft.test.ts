@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { compareBytes } from '../../src/codec/bytes.ts';
 import { storeKey } from '../../src/kv/records/key_space.ts';
@@ -39,9 +39,9 @@ function entriesOf(iterator: KeyValueIterator): number[][] {
   return entries;
 }
 
-it('nested drafts (uncommitted writes) behave like a sorted map, and an iterator keeps its snapshot', () => {
+it('nested drafts (uncommitted writes) behave like a sorted map, and an iterator keeps its snapshot', async () => {
   const layers = fc.array(fc.array(edit, { maxLength: 30 }), { minLength: 1, maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(layers, place, place, place, (edits, gte, lt, sought) => {
       const model = new Array<number | null>(KEYS).fill(null);
       let store = EMPTY_STORE;
@@ -72,8 +72,8 @@ it('nested drafts (uncommitted writes) behave like a sorted map, and an iterator
   );
 });
 
-it('committing a draft changes the underlying store exactly as direct writes would', () => {
-  fc.assert(
+it('committing a draft changes the underlying store exactly as direct writes would', async () => {
+  await fc.assert(
     fc.property(fc.array(edit), fc.array(edit), (before, edits) => {
       const [base, direct] = [new Draft(EMPTY_STORE), new Draft(EMPTY_STORE)];
       const draft = new Draft(base);

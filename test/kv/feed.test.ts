@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
@@ -97,8 +97,8 @@ class Copy {
 }
 
 describe('the feed', () => {
-  it('lets a reader keep a copy up to date by polling one page at a time', () => {
-    fc.assert(
+  it('lets a reader keep a copy up to date by polling one page at a time', async () => {
+    await fc.assert(
       fc.property(
         log,
         fc.constantFrom('', 'b'),
@@ -172,9 +172,9 @@ describe('the feed', () => {
 });
 
 describe('the journal of recent changes', () => {
-  it('returns the changes that it still holds in order, however many older ones it has dropped', () => {
+  it('returns the changes that it still holds in order, however many older ones it has dropped', async () => {
     const key = fc.uint8Array({ maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(key, fc.nat({ max: 2 })), { maxLength: 400 }), (added) => {
         const journal = new Journal(0, { changes: 20, keyBytes: 300 });
         const all: { revision: number; key: string }[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { Glob } from '../../src/kv/reads/glob.ts';
@@ -9,7 +9,7 @@ const textOf = (signs: string, maxLength: number) =>
   fc.string({ unit: fc.constantFrom(...signs), maxLength });
 
 describe('a glob pattern', () => {
-  it('matches the same keys as the equivalent regular expression', () => {
+  it('matches the same keys as the equivalent regular expression', async () => {
     // The padding moves the pattern across the word boundaries of the automaton's bit set.
     const property = fc.property(
       textOf('aab**?[]^-\\', 7),
@@ -20,7 +20,7 @@ describe('a glob pattern', () => {
         return new Glob(utf8(pattern)).matches(utf8(key)) === matchesGlob(pattern, key);
       },
     );
-    fc.assert(property, { seed: 24, numRuns: runs(10_000) });
+    await fc.assert(property, { seed: 24, numRuns: runs(10_000) });
   });
 
   it('reads each byte of a key once, however many stars it has', () => {

@@ -1,5 +1,5 @@
 import { decode, encode } from '@msgpack/msgpack';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
@@ -22,12 +22,12 @@ const { value } = fc.letrec((tie) => ({
   ),
 }));
 
-it('unpacks the same values as the MessagePack library', () => {
+it('unpacks the same values as the MessagePack library', async () => {
   const agrees = (items: unknown[]) => {
     const bytes = encode(items);
     return Buffer.from(encode(finish(unpackInSlices(bytes)))).equals(encode(decode(bytes)));
   };
-  fc.assert(fc.property(fc.array(value, { maxLength: 6 }), agrees), { seed: 31, numRuns: runs(200) });
+  await fc.assert(fc.property(fc.array(value, { maxLength: 6 }), agrees), { seed: 31, numRuns: runs(200) });
 });
 
 const keys = Array.from({ length: 20_000 }, (_none, at) => utf8(`key ${at}`));

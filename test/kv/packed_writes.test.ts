@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
@@ -15,11 +15,14 @@ function pack(writes: readonly PointWrite[]): PackedWrites {
   return decodeWrite(encodeWrite(packer.finish(), 1)).write as PackedWrites;
 }
 
-it('unpacks the writes that were packed', () => {
+it('unpacks the writes that were packed', async () => {
   const keeps = (writes: PointWrite[]) => {
     expect([...unpackWrites(pack(writes))].map(encodeRequest)).toEqual(writes.map(encodeRequest));
   };
-  fc.assert(fc.property(fc.array(pointWrite, { maxLength: 30 }), keeps), { seed: 49, numRuns: runs(50) });
+  await fc.assert(fc.property(fc.array(pointWrite, { maxLength: 30 }), keeps), {
+    seed: 49,
+    numRuns: runs(50),
+  });
 });
 
 it('takes a few bytes for each of many similar writes, in several chunks', () => {

@@ -1,5 +1,5 @@
 /** The same log gives the same digest on every replica. A replica that diverges gets a different digest, or none. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
@@ -61,9 +61,9 @@ const OTHERWISE: readonly (readonly [string, (digest: StateDigest) => void])[] =
 ];
 
 describe('state digests over windows of applied entries', () => {
-  it('are equal on stores that flush and compact at different times, and on replicas that compute no replies', () => {
+  it('are equal on stores that flush and compact at different times, and on replicas that compute no replies', async () => {
     let compared = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(log, fc.nat({ max: 5 }), fc.integer({ min: 1, max: 5 }), (entries, pace, windowEntries) => {
         const small = new Rig('small');
         const a = machineOn(small.open(TINY), windowEntries);
@@ -85,9 +85,9 @@ describe('state digests over windows of applied entries', () => {
     expect(compared).toBeGreaterThan(100);
   });
 
-  it('are equal after a crash, for every window that the replica replays in full', () => {
+  it('are equal after a crash, for every window that the replica replays in full', async () => {
     let compared = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         log,
         fc.nat({ max: 44 }),

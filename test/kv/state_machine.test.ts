@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
@@ -39,8 +39,8 @@ function read(machine: StateMachine, request: Read): Result {
 }
 
 describe('writes', () => {
-  it('survive a round trip through a log entry', () => {
-    fc.assert(
+  it('survive a round trip through a log entry', async () => {
+    await fc.assert(
       fc.property(write, fc.nat(), (sent, timeMs) => {
         const received = decodeWrite(encodeWrite(sent, timeMs + 0.5));
         expect(JSON.stringify(received)).toBe(JSON.stringify({ timeMs, write: sent }));
@@ -48,8 +48,8 @@ describe('writes', () => {
     );
   });
 
-  it('that are malformed are refused with a FORMAT error', () => {
-    fc.assert(
+  it('that are malformed are refused with a FORMAT error', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {
           decodeWrite(bytes);
@@ -122,8 +122,8 @@ describe('forwarded requests and results', () => {
     for (const result of results) expect(decodeResult(encodeResult(result))).toEqual(result);
   });
 
-  it('that are malformed are refused with a FORMAT error', () => {
-    fc.assert(
+  it('that are malformed are refused with a FORMAT error', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.oneof(fc.constantFrom('set', 'get', 'value', 'error', 'names'), fc.integer())),
         (fields) => {
@@ -141,8 +141,8 @@ describe('forwarded requests and results', () => {
 });
 
 describe('the state machine', () => {
-  it('answers like a model with one map per bucket', () => {
-    fc.assert(
+  it('answers like a model with one map per bucket', async () => {
+    await fc.assert(
       fc.property(fc.array(write, { maxLength: 40 }), fc.boolean(), (writes, wanted) => {
         const rig = new Rig('state machine');
         const machine = new StateMachine(rig.open(TINY));

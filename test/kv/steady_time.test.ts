@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SteadyTime } from '../../src/kv/expiry/steady_time.ts';
 
@@ -40,9 +40,9 @@ function settled(): { clock: TestClock; time: SteadyTime } {
 }
 
 describe('steady time', () => {
-  it('never runs backwards and stays within 1 % of the monotonic rate, however the wall clock jumps', () => {
+  it('never runs backwards and stays within 1 % of the monotonic rate, however the wall clock jumps', async () => {
     const step = fc.record({ passMs: fc.nat(HOUR_MS), jumpMs: fc.integer({ min: -YEAR_MS, max: YEAR_MS }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
         const { clock, time } = settled();
         for (const { passMs, jumpMs } of steps) {

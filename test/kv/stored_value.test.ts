@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../../src/codec/bytes.ts';
 import { decodeStored, encodeStored, NEVER } from '../../src/kv/records/stored_value.ts';
 
 describe('a stored value', () => {
-  it('decodes with its revision and expiry', () => {
-    fc.assert(
+  it('decodes with its revision and expiry', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(fc.uint8Array({ maxLength: 20 }), fc.constant(new Uint8Array(20_000).fill(7))),
         fc.maxSafeNat(),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { embeddingIn } from '../../src/kinds/search/write/embedding.ts';
@@ -62,10 +62,10 @@ describe('the vector of a document', () => {
     expect('vector' in found ? [...floatsOf(found.vector)] : null).toEqual(expected);
   });
 
-  it('is found beside any JSON, however deep', () => {
+  it('is found beside any JSON, however deep', async () => {
     const holds = (json: string) =>
       'vector' in finish(embeddingIn(utf8(`{"a":${json},"v":[1,2],"z":${json}}`), 'v', 2));
-    fc.assert(fc.property(fc.json(), holds), { seed: 26, numRuns: runs(200) });
+    await fc.assert(fc.property(fc.json(), holds), { seed: 26, numRuns: runs(200) });
     expect(holds('['.repeat(200_000) + ']'.repeat(200_000))).toBe(true);
   });
 });
@@ -154,9 +154,9 @@ describe('a large set', () => {
 
 it.each(['vindex-create', 'index-create'] as const)(
   'repairs sets and an index of %s, whichever records are lost or revert to older versions',
-  (type) => {
-    const fates = fc.infiniteStream(fc.constantFrom('kept', 'kept', 'lost', 'older'));
-    fc.assert(
+  async (type) => {
+    const fates = fc.iterator(fc.constantFrom('kept', 'kept', 'lost', 'older'));
+    await fc.assert(
       fc.property(fates, (fate) => {
         const { store, machine, apply, add, sweep, leftOver } = opened();
         const write = (round: number) => {

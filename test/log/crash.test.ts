@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Log } from '../../src/log/log.ts';
 import { drawsOf, Machine } from './harness.ts';
@@ -87,10 +87,10 @@ class Life {
 }
 
 describe('after any crashes', () => {
-  it('a log holds a prefix of what was appended, with all that was durable', () => {
+  it('a log holds a prefix of what was appended, with all that was durable', async () => {
     const segmentBytes = fc.constantFrom(256, 1024, 8192);
     const preallocate = fc.constantFrom('ahead' as const, 'never' as const);
-    fc.assert(
+    await fc.assert(
       fc.property(segmentBytes, preallocate, stepsWithCrashes, fc.integer(), (bytes, mode, steps, seed) => {
         const life = new Life(bytes, mode);
         for (const step of steps) life.apply(step);

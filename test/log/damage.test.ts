@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CorruptionError } from '../../src/base/errors.ts';
 import { equalBytes } from '../../src/codec/bytes.ts';
@@ -79,8 +79,8 @@ function expectReported(machine: Machine, part: Part, at: number, bit: number): 
 }
 
 describe('a flipped bit in durable log bytes', () => {
-  it('is reported with the file and the record, wherever it is', () => {
-    fc.assert(
+  it('is reported with the file and the record, wherever it is', async () => {
+    await fc.assert(
       fc.property(
         stepsWithReopens,
         fc.constantFrom(256, 1024, 8192),

@@ -1,13 +1,13 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Machine } from './harness.ts';
 import { expectEqual, GROUPS, Model, stepsWithReopens } from './steps.ts';
 
 describe('a log of several groups', () => {
-  it('matches a model through random appends, overwrites, flushes and reopens', () => {
+  it('matches a model through random appends, overwrites, flushes and reopens', async () => {
     const segmentBytes = fc.constantFrom(256, 1024, 8192);
     const cacheBytes = fc.constantFrom(0, 2048, 1_000_000);
-    fc.assert(
+    await fc.assert(
       fc.property(segmentBytes, cacheBytes, stepsWithReopens, (segment, cache, steps) => {
         const machine = new Machine({ segmentBytes: segment, cacheBytes: cache });
         const model = new Model();

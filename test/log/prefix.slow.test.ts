@@ -1,5 +1,5 @@
 /** Tests the front of the log: compaction, and resets after a raft snapshot. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EntryKind } from '../../src/log/entry.ts';
 import type { GroupLog } from '../../src/log/group_log.ts';
@@ -95,8 +95,8 @@ describe('compaction', () => {
     expect(again.lastTerm).toBe(2);
   });
 
-  it('keeps every needed entry through a power cut at any step', () => {
-    fc.assert(
+  it('keeps every needed entry through a power cut at any step', async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.nat(40), fc.integer({ min: 1, max: 60 }), (seed, steps, compacted) => {
         const machine = new Machine(OPTIONS);
         const log = machine.open();

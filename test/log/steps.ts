@@ -1,5 +1,5 @@
 /** Random operation sequences for a log, and the model that they are checked against: one list of entries per group. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import { type Entry, EntryKind } from '../../src/log/entry.ts';
 import type { Log } from '../../src/log/log.ts';

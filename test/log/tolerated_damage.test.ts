@@ -2,7 +2,7 @@
  * Tests a log opened with `damage: 'name'`. Each group gets a realistic follower's log: successive leaders extend a prefix
  * of an earlier leader's log, and replace the follower's conflicting entries.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CorruptionError } from '../../src/base/errors.ts';
 import type { Entry } from '../../src/log/entry.ts';
@@ -155,8 +155,8 @@ function refetch(log: Log, histories: Map<number, History>): void {
 }
 
 describe('a log that tolerates damage', () => {
-  it('reports only entries that really existed, and is complete again after refetching', () => {
-    fc.assert(
+  it('reports only entries that really existed, and is complete again after refetching', async () => {
+    await fc.assert(
       fc.property(fc.integer(), (seed) => {
         const draw = drawsOf(seed);
         const { machine, histories } = live(draw);
@@ -184,10 +184,10 @@ describe('a log that tolerates damage', () => {
     );
   });
 
-  it("identifies the entries of missing segments, or fails with the file's name", () => {
+  it("identifies the entries of missing segments, or fails with the file's name", async () => {
     let named = 0;
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer(), (seed) => {
         const draw = drawsOf(seed);
         const { machine, histories } = live(draw);

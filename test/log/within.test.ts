@@ -1,10 +1,10 @@
 /** Tests `indexWithin`: how far a log must be compacted to fit into a byte budget. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { entry, Machine } from './harness.ts';
 
-it('finds the first log index of the newest segments that together fit a byte budget', () => {
-  fc.assert(
+it('finds the first log index of the newest segments that together fit a byte budget', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 0, max: 900 }), { minLength: 1, maxLength: 60 }),
       fc.integer({ min: 0, max: 20_000 }),

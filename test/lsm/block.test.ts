@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CorruptionError } from '../../src/base/errors.ts';
 import { compareBytes, utf8 } from '../../src/codec/bytes.ts';
@@ -38,8 +38,8 @@ const items = fc
   .map((list) => list.sort((a, b) => compareBytes(a.key, b.key)));
 
 describe('a block', () => {
-  it('returns every record in order, and seeks to present and absent keys', () => {
-    fc.assert(
+  it('returns every record in order, and seeks to present and absent keys', async () => {
+    await fc.assert(
       fc.property(items, fc.integer({ min: 1, max: 20 }), item, (list, restartInterval, { key: probe }) => {
         const block = write(list, restartInterval);
         verifyBlock(block, PLACE);

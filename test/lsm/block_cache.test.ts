@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BlockCache } from '../../src/lsm/block_cache.ts';
 
 describe('a block cache', () => {
-  it('returns the cached block or null, and stays within its budget', () => {
+  it('returns the cached block or null, and stays within its budget', async () => {
     const step = fc.record({ table: fc.nat(3), block: fc.nat(9), size: fc.integer({ min: 1, max: 40 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 120 }), fc.array(step, { maxLength: 200 }), (budget, steps) => {
         const cache = new BlockCache(budget);
         const blocks = new Map<string, Uint8Array>();

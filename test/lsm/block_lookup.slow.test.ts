@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CorruptionError } from '../../src/base/errors.ts';
 import { commonPrefixLength, compareBytes, utf8 } from '../../src/codec/bytes.ts';
@@ -72,8 +72,8 @@ const shape: fc.Arbitrary<Shape> = fc.record({
 });
 
 describe('a lookup in a block', () => {
-  it("finds each key's newest visible version and no other key, whatever the block's lookup hints say", () => {
-    fc.assert(
+  it("finds each key's newest visible version and no other key, whatever the block's lookup hints say", async () => {
+    await fc.assert(
       fc.property(items, shape, key, fc.integer({ min: 0, max: 301 }), (list, written, other, visible) => {
         const bytes = write(list, written);
         for (const probe of [other, ...list.map((item) => item.key)]) {

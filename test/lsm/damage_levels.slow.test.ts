@@ -1,5 +1,5 @@
 /** A small store with everything in it: two levels, several versions of a key, range tombstones, the manifest, CURRENT. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CorruptionError, EnvelopeError } from '../../src/base/errors.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
@@ -153,17 +153,17 @@ describe('the parsers', () => {
     return { path, bytes: rig.disk.readRaw(path), number: Number(/(\d+)$/.exec(path)?.[1]) };
   };
 
-  it('reject any malformed manifest with a descriptive error', () => {
+  it('reject any malformed manifest with a descriptive error', async () => {
     const { path, bytes, number } = fileOf('/manifest-');
-    fc.assert(
+    await fc.assert(
       fc.property(mangled(bytes), (input) => onlyKnownErrors(() => readManifest(input, path, number))),
       { numRuns: runs(300) },
     );
   });
 
-  it('reject any malformed table with a descriptive error', () => {
+  it('reject any malformed table with a descriptive error', async () => {
     const { path, bytes, number } = fileOf('/table-');
-    fc.assert(
+    await fc.assert(
       fc.property(mangled(bytes), (input) =>
         onlyKnownErrors(() => {
           const file = {
@@ -184,8 +184,8 @@ describe('the parsers', () => {
     );
   });
 
-  it('reject malformed table sections that have a valid checksum', () => {
-    fc.assert(
+  it('reject malformed table sections that have a valid checksum', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(5), (input, count) => {
         onlyKnownErrors(() => decodeProperties(input, 3, 'p', 0));
         onlyKnownErrors(() => decodeRangeTombstones(input, count, 'p', 0));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, it } from 'vitest';
 import type { StoreOptions } from '../../src/lsm/store.ts';
 import { runs } from '../long.ts';
@@ -27,8 +27,8 @@ const SHAPES: readonly Partial<StoreOptions>[] = [
 
 describe('a store', () => {
   for (const shape of SHAPES) {
-    it(`matches a sorted map, including snapshots and open iterators, with options ${JSON.stringify(shape)}`, () => {
-      fc.assert(
+    it(`matches a sorted map, including snapshots and open iterators, with options ${JSON.stringify(shape)}`, async () => {
+      await fc.assert(
         fc.property(fc.string(), fc.array(step, { maxLength: 80, size: 'max' }), (seed, steps) => {
           const run = new EngineRun(seed, {
             memtableBytes: 512,

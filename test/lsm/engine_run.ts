@@ -2,7 +2,7 @@
  * Runs every store operation against a sorted map, and compares each answer. It keeps the log entries, and replays them
  * after a crash as a replica does.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { ReadSnapshot, Store, StoreOptions } from '../../src/lsm/store.ts';

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CorruptionError } from '../../src/base/errors.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -111,8 +111,8 @@ describe('a manifest', () => {
     expect(() => readManifest(write([first, fallsBack]).bytes, PATH, 3)).toThrow(/falls/);
   });
 
-  it('returns a state or an error for any bytes', () => {
-    fc.assert(
+  it('returns a state or an error for any bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(() => readManifest(bytes, PATH, 3)).toThrow(CorruptionError);
       }),

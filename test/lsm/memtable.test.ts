@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { AssertionError } from '../../src/base/errors.ts';
@@ -122,11 +122,11 @@ describe('a memtable', () => {
     expect(met.reverse()).toEqual([...new Set(keys)].sort().map((key) => `${key} old`));
   });
 
-  it('finds exactly what a sorted map finds, with keys that share long prefixes', () => {
+  it('finds exactly what a sorted map finds, with keys that share long prefixes', async () => {
     const key = fc
       .tuple(fc.constantFrom('', 'bucket/', 'bucket/user:', 'bucket/user:0'), fc.string({ maxLength: 3 }))
       .map(([prefix, rest]) => prefix + rest);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(key, { maxLength: 200 }), fc.array(key, { maxLength: 30 }), (keys, probes) => {
         const memtable = new Memtable(256);
         const model = new Map<string, number>();

@@ -1,5 +1,5 @@
 /** The same operations give the same answers under any options, which affect only speed and space. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runLength } from '../../sim/env/run_length.ts';
 import { nodeCompressions } from '../../src/io/node/compression.ts';
@@ -70,9 +70,9 @@ function transcriptOf(seed: string, options: Partial<StoreOptions>, steps: reado
 }
 
 describe('a store', () => {
-  it(`gives the same answers under each of ${OPTION_SETS.length} sets of options`, () => {
+  it(`gives the same answers under each of ${OPTION_SETS.length} sets of options`, async () => {
     expect(OPTION_SETS.length).toBeGreaterThanOrEqual(20);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string(), fc.array(step, { maxLength: 40, size: 'max' }), (seed, steps) => {
         const [first, ...others] = OPTION_SETS;
         const expected = JSON.stringify(transcriptOf(seed, first ?? {}, steps));
@@ -85,8 +85,8 @@ describe('a store', () => {
     );
   }, 900_000);
 
-  it('can be reopened with different options each time', () => {
-    fc.assert(
+  it('can be reopened with different options each time', async () => {
+    await fc.assert(
       fc.property(
         fc.string(),
         fc.array(fc.tuple(fc.constantFrom(...OPTION_SETS), fc.array(step, { maxLength: 15, size: 'max' })), {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes, utf8 } from '../../src/codec/bytes.ts';
 import { Memtable } from '../../src/lsm/memtable.ts';
@@ -23,8 +23,8 @@ function coverOf(tombstones: readonly RangeTombstone[], at: Uint8Array, visible:
 }
 
 describe('a set of range tombstones', () => {
-  it('finds the newest visible tombstone that covers each key', () => {
-    fc.assert(
+  it('finds the newest visible tombstone that covers each key', async () => {
+    await fc.assert(
       fc.property(list, key, fc.nat(60), (tombstones, at, visible) => {
         const cover = RangeTombstones.of(tombstones)?.coverAt(at, visible) ?? 0;
         expect(cover).toBe(coverOf(tombstones, at, visible));
@@ -32,8 +32,8 @@ describe('a set of range tombstones', () => {
     );
   });
 
-  it('is sorted and disjoint, and is unchanged when rebuilt from its own list', () => {
-    fc.assert(
+  it('is sorted and disjoint, and is unchanged when rebuilt from its own list', async () => {
+    await fc.assert(
       fc.property(list, (tombstones) => {
         const set = RangeTombstones.of(tombstones);
         if (set === null) return;
@@ -48,8 +48,8 @@ describe('a set of range tombstones', () => {
     );
   });
 
-  it('can be split at any key and joined again', () => {
-    fc.assert(
+  it('can be split at any key and joined again', async () => {
+    await fc.assert(
       fc.property(list, key, key, (tombstones, border, at) => {
         const parts = [
           ...clipTombstones(tombstones, null, border),
@@ -62,8 +62,8 @@ describe('a set of range tombstones', () => {
     );
   });
 
-  it('gives the same answers when tombstones are added one by one', () => {
-    fc.assert(
+  it('gives the same answers when tombstones are added one by one', async () => {
+    await fc.assert(
       fc.property(list, key, fc.nat(60), (tombstones, at, visible) => {
         const [first, ...rest] = tombstones.toSorted((a, b) => a.sequence - b.sequence);
         const start = RangeTombstones.of(first === undefined ? [] : [first]);
@@ -76,8 +76,8 @@ describe('a set of range tombstones', () => {
     );
   });
 
-  it('gives the same answers in a growing memtable', () => {
-    fc.assert(
+  it('gives the same answers in a growing memtable', async () => {
+    await fc.assert(
       fc.property(list, key, fc.nat(60), (tombstones, at, visible) => {
         const memtable = new Memtable(1024);
         const sorted = [...tombstones].sort((a, b) => a.sequence - b.sequence);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../../src/codec/bytes.ts';
 import { VarintReader, writeVarint } from '../../src/codec/varint.ts';
@@ -44,8 +44,8 @@ const someKeys = fc
   .map(([prefix, rests]) => rests.map((rest) => Uint8Array.from([...prefix, ...rest])).sort(compareBytes));
 
 describe('the index of a table in memory', () => {
-  it('maps every key to the first block that ends at or after it, and gives block offsets', () => {
-    fc.assert(
+  it('maps every key to the first block that ends at or after it, and gives block offsets', async () => {
+    await fc.assert(
       fc.property(
         someKeys,
         fc.array(

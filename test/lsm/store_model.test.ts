@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Store } from '../../src/lsm/store.ts';
@@ -175,8 +175,8 @@ class Run {
 }
 
 describe('a store', () => {
-  it('answers as a sorted map does, through flushes, merges, reopens and crashes', () => {
-    fc.assert(
+  it('answers as a sorted map does, through flushes, merges, reopens and crashes', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.array(step, { maxLength: 60, size: 'max' }), (seed, steps) => {
         const run = new Run(seed);
         for (const one of steps) run.apply(one);

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runLength } from '../../sim/env/run_length.ts';
 import { AssertionError, CorruptionError } from '../../src/base/errors.ts';
@@ -88,7 +88,7 @@ describe('a sorted table', () => {
     expect(tables.rig.disk.readRaw(path)).toEqual(documentedBytes('table.md'));
   });
 
-  it('finds exactly its keys and iterates in order, with any block size', () => {
+  it('finds exactly its keys and iterates in order, with any block size', async () => {
     const entries = fc
       .dictionary(fc.string({ maxLength: 6 }), fc.option(fc.string({ maxLength: 90 }), { freq: 4 }), {
         minKeys: 1,
@@ -101,7 +101,7 @@ describe('a sorted table', () => {
       filterBitsPerKey: fc.integer({ min: 0, max: 12 }),
       compression: fc.constantFrom(null, runLength),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(entries, options, fc.string(), (list, shape, other) => {
         const tables = new Tables();
         const table = openTable(tables.disk, tables.write(1, list, shape), 1, READING);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatLink, type Link, LinkError, openingOf, parseLink } from '../../sim/playground/link.ts';
 
@@ -28,12 +28,12 @@ describe('a link of the playground', () => {
     expect(parseLink(text)).toEqual(LINK);
   });
 
-  it('keeps any text and time, and needs no quotes in a shell', () => {
+  it('keeps any text and time, and needs no quotes in a shell', async () => {
     const texts = fc.string({
       unit: fc.constantFrom(...'a1 /,=#%+&;$`"\'\\!*().~_?:<>\n\0é😀\ufeff'),
       minLength: 1,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(texts, fc.integer({ min: 0, max: 120_000_000 }), (text, atUs) => {
         const link: Link = { ...LINK, seed: text, atUs, actions: [{ atUs, kind: 'type', node: 5, text }] };
         expect(formatLink(link)).toMatch(/^[\w/=,.%-]+$/);

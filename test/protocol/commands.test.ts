@@ -1,5 +1,5 @@
 /** Parsing of the more complex commands: what their arguments mean, and the errors for wrong ones. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
@@ -226,8 +226,8 @@ describe('arbitrary words after any verb', () => {
     { weight: 1, arbitrary: fc.constantFrom(...verbs.split(' ')).map(utf8) },
   );
 
-  it('parse to a command or to a one-line error', () => {
-    fc.assert(
+  it('parse to a command or to a one-line error', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...verbs.split(' ')), fc.array(word, { maxLength: 12 }), (verb, args) => {
         const command = makeCommand(utf8(verb), args, CONTEXT);
         if (command.verb === 'invalid') expect(command.message).toMatch(/^[\x20-\x7e]{10,200}$/);
@@ -244,12 +244,12 @@ describe('arbitrary words after any verb', () => {
     );
   });
 
-  it('mean the same on a line as in an array, unless they end in a value', () => {
+  it('mean the same on a line as in an array, unless they end in a value', async () => {
     const plain = fc.constantFrom(...words.split(' '));
     const verb = fc.constantFrom(
       ...verbs.split(' ').filter((name) => !/^(SET.*|PSETEX|GETSET|APPEND|JSET|SESSION)$/.test(name)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(verb, fc.array(plain, { maxLength: 10 }), (name, args) => {
         const line = [name, ...args].join(' ');
         expect(fromLine(line)).toEqual(fromWords(line));

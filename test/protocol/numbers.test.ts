@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { parseDouble, parseIndex } from '../../src/kinds/collection/member_arguments.ts';
@@ -12,7 +12,7 @@ const EDGES = [0n, 10n, 100n, 256n, 2n ** 31n, 10n ** 14n, 10n ** 15n, 2n ** 53n
 );
 const TEXTS = [
   ...['', '-', '1-', '1/', '1:', ' 1', '1\n', 'é'],
-  ...[...EDGES, ...fc.sample(fc.bigInt(0n, 10n ** 17n), { seed: 1 })].flatMap((digits) =>
+  ...[...EDGES, ...(await fc.sample(fc.bigInt(0n, 10n ** 17n), { seed: 1 }))].flatMap((digits) =>
     ['', '-', '0', '-0', '--'].map((start) => start + digits),
   ),
 ];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { ReadLevel } from '../../src/kv/requests/request.ts';
@@ -55,8 +55,8 @@ describe('the consistency options of a read', () => {
     expect(parse(line)).toEqual(command);
   });
 
-  it('survive encoding and decoding', () => {
-    fc.assert(
+  it('survive encoding and decoding', async () => {
+    await fc.assert(
       fc.property(readLevel, (chosen) => {
         expect(parse(`CONSISTENCY ${formatReadLevel(chosen)}`)).toEqual({
           verb: 'consistency',

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { answerOfReply } from '../../sim/database/spec/answer.ts';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
@@ -32,11 +32,11 @@ function read(bytes: Uint8Array, step: number) {
   return answers;
 }
 
-it('RESP3 carries the same replies as RESP2, however its bytes are split', () => {
+it('RESP3 carries the same replies as RESP2, however its bytes are split', async () => {
   const property = fc.property(reply, fc.integer({ min: 1, max: 9 }), (said, step) => {
     const [answer] = read(writeReply(said, 2), 1e6);
     expect(read(writeReply(said, 3), step)).toEqual([answer]);
     expect(fromUtf8(writeReply(said, 3))).not.toMatch(/[$*]-1/);
   });
-  fc.assert(property, { seed: 24, numRuns: runs(500) });
+  await fc.assert(property, { seed: 24, numRuns: runs(500) });
 });

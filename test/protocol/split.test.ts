@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
@@ -60,9 +60,9 @@ const foreign = fc.constantFrom(
 const rest = fc.constantFrom('', '', 'SET k v', '*', '*2\r\n$3\r\nGET\r\n', '\r', '   ');
 
 describe('any split of the bytes', () => {
-  it('parses to the same commands, each in its dialect', () => {
+  it('parses to the same commands, each in its dialect', async () => {
     const pieces = fc.array(fc.oneof(textLine, respCommand, blank), { maxLength: 10 });
-    fc.assert(
+    await fc.assert(
       fc.property(pieces, rest, sizes, (commands, end, cuts) => {
         const bytes = utf8(commands.join('') + end);
         expect(parse(cut(bytes, cuts))).toEqual(parse([bytes]));
@@ -71,8 +71,8 @@ describe('any split of the bytes', () => {
     );
   });
 
-  it('parses to one command for each array, whatever lines are between them', () => {
-    fc.assert(
+  it('parses to one command for each array, whatever lines are between them', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(blank, respCommand), { maxLength: 8 }), sizes, (commands, cuts) => {
         const bytes = utf8(commands.flat().join(''));
         const parsed = parse(cut(bytes, cuts));
@@ -82,8 +82,8 @@ describe('any split of the bytes', () => {
     );
   });
 
-  it('returns no command that follows HTTP or UTF-16 input', () => {
-    fc.assert(
+  it('returns no command that follows HTTP or UTF-16 input', async () => {
+    await fc.assert(
       fc.property(fc.array(respCommand, { maxLength: 3 }), foreign, sizes, (before, line, cuts) => {
         const bytes = utf8(`${before.join('')}${line}FLUSHDB\r\n*1\r\n$7\r\nFLUSHDB\r\n`);
         const parsed = parse(cut(bytes, cuts));
@@ -96,12 +96,12 @@ describe('any split of the bytes', () => {
 });
 
 describe('garbage', () => {
-  it('never throws and always parses the same', () => {
+  it('never throws and always parses the same', async () => {
     const noise = fc.array(
       fc.oneof(fc.uint8Array({ maxLength: 40 }), respCommand.map(utf8), fc.constant(utf8('*3\r\n$3\r\n'))),
       { maxLength: 6 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(noise, sizes, (pieces, cuts) => {
         const bytes = Uint8Array.from(pieces.flatMap((piece) => [...piece]));
         expect(parse(cut(bytes, cuts))).toEqual(parse([bytes]));

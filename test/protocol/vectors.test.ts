@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { parseComponent, parseDouble } from '../../src/kinds/vector_set/components.ts';
@@ -25,10 +25,10 @@ function parse([verb, ...args]: readonly string[]) {
   return makeCommand(utf8(verb), args.map(utf8), { ...CONTEXT, used: [] });
 }
 
-it('a mangled vector command is either refused or becomes a request that other nodes can decode', () => {
+it('a mangled vector command is either refused or becomes a request that other nodes can decode', async () => {
   for (const words of VALID) expect(parse(words).verb).toBe('ask');
   const word = fc.oneof(fc.constantFrom(...ODD), fc.constantFrom(...VALID.flat()), fc.string());
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...VALID),
       fc.nat(),
@@ -45,7 +45,7 @@ it('a mangled vector command is either refused or becomes a request that other n
   );
 });
 
-it('the fast parser rounds vector components as the slow one does', () => {
+it('the fast parser rounds vector components as the slow one does', async () => {
   const text = fc.oneof(
     fc.double().map(String),
     fc.stringMatching(/^-?\d{1,9}\.\d{0,26}$/, { size: 'medium' }),
@@ -53,15 +53,15 @@ it('the fast parser rounds vector components as the slow one does', () => {
     // Halfway between two floats.
     fc.nat(2 ** 23).map((step) => String(1 + (step + 0.5) / 2 ** 23)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text.map(utf8), (word) => Object.is(parseComponent(word), Math.fround(parseDouble(word)))),
     SEEDED,
   );
 });
 
-it('reads JSON and quoted text in a line as one argument', () => {
+it('reads JSON and quoted text in a line as one argument', async () => {
   const cut = (phrase: string) => split(utf8(`k FILTER ${phrase}  [x y`), 0, ['FILTER']).args.map(fromUtf8);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.json(), fc.string(), (json, text) => {
       expect(cut(`{"a": ${json} }`)).toEqual(['k', 'FILTER', `{"a": ${json} }`, '[x', 'y']);
       expect(cut(JSON.stringify(text))[2]).toBe(text);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type Configuration,
@@ -27,16 +27,16 @@ const configurations: fc.Arbitrary<Configuration> = fc
 const three = foundingConfiguration([1, 2, 3].map((id) => ({ id, address: `n${id}:1`, identity: 0 })));
 
 describe('a configuration', () => {
-  it('round-trips', () => {
-    fc.assert(
+  it('round-trips', async () => {
+    await fc.assert(
       fc.property(configurations, (configuration) => {
         expect(decodeConfiguration(encodeConfiguration(configuration))).toEqual(configuration);
       }),
     );
   });
 
-  it('is rejected when truncated or extended', () => {
-    fc.assert(
+  it('is rejected when truncated or extended', async () => {
+    await fc.assert(
       fc.property(configurations, fc.nat(), (configuration, at) => {
         const bytes = encodeConfiguration(configuration);
         const cut = bytes.subarray(0, at % bytes.length);

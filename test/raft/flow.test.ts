@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DEFAULT_FLOW, type FlowLimits } from '../../src/raft/flow.ts';
 import { Progress } from '../../src/raft/progress.ts';
@@ -159,8 +159,8 @@ describe('flow control', () => {
 });
 
 describe('the count of uncommitted bytes', () => {
-  it('is the sum of the sizes after the commit index', () => {
-    fc.assert(
+  it('is the sum of the sizes after the commit index', async () => {
+    await fc.assert(
       fc.property(
         fc.nat(100),
         fc.array(fc.oneof(fc.record({ add: fc.nat(1000) }), fc.record({ commit: fc.nat(5) }))),

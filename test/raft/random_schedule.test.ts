@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, it } from 'vitest';
 import { limitMs, runs } from '../long.ts';
 import { Cluster, type Mail, TIMING } from './cluster.ts';
@@ -154,8 +154,8 @@ class Run {
 describe('any schedule', () => {
   it(
     'keeps election safety, leader completeness and state machine safety',
-    () => {
-      fc.assert(
+    async () => {
+      await fc.assert(
         fc.property(fc.array(step, { maxLength: 400, size: 'max' }), (steps) => {
           const run = new Run();
           for (const one of steps) run.apply(one);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SimClock } from '../../sim/env/clock.ts';
 import type { DiskFaults } from '../../sim/env/disk/faults.ts';
@@ -72,9 +72,9 @@ class Machine {
 }
 
 describe('term and vote', () => {
-  it('survive any crash once their save has called back, and are never invented', () => {
+  it('survive any crash once their save has called back, and are never invented', async () => {
     const save = fc.record({ vote: fc.option(fc.integer({ min: 1, max: 5 })), events: fc.nat(6) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.string(),
         fc.array(fc.array(save, { maxLength: 5 }), { maxLength: 6 }),
@@ -106,8 +106,8 @@ describe('term and vote', () => {
     );
   });
 
-  it('survive a power failure once open has returned them, even if the previous process was killed during a save', () => {
-    fc.assert(
+  it('survive a power failure once open has returned them, even if the previous process was killed during a save', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.nat(4), fc.nat(2), (seed, eventsBefore, eventsAfter) => {
         // Slow syncs are still running when the next process starts.
         const machine = new Machine(seed, {

@@ -1,5 +1,5 @@
 import { decode, encode } from '@msgpack/msgpack';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EntryKind } from '../../src/log/entry.ts';
 import {
@@ -101,9 +101,9 @@ const message = fc
   .map(([one, told]) => (told === null || !TIMED.includes(one.type) ? one : { ...one, time: told }));
 
 describe('raft messages', () => {
-  it('round-trip', () => {
+  it('round-trip', async () => {
     const encoder = new MessageEncoder();
-    fc.assert(
+    await fc.assert(
       fc.property(message, (sent) => {
         const received = decodeMessage(decode(encode(encoder.encode(sent))) as unknown[]);
         expect(received).toEqual(sent);
@@ -111,19 +111,20 @@ describe('raft messages', () => {
     );
   });
 
-  it('keep the type numbers of earlier versions', () => {
+  it('keep the type numbers of earlier versions', async () => {
     const types = `pre-vote pre-vote-reply vote vote-reply append append-accepted append-rejected heartbeat
       heartbeat-reply timeout-now read-index read-index-reply snapshot-offer refetch-request refetch-reply`.split(
       /\s+/,
     );
-    const numbers = fc
-      .sample(message, { seed: 1, numRuns: 500 })
-      .map((sent) => [sent.type, new MessageEncoder().encode(sent)[0]]);
+    const numbers = (await fc.sample(message, { seed: 1, numRuns: 500 })).map((sent) => [
+      sent.type,
+      new MessageEncoder().encode(sent)[0],
+    ]);
     expect(Object.fromEntries(numbers)).toEqual(Object.fromEntries(types.map((type, at) => [type, at + 1])));
   });
 
-  it('are rejected entirely when malformed', () => {
-    fc.assert(
+  it('are rejected entirely when malformed', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.oneof(fc.integer(), fc.boolean(), fc.string(), fc.uint8Array())), (fields) => {
         try {
           decodeMessage(fields);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { SimDisk } from '../../sim/env/disk.ts';
 import { SimProcess } from '../../sim/env/process.ts';
@@ -118,8 +118,8 @@ function chunksOf(all: readonly Row[], bytesMax: number): Uint8Array[] {
 }
 
 describe('a fetched snapshot', () => {
-  it('holds the live records of all chunks, in order, whatever their size', () => {
-    fc.assert(
+  it('holds the live records of all chunks, in order, whatever their size', async () => {
+    await fc.assert(
       fc.property(rows, fc.integer({ min: 1, max: 500 }), (all, bytesMax) => {
         const disk = newDisk();
         write(disk, chunksOf(all, bytesMax), true);
@@ -245,7 +245,7 @@ describe('chunks', () => {
     }
   });
 
-  it('hold records of any size, and lastKeyIn agrees with a full decode', () => {
+  it('hold records of any size, and lastKeyIn agrees with a full decode', async () => {
     const large = fc.record({
       key: fc.uint8Array({ minLength: 1, maxLength: 2000 }),
       sequence: fc.maxSafeNat(),
@@ -253,7 +253,7 @@ describe('chunks', () => {
       value: fc.integer({ min: 0, max: 9000 }).map((size) => new Uint8Array(size).fill(7)),
     });
     const damage = fc.array(fc.record({ at: fc.nat(), byte: fc.nat(255) }), { maxLength: 2 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(large, { maxLength: 6 }),
         fc.integer({ min: 1, max: 3000 }),

@@ -1,5 +1,5 @@
 /** Tests `StaleReads` in isolation, against an oracle that remembers every proof. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Read, StaleLevel } from '../../src/kv/requests/request.ts';
 import { StaleReads } from '../../src/replica/stale_reads.ts';
@@ -131,8 +131,8 @@ const step = fc.oneof(
 );
 
 describe('stale reads', () => {
-  it('are answered once the state is proven fresh enough, and otherwise refused by their deadline', () => {
-    fc.assert(
+  it('are answered once the state is proven fresh enough, and otherwise refused by their deadline', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const world = new World();
         for (const one of steps) {

@@ -1,5 +1,5 @@
 /** The frames of one turn, as a peer reads them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { concatBytes } from '../../src/codec/bytes.ts';
 import { FrameReader } from '../../src/codec/frame.ts';
@@ -39,9 +39,9 @@ it.each([20_000, 200_000])('short frames do not wait for the end of a frame of %
   expect(lengthsOf([1, 2, bytes, 3, 4])).toEqual([2, 1, 2]);
 });
 
-it('frames of any sizes arrive whole and in order', () => {
+it('frames of any sizes arrive whole and in order', async () => {
   const size = fc.oneof(fc.nat(50), fc.nat(9000), fc.constantFrom(65_535, 65_536));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(size, { maxLength: 8 }), (sizes) => {
       const frames = sizes.map(frameOf);
       const shown = (all: PeerFrame[]) =>

@@ -1,5 +1,5 @@
 /** Each node is a sentinel, and all name one master. Real clients are in test/process/clients. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { NodeOptions } from '../../src/server/options/node_options.ts';
 import { ShardClient, ShardRig } from '../shards/rig.ts';
@@ -103,14 +103,14 @@ describe('the sentinel port', () => {
     expect(listener.ask('PING')).toEqual(['pong', '']);
   });
 
-  it('answers any sequence of words', () => {
+  it('answers any sequence of words', async () => {
     const { rig } = start(1);
     const word = fc.constantFrom(
       ...'SENTINEL MASTER MASTERS SUBSCRIBE PSUBSCRIBE UNSUBSCRIBE CLIENT ID HELP HELLO 2 3 AUTH INFO ROLE PING SET ['.split(
         ' ',
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(word, { minLength: 1, maxLength: 3 })), (commands) => {
         const guest = new ShardClient(rig, 1, SENTINEL_PORT);
         guest.send(...commands, 'PING last');

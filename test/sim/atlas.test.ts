@@ -1,5 +1,5 @@
 /** Tests the atlas, which decides what disk damage a run may inject and which node failures that damage explains. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Atlas, type AtlasMode, costOf } from '../../sim/database/world/faults/atlas.ts';
 import type { Injury, InjuryKind } from '../../sim/env/disk/injury.ts';
@@ -17,9 +17,9 @@ function injury(kind: InjuryKind, path: string, start = 0, end = start): Injury 
 }
 
 describe('the fault atlas, which limits where disks are damaged,', () => {
-  it('allows damage on a fixed minority only, and transient errors on every machine', () => {
+  it('allows damage on a fixed minority only, and transient errors on every machine', async () => {
     const kinds: InjuryKind[] = ['rot', 'lost-write', 'overwritten', 'bad-sector', 'lost-name', 'wiped'];
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 7 }),
         fc.string(),

@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SimClock } from '../../sim/env/clock.ts';
 import { runs } from '../long.ts';
 import { Rig } from './rig.ts';
 
 describe('a simulated clock', () => {
-  it('never fires a timer early by its own time, whatever its offset, drift and changes of drift', () => {
-    fc.assert(
+  it('never fires a timer early by its own time, whatever its offset, drift and changes of drift', async () => {
+    await fc.assert(
       fc.property(
         fc.double({ min: 0, max: 1e6, noNaN: true }),
         fc.integer({ min: -400_000, max: 400_000 }),

@@ -1,5 +1,5 @@
 /** Tests which data a simulated disk may lose in a crash, and which it must keep. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { SimDisk } from '../../sim/env/disk.ts';
 import type { AppendFile, Disk } from '../../src/io/disk.ts';
@@ -47,8 +47,8 @@ const step = fc.oneof(
 );
 
 describe('a crash of a simulated disk', () => {
-  it('keeps every byte that a completed sync covers, and invents none', () => {
-    fc.assert(
+  it('keeps every byte that a completed sync covers, and invents none', async () => {
+    await fc.assert(
       fc.property(seed, fc.array(step, { maxLength: 30 }), (seedText, steps) => {
         const { rig, machine, disk } = start(seedText);
         const file = makeDurable(rig, disk, '/d/f', new Uint8Array(0));
@@ -276,7 +276,7 @@ describe('a crash of a simulated disk', () => {
     expect([...seen.keys()].sort()).toEqual(['0 /top/new/f', '0 /top/old/f', '1 /top/new/f']);
   });
 
-  it('leaves each name pointing to a file that it named since the last sync of its directory', () => {
+  it('leaves each name pointing to a file that it named since the last sync of its directory', async () => {
     const names = ['a', 'b', 'c'];
     const operation = fc.oneof(
       fc.record({
@@ -291,7 +291,7 @@ describe('a crash of a simulated disk', () => {
       fc.record({ kind: fc.constant('sync' as const), name: fc.constant('') }),
       fc.record({ kind: fc.constant('wait' as const), name: fc.constant('') }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(seed, fc.array(operation, { maxLength: 25 }), (seedText, operations) => {
         const { rig, machine, disk } = start(seedText);
         /**

@@ -1,5 +1,5 @@
 /** Membership changes in the world: which ones the atlas allows, and how scenarios replay them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { drawOptions } from '../../sim/database/world/draw_options.ts';
 import { Atlas } from '../../sim/database/world/faults/atlas.ts';
@@ -27,14 +27,14 @@ class Group {
 }
 
 describe('the limit on damaged machines under membership changes', () => {
-  it('keeps a majority undamaged, whichever removals take effect', () => {
+  it('keeps a majority undamaged, whichever removals take effect', async () => {
     const step = fc.record({
       what: fc.constantFrom('ask', 'happen', 'join'),
       which: fc.nat(20),
     });
     let removals = 0;
     let admitted = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 5 }),
         fc.string(),
@@ -111,9 +111,9 @@ describe('a scenario with membership changes', () => {
     expect(again.hash).toBe(runScenario(scenario).hash);
   });
 
-  it('passes with any subset of its events, and without any one node', () => {
-    fc.assert(
-      fc.property(fc.infiniteStream(fc.boolean()), (draws) => {
+  it('passes with any subset of its events, and without any one node', async () => {
+    await fc.assert(
+      fc.property(fc.iterator(fc.boolean()), (draws) => {
         const keep = (): boolean => draws.next().value;
         const { strokes, batches } = scenario;
         const part = { ...scenario, strokes: strokes.filter(keep), batches: batches.filter(keep) };

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { NetworkFaults } from '../../sim/env/network/faults.ts';
 import type { SimNetwork } from '../../sim/env/network.ts';
@@ -48,7 +48,7 @@ class Pair {
 }
 
 describe('a simulated network', () => {
-  it('never delivers anything but a prefix of what was written, whatever breaks', () => {
+  it('never delivers anything but a prefix of what was written, whatever breaks', async () => {
     const action = fc.oneof(
       { weight: 8, arbitrary: fc.record({ kind: fc.constant('write' as const), n: fc.nat(3000) }) },
       { weight: 8, arbitrary: fc.record({ kind: fc.constant('answer' as const), n: fc.nat(3000) }) },
@@ -81,7 +81,7 @@ describe('a simulated network', () => {
     );
     let broken = 0;
     let whole = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.string({ maxLength: 8 }),
         fc.array(action, { minLength: 8, maxLength: 40 }),

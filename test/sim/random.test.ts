@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { runs } from '../long.ts';
@@ -23,8 +23,8 @@ describe('simulated randomness', () => {
     expect(draws[2]).not.toEqual(draws[0]);
   });
 
-  it('stays within its bounds, both ends of a range included', () => {
-    fc.assert(
+  it('stays within its bounds, both ends of a range included', async () => {
+    await fc.assert(
       fc.property(
         fc.string(),
         fc.integer({ min: 1, max: 0x1_0000_0000 }),

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FaultAction, TimedFault } from '../../sim/database/world/faults/faults.ts';
 import { recordSeed, runScenario } from '../../sim/database/world/run.ts';
@@ -158,9 +158,9 @@ describe('a scenario', () => {
     expect(isRefused({ options: { ...options, explorers: 1 } })).toBe(true);
   });
 
-  it('passes with any subset of its events, and in a smaller cluster', () => {
-    fc.assert(
-      fc.property(fc.infiniteStream(fc.boolean()), (draws) => {
+  it('passes with any subset of its events, and in a smaller cluster', async () => {
+    await fc.assert(
+      fc.property(fc.iterator(fc.boolean()), (draws) => {
         const keep = (): boolean => draws.next().value;
         const part = {
           ...scenario,

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Scheduler } from '../../sim/env/scheduler.ts';
 import { runs } from '../long.ts';
 
 describe('the scheduler', () => {
-  it('runs events in time order, and simultaneous events in scheduling order', () => {
-    fc.assert(
+  it('runs events in time order, and simultaneous events in scheduling order', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(20), fc.boolean()), { maxLength: 300 }), (plan) => {
         const scheduler = new Scheduler();
         const ran: { us: number; order: number }[] = [];

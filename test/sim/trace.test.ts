@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Trace } from '../../sim/env/trace.ts';
 import { runs } from '../long.ts';
@@ -23,8 +23,8 @@ function hashOf(events: readonly Event[]): string {
 }
 
 describe('the trace', () => {
-  it('has the same hash for the same events and another for any others', () => {
-    fc.assert(
+  it('has the same hash for the same events and another for any others', async () => {
+    await fc.assert(
       fc.property(fc.array(event, { maxLength: 5 }), fc.array(event, { maxLength: 5 }), (left, right) => {
         expect(hashOf(left)).toMatch(/^[0-9a-f]{16}$/);
         expect(hashOf(left) === hashOf([...left])).toBe(true);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compileFilter } from '../../src/vector/filter.ts';
 import { FILTER_LENGTH_MAX, FILTER_OPERATORS_MAX } from '../../src/vector/filter_parser.ts';
@@ -102,10 +102,10 @@ describe('a filter', () => {
     expect(answers(high, high)).toEqual([false, true, false, true]);
   });
 
-  it('orders text as its UTF-8 bytes', () => {
+  it('orders text as its UTF-8 bytes', async () => {
     const text = fc.string({ unit: fc.constantFrom(...'zé\ud7ff\ue000\uffff😀😁𐀀'), maxLength: 3 });
     const isBefore = (a: string, b: string) => Buffer.compare(Buffer.from(a), Buffer.from(b)) < 0;
-    fc.assert(
+    await fc.assert(
       fc.property(text, text, (a, b) => answer('.a < .b', { a, b }) === isBefore(a, b)),
       SEEDED,
     );
@@ -169,7 +169,7 @@ describe('a filter', () => {
     expect(answer('.a', { a: JSON.parse('['.repeat(50_000) + ']'.repeat(50_000)) })).toBe(true);
   });
 
-  it('finds a value in a tuple or an array exactly if it equals an item', () => {
+  it('finds a value in a tuple or an array exactly if it equals an item', async () => {
     const scalar = fc.constantFrom<unknown>(0, 1, 5, '5', '5.0', '', 'x', 'nan', null, true, false);
     const property = fc.property(
       scalar,
@@ -181,25 +181,25 @@ describe('a filter', () => {
         expect(answer(`${left} in .items`, { x, items })).toBe(expected);
       },
     );
-    fc.assert(property, SEEDED);
+    await fc.assert(property, SEEDED);
   });
 
-  it('reads every scalar as JSON.stringify writes it', () => {
+  it('reads every scalar as JSON.stringify writes it', async () => {
     const scalar = fc.oneof(
       fc.string({ unit: 'binary-ascii' }),
       fc.double({ noNaN: true, noDefaultInfinity: true }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(scalar, (x) => answer(`.x == ${JSON.stringify(x)}`, { x }) === true),
       SEEDED,
     );
   });
 
-  it('answers or reports a syntax error for any tokens and attributes', () => {
+  it('answers or reports a syntax error for any tokens and attributes', async () => {
     const tokens = fc.array(fc.constantFrom(...'.a .a .b 1 - ** in or ! ( ) [ ] , " \\ null'.split(' ')), {
       maxLength: 5,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(tokens, fc.jsonValue(), (words, a) => {
         answer(words.join(''), { a });
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Arena, LIST_WORDS, sharedMemoryFor } from '../../src/vector/arena.ts';
 import { Beam } from '../../src/vector/beam.ts';
@@ -43,13 +43,13 @@ function products(spec: VectorSpec, kernel: string, a: Float32Array, b: Float32A
 }
 
 describe('the kernels', () => {
-  it('give the same bits in SIMD and scalar form', () => {
+  it('give the same bits in SIMD and scalar form', async () => {
     const specs = fc.record({
       dimensions: fc.integer({ min: 1, max: 1100 }),
       metric: fc.constantFrom(...METRICS),
       quantization: fc.constantFrom('int8', 'none', 'binary'),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(specs, fc.constantFrom(0, 1e-42, 1e-20, 1, 3e14), fc.nat(), (part, size, seed) => {
         const draw = clustered(String(seed), part.dimensions);
         const [a, b] = [draw(), draw()].map((vector) => vector.map((value) => value * size));
@@ -95,8 +95,8 @@ describe('the kernels', () => {
   });
 });
 
-it('a search beam keeps the nearest candidates, and the earlier one first on a tie', () => {
-  fc.assert(
+it('a search beam keeps the nearest candidates, and the earlier one first on a tie', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 300 }),
       fc.array(fc.integer({ min: -50, max: 50 }), { maxLength: 600, size: 'max' }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { concatBytes } from '../../src/codec/bytes.ts';
 import { FrameReader, PREAMBLE } from '../../src/wire/frame_reader.ts';
@@ -30,8 +30,8 @@ function read(stream: Uint8Array, lengths: readonly number[]): (Uint8Array | str
   return found;
 }
 
-it('returns the same frames for any split of the bytes', () => {
-  fc.assert(
+it('returns the same frames for any split of the bytes', async () => {
+  await fc.assert(
     fc.property(messages, chunkLengths, (all, lengths) => {
       expect(read(streamOf(all), lengths)).toEqual(all);
       expect(read(streamOf(all), [1])).toEqual(all);
@@ -40,8 +40,8 @@ it('returns the same frames for any split of the bytes', () => {
   );
 });
 
-it('returns exactly the whole frames of a truncated stream', () => {
-  fc.assert(
+it('returns exactly the whole frames of a truncated stream', async () => {
+  await fc.assert(
     fc.property(messages, chunkLengths, fc.nat(), (all, lengths, cut) => {
       const end = cut % streamOf(all).length;
       const whole = all.filter((_one, at) => streamOf(all.slice(0, at + 1)).length <= end);

@@ -8,7 +8,7 @@ import {
   ScalarType,
   toBinary,
 } from '@bufbuild/protobuf';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { readRequest, readResponse } from '../../src/wire/decoders.ts';
 import { RequestSchema, ResponseSchema } from '../../src/wire/envelopedb_pb.ts';
@@ -75,8 +75,8 @@ it.each([
   ['response', ResponseSchema, encodeResponse, decodeResponse],
 ] as const)(
   'a %s is encoded and decoded as by the library, also when damaged',
-  (_name, schema, encode, decode) => {
-    fc.assert(
+  async (_name, schema, encode, decode) => {
+    await fc.assert(
       fc.property(messageOf(schema), fc.nat(), fc.nat(255), (init, place, byte) => {
         const expected = toBinary<DescMessage>(schema, create<DescMessage>(schema, init));
         const frame = Buffer.from(encode(init));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
@@ -88,9 +88,9 @@ it('a repair of collections and labels reads more than a command may', () => {
   expect([repairCollections(store).deleted, repairLabels(store)]).toEqual([[], true]);
 });
 
-it('a repair leaves no key that fails and no stray record, whichever records are lost or revert', () => {
-  const fates = fc.noShrink(fc.noBias(fc.infiniteStream(fc.nat(39))));
-  fc.assert(
+it('a repair leaves no key that fails and no stray record, whichever records are lost or revert', async () => {
+  const fates = fc.noShrink(fc.noBias(fc.iterator(fc.nat(39))));
+  await fc.assert(
     fc.property(fates, (fate) => {
       const { store, run, write, repair } = opened();
       write(0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { compact, scanJson } from '../../../src/kinds/json/json_scan.ts';
 import { SLICE_COST } from '../../../src/kv/slices.ts';
@@ -30,9 +30,9 @@ function parses(text: string): boolean {
   }
 }
 
-it('the JSON scanner accepts exactly what JSON.parse accepts', () => {
+it('the JSON scanner accepts exactly what JSON.parse accepts', async () => {
   const agrees = (text: string) => (finish(scanJson(text, ['a', 0])) !== null) === parses(text);
-  fc.assert(fc.property(fc.oneof(edited, jumbled), agrees), { seed: 31, numRuns: runs(5000) });
+  await fc.assert(fc.property(fc.oneof(edited, jumbled), agrees), { seed: 31, numRuns: runs(5000) });
 });
 
 it.each([

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { Groups } from '../../../src/kinds/search/answer/groups.ts';
@@ -56,7 +56,7 @@ describe('a long list', () => {
   });
 });
 
-it('packed values come back, and sort as their ranks do', () => {
+it('packed values come back, and sort as their ranks do', async () => {
   const bytes = fc.array(fc.constantFrom(0, 1, 255), { maxLength: 3 }).map((all) => Uint8Array.from(all));
   const number = fc.oneof(
     fc.nat(),
@@ -77,7 +77,7 @@ it('packed values come back, and sort as their ranks do', () => {
       );
     },
   );
-  fc.assert(property, { seed: 107, numRuns: 2000 });
+  await fc.assert(property, { seed: 107, numRuns: 2000 });
 });
 
 describe('the total', () => {

@@ -1,5 +1,5 @@
 /** Seeded properties of the matchers: where they pause, and how they hold a pattern's lists, changes no answer. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, it } from 'vitest';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { byteTextOf } from '../../../src/codec/byte_text.ts';
@@ -14,14 +14,14 @@ import { stepped, times } from './stepped.ts';
 afterEach(() => setTinySizes([]));
 
 const word = fc.constantFrom('ab', 'abc', 'abd', 'bc', 'cd');
-const texts = fc.sample(fc.array(word, { minLength: 1, maxLength: 9 }), { seed: 107, numRuns: 40 });
+const texts = await fc.sample(fc.array(word, { minLength: 1, maxLength: 9 }), { seed: 107, numRuns: 40 });
 const { rig, client, keys } = searcher();
 client.pipeline(
   'FT.CREATE i SCHEMA t TEXT NOSTEM g TAG n NUMERIC',
   ...texts.map((text, at) => ['HSET', `k${at}`, 't', text.join(' '), 'g', text.join(), 'n', `${at % 7}`]),
 );
 
-it('a wildcard matches characters, as a regular expression does', () => {
+it('a wildcard matches characters, as a regular expression does', async () => {
   const text = (pieces: string) =>
     fc.array(fc.constantFrom(...pieces), { maxLength: 6 }).map((all) => all.join(''));
   const bytesOf = (some: string) => byteTextOf(utf8(some));
@@ -29,7 +29,7 @@ it('a wildcard matches characters, as a regular expression does', () => {
     const meant = new RegExp(`^${pattern.replaceAll('?', '.').replaceAll('*', '.*')}$`, 'u');
     expect(wildcardTest(bytesOf(pattern), () => {})(bytesOf(term))).toBe(meant.test(term));
   });
-  fc.assert(property, { seed: 107, numRuns: 3000, examples: [['caf?', 'café']] });
+  await fc.assert(property, { seed: 107, numRuns: 3000, examples: [['caf?', 'café']] });
 });
 
 it('sets and tables of ids keep their contents when their pages become dense', () => {
@@ -48,7 +48,7 @@ it('sets and tables of ids keep their contents when their pages become dense', (
   expect(memory.bytes).toBeLessThan(20_000);
 });
 
-it('words are near each other exactly if some choice of their positions is', () => {
+it('words are near each other exactly if some choice of their positions is', async () => {
   const clause = fc.oneof(
     word.map((one) => ({ text: one, fits: (other: string) => other === one })),
     fc.constant({ text: 'ab*', fits: (other: string) => other.startsWith('ab') }),
@@ -73,10 +73,10 @@ it('words are near each other exactly if some choice of their positions is', () 
       texts.flatMap((text, at) => (isNear(text, []) ? `k${at}` : [])).sort(),
     );
   });
-  fc.assert(property, { seed: 107, numRuns: 120 });
+  await fc.assert(property, { seed: 107, numRuns: 120 });
 });
 
-it('hits and scores are the same with pauses everywhere, with patterns in sets, and with ranges as tests', () => {
+it('hits and scores are the same with pauses everywhere, with patterns in sets, and with ranges as tests', async () => {
   const query = fc.letrec<{ any: string }>((tie) => {
     const parts = fc.array(tie('any'), { minLength: 2, maxLength: 3 });
     return {
@@ -101,5 +101,5 @@ it('hits and scores are the same with pauses everywhere, with patterns in sets, 
     setTinySizes(['search-united-lists', 'search-open-lists', 'search-range-bytes']);
     expect(stepped(rig, command, { records: 0 }).answer).toEqual(answer);
   });
-  fc.assert(property, { seed: 107, numRuns: 200 });
+  await fc.assert(property, { seed: 107, numRuns: 200 });
 });

@@ -1,5 +1,5 @@
 /** Buffered posting lists and stale keys. A store that was never migrated changes each list at once, and so is the reference. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, it } from 'vitest';
 import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { setTinySizes, sizeNames } from '../../../src/base/sizes.ts';
@@ -51,7 +51,7 @@ function documentOf(words: readonly string[], tag: string): string {
   return JSON.stringify({ t: words.join(','), g: tag });
 }
 
-it('finds and scores as lists do that are changed at once, at every stage of the merges', () => {
+it('finds and scores as lists do that are changed at once, at every stage of the merges', async () => {
   const word = fc.stringMatching(/^[bc][b-e]{1,2}(ing)?$/);
   const key = fc.nat(60).map((at) => `k${at}`);
   const document = fc.tuple(key, fc.array(word, { maxLength: 8 }), word);
@@ -100,7 +100,7 @@ it('finds and scores as lists do that are changed at once, at every stage of the
     for (const part of [Part.Buffer, Part.Runs])
       expect(keysIn(buffered.store, buffered.records.range(part))).toEqual([]);
   });
-  fc.assert(property, { seed: 107, numRuns: runs(12), endOnFailure: true });
+  await fc.assert(property, { seed: 107, numRuns: runs(12), endOnFailure: true });
   expect(compared).toBeGreaterThan(400);
 });
 

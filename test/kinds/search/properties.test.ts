@@ -1,5 +1,5 @@
 /** Seeded properties of the parsers, the planner and the posting lists. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, it } from 'vitest';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
@@ -22,22 +22,22 @@ function parsesOrRefuses(parse: () => unknown): void {
   }
 }
 
-it('any text is a query or is refused', () => {
+it('any text is a query or is refused', async () => {
   const pieces = `a b* * @f @f: : ( ) { } [ ] | - ~ % " ' w' \\ => $p $q 1 -inf 1e9 km KNN AS VECTOR_RANGE ismissing == ; $weight \xe9`;
   const parameters = new Map([['p', utf8('1')]]);
   const property = fc.property(soupOf(pieces), fc.constantFrom(1, 2), (text, dialect) =>
     parsesOrRefuses(() => parseQuery(text, dialect, parameters)),
   );
-  fc.assert(property, { seed: 92, numRuns: 5000 });
+  await fc.assert(property, { seed: 92, numRuns: 5000 });
 });
 
-it('any text is an expression or is refused', () => {
+it('any text is an expression or is refused', async () => {
   const pieces = `@a @b 1 0 2.5 inf "x" ' ( ) , + - * / % ^ ! == <= && || substr( format( split( timefmt( log( exists( geodistance(`;
   const row = new Map([['a', utf8('1,2')]]);
   const property = fc.property(soupOf(pieces), (text) =>
     parsesOrRefuses(() => parseExpression(text, 'asked').evaluate(row)),
   );
-  fc.assert(property, { seed: 92, numRuns: 5000 });
+  await fc.assert(property, { seed: 92, numRuns: 5000 });
 });
 
 interface Document {
@@ -85,7 +85,7 @@ const query: fc.Arbitrary<Meant> = fc.letrec<{ any: Meant }>((tie) => {
   };
 }).any;
 
-it('a query finds what it means in both dialects, while documents come, change and go', () => {
+it('a query finds what it means in both dialects, while documents come, change and go', async () => {
   setTinySizes(['search-block-bytes', 'search-batch-ids']);
   const { client, keys } = searcher();
   const stored = new Map<string, Document>();
@@ -115,5 +115,5 @@ it('a query finds what it means in both dialects, while documents come, change a
       highest.slice(0, 2),
     );
   });
-  fc.assert(property, { seed: 92, numRuns: 150, endOnFailure: true });
+  await fc.assert(property, { seed: 92, numRuns: 150, endOnFailure: true });
 });

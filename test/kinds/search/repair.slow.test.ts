@@ -1,5 +1,5 @@
 /** Search indexes in a repair, record by record. `test/shards/repair.slow.test.ts` runs the whole tool. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, it } from 'vitest';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
@@ -57,10 +57,10 @@ function indexed() {
   return { store, run, repair, definitionKey: new Records(store, books.id).key(Part.Definition) };
 }
 
-it('keeps definitions, aliases and settings, whichever other records of the indexes are lost or revert', () => {
+it('keeps definitions, aliases and settings, whichever other records of the indexes are lost or revert', async () => {
   setTinySizes(['erased-range-records']);
-  const fates = fc.noShrink(fc.noBias(fc.infiniteStream(fc.nat(9))));
-  fc.assert(
+  const fates = fc.noShrink(fc.noBias(fc.iterator(fc.nat(9))));
+  await fc.assert(
     fc.property(fates, (fate) => {
       const { store, run, repair } = indexed();
       const older = keysIn(store, MEMBERS).map((key) => [key, new Uint8Array(store.get(key) ?? [])]);

@@ -1,5 +1,5 @@
 /** The aggregation of a range, against a definition that looks at all samples for each bucket. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, it } from 'vitest';
 import {
   aggregated,
@@ -123,7 +123,7 @@ function roughly(rows: readonly number[][]): unknown[][] {
   return rows.map((row) => row.map((value) => (Number.isNaN(value) ? value : expect.closeTo(value, 6))));
 }
 
-it('gives the defined rows in both directions, for all aggregators and options', () => {
+it('gives the defined rows in both directions, for all aggregators and options', async () => {
   setTinySizes(['series-chunk-samples', 'series-tail-samples']);
   const { run } = loneMachine();
   const value = fc.nat(12).map((number) => (number > 9 ? Number.NaN : number));
@@ -132,7 +132,7 @@ it('gives the defined rows in both directions, for all aggregators and options',
     maxLength: 30,
     size: 'max',
   });
-  fc.assert(
+  await fc.assert(
     fc.property(samples, fc.array(QUERY, { minLength: 12, maxLength: 12 }), (drawn, queries) => {
       run('DEL t');
       run('TS.CREATE t');

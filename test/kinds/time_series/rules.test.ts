@@ -1,5 +1,5 @@
 /** Compaction rules at the limits of one command. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import '../../../src/kinds/index.ts';
 import { OLDEST_PEER_REVISION } from '../../../src/base/peer_revision.ts';
@@ -125,14 +125,14 @@ it('a late sample or a deletion near the end of a long bucket reads only that en
   expect(itemsOf(run('TS.GET sums LATEST'))[1]).toMatchObject({ value: 20_595 });
 });
 
-it('a target gets the very digits of summing up the whole bucket after each sample', () => {
+it('a target gets the very digits of summing up the whole bucket after each sample', async () => {
   setTinySizes(['series-chunk-samples', 'series-tail-samples', 'series-recent-samples']);
   onTestFinished(() => setTinySizes([]));
   const sample = fc.tuple(fc.integer({ min: -3, max: 3 }), fc.constantFrom(1, 1, 1, 12), fc.nat(999));
   const step = fc.tuple(fc.nat(11), fc.array(sample, { minLength: 1, maxLength: 8 }));
   const aggregators = fc.constantFrom(...AGGREGATORS.filter((name) => name !== 'twa'));
   const steps = fc.noShrink(fc.noBias(fc.array(step, { minLength: 60, maxLength: 60 })));
-  fc.assert(
+  await fc.assert(
     fc.property(aggregators, steps, (aggregator, drawn) => {
       const [now, each] = [loneMachine(), loneMachine(OLDEST_PEER_REVISION)];
       now.clock.timeMs = 1e6;

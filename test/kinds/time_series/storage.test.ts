@@ -1,5 +1,5 @@
 /** How a time series stores its samples, and what its changes are. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
@@ -37,7 +37,7 @@ function samplesIn(machine: Machine): number[][] {
   );
 }
 
-it('a chunk gives back every time and every bit of a value, in our form and in that of Redis', () => {
+it('a chunk gives back every time and every bit of a value, in our form and in that of Redis', async () => {
   const decimal = fc
     .tuple(fc.maxSafeInteger(), fc.nat(14), fc.nat(14))
     .map(([n, cut, digits]) => Math.round(n / 10 ** cut) / 10 ** digits);
@@ -51,7 +51,7 @@ it('a chunk gives back every time and every bit of a value, in our form and in t
       maxLength: 70,
       size: 'max',
     });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(...[decimal, mostlySmooth, fc.double(), fc.maxSafeInteger()].map(samplesOf)),
       (pairs) => {
@@ -126,7 +126,7 @@ it('frees the chunks that retention has passed, a few with each write', () => {
   expect(seriesIn(machine).chunks.size).toBeLessThanOrEqual(1);
 });
 
-it('shows what a map of its samples would, and so does a copy that follows its changes', () => {
+it('shows what a map of its samples would, and so does a copy that follows its changes', async () => {
   setTinySizes([
     'series-chunk-samples',
     'series-tail-samples',
@@ -138,7 +138,7 @@ it('shows what a map of its samples would, and so does a copy that follows its c
   const touched = Array.from({ length: 2000 }, (_none, number) =>
     String.fromCharCode(2, number >> 8, number & 255),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.noShrink(
         fc.noBias(fc.array(fc.array(step, { minLength: 1, maxLength: 4 }), { minLength: 60, maxLength: 60 })),

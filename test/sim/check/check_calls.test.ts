@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CHECK_DEFAULTS, checkCalls, checkPiece, type Verdict } from '../../../sim/check/check_calls.ts';
 import type { Call, Op } from '../../../sim/check/model.ts';
@@ -9,10 +9,10 @@ import { DOUBTFUL, smallHistories, someOrderExplains } from './random_calls.ts';
 
 const SECONDS_MAX = 10;
 
-function agreesWithEveryOrder(histories: fc.Arbitrary<Call[]>, order: Order): void {
+async function agreesWithEveryOrder(histories: fc.Arbitrary<Call[]>, order: Order): Promise<void> {
   let refuted = 0;
   let confirmed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(histories, (calls) => {
       const expected = someOrderExplains(calls, order);
       if (expected) confirmed++;
@@ -45,12 +45,12 @@ function expectSmallest(
 }
 
 describe('the check of a history', () => {
-  it('agrees with trying every order, on any history of up to 7 operations', () => {
-    agreesWithEveryOrder(smallHistories(7), 'real-time');
+  it('agrees with trying every order, on any history of up to 7 operations', async () => {
+    await agreesWithEveryOrder(smallHistories(7), 'real-time');
   });
 
-  it('agrees with trying every order that respects program order', () => {
-    agreesWithEveryOrder(smallHistories(7), 'program');
+  it('agrees with trying every order that respects program order', async () => {
+    await agreesWithEveryOrder(smallHistories(7), 'program');
   });
 
   it('reports a prefix that really fails, even if an unanswered last call joins its keys', () => {
@@ -112,8 +112,8 @@ describe('the check of a history', () => {
     expect(verdict.offender.id).toBe(5);
   });
 
-  it('agrees with trying every order and every outcome of unanswered operations', () => {
-    agreesWithEveryOrder(smallHistories(7, DOUBTFUL), 'real-time');
+  it('agrees with trying every order and every outcome of unanswered operations', async () => {
+    await agreesWithEveryOrder(smallHistories(7, DOUBTFUL), 'real-time');
   });
 
   for (const [name, permille] of Object.entries(MIXES)) {

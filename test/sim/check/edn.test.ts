@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ednRecords } from '../../../sim/check/edn.ts';
 import { HistoryFileError } from '../../../sim/check/history_field.ts';
@@ -37,8 +37,8 @@ const { form } = fc.letrec<{ form: Written }>((tie) => ({
 }));
 
 describe('EDN', () => {
-  it('reads back any nested value', () => {
-    fc.assert(
+  it('reads back any nested value', async () => {
+    await fc.assert(
       fc.property(form, ({ text, value }) => {
         expect(valuesOf(`{:v ${text}}\n[{:v ${text}}]`)).toEqual([{ v: value }, { v: value }]);
       }),
@@ -71,7 +71,7 @@ describe('EDN', () => {
     expect(() => valuesOf(text)).toThrow(message);
   });
 
-  it('is read or refused with a line, whatever is damaged', () => {
+  it('is read or refused with a line, whatever is damaged', async () => {
     const sample = `[{:process 0 :type :invoke :f :txn :value [[:append 1 2] [:r 1 nil]] :time 1 :index 0}
       {:process 0 :type :ok :f :txn :value [[:append 1 2] [:r 1 [2]]] :time 2 :index 1}
       {:process 1 :type :invoke :f :cas :value [1 [2 3]]} {:process 1 :type :ok :f :cas :value [1 [2 3]]}]`.split(
@@ -93,7 +93,7 @@ describe('EDN', () => {
       '##NaN',
       ':x',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(sample.length - 1), junk), { maxLength: 2 }), (changes) => {
         const text = changes.reduce((words, [at, word]) => words.with(at, word), sample).join(' ');
         for (const parse of [parseHistory, parseModelHistory]) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatHistory, HistoryFileError, parseHistory } from '../../../sim/check/history_file.ts';
 import { smallHistories } from './random_calls.ts';
@@ -25,8 +25,8 @@ function refusal(text: string | Uint8Array): string {
 }
 
 describe('history files', () => {
-  it('round-trip every kind of operation', () => {
-    fc.assert(
+  it('round-trip every kind of operation', async () => {
+    await fc.assert(
       fc.property(smallHistories(7), (calls) => {
         const written = formatHistory(calls);
         const lines = written.trim().split('\n');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatHistory, parseHistory, parseModelHistory } from '../../../sim/check/history_file.ts';
 import { runCheck } from './run_check.ts';
@@ -25,7 +25,7 @@ describe('times in a history', () => {
     expect((await runCheck(write('1', ns(2), ns(1)))).output).toBe('f: line 1: return is before the call\n');
   });
 
-  it('keep their order in any spelling', () => {
+  it('keep their order in any spelling', async () => {
     const spellings = [
       (ns: bigint) => `${ns}`,
       (ns: bigint) => `"${ns}"`,
@@ -35,7 +35,7 @@ describe('times in a history', () => {
     const inSeconds = (ns: bigint): string => `${ns}`.replace(/\d{9}$/, '.$&');
     const time = fc.tuple(fc.bigInt(-300n, 300n), fc.constantFrom(...spellings));
     const base = fc.constantFrom(2n ** 53n, 1_700_000_000_000_000_000n, -(2n ** 63n), 10n ** 12n);
-    fc.assert(
+    await fc.assert(
       fc.property(base, fc.array(time, { minLength: 1 }), fc.boolean(), (start, times, isSeconds) => {
         const texts = times.map(([offset, spell]) => (isSeconds ? inSeconds : spell)(start + offset));
         const calls = parseHistory(texts.map((text) => write('1', text, text)).join(''));
@@ -69,8 +69,8 @@ describe('values in a history', () => {
     expect((await runCheck(write(written) + read(answered))).code).toBe(code);
   });
 
-  it('reach an own model unchanged, with large integers as bigints', () => {
-    fc.assert(
+  it('reach an own model unchanged, with large integers as bigints', async () => {
+    await fc.assert(
       fc.property(fc.json({ maxDepth: 3 }), fc.bigInt(2n ** 53n, 2n ** 80n), (json, large) => {
         const value = JSON.parse(json, (_name, one) => (typeof one === 'number' ? one % 1e15 || 0 : one));
         const [{ op }] = parseModelHistory(write(`[${JSON.stringify(value)},-${large},"\\"${large}"]`));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Operation } from '../../../sim/check/history.ts';
 import { checkLinearizability } from '../../../sim/check/linearizability.ts';
@@ -98,7 +98,7 @@ describe('linearizability', () => {
     it(`rejects ${name}`, () => expect(checkLinearizability(history(rows)).ok).toBe(false));
   }
 
-  it('agrees with trying every order, on any small history', () => {
+  it('agrees with trying every order, on any small history', async () => {
     const row = fc.tuple(
       fc.integer({ min: 1, max: 3 }),
       fc.constantFrom('set' as const, 'get' as const, 'delete' as const, 'exists' as const),
@@ -108,7 +108,7 @@ describe('linearizability', () => {
     );
     let refuted = 0;
     let confirmed = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(row, { maxLength: 6 }), (rows) => {
         const operations = history(
           rows.map(([client, kind, text, invokedAt, takes]) => {
@@ -128,8 +128,8 @@ describe('linearizability', () => {
     expect(Math.min(refuted, confirmed)).toBeGreaterThan(300);
   });
 
-  it('accepts whatever an atomic register with delays produces, and notices one changed answer', () => {
-    fc.assert(
+  it('accepts whatever an atomic register with delays produces, and notices one changed answer', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(1000), { minLength: 60, maxLength: 200 }), (draws) => {
         const { operations, values } = atomicRun(draws);
         expect(checkLinearizability(operations).ok).toBe(true);

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { canonical } from '../../../sim/check/canonical.ts';
 import { describeModelOp } from '../../../sim/check/describe_model_op.ts';
@@ -245,7 +245,7 @@ describe('checkModel', () => {
 });
 
 describe('the canonical form', () => {
-  it('is the same exactly for deeply equal values', () => {
+  it('is the same exactly for deeply equal values', async () => {
     const values = [fc.constantFrom<unknown>(1, 1n, '1', '1n', null, 'null', true, '1,1')];
     const any = fc.anything({
       values,
@@ -255,9 +255,10 @@ describe('the canonical form', () => {
       withSet: true,
       withMap: true,
     });
-    const samples = fc
-      .sample(any, { seed: 38, numRuns: 300 })
-      .map((value) => ({ value, text: canonical(value) }));
+    const samples = (await fc.sample(any, { seed: 38, numRuns: 300 })).map((value) => ({
+      value,
+      text: canonical(value),
+    }));
     const wrong = samples.flatMap((a) =>
       samples.filter((b) => (a.text === b.text) !== isDeepStrictEqual(a.value, b.value)).map((b) => [a, b]),
     );

@@ -1,5 +1,5 @@
 /** Small random histories with every kind of operation, and a brute-force checker for them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   agrees,
   type Call,

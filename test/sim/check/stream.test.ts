@@ -1,5 +1,5 @@
 /** Checking a history piece by piece gives the same verdict as checking it whole. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CHECK_DEFAULTS, checkPiece } from '../../../sim/check/check_calls.ts';
 import { type Call, keysOf, type Op, type Result } from '../../../sim/check/model.ts';
@@ -43,8 +43,8 @@ function scanOf(prefix: string): Op {
 
 describe('the incremental check', () => {
   for (const order of ['real-time', 'program'] as const) {
-    it(`agrees with the check of the whole history, in ${order} order`, () => {
-      fc.assert(
+    it(`agrees with the check of the whole history, in ${order} order`, async () => {
+      await fc.assert(
         fc.property(
           fc.oneof(smallHistories(12), smallHistories(10, DOUBTFUL)),
           fc.integer({ min: 1, max: 4 }),

@@ -1,5 +1,5 @@
 /** Tests which data each one-shot disk fault destroys, and which it must leave intact. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Injury, SimDisk } from '../../../sim/env/disk.ts';
 import type { SimProcess } from '../../../sim/env/process.ts';
@@ -443,7 +443,7 @@ describe('an armed fault', () => {
     expect(machine.content('/d/f')).toEqual(pattern(20));
   });
 
-  it('never loses data that was synced earlier', () => {
+  it('never loses data that was synced earlier', async () => {
     const fault = fc.constantFrom<(disk: SimDisk, after: number) => void>(
       (disk, after) => disk.failSync({ seen: 'at-crash', after }),
       (disk, after) => disk.failSync({ seen: 'at-once', after }),
@@ -452,7 +452,7 @@ describe('an armed fault', () => {
       (disk, after) => disk.loseWrite({ seen: 'at-once', after }),
       (disk) => disk.fill(300),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.string({ maxLength: 5 }),
         fault,

@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CORPUS_FILE } from '../../../sim/database/explore/corpus_file.ts';
 import { Corpus, type Run } from '../../../sim/database/explore/search/corpus.ts';
@@ -22,9 +22,9 @@ it('replaces a scenario by a cheaper one, unless that loses more than it saves',
   expect(corpus.kept).toEqual([cheap]);
 });
 
-it('needs each of its scenarios, and loses no case that is worth any cost', () => {
+it('needs each of its scenarios, and loses no case that is worth any cost', async () => {
   const runs = fc.array(fc.tuple(fc.integer({ min: 1, max: 50 }), fc.uniqueArray(fc.nat(11))));
-  fc.assert(
+  await fc.assert(
     fc.property(runs, (all) => {
       const corpus = corpusOf(100);
       for (const [cost, cases] of all) corpus.offer(run(cost, ...cases));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { linesOfCorpus } from '../../../sim/database/explore/corpus_file.ts';
 import { encodeShortScenario, parseShortScenario } from '../../../sim/database/explore/scenario_file.ts';
@@ -16,9 +16,9 @@ const SAMPLE = scenarioOf(
 );
 const TEXT = encodeShortScenario(SAMPLE);
 
-it('a value of any bytes is unchanged by saving and parsing, and takes one line', () => {
+it('a value of any bytes is unchanged by saving and parsing, and takes one line', async () => {
   const runs = fc.array(fc.tuple(fc.oneof(fc.nat(255), fc.constantFrom(10, 13, 49, 92)), fc.nat(40)));
-  fc.assert(
+  await fc.assert(
     fc.property(runs, (all) => {
       const value = all.map(([byte, count]) => String.fromCharCode(byte).repeat(count)).join('');
       const scenario = scenarioOf(

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MessageLog } from '../../../sim/report/message_log.ts';
 import { concatBytes, utf8 } from '../../../src/codec/bytes.ts';
@@ -54,9 +54,9 @@ describe('MessageLog', () => {
     ]);
   });
 
-  it('finds the same messages however the stream is cut into pieces', () => {
+  it('finds the same messages however the stream is cut into pieces', async () => {
     const bytes = concatBytes([PREAMBLE, heartbeat(1), append(2, 2), heartbeat(2), append(4, 1)]);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: bytes.length - 1 }), { maxLength: 12 }), (drawn) => {
         const cuts = [...new Set([0, ...drawn, bytes.length])].sort((a, b) => a - b);
         const log = new MessageLog(laneOf);

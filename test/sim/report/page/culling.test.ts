@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { IntervalIndex } from '../../../../sim/report/page/culling.js';
 
@@ -13,8 +13,8 @@ function query(index: IntervalIndex, fromUs: number, toUs: number): number[] {
 }
 
 describe('IntervalIndex', () => {
-  it('finds exactly what overlaps the range, in order', () => {
-    fc.assert(
+  it('finds exactly what overlaps the range, in order', async () => {
+    await fc.assert(
       fc.property(
         fc.array(anyInterval, { maxLength: 400 }),
         fc.nat(11_000),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { buildItems } from '../../../../sim/report/page/items.js';
 import { layOut } from '../../../../sim/report/page/layout.js';
@@ -13,9 +13,9 @@ function withOperations(intervals: readonly (readonly [number, number])[]): RunR
 }
 
 describe('the layout', () => {
-  it('puts overlapping items into different rows, and uses no more rows than there are concurrent items', () => {
+  it('puts overlapping items into different rows, and uses no more rows than there are concurrent items', async () => {
     const anyIntervals = fc.array(fc.tuple(fc.nat(200), fc.integer({ min: 1, max: 60 })), { maxLength: 60 });
-    fc.assert(
+    await fc.assert(
       fc.property(anyIntervals, (intervals) => {
         const record = withOperations(intervals);
         const items = buildItems(record);

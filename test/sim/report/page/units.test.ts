@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { rowWindow } from '../../../../sim/report/page/table.js';
 import {
@@ -18,8 +18,8 @@ describe('times', () => {
     expect(formatDuration(2_400_000)).toBe('2.4 s');
   });
 
-  it('give each axis tick a distinct label', () => {
-    fc.assert(
+  it('give each axis tick a distinct label', async () => {
+    await fc.assert(
       fc.property(fc.nat(20_000_000), fc.integer({ min: 1, max: 5_000_000 }), (fromUs, leastUs) => {
         const step = niceStep(leastUs);
         expect(step).toBeGreaterThanOrEqual(leastUs);
@@ -32,8 +32,8 @@ describe('times', () => {
 });
 
 describe('the rows in view', () => {
-  it('cover the window and stay in the list', () => {
-    fc.assert(
+  it('cover the window and stay in the list', async () => {
+    await fc.assert(
       fc.property(fc.nat(100_000), fc.nat(2_000_000), fc.nat(1000), (count, scrollTop, height) => {
         const { first, last } = rowWindow(scrollTop, height, count);
         expect(first).toBeGreaterThanOrEqual(0);

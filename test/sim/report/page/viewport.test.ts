@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   pan,
@@ -22,8 +22,8 @@ const anyStep = fc.oneof(
 );
 
 describe('the view of a run', () => {
-  it('stays within the run after any panning or zooming', () => {
-    fc.assert(
+  it('stays within the run after any panning or zooming', async () => {
+    await fc.assert(
       fc.property(fc.array(anyStep, { maxLength: 30 }), (steps) => {
         let view = wholeRun(END_US);
         for (const step of steps) {
@@ -39,8 +39,8 @@ describe('the view of a run', () => {
     );
   });
 
-  it('keeps the point under the pointer when it zooms in', () => {
-    fc.assert(
+  it('keeps the point under the pointer when it zooms in', async () => {
+    await fc.assert(
       fc.property(anyTime, fc.double({ min: 0.05, max: 1, noNaN: true }), (atUs, factor) => {
         const before = viewAround(5_000_000, 15_000_000, END_US);
         fc.pre(before.fromUs <= atUs && atUs <= before.toUs);
