@@ -114,7 +114,7 @@ describe('a scenario with membership changes', () => {
   it('passes with any subset of its events, and without any one node', async () => {
     await fc.assert(
       fc.property(fc.iterator(fc.boolean()), (draws) => {
-        const keep = (): boolean => draws.next().value;
+        const keep = (): boolean => draws.next().value === true;
         const { strokes, batches } = scenario;
         const part = { ...scenario, strokes: strokes.filter(keep), batches: batches.filter(keep) };
         expect(runScenario(part).failure).toBeNull();

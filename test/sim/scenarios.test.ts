@@ -161,7 +161,7 @@ describe('a scenario', () => {
   it('passes with any subset of its events, and in a smaller cluster', async () => {
     await fc.assert(
       fc.property(fc.iterator(fc.boolean()), (draws) => {
-        const keep = (): boolean => draws.next().value;
+        const keep = (): boolean => draws.next().value === true;
         const part = {
           ...scenario,
           stormMs: 2000,

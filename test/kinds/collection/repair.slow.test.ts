@@ -97,7 +97,7 @@ it('a repair leaves no key that fails and no stray record, whichever records are
       const older = keysIn(store, {}).map((key) => [key, new Uint8Array(store.get(key) ?? [])]);
       write(1);
       for (const key of keysIn(store, {})) if (fate.next().value === 0) store.delete(key);
-      for (const [key, value] of older) if (fate.next().value < 3) store.put(key, value);
+      for (const [key, value] of older) if (Number(fate.next().value) < 3) store.put(key, value);
       repair();
       write(2);
       for (const line of [...READS, 'ZPOPMIN z 9', 'XACK x g 1-0 4-0 8-0', 'XGROUP DELCONSUMER x g c1'])
