@@ -367,8 +367,8 @@ it("a defect fails only its request at a standby's view", () => {
 
 describe('a call of the proxy that is in flight at each loss', () => {
   /** Calls `lose` for the node of each attempt. Returns the reply, and how many attempts there were. */
-  function meet(lose: (rig: ProxyRig, id: number) => void) {
-    const rig = new ProxyRig(1, {}, 5);
+  function meet(lose: (rig: ProxyRig, id: number) => void, members = 5) {
+    const rig = new ProxyRig(1, {}, members);
     const client = rig.application();
     client.ask('PING');
     const { start } = Relay.prototype;
@@ -386,6 +386,16 @@ describe('a call of the proxy that is in flight at each loss', () => {
       expect.stringMatching(/^-ERR three nodes were lost/),
       3,
     ]);
+  });
+
+  it('goes on if a lone node has broken its connection twice, and then restarts', () => {
+    let losses = 0;
+    const lose = (rig: ProxyRig, id: number): void => {
+      if (++losses !== 3) return rig.network.resetConnections('proxy', `node${id}`);
+      rig.kill(id);
+      rig.scheduler.after(500_000, () => rig.boot(id));
+    };
+    expect(meet(lose, 1)).toEqual([null, 5]);
   });
 
   it('goes on if only connections have broken', () => {

@@ -226,7 +226,9 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
     const nowMs = seams.clock.monotonicMs();
     const last = this.#losses?.at(-1);
     if (last !== undefined && nowMs < last.atMs + ONE_OUTAGE_MS) return true;
-    const deaths = this.#losses?.filter(({ nodeId, atMs }) => pool.wasDownAfter(nodeId, atMs)) ?? [];
+    const deaths =
+      this.#losses?.filter(({ nodeId, atMs }) => nodeId !== this.nodeId && pool.wasDownAfter(nodeId, atMs)) ??
+      [];
     this.#losses = [...deaths, { nodeId: this.nodeId, atMs: nowMs }];
     return deaths.length < DEATHS_MAX;
   }

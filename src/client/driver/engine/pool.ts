@@ -62,7 +62,7 @@ export class Pool {
   /** By node id. */
   readonly #open = new Map<number, Channel>();
   readonly #waiters = new Set<Waiter>();
-  /** When a dial of each node last failed. */
+  /** When each node last gave no answer to a dial. One that is only overloaded answers with a refusal. */
   readonly #downAtMs = new Map<number, number>();
   #shards: readonly Shard[] = [];
   #state: 'new' | 'running' | 'closed' = 'new';
@@ -247,7 +247,7 @@ export class Pool {
     endpoint.channel = null;
     if (this.#open.get(channel.nodeId) === channel) this.#open.delete(channel.nodeId);
     if (this.#state === 'closed' || this.#endpoints.get(formatAddress(endpoint.address)) !== endpoint) return;
-    if (channel.nodeId === 0) this.#downAtMs.set(endpoint.nodeId, this.#seams.clock.monotonicMs());
+    if (!channel.hasHeard) this.#downAtMs.set(endpoint.nodeId, this.#seams.clock.monotonicMs());
     endpoint.failure = failure;
     this.lastFailure = failure;
     if (this.#followMove(failure)) return;
