@@ -58,6 +58,7 @@ function rebuild(chosen: readonly Family[], seed: number): void {
       const expected = client.dump();
       // What has expired by now is swept meanwhile.
       rig.run(1500);
+      copy.catchUpWith(rig);
       copy.apply(changes.take());
       if (!isDeepStrictEqual(client.dump(), expected)) continue;
       expect(copy.dump(), `seed ${seed}`).toEqual(expected);

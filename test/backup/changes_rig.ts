@@ -179,8 +179,14 @@ export class ByteClient {
 
 /** A node that applies events as a Redis sink does, and skips their repeats. */
 export class EventCopy {
-  readonly #client = new ByteClient(new ShardRig(1));
+  readonly #rig = new ShardRig(1);
+  readonly #client = new ByteClient(this.#rig);
   readonly #lastIds = new Map<number | null, string>();
+
+  /** Sets its clock to that of the source, since retention ignores samples in the future. */
+  catchUpWith({ scheduler }: ShardRig): void {
+    this.#rig.run(Math.max(0, Math.ceil((scheduler.nowUs - this.#rig.scheduler.nowUs) / 1000)));
+  }
 
   apply(events: readonly ChangeEvent[]): void {
     const commands = events.flatMap((event) => {

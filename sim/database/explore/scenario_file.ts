@@ -99,8 +99,8 @@ function checkSetup({
       `\`setup.maybes\`: ${name} is not a rare path with a chance`,
     );
   expect(
-    revision === OLDEST_PEER_REVISION,
-    `\`setup.revision\` is not ${OLDEST_PEER_REVISION}, from which a cluster upgrades`,
+    isCount(revision) && revision <= OLDEST_PEER_REVISION,
+    `\`setup.revision\` is above ${OLDEST_PEER_REVISION}, from which a cluster upgrades`,
   );
   expect(isCount(lastIndex), '`setup.lastIndex` is not a whole number');
   expect(typeof events === 'string', '`setup.events` is not a text');
