@@ -391,9 +391,10 @@ describe('a call of the proxy that is in flight at each loss', () => {
   it('goes on if a lone node has broken its connection twice, and then restarts', () => {
     let losses = 0;
     const lose = (rig: ProxyRig, id: number): void => {
-      if (++losses !== 3) return rig.network.resetConnections('proxy', `node${id}`);
-      rig.kill(id);
-      rig.scheduler.after(500_000, () => rig.boot(id));
+      if (++losses === 3) {
+        rig.kill(id);
+        rig.scheduler.after(500_000, () => rig.boot(id));
+      } else rig.network.resetConnections('proxy', `node${id}`);
     };
     expect(meet(lose, 1)).toEqual([null, 5]);
   });
