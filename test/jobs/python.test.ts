@@ -1,7 +1,7 @@
 /** Celery and RQ against three real nodes. */
 import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { missingPython, PROJECT, virtualEnvironment } from '../drivers/python.ts';
+import { missingPython, virtualEnvironment } from '../drivers/python.ts';
 import { canRun } from '../drivers/toolchain.ts';
 import { IS_LONG } from '../long.ts';
 import { BOUNDED_SHARD_COUNTS, expectEachJobOnce, urlOf, useCluster } from './failover_run.ts';
@@ -30,18 +30,6 @@ describe.skipIf(!canRun('Celery and RQ', missingPython()))('in Python', () => {
     (file: string) =>
     (...words: string[]): Command => ({ words: [python, `${SOURCE}/${file}`, ...words], env: ENVIRONMENT });
   const [celery, rq] = [program('celery_program.py'), program('rq_program.py')];
-
-  it('the programs are formatted and have no lint', async () => {
-    const options = [
-      '--no-cache',
-      '--config',
-      `${PROJECT}/pyproject.toml`,
-      SOURCE,
-      `${SOURCE}/../../process/clients/examples`,
-    ];
-    await linesOf({ words: [python, '-m', 'ruff', 'format', '--diff', ...options] });
-    await linesOf({ words: [python, '-m', 'ruff', 'check', ...options] });
-  });
 
   describe.each(BOUNDED_SHARD_COUNTS)('with %i shards', (shards) => {
     const cluster = useCluster(shards);

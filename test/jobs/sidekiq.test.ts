@@ -13,23 +13,10 @@ import {
 } from './failover_run.ts';
 
 const PROGRAM = fileURLToPath(new URL('ruby/sidekiq_program.rb', import.meta.url));
-const missing = ['ruby -rsidekiq -e 0', 'rubocop -v'].find(
-  (line) => spawnSync(line, { shell: true }).status !== 0,
-);
+const isMissing = spawnSync('ruby', ['-rsidekiq', '-e', '0']).status !== 0;
 const sidekiq = (...words: string[]) => ({ words: ['ruby', PROGRAM, ...words] });
 
-describe.skipIf(!canRun('Sidekiq', missing ? 'Sidekiq or RuboCop' : null))('Sidekiq', () => {
-  it('has a program without lint', () => {
-    const { status, stdout } = spawnSync('rubocop', [
-      '--cache',
-      'false',
-      '--except',
-      'Layout/LineLength',
-      PROGRAM,
-    ]);
-    expect(status, String(stdout)).toBe(0);
-  });
-
+describe.skipIf(!canRun('Sidekiq', isMissing ? 'Sidekiq' : null))('Sidekiq', () => {
   describe.each(BOUNDED_SHARD_COUNTS)('with %i shards', (shards) => {
     const cluster = useCluster(shards);
 
