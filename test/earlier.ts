@@ -28,6 +28,7 @@ const COMMITS = {
   '2.0.0': '2105d1cc',
 };
 export const VERSIONS = Object.keys(COMMITS) as (keyof typeof COMMITS)[];
+export const LAST_RELEASE_COMMIT = COMMITS[VERSIONS[VERSIONS.length - 1]];
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
 const run = promisify(execFile);

@@ -1,5 +1,5 @@
 /**
- * How much the tests do. `npm run test:long` runs three times as many cases of each property, every failure point instead of
+ * How much the tests do. The release run, `npm run test:long`, has three times as many cases of each property, every failure point instead of
  * a sample, and the tests that are declared under `if (IS_LONG)`.
  */
 export const IS_LONG = process.env.ENVELOPEDB_LONG_TESTS === '1';

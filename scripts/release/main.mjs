@@ -1,5 +1,5 @@
 // `npm run release`: builds the release files and their checksums, and publishes nothing. It checks all toolchains first, and
-// writes to the output folder only when every file is built.
+// writes to the output folder only when every file is built. Without `--untested`, the release run must have passed.
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
@@ -101,12 +101,20 @@ function checksumsOf(folder) {
     .join('');
 }
 
-function release({ out: destination, only, runtime }) {
+async function checkReleaseRun() {
+  const { requiredSteps } = await import('../../test/runner/plans.ts');
+  const { releaseRefusal } = await import('../../test/runner/release_record.ts');
+  const refusal = releaseRefusal(ROOT, requiredSteps(ROOT));
+  if (refusal !== null) throw new Error(`${refusal}\nto build the files for your own use, add --untested`);
+}
+
+async function release({ out: destination, only, runtime, untested }) {
   const names = [...new Set(only.split(','))];
   const unknown = names.find((name) => !Object.hasOwn(PARTS, name));
   if (unknown !== undefined) throw new Error(`--only takes some of ${Object.keys(PARTS)}, not '${unknown}'`);
   if (existsSync(destination) && readdirSync(destination).length > 0)
     throw new Error(`${destination} is not empty: remove it, or name another folder with --out`);
+  if (!untested) await checkReleaseRun();
   checkToolchains(names, { runtime });
   const scratch = mkdtempSync(join(tmpdir(), 'envelopedb-release-'));
   try {
@@ -131,13 +139,14 @@ program
   .name('npm run release --')
   .option('--out <DIR>', 'A new or empty folder', 'release')
   .option('--only <LIST>', 'The parts to build', Object.keys(PARTS).join())
+  .option('--untested', 'Build even if `npm run test:long` has not passed at this commit')
   .option(
     '--runtime <FILE>',
     `The Node binary for the Linux archive (default: the running one, if it is Node ${SHIPPED_NODE})`,
   );
 
 try {
-  release(program.parse().opts());
+  await release(program.parse().opts());
 } catch (error) {
   process.stderr.write(`release: ${error.message}\n`);
   process.exitCode = 1;

@@ -1,4 +1,4 @@
-/** Runs the release command, as `npm run release` does. */
+/** Runs the release command, as `npm run release -- --untested` does. */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -21,10 +21,14 @@ export async function buildRelease(
   args: readonly string[],
   { cwd = ROOT, env = process.env }: ReleaseOptions = {},
 ): Promise<string[]> {
-  await promisify(execFile)(process.execPath, ['scripts/release/main.mjs', '--out', out, ...args], {
-    cwd,
-    env,
-  });
+  await promisify(execFile)(
+    process.execPath,
+    ['scripts/release/main.mjs', '--untested', '--out', out, ...args],
+    {
+      cwd,
+      env,
+    },
+  );
   const names = readdirSync(out)
     .filter((name) => name !== 'SHA256SUMS')
     .sort();

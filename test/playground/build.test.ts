@@ -19,12 +19,3 @@ it('writes a static folder of under 1 MB compressed, with the licences of its li
   expect(bytes).toBeLessThan(1_000_000);
   expect(readFileSync(join(folder, 'playground.js'), 'utf8')).toMatch(/\/\*! .*re2js@.*\n[^*]*Copyright/);
 });
-
-// Each page has a project of its own, so that the DOM's types stay out of the rest.
-it.each(['sim/playground/page', 'web'])('the page in %s has no type errors', async (project) => {
-  const tsc = ['node_modules/typescript/bin/tsc', '--project', project, '--checkers', '1'];
-  expect(await run(process.execPath, tsc).catch((error: unknown) => error)).toEqual({
-    stdout: '',
-    stderr: '',
-  });
-});

@@ -1,90 +1,67 @@
-/** Runs the project's checks in steps (`run_steps.ts`), and ends with their costs and their count. See `USAGE`. */
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+/** Runs the steps of a tier (`plans.ts`), and ends with their count. See `USAGE`. */
+import { mkdirSync, mkdtempDisposableSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
-import { NOT_FOUND } from '../../sim/database/mutants/finders.ts';
-import { MUTANTS } from '../../sim/database/mutants/index.ts';
 import { ROOT } from '../../sim/root.ts';
-import { firstSeed, recentChanges } from './changes.ts';
-import { describeCosts, recordCosts, recordedSeconds } from './costs.ts';
+import { LAST_RELEASE_COMMIT } from '../earlier.ts';
+import { changesSince } from './changes.ts';
 import { helpersOf } from './helpers_of.ts';
-import { runSteps, type Step, stepNumbers } from './run_steps.ts';
-import { type Selection, secondsThatFit, select } from './selection.ts';
-import * as steps from './steps.ts';
-import { isTierName, TIERS, type Tier, testFiles, tierOf } from './tiers.ts';
+import { ciPlan, planOf, quickPlan, releasePlan, requiredSteps } from './plans.ts';
+import { ReleaseRecord, releaseRefusal } from './release_record.ts';
+import { runSteps, type Step, type StepOptions } from './run_steps.ts';
+import { select } from './selection.ts';
+import { REPORT, readReport } from './steps.ts';
+import { SUITE_NAMES } from './suites.ts';
+import { isGroup, testFiles } from './tiers.ts';
 
 const USAGE = `Usage: npm test -- [options]
 
-Without options: lint, types and the quick tests. docs/development.md says when to run what.
+Without options: lint, the types of src, and the quick tests. docs/development.md says when to run what.
 
-  --changed       also the tiers that CI always runs, the suites whose paths have changed, and a share of the others
-  --all           also every suite
-  --long          everything at its long size, many seeds, and a hunt of the planted bugs
-  --only LIST     only these tiers: ${Object.keys(TIERS).join(', ')}
-  --within S      with --changed: leave out the suites' files, and then the dearest others, that would not end in time
-  --rest          leave out what runs without options
-  --steps LIST    only these steps, to continue a run or to spread it over machines
-  --strict        count a test that lacks a tool as failed
-  --record-costs  save the files' times in test/runner/costs.json, which orders the queue
+  --changed       CI: also all types, a smoke test of each suite, and the suites whose paths have changed
+  --since COMMIT  with --changed: take the changes since this commit, instead of the last release
+  --all           CI, as if every path had changed
+  --rest          with --changed or --all: leave out what runs without options
+  --long          the release run: those of its steps that have not passed at this commit
+  --steps LIST    with --long: these steps, even if they have passed
+  --list          with --long: print the steps, and which have passed
+  --only LIST     all files of these suites: quick, ${SUITE_NAMES.join(', ')}, long
+  --strict        count a test that lacks a tool as failed, as the release run always does
 `;
-const REPORT = join(ROOT, 'node_modules/.cache/test-report.jsonl');
-const HUNT_REPORT = join(ROOT, 'node_modules/.cache/hunt-report.txt');
-/** The same for every commit, so that CI fails only for what the commit has changed. */
-const CI_SEEDS = { first: 2, count: 2 };
-/** The long run goes on past the first number until its seeds have reached every coverage mark. */
-const LONG_SEEDS = { min: 30, max: 1000 };
-const HUNT_SECONDS = 300;
-/** With a limit on the time, files whose recorded time is at least this run last, so that a slow machine can leave some out. */
-const DEAR_SECONDS = 22;
+const LONGEST_SHOWN = 10;
 
-const [FLAG, TEXT] = [{ type: 'boolean' }, { type: 'string' }] as const;
+type Run = { readonly plan: readonly Step[] } & Partial<StepOptions>;
+
 const flags = parseFlags();
-const only = flags.only?.split(',');
-if (only?.every(isTierName) === false) refuse(`--only takes some of the tiers, not '${flags.only}'`);
-const filesThatRun = (...when: Tier['runs'][]): string[] =>
-  testFiles(ROOT).filter((file) => when.includes(TIERS[tierOf(file)].runs));
-const needsLong = filesThatRun('long', 'apart').some((file) => only?.includes(tierOf(file)));
-const length = flags.long || needsLong ? 'long' : 'normal';
-const withinSeconds = Number(flags.within ?? Number.POSITIVE_INFINITY);
-if (Number.isNaN(withinSeconds)) refuse(`--within takes seconds, not '${flags.within}'`);
-/** The files of the suites that have waited for their turn. */
-let leftOut = 0;
-const plan = only === undefined ? wholePlan() : planOf(only);
+const { plan, ...options } = chooseRun();
 
-const chosen = flags.steps === undefined ? undefined : stepNumbers(flags.steps, plan);
-if (chosen === null) {
-  const names = plan.map(({ name }, at) => `${String(at + 1).padStart(4)} ${name}`);
-  refuse(`--steps takes some of these numbers, with commas between them:\n${names.join('\n')}`);
-}
-
-const scratch = mkdtempSync(join(tmpdir(), 'envelopedb-test-'));
+using scratch = mkdtempDisposableSync(join(tmpdir(), 'envelopedb-test-'));
 mkdirSync(dirname(REPORT), { recursive: true });
 if (!flags.rest) rmSync(REPORT, { force: true });
-const earlierLines = steps.readReport(REPORT).length;
 // Child processes inherit these.
 process.env.TEST_REPORT = REPORT;
-if (length === 'long') process.env.ENVELOPEDB_LONG_TESTS = '1';
-if (plan.some(({ isPreparation }) => isPreparation)) process.env.ENVELOPEDB_BUILT = '1';
-// From Node 22 on, this saves each of the tests' programs a quarter of its start.
-process.env.NODE_COMPILE_CACHE = join(scratch, 'compiled');
+// This saves each of the tests' programs a quarter of its start.
+process.env.NODE_COMPILE_CACHE = scratch.path;
 
 console.log(`Node ${process.version}`);
 const isPassed = await runSteps(plan, {
   directory: ROOT,
   out: process.stdout,
-  chosen,
   skips: flags.strict ? 'fail' : 'count',
-  plannedSkips: () => leftOut,
-  summary,
+  summary: longestFiles,
+  ...options,
 });
 process.exitCode = isPassed ? 0 : 1;
-rmSync(scratch, { recursive: true, force: true });
 
 function parseFlags() {
-  const lengths = { changed: FLAG, all: FLAG, long: FLAG, only: TEXT, within: TEXT, rest: FLAG, steps: TEXT };
+  const [FLAG, TEXT] = [{ type: 'boolean' }, { type: 'string' }] as const;
+  const ofCi = { changed: FLAG, since: TEXT, all: FLAG, rest: FLAG };
+  const ofRelease = { long: FLAG, steps: TEXT, list: FLAG };
   try {
-    const { values } = parseArgs({ options: { ...lengths, strict: FLAG, 'record-costs': FLAG, help: FLAG } });
+    const { values } = parseArgs({
+      options: { ...ofCi, ...ofRelease, only: TEXT, strict: FLAG, help: FLAG },
+    });
     if (!values.help) return values;
   } catch (error) {
     refuse(String((error as Error).message));
@@ -98,100 +75,60 @@ function refuse(message: string): never {
   process.exit(2);
 }
 
-/** The suites come last, when it is known how fast this machine is and how much time is left. */
-function chosenSuites(): Step {
+function chooseRun(): Run {
+  if (!flags.long && (flags.list || flags.steps !== undefined)) refuse('--list and --steps go with --long');
+  if (flags.only !== undefined) return runOfSuites(flags.only.split(','));
+  if (flags.long) return releaseRun();
+  return flags.changed || flags.all ? runOfCi() : { plan: quickPlan(ROOT) };
+}
+
+function runOfSuites(names: string[]): Run {
+  if (!names.every(isGroup)) refuse(`--only takes some of the suites, not '${names}'`);
+  if (flags.long || names.includes('long')) process.env.ENVELOPEDB_LONG_TESTS = '1';
+  return { plan: planOf(ROOT, names) };
+}
+
+function runOfCi(): Run {
+  const base = flags.since ?? LAST_RELEASE_COMMIT;
+  const changes = flags.all ? null : changesSince(ROOT, base);
+  const { chosen, leftOut, reasons } = select(testFiles(ROOT), changes, helpersOf(ROOT));
+  const allRun = `Every suite runs${flags.all ? '' : `, since git cannot compare the files with ${base}`}:`;
+  console.log([changes === null ? allRun : `The changes since ${base} choose:`, ...reasons].join('\n  '));
+  return { plan: [...(flags.rest ? [] : quickPlan(ROOT)), ...ciPlan(chosen)], plannedSkips: leftOut.length };
+}
+
+function releaseRun(): Run {
+  const [record, names] = [ReleaseRecord.of(ROOT), requiredSteps(ROOT)];
+  const chosen = flags.steps?.split(',') ?? names.filter((name) => !record?.hasPassed(name));
+  const list = names.map((name) => `${record?.hasPassed(name) ? 'passed' : '      '} ${name}`).join('\n');
+  const verdict = (): string =>
+    `Release: ${releaseRefusal(ROOT, names) ?? 'every step has passed at this commit'}`;
+  if (!chosen.every((name) => names.includes(name))) refuse(`--steps takes some of these names:\n${list}`);
+  if (flags.list || chosen.length === 0) {
+    console.log(`${list}\n${verdict()}`);
+    process.exit(0);
+  }
+  if (record === null) console.log('No step will be recorded, since the files are not those of a commit');
+  process.env.ENVELOPEDB_LONG_TESTS = '1';
   return {
-    name: 'suites',
-    check: async (run) => {
-      const selection = selectSuites();
-      console.log(selection.reasons.join('\n'));
-      leftOut = selection.leftOut.length;
-      if (selection.chosen.length === 0) return { passed: 0, failed: 0 };
-      return await steps.tests('suites', selection.chosen, REPORT).check(run);
+    plan: releasePlan(ROOT),
+    chosen,
+    skips: 'fail',
+    onEnd(name, outcome) {
+      if (record?.note(name, outcome) === false)
+        console.log(`${name} is not recorded: the files have changed`);
     },
+    summary: () => [...longestFiles(), verdict()],
   };
 }
 
-function selectSuites(): Selection {
-  const secondsOf = recordedSeconds('normal');
-  const timed = steps.readReport(REPORT).filter(({ file }) => secondsOf(file) > 1);
-  const sum = (seconds: number[]): number => seconds.reduce((all, one) => all + one, 0);
-  const slowness =
-    sum(timed.map(({ seconds }) => seconds)) / sum(timed.map(({ file }) => secondsOf(file))) || 1;
-  const secondsMax = secondsThatFit(withinSeconds - process.uptime(), slowness);
-  const options = { changes: recentChanges(ROOT), helpersOf: helpersOf(ROOT), secondsOf, secondsMax };
-  return select(filesThatRun('changed'), { ...options, dearest: dearestFiles() });
-}
-
-function dearestFiles(): string[] {
-  if (flags.within === undefined || !flags.changed || flags.all || flags.long) return [];
-  const secondsOf = recordedSeconds('normal');
-  return filesThatRun('always').filter((file) => tierOf(file) !== 'quick' && secondsOf(file) >= DEAR_SECONDS);
-}
-
-function wholePlan(): Step[] {
-  const always = filesThatRun('always');
-  const quick = always.filter((file) => tierOf(file) === 'quick');
-  const hasAllSuites = flags.all || flags.long;
-  const dearest = dearestFiles();
-  const periphery = hasAllSuites ? filesThatRun('changed') : [];
-  const others = [...always, ...periphery, ...(flags.long ? filesThatRun('long') : [])].filter(
-    (file) => !quick.includes(file) && !dearest.includes(file),
-  );
-  const first = [
-    steps.together(
-      steps.program('lint', ['node_modules/@biomejs/biome/bin/biome', 'check', '.']),
-      // Each further checker repeats much of the work, and lint has the other core.
-      steps.program('types', ['node_modules/typescript/bin/tsc', '--noEmit', '--checkers', '1']),
-    ),
-    steps.tests('quick tests', quick, REPORT),
-  ];
-  // Only the long run's seeds are new with each commit, so they come first.
-  const rest = flags.long
-    ? [longSimulation(), build(), steps.tests('tests', others, REPORT), steps.corpusReplay(), hunt()]
-    : [steps.together(build(), ciSimulation()), steps.tests('tests', others, REPORT)];
-  const otherNode = process.env.ENVELOPEDB_OTHER_NODE;
+function longestFiles(): string[] {
+  const longest = readReport()
+    .sort((a, b) => b.seconds - a.seconds)
+    .slice(0, LONGEST_SHOWN);
+  if (longest.length === 0) return [];
   return [
-    ...(flags.rest ? [] : first),
-    ...(flags.changed || flags.all || flags.long ? rest : []),
-    ...(flags.changed && !hasAllSuites ? [chosenSuites()] : []),
-    ...(otherNode === undefined ? [] : [steps.comparisonWith(otherNode)]),
+    `The longest files (${relative(ROOT, REPORT)} has the time of each test):`,
+    ...longest.map(({ file, seconds }) => `${seconds.toFixed(0).padStart(6)} s  ${file}`),
   ];
-}
-
-function planOf(tiers: readonly string[]): Step[] {
-  const files = testFiles(ROOT).filter((file) => tiers.includes(tierOf(file)));
-  return [build(), steps.tests('tests', files, REPORT)];
-}
-
-function build(): Step {
-  return steps.preparation('build', 'test/build.ts');
-}
-
-function ciSimulation(): Step {
-  return steps.simulation(CI_SEEDS.first, ['--seeds', `${CI_SEEDS.count}`, '--jobs', '1']);
-}
-
-function longSimulation(): Step {
-  return steps.simulation(firstSeed(ROOT), [
-    '--seeds',
-    `${LONG_SEEDS.max}`,
-    '--until-marks',
-    `${LONG_SEEDS.min}`,
-  ]);
-}
-
-function hunt(): Step {
-  return steps.hunt(
-    MUTANTS.map(({ name }) => name).filter((name) => !NOT_FOUND.includes(name)),
-    HUNT_SECONDS,
-    HUNT_REPORT,
-  );
-}
-
-function summary(): string[] {
-  const costs = steps.readReport(REPORT).slice(earlierLines);
-  if (costs.length === 0) return [];
-  if (flags['record-costs']) recordCosts(length, costs);
-  return [...describeCosts(length, costs), `The time of each test is in ${relative(ROOT, REPORT)}`];
 }

@@ -4,10 +4,12 @@
  */
 import { appendFileSync } from 'node:fs';
 import { DefaultReporter, type TestCase, type TestModule, type TestSpecification } from 'vitest/node';
-import type { Cost } from './costs.ts';
 import { FAILING, PROGRESS } from './run_steps.ts';
 
-export interface FileReport extends Cost {
+export interface FileReport {
+  /** From the root of the project, with slashes. */
+  readonly file: string;
+  readonly seconds: number;
   /** The first line of each error outside the tests: in a hook, or while loading. */
   readonly errors: readonly string[];
   readonly tests: readonly {

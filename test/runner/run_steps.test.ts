@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { runSteps, type Step, type StepOptions, stepNumbers } from './run_steps.ts';
+import { runSteps, type Step, type StepOptions } from './run_steps.ts';
 
 function step(name: string, program: string, passed: number): Step {
   return {
@@ -73,13 +73,13 @@ it('a run that fails shows the output of the failed step only, and names it agai
 const PARTIAL: Step = { name: 'partial', check: async () => ({ passed: 1, failed: 0, skipped: ['a', 'b'] }) };
 
 it('counts the skipped tests of all steps, and the files that the selection has left out', async () => {
-  const [isPassed, lines] = await linesOf([PARTIAL, PARTIAL], false, { plannedSkips: () => 3 });
+  const [isPassed, lines] = await linesOf([PARTIAL, PARTIAL], false, { plannedSkips: 3 });
   expect([isPassed, lines[0]]).toEqual([true, 'ok   [1/2] partial: 1 passed, 2 skipped in N s']);
   expect(lines.at(-2)).toBe('2 passed, 0 failed, 7 skipped');
 });
 
 it('a strict run fails for each skip that the selection has not planned', async () => {
-  const [isPassed, lines] = await linesOf([PARTIAL, NOISY], false, { skips: 'fail', plannedSkips: () => 3 });
+  const [isPassed, lines] = await linesOf([PARTIAL, NOISY], false, { skips: 'fail', plannedSkips: 3 });
   expect(isPassed).toBe(false);
   expect(lines.slice(4)).toEqual([
     'FAILED skipped: a',
@@ -109,25 +109,34 @@ it.each([false, true])('shows progress, on one line if the output is a terminal:
   expect(lines.join().includes('\r')).toBe(isTTY);
 });
 
-it('runs the chosen steps after their preparations, and names the others', async () => {
-  const plain = step('plain', '', 1);
-  const build = { ...step('build', '', 1), isPreparation: true };
-  const [, lines] = await linesOf([build, plain, plain, build, plain], false, { chosen: [3] });
+const BUILD = { ...step('build', '', 1), isPreparation: true };
+
+it('runs the chosen steps after their preparations', async () => {
+  const steps = [BUILD, step('a', '', 1), step('b', '', 1), BUILD, step('c', '', 1)];
+  const [, lines] = await linesOf(steps, false, { chosen: ['b'] });
   expect(lines).toEqual([
-    'ok   [1/5] build: 1 passed in N s',
-    'ok   [3/5] plain: 1 passed in N s',
+    'ok   [1/2] build: 1 passed in N s',
+    'ok   [2/2] b: 1 passed in N s',
     '',
-    'Not run: --steps 2,4,5',
     'The chosen steps passed in N s',
     '2 passed, 0 failed, 0 skipped',
     '',
   ]);
 });
 
-it('takes only the numbers of steps as a choice', () => {
-  expect(stepNumbers('2, 1', [NOISY, NOISY])).toEqual([2, 1]);
-  for (const list of ['', '0', '3', '1.5', '1,', 'lint'])
-    expect(stepNumbers(list, [NOISY, NOISY])).toBeNull();
+it('reports a step as passed only if it has checked something, left nothing out, and had its preparation', async () => {
+  const ends: string[] = [];
+  const brokenBuild = { ...step('build', 'process.exit(1)', 0), isPreparation: true };
+  const steps = [
+    BUILD,
+    step('empty', '', 0),
+    PARTIAL,
+    step('whole', '', 1),
+    brokenBuild,
+    step('late', '', 1),
+  ];
+  await linesOf(steps, false, { skips: 'fail', onEnd: (name, outcome) => ends.push(`${name} ${outcome}`) });
+  expect(ends).toEqual(['empty failed', 'partial failed', 'whole passed']);
 });
 
 it("names a campaign's failing seed at once, and keeps its progress out of the output", async () => {

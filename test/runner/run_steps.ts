@@ -1,5 +1,5 @@
 /**
- * Runs the steps of `main.ts`, and keeps their output short. A step that passes leaves one line, and says which tests it left out. A
+ * Runs the steps of `plans.ts`, and keeps their output short. A step that passes leaves one line, and says which tests it left out. A
  * step that fails shows its output. In a terminal one line shows the progress; elsewhere a line follows every few seconds.
  */
 import { spawn } from 'node:child_process';
@@ -16,7 +16,7 @@ export interface Count {
 
 export interface Step {
   readonly name: string;
-  /** Later steps need its files, so it runs whenever one of them does. */
+  /** Later steps need its files, so it runs whenever one of them does, and its failure ends the run. */
   readonly isPreparation?: boolean;
   /** Counts passes and failures. @param run Runs Node, or another Node's executable. */
   check(run: (args: readonly string[], node?: string) => Promise<Ended>): Promise<Count>;
@@ -33,12 +33,14 @@ export interface StepOptions {
   readonly out: { readonly isTTY?: boolean; readonly columns?: number; write(text: string): unknown };
   /** How often the progress is shown. */
   readonly progressMs?: number;
-  /** The numbers of the steps to run, from 1. By default all run. */
-  readonly chosen?: readonly number[] | undefined;
+  /** The names of the steps to run. By default all run. */
+  readonly chosen?: readonly string[];
   /** With `fail`, a skipped test or a note that something was left out fails its step. */
   readonly skips?: 'count' | 'fail';
   /** How many test files the steps have left out. Each counts as one skip. */
-  readonly plannedSkips?: () => number;
+  readonly plannedSkips?: number;
+  /** Hears of each step that is no preparation. */
+  readonly onEnd?: (step: string, outcome: 'passed' | 'failed') => void;
   /** Lines to print after the last step. */
   readonly summary?: () => readonly string[];
 }
@@ -61,13 +63,12 @@ export async function runSteps(steps: readonly Step[], options: StepOptions): Pr
   /** Repeated at the end, because a CI service may keep only the end of the output. */
   const failures: string[] = [];
   const startedAt = performance.now();
-  const notRun: number[] = [];
-  for (const [at, step] of steps.entries()) {
-    if (chosen?.some((number) => (step.isPreparation ? number > at : number === at + 1)) === false) {
-      notRun.push(at + 1);
-      continue;
-    }
-    const title = `[${at + 1}/${steps.length}] ${step.name}`;
+  const isChosen = ({ name }: Step): boolean => chosen?.includes(name) ?? true;
+  const due = steps.filter((step, at) =>
+    step.isPreparation ? steps.slice(at).some(isChosen) : isChosen(step),
+  );
+  for (const [at, step] of due.entries()) {
+    const title = `[${at + 1}/${due.length}] ${step.name}`;
     const stepStartedAt = performance.now();
     let [progress, output, hasError] = ['running', '', false];
     const timer = setInterval(() => {
@@ -109,23 +110,19 @@ export async function runSteps(steps: readonly Step[], options: StepOptions): Pr
     const counts = `${count.passed} passed${failed > 0 ? `, ${failed} failed` : ''}${skipped > 0 ? `, ${skipped} skipped` : ''}`;
     print(`${failed > 0 ? 'FAIL' : 'ok  '} ${title}: ${counts} in ${secondsSince(stepStartedAt)} s`);
     for (const line of notes) print(`     ${line}`);
+    if (!step.isPreparation)
+      options.onEnd?.(step.name, failed === 0 && count.passed > 0 ? 'passed' : 'failed');
+    else if (failed > 0) break;
   }
-  total.skipped += options.plannedSkips?.() ?? 0;
+  total.skipped += options.plannedSkips ?? 0;
   const isPassed = total.failed === 0 && total.passed > 0;
   print('');
   for (const line of options.summary?.() ?? []) print(line);
   for (const failure of failures) print(`FAILED ${failure}`);
-  if (notRun.length > 0) print(`Not run: --steps ${notRun}`);
-  const success = notRun.length > 0 ? 'The chosen steps passed' : 'All steps passed';
+  const success = due.length < steps.length ? 'The chosen steps passed' : 'All steps passed';
   print(`${isPassed ? success : 'The run FAILED'} in ${secondsSince(startedAt)} s`);
   print(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`);
   return isPassed;
-}
-
-/** Reads a list such as `2,5`. Returns null unless each item is the number of a step. */
-export function stepNumbers(list: string, steps: readonly Step[]): number[] | null {
-  const numbers = list.split(',').map(Number);
-  return numbers.every((number) => steps[number - 1] !== undefined) ? numbers : null;
 }
 
 function secondsSince(ms: number): number {

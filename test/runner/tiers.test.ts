@@ -1,34 +1,45 @@
 import { readdirSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { expect, it } from 'vitest';
-import { describeCosts } from './costs.ts';
 import { helpersOf } from './helpers_of.ts';
+import { requiredSteps } from './plans.ts';
 import { countTests } from './steps.ts';
-import { isTierName, PATHS_OF_ALL, TIERS, type Tier, testFiles, tierOf } from './tiers.ts';
+import { PATHS_OF_ALL, SUITE_NAMES, SUITES } from './suites.ts';
+import { groupOf, isGroup, testFiles, tierOf } from './tiers.ts';
+
+const FILES = testFiles('.');
 
 it.each([
-  ['test/raft/flow.test.ts', 'quick'],
-  ['test/server/long.test.ts', 'quick'],
-  ['test/server/bank.slow.test.ts', 'slow'],
-  ['test/process/counts.alone.test.ts', 'process'],
-  ['test/process/clients/sentinel.test.ts', 'clients'],
-  ['test/process/move.exchange.test.ts', 'exchange'],
-])('%s has the tier %s', (file, tier) => {
-  expect(tierOf(file)).toBe(tier);
+  ['test/raft/flow.test.ts', 'quick', 'quick'],
+  ['test/server/long.test.ts', 'quick', 'quick'],
+  ['test/deploy/files.quick.test.ts', 'quick', 'quick'],
+  ['test/server/bank.slow.test.ts', 'slow', 'ci'],
+  ['test/process/counts.alone.test.ts', 'process', 'ci'],
+  ['test/process/clients/some.test.ts', 'clients', 'ci'],
+  [SUITES.exchange.release[0], 'exchange', 'release'],
+  ['test/process/storm.long.alone.test.ts', 'long', 'release'],
+])('%s belongs to %s and has the tier %s', (file, group, tier) => {
+  expect([groupOf(file), tierOf(file)]).toEqual([group, tier]);
 });
 
-it('every tag of a file is a tier, or a last one that says how it runs', () => {
+it('every tag of a file is a suite, or a last one that says how it runs', () => {
   const tagsOf = (file: string) =>
     basename(file)
       .replace(/(\.isolated|\.alone)?\.test\.ts$/, '')
       .split('.')
       .slice(1);
-  expect(testFiles('.').filter((file) => !tagsOf(file).every(isTierName))).toEqual([]);
+  expect(FILES.filter((file) => !tagsOf(file).every(isGroup))).toEqual([]);
 });
 
-it('every tier has a file, and every path that chooses a suite exists', () => {
-  expect([...new Set(testFiles('.').map(tierOf))].sort()).toEqual(Object.keys(TIERS).sort());
-  const paths = [...PATHS_OF_ALL, ...Object.values<Tier>(TIERS).flatMap(({ paths = [] }) => paths)];
+it.each(SUITE_NAMES)('the suite %s has a smoke test, and lists only files of its own, each once', (name) => {
+  const { smoke, release } = SUITES[name];
+  const listed = [...smoke, ...release].sort();
+  expect(smoke).not.toEqual([]);
+  expect(listed).toEqual(FILES.filter((file) => groupOf(file) === name && listed.includes(file)));
+});
+
+it('every path that chooses a suite exists', () => {
+  const paths = [...PATHS_OF_ALL, ...Object.values(SUITES).flatMap((suite) => suite.paths)];
   const exists = (path: string) => readdirSync(dirname(path)).some((name) => name.startsWith(basename(path)));
   expect(paths.filter((path) => !exists(path))).toEqual([]);
 });
@@ -39,20 +50,9 @@ it("a test's helpers include those of its helpers, and the programs that they st
   expect(helpers.filter((path) => !path.startsWith('test/'))).toEqual([]);
 });
 
-it('the costs name the dearest files first, and warn of a tier over its budget', () => {
-  const over = TIERS.quick.budgetSeconds + 1;
-  const costs = [
-    { file: 'test/a.slow.test.ts', seconds: 2 },
-    { file: 'test/b.test.ts', seconds: over },
-  ];
-  expect(describeCosts('normal', costs).map((line) => line.trim())).toEqual([
-    'The dearest files:',
-    `${over} s  test/b.test.ts`,
-    '2 s  test/a.slow.test.ts',
-    'The tiers:',
-    `${over} s  quick, 1 file  WARNING: over its budget of ${over - 1} s`,
-    '2 s  slow, 1 file',
-  ]);
+it('no two steps of the release run share a name, and so a record', () => {
+  const names = requiredSteps('.');
+  expect(names).toEqual([...new Set(names)]);
 });
 
 it('a file that has not ended, or whose hook has failed, counts as a failure', () => {

@@ -1,0 +1,201 @@
+/**
+ * The suites: what chooses each in CI, and which of its files run when. CI must end in time when every suite is chosen, so a file
+ * that takes long and checks a size, a tool or a foreign library is kept for the release run.
+ */
+
+export interface Suite {
+  /** Beginnings of paths. CI runs the whole suite if one of them has changed, or one of its tests or their helpers. */
+  readonly paths: readonly string[];
+  /** The files that every run of CI has. */
+  readonly smoke: readonly string[];
+  /** The files that only the release run has. */
+  readonly release: readonly string[];
+  /** How many steps of the release run share its files, if one would take over 15 minutes. */
+  readonly steps?: number;
+}
+
+/** What a request passes on its way to the disk. */
+const DATA = sources('kv kinds protocol');
+const STORAGE = sources('codec log lsm migrate');
+const CONSENSUS = sources('raft replica server/cluster server/peers');
+
+/** Their files start in this order. The longest come first, so that no core is idle at the end. */
+const TABLE = {
+  drivers: {
+    paths: [
+      ...sources('client/driver wire server/frontends'),
+      ...DATA,
+      'clients/',
+      'proto/',
+      'docs/drivers.md',
+      'test/fixtures/released_schema/',
+    ],
+    smoke: tests('drivers/collections drivers/schema'),
+    release: tests('drivers/chaos'),
+  },
+  pairs: { paths: ['src/'], smoke: tests('pairs/pairs'), release: [] },
+  clients: {
+    paths: [...sources('server proxy'), ...DATA, 'test/process/clients/'],
+    smoke: tests('process/redis_exporter.clients'),
+    release: tests(`
+      process/clients/first_examples process/clients/sentinel process/clients/whole_keyspace`),
+  },
+  process: {
+    paths: ['src/', 'entry/', 'test/fixtures/', 'README.md'],
+    smoke: tests('process/commands process/earlier_stores process/kill process/rolling_restart'),
+    release: tests('process/operation_counts.alone'),
+  },
+  upgrade: {
+    paths: [...sources('base backup proxy wire'), ...DATA, ...STORAGE, ...CONSENSUS],
+    smoke: tests('process/half_upgraded.upgrade'),
+    release: tests('process/refused_upgrades.upgrade'),
+  },
+  jobs: {
+    paths: [...sources('proxy script server'), ...DATA, 'test/jobs/', 'test/process/clients/'],
+    smoke: tests('jobs/socket_io_cluster'),
+    release: tests('jobs/asynq jobs/python jobs/sidekiq jobs/socket_io'),
+  },
+  package: {
+    paths: [
+      ...sources('embedded'),
+      'entry/',
+      'scripts/',
+      'deploy/Dockerfile',
+      '.dockerignore',
+      'clients/typescript/',
+    ],
+    smoke: tests('level/suite.package'),
+    release: tests('package/install'),
+  },
+  tools: {
+    paths: [
+      ...sources('backup changes cli display tools'),
+      ...STORAGE,
+      'docs/monitoring',
+      ...pages('backups change_stream cli console deploy operations standby undo'),
+    ],
+    smoke: tests('process/backup.tools'),
+    release: tests(`
+      process/can_stop.tools process/cluster_command.tools process/console.tools process/discovery.tools
+      process/history.tools process/join_waits.tools process/monitoring.tools process/readdress.tools
+      process/restore_targets.tools process/shard_tools.tools process/stop_during_start.tools process/undo.tools`),
+  },
+  exchange: {
+    paths: [
+      ...sources('tools/exchange'),
+      ...DATA,
+      'src/cli/exchange_commands.ts',
+      'src/cli/import_redis.ts',
+      ...pages('redis'),
+    ],
+    smoke: tests('exchange/rdb exchange/restored_records'),
+    release: tests(`
+      jobs/migration.exchange process/dump_restore.exchange process/exchange.exchange process/move.exchange
+      process/move_files.exchange process/move_large_keys.exchange process/move_safety.exchange`),
+  },
+  cluster: {
+    paths: [...sources('io/node'), ...STORAGE, ...CONSENSUS],
+    smoke: tests('process/lost_founder.cluster'),
+    release: tests(
+      'process/idle_space.cluster process/node_versions.cluster process/sick_disk.cluster.alone',
+    ),
+  },
+  limits: {
+    paths: [...sources('script server'), ...DATA, 'test/process/clients/long_pipeline.py'],
+    smoke: tests('kinds/collection/limits.limits'),
+    release: tests(`
+      kinds/collection/long_answers.limits process/large_values.limits.alone process/long_answers.limits.alone
+      process/long_pipelines.limits process/long_scripts.limits.alone script/limits.limits`),
+  },
+  deploy: {
+    paths: ['deploy/', 'test/deploy/', ...pages('deploy')],
+    smoke: tests('deploy/protected_mode'),
+    release: tests('deploy/guards deploy/kubernetes deploy/systemd'),
+  },
+  web: {
+    paths: [...sources('server/admin display/page'), 'web/'],
+    smoke: tests('web/calls'),
+    release: tests('web/browser.alone'),
+  },
+  playground: {
+    paths: [...sources('display/page'), 'sim/', ...pages('playground')],
+    smoke: tests('playground/link'),
+    release: tests('playground/browser'),
+  },
+  lab: {
+    paths: [
+      'sim/cli/',
+      'sim/env/',
+      'sim/lab/',
+      'sim/report/',
+      'test/sim/lab/',
+      'test/package/application/',
+      ...pages('bank lab postgres processes tutorial'),
+    ],
+    smoke: tests('sim/lab/run_lab'),
+    release: tests(`
+      package/process_pages.lab sim/lab/behaviour.isolated sim/lab/commands.isolated sim/lab/postgres.isolated
+      sim/lab/processes.isolated sim/lab/shrink_command.isolated`),
+  },
+  vector: {
+    paths: [...sources('vector kv lsm kinds/vector_set kinds/search'), ...pages('vectors')],
+    smoke: tests('vector/kernel'),
+    release: tests('embedded/vectors.vector vector/recall'),
+  },
+  search: {
+    paths: [...sources('server vector'), ...DATA, ...STORAGE, ...pages('search')],
+    smoke: tests('kinds/search/queries kinds/search/rules'),
+    release: [],
+  },
+  slow: {
+    paths: ['src/', 'sim/', 'docs/'],
+    smoke: tests('scenes/scenes.slow sim/explore/short_run.slow sim/saved_scenarios.slow'),
+    release: tests(`
+      backup/history_memory.slow embedded/fake_timers.slow.isolated io/platforms.slow.isolated kinds/json/resident.slow
+      kinds/new_kind.slow.isolated kinds/search/bounds.slow script/large_scripts.slow server/client_memory.slow
+      sim/explore/variants.slow sim/trials/trials.slow sim/world.slow`),
+    steps: 3,
+  },
+  sim: {
+    paths: ['sim/', 'test/sim/scenarios/', ...pages('histories models simulation')],
+    smoke: tests('sim/check/linearizability sim/mutants/switches'),
+    release: tests(`
+      sim/campaign sim/commands sim/explore/command sim/mutants/hunt sim/mutants/verdict sim/nemesis sim/report/browser
+      sim/report/recorder sim/scenarios sim/trials/rare_bugs`),
+  },
+} satisfies Record<string, Suite>;
+
+export type SuiteName = keyof typeof TABLE;
+export const SUITES: Readonly<Record<SuiteName, Suite>> = TABLE;
+export const SUITE_NAMES = Object.keys(TABLE) as SuiteName[];
+
+/** These decide how every test runs. */
+export const PATHS_OF_ALL = [
+  '.ci/',
+  'package.json',
+  'package-lock.json',
+  'tsconfig',
+  'vitest.config.ts',
+  'test/build.ts',
+  'test/runner/',
+];
+
+export function isSuiteName(word: string): word is SuiteName {
+  return Object.hasOwn(TABLE, word);
+}
+
+function words(names: string): string[] {
+  return names.match(/\S+/g) ?? [];
+}
+
+function tests(names: string): string[] {
+  return words(names).map((name) => `test/${name}.test.ts`);
+}
+
+function sources(folders: string): string[] {
+  return words(folders).map((folder) => `src/${folder}/`);
+}
+
+function pages(names: string): string[] {
+  return words(names).map((name) => `docs/${name}.md`);
+}
