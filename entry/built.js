@@ -1,31 +1,41 @@
 /**
- * Gives the modules of the package from `dist`, which a release brings. Installed from a git URL with its scripts blocked, or as
- * a folder, the package has its sources alone: `dist` is made of them at the first import.
+ * Gives the modules of the package from `dist`, and makes that first if it is missing or out of date. A clone gets the bundles of
+ * a release. Installed from a git URL with its scripts blocked, the package has no bundler, and gets its sources without their types.
  */
-import { existsSync, readdirSync, statSync } from 'node:fs';
-import { join, sep } from 'node:path';
-import { fileURLToPath } from 'node:url';
-
-const ROOT = fileURLToPath(new URL('..', import.meta.url));
+import { spawnSync } from 'node:child_process';
+import { accessSync, constants, existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DIST, isCurrent, ROOT } from './dist.js';
 
 /** @param {string} path Of a module in `dist`. */
 export async function built(path) {
-  for (const part of path.startsWith('sim/') ? ['src', 'sim'] : ['src']) {
-    if (isCurrent(part)) continue;
-    const { strip } = await import('./strip.js');
-    strip(ROOT, part);
-  }
+  if (!isCurrent()) build();
   return import(new URL(`../dist/${path}`, import.meta.url).href);
 }
 
-/** Whether there is a build. In a folder of one's own it may be older than a source; what npm has installed does not change. */
-function isCurrent(part) {
-  const target = join(ROOT, 'dist', part);
-  if (!existsSync(target)) return false;
-  if (ROOT.split(sep).includes('node_modules')) return true;
-  const { mtimeMs } = statSync(target);
-  const sources = join(ROOT, part);
-  return readdirSync(sources, { recursive: true }).every(
-    (name) => statSync(join(sources, name)).mtimeMs <= mtimeMs,
-  );
+export function hasBundler() {
+  return ['scripts/build', 'node_modules/rolldown'].every((name) => existsSync(join(ROOT, name)));
+}
+
+function build() {
+  const oldest = Number(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).engines.node.slice(2));
+  if (Number.parseInt(process.versions.node, 10) < oldest)
+    refuse(`Node ${oldest} or newer is needed, and ${process.execPath} is ${process.versions.node}`);
+  try {
+    mkdirSync(DIST, { recursive: true });
+    accessSync(DIST, constants.W_OK);
+  } catch {
+    refuse(
+      `${DIST} must be built, and cannot be written to: run \`npx envelopedb --version\` once as a user who may`,
+    );
+  }
+  const args = hasBundler()
+    ? ['scripts/build/main.ts', '--update']
+    : ['--disable-warning=ExperimentalWarning', 'entry/strip.js'];
+  const { status, signal } = spawnSync(process.execPath, args, { cwd: ROOT, stdio: ['ignore', 2, 2] });
+  if (status !== 0) refuse(signal === null ? 'the build has failed' : `${signal} has ended the build`);
+}
+
+function refuse(why) {
+  throw Object.assign(new Error(`envelopedb: ${why}`), { code: 'NOT_BUILT' });
 }

@@ -1,16 +1,21 @@
-// `package.json` as it is in a release, which brings `dist`: its doors lead there, and it needs neither sources nor what
-// makes JavaScript of them. `npm pack` writes it before it packs, and puts the file back behind that (`restore`).
+// `package.json` as it is in a release, which brings `dist`: its doors lead there, and it needs neither sources nor the
+// libraries that are bundled. `npm pack` writes it before it packs, and puts the file back behind that (`restore`).
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 const MANIFEST = fileURLToPath(new URL('../package.json', import.meta.url));
 const KEPT = `${MANIFEST}.kept`;
 const FROM_SOURCES = new Set(['entry', 'sim', 'src']);
+/** The bundles have all libraries' code. The declarations import the first of these, and Lua's WebAssembly is read from the second. */
+const STILL_NEEDED = ['@bufbuild/protobuf', 'wasmoon-lua5.1'];
 
 /** @param {string} text Of the file. */
 export function releaseManifest(text) {
   const manifest = JSON.parse(text);
-  delete manifest.dependencies['@swc/wasm-typescript'];
+  manifest.dependencies = Object.fromEntries(STILL_NEEDED.map((name) => [name, manifest.dependencies[name]]));
+  // No script works without the sources, and npm would warn of `prepare`.
+  delete manifest.scripts;
+  delete manifest.devDependencies;
   manifest.files = manifest.files.filter((name) => !FROM_SOURCES.has(name));
   manifest.bin = { envelopedb: './dist/src/cli/main.js' };
   for (const [name, door] of Object.entries(manifest.exports)) {

@@ -1,11 +1,10 @@
-// Runs one of the project's TypeScript entry points from a fresh clone: installs the locked packages first when they are
+// Runs one of the project's programs from a fresh clone: installs the locked packages first when they are
 // missing or older than the lock file, then becomes that program. In the same process: a signal, or its end, is then that
 // of the program, with nobody in between who would have to pass it on.
 import { spawnSync } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { holdSignals } from '../entry/hold_signals.js';
 import { endWithNpm } from './end_with_npm.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -31,12 +30,13 @@ if (!installIsCurrent()) {
   if (result.status !== 0) process.exit(result.status ?? 1);
 }
 
-const loader = import.meta.resolve('tsx');
-// As if Node had been started so: what the program starts in its turn is given these options.
-process.execArgv.push('--import', loader);
 process.argv.splice(1, process.argv.length, join(root, entry), ...args);
 endWithNpm();
-await holdSignals(entry === 'src/cli/main.ts' ? args[0] : undefined, async () => {
+// `envelopedb` runs the bundles, as the package does.
+if (entry !== 'entry/cli.js') {
+  const loader = import.meta.resolve('tsx');
+  // As if Node had been started so: what the program starts in its turn is given these options.
+  process.execArgv.push('--import', loader);
   await import(loader);
-  await import(pathToFileURL(process.argv[1]).href);
-});
+}
+await import(pathToFileURL(process.argv[1]).href);

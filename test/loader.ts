@@ -13,8 +13,5 @@ export const TARBALL = `${PACKAGE}.tgz`;
 
 /** Node's arguments for `envelopedb`. The build saves each of several hundred starts a second. */
 export const PROGRAM: readonly string[] = IS_BUILT
-  ? [join(PACKAGE, 'dist/src/cli/bundled.js')]
+  ? [join(PACKAGE, 'dist/src/cli/main.js')]
   : ['--import', LOADER, fileURLToPath(new URL('../src/cli/main.ts', import.meta.url))];
-
-/** The same program in separate modules, as users have it. */
-export const UNBUNDLED_PROGRAM = PROGRAM.map((word) => word.replace(/bundled\.js$/, 'main.js'));

@@ -1,6 +1,6 @@
 /** Builds the console's static files: the page with its libraries, and the manual. */
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join, sep } from 'node:path';
+import { readdirSync, readFileSync } from 'node:fs';
+import { basename, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
@@ -43,13 +43,4 @@ export async function buildSite(): Promise<Map<string, string>> {
     ...outputFiles.map(({ path, text }) => [basename(path), text] as const),
     ...pages.map((name) => [`manual/${name.replaceAll(sep, '/')}`, read(DOCS, name)] as const),
   ]);
-}
-
-/** Writes the files where the compiled server looks for them. */
-export async function writeSite(dist: string): Promise<void> {
-  for (const [name, text] of await buildSite()) {
-    const path = join(dist, 'src/server/admin/console/site', name);
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, text);
-  }
 }

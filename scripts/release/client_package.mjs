@@ -1,4 +1,4 @@
-// The package `envelopedb-client`: all that `envelopedb/client` imports, taken from a built `dist`. Its one library,
+// The package `envelopedb-client`: all that `envelopedb/client` imports, with the types of a built `dist`. Its one library,
 // @bufbuild/protobuf, has 2 MB, so the package includes the part that it uses and depends on nothing.
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
@@ -16,7 +16,7 @@ const SPECIFIER = /^((?:import|export)\b[^;'"]*?\bfrom |import |.*?\bimport\()([
 export function stageClient(folder) {
   const { metafile } = buildSync({
     absWorkingDir: ROOT,
-    entryPoints: [join(BUILT, 'client/index.js')],
+    entryPoints: ['src/client/index.ts'],
     outfile: join(folder, 'index.js'),
     bundle: true,
     platform: 'node',

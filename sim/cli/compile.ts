@@ -61,7 +61,7 @@ export async function bundle(
     write: false,
     bundle: true,
     nodePaths: [join(ROOT, 'node_modules')],
-    external: ['esbuild', '@swc/wasm-typescript'],
+    external: ['esbuild'],
     platform: 'node',
     format: 'cjs',
     target: 'node26',

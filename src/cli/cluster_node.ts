@@ -4,6 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { WantedShards } from './cluster_split.ts';
+import { enableCodeCache } from './code_cache.ts';
 import type { NodeCommand } from './node.ts';
 import { catchStopSignals, requestStop } from './stop_request.ts';
 
@@ -22,6 +23,7 @@ const onDisconnect = (): void => requestStop('cluster');
 catchStopSignals();
 process.on('disconnect', onDisconnect);
 if (!process.connected) onDisconnect();
+enableCodeCache();
 try {
   const { runNode } = await import('./node.ts');
   const command = JSON.parse(String(process.argv[2])) as ClusterNodeCommand;

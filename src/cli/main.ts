@@ -1,6 +1,7 @@
 #!/usr/bin/env node
-/** The `envelopedb` command. It sets up signals first and loads the program afterwards, which takes some tenths of a second. */
+/** The `envelopedb` command. It sets up signals first and loads the program afterwards, which takes a moment. */
 import { constants } from 'node:os';
+import { enableCodeCache } from './code_cache.ts';
 import { catchStopSignals } from './stop_request.ts';
 
 /** Exits on SIGINT or SIGTERM if nothing else handles them. As PID 1 of a container, the process would ignore them. */
@@ -24,5 +25,6 @@ if (Number.parseInt(process.versions.node, 10) < OLDEST_NODE) {
 if (['node', 'server', 'cluster', 'proxy'].includes(process.argv[2])) catchStopSignals();
 else if (process.pid === 1) exitOnUnhandledSignals();
 
-// Not awaited: `entry/hold_signals.js` passes on the signals it has held once this module has finished.
+enableCodeCache();
+// Not awaited: `entry/cli.js` passes on the signals it has held once this module has finished.
 void import('./dispatch.ts');

@@ -26,9 +26,10 @@ export interface ParsedTime {
 }
 
 /** The libraries are loaded only when a time is read or printed, which few commands do. */
-const load = createRequire(import.meta.url);
-const chrono = (): typeof Chrono => load('chrono-node/en');
-const moment = (): typeof Moment => load('moment-timezone');
+const libraries = (): typeof import('./time_libraries.ts') =>
+  createRequire(import.meta.url)(`./time_libraries${import.meta.url.slice(-3)}`);
+const chrono = () => libraries().chrono;
+const moment = () => libraries().moment;
 
 const EXAMPLES =
   "write a time such as 2027-01-04T14:05:00Z, '2027-01-04 14:05', 'yesterday 14:05' or '10 minutes ago'";

@@ -1,6 +1,5 @@
 /** The shell command that starts one node of `envelopedb cluster` by itself, as it ran before. It works in any directory. */
 import { basename, delimiter, dirname, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import type { ClusterNodeCommand } from './cluster_node.ts';
 import { givenPath } from './given.ts';
 import type { OptionSpec } from './options.ts';
@@ -33,19 +32,12 @@ export function restartCommand({ port, peers, data, flags = {} }: ClusterNodeCom
 }
 
 export function isRunFromClone(): boolean {
-  return process.env.npm_lifecycle_script?.includes('src/cli/main.ts') === true;
+  return process.env.npm_lifecycle_script?.includes('scripts/run.mjs entry/cli.js') === true;
 }
 
 function program(): string[] {
   if (isRunFromClone())
-    return [
-      'npm',
-      '--prefix',
-      resolve(fileURLToPath(new URL('../..', import.meta.url))),
-      'run',
-      'envelopedb',
-      '--',
-    ];
+    return ['npm', '--prefix', dirname(process.env.npm_package_json ?? ''), 'run', 'envelopedb', '--'];
   const { PATH = '', npm_execpath } = process.env;
   const [, script] = process.argv;
   // npx extends the PATH only for its own child.

@@ -10,17 +10,16 @@ const JOBS = {
 } as const;
 
 export function startThread(thread: keyof typeof JOBS, workerData: object): Worker {
-  return new Worker(threadEntry(thread), { workerData, argv: [thread] });
+  return new Worker(threadEntry(thread), { workerData });
 }
 
 /**
- * Node passes no loader on to threads, so sources run through `from_sources.mjs`. Bundlers omit the thread files, and
- * CommonJS bundlers also drop `import.meta.url`.
+ * Bundlers omit the thread files, and CommonJS bundlers also drop `import.meta.url`.
  * @throws EnvelopeError `UNSUPPORTED` if the file is missing.
  */
 export function threadEntry(thread: keyof typeof JOBS): URL {
   const here: string | undefined = import.meta.url;
-  const name = here?.endsWith('.ts') === true ? 'from_sources.mjs' : `${thread}.js`;
+  const name = `${thread}.${here?.endsWith('.ts') === true ? 'ts' : 'js'}`;
   const file = here === undefined ? null : new URL(name, here);
   if (file !== null && existsSync(file)) return file;
   throw new EnvelopeError(

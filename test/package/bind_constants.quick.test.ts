@@ -1,29 +1,25 @@
-import { expect, it } from 'vitest';
-import { bindConstants } from '../../scripts/bind_constants.mjs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { bindConstants } from '../../scripts/build/bind_constants.ts';
 
-const SOURCE = `import { one,
-  two as second } from './numbers.js';
-import { witness } from './witness.js';
-export const sum = one + second;
-export function twice() { return 2 * sum; }
-export class Box {}
-export { one };`;
+const NUMBERS = `const one = 1;
+let count = 0;
+function add() { count++; }
+var Box = class {};
+export { Box, add, count, one as first };`;
+const USER = `import { Box, add, count, first as one } from "./numbers.mjs";
+function twice() { add(); add(); return count * one; }
+export { Box, twice };`;
 
-it('a module keeps its exports, their names and its lines', async () => {
-  const bound = bindConstants(SOURCE);
-  const imported = 'data:text/javascript,export const one = 1, two = 2, witness = null';
-  const code = bound.replaceAll(/\.\/\w+\.js/g, imported);
-  const module = await import(`data:text/javascript;base64,${btoa(code)}`);
-  expect(Object.keys(module)).toEqual(['Box', 'one', 'sum', 'twice']);
-  expect([module.twice(), module.Box.name]).toEqual([6, 'Box']);
-  expect(bound.split('\n')[2]).toBe(SOURCE.split('\n')[2]);
-  expect(bound).toContain('second = second$');
-});
-
-it('binding a second time changes nothing', () => {
-  expect(bindConstants(bindConstants(SOURCE))).toBe(bindConstants(SOURCE));
-});
-
-it('an exported variable fails the build', () => {
-  expect(() => bindConstants('export let count = 0;')).toThrow('count');
+it('bundles get their own constants, keep their exports, and still see a variable change', () => {
+  const bound = bindConstants(new Map(Object.entries({ 'numbers.mjs': NUMBERS, 'user.mjs': USER })));
+  expect(bound.get('user.mjs')).toContain('const Box = Box$$, add = add$$, one = one$$;');
+  const folder = mkdtempSync(join(tmpdir(), 'envelopedb-bound-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  for (const [name, text] of bound) writeFileSync(join(folder, name), text);
+  const user = createRequire(import.meta.url)(join(folder, 'user.mjs'));
+  expect([Object.keys(user), user.Box.name, user.twice()]).toEqual([['Box', 'twice'], 'Box', 2]);
 });

@@ -1,9 +1,11 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { version } from '../../src/cli/version.ts';
 import { IS_LONG } from '../long.ts';
 import { buildOnce, Consumer, ROOT } from './consumer.ts';
 import { DRIVER_EXAMPLES, FIRST_EXAMPLE_PRINTS, withNode } from './driver_examples.ts';
@@ -38,11 +40,26 @@ describe('the built package', () => {
   });
 
   it('contains no coverage probes, which only the simulator needs', () => {
-    const built = join(ROOT, 'dist/src');
-    const marked = readdirSync(built, { recursive: true, encoding: 'utf8' })
-      .filter((path) => path.endsWith('.js') && !path.endsWith('rare.js'))
-      .filter((path) => /\b(sometimes|rarely|maybe)\(/.test(readFileSync(join(built, path), 'utf8')));
-    expect(marked).toEqual([]);
+    const modules = globSync('dist/**/*.js', { cwd: ROOT })
+      .flatMap((path) =>
+        readFileSync(join(ROOT, path), 'utf8').split(/^\/\/ (?=src\/|sim\/|node_modules\/)/m),
+      )
+      .filter((text) => text.startsWith('src/') && !text.startsWith('src/base/rare.ts'));
+    expect(modules.length).toBeGreaterThan(1000);
+    const marked = modules.filter((text) => /\b(sometimes|rarely|maybe)(\$\d+)?\(/.test(text));
+    expect(marked.map((text) => text.split('\n')[0])).toEqual([]);
+  });
+
+  it('is not built again by npx in a clone', () => {
+    const before = statSync(join(ROOT, 'dist/stamp')).mtimeMs;
+    const cache = mkdtempSync(join(tmpdir(), 'envelopedb-npx-'));
+    onTestFinished(() => rmSync(cache, { recursive: true }));
+    const { stdout, stderr } = spawnSync('npx', ['--offline', '--cache', cache, 'envelopedb', '--version'], {
+      cwd: ROOT,
+      encoding: 'utf8',
+    });
+    expect([stdout, stderr]).toEqual([`${version()}\n`, '']);
+    expect(statSync(join(ROOT, 'dist/stamp')).mtimeMs).toBe(before);
   });
 });
 
@@ -77,6 +94,25 @@ describe('the installed package', () => {
       await import('envelopedb/level').catch(({ code, message }) => console.log(code, message.includes('abstract-level')));`,
     );
     expect(printed).toBe('100 1\nERR_MODULE_NOT_FOUND true\n');
+  });
+
+  it('has one class of errors for all entry points, imported or required', () => {
+    const printed = consumer.run(
+      'classes.cjs',
+      `const [store, driver] = [require('envelopedb'), require('envelopedb/client')];
+      import('envelopedb').then(({ EnvelopeError }) =>
+        console.log(store.EnvelopeError === EnvelopeError, driver.EnvelopeError === EnvelopeError));`,
+    );
+    expect(printed).toBe('true true\n');
+  });
+
+  it("takes a node's code from the cache that it brings, and starts as well if that is damaged", () => {
+    const line = 'NODE_DEBUG_NATIVE=COMPILE_CACHE node_modules/.bin/envelopedb config server';
+    const taken = /bundles\/node-store-.{8}\.js was accepted/;
+    expect(consumer.shell(line)).toEqual({ status: 0, output: expect.stringMatching(taken) });
+    for (const file of globSync(consumer.pathOf('node_modules/envelopedb/dist/cache/*/*')))
+      writeFileSync(file, readFileSync(file).fill(7, 100));
+    expect(consumer.shell(line)).toEqual({ status: 0, output: expect.not.stringMatching(taken) });
   });
 
   it('runs a simulation', () => {

@@ -23,9 +23,7 @@ export class Consumer {
   constructor() {
     buildOnce();
     mkdirSync(this.pathOf('node_modules/envelopedb'), { recursive: true });
-    // The source maps are nearly half of the files, and no test reads them.
-    const options = ['--strip-components=1', '--exclude=*.map'];
-    this.#run('tar', ['-xzf', TARBALL, '-C', 'node_modules/envelopedb', ...options]);
+    this.#run('tar', ['-xzf', TARBALL, '-C', 'node_modules/envelopedb', '--strip-components=1']);
     const manifest = readFileSync(this.pathOf('node_modules/envelopedb/package.json'), 'utf8');
     const { bin, dependencies, optionalDependencies } = JSON.parse(manifest) as {
       bin: { envelopedb: string };

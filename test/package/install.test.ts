@@ -79,16 +79,20 @@ function install(name: string, from: string): string {
   return project;
 }
 
-/**
- * The count includes the package itself, and outside a release the type stripper. A third of the packages are small
- * libraries for the command line and the consoles, which the embedded store does not load.
- */
-function expectFewPackages(project: string): void {
+/** The count includes the package itself. */
+function expectFewPackages(project: string, countMax: number): void {
   const installed = run(project, 'npm', 'ls', '--all', '--parseable').trim().split('\n').slice(1);
-  expect(installed.length, installed.join('\n')).toBeLessThanOrEqual(42);
+  expect(installed.length, installed.join('\n')).toBeLessThanOrEqual(countMax);
 }
 
-/** Also shows that the SDK prints no warning, and that a folder does not load it. */
+function bytesIn(folder: string): number {
+  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) =>
+    statSync(join(folder, name)),
+  );
+  return files.reduce((sum, file) => sum + (file.isFile() ? file.size : 0), 0);
+}
+
+/** Also shows that the SDK prints no warning. */
 async function expectS3ToWork(project: string): Promise<void> {
   const server = createServer((request, response) =>
     request
@@ -97,21 +101,16 @@ async function expectS3ToWork(project: string): Promise<void> {
   );
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());
-  const program = `import { openObjectStore } from './node_modules/envelopedb/dist/src/io/node/objects/open_object_store.js';
-    for (const address of ['history', 's3://bucket/prefix']) {
-      const store = await openObjectStore(address, { encryptionKeyFile: '' });
-      const { ok } = await new Promise((resolve) => store.list('', '', resolve));
-      console.log(ok, process.moduleLoadList.includes('NativeModule https'));
-    }`;
   const env = {
     PATH: process.env.PATH,
     ...s3Environment(`http://127.0.0.1:${(server.address() as AddressInfo).port}`),
   };
-  const printed = await promisify(execFile)('node', ['--input-type=module', '--eval', program], {
+  const args = ['inspect', 's3://bucket/prefix'];
+  const { stdout, stderr } = await promisify(execFile)('node_modules/.bin/envelopedb', args, {
     cwd: project,
     env,
-  });
-  expect(printed).toEqual({ stdout: 'true false\ntrue true\n', stderr: '' });
+  }).catch((error) => error);
+  expect(stdout + stderr).toMatch(/^[^\n]*holds no backup[^\n]*\n$/);
 }
 
 function expectReadmeToRun(project: string): void {
@@ -139,9 +138,9 @@ beforeAll(() => {
   manifest.devDependencies = Object.fromEntries(
     ['@aws-sdk/client-s3', '@platformatic/kafka'].map((name) => [name, manifest.devDependencies[name]]),
   );
-  // The same script has built `dist` for this run. Its source maps are nearly half of the files that npm packs and unpacks.
+  // The same script has built `dist` for this run.
   buildOnce();
-  manifest.scripts.build = `tar -cf - -C '${ROOT}' ${IS_LONG ? '' : "--exclude='*.map'"} dist | tar -xf -`;
+  manifest.scripts.build = `tar -cf - -C '${ROOT}' dist | tar -xf -`;
   writeFileSync(join(repository, 'package.json'), JSON.stringify(manifest, null, 2));
 });
 
@@ -163,7 +162,7 @@ describe('the package with install scripts blocked', () => {
         const simulate = "import('envelopedb/sim').then(({ playLab }) => console.log(typeof playLab))";
         expect(run(project, 'node', '--eval', simulate)).toBe('function\n');
         expect(run(project, 'node_modules/.bin/envelopedb', 'sim', '--help')).toContain('npx envelopedb sim');
-        expectFewPackages(project);
+        expectFewPackages(project, 42);
         const { stderr } = spawnSync('node_modules/.bin/envelopedb', ['inspect', 's3://bucket'], {
           cwd: project,
           env: { PATH: process.env.PATH, ...s3Environment('http://127.0.0.1:1') },
@@ -178,11 +177,11 @@ describe('the package with install scripts blocked', () => {
       300_000,
     );
 
-  it('stops cleanly on a signal that arrives while it compiles its sources', () => {
+  it('stops cleanly on a signal that arrives while it is built', () => {
     symlinkSync(join(ROOT, 'node_modules'), join(repository, 'node_modules'));
-    const signal = `import fs from 'node:fs'; import module from 'node:module';
-      const { mkdtempSync } = fs;
-      fs.mkdtempSync = (prefix) => process.kill(process.pid, 'SIGTERM') && mkdtempSync(prefix);
+    const signal = `import children from 'node:child_process'; import module from 'node:module';
+      const { spawnSync } = children;
+      children.spawnSync = (...args) => process.kill(process.pid, 'SIGTERM') && spawnSync(...args);
       module.syncBuiltinESMExports();`;
     const args = [
       '--import',
@@ -200,7 +199,10 @@ describe('the package with install scripts blocked', () => {
       timeout: 100_000,
       killSignal: 'SIGKILL',
     });
-    expect([status, stderr]).toEqual([0, expect.stringContaining('stopping cause=SIGTERM')]);
+    expect([status, stderr]).toEqual([
+      0,
+      expect.stringMatching(/^envelopedb: building .*stopping cause=SIGTERM/s),
+    ]);
   });
 
   // It starts with the `dist` that the previous test has made.
@@ -250,9 +252,11 @@ describe('the package with install scripts blocked', () => {
       'systemd',
       'users.txt',
     ]);
-    expect(readdirSync(join(project, 'node_modules'))).toContain('@msgpack');
-    expect(readdirSync(join(project, 'node_modules'))).not.toContain('@swc');
-    expectFewPackages(project);
+    expectFewPackages(project, 7);
+    expect(bytesIn(join(project, 'node_modules'))).toBeLessThan(40_000_000);
+    expect(
+      JSON.parse(readFileSync(join(project, 'node_modules/envelopedb/package.json'), 'utf8')),
+    ).not.toHaveProperty('scripts');
     await expectS3ToWork(project);
     expectReadmeToRun(project);
     await expectDriverToRun(project);
@@ -268,10 +272,7 @@ describe("the driver's own package", () => {
 
   it('takes under 1 MB with all that it needs, and has the licenses of that', () => {
     const installed = join(project, 'node_modules');
-    const files = readdirSync(installed, { recursive: true, encoding: 'utf8' }).map((name) =>
-      statSync(join(installed, name)),
-    );
-    expect(files.reduce((sum, file) => sum + (file.isFile() ? file.size : 0), 0)).toBeLessThan(1_000_000);
+    expect(bytesIn(installed)).toBeLessThan(1_000_000);
     const notice = readFileSync(join(installed, 'envelopedb-client/NOTICE'), 'utf8');
     for (const text of ['Buf Technologies', 'Google Inc', 'SUCH DAMAGE', 'END OF TERMS'])
       expect(notice).toContain(text);

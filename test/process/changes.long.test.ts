@@ -5,7 +5,7 @@ import type { Words } from '../../src/protocol/kind_exchange.ts';
 import { eventOfEnvelope, eventsOfLines, rebuiltKeys } from '../changes/rebuilt_keys.ts';
 import { contentOf, EXPIRY, linkTo, RealRedis, range } from '../exchange/real_redis.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
-import { IS_BUILT, UNBUNDLED_PROGRAM } from '../loader.ts';
+import { IS_BUILT, PROGRAM } from '../loader.ts';
 import { HAS_NODE_RELEASES, nodeRelease } from '../node_release.ts';
 import { ChangesProcess, runChanges } from './changes_process.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
@@ -121,7 +121,7 @@ describe.runIf(HAS_JAVA && IS_BUILT)('a change stream to Kafka', () => {
   it.runIf(HAS_NODE_RELEASES)('works on the oldest Node, with the bundled client', async () => {
     await ask(['SET', 'old', '1']);
     const words = wordsFor('old', `kafka+tls://ann:${encodeURIComponent(PASSWORD)}@${broker.secureAddress}`);
-    const command = [await nodeRelease('26.0.0'), ...UNBUNDLED_PROGRAM];
+    const command = [await nodeRelease('26.0.0'), ...PROGRAM];
     const stream = new ChangesProcess(
       [...words, '--to-tls-ca', broker.authority.caFile],
       process.env,

@@ -8,7 +8,7 @@ import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { runCli } from '../cli/run_cli.ts';
-import { UNBUNDLED_PROGRAM } from '../loader.ts';
+import { PROGRAM } from '../loader.ts';
 import { IS_LONG } from '../long.ts';
 import { makeAuthority } from './certificates.ts';
 import { eventually } from './cluster.ts';
@@ -97,7 +97,7 @@ describe('the nodes of a cluster exit', () => {
   }
 
   it('when the command that started them is killed', async () => {
-    const child = await serve(process.execPath, [...UNBUNDLED_PROGRAM, 'cluster']);
+    const child = await serve(process.execPath, [...PROGRAM, 'cluster']);
     child.kill('SIGKILL');
     await expectEnd();
   });
@@ -107,7 +107,7 @@ describe('the nodes of a cluster exit', () => {
     ['shows no data on an admin port that was given', true],
   ])('with their console, which %s', async (_title, isGiven) => {
     const flags = isGiven ? ['--admin-port', `${await freeRange(3)}`] : [];
-    const child = await serve(process.execPath, [...UNBUNDLED_PROGRAM, 'cluster', ...flags]);
+    const child = await serve(process.execPath, [...PROGRAM, 'cluster', ...flags]);
     const address = /The console is at (http:\/\/127\.0\.0\.1:\d+\/)/.exec(text)?.[1];
     expect(await (await fetch(`${address}`)).text()).toContain('<title>EnvelopeDB console');
     const call = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
@@ -117,7 +117,7 @@ describe('the nodes of a cluster exit', () => {
   });
 
   it('with the cluster ports that new data gets', async () => {
-    const child = await serve(process.execPath, [...UNBUNDLED_PROGRAM, 'cluster']);
+    const child = await serve(process.execPath, [...PROGRAM, 'cluster']);
     const { stdout } = await runCli(['cli', `127.0.0.1:${port}`, 'CLUSTER', 'NODES']);
     const advertised = [...stdout.matchAll(/:(\d+)@/g)].map(([, number]) => Number(number));
     expect(advertised.filter((one) => one >= port + 1000)).toHaveLength(3);
@@ -128,7 +128,7 @@ describe('the nodes of a cluster exit', () => {
   });
 
   it.for([
-    [process.execPath, ...UNBUNDLED_PROGRAM, 'cluster'],
+    [process.execPath, ...PROGRAM, 'cluster'],
     ['npm', 'start', '--'],
   ])(
     'one by one, and the printed command brings one back as it was (%#)',

@@ -4,16 +4,12 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { UNBUNDLED_PROGRAM } from '../loader.ts';
+import { PROGRAM } from '../loader.ts';
 import { HAS_NODE_RELEASES, nodeRelease } from '../node_release.ts';
 import { ProcessCluster } from './cluster.ts';
 
 const run = promisify(execFile);
-const programAfter = (code: string): string[] => [
-  '--import',
-  `data:text/javascript,${code}`,
-  ...UNBUNDLED_PROGRAM,
-];
+const programAfter = (code: string): string[] => ['--import', `data:text/javascript,${code}`, ...PROGRAM];
 const OTHER = process.env.ENVELOPEDB_OTHER_NODE;
 
 it.runIf(HAS_NODE_RELEASES)('the oldest Node serves, and writes files that this one reads', async () => {
@@ -27,7 +23,7 @@ async function expectToServe(node: string): Promise<void> {
   const cluster = await ProcessCluster.prepare([], 1);
   const [port] = cluster.ports;
   const flags = ['--port', `${port}`, '--data', `${cluster.directory}/data`, '--log-level', 'error'];
-  const server = spawn(node, [...UNBUNDLED_PROGRAM, 'server', ...flags], {
+  const server = spawn(node, [...PROGRAM, 'server', ...flags], {
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const ended = once(server, 'exit');
@@ -48,7 +44,7 @@ async function expectToServe(node: string): Promise<void> {
     expect(await client.command(...words)).not.toMatchObject({ type: 'error' });
   client.close();
   const archive = `${cluster.directory}/backup.tar.gz`;
-  await run(node, [...UNBUNDLED_PROGRAM, 'backup', '--node', `127.0.0.1:${port}`, archive]);
+  await run(node, [...PROGRAM, 'backup', '--node', `127.0.0.1:${port}`, archive]);
   expect(await cluster.run('verify', archive)).toContain('every checksum holds');
   server.kill('SIGTERM');
   expect(await ended).toEqual([0, null]);

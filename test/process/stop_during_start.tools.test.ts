@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { UNBUNDLED_PROGRAM } from '../loader.ts';
+import { PROGRAM } from '../loader.ts';
 import { IS_LONG } from '../long.ts';
 import { ProcessCluster } from './cluster.ts';
 import { freeRange, isFree } from './ports.ts';
@@ -37,7 +37,7 @@ function patched(code: string): string[] {
   return ['--import', asModule(`${imports} ${code}; module.syncBuiltinESMExports();`)];
 }
 
-function start(nodeOptions: readonly string[], args: readonly string[], program = UNBUNDLED_PROGRAM) {
+function start(nodeOptions: readonly string[], args: readonly string[], program = PROGRAM) {
   const words = [...args, '--port', String(port), '--data', place.directory];
   const child = spawn(process.execPath, [
     ...program.slice(0, -1),
@@ -82,15 +82,18 @@ describe('a signal causes a clean shutdown', () => {
     mkdirSync(`${place.directory}/node-${port}`);
     writeFileSync(vote, '');
     const args = [...(command === 'node' ? nodeOf() : [command]), '--clear', '--log-format', 'json'];
-    const text = await start(signalOnLoad(/raft\/core\.[jt]s/, signal), args).stopsCleanly(signal);
+    const text = await start(
+      signalOnLoad(/raft\/core\.ts|bundles\/node-store-.{8}\.js/, signal),
+      args,
+    ).stopsCleanly(signal);
     const lines = text.trim().split('\n');
     expect(JSON.parse(lines[lines.length - 1])).toMatchObject({ event: 'stopped' });
     expect(readFileSync(vote, 'utf8')).toBe('');
   });
 
-  it('while the launcher of a clone loads the compiler', async () => {
-    const options = signalOnLoad(/tsx\/dist\/loader\.mjs/, 'SIGTERM');
-    await start([], ['src/cli/main.ts', 'server'], [...options, 'scripts/run.mjs']).stopsCleanly();
+  it('while the launcher of a clone loads the program', async () => {
+    const options = signalOnLoad(/dist\/src\/cli\/main\.js/, 'SIGTERM');
+    await start([], ['entry/cli.js', 'server'], [...options, 'scripts/run.mjs']).stopsCleanly();
   });
 
   it('during recovery, and the next start has the data', async () => {

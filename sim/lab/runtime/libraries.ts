@@ -1,6 +1,6 @@
 /**
  * The libraries that read an application's modules. Servers have no use for them, so they are no dependencies of the package:
- * `scripts/bundle_libraries.mjs` includes them in this file's build.
+ * the build bundles them.
  */
 
 /** Null if the package was installed without being built, and the project lacks them. */

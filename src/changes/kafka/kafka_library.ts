@@ -1,5 +1,5 @@
 /**
- * The parts of the Kafka client that the target uses. `scripts/bundle_libraries.mjs` includes them in this file's build, so that
+ * The parts of the Kafka client that the target uses. The build bundles them, so that
  * a release installs none of the client's packages and runs the version that was tested.
  */
 export { Admin, ConfigResourceTypes, compatibilityPartitioner, Producer } from '@platformatic/kafka';

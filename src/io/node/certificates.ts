@@ -4,7 +4,7 @@
  *
  * These checks name the usual causes. `trial_handshake.ts` lets OpenSSL find the rare ones.
  */
-import { createPrivateKey, X509Certificate } from 'node:crypto';
+import type { X509Certificate } from 'node:crypto';
 import { toError } from '../../base/errors.ts';
 import { wallMs } from './timers.ts';
 
@@ -78,12 +78,17 @@ export class Certificates {
   }
 }
 
+/** Every tool imports this file, and most runs have no certificate. */
+function crypto(): typeof import('node:crypto') {
+  return process.getBuiltinModule('node:crypto');
+}
+
 function parse(pem: string, file: string): X509Certificate[] {
   const blocks = pem.split(/(?=-----BEGIN )/).filter((block) => /^-----BEGIN [\w ]*CERTIFICATE-/.test(block));
   if (blocks.length === 0) throw new Error(`${file} holds no certificate`);
   return blocks.map((block, at) => {
     try {
-      return new X509Certificate(block);
+      return new (crypto().X509Certificate)(block);
     } catch (error) {
       throw new Error(`certificate ${at + 1} in ${file} is damaged: ${toError(error).message}`);
     }
@@ -129,7 +134,7 @@ function parseCertificateDate(date: string): number {
 
 function keyProblem(key: string, certificate: X509Certificate): string | null {
   try {
-    return certificate.checkPrivateKey(createPrivateKey(key))
+    return certificate.checkPrivateKey(crypto().createPrivateKey(key))
       ? null
       : 'the key does not match the certificate';
   } catch (error) {

@@ -6,7 +6,7 @@
  */
 import { type LookupAddress, lookup } from 'node:dns';
 import { isIP, Socket } from 'node:net';
-import { type ConnectionOptions, connect as connectTls } from 'node:tls';
+import type { ConnectionOptions } from 'node:tls';
 import { formatAddress } from '../../base/address.ts';
 import { toError } from '../../base/errors.ts';
 import type { Logger } from '../logger.ts';
@@ -69,7 +69,8 @@ export class NodeNetwork implements Network {
       const tls = this.#options.dialTls?.();
       if (tls === undefined) socket.connect(target);
       else {
-        socket = connectTls({
+        // Loading TLS would be a tenth of a short run of `envelopedb cli`.
+        socket = process.getBuiltinModule('node:tls').connect({
           ...(isIP(host) === 0 && { servername: host }),
           ...tls,
           ...SOCKET_OPTIONS,

@@ -5,9 +5,13 @@ import { nameOf } from '../records/key_name.ts';
 import { bucketRange, prefixRange, storeKey, userRange } from '../records/key_space.ts';
 import type { KeyRange } from '../records/key_value_store.ts';
 import type { Holdings } from '../records/shard_state.ts';
-import type { Request, RequestOf } from '../requests/request.ts';
+import type { Request } from '../requests/request.ts';
 
-export type KeyScan = RequestOf<'keys' | 'range' | 'count' | 'list-buckets' | 'random-key' | 'export-keys'>;
+/** `RequestOf` would fail in the package's declarations, which lack most kinds of requests. */
+export type KeyScan = Extract<
+  Request,
+  { readonly type: 'keys' | 'range' | 'count' | 'list-buckets' | 'random-key' | 'export-keys' }
+>;
 
 /** Ends the id of a transaction that locks whole shards only to scan them. It writes nothing, so no scan waits for it. */
 export const SCAN_LOCK_MARK = '/scan';

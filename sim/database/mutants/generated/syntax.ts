@@ -1,5 +1,5 @@
 /** The syntax tree of a TypeScript source, with the positions of its text: types are blanked before it is parsed. */
-import { transformSync } from '@swc/wasm-typescript';
+import { stripTypeScriptTypes } from 'node:module';
 import { type AnyNode, type Program, parse } from 'acorn';
 
 export interface Source {
@@ -12,7 +12,7 @@ export interface Source {
 }
 
 export function parseSource(file: string, text: string): Source {
-  const { code } = transformSync(text, { mode: 'strip-only' });
+  const code = stripTypeScriptTypes(text);
   return { file, text, code, tree: parse(code, { ecmaVersion: 'latest', sourceType: 'module' }) };
 }
 

@@ -1,5 +1,5 @@
 /**
- * The parts of the AWS SDK that the S3 store uses. `scripts/bundle_libraries.mjs` includes them in this file's build, so that a
+ * The parts of the AWS SDK that the S3 store uses. The build bundles them, so that a
  * release installs none of the SDK's packages and runs the versions that were tested.
  */
 export {
