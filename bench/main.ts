@@ -30,6 +30,7 @@ import { benchSeries } from './series.ts';
 import { benchShards } from './shards/main.ts';
 import { benchSketches } from './sketches.ts';
 import { benchSoak } from './soak.ts';
+import { benchStart } from './start.ts';
 import { benchTypes } from './types/main.ts';
 import { benchVectors } from './vectors/main.ts';
 
@@ -62,6 +63,7 @@ const BENCHES = [
   benchSearch,
   benchSketches,
   benchSeries,
+  benchStart,
   benchRig,
 ];
 
