@@ -19,8 +19,6 @@ export const PeerRevision = {
   FixedDeadlines: 22,
   /** Deadlines may lie in the far future. */
   FarDeadlines: 22,
-  /** Commands have bounds on their work. */
-  BoundedCommands: 22,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];

@@ -22,6 +22,7 @@ import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
 import { HELD as FINISHED_UPGRADE } from '../fixtures/with_finished_upgrade.ts';
 import { HELD as FIRST_RULES } from '../fixtures/with_first_rules.ts';
+import { HELD as FIXED_DEADLINES } from '../fixtures/with_fixed_deadlines.ts';
 import { HELD as INDEXED_STRINGS } from '../fixtures/with_indexed_strings.ts';
 import { HELD as JUMPS } from '../fixtures/with_jumps.ts';
 import { exchange, writesOf } from '../fixtures/with_lanes.ts';
@@ -149,6 +150,7 @@ it.each([
   ['with-sketches', '01d7d376', SKETCHES],
   ['with-staged-bitmaps', '2f6ffefd', STAGED_BITMAPS],
   ['with-indexed-strings', '2105d1cc', INDEXED_STRINGS],
+  ['with-fixed-deadlines', 'ae3d4709', FIXED_DEADLINES],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
