@@ -177,7 +177,10 @@ describe('a usage error', () => {
     [['stop', '-asecret'], "unknown option '-a***'"],
     [['redis://ann:secret@db'], "unknown command 'redis://***@db'"],
     [['serve'], "missing required argument 'PORT'"],
-    [['serve', '80', '81'], "too many arguments for 'serve'. Expected 1 argument but got 2."],
+    [
+      ['serve', '80', 'redis://ann:secret@db'],
+      "too many arguments for 'serve'. Expected 1 argument but got 2: 80, redis://***@db.",
+    ],
     [['serve', '80', '--data'], '--data needs a value: --data DIR'],
     [['serve', '80', '--data='], '--data needs a value: --data DIR'],
     [['serve', '80', '--nodes', '10'], "--nodes takes a whole number from 1 to 9, not '10'"],

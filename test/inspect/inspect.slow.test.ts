@@ -106,7 +106,8 @@ describe('inspecting', () => {
     const items = look(rig, path);
     expect(items.map(({ type }) => type)).toEqual([
       'file',
-      ...['edit', 'seal', 'edit', 'seal', 'edit', 'seal'],
+      // One of the edits is the store's mark.
+      ...['edit', 'seal', 'edit', 'seal', 'edit', 'seal', 'edit', 'seal'],
       'state',
     ]);
     expect(itemAsText(items.at(-1) as Item)).toMatch(
