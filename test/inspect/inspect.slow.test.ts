@@ -111,7 +111,7 @@ describe('inspecting', () => {
       'state',
     ]);
     expect(itemAsText(items.at(-1) as Item)).toMatch(
-      /state flushedIndex=53 nextFile=\d+ tables=\[\{table=\d+ level=0 run=\d+ from=b\/k000 to=/,
+      /state flushedIndex=53 nextFile=\d+ mark=\d+ tables=\[\{table=\d+ level=0 run=\d+ from=b\/k000 to=/,
     );
     const [current = ''] = find(rig, '/CURRENT');
     expect(look(rig, current).map(itemAsText)[1]).toMatch(/current manifest=\d+$/);
