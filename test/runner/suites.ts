@@ -31,14 +31,15 @@ const TABLE = {
       'test/fixtures/released_schema/',
     ],
     smoke: tests('drivers/collections drivers/schema'),
-    release: tests('drivers/chaos'),
+    release: tests('drivers/chaos drivers/conformance'),
   },
   pairs: { paths: ['src/'], smoke: tests('pairs/pairs'), release: [] },
   clients: {
     paths: [...sources('server proxy'), ...DATA, 'test/process/clients/'],
     smoke: tests('process/redis_exporter.clients'),
     release: tests(`
-      process/clients/first_examples process/clients/sentinel process/clients/whole_keyspace`),
+      process/clients/clients process/clients/first_examples process/clients/sentinel
+      process/clients/whole_keyspace`),
   },
   process: {
     paths: ['src/', 'entry/', 'test/fixtures/', 'README.md'],
@@ -78,7 +79,8 @@ const TABLE = {
     release: tests(`
       process/can_stop.tools process/cluster_command.tools process/console.tools process/discovery.tools
       process/history.tools process/join_waits.tools process/monitoring.tools process/readdress.tools
-      process/restore_targets.tools process/shard_tools.tools process/stop_during_start.tools process/undo.tools`),
+      process/restore_targets.tools process/shard_tools.tools process/stop_during_start.tools
+      process/undo.tools`),
   },
   exchange: {
     paths: [
@@ -90,27 +92,28 @@ const TABLE = {
     ],
     smoke: tests('exchange/rdb exchange/restored_records'),
     release: tests(`
-      jobs/migration.exchange process/dump_restore.exchange process/exchange.exchange process/move.exchange
-      process/move_files.exchange process/move_large_keys.exchange process/move_safety.exchange`),
+      jobs/migration.exchange jobs/move_under_load.exchange process/dump_restore.exchange
+      process/exchange.exchange process/move.exchange process/move_files.exchange
+      process/move_large_keys.exchange process/move_safety.exchange process/rdb_servers.exchange`),
   },
   cluster: {
     paths: [...sources('io/node'), ...STORAGE, ...CONSENSUS],
     smoke: tests('process/lost_founder.cluster'),
-    release: tests(
-      'process/idle_space.cluster process/node_versions.cluster process/sick_disk.cluster.alone',
-    ),
+    release: tests(`
+      process/idle_space.cluster process/node_versions.cluster process/sick_disk.cluster.alone`),
   },
   limits: {
     paths: [...sources('script server'), ...DATA, 'test/process/clients/long_pipeline.py'],
     smoke: tests('kinds/collection/limits.limits'),
     release: tests(`
-      kinds/collection/long_answers.limits process/large_values.limits.alone process/long_answers.limits.alone
-      process/long_pipelines.limits process/long_scripts.limits.alone script/limits.limits`),
+      kinds/collection/long_answers.limits kinds/collection/what_fits.limits
+      process/large_values.limits.alone process/long_answers.limits.alone process/long_pipelines.limits
+      process/long_scripts.limits.alone script/limits.limits`),
   },
   deploy: {
     paths: ['deploy/', 'test/deploy/', ...pages('deploy')],
     smoke: tests('deploy/protected_mode'),
-    release: tests('deploy/guards deploy/kubernetes deploy/systemd'),
+    release: tests('deploy/chart deploy/guards deploy/kubernetes deploy/systemd'),
   },
   web: {
     paths: [...sources('server/admin display/page'), 'web/'],
@@ -134,13 +137,13 @@ const TABLE = {
     ],
     smoke: tests('sim/lab/run_lab'),
     release: tests(`
-      package/process_pages.lab sim/lab/behaviour.isolated sim/lab/commands.isolated sim/lab/postgres.isolated
-      sim/lab/processes.isolated sim/lab/shrink_command.isolated`),
+      package/lab_pages.lab package/process_pages.lab sim/lab/behaviour.isolated sim/lab/commands.isolated
+      sim/lab/postgres.isolated sim/lab/processes.isolated sim/lab/shrink_command.isolated`),
   },
   vector: {
     paths: [...sources('vector kv lsm kinds/vector_set kinds/search'), ...pages('vectors')],
     smoke: tests('vector/kernel'),
-    release: tests('embedded/vectors.vector vector/recall'),
+    release: tests('embedded/vectors.vector process/vectors.vector vector/recall'),
   },
   search: {
     paths: [...sources('server vector'), ...DATA, ...STORAGE, ...pages('search')],
@@ -151,16 +154,20 @@ const TABLE = {
     paths: ['src/', 'sim/', 'docs/'],
     smoke: tests('scenes/scenes.slow sim/explore/short_run.slow sim/saved_scenarios.slow'),
     release: tests(`
-      backup/history_memory.slow embedded/fake_timers.slow.isolated io/platforms.slow.isolated kinds/json/resident.slow
-      kinds/new_kind.slow.isolated kinds/search/bounds.slow script/large_scripts.slow server/client_memory.slow
-      sim/explore/variants.slow sim/trials/trials.slow sim/world.slow`),
+      backup/history_memory.slow embedded/fake_timers.slow.isolated io/platforms.slow.isolated
+      kinds/json/resident.slow kinds/new_kind.slow.isolated kinds/search/bounds.slow
+      proxy/long_replies.slow proxy/script_tracking.slow redis/scripts.slow script/large_scripts.slow
+      script/long_scripts.slow server/client_memory.slow server/mixed_runs.slow server/type_pages.slow
+      server/vectors.slow.isolated sim/explore/variants.slow sim/profiles.slow sim/trials/trials.slow
+      sim/world.slow`),
     steps: 3,
   },
   sim: {
     paths: ['sim/', 'test/sim/scenarios/', ...pages('histories models simulation')],
     smoke: tests('sim/check/linearizability sim/mutants/switches'),
     release: tests(`
-      sim/campaign sim/commands sim/explore/command sim/mutants/hunt sim/mutants/verdict sim/nemesis sim/report/browser
+      sim/campaign sim/commands sim/explore/command sim/faults sim/history_watch sim/members sim/memory
+      sim/model/rights sim/mutants/hunt sim/mutants/verdict sim/nemesis sim/options sim/report/browser
       sim/report/recorder sim/scenarios sim/trials/rare_bugs`),
   },
 } satisfies Record<string, Suite>;

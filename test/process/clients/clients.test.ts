@@ -1,6 +1,5 @@
 /** Redis' clients, unmodified, against three real nodes. All talk to the leader or a proxy, and the leader is killed in the middle. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { IS_LONG } from '../../long.ts';
 import { makeDeployedCertificates } from '../certificates.ts';
 import { ProcessCluster } from '../cluster.ts';
 import { ProxyProcess } from '../proxy_process.ts';
@@ -9,18 +8,14 @@ import { buildOtherClients, OTHER_CLIENTS } from './other_clients.mjs';
 
 type Job = () => Promise<number>;
 
-/** The clients of other languages take minutes to build on a new machine. */
-const CLIENTS: Record<string, (target: object) => Job | Promise<Job>> = {
-  ...NODE_CLIENTS,
-  ...(IS_LONG && OTHER_CLIENTS),
-};
+const CLIENTS: Record<string, (target: object) => Job | Promise<Job>> = { ...NODE_CLIENTS, ...OTHER_CLIENTS };
 /** These clients know several nodes. */
 const FINDS_NODES = /cluster|sentinel/;
 /** It checks `cluster_enabled` at its seed. */
 const NEEDS_CLUSTER_PORT = 'redis-py 4 cluster';
 const LOGIN = { username: 'app', password: 'for-a-test' };
 
-if (IS_LONG) beforeAll(buildOtherClients, 600_000);
+beforeAll(buildOtherClients, 600_000);
 
 /** The first mode is a plain cluster too, apart from its login. */
 const MODES = ['TLS and a password', 'four shards', 'through the proxy'];
