@@ -64,7 +64,8 @@ export const benchStart = new Command('start')
       await measureScript(server, sets, { ...LOAD, seconds: WARM_UP_SECONDS });
       writes.push([name, async () => (await measureScript(server, sets, LOAD)).leaderUs]);
     }
-    await printMedians('us of a SET', writes, rounds);
+    // The difference is smaller than the noise of a few rounds.
+    await printMedians('us of a SET', writes, 5 * rounds);
   });
 
 /** The rows take turns, so that noise affects all alike. */
