@@ -1,5 +1,5 @@
 /**
- * `npm run build`: makes `dist` afresh, with its types and V8's code cache. With `--update`, as `entry/built.js` runs it, it makes
+ * `npm run build`: makes `dist` afresh, with its types. With `--update`, as `entry/built.js` runs it, it makes
  * only what a run needs, and leaves the bundles that running nodes may still load.
  */
 import { execFileSync } from 'node:child_process';
@@ -35,10 +35,8 @@ for (const name of globSync(REPORT_FILES, { cwd: ROOT }))
   writeInDist(name, readFileSync(join(ROOT, name), 'utf8'));
 for (const [name, text] of bundles) writeInDist(name, text);
 if (update) removeOldBundles();
-else {
-  writeTypes(DIST);
-  fillCodeCache();
-}
+else writeTypes(DIST);
+fillCodeCache();
 writeInDist('stamp', stamp);
 
 function removeOldBundles(): void {
