@@ -18,8 +18,6 @@ const SILENCE_MS_MAX = 5000;
 
 export class SessionChannel implements Channel {
   readonly nodeId: number;
-  /** The node has accepted the connection. */
-  hasHeard = false;
   readonly isSuspect = false;
   readonly #name: string;
   readonly #clock: ClientSeams['clock'];
@@ -94,7 +92,6 @@ export class SessionChannel implements Channel {
 
   /** The user need not have the right to ERRORS. A node that has no room for the connection says so in its place. */
   #greet(): void {
-    this.hasHeard = true;
     this.#state = 'greeting';
     this.#connection.onEnded = (why) => this.#drop(`${this.#name}: ${why}`);
     this.#connection.ask(['ERRORS', 'CODES'], (outcome) => {

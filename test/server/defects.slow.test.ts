@@ -365,43 +365,21 @@ it("a defect fails only its request at a standby's view", () => {
   expect(stages).toEqual(['read', 'shards', ...Array(5).fill('script')]);
 });
 
-describe('a call of the proxy that is in flight at each loss', () => {
-  /** Calls `lose` for the node of each attempt. Returns the reply, and how many attempts there were. */
-  function meet(lose: (rig: ProxyRig, id: number) => void, members = 5) {
-    const rig = new ProxyRig(1, {}, members);
-    const client = rig.application();
-    client.ask('PING');
-    const { start } = Relay.prototype;
-    const nodes: number[] = [];
-    plant(Relay.prototype, 'start', function (this: Relay) {
-      const { id } = this.conversation.parts.shards.options;
-      if (nodes.push(id) > 4) start.call(this);
-      else rig.scheduler.after(300_000, () => lose(rig, id));
-    });
-    return [client.ask('GET a'), nodes.length];
-  }
-
-  it('fails when the third node has died with it', () => {
-    expect(meet((rig, id) => rig.kill(id))).toEqual([
-      expect.stringMatching(/^-ERR three nodes were lost/),
-      3,
-    ]);
+it('the proxy repeats a call through the loss of any nodes, but only until its timeout', () => {
+  const rig = new ProxyRig(1);
+  const client = rig.application();
+  client.ask('PING');
+  let attempts = 0;
+  plant(Relay.prototype, 'start', function (this: Relay) {
+    const { id } = this.conversation.parts.shards.options;
+    attempts++;
+    rig.scheduler.after(1000, () => rig.kill(id));
+    rig.scheduler.after(500_000, () => rig.boot(id));
   });
-
-  it('goes on if a lone node has broken its connection twice, and then restarts', () => {
-    let losses = 0;
-    const lose = (rig: ProxyRig, id: number): void => {
-      if (++losses === 3) {
-        rig.kill(id);
-        rig.scheduler.after(500_000, () => rig.boot(id));
-      } else rig.network.resetConnections('proxy', `node${id}`);
-    };
-    expect(meet(lose, 1)).toEqual([null, 5]);
-  });
-
-  it('goes on if only connections have broken', () => {
-    expect(meet((rig, id) => rig.network.resetConnections('proxy', `node${id}`))).toEqual([null, 5]);
-  });
+  expect(client.ask('GET a')).toMatch(/^-ERR no answer within/);
+  const made = attempts;
+  rig.run(5000);
+  expect([made > 3, attempts]).toEqual([true, made]);
 });
 
 describe('a node still ends', () => {

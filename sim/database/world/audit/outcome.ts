@@ -9,7 +9,7 @@ export type Outcome = 'answered' | 'refused' | 'unknown' | 'no-session';
 
 /** Without `ERRORS CODES`, a reply has Redis' codes. */
 const NOT_EXECUTED =
-  /^(UNAVAILABLE|OVERLOADED|NOSCRIPT|TRYAGAIN|CLUSTERDOWN) |max number of clients|^ERR (no answer within|three nodes were lost|the leader was lost twice)|serves nobody|has retired in favour of/;
+  /^(UNAVAILABLE|OVERLOADED|NOSCRIPT|TRYAGAIN|CLUSTERDOWN) |max number of clients|^ERR (no answer within|the leader was lost twice)|serves nobody|has retired in favour of/;
 const NEEDS_UPGRADE = /upgrade all nodes first|finish the upgrade first|a vector set cannot be copied/;
 const DEFECT = /^(CORRUPTION|INTERNAL) /;
 

@@ -83,8 +83,6 @@ export class UnknownOutcomes {
     if (!text.startsWith('UNKNOWN ')) return;
     // A message needs links to most voters. A leader is not enough.
     if (text.includes('not confirmed the message')) return;
-    // The proxy gives up a call that may be what ends its nodes.
-    if (text.includes('three nodes were lost')) return;
     this.look();
     const answerUs = 1000 * options.tuning.answerMs;
     if (scheduler.nowUs - call.startUs > MARGIN * answerUs) return;

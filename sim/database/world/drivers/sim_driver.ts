@@ -152,11 +152,7 @@ export class SimDriver {
     const isAboutADisk = code === 'CORRUPTION' || code === 'INTERNAL';
     if (code === 'NO_SESSION' && mayHaveApplied)
       sometimes('the session of a driver expires while a write is in doubt');
-    else if (
-      code !== 'TIMEOUT' &&
-      !error.message.includes('three nodes were lost') &&
-      !(isAboutADisk && this.world.atlas.isAnyInjured)
-    )
+    else if (code !== 'TIMEOUT' && !(isAboutADisk && this.world.atlas.isAnyInjured))
       this.fail(`${code}: ${error.message}`);
     return mayHaveApplied ? 'unknown' : 'refused';
   }

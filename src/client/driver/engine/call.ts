@@ -29,11 +29,6 @@ const RETRY: Backoff = { firstMs: 5, lastMs: 200 };
 /** A node that does not lead has the call because the leader has failed. It finds the next one sooner than the map tells. */
 const DETOUR_TICKS = 4;
 
-/** A call may itself be what ends its nodes. Once this many have died while they had it, it fails at the next lost connection. */
-const DEATHS_MAX = 2;
-/** Losses within this time have one cause, such as the end of all nodes. */
-const ONE_OUTAGE_MS = 100;
-
 /** What the engine may do to any of its calls. */
 export interface RunningCall {
   onTick(nowMs: number): void;
@@ -96,8 +91,6 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
   #patientTicks = 0;
   /** It leaves a silent node only once: a long request on a slow link delays the pings to every node. */
   #hasLeftSuspect = false;
-  /** The connections that were lost with an attempt in flight. Null until there is one. */
-  #losses: { readonly nodeId: number; readonly atMs: number }[] | null = null;
   #lastFailure: Failure | null = null;
   /** The lane and number of a write, for all its attempts. -1 for a read. */
   #lane = -1;
@@ -171,8 +164,6 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
 
   onTick(nowMs: number): void {
     const { key } = this.#terms;
-    // A dial shows whether the node has died.
-    if (this.#losses !== null) for (const { nodeId } of this.#losses) this.#context.pool.channelTo(nodeId);
     // The attempt has lasted a whole tick, and its node may be frozen or cut off.
     if (key !== undefined && this.#patientTicks-- <= 0 && this.#context.pool.hasOtherLeader(key, this.nodeId))
       this.repeat();
@@ -211,26 +202,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
   onConnectionLost(failure: Failure): void {
     this.#channel = null;
     if (this.#lane >= 0) this.#isInDoubt = true;
-    if (this.#mayOutliveLoss()) this.#retry(failure);
-    else
-      this.fail({
-        ...failure,
-        message: `three nodes were lost while they had this call: ${failure.message}`,
-      });
-  }
-
-  /** Notes the loss of the attempt's connection. Streams, blocking commands and waits for a lock outlive any number of losses. */
-  #mayOutliveLoss(): boolean {
-    if (isStream(this.body) || isWaiting(this.body)) return true;
-    const { pool, seams } = this.#context;
-    const nowMs = seams.clock.monotonicMs();
-    const last = this.#losses?.at(-1);
-    if (last !== undefined && nowMs < last.atMs + ONE_OUTAGE_MS) return true;
-    const deaths =
-      this.#losses?.filter(({ nodeId, atMs }) => nodeId !== this.nodeId && pool.wasDownAfter(nodeId, atMs)) ??
-      [];
-    this.#losses = [...deaths, { nodeId: this.nodeId, atMs: nowMs }];
-    return deaths.length < DEATHS_MAX;
+    this.#retry(failure);
   }
 
   onResponse(body: AnswerBody): void {
@@ -373,9 +345,4 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
     this.cancel();
     this.#done(outcome);
   }
-}
-
-function isWaiting(body: Body<Kind>): boolean {
-  if (body.case === 'awaitChange') return true;
-  return Boolean(body.case === 'relay' ? body.value.spareMs : body.case === 'command' && body.value.waitMs);
 }

@@ -75,8 +75,6 @@ export type Dial = (address: Address, owner: ChannelOwner) => Channel;
 export class FrameChannel {
   /** 0 until the node has sent `Welcome`. */
   nodeId = 0;
-  /** Any bytes have come, if only a refusal. */
-  hasHeard = false;
   readonly #name: string;
   readonly #seams: DriverSeams;
   readonly #owner: ChannelOwner;
@@ -197,7 +195,6 @@ export class FrameChannel {
   };
 
   #onData(bytes: Uint8Array): void {
-    this.hasHeard = true;
     if (this.#state === 'open') this.#silentMs = 0;
     this.#unansweredMs = 0;
     this.#reader.push(bytes);

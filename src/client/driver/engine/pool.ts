@@ -62,8 +62,6 @@ export class Pool {
   /** By node id. */
   readonly #open = new Map<number, Channel>();
   readonly #waiters = new Set<Waiter>();
-  /** When each node last gave no answer to a dial. One that is only overloaded answers with a refusal. */
-  readonly #downAtMs = new Map<number, number>();
   #shards: readonly Shard[] = [];
   #state: 'new' | 'running' | 'closed' = 'new';
 
@@ -100,11 +98,6 @@ export class Pool {
 
   isDialling(nodeId: number): boolean {
     return [...this.#endpoints.values()].some((one) => one.nodeId === nodeId && one.channel !== null);
-  }
-
-  /** Whether the node could not be dialled at some later time. A connection that has only broken comes back at once. */
-  wasDownAfter(nodeId: number, ms: number): boolean {
-    return (this.#downAtMs.get(nodeId) ?? ms) > ms;
   }
 
   /** Call it only while no connection is open. */
@@ -247,7 +240,6 @@ export class Pool {
     endpoint.channel = null;
     if (this.#open.get(channel.nodeId) === channel) this.#open.delete(channel.nodeId);
     if (this.#state === 'closed' || this.#endpoints.get(formatAddress(endpoint.address)) !== endpoint) return;
-    if (!channel.hasHeard) this.#downAtMs.set(endpoint.nodeId, this.#seams.clock.monotonicMs());
     endpoint.failure = failure;
     this.lastFailure = failure;
     if (this.#followMove(failure)) return;
