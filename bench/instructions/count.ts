@@ -34,7 +34,13 @@ const VALGRIND = [
 const LEFT_OUT =
   /compiler::|_Rb_tree|TranslationArray|IdentityMap|RootIndexMap|RelocIterator|Zone|Assembler|baseline|Parser|interpreter::|Scaveng|Mark|Sweep|Heap|Evacu|Visit|Iterate|FreeList|Space/;
 /** Incremental marking would make writes dearer while it runs. A small budget optimises functions sooner. */
-const NODE = ['--single-threaded', '--predictable', '--no-incremental-marking', '--interrupt-budget=16384'];
+const NODE = [
+  '--single-threaded',
+  '--predictable',
+  '--no-incremental-marking',
+  '--invocation-count-for-turbofan=400',
+  '--invocation-count-for-maglev=60',
+];
 /** `child.ts` chooses the moment of a full collection. */
 const COLLECTING = ['--expose-gc', '--no-flush-bytecode', '--retain-maps-for-n-gc=1000'];
 /** V8 would size the heap by the machine's memory and speed. Full collections would then fall at moments that change what it compiles. */

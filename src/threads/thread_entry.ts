@@ -10,7 +10,8 @@ const JOBS = {
 } as const;
 
 export function startThread(thread: keyof typeof JOBS, workerData: object): Worker {
-  return new Worker(threadEntry(thread), { workerData });
+  // A thread would inherit the program's options, and cannot load a file under `--input-type`.
+  return new Worker(threadEntry(thread), { workerData, execArgv: [] });
 }
 
 /**
