@@ -150,7 +150,7 @@ it.each([
   ['with-sketches', '01d7d376', SKETCHES],
   ['with-staged-bitmaps', '2f6ffefd', STAGED_BITMAPS],
   ['with-indexed-strings', '2105d1cc', INDEXED_STRINGS],
-  ['with-fixed-deadlines', 'ae3d4709', FIXED_DEADLINES],
+  ['with-fixed-deadlines', 'd02d85e6', FIXED_DEADLINES],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
