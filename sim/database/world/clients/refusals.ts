@@ -15,7 +15,9 @@ const ABOUT_A_DISK =
 export function isRefused(error: string): boolean {
   return (
     isTurnedAway(error) ||
-    /^(overloaded|the disk of the leader hangs|the leader was lost twice|the node is stopping$)/.test(messageOf(error))
+    /^(overloaded|the disk of the leader hangs|the leader was lost twice|the node is stopping$)/.test(
+      messageOf(error),
+    )
   );
 }
 
