@@ -107,7 +107,8 @@ describe('the installed package', () => {
   });
 
   it("takes a node's code from the cache that it brings, and starts as well if that is damaged", () => {
-    const line = 'NODE_DEBUG_NATIVE=COMPILE_CACHE node_modules/.bin/envelopedb config server';
+    const line =
+      'env -u NODE_COMPILE_CACHE NODE_DEBUG_NATIVE=COMPILE_CACHE node_modules/.bin/envelopedb config server';
     const taken = /bundles\/node-store-.{8}\.js was accepted/;
     expect(consumer.shell(line)).toEqual({ status: 0, output: expect.stringMatching(taken) });
     for (const file of globSync(consumer.pathOf('node_modules/envelopedb/dist/cache/*/*')))

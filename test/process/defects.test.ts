@@ -1,7 +1,6 @@
 /** A real node reports the defects that it contains: also that of a script's thread, and a read that would take all its memory. */
 import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { LOADER } from '../loader.ts';
 import { ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
 
@@ -13,9 +12,11 @@ it('a node lives through defects, and logs and counts them', async () => {
   const cluster = await ProcessCluster.prepare(['--admin-port', `${admin}`, '--log-format', 'json'], 1);
   onTestFinished(() => cluster.stop());
   const [port] = cluster.ports;
-  const planted = ['--import', LOADER, '--import', source('planted_defects.ts')];
+  // Threads take their options only from there.
+  vi.stubEnv('NODE_OPTIONS', `--import ${new URL('planted_defects.ts', import.meta.url)}`);
+  onTestFinished(() => void vi.unstubAllEnvs());
   const heap = ['--max-old-space-size=300', '--max-semi-space-size=4'];
-  cluster.start(port, [...heap, ...planted, source('../../src/cli/main.ts')]);
+  cluster.start(port, [...heap, source('../../src/cli/main.ts')]);
   await cluster.allAnswer();
   const client = await cluster.connect(port);
   onTestFinished(() => client.close());

@@ -1,5 +1,5 @@
 /**
- * Stands in for what the page imports but never calls: the files of the Lua interpreters, and the simulator's profiles,
+ * Stands in for what the page imports but never calls: Lua's sandbox and its files, and the simulator's profiles,
  * trials and model of the commands, which would double its size.
  */
 
@@ -10,6 +10,9 @@ export function unavailable(): never {
 export const PROFILES = [];
 
 export {
+  unavailable as cachedSource,
+  unavailable as readBinary,
+  unavailable as Sandbox,
   unavailable as createRequire,
   unavailable as describeRequest,
   unavailable as dirname,
