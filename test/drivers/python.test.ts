@@ -84,24 +84,26 @@ describe.skipIf(!isUsable(toolchain))('the Python driver', () => {
     await run(tools, ['-m', 'pytest', '--quiet', '-p', 'no:cacheprovider']);
   });
 
-  it('has the generated code of the current schema', async () => {
-    const fresh = join(scratch, 'generated');
-    mkdirSync(fresh);
-    await run(tools, ['tools/generate.py', fresh]);
-    for (const name of ['envelopedb_pb2.py', 'envelopedb_pb2.pyi']) {
-      const read = (root: string): string => readFileSync(join(root, 'envelopedb', 'v1', name), 'utf8');
-      expect(read(join(PROJECT, 'src')), 'run tools/generate.py').toBe(read(fresh));
-    }
-  });
+  if (IS_LONG)
+    it('has the generated code of the current schema', async () => {
+      const fresh = join(scratch, 'generated');
+      mkdirSync(fresh);
+      await run(tools, ['tools/generate.py', fresh]);
+      for (const name of ['envelopedb_pb2.py', 'envelopedb_pb2.pyi']) {
+        const read = (root: string): string => readFileSync(join(root, 'envelopedb', 'v1', name), 'utf8');
+        expect(read(join(PROJECT, 'src')), 'run tools/generate.py').toBe(read(fresh));
+      }
+    });
 
-  it("installs from a wheel, and runs all the README's examples", async () => {
-    const env = { ...ENVIRONMENT, PATH: dirname(tools) + delimiter + process.env.PATH };
-    const [wheel] = await buildRelease(join(scratch, 'release'), ['--only', 'wheel'], { env });
-    expect(basename(wheel)).toBe(`envelopedb-${version()}-py3-none-any.whl`);
-    expect(await run(tools, ['-m', 'zipfile', '--list', wheel])).toContain('envelopedb/py.typed');
-    expect(EXAMPLES.length).toBeGreaterThan(1);
-    await runExamples(await install('from-wheel', wheel), EXAMPLES);
-  });
+  if (IS_LONG)
+    it("installs from a wheel, and runs all the README's examples", async () => {
+      const env = { ...ENVIRONMENT, PATH: dirname(tools) + delimiter + process.env.PATH };
+      const [wheel] = await buildRelease(join(scratch, 'release'), ['--only', 'wheel'], { env });
+      expect(basename(wheel)).toBe(`envelopedb-${version()}-py3-none-any.whl`);
+      expect(await run(tools, ['-m', 'zipfile', '--list', wheel])).toContain('envelopedb/py.typed');
+      expect(EXAMPLES.length).toBeGreaterThan(1);
+      await runExamples(await install('from-wheel', wheel), EXAMPLES);
+    });
 
   if (IS_LONG)
     it("installs from a git URL, and runs the README's first example", async () => {

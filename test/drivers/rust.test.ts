@@ -30,65 +30,72 @@ describe.skipIf(!isUsable(toolchain))('the Rust driver', { timeout: 900_000 }, (
     await run('cargo', ['fmt', '--all', '--check']);
   });
 
-  it('passes its unit tests', async () => {
-    // Several of them wait for the protocol's timers.
-    const output = await run('cargo', ['test', '--locked', '--', '--test-threads=8']);
-    expect(output).toMatch(/test result: ok\. [1-9]\d+ passed/);
-  });
+  if (IS_LONG)
+    it('passes its unit tests', async () => {
+      // Several of them wait for the protocol's timers.
+      const output = await run('cargo', ['test', '--locked', '--', '--test-threads=8']);
+      expect(output).toMatch(/test result: ok\. [1-9]\d+ passed/);
+    });
 
   it('passes clippy', async () => {
     await run('cargo', ['clippy', '--locked', '--workspace', '--all-targets', '--', '-D', 'warnings']);
   });
 
-  it('has current generated code', async () => {
-    const generator = await build('generate', 'debug');
-    const schema = execFileSync('npx', ['buf', 'build', '../../proto', '-o', '-'], { cwd: CRATE });
-    const code = execFileSync(generator.command, { input: schema });
-    const formatted = execFileSync('rustfmt', ['--edition', '2024'], { cwd: CRATE, input: code });
-    expect(readFileSync(join(CRATE, 'src/proto.rs'), 'utf8')).toBe(formatted.toString());
-  });
-
-  describe('in an empty project', () => {
-    let cluster: ProcessCluster;
-    let directory: string;
-
-    beforeAll(async () => {
-      directory = mkdtempSync(join(tmpdir(), 'envelopedb-rust-'));
-      cluster = await ProcessCluster.prepare([], 1);
-      cluster.start(cluster.ports[0]);
-      await cluster.allAnswer();
+  if (IS_LONG)
+    it('has current generated code', async () => {
+      const generator = await build('generate', 'debug');
+      const schema = execFileSync('npx', ['buf', 'build', '../../proto', '-o', '-'], { cwd: CRATE });
+      const code = execFileSync(generator.command, { input: schema });
+      const formatted = execFileSync('rustfmt', ['--edition', '2024'], { cwd: CRATE, input: code });
+      expect(readFileSync(join(CRATE, 'src/proto.rs'), 'utf8')).toBe(formatted.toString());
     });
 
-    afterAll(async () => {
-      await cluster.stop();
-      rmSync(directory, { recursive: true, force: true });
-      forgetClones(basename(directory));
-    });
+  if (IS_LONG)
+    describe('in an empty project', () => {
+      let cluster: ProcessCluster;
+      let directory: string;
 
-    /** Makes a project, runs the commands in it, and then each example, which must print what its comments say. */
-    async function tryOut(name: string, adds: string[][], examples: string[], bucket: string): Promise<void> {
-      const project = join(directory, name);
-      await run('cargo', ['new', '--vcs', 'none', project], directory);
-      // With the same versions, the dependencies are built already.
-      cpSync(join(CRATE, 'Cargo.lock'), join(project, 'Cargo.lock'));
-      for (const add of adds) await run('cargo', add, project);
-      for (const example of examples) {
-        const code = example.replace(':9001"', `:9001/${bucket}"`).replace(':9001', `:${cluster.ports[0]}`);
-        writeFileSync(join(project, 'src/main.rs'), code);
-        const printed = [...example.matchAll(/println!.*; \/\/ (.*\n)/g)].map((match) => match[1]);
-        expect(await run('cargo', ['run', '--quiet'], project)).toBe(printed.join(''));
+      beforeAll(async () => {
+        directory = mkdtempSync(join(tmpdir(), 'envelopedb-rust-'));
+        cluster = await ProcessCluster.prepare([], 1);
+        cluster.start(cluster.ports[0]);
+        await cluster.allAnswer();
+      });
+
+      afterAll(async () => {
+        await cluster.stop();
+        rmSync(directory, { recursive: true, force: true });
+        forgetClones(basename(directory));
+      });
+
+      /** Makes a project, runs the commands in it, and then each example, which must print what its comments say. */
+      async function tryOut(
+        name: string,
+        adds: string[][],
+        examples: string[],
+        bucket: string,
+      ): Promise<void> {
+        const project = join(directory, name);
+        await run('cargo', ['new', '--vcs', 'none', project], directory);
+        // With the same versions, the dependencies are built already.
+        cpSync(join(CRATE, 'Cargo.lock'), join(project, 'Cargo.lock'));
+        for (const add of adds) await run('cargo', add, project);
+        for (const example of examples) {
+          const code = example.replace(':9001"', `:9001/${bucket}"`).replace(':9001', `:${cluster.ports[0]}`);
+          writeFileSync(join(project, 'src/main.rs'), code);
+          const printed = [...example.matchAll(/println!.*; \/\/ (.*\n)/g)].map((match) => match[1]);
+          expect(await run('cargo', ['run', '--quiet'], project)).toBe(printed.join(''));
+        }
       }
-    }
 
-    it("installs from a package, and runs all of the README's examples", async () => {
-      const [crate] = await buildRelease(join(directory, 'release'), ['--only', 'crate']);
-      await run('tar', ['xzf', crate], directory);
-      const add = ['add', 'envelopedb', '--path', join(directory, basename(crate, '.crate'))];
-      expect(EXAMPLES).toHaveLength(3);
-      await tryOut('from-package', [add, ...ADDS.slice(1)], EXAMPLES, 'package');
-    });
+      it("installs from a package, and runs all of the README's examples", async () => {
+        const [crate] = await buildRelease(join(directory, 'release'), ['--only', 'crate']);
+        await run('tar', ['xzf', crate], directory);
+        const add = ['add', 'envelopedb', '--path', join(directory, basename(crate, '.crate'))];
+        expect(EXAMPLES).toHaveLength(3);
+        await tryOut('from-package', [add, ...ADDS.slice(1)], EXAMPLES, 'package');
+      });
 
-    if (IS_LONG)
       it("installs from a git URL, and runs the README's first example", async () => {
         const repository = join(directory, basename(directory));
         mkdirSync(repository);
@@ -110,7 +117,7 @@ describe.skipIf(!isUsable(toolchain))('the Rust driver', { timeout: 900_000 }, (
         );
         await tryOut('from-git', [add, ADDS[1]], EXAMPLES.slice(0, 1), 'git');
       });
-  });
+    });
 });
 
 /** Cargo keeps a clone of each git dependency, named after the repository. */

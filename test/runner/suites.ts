@@ -31,7 +31,8 @@ const TABLE = {
       'test/fixtures/released_schema/',
     ],
     smoke: tests('drivers/collections drivers/schema'),
-    release: tests('drivers/chaos drivers/conformance'),
+    release: tests(`
+      drivers/chaos drivers/conformance drivers/typescript`),
   },
   pairs: { paths: ['src/'], smoke: tests('pairs/pairs'), release: [] },
   clients: {
@@ -39,17 +40,20 @@ const TABLE = {
     smoke: tests('process/redis_exporter.clients'),
     release: tests(`
       process/clients/clients process/clients/first_examples process/clients/sentinel
-      process/clients/whole_keyspace`),
+      process/clients/whole_keyspace process/retries.clients`),
   },
   process: {
     paths: ['src/', 'entry/', 'test/fixtures/', 'README.md'],
     smoke: tests('process/commands process/earlier_stores process/kill process/rolling_restart'),
-    release: tests('process/operation_counts.alone'),
+    release: tests(`
+      io/object_store.process level/exit.process process/operation_counts.alone process/pause
+      process/shard_bank process/redis_tools`),
   },
   upgrade: {
     paths: [...sources('base backup proxy wire'), ...DATA, ...STORAGE, ...CONSENSUS],
-    smoke: tests('process/half_upgraded.upgrade'),
-    release: tests('process/refused_upgrades.upgrade'),
+    smoke: tests('process/held_upgrade.upgrade'),
+    release: tests(`
+      process/followed_upgrade.upgrade process/half_upgraded.upgrade process/refused_upgrades.upgrade`),
   },
   jobs: {
     paths: [...sources('proxy script server'), ...DATA, 'test/jobs/', 'test/process/clients/'],
@@ -78,8 +82,9 @@ const TABLE = {
     smoke: tests('process/backup.tools'),
     release: tests(`
       process/can_stop.tools process/cluster_command.tools process/console.tools process/discovery.tools
-      process/history.tools process/join_waits.tools process/monitoring.tools process/readdress.tools
-      process/restore_targets.tools process/shard_tools.tools process/stop_during_start.tools
+      process/history.tools process/join_waits.tools process/live_backup.tools process/manual.tools
+      process/monitoring.tools process/readdress.tools process/restore_targets.tools
+      process/shard_backup.tools process/shard_tools.tools process/stop_during_start.tools
       process/undo.tools`),
   },
   exchange: {
@@ -100,7 +105,8 @@ const TABLE = {
     paths: [...sources('io/node'), ...STORAGE, ...CONSENSUS],
     smoke: tests('process/lost_founder.cluster'),
     release: tests(`
-      process/idle_space.cluster process/node_versions.cluster process/sick_disk.cluster.alone`),
+      process/idle_space.cluster process/node_versions.cluster process/security.cluster process/sick_disk.cluster.alone
+      process/small_disk.cluster process/two_openers.cluster`),
   },
   limits: {
     paths: [...sources('script server'), ...DATA, 'test/process/clients/long_pipeline.py'],
@@ -113,7 +119,8 @@ const TABLE = {
   deploy: {
     paths: ['deploy/', 'test/deploy/', ...pages('deploy')],
     smoke: tests('deploy/protected_mode'),
-    release: tests('deploy/chart deploy/guards deploy/kubernetes deploy/systemd'),
+    release: tests(`
+      deploy/chart deploy/compose deploy/guards deploy/kubernetes deploy/systemd`),
   },
   web: {
     paths: [...sources('server/admin display/page'), 'web/'],
@@ -123,7 +130,8 @@ const TABLE = {
   playground: {
     paths: [...sources('display/page'), 'sim/', ...pages('playground')],
     smoke: tests('playground/link'),
-    release: tests('playground/browser'),
+    release: tests(`
+      playground/browser playground/stories`),
   },
   lab: {
     paths: [
@@ -152,14 +160,20 @@ const TABLE = {
   },
   slow: {
     paths: ['src/', 'sim/', 'docs/'],
-    smoke: tests('scenes/scenes.slow sim/explore/short_run.slow sim/saved_scenarios.slow'),
+    smoke: tests('scenes/scenes.slow sim/saved_scenarios.slow'),
     release: tests(`
-      backup/history_memory.slow embedded/fake_timers.slow.isolated io/platforms.slow.isolated
-      kinds/json/resident.slow kinds/new_kind.slow.isolated kinds/search/bounds.slow
-      proxy/long_replies.slow proxy/script_tracking.slow redis/scripts.slow script/large_scripts.slow
-      script/long_scripts.slow server/client_memory.slow server/mixed_runs.slow server/type_pages.slow
-      server/vectors.slow.isolated sim/explore/variants.slow sim/profiles.slow sim/trials/trials.slow
-      sim/world.slow`),
+      backup/changes_rebuild.slow backup/following.slow backup/history_memory.slow
+      embedded/disk_reserve.slow embedded/fake_timers.slow.isolated embedded/wrong_input.slow
+      io/platforms.slow.isolated kinds/changes/notifications.slow
+      kinds/collection/union_memory.slow.isolated kinds/json/resident.slow kinds/new_kind.slow.isolated
+      kinds/search/bounds.slow kinds/string_views/long_bitmaps.slow kinds/string_views/redis.slow
+      level/level.slow proxy/across_shards.slow proxy/commands.slow proxy/long_replies.slow
+      proxy/script_tracking.slow redis/scripts.slow script/large_scripts.slow script/long_scripts.slow
+      server/client_memory.slow server/disk_reserve.slow server/mixed_runs.slow server/sick_disk.slow
+      server/standby/same_replies.slow server/type_pages.slow server/vectors.slow.isolated
+      server/waiting_order.slow shards/limits.slow shards/planned_changes.slow sim/explore/recoveries.slow
+      sim/explore/short_run.slow sim/explore/variants.slow sim/model/generator.slow sim/profiles.slow
+      sim/trials/trials.slow sim/world.slow`),
     steps: 3,
   },
   sim: {
