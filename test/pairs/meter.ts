@@ -82,7 +82,7 @@ export class Meter {
       counted.alarmAt(NO_ALARM);
       counted.onAlarm = stopOutsideTurn;
     }
-    // What is still alive belongs to the simulated disks, and to caches with bounds of their own.
+    // Subtract the memory that outlives the command: the simulated disks and the bounded caches hold it.
     if (this.#peakBytes > 0) cost.heldBytes = this.#peakBytes - liveBytes();
     return cost;
   }

@@ -47,7 +47,7 @@ interface Part {
   readonly source: PieceSource;
   /** The latest piece that was asked for. */
   number: number;
-  /** Who waits for that piece. A client asks again if it has lost its connection. */
+  /** The requests that wait for that piece. There can be several, since a client asks again after a lost connection. */
   readonly waiting: OnBytes[];
 }
 
