@@ -101,6 +101,8 @@ export class Draft {
   events: KeyEvent[] | null = null;
   /** The request is a script or a transaction. */
   isNested = false;
+  /** Searches find strings that hold JSON too, as in the last release. */
+  findsStrings = false;
   /** Undefined: deleted. */
   changes = new Map<string, Stored | undefined>();
   /** Those of the request's user. */

@@ -30,6 +30,23 @@ function execute(call: Call): Call {
 const write = (words: string) => execute(send(words));
 const answer = (call: Call, reply: Reply) => oracle.onAnswer(call, reply);
 
+it.each([
+  ['before', 0, [true, false]],
+  ['during', 10, [true, true]],
+  ['after', 20, [false, true]],
+])('a search %s an upgrade finds a string that holds JSON, or does not', (_when, atUs, areRight) => {
+  Object.assign(oracle.indexedStrings, { endingUs: 10, endedUs: 20 });
+  write('FT.CREATE values ON JSON STOPWORDS 0 SCHEMA $.a AS T TAG $.n AS N NUMERIC');
+  write('SET k {}');
+  nowUs = atUs;
+  const verdicts = [[1, 'k'], [0]].map((reply) => {
+    failure = null;
+    answer(send('FT.SEARCH values * NOCONTENT DIALECT 2'), reply);
+    return failure === null;
+  });
+  expect(verdicts).toEqual(areRight);
+});
+
 describe('a read', () => {
   it.each([
     ['old', false],

@@ -3,7 +3,7 @@
  * families. The model stores only definitions, in the `CATALOGUE`, and `search_scan.ts` answers the reads.
  */
 import { type Command, type Draws, type Family, type Run, read, type Trait, write } from '../command.ts';
-import { CATALOGUE, Database, type Draft } from '../database.ts';
+import { CATALOGUE, Database, type Draft, type Stored } from '../database.ts';
 import { type Expected, Refusal } from '../reply.ts';
 import type { Arguments, Words } from '../syntax.ts';
 import { FIELD_EXPIRY } from './field_expiry.ts';
@@ -15,6 +15,7 @@ import {
   blobOf,
   DIMENSIONS,
   infoOf,
+  isStringOfJson,
   PATHS,
   type Scan,
   type SearchIndex,
@@ -218,10 +219,15 @@ function reading(
 ): Command {
   return read(
     syntax,
-    (args, db) => answer(scan(indexOf(args, db), db.visible()), args),
+    (args, db) => answer(scan(indexOf(args, db), searchedIn(db)), args),
     ...TRAITS,
     ...traits,
   );
+}
+
+function searchedIn(db: Database): Stored[] {
+  if (!db.draft.findsStrings) return db.visible();
+  return db.visible().map((stored) => (isStringOfJson(stored) ? { ...stored, isDocument: true } : stored));
 }
 
 function find(name: string, db: Database): SearchIndex | undefined {

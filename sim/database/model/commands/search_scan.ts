@@ -81,6 +81,11 @@ export function scan(index: SearchIndex, records: readonly Stored[]): Scan {
   return { index, documents, skipped: found.length - documents.length };
 }
 
+/** Whether an index of the last release takes it for a document, though it is none. */
+export function isStringOfJson({ type, content, isDocument }: Stored): boolean {
+  return type === 'string' && !isDocument && /^[[{]/.test(content);
+}
+
 /** Null if the key holds another type. */
 function documentOf({ on, fields }: SearchIndex, stored: Stored): Document | 'skipped' | null {
   const read = on === 'HASH' ? readerOfHash(stored) : readerOfJson(stored);

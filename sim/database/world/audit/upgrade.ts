@@ -11,6 +11,7 @@ import type { UpgradeOptions } from '../options.ts';
 import type { Oracle } from '../oracle/oracle.ts';
 import type { Actor } from '../profiles/profile.ts';
 import type { WorldState } from '../state.ts';
+import { followIndexedStrings } from './indexed_strings.ts';
 
 const FINISH_RETRY_US = 100_000;
 
@@ -24,6 +25,7 @@ export function startUpgrade(
   let isCalm = false;
   let starts = 0;
   oracle.isBeforeUpgrade = true;
+  const strings = followIndexedStrings(world, oracle);
   world.lifecycle.hooks.options = ({ id }) => {
     const goesBack = isHeld && ++starts % 3 === 0;
     const isEarlier = !isCalm && (goesBack || world.scheduler.nowUs < 1000 * atMs);
@@ -69,6 +71,7 @@ export function startUpgrade(
       const behind = world
         .inService()
         .find(({ node }) => node?.internals.peers.commonRevision() !== PEER_REVISION);
+      if (behind === undefined) strings.onUpgraded();
       // A member that is lost for good is never upgraded.
       if (
         behind !== undefined &&
@@ -79,6 +82,7 @@ export function startUpgrade(
     },
     onCalm() {
       isCalm = true;
+      strings.onCalm();
       for (const id of earlier) if (world.machine(id).process.alive) world.lifecycle.kill(world.machine(id));
       if (isHeld) finishUpgrade();
     },

@@ -57,6 +57,8 @@ export class Call {
   relays = 0;
   /** It was sent in the storm of a run with an upgrade. */
   isBeforeUpgrade = false;
+  /** Which strings that hold JSON it may have found in a search index. */
+  indexedStrings: 'all' | 'some' | 'none' = 'none';
   /** It was refused, or answered with an error, or EXEC was aborted. */
   hasFailed = false;
   /** What the model answered at its entry. A blocking command may have had several, all but the last with a null. */

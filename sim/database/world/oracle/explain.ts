@@ -3,6 +3,7 @@
  * answer are known, so nothing is searched but that range.
  */
 
+import { isStringOfJson } from '../../model/commands/search_scan.ts';
 import {
   CATALOGUE,
   Draft,
@@ -41,6 +42,7 @@ export function refusalOf({ watches, request }: Call): Refusal | null {
 }
 
 export function executeAt(call: Call, timeline: Timeline, draft: Draft): Expected {
+  draft.findsStrings = call.indexedStrings === 'all';
   return execute(call.request, draft, timeline.shardsOf(call.keys).length > 1 ? 'several' : 'one');
 }
 
@@ -86,7 +88,19 @@ export function explain(
     const mayMix = (call.isStale || call.isBeforeUpgrade) && definitions.length > 1;
     if (mayMix && commandsIn(call.request.action)[0][0].startsWith('FT.')) return 'unchecked';
   }
-  return { answers };
+  return mayFindSomeStrings(call, timeline, earliest.position) ? 'unchecked' : { answers };
+}
+
+/** While ticks remove the strings from the indexes, the oracle does not know how far they have come. */
+export function mayFindSomeStrings(
+  { request, indexedStrings }: Call,
+  timeline: Timeline,
+  from: number,
+): boolean {
+  if (indexedStrings !== 'some' || !commandsIn(request.action)[0]?.[0].startsWith('FT.')) return false;
+  return timeline.someSince(from, ({ records }) =>
+    records.values().some((stored) => stored.database === request.database && isStringOfJson(stored)),
+  );
 }
 
 /** Such a scan shows the writes of one position, though each shard has its own time. */

@@ -32,6 +32,8 @@ export class Oracle implements EntryListener {
   checked = 0;
   /** The upgrade is not finished yet. */
   isBeforeUpgrade = false;
+  /** Before `endingUs`, search indexes have all strings that hold JSON, as in the last release. From `endedUs` on they have none. */
+  readonly indexedStrings = { endingUs: Number.NEGATIVE_INFINITY, endedUs: Number.NEGATIVE_INFINITY };
   onBegin: (call: Call) => void = () => {};
   onChecked: (call: Call, reply: Reply) => void = () => {};
   /** Gets the draft of each executed call, with its keyspace events. */
@@ -112,6 +114,13 @@ export class Oracle implements EntryListener {
     return isSpread && error.includes('a vector set');
   }
 
+  /** For a read that is answered by now, and may show the state of that time. */
+  indexedStringsSince(fromUs: number): Call['indexedStrings'] {
+    const { endingUs, endedUs } = this.indexedStrings;
+    if (this.#options.nowUs() < endingUs) return 'all';
+    return fromUs < endedUs ? 'some' : 'none';
+  }
+
   /** The call's outcome is unknown, and its connection goes on. */
   onUnknown(call: Call): void {
     if ('watch' in call.request.action) call.hasFailed = true;
@@ -163,6 +172,9 @@ export class Oracle implements EntryListener {
         this.#fail(call, 'took effect before an earlier command of its connection');
       return executed.position;
     }
+    const { level } = call.request;
+    const ageUs = typeof level === 'number' ? 1000 * (level + 1) * this.#options.ageFactor : 0;
+    call.indexedStrings = this.indexedStringsSince(call.startUs - ageUs);
     const explanation = explain(call, reply, this.timeline, floors);
     if (explanation === 'unchecked') this.checked--;
     else if ('position' in explanation) return explanation.position;

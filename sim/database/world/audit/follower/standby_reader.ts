@@ -15,7 +15,7 @@ import { commandsIn, hasTrait, isWords, type Request, wireOf } from '../../../mo
 import { parse } from '../../../model/table.ts';
 import { LineClient } from '../../clients/line_client.ts';
 import { Call } from '../../oracle/call.ts';
-import { executeAt } from '../../oracle/explain.ts';
+import { executeAt, mayFindSomeStrings } from '../../oracle/explain.ts';
 import { type ShardTime, shardAt, slotOfKey } from '../../oracle/timeline.ts';
 import type { Audit } from '../audited_client.ts';
 import { outcomeOf } from '../outcome.ts';
@@ -167,16 +167,19 @@ export class StandbyReader {
       sometimes('a standby refuses a write');
       return;
     }
+    const { oracle } = this.#audit;
     const answers = new Set<string>();
+    call.indexedStrings = oracle.indexedStringsSince(0);
     for (let at = Math.max(from, this.#floor); at <= to; at++) {
       const draft = this.#draftAt(shown[at]);
-      const answer = executeAt(call, this.#audit.oracle.timeline, draft);
+      const answer = executeAt(call, oracle.timeline, draft);
       answers.add(draft.changes.size > 0 ? 'READONLY' : describe(answer));
       if (draft.changes.size > 0 || !matches(answer, reply)) continue;
       this.#floor = at;
       sometimes("a standby's reply is compared with the oracle");
       return;
     }
+    if (mayFindSomeStrings(call, oracle.timeline, 0)) return;
     following.fail(
       `answers ${call}\nwith ${describe(reply)}\nthe model answers ${[...answers].join('\nor ')}`,
     );
