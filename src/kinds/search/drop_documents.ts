@@ -3,6 +3,7 @@
  * has each shard delete them in lots, until at most one lot is left (`server/cluster/long_drops.ts`).
  */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { bytesOfText } from '../../codec/byte_text.ts';
 import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import { hasKey } from '../../codec/slots.ts';
@@ -12,6 +13,7 @@ import { keyAfter, keysIn } from '../../kv/records/collections.ts';
 import { laneKey, storeKey } from '../../kv/records/key_space.ts';
 import type { FollowerHost } from '../../kv/records/kind.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
+import { isDocument } from '../../kv/records/stored_value.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { Point, RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
@@ -20,9 +22,10 @@ import { answerInLane } from '../../kv/transactions/lanes.ts';
 import { loadSession } from '../../kv/transactions/sessions.ts';
 import type { Work } from '../../kv/work.ts';
 import { findIndex, knownIndex, type SearchIndex } from './define/definition.ts';
+import { schemaOf } from './define/schema.ts';
 import { Part, Records } from './records.ts';
 import { refuse } from './words.ts';
-import { isUnchecked, setIndexedJson } from './write/only_documents.ts';
+import { isUnchecked, setIndexedJson, takesStrings } from './write/only_documents.ts';
 import { DUE_KEYS_MAX, dueKeys, searchUpkeepOf } from './write/upkeep.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -37,6 +40,8 @@ declare module '../../kv/requests/request.ts' {
       readonly from: Uint8Array;
       /** The session, number and perhaps lane of the drop. Its repeat must not touch a new index of that name. */
       readonly once: readonly number[];
+      /** As for the drop. */
+      readonly indexedJson?: IndexedJson | undefined;
     };
   }
 }
@@ -52,17 +57,25 @@ const START = new Uint8Array(0);
 
 export const DELETE_LOT: Operation = operation('search-delete-lot', {
   is: 'other-write',
-  fields: { bucket: field.text, index: field.text, from: field.bytes, once: field.list(field.number) },
+  fields: {
+    bucket: field.text,
+    index: field.text,
+    from: field.bytes,
+    once: field.list(field.number),
+    indexedJson: field.optional(field.oneOf('documents', 'strings')),
+  },
+  peerRevision: ({ indexedJson }) => (indexedJson === undefined ? 0 : PeerRevision.OnlyDocuments),
   apply: deleteLot,
 });
 
 function* deleteLot(
   { store, keys }: ApplyContext,
-  { bucket, index: name, from, once }: RequestOf<'search-delete-lot'>,
+  { bucket, index: name, from, once, indexedJson }: RequestOf<'search-delete-lot'>,
 ): Work<Result> {
   if (isAnswered(keys, once)) return { type: 'nothing' };
   const index = findIndex(store.state.catalogue, bucket, name);
   if (index === undefined) return resultOf(name, 0, null);
+  if (indexedJson !== undefined) setIndexedJson(store, indexedJson);
   const lotResult = (count: number, next: Uint8Array | null): Result => resultOf(index.name, count, next);
   if (isBehind(store, index) || dueIn(store, index).length > 0) {
     for (let left = LOT_CATCH_UPS; left > 0; left--) yield* searchUpkeepOf(store).catchUp();
@@ -87,7 +100,7 @@ function* deleteLot(
 
 /**
  * The writes that take the place of a definition in a transaction. There the drop deletes its documents by name, since the index
- * learns of the transaction's other writes only when the entry ends.
+ * learns of the transaction's other writes only when the entry ends. So it can spare the strings of an index even before an upgrade is finished.
  * @throws Refused
  */
 export function* stepsOfDefine(store: FollowerHost, write: Define): Work<(Point | Define)[]> {
@@ -106,6 +119,11 @@ export function* stepsOfDefine(store: FollowerHost, write: Define): Work<(Point 
     check(catchUps / LOT_CATCH_UPS);
     yield* searchUpkeepOf(store).catchUp();
   }
+  const { state } = store;
+  const keys = new LiveKeys(store, state);
+  const hasStrings = takesStrings(state.catalogue) && schemaOf(indexNow(), records).definition.on === 'JSON';
+  const isDeleted = (key: Uint8Array): boolean =>
+    hasKey(state.shard, key) && (!hasStrings || isDocument(keys.find(bucket, key)));
   const deletes: Point[] = [];
   for (
     let lot = lotFrom(records, START);
@@ -113,7 +131,7 @@ export function* stepsOfDefine(store: FollowerHost, write: Define): Work<(Point 
     lot = lotFrom(records, keyAfter(lot[lot.length - 1]))
   ) {
     check(deletes.length);
-    deletes.push({ type: 'delete', bucket, keys: lot.filter((key) => hasKey(store.state.shard, key)) });
+    deletes.push({ type: 'delete', bucket, keys: lot.filter(isDeleted) });
     yield lot.length * recordCost(0, 0);
   }
   return [...deletes, { ...write, action: 'drop' }];

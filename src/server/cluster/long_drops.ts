@@ -2,8 +2,12 @@
 
 // The package's types need this declaration of the request.
 import '../../kinds/search/drop_documents.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { witness } from '../../base/witness.ts';
-import { fromUtf8 } from '../../codec/bytes.ts';
+import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { infoOf } from '../../kinds/search/answer/inspect.ts';
+import { UNKNOWN_INDEX } from '../../kinds/search/define/definition.ts';
+import { valueOfResult } from '../../kinds/search/values.ts';
 import { bytesOf, countOf, itemsOf } from '../../kv/requests/division.ts';
 import type { Request, RequestOf } from '../../kv/requests/request.ts';
 import { errorResult, hasReason, type Result } from '../../kv/requests/result.ts';
@@ -26,6 +30,11 @@ const UNFINISHED = errorResult(
   'FT.DROPINDEX has deleted some documents, but was interrupted: send it again',
 );
 
+const MIGHT_DELETE_STRINGS = errorResult(
+  'invalid',
+  'FT.DROPINDEX DD might delete strings that this index ON JSON has taken for documents: leave out DD, or finish the upgrade first',
+);
+
 export function isLongDrop(request: Request): boolean {
   return dropIn(request) !== null;
 }
@@ -36,7 +45,7 @@ export function resultAfter({ hasDeleted }: Lots, result: Result): Result {
 }
 
 export function* deleteLots(shards: Shards, request: Request, requester: Requester): Task<Lots> {
-  const { map, first, sessions, options } = shards;
+  const { map, first, sessions, options, peers } = shards;
   const bucket = dropIn(request)?.bucket ?? '';
   let index = dropIn(request)?.index ?? '';
   const once =
@@ -47,6 +56,11 @@ export function* deleteLots(shards: Shards, request: Request, requester: Request
   // The drop itself will be refused in a session that is not open.
   if (request.type === 'session-write' && 'type' in (yield* sessions.prove(request)))
     return { hasDeleted, failure: null };
+  const indexedJson = mayUse(peers, PeerRevision.OnlyDocuments) ? 'documents' : undefined;
+  if (indexedJson === undefined) {
+    const lots = yield* lotsBeforeUpgrade(shards, { bucket, index, once }, requester);
+    if (lots !== null) return lots;
+  }
   /** Where each target continues. Null if it has few enough documents. */
   const places = new Map<Target, Uint8Array | null>();
   for (;;) {
@@ -59,7 +73,16 @@ export function* deleteLots(shards: Shards, request: Request, requester: Request
     if (requester.hasGivenUp) return { hasDeleted, failure: CALLER_GONE };
     const answers = yield open.map((target) => ({
       target,
-      batch: [{ type: 'search-delete-lot', bucket, index, from: places.get(target) ?? START, once } as const],
+      batch: [
+        {
+          type: 'search-delete-lot',
+          bucket,
+          index,
+          from: places.get(target) ?? START,
+          once,
+          indexedJson,
+        } as const,
+      ],
       requester,
     }));
     const results = answers.map(([result]) => result);
@@ -75,6 +98,35 @@ export function* deleteLots(shards: Shards, request: Request, requester: Request
     else if (!map.isSplit && hasReason(failure, 'wrong-shard')) map.learn(0);
     else return { hasDeleted, failure };
   }
+}
+
+/**
+ * Until an upgrade is finished, an index `ON JSON` also has strings, and every entry that the last release knows would delete them.
+ * @returns null if the lots may begin.
+ */
+function* lotsBeforeUpgrade(
+  { map, first }: Shards,
+  { bucket, index, once }: Pick<RequestOf<'search-delete-lot'>, 'bucket' | 'index' | 'once'>,
+  requester: Requester,
+): Task<Lots | null> {
+  function* askLastShard(request: Request): Task<Result> {
+    for (;;) {
+      const target = map.isSplit ? map.all[map.all.length - 1] : first;
+      const [[result]] = yield [{ target, batch: [request], requester }];
+      if (target !== first || !hasReason(result, 'wrong-shard')) return result;
+      if (!map.isSplit) map.learn(0);
+    }
+  }
+  const words = [utf8(index)];
+  const info = yield* askLastShard({ type: 'search', bucket, command: 'info', words, limit: 1, from: START });
+  if (info.type === 'error')
+    return info.message === UNKNOWN_INDEX ? null : { hasDeleted: false, failure: info };
+  if (infoOf(valueOfResult(info)).definition.on !== 'JSON') return null;
+  if (once.length === 0) return { hasDeleted: false, failure: MIGHT_DELETE_STRINGS };
+  // A repeat must get its first answer. No index has the empty name, so this lot only tells whether there is one.
+  const lot = yield* askLastShard({ type: 'search-delete-lot', bucket, index: '', from: START, once });
+  if (lot.type === 'nothing') return { hasDeleted: false, failure: null };
+  return { hasDeleted: false, failure: isError(lot) ? lot : MIGHT_DELETE_STRINGS };
 }
 
 /** The drop that follows the lots. Once they have deleted documents, it names their index, and not an alias. */

@@ -1,7 +1,9 @@
 /** An index `ON JSON` finds and deletes only what TYPE calls a document. */
-import { expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
+import { LOT_DOCUMENTS } from '../../../src/kinds/search/drop_documents.ts';
+import { GroupTime } from '../../../src/replica/group_time.ts';
 import { type ShardClient, ShardRig } from '../../shards/rig.ts';
 
 const CREATE = 'FT.CREATE all ON JSON SCHEMA $.a AS a NUMERIC';
@@ -79,4 +81,47 @@ it.each([
   );
   client.pipeline('MEMBER FINISHUPGRADE', ...drop);
   expect(client.pipeline('FT._LIST', 'DBSIZE')).toEqual([[], 90]);
+});
+
+/** A node whose upgrade is held, with one document and so many strings in the index `all`. */
+function heldWith(strings: number, shards = 1): ShardClient {
+  const rig = new ShardRig(1, { holdRevision: OLDEST_PEER_REVISION, store: {}, log: {} });
+  if (shards > 1) rig.operate(`SHARD SPLIT INTO ${shards}`);
+  const client = rig.client();
+  const sets = Array.from({ length: strings }, (_none, at) => `SET ${at} {"a":1}`);
+  client.pipeline(CREATE, 'JSON.SET doc $ {"a":1}', ...sets);
+  return client;
+}
+
+it('the lots of a drop spare the strings before the first tick of the finished upgrade', () => {
+  const client = heldWith(LOT_DOCUMENTS + 1);
+  const ticks = vi.spyOn(GroupTime.prototype, 'review').mockReturnValue();
+  onTestFinished(() => ticks.mockRestore());
+  client.ask('MEMBER FINISHUPGRADE');
+  expect(client.pipeline('FT.DROPINDEX all DD', 'DBSIZE')).toEqual(['OK', LOT_DOCUMENTS + 1]);
+});
+
+describe.each([1, 2])('while an upgrade of %i shards is held', (shards) => {
+  it('a drop of JSON documents is refused, unless a transaction deletes them by name', () => {
+    const client = heldWith(9, shards);
+    expect(client.pipeline('FT.DROPINDEX all DD', 'DBSIZE')).toEqual([
+      expect.stringMatching(/might delete strings.*finish the upgrade first/),
+      10,
+    ]);
+    client.pipeline('MULTI', 'SET new {"a":1}', 'FT.DROPINDEX all DD', 'EXEC');
+    expect(client.pipeline('FT._LIST', 'EXISTS doc', 'DBSIZE')).toEqual([[], 0, 10]);
+  });
+
+  it('a drop of hashes works, and its repeat is not refused for a new index of that name', () => {
+    const client = heldWith(0, shards);
+    const drop = `SESSION DO ${client.ask('SESSION OPEN')} 1 FT.DROPINDEX i DD`;
+    client.pipeline('FT.CREATE i SCHEMA a NUMERIC', 'HSET h a 1');
+    expect(client.pipeline(drop, CREATE.replace('all', 'i'), drop, 'KEYS *', 'FT.DROPINDEX no DD')).toEqual([
+      'OK',
+      'OK',
+      'OK',
+      ['doc'],
+      expect.stringMatching(/Unknown index name/i),
+    ]);
+  });
 });

@@ -17,7 +17,8 @@ import type { Line } from './line.ts';
 import type { Sendable } from './sendable.ts';
 
 /** Refusals that a client's own mistake causes. */
-const NEEDS_NO_FAULT = /NOSCRIPT|CROSSSLOT|no backup is open|nothing is marked|does not know that history/;
+const NEEDS_NO_FAULT =
+  /NOSCRIPT|CROSSSLOT|no backup is open|nothing is marked|does not know that history|might delete strings/;
 
 const SESSION_IDLE_MS = '100000';
 const ESCAPES: Readonly<Record<string, string | undefined>> = {
