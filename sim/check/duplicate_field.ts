@@ -1,4 +1,5 @@
 /** Finds duplicate fields in JSON. `JSON.parse` silently keeps the last one, which would hide an ambiguous line. */
+import { endOfString } from '../../src/codec/json_tokens.ts';
 
 /** An object or a list that is still open. */
 interface OpenContainer {
@@ -49,13 +50,6 @@ export function duplicateField(json: string): string | null {
     }
   }
   return null;
-}
-
-/** The position after the closing quote of the string that starts at `start`. */
-export function endOfString(json: string, start: number): number {
-  let at = start + 1;
-  while (json[at] !== '"') at += json[at] === '\\' ? 2 : 1;
-  return at + 1;
 }
 
 function pathOf(open: readonly OpenContainer[]): string {

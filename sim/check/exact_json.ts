@@ -1,5 +1,5 @@
 /** Parses one record of a history as JSON, without rounding its numbers and without dropping a duplicate field. */
-import { duplicateField, endOfString } from './duplicate_field.ts';
+import { duplicateField } from './duplicate_field.ts';
 import { HistoryFileError, type Place } from './history_field.ts';
 import { DIGITS_SAFE, numberOf } from './long_number.ts';
 
@@ -9,8 +9,9 @@ const MANY_DIGITS = new RegExp(`[\\d.]{${DIGITS_SAFE + 1}}`);
 export function parseExactJson(text: string, place: number | Place): unknown {
   let json: unknown;
   try {
-    json = JSON.parse(text);
+    json = JSON.parse(text, MANY_DIGITS.test(text) ? exactly : undefined);
   } catch (error) {
+    if (error instanceof RangeError) throw new HistoryFileError(place, '', 'is nested too deep');
     if (/^[^{]*\s:(invoke|ok|fail|info)\s/.test(text)) {
       throw new HistoryFileError(
         place,
@@ -24,36 +25,9 @@ export function parseExactJson(text: string, place: number | Place): unknown {
   }
   const twice = duplicateField(text);
   if (twice !== null) throw new HistoryFileError(place, twice, 'is there twice');
-  // In Node 20, JSON.parse does not show a number's source. A second parse, with the numbers in quotes, does.
-  if (MANY_DIGITS.test(text)) restoreNumbers(json, JSON.parse(quoteNumbers(text)));
   return json;
 }
 
-/** @param json Must be valid JSON. */
-function quoteNumbers(json: string): string {
-  const tokens = /"|-?\d[\d.eE+-]*/g;
-  let quoted = '';
-  let copied = 0;
-  for (let token = tokens.exec(json); token !== null; token = tokens.exec(json)) {
-    if (token[0] === '"') tokens.lastIndex = endOfString(json, token.index);
-    else {
-      quoted += `${json.slice(copied, token.index)}"${token[0]}"`;
-      copied = tokens.lastIndex;
-    }
-  }
-  return quoted + json.slice(copied);
-}
-
-/** Replaces the numbers in `json` by what `quoted` has in the same places. */
-function restoreNumbers(json: unknown, quoted: unknown): void {
-  const open = [[json, quoted]];
-  for (let pair = open.pop(); pair !== undefined; pair = open.pop()) {
-    const [parent, twin] = pair;
-    if (typeof parent !== 'object' || parent === null) continue;
-    for (const [name, value] of Object.entries(parent)) {
-      const source: unknown = Reflect.get(Object(twin), name);
-      if (typeof value === 'number') Reflect.set(parent, name, numberOf(String(source)));
-      else if (typeof value === 'object') open.push([value, source]);
-    }
-  }
+function exactly(_name: string, value: unknown, context?: { source?: string }): unknown {
+  return typeof value === 'number' ? numberOf(String(context?.source)) : value;
 }

@@ -27,7 +27,7 @@ export async function loadLab(file: string): Promise<LabSource> {
   }
 }
 
-/** TypeScript is compiled by the project's own `tsx`, or else by Node from version 22.18 on. */
+/** TypeScript is compiled by the project's own `tsx`, or else by Node. */
 async function importFile(url: string): Promise<{ default?: unknown }> {
   const tsx = /\.[cm]?tsx?$/.test(url) ? findTsx(url) : null;
   if (tsx !== null) {

@@ -3,9 +3,6 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { HEAP_GROWTH } from '../server/options/memory_plan.ts';
 
-/** Node 24 and 26. A V8 that lacks a flag would print an error. */
-const HAS_RECENT_FLAGS = ['13.6.', '14.6.'].some((release) => process.versions.v8.startsWith(release));
-
 /**
  * V8 counts buffers as heap growth when it schedules full collections. A node's heap starts at about 12 MB, and its sockets
  * allocate that much in a fraction of a second. With V8's default, a busy follower would run five full collections a second.
@@ -18,7 +15,7 @@ export function spaceOutCollections(): void {
 
 /** A few health checks and a full collection could otherwise make every later session a dictionary: see `base/object_layout.ts`. */
 export function keepObjectsFast(): void {
-  if (HAS_RECENT_FLAGS) setFlagsFromString('--fast-properties-soft-limit=128');
+  setFlagsFromString('--fast-properties-soft-limit=128');
 }
 
 /**
@@ -29,18 +26,16 @@ export function allocateYoung(): void {
   setFlagsFromString('--no-allocation-site-pretenuring');
 }
 
-/** Node 24 and 26 also run full collections for new buffers alone. On Node 24 that is a fifth of the cost of large writes. */
+/** V8 also runs full collections for new buffers alone. That is up to a fifth of the cost of large writes. */
 function letBuffersGrow(size: 'small' | 'fast'): void {
-  if (HAS_RECENT_FLAGS)
-    setFlagsFromString(`--${size === 'small' ? 'no-' : ''}external-memory-accounted-in-global-limit`);
+  setFlagsFromString(`--${size === 'small' ? 'no-' : ''}external-memory-accounted-in-global-limit`);
 }
 
 /**
- * From Node 24 on, V8 grows its young generation to 128 MiB, which saves processor time. With `small`, full collections give that back, and
+ * V8 grows its young generation to 128 MiB, which saves processor time. With `small`, full collections give that back, and
  * the old generation grows in small steps.
  */
 export function sizeHeap(size: 'small' | 'fast'): void {
-  // On Node 20 the first flag also caps the young generation of threads that start later.
   setFlagsFromString(
     size === 'small' ? '--optimize-for-size' : '--no-optimize-for-size --max-semi-space-size=0',
   );

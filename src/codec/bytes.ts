@@ -56,7 +56,7 @@ export function utf8(text: string): Uint8Array {
 export function writeUtf8(text: string, target: Uint8Array): number {
   const { read, written } = encoder.encodeInto(text, target);
   if (read === text.length) return written;
-  // From Node 25.4 on, `encodeInto` may stop early in a target that fits exactly (nodejs/node#65994).
+  // Node's `encodeInto` may stop early in a target that fits exactly (nodejs/node#65994).
   const bytes = encoder.encode(text);
   target.set(bytes);
   return bytes.length;

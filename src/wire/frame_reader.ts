@@ -12,6 +12,7 @@ export const Feature = {
   ShardMap: 'shard-map',
   Relay: 'relay',
   RelayPieces: 'relay-pieces',
+  /** Only a node of the last release asks for this. `RelayPieces` covers writes too. */
   RelayWritePieces: 'relay-write-pieces',
   /** Every node has these two. A driver may ask for them all the same. */
   Collections: 'collections',

@@ -2,10 +2,8 @@
 import { afterEach, expect, it } from 'vitest';
 import { setRareProbe } from '../../src/base/rare.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
-import { utf8 } from '../../src/codec/bytes.ts';
-import { ask, RawDriver } from '../server/driver/raw_driver.ts';
 import { leaderOf } from '../server/failover_cases.ts';
-import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
+import { keyIn, type ShardClient } from '../shards/rig.ts';
 import { ProxyRig } from './rig.ts';
 
 const MIB = 1024 * 1024;
@@ -104,13 +102,4 @@ it('a value stays where its answer cannot be sent', () => {
   expect(rig.client().pipeline('MULTI', 'GETDEL k', 'EXEC')[2]).toEqual(TOO_LONG);
   expect(client.ask('EXISTS huge k')).toBe(2);
   expectNothingHeld(rig);
-});
-
-it('a proxy of the last release, which would refuse the answer if it lacks memory, leaves the value', () => {
-  const rig = new ShardRig(1);
-  const client = rig.client();
-  client.pipeline(...fill('k', LONG));
-  const proxy = new RawDriver(rig, 1, { features: ['relay', 'relay-pieces'] });
-  proxy.call(ask('relay', { input: utf8('GETDEL k\r\n') }, proxy.open()(0, 1)));
-  expect(client.ask('BITCOUNT k')).toBe(2);
 });

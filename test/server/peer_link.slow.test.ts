@@ -11,6 +11,8 @@ import { concatBytes } from '../../src/codec/bytes.ts';
 import { FrameReader } from '../../src/codec/frame.ts';
 import { silentLogger } from '../../src/io/logger.ts';
 import type { Connection } from '../../src/io/network.ts';
+import { nodeSecrets } from '../../src/io/node/secrets.ts';
+import { KeyExchange } from '../../src/server/peers/key_exchange.ts';
 import { type Answer, PeerAcceptor } from '../../src/server/peers/peer_acceptor.ts';
 import { PeerLink } from '../../src/server/peers/peer_link.ts';
 import {
@@ -42,6 +44,12 @@ function request(group: number, id: number): PeerFrame {
 
 function response(id: number): PeerFrame {
   return { kind: 'outcome', group: 1, id, results: [['ok']], refusal: null, isLast: true };
+}
+
+function keysOf(side: 'dialler' | 'acceptor'): KeyExchange {
+  const privateKey = nodeSecrets.random(32);
+  const own = { privateKey, key: nodeSecrets.publicKeyOf(privateKey), vouchers: [] };
+  return new KeyExchange(nodeSecrets, own, side, 2);
 }
 
 /** Node 1 has dialled node 2. */
@@ -94,6 +102,7 @@ class Pair {
       peer: 2,
       address: ADDRESS,
       hello: { ...HELLO, revision },
+      trust: { newExchange: () => keysOf('dialler'), trusts: (offer) => offer !== null, onRefused: () => {} },
       frameBytesMax: 1024,
       doubtMs: DOUBT_MS,
       onHeard: () => {},
@@ -130,6 +139,7 @@ class Pair {
 
   #accept(connection: Connection): void {
     const acceptor = new PeerAcceptor(connection, {
+      trust: { newExchange: () => keysOf('acceptor'), distrustOf: () => null, onRefused: () => {} },
       denialOf: () => null,
       onDenied: () => {},
       self: 2,

@@ -7,6 +7,8 @@ import { SimProcess } from '../../sim/env/process.ts';
 import { OLDEST_PEER_REVISION, PEER_REVISION } from '../../src/base/peer_revision.ts';
 import { concatBytes } from '../../src/codec/bytes.ts';
 import type { NodeOptions } from '../../src/server/node/node.ts';
+import { secretsOf } from '../../src/server/options/node_options.ts';
+import { KeyExchange } from '../../src/server/peers/key_exchange.ts';
 import {
   encodePeerFrame,
   type PeerFrame,
@@ -63,16 +65,21 @@ function helloFrom(rig: ServerRig, from: number): PeerFrame {
   };
 }
 
-/** Greets node 1 without a key, and returns the frames that come back, as they come. */
-function greet(rig: ServerRig, greeting: PeerFrame): PeerFrame[] {
+/** Greets node 1 without a key, or proves `keys`. Returns the other frames that come back, as they come. */
+function greet(rig: ServerRig, greeting: PeerFrame, keys?: KeyExchange): PeerFrame[] {
   const [reader, frames] = [new PeerFrameReader(1 << 20), [] as PeerFrame[]];
   const onData = (bytes: Uint8Array): void => {
     reader.push(bytes);
-    for (let frame = reader.next(); frame !== null; frame = reader.next()) frames.push(frame);
+    for (let frame = reader.next(); frame !== null; frame = reader.next()) {
+      if (frame.kind === 'key-proof')
+        send({ kind: 'key-proof', proof: keys.answer(frame.offer) }, { kind: 'ping' });
+      else frames.push(frame);
+    }
   };
-  rig
-    .dial(1, { onData, onClose: () => {} })
-    .write(concatBytes([PREAMBLE, ...[greeting, { kind: 'ping' } as const].map(encodePeerFrame)]));
+  const connection = rig.dial(1, { onData, onClose: () => {} });
+  const send = (...all: PeerFrame[]) => connection.write(concatBytes(all.map(encodePeerFrame)));
+  connection.write(PREAMBLE);
+  send({ ...greeting, offer: keys?.offer }, { kind: 'ping' });
   rig.run(300);
   return frames;
 }
@@ -134,7 +141,11 @@ describe('a cluster that needs a login', () => {
     const rig = started({
       logger: { log: (_level, event, fields) => events.push(`${event} ${fields?.peer}`) },
     });
-    const frames = greet(rig, helloFrom(rig, 4));
+    expect(greet(rig, helloFrom(rig, 4))).toMatchObject([{ why: 'node 4 has shown no key' }]);
+    const secrets = secretsOf(rig.machine(1).node.internals.shards.options);
+    const privateKey = secrets.random(32);
+    const own = { privateKey, key: secrets.publicKeyOf(privateKey), vouchers: [] };
+    const frames = greet(rig, helloFrom(rig, 4), new KeyExchange(secrets, own, 'dialler', 1));
     events.length = 0;
     lock(rig);
     expect(frames).toMatchObject([{ kind: 'pong' }, ...TURNED_AWAY]);

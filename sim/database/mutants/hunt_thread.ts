@@ -14,16 +14,14 @@ const LONG_MS = 5000;
 const LOOK_MS = 1000;
 const THREAD_BYTES = 2 ** 30;
 
-/**
- * A run is short, and takes thousands of functions a few times each. By V8's defaults, compiling them costs a third of a hunt.
- * Node 22 has the first V8 whose middle tier is on.
- */
-const COMPILER_FLAGS =
-  Number.parseInt(process.versions.node, 10) < 22
-    ? []
-    : ['--no-maglev-inlining', '--invocation-count-for-turbofan=100000', '--no-lazy-feedback-allocation'];
+/** A run is short, and takes thousands of functions a few times each. By V8's defaults, compiling them costs a third of a hunt. */
+const COMPILER_FLAGS = [
+  '--no-maglev-inlining',
+  '--invocation-count-for-turbofan=100000',
+  '--no-lazy-feedback-allocation',
+];
 
-/** Node 20 tells only the time and memory of the whole process, which these threads share. */
+/** They share the time and the memory of the process. */
 let busyThreads = 0;
 
 /** The thread hung or died. */

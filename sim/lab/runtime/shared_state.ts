@@ -57,7 +57,7 @@ export class SharedState {
   }
 }
 
-/** Node 24's own sets real immediates. */
+/** Node's own sets real immediates. */
 function streamOfBlob(this: Blob): ReadableStream {
   return new ReadableStream({
     pull: async (stream) => {

@@ -1,7 +1,7 @@
 /** Finds and compiles the files of applications. The results hold no state, so all processes and runs of a thread share them. */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import Module, { createRequire } from 'node:module';
+import { createRequire, stripTypeScriptTypes } from 'node:module';
 import { basename, dirname, extname, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
@@ -183,25 +183,11 @@ function packageType(folder: string): string | undefined {
 }
 
 function withoutTypes(text: string, file: string): string {
-  const strip: ((text: string, options?: object) => string) | undefined = Reflect.get(
-    Module,
-    'stripTypeScriptTypes',
-  );
-  if (strip === undefined)
-    throw codedError(
-      'ERR_UNKNOWN_FILE_EXTENSION',
-      `${file} is TypeScript: compile it first, or use Node 22.13 or newer`,
-    );
   try {
-    return strip(text);
+    return stripTypeScriptTypes(text);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    try {
-      // Enums and parameter properties need this mode, which moves lines. Node 26 no longer has it.
-      return strip(text, { mode: 'transform' });
-    } catch {
-      const advice = code === 'ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX' ? `: ${COMPILE_FIRST}` : '';
-      throw Object.assign(new SyntaxError(`${file}: ${message.trim()}${advice}`), { code });
-    }
+    const advice = code === 'ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX' ? `: ${COMPILE_FIRST}` : '';
+    throw Object.assign(new SyntaxError(`${file}: ${message.trim()}${advice}`), { code });
   }
 }

@@ -133,13 +133,12 @@ export class CutTaker {
   *take(isKnown: IsKnown = () => false, writes: Writes = 'may wait'): Steps<Cut | 'unchanged' | 'overtaken'> {
     const { clock } = this.#options;
     let beganAtMs = clock.monotonicMs();
-    let marked = yield* this.#mark(0);
+    const marked = yield* this.#mark();
     if (isKnown(marked.history, marked.entries)) return 'unchanged';
-    const isNear = marked.entries.length > 1 && marked.leaders[0].marked.value.takesCuts === true;
+    const isNear = marked.entries.length > 1;
     for (const [attempt, delayMs] of DELAYS_MS.entries()) {
       if (delayMs > 0 && writes === 'never wait') return 'overtaken';
       if (attempt > 0) beganAtMs = clock.monotonicMs();
-      if (attempt > 0 && !isNear) marked = yield* this.#mark(delayMs);
       const { history, leaders } = marked;
       const { entries, answers } = isNear
         ? yield* this.#cutAtLeader(leaders, delayMs)
@@ -184,12 +183,12 @@ export class CutTaker {
     for (const { link } of [this.#seed, ...this.#members.values()]) link.close();
   }
 
-  *#mark(delayMs: number): Steps<{ history: string; leaders: Answered[]; entries: MarkedEntry[] }> {
+  *#mark(): Steps<{ history: string; leaders: Answered[]; entries: MarkedEntry[] }> {
     this.#followMembers();
     const fresh: Member[] = [];
     const asked = [this.#seed, ...this.#members.values()].filter(({ isBusy }) => !isBusy);
     for (const member of asked) {
-      this.#ask<Marked>(member, ['MARK', delayMs], (outcome) => {
+      this.#ask<Marked>(member, ['MARK', 0], (outcome) => {
         this.#onMarked(member, outcome);
         fresh.push(member);
       });

@@ -58,7 +58,7 @@ function hashOf(bytes: Uint8Array): number {
   return mix(hash);
 }
 
-/** The same hash. V8 inlines `hashOf` and then cannot optimise its running loop, which takes a second for 16 MiB on Node 24. */
+/** The same hash. V8 inlines `hashOf` and then cannot optimise its running loop, which takes a second for 16 MiB. */
 function hashOfLong(bytes: Uint8Array): number {
   const { length } = bytes;
   let hash = FNV_BASIS;

@@ -43,8 +43,6 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
   'FT.ALIASADD': 'the search alias',
   'FT.SYNUPDATE': 'a group of synonyms of the search index',
 };
-/** How a node refuses FT.SYNDUMP where no index can have synonyms: in the last release, and during the upgrade from it. */
-const NO_SYNONYMS = /unknown command|upgrade all nodes first|finish the upgrade first/;
 
 export const SEARCH_EXCHANGE: DefinitionExchange = {
   marker: MARKER,
@@ -78,10 +76,9 @@ function* exportAll(_bucket: string, prefix: Uint8Array): Exporting {
 export function* exportSynonyms(name: string): Exporting {
   const [reply] = yield { send: [['FT.SYNDUMP', name]] };
   if (reply.type === 'error') {
-    if (!NO_SYNONYMS.test(reply.text))
-      yield {
-        warning: `the synonyms of search index '${name}' are left out, because they cannot be read: ${reply.text}`,
-      };
+    yield {
+      warning: `the synonyms of search index '${name}' are left out, because they cannot be read: ${reply.text}`,
+    };
     return;
   }
   const pairs = itemsOf(reply).flatMap((word, at, items) =>

@@ -319,7 +319,7 @@ export class Listeners {
       return mismatch === null ? { why: NO_PROOF, reason: 'no-proof' } : { why: mismatch };
     }
     if (proved.isNode || (isHello && trust.recognizes(greeting.from, proved))) return null;
-    // A node that has joined by a login gets the users from its leader, which may be of a release without keys.
+    // A node that has joined by a login is not guarded before its leader has sent it the users.
     const awaitsUsers =
       options.login !== undefined &&
       options.members.length === 0 &&

@@ -263,7 +263,7 @@ export class PeerAcceptor implements ConnectionHandler {
   }
 
   #onKeyProof(keys: KeyExchange, greeting: Greeting, frame: PeerFrame): void {
-    // The dialler sends a ping with its hello.
+    // A dialler of the last release sends a ping with its hello.
     if (frame.kind === 'ping') return;
     this.#keys = null;
     if (frame.kind === 'key-proof' && keys.accepts(frame.proof)) {

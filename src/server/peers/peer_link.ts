@@ -2,7 +2,7 @@
  * The outbound connection to one peer: dials, sends the hello, batches frames, and redials with back-off. Frames for a
  * disconnected peer are dropped: Raft repeats its messages, and a forwarded request must fail rather than arrive late.
  *
- * A link that offers a key is up only after the peer's first answer, so that a stranger at the peer's address gets no frame.
+ * A link is up only after the peer has answered the hello with its own key, so that a stranger at the peer's address gets no frame.
  *
  * The link drops a connection after `PINGS_MAX` unanswered pings, because a half-open connection would swallow frames for
  * minutes. It counts pings instead of time, so a pause of this process does not count against the peer.
@@ -42,9 +42,8 @@ export interface PeerLinkOptions {
   readonly hello: Hello;
   /** Absent if this node does not prove a cluster secret. */
   readonly newExchange?: (() => SecretExchange) | undefined;
-  /** Without it, the link offers no key and does not check the peer's. */
-  readonly trust?: {
-    newExchange(): KeyExchange | null;
+  readonly trust: {
+    newExchange(): KeyExchange;
     /** @param offer The one whose key the peer has proved, or null. */
     trusts(offer: Offer | null): boolean;
     onRefused(reason: RefusalReason): void;
@@ -263,30 +262,30 @@ export class PeerLink {
 
   #greet(...before: Uint8Array[]): void {
     const { hello, trust } = this.#options;
-    this.#keys = trust?.newExchange() ?? null;
-    const greeting = encodePeerFrame(this.#keys === null ? hello : { ...hello, offer: this.#keys.offer });
-    // The pong will confirm that the peer has admitted this node.
-    this.#connection?.write(concatBytes([...before, greeting, PING]));
-    if (this.#keys === null) this.#goUp();
-    else this.#setTimer(DIAL_MS, this.#giveUpDialling);
+    this.#keys = trust.newExchange();
+    this.#connection?.write(concatBytes([...before, encodePeerFrame({ ...hello, offer: this.#keys.offer })]));
+    this.#setTimer(DIAL_MS, this.#giveUpDialling);
   }
 
-  /** Handles the answer to the hello: a proof, or a pong. Returns false if the connection has ended. */
+  /** Handles the answer to the hello, which must be the peer's key. Returns false if the connection has ended. */
   #onFirstAnswer(keys: KeyExchange, frame: PeerFrame): boolean {
     const offer = frame.kind === 'key-proof' ? frame.offer : undefined;
     const proof = offer === undefined ? null : keys.answer(offer);
     if (frame.kind === 'key-proof' && keys.accepts(frame.proof)) this.#proved = offer ?? null;
     if (!this.#isTrusted()) return false;
-    if (proof !== null)
-      this.#connection?.write(concatBytes([encodePeerFrame({ kind: 'key-proof', proof }), PING]));
-    if (frame.kind === 'pong' && !this.#accepts(frame.revision)) return false;
-    if (proof !== null || frame.kind === 'pong') this.#goUp();
+    if (proof === null) {
+      this.#drop(null);
+      return false;
+    }
+    // The pong will confirm that the peer has admitted this node.
+    this.#connection?.write(concatBytes([encodePeerFrame({ kind: 'key-proof', proof }), PING]));
+    this.#goUp();
     return true;
   }
 
   /** Ends the connection if the peer is not trusted, and tells it why. */
   #isTrusted(): boolean {
-    if (this.#options.trust?.trusts(this.#proved) !== false) return true;
+    if (this.#options.trust.trusts(this.#proved)) return true;
     const connection = this.#connection;
     this.#failure = DIALLED_HAS_NO_PROOF;
     connection?.write(
@@ -329,7 +328,7 @@ export class PeerLink {
         frame.reason !== undefined &&
         (this.#isUp || frame.reason === 'no-proof')
       )
-        this.#options.trust?.onRefused(frame.reason);
+        this.#options.trust.onRefused(frame.reason);
       if (frame.kind === 'pong' && !this.#accepts(frame.revision)) return;
       if (frame.kind === 'turned-away') this.#failure = frame.why;
       else this.#onAnswered();

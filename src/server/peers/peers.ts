@@ -352,6 +352,7 @@ export class Peers {
     }
     const tooOld = this.#revisionRefusal(from, (report && outdatedRevision(report)) ?? revision);
     if (tooOld !== null) return temporaryRefusal(tooOld);
+    if (proved.offer === null) return temporaryRefusal(`node ${from} has shown no key`);
     const member = this.#known().find((one) => one.id === from);
     // The configuration records the identity of members that joined later. For founding members, ask the registry.
     const known =
@@ -364,7 +365,7 @@ export class Peers {
     const isFirstMeeting = member !== undefined && !this.trust.keyring.keys.has(from);
     if (this.trust.isWary && !isFirstMeeting && !this.trust.recognizes(from, proved))
       return temporaryRefusal(WARY);
-    if (member !== undefined && proved.offer !== null) this.trust.record(from, proved.offer.key);
+    if (member !== undefined) this.trust.record(from, proved.offer.key);
     if (known === null && member !== undefined && identity !== 0) {
       this.#identities.note(from, identity);
       return { why: 'its identity is being written down', holds: 'for-a-moment' };

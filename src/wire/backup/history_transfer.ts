@@ -34,8 +34,6 @@ export interface Marked {
   /** The groups of which the node has a usable replica that votes or leads. */
   readonly hosted: readonly GroupId[];
   readonly led: readonly MarkedEntry[];
-  /** All members know CUT. */
-  readonly takesCuts?: boolean;
 }
 
 /** The answer to CONFIRM. */

@@ -82,8 +82,10 @@ describe('values in a history', () => {
 
   it('are refused past their limits, and where a list would be taken for a string', () => {
     const deep = `${'['.repeat(20_000)}1234567890123456789${']'.repeat(20_000)}`;
-    expect(() => parseHistory(write(deep))).toThrow('line 1: op.value is nested more than 200 deep');
-    expect(() => parseHistory(write('1', deep))).toThrow('line 1: call is not a number');
+    expect(() => parseHistory(write(deep))).toThrow(/^line 1\b.* is nested too deep/);
+    expect(() => parseHistory(write(deep.slice(19_700, -19_700)))).toThrow(
+      'op.value is nested more than 200 deep',
+    );
     expect(() => parseHistory(write('9'.repeat(1001)))).toThrow(
       'op.value has a number of more than 1000 digits',
     );

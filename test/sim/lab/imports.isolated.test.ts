@@ -1,6 +1,5 @@
 /** What the packages of an application need from its process, and what a lab can do about the rest. */
 import { utimesSync } from 'node:fs';
-import Module from 'node:module';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Lab } from '../../../sim/lab/lab.ts';
@@ -210,15 +209,13 @@ describe('`modules`', () => {
 });
 
 describe('TypeScript', () => {
-  const canTransform = 'stripTypeScriptTypes' in Module && Number.parseInt(process.versions.node, 10) < 26;
-
-  it('has enums and parameter properties where Node can compile them, and else gets advice', async () => {
+  it('gets advice for enums and parameter properties', async () => {
     const app = written({
       'main.mts':
         'enum Size { Large = 3 } class Box { constructor(readonly size: Size) {} } console.log(new Box(Size.Large).size)',
     });
-    const { stdout, failure } = await played({ processes: { app } });
-    expect(failure?.message ?? stdout[0]).toMatch(canTransform ? /^3$/ : /main.mts.*compile it first/s);
+    const { failure } = await played({ processes: { app } });
+    expect(failure?.message).toMatch(/main.mts.*compile it first/s);
   });
 
   it('gets advice for decorators', async () => {

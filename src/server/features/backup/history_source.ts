@@ -87,7 +87,6 @@ export class HistorySource {
         .filter(isServing)
         .map(({ group }) => group),
       led,
-      takesCuts: true,
     });
   }
 

@@ -358,7 +358,6 @@ export class Relay extends FramedCall implements LongAnswerSender {
 
   /** Unlike a read, a write cannot try a whole answer first: its lane would keep the refusal. */
   #allowPieces(write: PointWrite): void {
-    if (!this.#relays.takesWritePieces) return;
     const marked = inPiecesIfLong(write);
     if (marked === write) return;
     this.requests = [{ oldBytesMax: OLD_BYTES_MAX, ...marked } as Request];

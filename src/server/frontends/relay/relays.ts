@@ -15,8 +15,6 @@ export class Relays {
   readonly longResponses: LongResponses;
   /** False if the proxy takes only whole replies. */
   readonly takesPieces: boolean;
-  /** False if the proxy takes the reply to a write only whole. */
-  readonly takesWritePieces: boolean;
   /** The long replies that are being sent, each with the function that fetches its next piece. */
   readonly longReplies = new Map<LongAnswerRest, () => void>();
   /** It leads to a call of `pump`. */
@@ -33,7 +31,6 @@ export class Relays {
     this.executor = executor;
     this.longResponses = longResponses;
     this.takesPieces = features.includes(Feature.RelayPieces);
-    this.takesWritePieces = features.includes(Feature.RelayWritePieces);
     this.send = send;
   }
 
