@@ -142,31 +142,27 @@ async function measureCrowd({ languages, seconds }: Plan): Promise<Table> {
 }
 
 async function measureFailover({ languages, rounds, seconds }: Plan): Promise<Table> {
-  const cluster = await ProcessCluster.start();
-  try {
-    const runs = languages.map((language) => async () => {
-      const leader = await cluster.leader();
-      const order = { client: 'driver', ports: cluster.ports, callers: CALLERS, seconds } as const;
-      const report = await runLoad(language, order, async () => {
-        await pause(KILL_AFTER_MS);
-        await cluster.end(leader, 'SIGKILL');
-      });
-      cluster.start(leader);
-      await caughtUp(cluster, leader);
-      return report;
+  await using cluster = await ProcessCluster.start();
+  const runs = languages.map((language) => async () => {
+    const leader = await cluster.leader();
+    const order = { client: 'driver', ports: cluster.ports, callers: CALLERS, seconds } as const;
+    const report = await runLoad(language, order, async () => {
+      await pause(KILL_AFTER_MS);
+      await cluster.end(leader, 'SIGKILL');
     });
-    const rows = (await inTurns('failover', runs, rounds)).map((reports, at) => {
-      const longestMs = reports.map((report) => report.longestMs);
-      const figures = [median(longestMs), Math.max(...longestMs), errorsOf(reports)];
-      return [languages[at].name, ...figures.map((figure) => figure.toFixed(0)), 'under 1000 ms, no error'];
-    });
-    return [
-      ['the leader is killed in each round', 'longest call, median ms', 'worst ms', 'errors', 'aim'],
-      ...rows,
-    ];
-  } finally {
-    await cluster.stop();
-  }
+    cluster.start(leader);
+    await caughtUp(cluster, leader);
+    return report;
+  });
+  const rows = (await inTurns('failover', runs, rounds)).map((reports, at) => {
+    const longestMs = reports.map((report) => report.longestMs);
+    const figures = [median(longestMs), Math.max(...longestMs), errorsOf(reports)];
+    return [languages[at].name, ...figures.map((figure) => figure.toFixed(0)), 'under 1000 ms, no error'];
+  });
+  return [
+    ['the leader is killed in each round', 'longest call, median ms', 'worst ms', 'errors', 'aim'],
+    ...rows,
+  ];
 }
 
 /**

@@ -52,26 +52,22 @@ async function compareRates(rounds: number): Promise<void> {
 }
 
 async function compareTags(rounds: number): Promise<void> {
-  const cluster = await ProcessCluster.start();
-  try {
-    await cluster.leader();
-    await cluster.split(SHARDS);
-    const { ports } = cluster;
-    const server: Server = {
-      ports,
-      pids: ports.map((port) => cluster.pidOf(port)),
-      stop: () => cluster.stop(),
-    };
-    const rows = ['{bull}', 'bull'].map((prefix) => ({
-      name: `prefix ${prefix}`,
-      run: () => measure(server, () => runJobs(ports[0], JOBS, { prefix })),
-    }));
-    for (const { run } of rows) await run();
-    const line = lineOf(`BullMQ, ${SHARDS} shards`, await measureInTurns(rows, rounds));
-    process.stdout.write(formatTable([['jobs a second', 'with a tag', 'without', 'ratio'], line]));
-  } finally {
-    await cluster.stop();
-  }
+  await using cluster = await ProcessCluster.start();
+  await cluster.leader();
+  await cluster.split(SHARDS);
+  const { ports } = cluster;
+  const server: Server = {
+    ports,
+    pids: ports.map((port) => cluster.pidOf(port)),
+    stop: () => cluster.stop(),
+  };
+  const rows = ['{bull}', 'bull'].map((prefix) => ({
+    name: `prefix ${prefix}`,
+    run: () => measure(server, () => runJobs(ports[0], JOBS, { prefix })),
+  }));
+  for (const { run } of rows) await run();
+  const line = lineOf(`BullMQ, ${SHARDS} shards`, await measureInTurns(rows, rounds));
+  process.stdout.write(formatTable([['jobs a second', 'with a tag', 'without', 'ratio'], line]));
 }
 
 function lineOf(name: string, [first, second]: readonly { readonly rate: number }[]): string[] {

@@ -27,90 +27,86 @@ export const benchRebuild = new Command('rebuild')
   .argument('[MB]', 'the size of the data', positive, STATE_MB)
   .action(async (megabytes) => {
     const stateBytes = megabytes * MB;
-    const cluster = await ProcessCluster.start();
-    try {
-      const leader = await cluster.leader();
-      await cluster.allAnswer();
-      await fill(leader, stateBytes);
-      const [lost = 0, other = 0] = cluster.ports.filter((port) => port !== leader);
-      // Flushes and compacts first, so that this work is not measured.
-      for (const port of cluster.ports) await command(port, 'MERGE');
-      const load = new SteadyLoad({
-        ports: [leader, other],
-        writers: WRITERS,
-        valueBytes: VALUE_BYTES,
-        keys: KEYS,
-      });
-      const logged = cluster.log.length;
-      load.start();
-      await new Promise((resolve) => setTimeout(resolve, IDLE_MS / 5));
-      const idleFrom = performance.now();
-      process.stderr.write('measuring writes with nothing else under way\n');
-      await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
+    await using cluster = await ProcessCluster.start();
+    const leader = await cluster.leader();
+    await cluster.allAnswer();
+    await fill(leader, stateBytes);
+    const [lost = 0, other = 0] = cluster.ports.filter((port) => port !== leader);
+    // Flushes and compacts first, so that this work is not measured.
+    for (const port of cluster.ports) await command(port, 'MERGE');
+    const load = new SteadyLoad({
+      ports: [leader, other],
+      writers: WRITERS,
+      valueBytes: VALUE_BYTES,
+      keys: KEYS,
+    });
+    const logged = cluster.log.length;
+    load.start();
+    await new Promise((resolve) => setTimeout(resolve, IDLE_MS / 5));
+    const idleFrom = performance.now();
+    process.stderr.write('measuring writes with nothing else under way\n');
+    await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
 
-      const id = 1 + cluster.ports.indexOf(lost);
-      // Leadership may have moved on a busy machine. This benchmark must lose a follower.
-      if ((await cluster.leader()) === lost) {
-        await cluster.member(leader, 'transfer', String(1 + cluster.ports.indexOf(leader)));
-        await eventually('another leader', 10_000, async () =>
-          (await cluster.leader()) === leader ? true : null,
-        );
-      }
-      const idleTo = performance.now();
-      await cluster.end(lost, 'SIGKILL');
-      rmSync(`${cluster.directory}/node-${lost}`, { recursive: true });
-      process.stderr.write(await cluster.member(leader, 'remove', String(id)));
-      cluster.join(lost, leader);
-      const file = `${cluster.directory}/node-${lost}/snapshot`;
-      const startedAt = await eventually('the first bytes of the snapshot', 60_000, async () =>
-        sizeOf(file) > 0 ? performance.now() : null,
+    const id = 1 + cluster.ports.indexOf(lost);
+    // Leadership may have moved on a busy machine. This benchmark must lose a follower.
+    if ((await cluster.leader()) === lost) {
+      await cluster.member(leader, 'transfer', String(1 + cluster.ports.indexOf(leader)));
+      await eventually('another leader', 10_000, async () =>
+        (await cluster.leader()) === leader ? true : null,
       );
-      process.stderr.write('the snapshot is fetched\n');
-      let bytes = 0;
-      let fetchedAt = startedAt;
-      const installedAt = await eventually('the installed snapshot', 600_000, async () => {
-        const size = sizeOf(file);
-        if (size > bytes) fetchedAt = performance.now();
-        bytes = Math.max(bytes, size);
-        return cluster.log.includes('snapshot-installed') ? performance.now() : null;
-      });
-      await eventually('the vote of the new node', 60_000, async () => {
-        return (await cluster.info(leader))?.get('voters')?.split(' ').length === 3 ? true : null;
-      });
-      const votesAt = performance.now();
-      await load.stop();
-      const changes = cluster.log
-        .slice(logged)
-        .split('\n')
-        .filter((line) => line.includes('leader-known'));
-      for (const line of changes) process.stderr.write(`${line}\n`);
-      const idle = load.latenciesBetween(idleFrom, idleTo);
-      const fetching = load.latenciesBetween(startedAt, fetchedAt);
-      const rebuilding = load.latenciesBetween(startedAt, installedAt);
-      const row = (name: string, latencies: readonly number[], ms: number): string[] => [
-        name,
-        (latencies.length / (ms / 1000)).toFixed(0),
-        percentile(latencies, 0.5).toFixed(1),
-        percentile(latencies, 0.99).toFixed(1),
-        `${(percentile(latencies, 0.99) / percentile(idle, 0.99)).toFixed(2)}x`,
-      ];
-      process.stdout.write(
-        formatTable([
-          [`${WRITERS} writers, 100-byte values`, 'writes/s', 'p50 ms', 'p99 ms', 'p99 of idle'],
-          row('nothing else', idle, idleTo - idleFrom),
-          row('while the snapshot is fetched', fetching, fetchedAt - startedAt),
-          row('until it is installed', rebuilding, installedAt - startedAt),
-        ]),
-      );
-      const rate = (ms: number): string => `${(bytes / MB / (ms / 1000)).toFixed(0)} MB/s`;
-      process.stdout.write(
-        `${(bytes / MB).toFixed(0)} MB fetched in ${seconds(fetchedAt - startedAt)} (${rate(fetchedAt - startedAt)}), ` +
-          `installed after ${seconds(installedAt - startedAt)} (${rate(installedAt - startedAt)}), ` +
-          `a voter after ${seconds(votesAt - startedAt)}; ${load.failures} writes failed\n`,
-      );
-    } finally {
-      await cluster.stop();
     }
+    const idleTo = performance.now();
+    await cluster.end(lost, 'SIGKILL');
+    rmSync(`${cluster.directory}/node-${lost}`, { recursive: true });
+    process.stderr.write(await cluster.member(leader, 'remove', String(id)));
+    cluster.join(lost, leader);
+    const file = `${cluster.directory}/node-${lost}/snapshot`;
+    const startedAt = await eventually('the first bytes of the snapshot', 60_000, async () =>
+      sizeOf(file) > 0 ? performance.now() : null,
+    );
+    process.stderr.write('the snapshot is fetched\n');
+    let bytes = 0;
+    let fetchedAt = startedAt;
+    const installedAt = await eventually('the installed snapshot', 600_000, async () => {
+      const size = sizeOf(file);
+      if (size > bytes) fetchedAt = performance.now();
+      bytes = Math.max(bytes, size);
+      return cluster.log.includes('snapshot-installed') ? performance.now() : null;
+    });
+    await eventually('the vote of the new node', 60_000, async () => {
+      return (await cluster.info(leader))?.get('voters')?.split(' ').length === 3 ? true : null;
+    });
+    const votesAt = performance.now();
+    await load.stop();
+    const changes = cluster.log
+      .slice(logged)
+      .split('\n')
+      .filter((line) => line.includes('leader-known'));
+    for (const line of changes) process.stderr.write(`${line}\n`);
+    const idle = load.latenciesBetween(idleFrom, idleTo);
+    const fetching = load.latenciesBetween(startedAt, fetchedAt);
+    const rebuilding = load.latenciesBetween(startedAt, installedAt);
+    const row = (name: string, latencies: readonly number[], ms: number): string[] => [
+      name,
+      (latencies.length / (ms / 1000)).toFixed(0),
+      percentile(latencies, 0.5).toFixed(1),
+      percentile(latencies, 0.99).toFixed(1),
+      `${(percentile(latencies, 0.99) / percentile(idle, 0.99)).toFixed(2)}x`,
+    ];
+    process.stdout.write(
+      formatTable([
+        [`${WRITERS} writers, 100-byte values`, 'writes/s', 'p50 ms', 'p99 ms', 'p99 of idle'],
+        row('nothing else', idle, idleTo - idleFrom),
+        row('while the snapshot is fetched', fetching, fetchedAt - startedAt),
+        row('until it is installed', rebuilding, installedAt - startedAt),
+      ]),
+    );
+    const rate = (ms: number): string => `${(bytes / MB / (ms / 1000)).toFixed(0)} MB/s`;
+    process.stdout.write(
+      `${(bytes / MB).toFixed(0)} MB fetched in ${seconds(fetchedAt - startedAt)} (${rate(fetchedAt - startedAt)}), ` +
+        `installed after ${seconds(installedAt - startedAt)} (${rate(installedAt - startedAt)}), ` +
+        `a voter after ${seconds(votesAt - startedAt)}; ${load.failures} writes failed\n`,
+    );
   });
 
 async function fill(port: number, stateBytes: number): Promise<void> {

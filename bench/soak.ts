@@ -54,17 +54,13 @@ export const benchSoak = new Command('soak')
   )
   .action(async ({ minutes, load, interval }) => {
     const turn = LOADS[load];
-    const cluster = await ProcessCluster.prepare();
-    try {
-      for (const port of cluster.ports) cluster.start(port, ['--import', PROBE, ...ProcessCluster.program]);
-      const leader = await cluster.leader();
-      printLine(COLUMNS);
-      for (let seconds = interval; seconds < 60 * minutes + interval; seconds += interval)
-        printLine([String(seconds), ...(await measureInterval(cluster, leader, turn, interval))]);
-      process.stdout.write(`\n${await measureRestart(cluster, leader, turn)}\n`);
-    } finally {
-      await cluster.stop();
-    }
+    await using cluster = await ProcessCluster.prepare();
+    for (const port of cluster.ports) cluster.start(port, ['--import', PROBE, ...ProcessCluster.program]);
+    const leader = await cluster.leader();
+    printLine(COLUMNS);
+    for (let seconds = interval; seconds < 60 * minutes + interval; seconds += interval)
+      printLine([String(seconds), ...(await measureInterval(cluster, leader, turn, interval))]);
+    process.stdout.write(`\n${await measureRestart(cluster, leader, turn)}\n`);
   });
 
 function collectionWrites() {

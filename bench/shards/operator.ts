@@ -8,14 +8,10 @@ const SETTLE_MS = 300_000;
 
 /** The reply as text. Rejects on an error. */
 export async function ask(port: number, [verb, ...args]: readonly string[]): Promise<string> {
-  const client = await Client.connect({ host: '127.0.0.1', port });
-  try {
-    const reply = await client.command(verb, ...args);
-    if (reply.type === 'error') throw new Error(`${verb}: ${reply.text}`);
-    return reply.type === 'bulk' && reply.value !== null ? fromUtf8(reply.value) : '';
-  } finally {
-    client.close();
-  }
+  using client = await Client.connect({ host: '127.0.0.1', port });
+  const reply = await client.command(verb, ...args);
+  if (reply.type === 'error') throw new Error(`${verb}: ${reply.text}`);
+  return reply.type === 'bulk' && reply.value !== null ? fromUtf8(reply.value) : '';
 }
 
 export class Operator {

@@ -60,6 +60,10 @@ export class ClusterLink {
     this.#link.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   async #send(words: readonly string[], givesUp: (attempt: Attempt) => boolean): Promise<string> {
     const attempt = await new Promise<Attempt>((done, fail) =>
       this.#link.retry(

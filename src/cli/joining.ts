@@ -73,26 +73,21 @@ function timeoutMessage(why: string): string {
 
 /** @throws RetryableError, or EnvelopeError if a retry cannot help. */
 async function attempt({ identity, via, self, access }: JoinRequest): Promise<Membership> {
-  const client = await Client.connect(via, access).catch(throwAsRetryable);
-  const timer = setTimeout(() => client.close(), ATTEMPT_MS);
-  try {
-    const info = await client.command('INFO').catch(throwAsRetryable);
-    if (info.type === 'error') throw refusal(info);
-    const text = textOf(info);
-    const cluster = Number(/^cluster:(\d+)\r?$/m.exec(text)?.[1]);
-    if (!Number.isSafeInteger(cluster)) {
-      throw new EnvelopeError('USAGE', `${formatAddress(via)} does not say to which cluster it belongs`);
-    }
-    assertReachable(self, /^leader_address:(.+?)\r?$/m.exec(text)?.[1] ?? '');
-    const words = ['MEMBER', 'ADD', storedAddress(self), String(identity)];
-    // Delay any stop until the reply arrives. Otherwise the node could be a member without knowing it.
-    const reply = await postponeStop(client.command(...words)).catch(throwAsRetryable);
-    if (reply.type !== 'integer') throw refusal(reply);
-    return { node: reply.value, cluster };
-  } finally {
-    clearTimeout(timer);
-    client.close();
+  using client = await Client.connect(via, access).catch(throwAsRetryable);
+  using _timer = setTimeout(() => client.close(), ATTEMPT_MS);
+  const info = await client.command('INFO').catch(throwAsRetryable);
+  if (info.type === 'error') throw refusal(info);
+  const text = textOf(info);
+  const cluster = Number(/^cluster:(\d+)\r?$/m.exec(text)?.[1]);
+  if (!Number.isSafeInteger(cluster)) {
+    throw new EnvelopeError('USAGE', `${formatAddress(via)} does not say to which cluster it belongs`);
   }
+  assertReachable(self, /^leader_address:(.+?)\r?$/m.exec(text)?.[1] ?? '');
+  const words = ['MEMBER', 'ADD', storedAddress(self), String(identity)];
+  // Delay any stop until the reply arrives. Otherwise the node could be a member without knowing it.
+  const reply = await postponeStop(client.command(...words)).catch(throwAsRetryable);
+  if (reply.type !== 'integer') throw refusal(reply);
+  return { node: reply.value, cluster };
 }
 
 /**

@@ -75,7 +75,7 @@ async function fetchTo(path: string, values: Values): Promise<string> {
 
 async function fetchBeside(base: string | null, path: string, values: Values): Promise<string> {
   const disk = offlineDisk();
-  const progress = new Progress(process.stderr);
+  using progress = new Progress(process.stderr);
   const options = {
     ...seamsFor(accessOf(values)),
     from: given('--node', parseAddress(String(values.node))),
@@ -91,16 +91,12 @@ async function fetchBeside(base: string | null, path: string, values: Values): P
       process.stderr.write(`trying again: ${message}\n`);
     },
   };
-  try {
-    const { positions, tables, bytes, fetchedBytes } = await runCopy(disk, { source: base, path }, (target) =>
-      fetchBackup(target, options),
-    );
-    const [{ index }, shards] = [positions[0], positions.length - 1];
-    const extent = shards === 0 ? `at revision ${index}` : `with ${counted(shards, 'shard')}`;
-    return `complete ${extent}, every checksum holds (${tables} tables, ${formatBytes(bytes)}; ${formatBytes(fetchedBytes)} fetched)\n`;
-  } finally {
-    progress.end();
-  }
+  const { positions, tables, bytes, fetchedBytes } = await runCopy(disk, { source: base, path }, (target) =>
+    fetchBackup(target, options),
+  );
+  const [{ index }, shards] = [positions[0], positions.length - 1];
+  const extent = shards === 0 ? `at revision ${index}` : `with ${counted(shards, 'shard')}`;
+  return `complete ${extent}, every checksum holds (${tables} tables, ${formatBytes(bytes)}; ${formatBytes(fetchedBytes)} fetched)\n`;
 }
 
 type Attempt = Pick<RestoreOptions, 'member' | 'restoredAtMs'>;

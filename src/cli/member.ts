@@ -57,32 +57,28 @@ export async function runMember(command: MemberCommand): Promise<string> {
   if (spec.takes !== 'nothing' && which === null) {
     throw new EnvelopeError('USAGE', `member ${action}: ${spec.takes} is missing`);
   }
-  const client = await Client.connect(given('--node', parseAddress(node)), access);
-  try {
-    const words = which === null ? [] : [which];
-    const reply = await client.command('MEMBER', action.replace('-', ''), ...words);
-    switch (reply.type) {
-      case 'error':
-        throw new EnvelopeError('REPLY', messageOf(reply.text));
-      case 'bulk': {
-        const rows = textOf(reply)
-          .split('\r\n')
-          .filter((line) => line !== '');
-        const info = await client.command('INFO');
-        warnOfUnreachable(textOf(info));
-        if (showsVersions !== true) return joinLines(['NODE ADDRESS ROLE', ...rows]);
-        return tableWithVersions(rows, infoFieldsOf(acceptedText(info)));
-      }
-      case 'integer':
-        if (action === 'add' && (await isVoter(client, reply.value))) {
-          return `node ${reply.value} is a voter already\n`;
-        }
-        return `node ${reply.value} ${spec.done}\n`;
-      default:
-        return which === null ? `${spec.done}\n` : `node ${which} ${spec.done}\n`;
+  using client = await Client.connect(given('--node', parseAddress(node)), access);
+  const words = which === null ? [] : [which];
+  const reply = await client.command('MEMBER', action.replace('-', ''), ...words);
+  switch (reply.type) {
+    case 'error':
+      throw new EnvelopeError('REPLY', messageOf(reply.text));
+    case 'bulk': {
+      const rows = textOf(reply)
+        .split('\r\n')
+        .filter((line) => line !== '');
+      const info = await client.command('INFO');
+      warnOfUnreachable(textOf(info));
+      if (showsVersions !== true) return joinLines(['NODE ADDRESS ROLE', ...rows]);
+      return tableWithVersions(rows, infoFieldsOf(acceptedText(info)));
     }
-  } finally {
-    client.close();
+    case 'integer':
+      if (action === 'add' && (await isVoter(client, reply.value))) {
+        return `node ${reply.value} is a voter already\n`;
+      }
+      return `node ${reply.value} ${spec.done}\n`;
+    default:
+      return which === null ? `${spec.done}\n` : `node ${which} ${spec.done}\n`;
   }
 }
 

@@ -71,4 +71,8 @@ export class Progress {
     if (this.#isDrawn) this.#output.write('\r\x1b[K');
     this.#isDrawn = false;
   }
+
+  [Symbol.dispose](): void {
+    this.end();
+  }
 }

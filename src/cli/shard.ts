@@ -94,12 +94,8 @@ async function withLink(
   { node, access }: ShardOptions,
   work: (link: ClusterLink) => Promise<string>,
 ): Promise<string> {
-  const link = await ClusterLink.open(given('--node', parseAddress(node)), access);
-  try {
-    return await work(link);
-  } finally {
-    link.close();
-  }
+  using link = await ClusterLink.open(given('--node', parseAddress(node)), access);
+  return await work(link);
 }
 
 /** Converts a value with a unit. */

@@ -15,14 +15,9 @@ export async function withClient<Result>(
   limitMs: number,
   use: (client: Client) => Promise<Result>,
 ): Promise<Result> {
-  const client = await Client.connect(address, access);
-  const timer = setTimeout(() => client.close(), limitMs);
-  try {
-    return await use(client);
-  } finally {
-    clearTimeout(timer);
-    client.close();
-  }
+  using client = await Client.connect(address, access);
+  using _timer = setTimeout(() => client.close(), limitMs);
+  return await use(client);
 }
 
 /** @throws EnvelopeError `REPLY` for an error reply. */

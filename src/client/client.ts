@@ -138,6 +138,10 @@ export class Client {
     this.#connection.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   async #ask(...parts: readonly (string | Uint8Array)[]): Promise<ClientReply> {
     const reply = await this.command(...parts);
     if (reply.type === 'error') throw new ClientError('REPLY', reply.text);

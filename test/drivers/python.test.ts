@@ -50,18 +50,14 @@ describe.skipIf(!isUsable(toolchain))('the Python driver', () => {
 
   /** Runs examples against a new node. The comment after each `print` is what it must print. */
   async function runExamples(interpreter: string, examples: readonly string[]): Promise<void> {
-    const cluster = await ProcessCluster.prepare([], 1);
+    await using cluster = await ProcessCluster.prepare([], 1);
     const [port] = cluster.ports;
-    try {
-      cluster.start(port);
-      await eventually('the node', 60_000, async () => await cluster.info(port));
-      for (const example of examples) {
-        const expected = [...example.matchAll(/print\(.* {2}# (.*)/g)].map((match) => `${match[1]}\n`);
-        const program = example.replaceAll(':9001', `:${port}`);
-        expect(await run(interpreter, ['-I', '-c', program], scratch)).toBe(expected.join(''));
-      }
-    } finally {
-      await cluster.stop();
+    cluster.start(port);
+    await eventually('the node', 60_000, async () => await cluster.info(port));
+    for (const example of examples) {
+      const expected = [...example.matchAll(/print\(.* {2}# (.*)/g)].map((match) => `${match[1]}\n`);
+      const program = example.replaceAll(':9001', `:${port}`);
+      expect(await run(interpreter, ['-I', '-c', program], scratch)).toBe(expected.join(''));
     }
   }
 

@@ -232,6 +232,10 @@ export class ProcessCluster {
     for (const port of this.#children.keys()) if (this.isRunning(port)) await this.end(port, 'SIGKILL');
     rmSync(this.directory, { recursive: true, force: true });
   }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
 }
 
 /** Polls until it gets a result. On timeout it throws an error that names what it waited for. */

@@ -37,7 +37,7 @@ it.concurrent.each([
 ])(
   'disk space is reclaimed after $way, on $nodes $compaction node(s), restarted: $restarts',
   async ({ way, nodes, compaction, restarts }) => {
-    const cluster = await ProcessCluster.prepare([...OPTIONS, '--compaction', compaction], nodes);
+    await using cluster = await ProcessCluster.prepare([...OPTIONS, '--compaction', compaction], nodes);
     const [first] = cluster.ports;
     const bytesOf = (part: string): number[] =>
       cluster.ports.map((port) => bytesIn(`${cluster.directory}/node-${port}/${part}`));
@@ -51,26 +51,22 @@ it.concurrent.each([
       );
       return client;
     };
-    try {
-      for (const port of cluster.ports) cluster.start(port);
-      let client = await connect();
-      await forEachKey(client, 'SET', VALUE);
-      await eventually('tables', 20_000, async () => Math.min(...bytesOf('tables')) > 4_000_000 || null);
-      await WAYS[way](client);
-      await client.set('later', 'kept');
-      if (restarts) {
-        client.close();
-        await cluster.end(first, 'SIGKILL');
-        cluster.start(first);
-        client = await connect();
-      }
-      await eventually('small tables', 60_000, async () => Math.max(...bytesOf('tables')) < 400_000 || null);
-      await eventually('short logs', 20_000, async () => Math.max(...bytesOf('log')) < LOG_BYTES_MAX || null);
-      expect(await client.command('DBSIZE')).toMatchObject({ value: 1 });
+    for (const port of cluster.ports) cluster.start(port);
+    let client = await connect();
+    await forEachKey(client, 'SET', VALUE);
+    await eventually('tables', 20_000, async () => Math.min(...bytesOf('tables')) > 4_000_000 || null);
+    await WAYS[way](client);
+    await client.set('later', 'kept');
+    if (restarts) {
       client.close();
-    } finally {
-      await cluster.stop();
+      await cluster.end(first, 'SIGKILL');
+      cluster.start(first);
+      client = await connect();
     }
+    await eventually('small tables', 60_000, async () => Math.max(...bytesOf('tables')) < 400_000 || null);
+    await eventually('short logs', 20_000, async () => Math.max(...bytesOf('log')) < LOG_BYTES_MAX || null);
+    expect(await client.command('DBSIZE')).toMatchObject({ value: 1 });
+    client.close();
   },
   150_000,
 );

@@ -61,36 +61,32 @@ export interface CountedRow {
 export async function countOperations(): Promise<CountedRow[]> {
   // Timers and the scrubber work by the clock, not by the operation.
   const flags = ['--heartbeat-ms', '250', '--election-timeout-ms', '4000', '--scrub-bytes-per-second', '0'];
-  const cluster = await ProcessCluster.prepare(flags);
+  await using cluster = await ProcessCluster.prepare(flags);
   const hook = `${HOOK}?directory=${encodeURIComponent(cluster.directory)}`;
-  try {
-    for (const port of cluster.ports) cluster.start(port, ['--import', hook, ...ProcessCluster.program]);
-    const leader = await cluster.leader();
-    const ports = [leader, ...cluster.ports.filter((port) => port !== leader)];
-    const totals = (): Promise<Counts[]> => Promise.all(ports.map((port) => totalsOf(cluster, port)));
-    await SMALL.fill(leader);
-    const rows = [];
-    for (const { name, script, exchanges } of COUNTED_WORKLOADS) {
-      const run = (count: number) =>
-        withLoad([leader], 1, (load) => load.run((step) => (step < count ? script(step) : null)));
-      await run(exchanges);
-      const passes: Counts[][] = [];
-      while (passes.length < PASSES) {
-        const before = await totals();
-        const { operations } = await run(exchanges / 2);
-        passes.push(
-          (await totals()).map((after, at) => combine(after, before[at], (a, b) => (a - b) / operations)),
-        );
-      }
-      const [first, ...others] = ports.map((_port, at) =>
-        passes.map((counts) => counts[at]).reduce((a, b) => combine(a, b, Math.min)),
+  for (const port of cluster.ports) cluster.start(port, ['--import', hook, ...ProcessCluster.program]);
+  const leader = await cluster.leader();
+  const ports = [leader, ...cluster.ports.filter((port) => port !== leader)];
+  const totals = (): Promise<Counts[]> => Promise.all(ports.map((port) => totalsOf(cluster, port)));
+  await SMALL.fill(leader);
+  const rows = [];
+  for (const { name, script, exchanges } of COUNTED_WORKLOADS) {
+    const run = (count: number) =>
+      withLoad([leader], 1, (load) => load.run((step) => (step < count ? script(step) : null)));
+    await run(exchanges);
+    const passes: Counts[][] = [];
+    while (passes.length < PASSES) {
+      const before = await totals();
+      const { operations } = await run(exchanges / 2);
+      passes.push(
+        (await totals()).map((after, at) => combine(after, before[at], (a, b) => (a - b) / operations)),
       );
-      rows.push({ name, leader: first, follower: combine(others[0], others[1], Math.max) });
     }
-    return rows;
-  } finally {
-    await cluster.stop();
+    const [first, ...others] = ports.map((_port, at) =>
+      passes.map((counts) => counts[at]).reduce((a, b) => combine(a, b, Math.min)),
+    );
+    rows.push({ name, leader: first, follower: combine(others[0], others[1], Math.max) });
   }
+  return rows;
 }
 
 async function totalsOf(cluster: ProcessCluster, port: number): Promise<Counts> {

@@ -95,6 +95,10 @@ export class BucketLink {
     this.#link.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #start(
     pipeline: Pipeline,
     onDoubt: ((failure: Failure) => unknown) | undefined,

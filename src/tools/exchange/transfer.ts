@@ -103,7 +103,7 @@ async function writeOneInstant(path: string, chunks: () => AsyncIterable<Buffer>
 async function* exportLines(options: ExportOptions, onKey: () => void): AsyncGenerator<Buffer> {
   const { format, bucket, documents } = options;
   const prefix = Buffer.from(options.prefix);
-  const link = new BucketLink(options);
+  using link = new BucketLink(options);
   async function readIndexes(): Promise<{ records: ExportRecord[]; warnings: string[] }> {
     const warnings: string[] = [];
     const pages = await Array.fromAsync(readDefinitions(link, bucket, prefix, (text) => warnings.push(text)));
@@ -115,23 +115,19 @@ async function* exportLines(options: ExportOptions, onKey: () => void): AsyncGen
       for (const record of records) if (!('words' in record) || record.isFirst) onKey();
     }
   }
+  const { instant, rest } = await Instant.open(
+    link,
+    { scope: 'BUCKET', prefix, documents, warn },
+    readIndexes,
+  );
   try {
-    const { instant, rest } = await Instant.open(
-      link,
-      { scope: 'BUCKET', prefix, documents, warn },
-      readIndexes,
-    );
-    try {
-      if (format === 'redis') yield* redisCommands(pagesOf(instant), note);
-      else for await (const records of pagesOf(instant)) yield Buffer.concat(records.map(formatJson));
-    } finally {
-      await instant.close();
-    }
-    for (const message of rest.warnings) warn(message);
-    yield Buffer.concat(rest.records.map(format === 'redis' ? formatRedis : formatJson));
+    if (format === 'redis') yield* redisCommands(pagesOf(instant), note);
+    else for await (const records of pagesOf(instant)) yield Buffer.concat(records.map(formatJson));
   } finally {
-    link.close();
+    await instant.close();
   }
+  for (const message of rest.warnings) warn(message);
+  yield Buffer.concat(rest.records.map(format === 'redis' ? formatRedis : formatJson));
 }
 
 /** @returns the number of records, or the databases of an RDB file. @throws EnvelopeError that says how many are imported */

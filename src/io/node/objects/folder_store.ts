@@ -179,12 +179,8 @@ function foldersUpFrom(folder: string): string[] {
 /** Windows cannot sync a directory. NTFS journals names in order instead. */
 async function syncFolder(path: string): Promise<void> {
   if (process.platform === 'win32') return;
-  const folder = await open(path, 'r').catch(ifMissing(null));
-  try {
-    await folder?.sync();
-  } finally {
-    await folder?.close();
-  }
+  await using folder = await open(path, 'r').catch(ifMissing(null));
+  await folder?.sync();
 }
 
 function isMissing(error: unknown): boolean {

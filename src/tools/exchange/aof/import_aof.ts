@@ -209,14 +209,10 @@ class Replay {
   async *#release(): AsyncGenerator<Write> {
     for (const [origin, database] of this.#databases) {
       const { bucket } = database;
-      const link = new BucketLink({ ...this.#options, bucket });
-      try {
-        for (const keys of this.#keys.drain(origin))
-          for await (const words of releases(link, keys, this.#hasFieldExpiry ? 'fields' : 'keys'))
-            yield { line: 0, words, bucket };
-      } finally {
-        link.close();
-      }
+      using link = new BucketLink({ ...this.#options, bucket });
+      for (const keys of this.#keys.drain(origin))
+        for await (const words of releases(link, keys, this.#hasFieldExpiry ? 'fields' : 'keys'))
+          yield { line: 0, words, bucket };
     }
   }
 

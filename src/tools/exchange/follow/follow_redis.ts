@@ -70,7 +70,7 @@ export async function followRedis(options: FollowOptions): Promise<CopiedDatabas
     source.close();
   }
   if (source.info === null) throw new EnvelopeError('IMPORT', 'Redis refuses INFO, which --follow needs');
-  const move = new Move(options, source.topology);
+  using move = new Move(options, source.topology);
   try {
     return await move.run(used);
   } catch (error) {
@@ -91,8 +91,6 @@ export async function followRedis(options: FollowOptions): Promise<CopiedDatabas
       `Redis does not allow a replica (PSYNC): ${error.message}\n` +
         'Give the user +psync +replconf. If the service forbids that, stop the writers and copy without --follow, or import its RDB backup.',
     );
-  } finally {
-    move.close();
   }
 }
 
@@ -195,6 +193,10 @@ class Move {
 
   close(): void {
     this.#state.close();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
   }
 
   async #finish(): Promise<CopiedDatabase[]> {

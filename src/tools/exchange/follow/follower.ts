@@ -353,14 +353,10 @@ export class Follower {
   /** Deletes key by key: other masters share the buckets, and a run that was taken over must not be able to drop one. */
   async *#deletions(buckets: readonly string[], position: Position | null): Writes {
     for (const bucket of buckets) {
-      const link = new BucketLink({ ...this.#options.target, bucket });
-      try {
-        for await (const keys of scanKeys(link))
-          for (const key of keys)
-            if (holdsKey(this.master, key)) yield { line: 0, words: [DEL, key], bucket, position };
-      } finally {
-        link.close();
-      }
+      using link = new BucketLink({ ...this.#options.target, bucket });
+      for await (const keys of scanKeys(link))
+        for (const key of keys)
+          if (holdsKey(this.master, key)) yield { line: 0, words: [DEL, key], bucket, position };
     }
   }
 

@@ -13,7 +13,7 @@ import { bucketsOfMove, MoveState } from './move_state.ts';
 /** Stops a follower that still runs, and sets back the held expiries. It may be repeated. @throws EnvelopeError */
 export async function keepCopy(options: RedisImportOptions): Promise<void> {
   const { buckets, stateBucket } = bucketsOfMove(options.from.database, options.bucket);
-  const state = new MoveState({ ...options, bucket: stateBucket });
+  using state = new MoveState({ ...options, bucket: stateBucket });
   try {
     const move = await state.adopt(options.from.database);
     if (move === null) throw new Error(`there is no unfinished move: the bucket ${stateBucket} is empty`);
@@ -29,8 +29,6 @@ export async function keepCopy(options: RedisImportOptions): Promise<void> {
     );
   } catch (error) {
     throw new EnvelopeError('IMPORT', toError(error).message);
-  } finally {
-    state.close();
   }
 }
 

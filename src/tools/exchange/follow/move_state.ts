@@ -114,6 +114,10 @@ export class MoveState {
     this.#link.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   async #keys(): Promise<Buffer[]> {
     return itemsOf((await this.#link.ask([['KEYS', '{move}*']]))[0]).flatMap((key) => bulkOf(key) ?? []);
   }

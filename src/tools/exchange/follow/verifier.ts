@@ -199,19 +199,15 @@ export class Verifier {
         // Redis may have fewer than 16 databases, so one is selected only if either side may have keys.
         const isUsed = used.includes(number);
         if (at > 0 && !isUsed && keys.isEmpty(number)) continue;
-        const target = new BucketLink({ ...options, bucket });
-        try {
-          if (at === 0) await onServer?.(source, target);
-          if (!isUsed && integerOf((await target.ask([['DBSIZE']]))[0]) === 0) continue;
-          const database = { number, bucket, keys: await source.select(number) };
-          databases.push(database);
-          for (const page of keys.isAll ? [] : series.drain(number))
-            for (const key of await ruleTargetsOf(source, page)) keys.add(number, key);
-          const visit = { database, source, target, toleranceMs: source.toleranceMs };
-          await onDatabase(visit, this.#pagesOf(visit, keys));
-        } finally {
-          target.close();
-        }
+        using target = new BucketLink({ ...options, bucket });
+        if (at === 0) await onServer?.(source, target);
+        if (!isUsed && integerOf((await target.ask([['DBSIZE']]))[0]) === 0) continue;
+        const database = { number, bucket, keys: await source.select(number) };
+        databases.push(database);
+        for (const page of keys.isAll ? [] : series.drain(number))
+          for (const key of await ruleTargetsOf(source, page)) keys.add(number, key);
+        const visit = { database, source, target, toleranceMs: source.toleranceMs };
+        await onDatabase(visit, this.#pagesOf(visit, keys));
       }
       return databases;
     } finally {

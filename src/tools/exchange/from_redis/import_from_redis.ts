@@ -40,7 +40,7 @@ export const INCOMPLETE = 'The copy may be incomplete. It is safe to run the com
 /** @throws EnvelopeError */
 export async function importFromRedis(options: RedisImportOptions): Promise<CopiedDatabase[]> {
   const { warn, onProgress, onDifference, kept = null } = options;
-  const source = new RedisSource(options.from, options.timeoutMs);
+  using source = new RedisSource(options.from, options.timeoutMs);
   const databases: CopiedDatabase[] = [];
   const withTarget = async ({ bucket }: { bucket: string }, use: (target: BucketLink) => Promise<void>) => {
     const target = new BucketLink({ ...options, bucket });
@@ -50,44 +50,40 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
       })
       .finally(() => target.close());
   };
-  try {
-    const numbers = await source.survey();
-    options.onSetup(await setupOf(source, options.from));
-    for (const omission of omissionsOfServer(source.info, numbers)) warn(`not copied: ${omission}`);
-    for (const number of numbers) {
-      const warnOfKey: Warn = (message) => warn(`database ${number}: ${message}`);
-      const bucket = options.bucket ?? bucketOfDatabase(number);
-      const database = { number, bucket, keys: await source.select(number) };
-      databases.push(database);
-      await withTarget(database, async (target) => {
-        const onKeys = (keys: number): void => onProgress('copying', database, keys);
-        async function* pages(): AsyncGenerator<Buffer[]> {
-          for await (const keys of scanKeys(source)) {
-            await warnOfExpiringMembers(source, keys, warnOfKey);
-            yield keys;
-          }
+  const numbers = await source.survey();
+  options.onSetup(await setupOf(source, options.from));
+  for (const omission of omissionsOfServer(source.info, numbers)) warn(`not copied: ${omission}`);
+  for (const number of numbers) {
+    const warnOfKey: Warn = (message) => warn(`database ${number}: ${message}`);
+    const bucket = options.bucket ?? bucketOfDatabase(number);
+    const database = { number, bucket, keys: await source.select(number) };
+    databases.push(database);
+    await withTarget(database, async (target) => {
+      const onKeys = (keys: number): void => onProgress('copying', database, keys);
+      async function* pages(): AsyncGenerator<Buffer[]> {
+        for await (const keys of scanKeys(source)) {
+          await warnOfExpiringMembers(source, keys, warnOfKey);
+          yield keys;
         }
-        database.keys = await copyKeys(source, target, warnOfKey, onKeys, pages(), kept);
-      });
-    }
-    await withTarget({ bucket: options.bucket ?? bucketOfDatabase(0) }, async (target) => {
-      await copyLibraries(source, target, warn, kept);
-      await copyIndexes(source, (options.from.database ?? 0) === 0 ? target : null, warn);
+      }
+      database.keys = await copyKeys(source, target, warnOfKey, onKeys, pages(), kept);
     });
-    const { toleranceMs } = source;
-    for (const database of databases) {
-      await withTarget(database, async (target) => {
-        await source.select(database.number);
-        const onKeys = (keys: number): void => onProgress('comparing', database, keys);
-        for await (const difference of compareKeys({ source, target, toleranceMs }, onKeys))
-          if (kept === null || difference.why === MISSING_IN_COPY || difference.isUnsupported === true)
-            onDifference(database, difference);
-      });
-    }
-    return databases;
-  } finally {
-    source.close();
   }
+  await withTarget({ bucket: options.bucket ?? bucketOfDatabase(0) }, async (target) => {
+    await copyLibraries(source, target, warn, kept);
+    await copyIndexes(source, (options.from.database ?? 0) === 0 ? target : null, warn);
+  });
+  const { toleranceMs } = source;
+  for (const database of databases) {
+    await withTarget(database, async (target) => {
+      await source.select(database.number);
+      const onKeys = (keys: number): void => onProgress('comparing', database, keys);
+      for await (const difference of compareKeys({ source, target, toleranceMs }, onKeys))
+        if (kept === null || difference.why === MISSING_IN_COPY || difference.isUnsupported === true)
+          onDifference(database, difference);
+    });
+  }
+  return databases;
 }
 
 /** Asks only if INFO counts any, so that a user who may only read gets no refusal. */

@@ -105,6 +105,10 @@ export class RedisSource {
     for (const link of this.#links) link.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #connect(): void {
     this.close();
     this.#links = this.topology.masters.map(({ address }) =>
