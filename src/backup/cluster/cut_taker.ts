@@ -118,7 +118,7 @@ export class CutTaker {
 
   /** Asks the leaders which groups there are. @throws As `take`. */
   *findGroups(): Steps<{ readonly history: string; readonly groups: readonly GroupId[] }> {
-    const { history, entries } = yield* this.#mark(0);
+    const { history, entries } = yield* this.#mark();
     return { history, groups: entries.map(({ group }) => group) };
   }
 
