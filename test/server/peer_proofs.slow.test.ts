@@ -71,15 +71,15 @@ function greet(rig: ServerRig, greeting: PeerFrame, keys?: KeyExchange): PeerFra
   const onData = (bytes: Uint8Array): void => {
     reader.push(bytes);
     for (let frame = reader.next(); frame !== null; frame = reader.next()) {
-      if (frame.kind === 'key-proof')
-        send({ kind: 'key-proof', proof: keys.answer(frame.offer) }, { kind: 'ping' });
+      if (frame.kind === 'key-proof' && frame.offer)
+        send({ kind: 'key-proof', proof: keys?.answer(frame.offer) ?? '' }, { kind: 'ping' });
       else frames.push(frame);
     }
   };
   const connection = rig.dial(1, { onData, onClose: () => {} });
   const send = (...all: PeerFrame[]) => connection.write(concatBytes(all.map(encodePeerFrame)));
   connection.write(PREAMBLE);
-  send({ ...greeting, offer: keys?.offer }, { kind: 'ping' });
+  send({ ...greeting, ...(keys && { offer: keys.offer }) }, { kind: 'ping' });
   rig.run(300);
   return frames;
 }
@@ -142,7 +142,7 @@ describe('a cluster that needs a login', () => {
       logger: { log: (_level, event, fields) => events.push(`${event} ${fields?.peer}`) },
     });
     expect(greet(rig, helloFrom(rig, 4))).toMatchObject([{ why: 'node 4 has shown no key' }]);
-    const secrets = secretsOf(rig.machine(1).node.internals.shards.options);
+    const secrets = secretsOf(rig.machine(1).node?.internals.options ?? {});
     const privateKey = secrets.random(32);
     const own = { privateKey, key: secrets.publicKeyOf(privateKey), vouchers: [] };
     const frames = greet(rig, helloFrom(rig, 4), new KeyExchange(secrets, own, 'dialler', 1));
