@@ -4,22 +4,12 @@
 FROM node:26-bookworm-slim AS build
 WORKDIR /build
 COPY . .
-# A clone is built. A release brings dist. A package from a git URL whose scripts were blocked makes it at its first run, and
-# lacks the AWS SDK and the Kafka client. The last command of the program fills V8's code cache for this Node.
+# A release brings dist. A clone, or a package from a git URL that has never run, builds it. The last command of the program
+# fills V8's code cache for this Node.
 RUN set -e; \
-    if [ -f package-lock.json ]; then \
-      npm ci --ignore-scripts --no-audit --no-fund; \
-      npm run build; \
-      node scripts/release_manifest.mjs; \
-      npm prune --omit=dev --ignore-scripts --no-audit --no-fund; \
-    else \
-      for name in @aws-sdk/client-s3 @platformatic/kafka; do \
-        [ -d dist/bundles ] || npm pkg set "dependencies.$name=$(node -p "require('./package.json').devDependencies['$name']")"; \
-      done; \
-      npm pkg delete devDependencies; \
-      npm install --ignore-scripts --no-audit --no-fund; \
-      [ -f dist/stamp ] || node entry/cli.js --version; \
-    fi; \
+    [ ! -d src ] || { rm -rf dist; node entry/cli.js --version; }; \
+    npm pkg delete devDependencies; \
+    npm install --ignore-scripts --no-audit --no-fund; \
     node dist/src/cli/main.js config server >/dev/null; \
     mkdir image; \
     mv dist node_modules package.json LICENSE image; \

@@ -1,20 +1,16 @@
 /**
- * Gives the modules of the package from `dist`, and makes that first if it is missing or out of date. A clone gets the bundles of
- * a release. Installed from a git URL with its scripts blocked, the package has no bundler, and gets its sources without their types.
+ * Gives the modules of the package from `dist`, and makes that first if it is missing or out of date. No script of npm does so:
+ * for a git URL, a script named `build`, `prepare` or `prepack` makes npm install all that our tests need.
  */
 import { spawnSync } from 'node:child_process';
 import { accessSync, constants, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DIST, isCurrent, ROOT } from './dist.js';
+import { DIST, IS_INSTALLED, isCurrent, ROOT } from './dist.js';
 
 /** @param {string} path Of a module in `dist`. */
 export async function built(path) {
   if (!isCurrent()) build();
   return import(new URL(`../dist/${path}`, import.meta.url).href);
-}
-
-export function hasBundler() {
-  return ['scripts/build', 'node_modules/rolldown'].every((name) => existsSync(join(ROOT, name)));
 }
 
 function build() {
@@ -29,10 +25,11 @@ function build() {
       `${DIST} must be built, and cannot be written to: run \`npx envelopedb --version\` once as a user who may`,
     );
   }
-  const args = hasBundler()
-    ? ['scripts/build/main.ts', '--update']
-    : ['--disable-warning=ExperimentalWarning', 'entry/strip.js'];
-  const { status, signal } = spawnSync(process.execPath, args, { cwd: ROOT, stdio: ['ignore', 2, 2] });
+  const hasTools = existsSync(join(ROOT, 'node_modules/rolldown')) && !IS_INSTALLED;
+  const args = hasTools ? ['scripts/build/main.ts', '--update'] : ['entry/build_apart.js'];
+  // The user's loaders are not found from another folder.
+  const env = { ...process.env, NODE_OPTIONS: undefined };
+  const { status, signal } = spawnSync(process.execPath, args, { cwd: ROOT, env, stdio: ['ignore', 2, 2] });
   if (status !== 0) refuse(signal === null ? 'the build has failed' : `${signal} has ended the build`);
 }
 

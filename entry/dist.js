@@ -14,15 +14,18 @@ import { fileURLToPath } from 'node:url';
 
 export const ROOT = fileURLToPath(new URL('..', import.meta.url));
 export const DIST = join(ROOT, 'dist');
+/** npm packs no lock file, so a clone is not taken for an installed package, wherever it lies. */
+export const IS_INSTALLED =
+  ROOT.split(sep).includes('node_modules') && !existsSync(`${ROOT}package-lock.json`);
 
 /** The console shows the manual. */
-const SOURCES = ['docs', 'scripts', 'sim', 'src', 'web'];
+export const SOURCES = ['docs', 'scripts', 'sim', 'src', 'web'];
 
 /** A build writes the file `stamp` last. What npm has installed does not change, but npm changes the files' times. */
 export function isCurrent() {
   const file = join(DIST, 'stamp');
   if (!existsSync(file)) return false;
-  return ROOT.split(sep).includes('node_modules') || readFileSync(file, 'utf8') === stampOfSources();
+  return IS_INSTALLED || readFileSync(file, 'utf8') === stampOfSources();
 }
 
 /** Changes when a source is written, added or removed, or a library gets another version. */
@@ -41,12 +44,12 @@ export function stampOfSources() {
 /**
  * Replaces a file whole, since another process may be loading it, or building too.
  * @param {string} name
- * @param {string} text
+ * @param {string | Buffer} text
  */
 export function writeInDist(name, text) {
   const file = join(DIST, name);
   const draft = `${file}.${randomUUID()}`;
   mkdirSync(dirname(file), { recursive: true });
-  writeFileSync(draft, text, { mode: text.startsWith('#!') ? 0o777 : 0o666 });
+  writeFileSync(draft, text, { mode: String(text.slice(0, 2)) === '#!' ? 0o777 : 0o666 });
   renameSync(draft, file);
 }

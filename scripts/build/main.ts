@@ -1,5 +1,5 @@
 /**
- * `npm run build`: makes `dist` afresh, with its types. With `--update`, as `entry/built.js` runs it, it makes
+ * `npm run bundle`: makes `dist` afresh, with its types. With `--update`, as `entry/built.js` runs it, it makes
  * only what a run needs, and leaves the bundles that running nodes may still load.
  */
 import { execFileSync } from 'node:child_process';
@@ -22,8 +22,10 @@ const WARM_UPS = [
 ];
 const OLD_BUNDLES_KEPT_MS = 24 * 60 * 60 * 1000;
 
-const { update } = parseArgs({ options: { update: { type: 'boolean' } } }).values;
-process.stderr.write(`envelopedb: building ${DIST}\n`);
+const { update, quiet } = parseArgs({
+  options: { update: { type: 'boolean' }, quiet: { type: 'boolean' } },
+}).values;
+if (!quiet) process.stderr.write(`envelopedb: building ${DIST}\n`);
 // A source that changes during the build must cause another one.
 const stamp = stampOfSources();
 if (!update) rmSync(DIST, { recursive: true, force: true });

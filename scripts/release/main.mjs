@@ -17,6 +17,7 @@ import { join } from 'node:path';
 import { program } from 'commander';
 import { stageClient } from './client_package.mjs';
 import { buildLinuxArchive, inspectRuntime, SHIPPED_NODE } from './linux_archive.mjs';
+import { packRelease } from './pack.mjs';
 import { canRun, ROOT, readManifest, run } from './tools.mjs';
 
 const { version } = readManifest(ROOT);
@@ -66,11 +67,7 @@ function need(...command) {
 
 /** Builds `dist` afresh and packs it, once. Returns the file's path. */
 function packServer(scratch) {
-  if (!existsSync(join(scratch, TARBALL))) {
-    // The compiler leaves the output of deleted sources behind.
-    rmSync(join(ROOT, 'dist'), { recursive: true, force: true });
-    run('npm', ['pack', '--ignore-scripts=false', '--pack-destination', scratch]);
-  }
+  if (!existsSync(join(scratch, TARBALL))) packRelease(join(scratch, TARBALL));
   return join(scratch, TARBALL);
 }
 

@@ -9,7 +9,6 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RunResult } from '../database/world/result.ts';
 import type { Recorder } from '../report/recorder.ts';
 import { describeError } from './errors.ts';
-import { LabError } from './expect.ts';
 import { Guard } from './guard.ts';
 import type { LabSource } from './lab.ts';
 import { freshEngine } from './postgres/engine.ts';
@@ -113,10 +112,6 @@ async function playAlone(
 
 async function currentSources(): Promise<Sources> {
   const libraries = await importLibraries();
-  if (libraries === null)
-    throw new LabError(
-      'processes need a release of envelopedb, or else: npm install --save-dev acorn import-meta-resolve',
-    );
   sharedSources ??= new Sources(libraries);
   sharedSources.refresh();
   return sharedSources;

@@ -1,6 +1,6 @@
 /** `sim playground`: serves the page on loopback, or writes it to a folder. A clone builds it first, and the package brings it. */
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { extname, join } from 'node:path';
@@ -12,7 +12,7 @@ import { IS_BUILT, ROOT, SIM } from '../root.ts';
 const DEFAULT_PORT = 8038;
 const PORT_MAX = 65_535;
 const HOST = '127.0.0.1';
-/** `npm run build` writes the page there. */
+/** The build writes the page there. */
 const SITE = join(ROOT, 'sim', 'playground', 'site');
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html',
@@ -42,10 +42,6 @@ export async function serveCommand(args: readonly string[]): Promise<number> {
 /** The contents of each file, by its name. */
 async function pageFiles(): Promise<Map<string, string>> {
   if (!IS_BUILT) return (await import('./build.ts')).buildPlayground();
-  if (!existsSync(SITE))
-    throw new UsageError(
-      'this package was installed without being built, so it has no playground: install a release, or use a clone',
-    );
   // The page shows the command that replays a link.
   const read = (name: string): string =>
     readFileSync(join(SITE, name), 'utf8').replaceAll('npm run sim --', SIM);

@@ -6,7 +6,7 @@
  * - `maybe(name)`: both branches are correct, and the simulator may take the rare one often. False in production.
  * - `touches(bytes)`: a record of this size is read or written. The simulator may charge virtual time for it.
  *
- * Without a simulator the marks do nothing, and `npm run build` removes each statement that starts with one.
+ * Without a simulator the marks do nothing, and the build removes each statement that starts with one.
  */
 export interface RareProbe {
   sometimes(name: string): void;

@@ -1,5 +1,3 @@
-/** Reads `--to` of `envelopedb changes`, and the options that belong to one sort of target. */
-import { EnvelopeError } from '../base/errors.ts';
 import { FileTarget } from '../changes/file_target.ts';
 import { parseKafkaUrl } from '../changes/kafka/kafka_url.ts';
 import { OutputTarget } from '../changes/output_target.ts';
@@ -60,13 +58,7 @@ function kafkaTarget(url: string, values: Values): ChosenTarget {
     sort: `the Kafka topic ${place.value.topic}`,
     async open(context) {
       // The client is large, so nothing else loads it.
-      const { KafkaTarget } = await import('../changes/kafka/kafka_target.ts').catch(
-        (error: NodeJS.ErrnoException) => {
-          if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error;
-          const why = 'Kafka needs a client, which a release includes and a package from git does not';
-          throw new EnvelopeError('USAGE', `${why}: npm install @platformatic/kafka`);
-        },
-      );
+      const { KafkaTarget } = await import('../changes/kafka/kafka_target.ts');
       return await KafkaTarget.open({ ...place.value, access, mechanism, version: version() }, context);
     },
   };

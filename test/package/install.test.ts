@@ -1,11 +1,12 @@
 /**
- * The package as npm installs it from a git URL, a folder and a release, with install scripts blocked, and the release's
- * other files that are made from it. npm takes the dependencies from its cache, or from the registry.
+ * The package as npm installs it from a git URL, a folder and a release, and the release's other files that are made from it.
+ * npm takes the dependencies from its cache, or from the registry.
  */
 import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   cpSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -20,14 +21,16 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { crc32 } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { version } from '../../src/cli/version.ts';
 import { s3Environment } from '../backup/s3_servers.ts';
 import { buildImage } from '../deploy/image.ts';
 import { toolchain as python } from '../drivers/python.ts';
 import { toolchain as rust } from '../drivers/rust.ts';
+import { PACKAGE } from '../loader.ts';
 import { IS_LONG } from '../long.ts';
-import { freePorts } from '../process/ports.ts';
+import { freePorts, freeRange } from '../process/ports.ts';
 import { buildOnce, ROOT } from './consumer.ts';
 import { CLIENT_EXAMPLES, DRIVER_EXAMPLES, FIRST_EXAMPLE_PRINTS, withNode } from './driver_examples.ts';
 import { buildRelease } from './release.ts';
@@ -46,8 +49,13 @@ const TRACKED = [
   'CONTRIBUTING.md',
   'LICENSE',
   'README.md',
+  'package.json',
+  'package-lock.json',
   'tsconfig.json',
+  'tsconfig.build.json',
 ];
+/** For a test with a whole build. */
+const BUILD_MS = 600_000;
 const PROGRAM = `import { open } from 'envelopedb';
   const db = await open('./data');
   const users = db.bucket('users', { values: 'json' });
@@ -63,20 +71,33 @@ const IS_LINUX = process.platform === 'linux';
 /** The drivers' tests build the wheel and the crate, so only the long run builds all files at once. */
 const BUILDS_ALL = IS_LONG && IS_LINUX && [python, rust].every(({ missing }) => missing() === null);
 const RUNTIME = process.env.ENVELOPEDB_RUNTIME ?? process.execPath;
+const COMPILER = join(ROOT, 'node_modules/typescript/bin/tsc');
 const released = (name: string): string => join(root, 'files', name);
 
 function run(directory: string, command: string, ...args: string[]): string {
   return execFileSync(command, args, { cwd: directory, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
 }
 
-/** @returns the directory of a project with the package installed. */
-function install(name: string, from: string): string {
+/** @returns the directory of a project with the package installed. npm may warn of libraries, but not of this package. */
+function install(name: string, ...args: string[]): string {
   const project = join(root, name);
   mkdirSync(project);
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
-  run(project, 'npm', 'install', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund', from);
+  const options = ['--prefer-offline', '--no-audit', '--no-fund', '--loglevel=warn'];
+  const { status, stderr } = spawnSync('npm', ['install', ...options, ...args], {
+    cwd: project,
+    encoding: 'utf8',
+  });
+  expect([status, stderr]).toEqual([0, expect.not.stringMatching(/envelopedb@/)]);
   writeFileSync(join(project, 'program.js'), PROGRAM);
   return project;
+}
+
+/** The checksum of each file by its path, without what differs between two builds of the same sources. */
+function checksumsIn(folder: string): Record<string, number> {
+  const names = globSync('**', { cwd: folder, exclude: ['cache', 'stamp'] });
+  const files = names.filter((name) => statSync(join(folder, name)).isFile());
+  return Object.fromEntries(files.map((name) => [name, crc32(readFileSync(join(folder, name)))]));
 }
 
 /** The count includes the package itself. */
@@ -113,10 +134,43 @@ async function expectS3ToWork(project: string): Promise<void> {
   expect(stdout + stderr).toMatch(/^[^\n]*holds no backup[^\n]*\n$/);
 }
 
-function expectReadmeToRun(project: string): void {
+/** The lines that start a cluster and a prompt, those for that prompt, and the first program. */
+async function expectReadmeToRun(project: string): Promise<void> {
   const readme = readFileSync(join(project, 'node_modules/envelopedb/README.md'), 'utf8');
+  const [cluster, cli] = readme.match(/^npx envelopedb \w+/gm) ?? [];
+  const port = await freeRange(3);
+  const nodes = spawn(`${cluster} --port ${port} --data nodes`, {
+    cwd: project,
+    shell: true,
+    detached: true,
+  });
+  const ended = once(nodes, 'close');
+  for (const output of [nodes.stdout, nodes.stderr]) output.resume();
+  const type = (input = ''): string =>
+    spawnSync(`${cli} -p ${port}`, { cwd: project, shell: true, input, encoding: 'utf8' }).stdout;
+  try {
+    await expect.poll(() => type('SET up 1\n'), { timeout: 120_000, interval: 1000 }).toBe('OK\n');
+    expect(type(/```text\n(.*?)```/s.exec(readme)?.[1])).toBe('2\nAlice\nOK\n\n');
+  } finally {
+    // As Ctrl-C does.
+    process.kill(-Number(nodes.pid), 'SIGINT');
+    await ended;
+  }
   writeFileSync(join(project, 'readme.js'), /```ts\n(.*?)```/s.exec(readme)?.[1] ?? '');
   expect(run(project, 'node', 'readme.js')).toBe('{ score: 100 }\n');
+}
+
+async function expectPackageToWork(project: string): Promise<void> {
+  expect(run(project, 'node', 'program.js')).toBe('100 1\n');
+  expect(run(project, 'node', '--print', "typeof require('envelopedb/sim').playLab")).toBe('function\n');
+  expectFewPackages(project, 7);
+  expect(bytesIn(join(project, 'node_modules'))).toBeLessThan(40_000_000);
+  const wrong = '// @ts-expect-error\nawait open(5);';
+  writeFileSync(join(project, 'typed.ts'), `import { open } from 'envelopedb';\n${wrong}`);
+  run(project, 'node', COMPILER, '--noEmit', '--strict', '--module', 'nodenext', 'typed.ts');
+  await expectS3ToWork(project);
+  await expectReadmeToRun(project);
+  await expectDriverToRun(project);
 }
 
 function expectDriverToRun(project: string, [example] = DRIVER_EXAMPLES): Promise<void> {
@@ -129,54 +183,62 @@ function expectDriverToRun(project: string, [example] = DRIVER_EXAMPLES): Promis
 beforeAll(() => {
   root = mkdtempSync(join(tmpdir(), 'envelopedb-install-'));
   repository = join(root, 'repository');
-  for (const name of [...TRACKED, 'tsconfig.build.json']) {
-    cpSync(join(ROOT, name), join(repository, name), { recursive: true });
-  }
-  // For a git URL npm would install 200 MB of development tools, although it uses none with scripts blocked.
-  const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-  // The Dockerfile looks up the versions of these.
-  manifest.devDependencies = Object.fromEntries(
-    ['@aws-sdk/client-s3', '@platformatic/kafka'].map((name) => [name, manifest.devDependencies[name]]),
-  );
-  // The same script has built `dist` for this run.
+  for (const name of TRACKED) cpSync(join(ROOT, name), join(repository, name), { recursive: true });
   buildOnce();
-  manifest.scripts.build = `tar -cf - -C '${ROOT}' dist | tar -xf -`;
-  writeFileSync(join(repository, 'package.json'), JSON.stringify(manifest, null, 2));
+}, BUILD_MS);
+
+afterAll(() => rmSync(root, { recursive: true }), BUILD_MS);
+
+describe('the package from a git URL', { timeout: BUILD_MS }, () => {
+  const packageOf = (name: string): string => join(root, name, 'node_modules/envelopedb');
+
+  beforeAll(() => {
+    run(repository, 'git', 'init', '--quiet', '--initial-branch=main');
+    run(repository, 'git', 'add', '.');
+    const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost'];
+    run(repository, 'git', ...author, 'commit', '--quiet', '--message=All');
+    install('git', `git+file://${repository}`);
+    install('blocked', '--ignore-scripts', `git+file://${repository}`);
+  }, BUILD_MS);
+
+  it('is the same with install scripts allowed and blocked, and has none that makes npm install our tools', () => {
+    expect(checksumsIn(packageOf('git'))).toEqual(checksumsIn(packageOf('blocked')));
+    const { scripts } = JSON.parse(readFileSync(join(packageOf('git'), 'package.json'), 'utf8'));
+    const triggers = /^(build|prepare|prepack|(pre|post)?install)$/;
+    expect(Object.keys(scripts).filter((name) => triggers.test(name))).toEqual([]);
+  });
+
+  it('says why a build has failed, leaves no temporary files, and keeps its sources', () => {
+    const [TMPDIR, before] = [mkdtempSync(join(root, 'tmp-')), checksumsIn(packageOf('git'))];
+    const offline = { npm_config_offline: 'true', npm_config_cache: join(root, 'empty-cache') };
+    const { status, stderr } = spawnSync('node_modules/.bin/envelopedb', ['--version'], {
+      cwd: join(root, 'git'),
+      env: { ...process.env, ...offline, TMPDIR },
+      encoding: 'utf8',
+    });
+    expect([status, stderr]).toEqual([2, expect.stringMatching(/ENOTCACHED.*the build has failed/s)]);
+    expect(globSync('envelopedb-*', { cwd: TMPDIR })).toEqual([]);
+    expect(checksumsIn(packageOf('git'))).toEqual(before);
+  });
+
+  it('builds the files of a release at its first use, also in production', () => {
+    const env = { ...process.env, NODE_ENV: 'production' };
+    const { stdout, stderr } = spawnSync('npx', ['envelopedb', '--version'], {
+      cwd: join(root, 'git'),
+      env,
+      encoding: 'utf8',
+    });
+    expect([stderr, stdout]).toEqual([
+      expect.stringMatching(/^envelopedb: building .*\n$/),
+      `${version()}\n`,
+    ]);
+    expect(checksumsIn(join(packageOf('git'), 'dist'))).toEqual(checksumsIn(join(PACKAGE, 'dist')));
+  });
+
+  it("runs the README's lines, and has types", () => expectPackageToWork(join(root, 'git')));
 });
 
-afterAll(() => rmSync(root, { recursive: true }));
-
-describe('the package with install scripts blocked', () => {
-  if (IS_LONG)
-    it.skipIf(spawnSync('git', ['--version']).status !== 0)(
-      'runs from a git URL',
-      async () => {
-        run(repository, 'git', 'init', '--quiet', '--initial-branch=main');
-        run(repository, 'git', 'add', '.');
-        const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost'];
-        run(repository, 'git', ...author, 'commit', '--quiet', '--message=All');
-        const project = install('git', `git+file://${repository}`);
-        expect(run(project, 'node', 'program.js')).toBe('100 1\n');
-        expect(run(project, 'node', 'program.js')).toBe('100 1\n');
-        expect(run(project, 'node_modules/.bin/envelopedb', '--version')).toMatch(/^\d+\.\d+\.\d+\n$/);
-        const simulate = "import('envelopedb/sim').then(({ playLab }) => console.log(typeof playLab))";
-        expect(run(project, 'node', '--eval', simulate)).toBe('function\n');
-        expect(run(project, 'node_modules/.bin/envelopedb', 'sim', '--help')).toContain('npx envelopedb sim');
-        expectFewPackages(project, 42);
-        const { stderr } = spawnSync('node_modules/.bin/envelopedb', ['inspect', 's3://bucket'], {
-          cwd: project,
-          env: { PATH: process.env.PATH, ...s3Environment('http://127.0.0.1:1') },
-          encoding: 'utf8',
-        });
-        const advice = /: npm (install \S+)\n$/.exec(stderr)?.[1] ?? stderr;
-        run(project, 'npm', ...advice.split(' '), '--ignore-scripts', '--prefer-offline');
-        await expectS3ToWork(project);
-        expectReadmeToRun(project);
-        await expectDriverToRun(project);
-      },
-      300_000,
-    );
-
+describe('the package from a clone', { timeout: BUILD_MS }, () => {
   it('stops cleanly on a signal that arrives while it is built', () => {
     symlinkSync(join(ROOT, 'node_modules'), join(repository, 'node_modules'));
     const signal = `import children from 'node:child_process'; import module from 'node:module';
@@ -196,7 +258,7 @@ describe('the package with install scripts blocked', () => {
     const { status, stderr } = spawnSync(process.execPath, args, {
       cwd: repository,
       encoding: 'utf8',
-      timeout: 100_000,
+      timeout: BUILD_MS,
       killSignal: 'SIGKILL',
     });
     expect([status, stderr]).toEqual([
@@ -215,9 +277,13 @@ describe('the package with install scripts blocked', () => {
     expect(run(project, 'node', 'program.js')).toBe('7 1\n');
     writeFileSync(source, text);
   });
+});
 
-  it('runs from a release, which contains no sources and needs no build tools', async () => {
-    const manifest = readFileSync(join(repository, 'package.json'), 'utf8');
+describe('the package of a release', { timeout: BUILD_MS }, () => {
+  it("runs the README's lines, and contains no sources", async () => {
+    // The same script has built `dist` for this run.
+    const copy = `fs.rmSync('dist', { recursive: true, force: true }); fs.cpSync(${JSON.stringify(join(PACKAGE, 'dist'))}, 'dist', { recursive: true });`;
+    writeFileSync(join(repository, 'scripts/build/main.ts'), `import fs from 'node:fs'; ${copy}`);
     mkdirSync(join(repository, 'deploy/tls'), { recursive: true });
     writeFileSync(join(repository, 'deploy/tls/ca.key'), 'of a trial with Docker Compose');
     const parts = IS_LONG && IS_LINUX ? 'server,client,linux' : 'server,client';
@@ -226,9 +292,7 @@ describe('the package with install scripts blocked', () => {
     await buildRelease(released(''), ['--runtime', RUNTIME, ...(BUILDS_ALL ? [] : ['--only', parts])], {
       cwd: repository,
     });
-    expect(readFileSync(join(repository, 'package.json'), 'utf8')).toBe(manifest);
     const project = install('release', released(`envelopedb-${version()}.tgz`));
-    expect(run(project, 'node', 'program.js')).toBe('100 1\n');
     const installed = readdirSync(join(project, 'node_modules/envelopedb')).sort();
     expect(installed).toEqual([
       '.dockerignore',
@@ -252,14 +316,7 @@ describe('the package with install scripts blocked', () => {
       'systemd',
       'users.txt',
     ]);
-    expectFewPackages(project, 7);
-    expect(bytesIn(join(project, 'node_modules'))).toBeLessThan(40_000_000);
-    expect(
-      JSON.parse(readFileSync(join(project, 'node_modules/envelopedb/package.json'), 'utf8')),
-    ).not.toHaveProperty('scripts');
-    await expectS3ToWork(project);
-    expectReadmeToRun(project);
-    await expectDriverToRun(project);
+    await expectPackageToWork(project);
   });
 });
 
@@ -294,13 +351,7 @@ describe("the driver's own package", () => {
     const globals = 'declare const console: { log(...values: unknown[]): void };';
     writeFileSync(join(project, 'typed.ts'), [CLIENT_EXAMPLES[0], wrong, globals].join('\n'));
     const target = ['--module', 'nodenext', '--target', 'es2023', '--lib', 'es2023'];
-    const args = [
-      join(ROOT, 'node_modules/typescript/bin/tsc'),
-      '--noEmit',
-      '--strict',
-      ...target,
-      'typed.ts',
-    ];
+    const args = [COMPILER, '--noEmit', '--strict', ...target, 'typed.ts'];
     expect(spawnSync('node', args, { cwd: project, encoding: 'utf8' })).toMatchObject({
       status: 0,
       stdout: '',
@@ -374,7 +425,7 @@ describe('the release command', () => {
     });
 });
 
-describe('the commands of the Dockerfile build a working program', () => {
+describe('the commands of the Dockerfile build a working program', { timeout: BUILD_MS }, () => {
   function expectImageOf(name: string, context: string): void {
     const image = join(root, `image-of-${name}`);
     expect(run(root, buildImage(context, image), 'config', 'server')).toContain('port = 8888');
@@ -382,18 +433,14 @@ describe('the commands of the Dockerfile build a working program', () => {
     expect([packages.includes('koffi'), packages.includes('typescript')]).toEqual([true, false]);
   }
 
-  it(
-    'from a release',
-    () => expectImageOf('release', join(root, 'release/node_modules/envelopedb')),
-    300_000,
-  );
+  it('from a release', () => expectImageOf('release', join(root, 'release/node_modules/envelopedb')));
+
+  it('from a package that was installed from a git URL', () =>
+    expectImageOf('git', join(root, 'git/node_modules/envelopedb')));
 
   if (IS_LONG)
-    it('from a package that was installed from a git URL and has never run', () => {
-      const context = join(root, 'git/node_modules/envelopedb');
-      rmSync(join(context, 'dist'), { recursive: true });
-      expectImageOf('git', context);
-    });
+    it('from such a package that has never run', () =>
+      expectImageOf('blocked', join(root, 'blocked/node_modules/envelopedb')));
 
-  if (IS_LONG) it('from a clone, after installing the build tools', () => expectImageOf('clone', ROOT));
+  if (IS_LONG) it('from a clone', () => expectImageOf('clone', ROOT));
 });

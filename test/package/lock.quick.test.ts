@@ -2,27 +2,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
+import { type LockedPackages, lockedPath, TOOLS_LOCK, toolsLock } from '../../scripts/build/tools_lock.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-interface LockedPackage {
-  readonly dependencies?: Record<string, string>;
-  readonly devDependencies?: Record<string, string>;
-  readonly optionalDependencies?: Record<string, string>;
-  readonly integrity?: string;
-}
-
-/** Whether Node resolves `name` from the package at `from`, in that folder or a parent. */
-function isFound(packages: Record<string, LockedPackage>, from: string, name: string): boolean {
-  for (let folder = from; ; folder = folder.slice(0, Math.max(0, folder.lastIndexOf('node_modules/') - 1))) {
-    if (packages[`${folder && `${folder}/`}node_modules/${name}`] !== undefined) return true;
-    if (folder === '') return false;
-  }
-}
-
 describe('the lock file', () => {
   const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')) as {
-    packages: Record<string, LockedPackage>;
+    packages: LockedPackages;
   };
 
   it('lists the packages of all platforms, without which npm ci refuses to install', () => {
@@ -30,7 +16,7 @@ describe('the lock file', () => {
     for (const [from, locked] of Object.entries(packages)) {
       const needed = { ...locked.dependencies, ...locked.devDependencies, ...locked.optionalDependencies };
       for (const name of Object.keys(needed)) {
-        if (!isFound(packages, from, name)) missing.push(`${name}, which ${from || 'the project'} names`);
+        if (!lockedPath(packages, from, name)) missing.push(`${name}, which ${from || 'the project'} names`);
       }
     }
     expect(Object.keys(packages).length).toBeGreaterThan(50);
@@ -40,6 +26,11 @@ describe('the lock file', () => {
   it('has a checksum for every package', () => {
     const unchecked = Object.entries(packages).filter(([path, { integrity }]) => path !== '' && !integrity);
     expect(unchecked.map(([path]) => path)).toEqual([]);
+  });
+
+  it("agrees with that of the build's tools", () => {
+    const advice = 'run node scripts/build/tools_lock.ts';
+    expect(readFileSync(TOOLS_LOCK, 'utf8') === toolsLock(), advice).toBe(true);
   });
 
   it('contains no registry URL', () => {

@@ -1,16 +1,8 @@
-/**
- * The libraries that read an application's modules. Servers have no use for them, so they are no dependencies of the package:
- * the build bundles them.
- */
+/** The libraries that read an application's modules. Only a lab with processes loads them. */
 
-/** Null if the package was installed without being built, and the project lacks them. */
 export async function importLibraries() {
-  try {
-    const [{ parse }, { resolve }] = [await import('acorn'), await import('import-meta-resolve')];
-    return { parse, resolve };
-  } catch {
-    return null;
-  }
+  const [{ parse }, { resolve }] = [await import('acorn'), await import('import-meta-resolve')];
+  return { parse, resolve };
 }
 
-export type Libraries = NonNullable<Awaited<ReturnType<typeof importLibraries>>>;
+export type Libraries = Awaited<ReturnType<typeof importLibraries>>;

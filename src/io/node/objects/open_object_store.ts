@@ -51,10 +51,6 @@ async function openRawStore(address: string): Promise<RawStore> {
   if (!isObjectAddress(address)) return new FolderStore(address);
   const parsed = parseS3Address(address);
   // The SDK is large, so nothing else loads it.
-  const { S3Store } = await import('./s3_store.ts').catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error;
-    const why = 'S3 needs the AWS SDK, which a release includes and a package from git does not';
-    throw new EnvelopeError('USAGE', `${why}: npm install @aws-sdk/client-s3`);
-  });
+  const { S3Store } = await import('./s3_store.ts');
   return S3Store.open(parsed);
 }

@@ -42,8 +42,6 @@ interface Call {
 type Served = Pick<Call, 'node' | 'questions'>;
 type Route = (call: Call) => unknown;
 
-const NOT_BUILT =
-  'this package was installed without being built, so it has no console: install a release, or use a clone';
 /** With more shards, listings read this node's copies: a linearizable scan wakes every idle shard, which takes seconds. */
 const FEW_SHARDS = 16;
 const LISTING_AGE_MS = 60_000;
@@ -200,7 +198,7 @@ export class WebConsole {
 async function serveFile(name: string): Promise<Answer> {
   const file = await readSiteFile(name);
   if (file !== null) return [200, file.text, { 'content-type': file.type }];
-  return [404, name === 'index.html' ? NOT_BUILT : 'the console has no such file'];
+  return [404, 'the console has no such file'];
 }
 
 async function gather<Name extends keyof NodeLists>(
