@@ -8,6 +8,7 @@ import { type ChunkingContext, type OutputChunk, type Plugin, rolldown } from 'r
 import { licencesOf } from '../../sim/licences_of.ts';
 import { ROOT } from '../../sim/root.ts';
 import { bindConstants } from './bind_constants.ts';
+import { LAZY_LIBRARIES } from './lazy_libraries.ts';
 
 /** These run when they are loaded, so no other module may share their files. */
 const PROGRAMS = [
@@ -67,7 +68,7 @@ export async function buildBundles(): Promise<Map<string, string>> {
     },
     preserveEntrySignatures: 'allow-extension',
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
-    plugins: [WITHOUT_MARKS, OWN_URLS, PLAIN_REQUIRE],
+    plugins: [WITHOUT_MARKS, OWN_URLS, PLAIN_REQUIRE, LAZY_LIBRARIES],
   });
   const { output } = await build.generate({
     format: 'esm',

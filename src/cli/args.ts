@@ -86,7 +86,8 @@ export function parse(argv: readonly string[], specs: readonly CommandSpec[], pr
     });
   let parsed: Parsed | undefined;
   for (const spec of specs) {
-    declare(root, spec, argv, (line) => {
+    // The list of commands shows no options, and a node's take milliseconds to declare.
+    declare(root, argv.includes(spec.name) ? spec : { ...spec, options: {} }, argv, (line) => {
       parsed = line;
     });
   }
