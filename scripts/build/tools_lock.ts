@@ -24,6 +24,7 @@ interface LockedPackage {
   readonly devDependencies?: Versions;
   readonly optionalDependencies?: Versions;
   readonly peerDependencies?: Versions;
+  readonly integrity?: string;
   readonly peerDependenciesMeta?: Record<string, { optional?: boolean }>;
 }
 
