@@ -1,5 +1,5 @@
 /**
- * Lets V8 keep the compiled bundles in `dist/cache`, which saves over a quarter of a start. Node takes an entry only for the same text,
+ * Lets V8 keep the compiled bundles in `dist/cache`, which saves a quarter of a start. Node takes an entry only for the same text,
  * release, flags and kind of processor, and otherwise adds one if it may write there. Its default place, in the temporary
  * folder, would let other users supply code. `NODE_COMPILE_CACHE` names another place.
  */
