@@ -18,7 +18,11 @@ export interface ForkWrites {
 }
 
 /** An entry to apply. It was `executed` on a fork that had all earlier entries. */
-export type EntryToApply = TimedWrite & { readonly executed?: ForkWrites };
+export type EntryToApply = TimedWrite & {
+  readonly executed?: ForkWrites;
+  /** The caller counts the keys of this DEL itself, so its result is 0 or a refusal. */
+  readonly isCountedLate?: true;
+};
 
 /** The script's client gets the evaluation's answer, so this has none. */
 const ADOPTED: Result = { type: 'transaction', branch: 'success', results: [] };

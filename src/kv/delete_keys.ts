@@ -1,5 +1,6 @@
 /** A DEL that is a log entry of its own. Damaged keys cannot be counted, but they are deleted all the same: every replica must write the same. */
 
+import { byteTextOf } from '../codec/byte_text.ts';
 import { sendsEvents } from './events/event_flags.ts';
 import { runWithEvents } from './events/key_events.ts';
 import { keysOf } from './operations/operation.ts';
@@ -40,7 +41,20 @@ function* deleteEach(
   return failure === null ? { type: 'count', count } : deletedButNotCountedError(failure);
 }
 
+/** What the DEL answers, from the state before it. @throws CorruptionError, DiskError */
+export function* countDeleted(before: LiveKeys, { bucket, keys: names }: RequestOf<'delete'>): Work<Result> {
+  const found = new Set<string>();
+  yield* eachKey(before, names, (key) => {
+    if (before.find(bucket, key) !== null) found.add(byteTextOf(key));
+    return null;
+  });
+  return { type: 'count', count: found.size };
+}
+
 /** The message must say that the keys were deleted, because other errors mean that nothing changed. */
-function deletedButNotCountedError({ code, message }: Result & { type: 'error' }): Result {
+export function deletedButNotCountedError({
+  code,
+  message,
+}: Pick<Result & { type: 'error' }, 'code' | 'message'>): Result {
   return errorResult(code, `deleted, but how many keys there were cannot be told: ${message}`);
 }

@@ -344,7 +344,7 @@ export class StateMachine {
     return isWork(started) ? yield* started : started;
   }
 
-  #start({ timeMs, write, executed }: EntryToApply, result: Wanted): Started {
+  #start({ timeMs, write, executed, isCountedLate }: EntryToApply, result: Wanted): Started {
     const store = this.#store;
     const { retirement } = this.#state;
     const refusal =
@@ -370,8 +370,9 @@ export class StateMachine {
       if (store.needsSettling) return this.#finishEntry(write, OK, result);
       return result === 'wanted' ? OK : null;
     }
+    const wanted = isCountedLate ? 'not-wanted' : result;
     const started =
-      executed && mayShortcut ? adopt(this.#keys, executed, write) : this.#execute(write, result);
+      executed && mayShortcut ? adopt(this.#keys, executed, write) : this.#execute(write, wanted);
     if (isWork(started) || store.needsSettling) return this.#finishEntry(write, started, result);
     return this.#endEntry(write, started, result);
   }

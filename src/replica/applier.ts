@@ -19,6 +19,7 @@ import { cancel, type Work } from '../kv/work.ts';
 import { type Entry, EntryKind } from '../log/entry.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { ExecutedEntries } from './executed_entries.ts';
+import type { LateCounts } from './late_counts.ts';
 import type { Outbox } from './outbox.ts';
 import type { OwnEntries } from './own_entries.ts';
 import type { Proposals } from './proposals.ts';
@@ -38,6 +39,8 @@ export interface ApplierOptions
   readonly executed: Pick<ExecutedEntries, 'find'>;
   /** Without it, no write's answer has a source of pieces. */
   readonly answers?: WriteAnswers;
+  /** Without it, every DEL is counted in its entry. */
+  readonly lateCounts?: Pick<LateCounts, 'pin' | 'onApplied' | 'release'>;
   readonly outbox: Pick<Outbox, 'isHoldingBack'>;
   readonly snapshots: Pick<Snapshots, 'isInstalling'>;
   readonly tableRepair: Pick<TableRepair, 'applyLimit' | 'block'>;
@@ -157,6 +160,7 @@ export class Applier {
     if (result === 'not-begun') return false;
     if (result === 'unfinished') return true;
     if (result !== null && answers !== undefined) result = answers.open(result);
+    if (result !== null) this.#options.lateCounts?.onApplied(result);
     witness?.onApplied(log.group, entry.index, entry.term, result, stateMachine.nowMs);
     if (result !== null && hasOrigin(entry.payload)) recent.add(entry, result);
     this.#options.ownEntries.onApplied(entry);
@@ -179,7 +183,12 @@ export class Applier {
       if (!isWork(timed) && timed.write.type === 'shard-split' && !this.#maySplit(entry, timed.write))
         return 'not-begun';
       if (isOwn && !isWork(timed)) this.#options.answers?.pin(timed.write);
-      const started = stateMachine.begin(entry.index, timed, wanted);
+      const isLate = isOwn && !isWork(timed) && this.#options.lateCounts?.pin(timed.write) === true;
+      const started = stateMachine.begin(
+        entry.index,
+        isLate ? { ...timed, isCountedLate: true } : timed,
+        wanted,
+      );
       this.#bytes += entry.payload.length;
       if (!isWork(started)) {
         this.#bytes += stateMachine.touchedBytes;
@@ -216,6 +225,7 @@ export class Applier {
 
   #takeBack(): void {
     this.#options.answers?.release();
+    this.#options.lateCounts?.release();
     this.#options.store.abandonEntry();
     this.#options.stateMachine.abandonEntry();
   }

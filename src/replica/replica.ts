@@ -25,7 +25,13 @@ import {
   singleRequestOutcome,
   unmixedPrefix,
 } from '../kv/operations/request_batch.ts';
-import { type Administration, isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
+import {
+  type Administration,
+  isEvaluated,
+  type Read,
+  type RequestOf,
+  type Write,
+} from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';
@@ -39,6 +45,7 @@ import { DeadlineTimer } from './deadline_timer.ts';
 import { DiskPolicy } from './disk_policy.ts';
 import { GroupTime } from './group_time.ts';
 import { configurationIfReadable } from './known_configuration.ts';
+import { LateCounts } from './late_counts.ts';
 import { Maintenance } from './maintenance.ts';
 import type { TimedMessage } from './message_codec.ts';
 import { Outbox } from './outbox.ts';
@@ -81,6 +88,7 @@ export class Replica {
   readonly #reads: ReplicaReads;
   readonly #applier: Applier;
   readonly #answers: WriteAnswers;
+  readonly #lateCounts: LateCounts;
   readonly #administrator: Administrator;
   readonly maintenance: Maintenance;
   readonly ownEntries: OwnEntries;
@@ -196,6 +204,7 @@ export class Replica {
     this.#administrator = new Administrator({ scripts: this.#writes.queue, ...options, ...parts });
     const { openAnswers } = options;
     this.#answers = new WriteAnswers({ stateMachine, openAnswers, refusal: () => this.maintenance.refusal });
+    this.#lateCounts = new LateCounts(options);
     this.#applier = new Applier({
       raft,
       ...options,
@@ -204,6 +213,7 @@ export class Replica {
       recent: this.#recent,
       executed: this.#writes.queue.executed,
       answers: this.#answers,
+      lateCounts: this.#lateCounts,
       outbox: this.#outbox,
       snapshots: this.maintenance.snapshots,
       tableRepair: this.maintenance.tableRepair,
@@ -360,10 +370,18 @@ export class Replica {
   administer(request: Administration, done: Done): void {
     try {
       if (request.type !== 'recall') this.#administrator.run(request, done);
-      else this.confirmThrough(0, ({ refusal }) => done(refusal ?? this.#recent.recall(request)));
+      else
+        this.confirmThrough(0, ({ refusal }) =>
+          refusal === null ? this.#recall(request, done) : done(refusal),
+        );
     } catch (error) {
       throw asFatal(error);
     }
+  }
+
+  #recall(request: RequestOf<'recall'>, done: Done): void {
+    const recalled = this.#recent.recall(request);
+    this.#lateCounts.afterAll(() => done(recalled));
   }
 
   /** Executes a batch of requests, or only its first few. `done` is called once, possibly before this returns. */
@@ -379,7 +397,10 @@ export class Replica {
     this.#sleep?.onActivity();
     const [first] = batch;
     const unmixed = unmixedPrefix(batch);
-    const done = isWrite(first) || unmixed !== batch ? this.#writes.admit(batch, answer, caller) : answer;
+    const done =
+      isWrite(first) || unmixed !== batch
+        ? this.#lateCounts.delayed(batch, this.#writes.admit(batch, answer, caller))
+        : answer;
     if (isAdministration(first))
       this.administer(first, (result) => done(singleRequestOutcome(first, result)));
     // Return the error as each request's result. A refusal would make the router wait for another leader.
@@ -490,6 +511,7 @@ export class Replica {
     this.#timer.cancel();
     this.#applier.abandon();
     this.#answers.stop();
+    this.#lateCounts.stop();
     this.#options.replayBudget?.remove(this.#options.store);
     this.#outbox.stop();
     this.maintenance.stop();

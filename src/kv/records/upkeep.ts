@@ -56,6 +56,8 @@ export class Upkeep implements FollowerHost {
   readonly #followedTags: readonly number[];
   /** The user keys that this entry has written and that `settle` must check. */
   #keys: Uint8Array[] = [];
+  /** Whether one of them was put. */
+  #hasNotedPut = false;
   /** The collections that this entry has created or released. They are freed unless a key holds them when it ends. */
   #loose: number[] = [];
   /** This entry has written the record of `fixed_deadlines.ts`. */
@@ -90,7 +92,7 @@ export class Upkeep implements FollowerHost {
     if (this.needsSettling) {
       this.needsSettling = false;
       this.#loose = [];
-      this.#hasNotedFixed = false;
+      this.#hasNotedFixed = this.#hasNotedPut = false;
       for (const follower of this.followers) follower.reset?.();
     }
     this.unwatched.beginEntry(index);
@@ -100,7 +102,7 @@ export class Upkeep implements FollowerHost {
     if (!isUserKey(key)) this.#noteRecord(key, value);
     else {
       this.counts?.onWrite(key, value);
-      if (this.#isWatched(key)) this.#noteKey(key);
+      if (this.#isWatched(key)) this.#notePutKey(key);
       else this.#notePut(key, value);
     }
     this.unwatched.put(key, value);
@@ -210,7 +212,7 @@ export class Upkeep implements FollowerHost {
     }
     const needsOwner =
       isTagged(value) && this.#needsOwner(value instanceof DecodedValue ? value : decodeStored(value));
-    if (needsOwner || this.#hasOwner(key)) this.#noteKey(key);
+    if (needsOwner || this.#hasOwner(key)) this.#notePutKey(key);
   }
 
   #needsOwner({ tag, collection }: Head): boolean {
@@ -219,6 +221,11 @@ export class Upkeep implements FollowerHost {
 
   #hasOwner(key: Uint8Array): boolean {
     return this.state.catalogue.sets > 0 && this.unwatched.has(lentOwnerKey(key));
+  }
+
+  #notePutKey(key: Uint8Array): void {
+    this.#hasNotedPut = true;
+    this.#noteKey(key);
   }
 
   #noteKey(key: Uint8Array): void {
@@ -244,6 +251,8 @@ export class Upkeep implements FollowerHost {
     const store = this.unwatched;
     const held = new Set<number>();
     let { sets } = this.state.catalogue;
+    // No key had an owner record, and a deleted one needs none.
+    if (sets === 0 && !this.#hasNotedPut) return held;
     for (const key of this.#keys) {
       const bytes = store.peek(key);
       const now: Head = bytes === null ? PLAIN : decodeStored(bytes);

@@ -76,6 +76,8 @@ export class IndexUpdates {
   *follow(writtenKeys: readonly Uint8Array[]): Work<void> {
     const store = this.#store;
     const indexes = searchIndexes(store.state.catalogue);
+    // Mostly one index leaves keys, and they need no set.
+    let first: Uint8Array[] | null = null;
     let left: Set<Uint8Array> | null = null;
     for (const index of indexes) {
       const keys = writtenKeys.filter((key) => covers(index, key));
@@ -85,15 +87,16 @@ export class IndexUpdates {
         index.vectorPath === undefined && this.#isMigrated && (!this.hasRoom || keys.length > KEYS_MAX);
       const isUpdated = keys.length > 0 && !isLeft;
       const read = isUpdated ? yield* this.update(index, keys, Number.POSITIVE_INFINITY) : 0;
-      for (let at = read; at < keys.length; at++) {
-        left ??= new Set();
-        left.add(keys[at]);
-        if (at % 4096 === 4095) yield 500;
-      }
+      if (read === keys.length) continue;
+      if (first === null) first = keys.slice(read);
+      else left = yield* withAll(left ?? (yield* withAll(new Set(), first)), keys.slice(read));
     }
-    if (left === null) return;
+    if (first === null) return;
     sometimes('an entry leaves stale keys to the ticks');
-    const batch = { lastIndex: Math.max(...indexes.map(({ id }) => id)), keys: [...left] };
+    const batch = {
+      lastIndex: Math.max(...indexes.map(({ id }) => id)),
+      keys: left === null ? first : [...left],
+    };
     const staleKeys = yield* queueKeys(store.unwatched, store.state.catalogue.staleKeys ?? null, batch);
     store.updateCatalogue({ staleKeys });
   }
@@ -179,6 +182,14 @@ export class IndexUpdates {
   #hasRoomBeside({ writtenBytes }: Records): boolean {
     return this.#writtenBytes + writtenBytes < this.#bytesMax;
   }
+}
+
+function* withAll(all: Set<Uint8Array>, keys: readonly Uint8Array[]): Work<Set<Uint8Array>> {
+  for (let at = 0; at < keys.length; at++) {
+    all.add(keys[at]);
+    if (at % 4096 === 4095) yield 500;
+  }
+  return all;
 }
 
 /** Returns about how many bytes it has written. */
