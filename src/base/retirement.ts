@@ -1,4 +1,4 @@
-/** A **retired** cluster takes no more writes, because a standby has taken its place. These are its words to clients. */
+/** A **retired** cluster serves no more data, because a standby has taken its place. These are its words to clients. */
 
 export interface Retirement {
   /** The addresses at which clients reach the standby's nodes. */
@@ -27,7 +27,7 @@ export function retiredMessage({ successor }: Retirement): string {
   return REFUSAL + successor.join();
 }
 
-/** A node ends a proxy's connection with this, once the successor serves. */
+/** A node ends the connection of a driver or a proxy with this, once the successor serves. */
 export function movedMessage({ successor }: Retirement): string {
   return MOVED + successor.join();
 }

@@ -5,7 +5,7 @@
  */
 import type { ChangeEvent } from '../backup/changes/event.ts';
 import type { FollowerEvent } from '../backup/follower/follower.ts';
-import { parseAddress } from '../base/address.ts';
+import { parseAddresses } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { formatBytes } from '../display/figures.ts';
@@ -136,10 +136,10 @@ function check({
 async function openSource(options: ChangesOptions, name: string): Promise<OpenSource> {
   const { node = '', backup, history, encryptionKeyFile = '', from } = options;
   if (backup === undefined) {
-    const address = parseAddress(node);
+    const address = parseAddresses(node);
     if (!address.ok) throw new EnvelopeError('INVALID', `node: ${address.why}`);
     const reportAs = { use: 'changes', name, life: options.data ? 'resumable' : 'temporary' } as const;
-    return openCluster(address.value, { access: options, bytesPerSecond: BYTES_PER_SECOND, reportAs });
+    return openCluster(address.value, { access: () => options, bytesPerSecond: BYTES_PER_SECOND, reportAs });
   }
   return await openHistory(backup, encryptionKeyFile, {
     history: history?.toLowerCase() ?? null,

@@ -7,7 +7,7 @@ import { Waits } from '../backup/waits.ts';
 import type { Address } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { FollowerName } from '../base/follower_report.ts';
-import { type AccessOptions, seamsFor } from '../client/seams.ts';
+import { type AccessOptions, renewedSeams } from '../client/seams.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { openObjectStore } from '../io/node/objects/open_object_store.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
@@ -21,15 +21,27 @@ export interface OpenSource {
 }
 
 export interface ClusterSettings {
-  readonly access: AccessOptions;
+  /** It is called for each connection. */
+  readonly access: () => AccessOptions;
   readonly bytesPerSecond: number;
   /** The name under which the nodes show the follower, and keep their log for it. */
   readonly reportAs?: FollowerName;
 }
 
-export function openCluster(from: Address, { access, ...settings }: ClusterSettings): OpenSource {
-  const options = { ...settings, ...seamsFor(access), from, clock: new NodeClock(), secrets: nodeSecrets };
-  const source = new ClusterSource(options);
+export function openCluster(
+  [from, ...others]: readonly Address[],
+  { access, ...settings }: ClusterSettings,
+): OpenSource {
+  const options = {
+    ...settings,
+    ...renewedSeams(access),
+    from,
+    others,
+    clock: new NodeClock(),
+    secrets: nodeSecrets,
+  };
+  // A stream cannot take a new base without missing changes.
+  const source = new ClusterSource({ ...options, followsSuccessor: settings.reportAs?.use === 'standby' });
   const openedAtMs = performance.now();
   return {
     source,

@@ -177,7 +177,7 @@ class ChangesCommand {
     const life = values.data === '' ? 'temporary' : this.#endsByItself ? 'resumable' : 'permanent';
     return openFollowerSource({
       address: this.#address,
-      access: accessOf(values),
+      access: () => accessOf(values),
       bytesPerSecond: Number(values['bytes-per-second']),
       history: String(values.history),
       encryptionKeyFile: String(values['encryption-key-file']),

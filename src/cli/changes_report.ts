@@ -49,7 +49,9 @@ export class ChangesReport {
     else if (event.type !== 'progress') return;
     else if (event.what === 'downloading') this.progress.show('downloading a base', event.done, event.of);
     else if (!this.#sharesTerminal)
-      this.progress.note(`catching up: ${formatMs(event.of - event.done)} behind`);
+      this.progress.note(
+        event.lagMs == null ? 'catching up' : `catching up: ${formatMs(event.lagMs)} behind`,
+      );
   };
 
   onStep(step: 'moment' | 'snapshot' | 'none', { follower, events }: ChangeStream): void {

@@ -1,12 +1,12 @@
 /** Opens the source of a standby or a change stream, as the command line names it. */
-import { parseAddress } from '../base/address.ts';
+import { parseAddresses } from '../base/address.ts';
 import { type ClusterSettings, type OpenSource, openCluster, openHistory } from '../changes/open_source.ts';
 import { UsageError } from './args.ts';
 import { givenPath } from './given.ts';
 import { FORMATS, isHistory } from './history_source.ts';
 
 export interface SourceSettings extends ClusterSettings {
-  /** A node's address, or a history's. */
+  /** The addresses of some nodes, or a history's. */
   readonly address: string;
   /** These two are empty unless the user has given them. */
   readonly history: string;
@@ -31,7 +31,7 @@ export async function openFollowerSource(settings: SourceSettings): Promise<Open
   const history = settings.history.trim().toLowerCase() || null;
   if (isHistory(address))
     return await openHistory(address, encryptionKeyFile, { ...FORMATS, history, historyOption, startMs });
-  const node = parseAddress(address);
+  const node = parseAddresses(address);
   if (!node.ok) throw new UsageError(`${address} holds no history, and is no node's address: ${node.why}`);
   if (Number.isFinite(startMs))
     throw new UsageError(`only a history has earlier moments, and ${address} is a node: name its backup`);

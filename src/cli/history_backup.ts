@@ -7,9 +7,9 @@ import { Archiver, type ArchiverEvent } from '../backup/archiver/archiver.ts';
 import { WORK } from '../backup/archiver/vitals.ts';
 import { FOLDERS } from '../backup/history/names.ts';
 import { type Uploaded, uploadBackup } from '../backup/history/upload_backup.ts';
-import { parseAddress, parseHost } from '../base/address.ts';
+import { parseAddresses, parseHost } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
-import { seamsFor } from '../client/seams.ts';
+import { renewedSeams } from '../client/seams.ts';
 import { isSystemEntry } from '../directory/paths.ts';
 import { formatBytes } from '../display/figures.ts';
 import { NodeClock } from '../io/node/clock.ts';
@@ -44,13 +44,13 @@ export function settingsOf(values: Values): HistorySettings {
 export async function backUpToHistory(address: string, values: Values): Promise<string> {
   assertMayHoldHistory(address);
   if (values.base !== '') throw new UsageError('a history reuses its own tables: leave out --base');
-  const from = given('--node', parseAddress(String(values.node)));
+  const [from, ...others] = given('--node', parseAddresses(String(values.node)));
   const following = values.follow === true && {
     intervalMs: INTERVAL_MS,
     baseEveryMs: Number(values['base-every-ms']),
     keepMs: Number(values['keep-days']) * DAY_MS,
   };
-  const seams = seamsFor(accessOf(values));
+  const seams = renewedSeams(() => accessOf(values));
   const adminAddress = {
     host: given('--admin-host', parseHost(String(values['admin-host']))),
     port: Number(values['admin-port']),
@@ -70,6 +70,7 @@ export async function backUpToHistory(address: string, values: Values): Promise<
       const archiver = new Archiver({
         ...seams,
         from,
+        others,
         objects,
         clock: new NodeClock(),
         random: new NodeRandom(),

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { fetchBackup } from '../backup/fetch_backup.ts';
 import { type RestoreOptions, restoreNode } from '../backup/restore/restore_node.ts';
-import { parseAddress, parseAddresses } from '../base/address.ts';
+import { parseAddresses } from '../base/address.ts';
 import { counted } from '../base/counted.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { seamsFor } from '../client/seams.ts';
@@ -76,9 +76,11 @@ async function fetchTo(path: string, values: Values): Promise<string> {
 async function fetchBeside(base: string | null, path: string, values: Values): Promise<string> {
   const disk = offlineDisk();
   using progress = new Progress(process.stderr);
+  const [from, ...others] = given('--node', parseAddresses(String(values.node)));
   const options = {
     ...seamsFor(accessOf(values)),
-    from: given('--node', parseAddress(String(values.node))),
+    from,
+    others,
     disk,
     clock: new NodeClock(),
     secrets: nodeSecrets,

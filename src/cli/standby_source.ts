@@ -8,7 +8,7 @@ import { standbyAccessOf } from './standby_settings.ts';
 export async function standbySourceOf(flags: Values, name: string): Promise<OpenSource> {
   return await openFollowerSource({
     address: String(flags['standby-of']),
-    access: standbyAccessOf(flags),
+    access: () => standbyAccessOf(flags),
     bytesPerSecond: Number(flags['standby-bytes-per-second']),
     history: String(flags['standby-history']),
     historyOption: '--standby-history',

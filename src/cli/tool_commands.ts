@@ -180,7 +180,11 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       },
     ],
     options: {
-      node: { ...NODE_OPTION, default: '' },
+      node: {
+        ...NODE_OPTION,
+        description: 'One or more nodes of the cluster, separated by commas',
+        default: '',
+      },
       base: textOption(
         'DIR',
         'An earlier backup of that node, or its archive: tables that it has are not fetched again',

@@ -23,6 +23,7 @@ interface Waiting {
 export class CommandConnection {
   /** Called once, after the unanswered commands have failed. */
   onEnded: ((why: string) => void) | null = null;
+  receivedBytes = 0;
   readonly #connection: Connection;
   readonly #reader = new ReplyReader();
   readonly #waiting = new Queue<Waiting>();
@@ -36,7 +37,7 @@ export class CommandConnection {
     timeoutMs: number,
     onOpened: (error: ClientError | null) => void,
   ) {
-    let isOpened = false;
+    let [isConnected, isOpened] = [false, false];
     const report = (why: string | null, code = 'CONNECTION'): void => {
       if (isOpened) return;
       isOpened = true;
@@ -45,7 +46,7 @@ export class CommandConnection {
     };
     const timer = clock.after(timeoutMs, () => {
       this.#end('no answer');
-      report(`${formatAddress(address)}: no answer`);
+      report(`${formatAddress(address)}: no answer${isConnected ? ' to the login' : ''}`);
     });
     // If AUTH gets no reply, `onClose` or the timer reports the failure.
     const onLogin: Done = (outcome) => {
@@ -55,7 +56,11 @@ export class CommandConnection {
       report(reply.type === 'error' ? reply.text : null, 'REPLY');
     };
     this.#connection = network.connect(address, {
-      onOpen: () => (login === undefined ? report(null) : this.ask(['AUTH', ...login], onLogin)),
+      onOpen: () => {
+        isConnected = true;
+        if (login === undefined) report(null);
+        else this.ask(['AUTH', ...(typeof login === 'function' ? login() : login)], onLogin);
+      },
       onData: (bytes) => this.#onData(bytes),
       // The server will send no more replies, and may ignore commands in transit.
       onEnd: () => this.#end('the server has ended the connection'),
@@ -94,6 +99,7 @@ export class CommandConnection {
   }
 
   #onData(bytes: Uint8Array): void {
+    this.receivedBytes += bytes.length;
     try {
       this.#reader.push(bytes);
       for (;;) {

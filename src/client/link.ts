@@ -2,7 +2,7 @@
  * A self-reconnecting connection: it dials a list of addresses in turn, logs in, selects a bucket, times out and retries.
  * It is for the tools, which send pipelines of RESP, also to Redis. Each adds its own retry policy.
  *
- * It uses callbacks and an injected network and clock, so the simulator can run it. Callers make one attempt at a time.
+ * It uses callbacks and an injected network and clock, so the simulator can run it.
  */
 import type { Address } from '../base/address.ts';
 import type { Outcome } from '../base/errors.ts';
@@ -17,7 +17,7 @@ export interface LinkOptions {
   readonly addresses: readonly Address[];
   /** Timeout for connecting and logging in. */
   readonly dialMs: number;
-  /** Timeout for the replies to one pipeline. A hung node does not close its connections. */
+  /** Timeout for the replies to one pipeline, which starts again while they keep coming. A hung node does not close its connections. */
   readonly replyMs: number;
   /** Whether to send `ERRORS CODES`. With `optional` the link does not wait for the reply. */
   readonly errorCodes: 'required' | 'optional' | 'off';
@@ -30,7 +30,7 @@ export interface Pipeline {
   readonly commands: readonly CommandParts[];
   /** Omit it for commands that work in any bucket. */
   readonly bucket?: string | undefined;
-  /** See `ReplyReader`. Each attempt begins at index 0, and times out only while no item comes. */
+  /** See `ReplyReader`. Each attempt begins at index 0. */
   readonly onItem?: OnItem | undefined;
 }
 
@@ -59,6 +59,8 @@ export interface RetryPolicy {
 }
 
 const RETRY_PAUSE_MS = 100;
+/** Fewer may be the replies to the login, or to a few commands of a pipeline. */
+const PROGRESS_BYTES = 4096;
 const DEFAULT_BUCKET = 'default';
 
 export class Link {
@@ -85,7 +87,7 @@ export class Link {
     return addresses[Math.max(0, this.#dials - 1) % addresses.length];
   }
 
-  /** Sends the pipeline once, and connects first if necessary. Only one attempt may be in flight. */
+  /** Sends the pipeline once, and connects first if necessary. Attempts may overlap only on an open connection. */
   attempt({ commands, bucket, onItem }: Pipeline, done: Done): void {
     this.#connect(done, (connection) => {
       const send = (): void => this.#send(connection, 'send', commands, done, onItem);
@@ -183,10 +185,14 @@ export class Link {
       if (!attempt.ok) this.close();
       done(attempt);
     };
-    let hasProgress = false;
+    let { receivedBytes } = connection;
     const onTimeout = (): void => {
-      if (hasProgress) {
-        hasProgress = false;
+      // A long reply on a slow link takes any time.
+      if (
+        connection.receivedBytes >= receivedBytes + PROGRESS_BYTES ||
+        (onItem && connection.receivedBytes > receivedBytes)
+      ) {
+        receivedBytes = connection.receivedBytes;
         timer = this.#seams.clock.after(replyMs, onTimeout);
         return;
       }
@@ -194,17 +200,13 @@ export class Link {
       end({ ok: false, stage, error, isTimeout: true });
     };
     let timer = this.#seams.clock.after(replyMs, onTimeout);
-    const takeItem: OnItem = (item, at) => {
-      hasProgress = true;
-      onItem?.(item, at);
-    };
     const onReply = (outcome: Outcome<ClientReply>): void => {
       if (outcome.ok) {
         if (replies.push(outcome.value) === commands.length) end({ ok: true, replies });
       } else if (this.#rejection === null) end({ ok: false, stage, error: outcome.error as ClientError });
       else end({ ok: false, stage: 'setup', error: new ClientError('CONNECTION', this.#rejection) });
     };
-    connection.askAll(commands, onReply, arrayBytesMax, onItem && takeItem);
+    connection.askAll(commands, onReply, arrayBytesMax, onItem);
   }
 }
 

@@ -9,8 +9,10 @@ export interface ClientSeams {
   readonly network: Pick<Network, 'connect'>;
   readonly clock: Pick<Clock, 'after' | 'later' | 'monotonicMs'>;
   /** Each connection sends AUTH with these before it counts as open. */
-  readonly login?: readonly [user: string, password: string];
+  readonly login?: Login | (() => Login);
 }
+
+type Login = readonly [user: string, password: string];
 
 /** Login and TLS settings of a client. */
 export interface AccessOptions {
@@ -32,5 +34,27 @@ export function seamsFor({ user, password, tls }: AccessOptions): ClientSeams {
     ...NODE_SEAMS,
     ...(tls && { network: new NodeNetwork({ dialTls: () => tls as ConnectionOptions }) }),
     ...(password !== undefined && { login: [user ?? 'default', password] as const }),
+  };
+}
+
+/** For a program that runs for long. Each connection has the password and the certificates that `read` returns then. */
+export function renewedSeams(read: () => AccessOptions): ClientSeams {
+  let access = read();
+  const current = (): AccessOptions => {
+    try {
+      access = read();
+    } catch {
+      // A file is being replaced.
+    }
+    return access;
+  };
+  const login = (): Login => {
+    const { user = 'default', password = '' } = current();
+    return [user, password];
+  };
+  return {
+    ...seamsFor(access),
+    ...(access.tls && { network: new NodeNetwork({ dialTls: () => current().tls as ConnectionOptions }) }),
+    ...(access.password !== undefined && { login }),
   };
 }

@@ -4,19 +4,22 @@
  * A retired group changes no client's data, except by finishing a transaction that its home committed before it retired. So any
  * cut in which all groups are retired has every write that was ever acknowledged.
  *
- * Reads across shards need locks, so the group still prepares transactions, and refuses only a commit that writes. A refusal
- * leaves a lane as it was: the client may repeat the write at the successor, which has the same lanes.
+ * The group still prepares transactions, and refuses only a commit that writes. A refusal leaves a lane as it was: the client may
+ * repeat the write at the successor, which has the same lanes.
+ *
+ * The successor soon has later writes, so a replica also refuses all that would show a client's data (`showsData`).
  */
 
 import { isInFavourOf, type Retirement, retiredMessage } from '../base/retirement.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { SLOTS } from '../codec/slots.ts';
-import { isPointWrite, operation } from './operations/operation.ts';
+import { footprintOf } from './operations/footprint.ts';
+import { isPointWrite, isWrite, operation } from './operations/operation.ts';
 import { answerKey, laneKey } from './records/key_space.ts';
 import type { Cells } from './records/key_value_store.ts';
 import { saveRetirement } from './records/retirement_record.ts';
 import * as field from './requests/field_codecs.ts';
-import { SYSTEM_BUCKET, type Write } from './requests/request.ts';
+import { type Request, SYSTEM_BUCKET, type Write } from './requests/request.ts';
 import { errorResult, type Result, refusalResult } from './requests/result.ts';
 import { answerInLane } from './transactions/lanes.ts';
 
@@ -92,6 +95,27 @@ export function changesData(cells: Cells, write: Write): boolean {
       return write.others !== null && (write.once === undefined || !hasAnswer(cells, write.once));
     default:
       return true;
+  }
+}
+
+/** Whether the request reads a client's data, and writes none. */
+export function showsData(request: Request): boolean {
+  switch (request.type) {
+    case 'lane-write':
+    case 'session-write':
+    case 'shard-session-write':
+      return showsData(request.write);
+    case 'transaction':
+      return !request.success.some(isPointWrite) && !request.failure.some(isPointWrite);
+    case 'txn-prepare':
+      return request.write === undefined && !request.points.some(isPointWrite);
+    case 'feed':
+      // The node itself follows the journal in that way.
+      return request.of === undefined;
+    default: {
+      const footprint = isWrite(request) ? [] : footprintOf(request);
+      return footprint === 'all' || footprint.length > 0;
+    }
   }
 }
 

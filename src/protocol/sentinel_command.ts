@@ -67,3 +67,8 @@ function fieldsOf({ host, port }: Address, role: 'master' | 'slave' | 'sentinel'
     'role-reported': role,
   };
 }
+
+/** The names of a sentinel's events begin with a plus or a minus. */
+export function isSentinelChannel(name: Uint8Array): boolean {
+  return '+-'.includes(String.fromCharCode(name[0]));
+}

@@ -26,6 +26,7 @@ import type { SteppedRead } from '../kv/records/reading.ts';
 import { defectResult } from '../kv/requests/defect.ts';
 import type { LongRead, PointRead, Read } from '../kv/requests/request.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
+import { retiredResult, showsData } from '../kv/retire.ts';
 import { recordCost, SLICE_COST } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { GroupTime } from './group_time.ts';
@@ -33,7 +34,7 @@ import { OPEN_ANSWERS_MAX, type OpenAnswers } from './open_answers.ts';
 import { NOT_LEADER } from './refusal.ts';
 
 type ReadMachine = Pick<StateMachine, 'readInSlices' | 'readLong' | 'touchedBytes'> &
-  Partial<Pick<StateMachine, 'reading' | 'readMemory'>>;
+  Partial<Pick<StateMachine, 'reading' | 'readMemory' | 'state'>>;
 
 export interface ReadBatchesOptions {
   readonly stateMachine: ReadMachine;
@@ -177,6 +178,8 @@ export class ReadBatches {
 
   #begin(read: Read, batch: ReadBatch): SteppedRead | Result | 'due' {
     const stateMachine = this.#machineOf(batch);
+    const retirement = stateMachine.state?.retirement;
+    if (retirement !== undefined && showsData(read)) return retiredResult(retirement);
     try {
       const begun = isLongRead(read)
         ? stateMachine.readLong(read, batch.groupMs)

@@ -17,6 +17,7 @@ import { DEFECT, defectResult } from '../kv/requests/defect.ts';
 import type { EntryOrigin } from '../kv/requests/origin.ts';
 import { bytesOfFields, type Request, type Write } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
+import { retiredResult, showsData } from '../kv/retire.ts';
 import { mayReach } from '../kv/transactions/reach.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { Raft } from '../raft/raft.ts';
@@ -64,7 +65,7 @@ export class ReplicaWrites {
     this.#parts = parts;
     this.#admission = new ShardAdmission(options, parts.raft);
     this.queue = new MixedBatches({
-      refusal: () => this.#refusalToWrite() ?? parts.maintenance.refusal,
+      refusal: () => this.#refusalToWrite() ?? parts.maintenance.refusal ?? this.#refusalToShow(null),
       ...options,
       read: parts.read,
       confirmThrough: parts.confirmThrough,
@@ -138,7 +139,7 @@ export class ReplicaWrites {
     const timeMs = atMs ?? time.nowMs();
     let bytes = 0;
     for (const write of writes) {
-      refusal = this.#admission.refusalOf(write) ?? gate?.refusalOf(write) ?? null;
+      refusal = this.#admission.refusalOf(write) ?? gate?.refusalOf(write) ?? this.#refusalToShow(write);
       if (refusal !== null) break;
       const decided = hasMissingGuards(write)
         ? this.#decide(write, writes.slice(0, log.lastIndex + 1 - first))
@@ -228,6 +229,14 @@ export class ReplicaWrites {
     if (!this.#parts.maintenance.lacksSpace) return this.#parts.time.isAwaited ? NOT_LEADER : null;
     rarely('a leader with a full disk refuses a write');
     return LEADER_OUT_OF_SPACE;
+  }
+
+  /** @param write Null for a script, or a read among writes. */
+  #refusalToShow(write: Write | null): Result | null {
+    const { retirement } = this.#options.stateMachine.state;
+    return retirement !== undefined && (write === null || showsData(write))
+      ? retiredResult(retirement)
+      : null;
   }
 
   /** Returns null on success, otherwise the refusal. */

@@ -1,6 +1,5 @@
 /** What the nodes say of the standbys and change streams that follow them, and the log that they keep for them. */
 import { expect, it } from 'vitest';
-import { TRIAL_MS } from '../../src/backup/cluster/lag_reporter.ts';
 import { ClusterSource } from '../../src/backup/follower/cluster_source.ts';
 import { type FollowerName, followersIn } from '../../src/base/follower_report.ts';
 import type { Steps } from '../../src/io/steps.ts';
@@ -73,28 +72,24 @@ it('every node shows a follower, also after the loss of the node that it names, 
 it.each([
   ['temporary', 'gap'],
   ['resumable', 'current'],
-  ['permanent', 'current'],
-] as const)(
-  'a %s follower that ran briefly is not missed, and after a restart of the nodes finds: %s',
-  (life, outcome) => {
-    const { rig, side, open, follow, shown, restart } = prepared(3, life);
-    follow(3000);
-    side.crash();
-    rig.run(11_000);
-    expect(shown()).toEqual([[], [], []]);
-    restart();
-    const client = rig.client();
-    for (let at = 0; at < 100; at++) client.ask(`SET key${at} ${'x'.repeat(4000)}`);
-    for (const { id } of rig.machines) rig.client(id).ask('FLUSH');
-    rig.run(3000);
-    open();
-    expect(side.catchUp()).toBe(outcome);
-  },
-);
+] as const)('a %s follower is not missed, and after a restart of the nodes finds: %s', (life, outcome) => {
+  const { rig, side, open, follow, shown, restart } = prepared(3, life);
+  follow(3000);
+  side.crash();
+  rig.run(11_000);
+  expect(shown()).toEqual([[], [], []]);
+  restart();
+  const client = rig.client();
+  for (let at = 0; at < 100; at++) client.ask(`SET key${at} ${'x'.repeat(4000)}`);
+  for (const { id } of rig.machines) rig.client(id).ask('FLUSH');
+  rig.run(3000);
+  open();
+  expect(side.catchUp()).toBe(outcome);
+});
 
 it('a permanent follower is missed, through restarts, until the cluster is told to forget it', () => {
   const { rig, side, follow, shown, restart } = prepared(1, 'permanent');
-  follow(TRIAL_MS + 3000);
+  follow(3000);
   side.crash();
   rig.run(20_000);
   expect(shown()).toMatchObject([[{ isSilent: true, lagMs: expect.toSatisfy((ms) => ms > 20_000) }]]);

@@ -29,54 +29,50 @@ function retire(rig: ShardRig, changes = {}, login?: [string, string]): void {
 }
 
 describe('a retired cluster', () => {
-  it.each([1, 4])(
-    'refuses every write and serves every read on %i shards, also after a power cut',
-    (shards) => {
-      const rig = new ShardRig(3);
-      if (shards > 1) rig.operate(`SHARD SPLIT INTO ${shards}`);
-      const [a, b] = [keyIn(0, 4), keyIn(3, 4)];
-      let client = rig.client();
-      const session = client.ask('SESSION OPEN');
-      const repeats = [`SESSION DO ${session} 1 INCR ${a}`, `SESSION DO ${session} 2 MSET ${a} 1 ${b} 2`];
-      expect(client.pipeline(...repeats)).toEqual([1, 'OK']);
-      const waiter = rig.client(3);
-      waiter.send('BLPOP queue 0');
-      rig.run(200);
-      retire(rig);
-      expect(waiter.next()).toMatch(READONLY);
+  it.each([1, 4])('refuses every write and every read on %i shards, also after a power cut', (shards) => {
+    const rig = new ShardRig(3);
+    if (shards > 1) rig.operate(`SHARD SPLIT INTO ${shards}`);
+    const [a, b] = [keyIn(0, 4), keyIn(3, 4)];
+    let client = rig.client();
+    const session = client.ask('SESSION OPEN');
+    const repeats = [`SESSION DO ${session} 1 INCR ${a}`, `SESSION DO ${session} 2 MSET ${a} 1 ${b} 2`];
+    expect(client.pipeline(...repeats)).toEqual([1, 'OK']);
+    const waiter = rig.client(3);
+    waiter.send('BLPOP queue 0');
+    rig.run(200);
+    retire(rig);
+    expect(waiter.next()).toMatch(READONLY);
 
-      for (let round = 0; round < 2; round++) {
-        for (const write of [
-          `SET ${a} 9`,
-          `MSET ${a} 9 ${b} 9`,
-          'FLUSHALL',
-          'BLPOP queue 0',
-          'ACL SETUSER eve',
-          'SESSION OPEN',
-          'FT.CREATE idx SCHEMA name TEXT',
-          `SESSION DO ${session} 3 MSET ${a} 9 ${b} 9`,
-          ['EVAL', "redis.call('SET', KEYS[1], 9)", '1', a],
-          ['EVAL', "for _, key in ipairs(KEYS) do redis.call('DEL', key) end", '2', a, b],
-        ])
-          expect(client.ask(write), String(write)).toMatch(READONLY);
-        expect(client.pipeline('MULTI', `INCR ${a}`, `INCR ${b}`, 'EXEC')[3]).toMatch(READONLY);
-        expect(client.pipeline(...repeats)).toEqual([1, 'OK']);
-        expect(client.pipeline('MULTI', `GET ${a}`, `GET ${b}`, 'EXEC')[3]).toEqual(['1', '2']);
-        expect(client.ask(['EVAL', "return redis.call('MGET', unpack(KEYS))", '2', a, b])).toEqual([
-          '1',
-          '2',
-        ]);
-        const mixed = client.pipeline(...[a, b, a, b].flatMap((key) => [`GET ${key}`, `DEL ${key}`]));
-        expect(mixed.filter((reply) => !READONLY.test(reply))).toEqual(['1', '2', '1', '2']);
-        expect(client.ask('DBSIZE')).toBe(2);
-        for (const { id } of rig.machines) rig.crash(id);
-        for (const { id } of rig.machines) rig.boot(id);
-        rig.leader();
-        rig.settle();
-        client = rig.client();
-      }
-    },
-  );
+    for (let round = 0; round < 2; round++) {
+      for (const write of [
+        `SET ${a} 9`,
+        `MSET ${a} 9 ${b} 9`,
+        'FLUSHALL',
+        'BLPOP queue 0',
+        'ACL SETUSER eve',
+        'SESSION OPEN',
+        'FT.CREATE idx SCHEMA name TEXT',
+        `SESSION DO ${session} 3 MSET ${a} 9 ${b} 9`,
+        ['EVAL', "redis.call('SET', KEYS[1], 9)", '1', a],
+        ['EVAL', "for _, key in ipairs(KEYS) do redis.call('DEL', key) end", '2', a, b],
+      ])
+        expect(client.ask(write), String(write)).toMatch(READONLY);
+      expect(client.pipeline('MULTI', `INCR ${a}`, `INCR ${b}`, 'EXEC')[3]).toMatch(READONLY);
+      expect(client.pipeline(...repeats)).toEqual([1, 'OK']);
+      for (const read of [
+        `GET ${a}`,
+        `MGET ${a} ${b}`,
+        'DBSIZE',
+        ['EVAL', "return redis.call('GET', KEYS[1])", '1', a],
+      ])
+        expect(client.ask(read), String(read)).toMatch(READONLY);
+      for (const { id } of rig.machines) rig.crash(id);
+      for (const { id } of rig.machines) rig.boot(id);
+      rig.leader();
+      rig.settle();
+      client = rig.client();
+    }
+  });
 
   it('has no shard that takes writes, though it was splitting', () => {
     const rig = new ShardRig(3);

@@ -27,7 +27,7 @@ describe('a planned switch', () => {
       direct.step();
     };
     const { plan, unannounced } = standby.promote({}, both);
-    expect([plan.retired, unannounced]).toEqual([['node1:9000'], null]);
+    expect([plan.retired, unannounced]).toEqual([['node1:9000', 'node2:9000', 'node3:9000'], null]);
     direct.finish();
     const before = proxied.acknowledged;
     for (let ms = 0; ms < 700; ms += 20, rig.run(20)) proxied.step();
@@ -76,6 +76,7 @@ describe('a planned switch', () => {
     second.crash(second.machines[0]);
     expect(rig.client().ask(`INCR ${A}`)).toBe(1);
     first.promote();
+    rig.network.block('second1', 'first1');
     second.startAll();
     expect(() => second.promote({ announced })).toThrow(/retired in favour of first1:9000\. If/);
     expect(() => second.promote(LOST)).toThrow(/which still answers/);

@@ -38,6 +38,8 @@ export class StandbyRig {
   /** The host that the standby follows. */
   source: string;
   setAside = '';
+  /** Set it before the start. It may be changed later. */
+  login: readonly [string, string] | null = null;
   readonly #rig: ShardRig;
   readonly #isServer: boolean;
   #starts = 0;
@@ -86,6 +88,8 @@ export class StandbyRig {
       machine.failure = error;
     };
     const from = addressOf(this.source);
+    const { login } = this;
+    const access = { followsSuccessor: true, ...(login && { login: () => this.login ?? login }) };
     machine.failure = null;
     disk.makeDirectory(DIRECTORY);
     runStandbyNode({
@@ -97,7 +101,7 @@ export class StandbyRig {
         clock.later(() =>
           done({
             ok: true,
-            value: new ClusterSource({ ...QUIET, clock, network, from, bytesPerSecond: 1 << 26 }),
+            value: new ClusterSource({ ...QUIET, ...access, clock, network, from, bytesPerSecond: 1 << 26 }),
           }),
         ),
       compressions: [],

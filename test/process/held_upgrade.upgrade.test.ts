@@ -201,9 +201,12 @@ describe.skipIf(!RELEASE.isBuilt)('the last release', () => {
           first,
         ]);
         onTestFinished(() => void late.kill('SIGKILL'));
-        const status = async () => [...((await cluster.info(joiner)) ?? [])].join();
-        await expect.poll(status, { timeout: 60_000 }).toContain('has finished its upgrade');
-        expect((await cluster.info(joiner))?.get('applied_index')).toBe('0');
+        let log = '';
+        late.stderr.on('data', (text) => {
+          log += text;
+        });
+        await expect.poll(() => log, { timeout: 60_000 }).toContain('has finished its upgrade');
+        expect(await cluster.info(joiner)).toBeNull();
         for (const port of ports)
           expect((await cluster.info(port))?.get('common_peer_revision')).toBe(`${PEER_REVISION}`);
       },

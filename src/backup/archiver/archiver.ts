@@ -272,6 +272,12 @@ export class Archiver {
     const { chain } = this.#shipper;
     if (chain !== null) this.#options.onEvent({ type: 'stored', cut, log: chain.last });
     this.#waits.wake();
+    // The backup would look healthy, while the writes go elsewhere.
+    if (cut.successor.length > 0 && this.#options.following !== null && chain?.base)
+      throw new EnvelopeError(
+        'RETIRED',
+        `the cluster has retired in favour of ${cut.successor.join()}, and the backup has all its writes: back up that one with --node`,
+      );
   }
 
   #onStored(chain: Chain): void {

@@ -35,7 +35,7 @@ import {
 } from '../../wire/backup/history_transfer.ts';
 import type { TransferAnswer } from '../../wire/backup/table_transfer.ts';
 import type { Waits } from '../waits.ts';
-import { type RemoteOptions, RemoteTables } from './remote_tables.ts';
+import { isLoginRefusal, type RemoteOptions, RemoteTables } from './remote_tables.ts';
 
 /** For how long each attempt at one cut may put off commits. */
 const DELAYS_MS = [0, 0, 0, 20, COMMIT_DELAY_MS_MAX];
@@ -60,6 +60,9 @@ export interface Cut {
   readonly mark: number;
   /** In the order of the groups, so parents come before their children. */
   readonly entries: readonly MarkedEntry[];
+  readonly members: Marked['members'];
+  /** The addresses of the cluster that served in this one's place before the cut began. Mostly there are none. */
+  readonly successor: readonly string[];
 }
 
 export interface Replica {
@@ -71,6 +74,12 @@ export interface Replica {
 type IsKnown = (history: string, entries: readonly MarkedEntry[]) => boolean;
 type Writes = 'may wait' | 'never wait';
 
+export interface CutTakerOptions extends RemoteOptions {
+  readonly clock: Clock;
+  /** Whether it leaves a retired cluster as soon as the successor answers. */
+  readonly followsSuccessor?: boolean;
+}
+
 interface Member {
   readonly link: RemoteTables;
   isBusy: boolean;
@@ -78,6 +87,8 @@ interface Member {
   marked: Outcome<Marked> | null;
   /** How far this machine's clock was ahead of the node's then. */
   aheadMs: number;
+  /** As it has last reported it. */
+  history: string | null;
 }
 
 type Answered = Member & { readonly marked: { readonly value: Marked } };
@@ -85,18 +96,37 @@ type Answered = Member & { readonly marked: { readonly value: Marked } };
 export class CutTaker {
   /** As the node that the user named has last reported it. */
   history: string | null = null;
-  readonly #options: RemoteOptions & { readonly clock: Clock };
+  /** The history that the cluster has taken over from in a planned switch. */
+  predecessor: string | null = null;
+  /** When a node of the cluster last answered, on the monotonic clock. */
+  heardAtMs = Number.NEGATIVE_INFINITY;
+  readonly #options: CutTakerOptions;
   readonly #waits: Waits;
   /** The node that the user named. It may be a service that leads to any member. */
   readonly #seed: Member;
   /** The other members, by address. */
   readonly #members = new Map<string, Member>();
-  #known: Marked['members'] = [];
+  #known: Marked['members'];
+  /** They stay, since a standalone server lists no address that works. */
+  readonly #successors = new Set<string>();
 
-  constructor(options: RemoteOptions & { readonly clock: Clock }, waits: Waits) {
+  constructor(options: CutTakerOptions, waits: Waits) {
     this.#options = options;
     this.#waits = waits;
     this.#seed = this.#memberAt(options.from);
+    this.#known = (options.others ?? []).map((address) => ({ id: 0, address: formatAddress(address) }));
+  }
+
+  /** Takes what a follower's copy knows, since the node that the user named may be down. An answer counts for more. */
+  recall(history: string, members: Marked['members']): void {
+    if (this.history !== null) return;
+    this.history = history;
+    this.#known = [...this.#known, ...members];
+  }
+
+  /** The connection that asks that node for cuts. */
+  linkTo(address: Address): RemoteTables | undefined {
+    return [this.#seed, ...this.#members.values()].find(({ link }) => link.address === address)?.link;
   }
 
   /** How far this machine's clock is ahead of the median of the nodes'. */
@@ -105,9 +135,12 @@ export class CutTaker {
     return all.sort((a, b) => Math.abs(a) - Math.abs(b))[(all.length - 1) >> 1] ?? 0;
   }
 
-  /** The node that the user named, and the other members as far as they are known. */
+  /** The node that the user named, and the other members as far as they are known. It leaves out those of another cluster. */
   get addresses(): Address[] {
-    return [this.#seed, ...this.#members.values()].map(({ link }) => link.address);
+    const all = [this.#seed, ...this.#members.values()];
+    return all.flatMap(({ link, history }) =>
+      (history ?? this.history) === this.history ? link.address : [],
+    );
   }
 
   /** The clock that names the moments. */
@@ -134,6 +167,7 @@ export class CutTaker {
     const { clock } = this.#options;
     let beganAtMs = clock.monotonicMs();
     const marked = yield* this.#mark();
+    const successor = marked.leaders[0].marked.value.successor ?? [];
     if (isKnown(marked.history, marked.entries)) return 'unchanged';
     const isNear = marked.entries.length > 1;
     for (const [attempt, delayMs] of DELAYS_MS.entries()) {
@@ -155,7 +189,17 @@ export class CutTaker {
       const aheadOfLeaderMs = Math.ceil(timeMs - clock.wallMs() + leaders[0].aheadMs);
       const aheadsMs = this.#answered([this.#seed, ...this.#members.values()]).map(({ aheadMs }) => aheadMs);
       const clockSpreadMs = Math.ceil(Math.max(0, Math.max(...aheadsMs) - Math.min(...aheadsMs)));
-      return { history, timeMs, aheadOfLeaderMs, clockSpreadMs, beganAtMs, mark, entries };
+      return {
+        history,
+        timeMs,
+        aheadOfLeaderMs,
+        clockSpreadMs,
+        beganAtMs,
+        mark,
+        entries,
+        members: this.#known,
+        successor,
+      };
     }
     throw again(`the leaders are more than ${COMMIT_DELAY_MS_MAX} ms away, or too busy to answer`);
   }
@@ -223,16 +267,25 @@ export class CutTaker {
   #onMarked(member: Member, outcome: Outcome<Marked>): void {
     member.marked = outcome;
     if (!outcome.ok) return;
-    const { history, members, wallMs, led } = outcome.value;
+    const { history, members, wallMs, led, successor, predecessor = null } = outcome.value;
+    const { clock, followsSuccessor } = this.#options;
+    const isSeed = member === this.#seed;
+    member.history = history;
+    member.aheadMs = clock.wallMs() - wallMs;
+    if (followsSuccessor && (isSeed || history === this.history))
+      for (const address of successor ?? []) this.#successors.add(address);
+    // The user's settings may still name the cluster that was left.
+    const isLeft =
+      successor !== undefined || (followsSuccessor && history !== null && history === this.predecessor);
+    if (isLeft && this.history !== null && history !== this.history) return;
     // A seed that has no replica of the history's name yet leaves the decision to the members that it lists.
-    if (member === this.#seed || this.history === null) {
+    if (isSeed || this.history === null || (followsSuccessor && predecessor === this.history))
       this.history = history ?? this.history;
-    }
-    member.aheadMs = this.#options.clock.wallMs() - wallMs;
     const isOurs = history === this.history;
+    if (isOurs) [this.predecessor, this.heardAtMs] = [predecessor, clock.monotonicMs()];
     if (isOurs && members.length > 0 && led.some(({ group }) => shardOfGroup(group) === null))
       this.#known = members;
-    else if (isOurs || member === this.#seed) {
+    else if (isOurs || isSeed) {
       // Any member may be the only one that knows the leader. It may also lag, so it only adds to the list.
       const isListed = (address: string): boolean => members.some((one) => one.address === address);
       this.#known = [...this.#known.filter(({ address }) => !isListed(address)), ...members];
@@ -241,8 +294,11 @@ export class CutTaker {
 
   /** The seed's own address is not dialled while it answers: a standalone server has none that works. */
   #followMembers(): void {
-    const seed = this.#seed.marked?.ok && !this.#seed.isBusy ? this.#seed.marked.value.node : null;
-    const wanted = new Set(this.#known.filter(({ id }) => id !== seed).map(({ address }) => address));
+    const { marked, isBusy, history } = this.#seed;
+    const seed =
+      marked?.ok && !isBusy && (history ?? this.history) === this.history ? marked.value.node : null;
+    const others = this.#known.filter(({ id }) => id !== seed).map(({ address }) => address);
+    const wanted = new Set([...others, ...this.#successors]);
     for (const [address, { link }] of this.#members) {
       if (wanted.has(address)) continue;
       this.#members.delete(address);
@@ -263,13 +319,16 @@ export class CutTaker {
 
   #whyIncomplete(): Error {
     const seed = this.#seed.marked;
-    if (seed?.ok === false && this.#known.length === 0) return seed.error;
-    const reasons = [this.#seed, ...this.#members.values()].flatMap(({ link, marked, isBusy }) => {
+    const isFirst = this.heardAtMs === Number.NEGATIVE_INFINITY;
+    if (seed?.ok === false && (this.#known.length === 0 || (isFirst && isLoginRefusal(seed.error))))
+      return seed.error;
+    const reasons = [this.#seed, ...this.#members.values()].flatMap(({ link, marked, isBusy, history }) => {
       const address = formatAddress(link.address);
-      if (isBusy) return `${address} does not answer`;
-      if (marked?.ok === false) return `${address}: ${marked.error.message}`;
-      const history = marked?.value.history ?? this.history;
-      return history === this.history ? [] : `${address} belongs to another cluster`;
+      if ((history ?? this.history) !== this.history) return `${address} belongs to another cluster`;
+      // The next login may take longer than MARK may.
+      if (isBusy && !(marked?.ok === false && isLoginRefusal(marked.error)))
+        return `${address} does not answer`;
+      return marked?.ok === false ? `${address}: ${marked.error.message}` : [];
     });
     return again(['not all keys have a leader that answers', ...new Set(reasons)].join('; '));
   }
@@ -293,6 +352,7 @@ export class CutTaker {
       isBusy: false,
       marked: null,
       aheadMs: 0,
+      history: null,
     };
   }
 }

@@ -9,8 +9,6 @@ import { NodeLinks } from './node_links.ts';
 import { isRetryable, type RemoteOptions } from './remote_tables.ts';
 
 const REPLY_MS = 2000;
-/** A follower that somebody only tries out is not missed afterwards. */
-export const TRIAL_MS = 5 * 60_000;
 /** A node counts each refused report as an error, as when the user lacks the right to send one. */
 const AFTER_REFUSAL_MS = 5000;
 
@@ -18,7 +16,6 @@ export class LagReporter {
   readonly #as: FollowerName;
   readonly #clock: Clock;
   readonly #links: NodeLinks;
-  readonly #trialEndMs: number;
   /** Infinite while a report is in flight. */
   #nextAtMs = 0;
   #failures = 0;
@@ -27,16 +24,14 @@ export class LagReporter {
     this.#as = as;
     this.#clock = options.clock;
     this.#links = new NodeLinks(options, REPLY_MS);
-    this.#trialEndMs = options.clock.monotonicMs() + TRIAL_MS;
   }
 
   /** @param nodes After a failure, the next of them gets the next report. */
   report({ lagMs, percent }: FollowerLag, nodes: readonly Address[]): void {
     const clock = this.#clock;
-    if (clock.monotonicMs() < this.#nextAtMs) return;
+    if (clock.monotonicMs() < this.#nextAtMs || nodes.length === 0) return;
     const { use, name, life } = this.#as;
-    const isTrial = life === 'permanent' && clock.monotonicMs() < this.#trialEndMs;
-    const words = [use, plainName(name), isTrial ? 'resumable' : life, lagMs ?? NO_MOMENT];
+    const words = [use, plainName(name), life, lagMs ?? NO_MOMENT];
     const link = this.#links.to(nodes[this.#failures % nodes.length]);
     this.#nextAtMs = Number.POSITIVE_INFINITY;
     runSteps(

@@ -7,6 +7,7 @@ import type { GroupId, Index } from '../../log/entry.ts';
 import type { LogPiece } from '../../wire/backup/history_transfer.ts';
 import { again, type CutTaker } from './cut_taker.ts';
 import type { NodeLinks } from './node_links.ts';
+import { isLoginRefusal, type RemoteTables } from './remote_tables.ts';
 
 /** Once a leader has deleted the wanted entries, the other replicas get this many attempts to send them. */
 const ATTEMPTS_WITHOUT_LEADER = 12;
@@ -36,7 +37,7 @@ export function* readLog(
   let isGoneAtLeader = false;
   for (const { address, leads } of replicas) {
     try {
-      const piece = yield* links.to(address).ask<LogPiece>('LOG', history, group, from, to);
+      const piece = yield* ask(links.to(address), cuts.linkTo(address), ['LOG', history, group, from, to]);
       if (piece.group !== group || (piece.status === 'entries' && from > 0 && piece.firstIndex !== from))
         throw again('a request was damaged on its way');
       if (piece.status === 'entries') return piece;
@@ -49,6 +50,20 @@ export function* readLog(
   }
   if (failure !== null && !(isGoneAtLeader && attempt >= ATTEMPTS_WITHOUT_LEADER)) throw failure;
   return `the nodes have deleted the log of ${titleOf(group)} that comes next`;
+}
+
+/** After a change of the user, only the connection that takes the cuts may still fetch that change. */
+function* ask(
+  link: RemoteTables,
+  ofCuts: RemoteTables | undefined,
+  words: (string | number)[],
+): Steps<LogPiece> {
+  try {
+    return yield* link.ask<LogPiece>(...words);
+  } catch (error) {
+    if (ofCuts === undefined || !isLoginRefusal(error)) throw error;
+    return yield* ofCuts.ask<LogPiece>(...words);
+  }
 }
 
 export function titleOf(group: GroupId): string {

@@ -21,11 +21,18 @@ const POLICY = { dialMs: 5000, replyMs: 60_000, errorCodes: 'optional' } as cons
 
 export interface RemoteOptions extends ClientSeams {
   readonly from: Address;
+  /** Further nodes that the user has named. */
+  readonly others?: readonly Address[];
   readonly secrets: Pick<Secrets, 'sha256'>;
 }
 
 export function isRetryable(error: unknown): boolean {
   return error instanceof EnvelopeError && ['CONNECTION', 'CLOSED'].includes(error.code);
+}
+
+/** Whether a node has refused the user, the password or the rights. A message may list the reasons of several nodes. */
+export function isLoginRefusal(error: unknown): boolean {
+  return error instanceof EnvelopeError && /(^|: )(WRONGPASS|NOAUTH|NOPERM|DENIED) /.test(error.message);
 }
 
 interface Answer {
@@ -86,6 +93,8 @@ export class RemoteTables {
       return answerOf(attempt);
     } catch (error) {
       this.failures++;
+      // The next connection may have a renewed password.
+      if (isLoginRefusal(error)) this.close();
       throw error;
     }
   }

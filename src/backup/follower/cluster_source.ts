@@ -3,15 +3,14 @@
 import { formatAddress } from '../../base/address.ts';
 import type { Outcome } from '../../base/errors.ts';
 import type { FollowerLag, FollowerName } from '../../base/follower_report.ts';
-import type { Clock } from '../../io/clock.ts';
 import { runSteps, type Steps } from '../../io/steps.ts';
-import type { LogPiece, MarkedEntry } from '../../wire/backup/history_transfer.ts';
-import { type Cut, CutTaker } from '../cluster/cut_taker.ts';
+import type { LogPiece, Marked, MarkedEntry } from '../../wire/backup/history_transfer.ts';
+import { type Cut, CutTaker, type CutTakerOptions } from '../cluster/cut_taker.ts';
 import { HeldTables, retryElsewhereOnDamage } from '../cluster/held_tables.ts';
 import { LagReporter } from '../cluster/lag_reporter.ts';
 import { readLog } from '../cluster/log_reader.ts';
 import { NodeLinks } from '../cluster/node_links.ts';
-import type { RemoteOptions, RemoteTables } from '../cluster/remote_tables.ts';
+import type { RemoteTables } from '../cluster/remote_tables.ts';
 import { TableFetcher } from '../cluster/table_fetcher.ts';
 import { checkTableFile } from '../history/table_check.ts';
 import { begin, Waits } from '../waits.ts';
@@ -32,8 +31,7 @@ const LOG_REPLY_MS = 10_000;
 /** The nodes keep little log, so a follower that cannot apply it keeps much. */
 const UNAPPLIED_BYTES_MAX = 4 * 1024 ** 3;
 
-export interface ClusterSourceOptions extends RemoteOptions {
-  readonly clock: Clock;
+export interface ClusterSourceOptions extends CutTakerOptions {
   /** Limits the fetching of tables. */
   readonly bytesPerSecond: number;
   /** The time between two cuts. */
@@ -55,7 +53,7 @@ export class ClusterSource implements Source {
   #interruptions = 0;
 
   constructor(options: ClusterSourceOptions) {
-    this.address = formatAddress(options.from);
+    this.address = [options.from, ...(options.others ?? [])].map(formatAddress).join();
     this.#options = options;
     this.#waits = new Waits(options.clock);
     this.#cuts = new CutTaker(options, this.#waits);
@@ -71,7 +69,8 @@ export class ClusterSource implements Source {
   *openBase(wanted: string | null): Steps<Base> {
     const links = this.#baseLinks;
     const { history, groups } = yield* this.#cuts.findGroups();
-    if (wanted !== null && history !== wanted) throw otherHistory(this.address, wanted, history);
+    if (wanted !== null && history !== wanted && wanted !== this.#cuts.predecessor)
+      throw otherHistory(this.address, wanted, history);
     const tables = new HeldTables({ ...this.#options, cuts: this.#cuts, links, waits: this.#waits });
     const held = yield* tables.hold(history, groups, ({ leads }) => Number(leads));
     const options = { ...this.#options, base: null };
@@ -80,7 +79,7 @@ export class ClusterSource implements Source {
       groups: held,
       completeAtMs: 0,
       *download({ disk, compressions }, directory, onProgress) {
-        // A standby does not scrub, and all its nodes may fetch the same table. So they would all have its damage at a promotion.
+        // All nodes of a standby may fetch the same table, and would all have its damage.
         const check = (path: string, number: number, link: RemoteTables) =>
           retryElsewhereOnDamage(link, checkTableFile(disk, path, number, compressions));
         try {
@@ -126,6 +125,18 @@ export class ClusterSource implements Source {
     }
   }
 
+  recall(history: string, members: Marked['members']): void {
+    this.#cuts.recall(history, members);
+  }
+
+  contact(): { readonly addresses: readonly string[]; readonly silentMs: number } {
+    const { addresses, heardAtMs } = this.#cuts;
+    return {
+      addresses: addresses.map(formatAddress),
+      silentMs: this.#options.clock.monotonicMs() - heardAtMs,
+    };
+  }
+
   report(lag: FollowerLag): void {
     this.#reporter?.report(lag, this.#cuts.addresses);
   }
@@ -137,10 +148,10 @@ export class ClusterSource implements Source {
     this.#waits.wake();
   }
 
-  *#fetch({ history, timeMs, mark, entries }: Cut, intake: Intake): Steps<Gap | null> {
+  *#fetch({ history, timeMs, mark, entries, members }: Cut, intake: Intake): Steps<Gap | null> {
     const { address } = this;
     const { log } = intake;
-    if (history !== log.history) throw otherHistory(address, log.history, history);
+    if (history !== log.history) return this.#gapTo(log.history);
     const ends = new Map(entries.map(({ group, index }) => [group, index]));
     // A cut has every committed entry, unless the nodes have gone back to earlier copies of their directories.
     if ([...log.positions.values()].some(({ group, index }) => index > (ends.get(group) ?? 0)))
@@ -156,13 +167,20 @@ export class ClusterSource implements Source {
       const { timeMs: lastMs } = log.last;
       const [reached] = log.positions.values();
       if (entries.length === 1 && lastMs !== undefined && reached.index < entries[0].index) {
-        yield* log.addMoment({ history, timeMs: lastMs, mark, positions: [reached] }, address);
+        yield* log.addMoment({ history, timeMs: lastMs, mark, positions: [reached], members }, address);
         yield* intake.awaitApplied(UNAPPLIED_BYTES_MAX);
       }
     }
     const positions = entries.map(({ group, index, term }) => ({ group, index, term, checksum: null }));
-    yield* log.addMoment({ history, timeMs, mark, positions }, address);
+    yield* log.addMoment({ history, timeMs, mark, positions, members }, address);
     return null;
+  }
+
+  /** The cluster has another history than the copy. @throws EnvelopeError `OTHER_HISTORY` unless it is the copy's successor */
+  #gapTo(own: string): Gap {
+    const { history, predecessor } = this.#cuts;
+    if (predecessor !== own) throw otherHistory(this.address, own, `${history}`);
+    return { gap: `the cluster has retired, and its successor has begun the history ${history}` };
   }
 
   /** Adds a piece of each group. It reads them side by side, since the cluster may be far away. */
@@ -189,7 +207,7 @@ export class ClusterSource implements Source {
     });
     const outcomes: Outcome<LogPiece | string>[] = [];
     for (const reading of readings) outcomes.push(yield* reading);
-    if (cuts.history !== history) throw otherHistory(address, history, `${cuts.history}`);
+    if (cuts.history !== history) return this.#gapTo(history);
     for (const outcome of outcomes) {
       if (!outcome.ok) throw outcome.error;
       const piece = outcome.value;

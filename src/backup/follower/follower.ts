@@ -39,6 +39,8 @@ export interface Progress {
   readonly what: 'downloading' | 'catching up';
   readonly done: number;
   readonly of: number;
+  /** While it catches up: the age of the last moment that it has applied. Null before the first. */
+  readonly lagMs?: number | null;
 }
 
 export interface FollowerStatus {
@@ -153,6 +155,13 @@ export class Follower {
     assert(this.#copy !== null, 'a follower applies moments to a base');
     this.#throwUnreported();
     return yield* this.#advance(this.#copy, waitMs);
+  }
+
+  /** Waits until the source has answered or failed. */
+  *awaitContact(waitMs: number): Steps<void> {
+    const hasAnswered = (): boolean =>
+      this.#fetcher?.currentAtMs !== null || this.#fetcher.ends !== undefined;
+    yield* this.#waits.until(() => this.#trouble !== null || hasAnswered(), waitMs);
   }
 
   /** A restart opens the copy at the last moment from now on. */
@@ -357,7 +366,8 @@ export class Follower {
       }
       copy.forgetApplied();
     }
-    if (!mayContinue(copy.moment.positions, old?.log.last.positions ?? []))
+    // A successor's terms begin anew.
+    if (old?.log.history === base.history && !mayContinue(copy.moment.positions, old.log.last.positions))
       throw diverged(this.#options.source.address);
   }
 
@@ -437,6 +447,7 @@ export class Follower {
   #fetchInto(copy: Copy): void {
     this.#assertOpen();
     copy.log.rewind();
+    if (copy === this.#copy) this.#options.source.recall?.(copy.log.history, copy.log.last.members ?? []);
     this.#fetcher = new Fetcher(
       { ...this.#options, onTrouble: (error) => this.#onTrouble(error, 'log') },
       copy,
@@ -468,8 +479,13 @@ export class Follower {
   }
 
   #onProgress(progress: Progress): void {
-    this.#progress = progress;
-    this.#options.onEvent?.({ type: 'progress', ...progress });
+    const { source, onEvent } = this.#options;
+    const moment = (this.#next ?? this.#copy)?.moment ?? null;
+    this.#progress = {
+      ...progress,
+      lagMs: moment && Math.max(0, Math.round(source.wallMs() - moment.timeMs)),
+    };
+    onEvent?.({ type: 'progress', ...this.#progress });
   }
 
   /** The log may be fetched while a base keeps failing. */

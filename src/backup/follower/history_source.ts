@@ -35,6 +35,7 @@ import {
   readOutline,
   SPAN_BREAK_MS,
 } from '../history/outline.ts';
+import { CHECKED_TABLE_BYTES_MAX, checkTableFile } from '../history/table_check.ts';
 import { downloadBase, LOGS_AHEAD } from '../restore/restore_moment.ts';
 import { Waits } from '../waits.ts';
 import { covers } from './moment_log.ts';
@@ -101,8 +102,19 @@ export class HistorySource implements Source {
       history: clusterOf(log.history),
       groups: base.groups,
       completeAtMs: log.timeMs,
-      download: ({ disk }, scratch, onProgress) =>
-        downloadBase(base, { store, disk, scratch, onProgress: (_what, bytes, of) => onProgress(bytes, of) }),
+      *download({ disk, compressions }, scratch, onProgress) {
+        const directory = yield* downloadBase(base, {
+          store,
+          disk,
+          scratch,
+          onProgress: (_what, bytes, of) => onProgress(bytes, of),
+        });
+        // The backup has checked the smaller ones.
+        for (const { path, bytes } of base.files)
+          if (bytes > CHECKED_TABLE_BYTES_MAX)
+            yield* checkTableFile(disk, `${directory}/${path}`, Number(/\d+$/.exec(path)), compressions);
+        return directory;
+      },
     };
   }
 

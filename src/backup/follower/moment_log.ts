@@ -21,6 +21,7 @@ import { GROUP } from '../../tools/inspect/new_store.ts';
 import {
   EntryCursor,
   type EntryRun,
+  type Marked,
   packEntries,
   unpackEntries,
 } from '../../wire/backup/history_transfer.ts';
@@ -50,12 +51,14 @@ export interface Reached {
   readonly positions: readonly Position[];
   /** The name of the log object that ends in it, if it came from a history. */
   readonly logObject?: string;
+  /** The cluster's, if it came from there. The log lacks the founders. */
+  readonly members?: Marked['members'];
 }
 
 export type MomentRecord = { readonly run: EntryRun } | { readonly moment: Reached };
 
 /** The place in the log that a copy's tables cover, and what they hold. */
-export interface LogStart extends Pick<Reached, 'history' | 'positions' | 'logObject'> {
+export interface LogStart extends Pick<Reached, 'history' | 'positions' | 'logObject' | 'members'> {
   readonly index: Index;
   /** A base has none before its first moment. */
   readonly timeMs?: number;

@@ -7,6 +7,7 @@ import type { Disk } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import type { GroupId, Index } from '../../log/entry.ts';
 import type { TableEntry } from '../../lsm/manifest.ts';
+import type { Marked } from '../../wire/backup/history_transfer.ts';
 import type { Position } from '../history/contents.ts';
 import type { MomentLog } from './moment_log.ts';
 
@@ -64,6 +65,10 @@ export interface Source {
   openBase(history: string | null): Steps<Base>;
   /** Adds moment after moment. After an error, another call goes on from there. */
   follow(intake: Intake): Steps<Gap>;
+  /** Tells a cluster's source what the copy knows of that cluster. */
+  recall?(history: string, members: Marked['members']): void;
+  /** The nodes of a cluster that it knows, and for how long none has answered. */
+  contact?(): { readonly addresses: readonly string[]; readonly silentMs: number };
   /** Tells a cluster of its follower. It does not wait. */
   report?(lag: FollowerLag): void;
   /** Ends its requests and its pauses, so that a stopped task notices. It can be used again. */

@@ -5,7 +5,7 @@ import type { Disk, ReadFile } from '../../io/disk.ts';
 import type { Steps } from '../../io/steps.ts';
 import { openTable } from '../../lsm/table_reader.ts';
 
-/** Only an unusual `table-bytes` makes larger tables. They are checked when they are restored. */
+/** Only an unusual `table-bytes` makes larger tables. They are checked when they are restored or followed. */
 export const CHECKED_TABLE_BYTES_MAX = 128 * 1024 * 1024;
 /** A step counts bytes, since one large value makes a large block. */
 const STEP_BYTES = 1024 * 1024;

@@ -112,12 +112,14 @@ export class Replay {
 
   *#open(group: GroupId): Steps<void> {
     const { disk, clock, compressions, groups, tuning, watcher, journalLimits = NO_JOURNAL } = this.#options;
-    const share = Math.ceil(MEMTABLE_BYTES.ofAll / Math.max(groups, this.groups.size + 1));
-    const memtableBytes = this.#options.memtableBytes ?? Math.min(MEMTABLE_BYTES.most, share);
+    const shareOf = (whole: number): number => Math.ceil(whole / Math.max(groups, this.groups.size + 1));
+    const memtableBytes =
+      this.#options.memtableBytes ?? Math.min(MEMTABLE_BYTES.most, shareOf(MEMTABLE_BYTES.ofAll));
     const options = { disk, clock, compressions, memtableBytes, residents: this.#residents };
-    const quiet = { logger: silentLogger, scrubBytesPerSecond: 0, reclaimAfterMs: 0 };
+    const scrubBytesPerSecond = shareOf(tuning?.scrubBytesPerSecond ?? 0);
+    const tuned = { logger: silentLogger, reclaimAfterMs: 0, ...tuning, scrubBytesPerSecond };
     const store = yield* resultOf<Store>(
-      (done) => Store.open({ ...options, ...quiet, ...tuning, directory: this.#tablesOf(group) }, done),
+      (done) => Store.open({ ...options, ...tuned, directory: this.#tablesOf(group) }, done),
       (opened) => opened.close(),
     );
     store.onFailure = (error) => this.#fail(error);

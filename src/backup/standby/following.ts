@@ -22,8 +22,11 @@ import {
   PROBE_KEY,
   type StandbyState,
 } from '../../wire/backup/promotion.ts';
-import { Follower, type FollowerOptions, type Progress } from '../follower/follower.ts';
+import { isLoginRefusal } from '../cluster/remote_tables.ts';
+import { Follower, type FollowerEvent, type FollowerOptions, type Progress } from '../follower/follower.ts';
 import type { Source } from '../follower/source.ts';
+import type { Replay } from '../restore/replay.ts';
+import { Lockout } from './lockout.ts';
 
 /** A request of `envelopedb promote` waits at most this long for an idle loop. */
 const STEP_MS = 100;
@@ -31,6 +34,8 @@ const STEP_MS = 100;
 const SHOW_MS = 200;
 /** Trouble of the source is reported once it has lasted this long, which an election does not. */
 const TROUBLE_AFTER_MS = 2000;
+/** A standby that starts waits this long for its primary to take or refuse its login, before it serves. */
+const CONTACT_MS = 2000;
 const PROGRESS_LOG_MS = 5000;
 const REMINDER_MS = 60_000;
 
@@ -38,7 +43,9 @@ export interface FollowingOptions extends FollowerOptions {
   readonly logger: Logger;
   /** Where the front saves its vector indexes. */
   readonly indexes: string;
-  readonly front: Pick<Standby, 'show' | 'release'>;
+  /** The file of `Lockout`. */
+  readonly lockout: string;
+  readonly front: Pick<Standby, 'show' | 'release' | 'setLockedOut'>;
 }
 
 export class Following {
@@ -51,6 +58,7 @@ export class Following {
   /** Why the loop does not advance, if the follower does not know that. */
   problem: string | null = null;
   #options: FollowingOptions;
+  readonly #lockout: Lockout;
   #follower: Follower | null = null;
   /** Whether the front shows a moment of this follower. */
   #isShowing = false;
@@ -61,7 +69,19 @@ export class Following {
   #logged = { trouble: null as string | null, troubleAtMs: 0, progressAtMs: 0 };
 
   constructor(options: FollowingOptions) {
-    this.#options = options;
+    this.#lockout = new Lockout(options.disk, options.lockout, options.front, options.source.wallMs());
+    this.#options = { ...options, onEvent: this.#onEvent };
+  }
+
+  /** The primary runs, and has refused the last login. */
+  get isRefused(): boolean {
+    return isLoginRefusal(this.#follower?.status().trouble?.error);
+  }
+
+  /** See `StandbyState`. */
+  get primary(): Pick<StandbyState, 'primary' | 'hearsPrimary'> {
+    const { addresses = [], silentMs = Number.POSITIVE_INFINITY } = this.#options.source.contact?.() ?? {};
+    return { primary: addresses, hearsPrimary: silentMs < CONTACT_MS };
   }
 
   get isTakingBase(): boolean {
@@ -70,11 +90,17 @@ export class Following {
 
   status(): StandbyStatus {
     const { lagMs = null, trouble = null, progress = null } = this.#follower?.status() ?? {};
+    const { retirement } = this.shown;
     const lasting = trouble !== null && trouble.forMs >= TROUBLE_AFTER_MS ? trouble.error.message : null;
     return {
       source: this.#options.source.address,
-      lagMs,
-      trouble: this.problem ?? lasting,
+      // The successor may have later writes.
+      lagMs: retirement === null ? lagMs : null,
+      ageMs: lagMs,
+      trouble:
+        this.problem ??
+        lasting ??
+        (retirement && `the primary has retired in favour of ${retirement.successor.join()}`),
       progress: progress && describe(progress),
       progressShare: progress && shareOf(progress),
     };
@@ -82,16 +108,19 @@ export class Following {
 
   /** Takes a base, or applies at most one moment. It may be called again after an error. */
   *advance(): Steps<void> {
-    // The same entries would meet the same damage.
-    if (this.#follower?.replay?.failure instanceof CorruptionError) {
+    const damage = damageOf(this.#follower?.replay ?? null);
+    if (this.#follower !== null && damage !== null) {
       sometimes('a standby replaces a damaged copy');
-      this.problem ??= this.#follower.replay.failure.message;
+      this.problem ??= damage.message;
       return yield* this.#takeBase(this.#follower);
     }
     const follower = yield* this.#open();
     if (follower.moment === null) return yield* this.#takeBase(follower);
     // An earlier process may have shown any of the stored moments.
-    if (!this.#isShowing) yield* this.#drain(follower);
+    if (!this.#isShowing) {
+      if (this.#options.source.contact !== undefined) yield* follower.awaitContact(CONTACT_MS);
+      yield* this.#drain(follower);
+    }
     if (this.#needsBase) return yield* this.#takeBase(follower);
     const outcome = yield* follower.next(STEP_MS);
     if (outcome === 'moment') {
@@ -164,6 +193,12 @@ export class Following {
     if (follower !== null) yield (done) => follower.close(() => done(null));
   }
 
+  readonly #onEvent = (event: FollowerEvent): void => {
+    // Before the first base nobody is served anyway.
+    if (event.type === 'trouble' && isLoginRefusal(event.error) && this.#follower?.moment)
+      this.#lockout.onRefused(this.#options.source.wallMs());
+  };
+
   *#open(): Steps<Follower> {
     if (this.#follower?.isBroken === true) {
       sometimes('a standby reopens its copy');
@@ -226,12 +261,21 @@ export class Following {
       probe: probe ? fromUtf8(decodeStored(probe).value) : null,
       retirement: (isRetired && first?.machine.state.retirement) || null,
     };
+    for (const { machine, store } of replay.groups.values())
+      machine.onDamage = (error) => void store.noteDamage(error);
     yield* front.show({ directory: indexes, groups: replay.groups }, moment);
     if (!this.#isShowing) logger.log('info', 'standby-serving', { source: source.address, history });
     this.shown = shown;
     this.#isShowing = true;
     this.#shownAtMs = clock.monotonicMs();
+    this.#lockout.onShown(timeMs);
   }
+}
+
+/** What an entry, a read or the scrubber has met. */
+function damageOf(replay: Replay | null): Error | null {
+  if (replay?.failure instanceof CorruptionError) return replay.failure;
+  return [...(replay?.groups.values() ?? [])].flatMap(({ store }) => store.quarantined)[0]?.damage ?? null;
 }
 
 function shareOf({ done, of }: Progress): number {
@@ -239,9 +283,9 @@ function shareOf({ done, of }: Progress): number {
 }
 
 function describe(progress: Progress): string {
-  const { what, done, of } = progress;
+  const { what, of, lagMs } = progress;
   const percent = Math.floor(100 * shareOf(progress));
   return what === 'downloading'
     ? `downloading a base: ${percent}% of ${Math.ceil(of / 2 ** 20)} MiB`
-    : `catching up: ${percent}%, ${Math.max(0, Math.round((of - done) / 1000))} s behind`;
+    : `catching up: ${percent}%${lagMs == null ? '' : `, ${Math.round(lagMs / 1000)} s behind`}`;
 }

@@ -30,6 +30,8 @@ import { announceSuccessor, isPrimaryLost, retirePrimary } from './retire_primar
 
 /** A node answers its state at once. */
 const SURVEY_MS = 3000;
+/** The node has taken the connection. */
+const IS_SLOW = /no answer (within|to the login)/;
 const POLL_MS = 20;
 const WILDCARDS = ['0.0.0.0', '::'];
 
@@ -80,8 +82,11 @@ function* survey(options: PromoteOptions, links: PromotionLink[]): Steps<Surveye
       return { address, link, state: yield* quick.ask({ type: 'state' }, SURVEY_MS) };
     } catch (error) {
       if (!(error instanceof EnvelopeError) || error.code !== 'CONNECTION') throw error;
-      throw refused(`${error.message}. Start that node, or leave it out with --without ${link.name}`);
+      if (!IS_SLOW.test(error.message))
+        throw refused(`${error.message}. Start that node, or leave it out with --without ${link.name}`);
     }
+    options.onProgress(`waiting for ${link.name}, which runs and is slow to answer`);
+    return { address, link, state: yield* link.ask({ type: 'state' }, waitMs) };
   }
   const isWanted = (address: Address): boolean => !without.some((one) => isSameAddress(one, address));
   const named = yield* inParallel(options, options.nodes.filter(isWanted), visit);
@@ -118,7 +123,12 @@ function* makePlan(nodes: readonly Surveyed<StandbyState>[], options: PromoteOpt
   // This refuses a node without a base, or of another cluster, before anything has changed.
   unionOf(nodes);
   const { source } = nodes[0].state;
-  const primary = options.primary.length > 0 ? options.primary : addressesIn([source]);
+  // A service in front of the primary has no nodes once they have retired, and are not ready.
+  const known = [
+    ...addressesIn([source]).map(formatAddress),
+    ...nodes.flatMap(({ state }) => state.primary ?? []),
+  ];
+  const primary = options.primary.length > 0 ? options.primary : addressesIn([...new Set(known)]);
   const hasSucceeded = ({ state }: Surveyed<StandbyState>): boolean =>
     isInFavourOf(state.retirement, heir.ids);
   if (
@@ -130,7 +140,7 @@ function* makePlan(nodes: readonly Surveyed<StandbyState>[], options: PromoteOpt
         `the standby follows the history ${source}: name a node of the primary with --primary, or say --primary-is-lost`,
       );
     const local = addressesIn(heir.successor).find(({ host }) => isLoopback(host));
-    if (local !== undefined && !options.announced?.length && !primary.some(({ host }) => isLoopback(host)))
+    if (local !== undefined && !options.announced?.length && !isLoopback(primary[0].host))
       throw refused(
         `the primary would send its clients to ${formatAddress(local)}, which is their own machine: say with --announce where they reach the standby`,
       );

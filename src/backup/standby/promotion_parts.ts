@@ -1,6 +1,6 @@
 /** What the steps of `envelopedb promote` share. */
 
-import { type Address, parseAddress } from '../../base/address.ts';
+import { type Address, parseAddresses } from '../../base/address.ts';
 import { EnvelopeError, type Outcome } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Random } from '../../io/random.ts';
@@ -39,7 +39,7 @@ export function refused(why: string): EnvelopeError {
 /** Leaves out what is no node's address, such as that of a history. */
 export function addressesIn(texts: readonly string[]): Address[] {
   return texts.flatMap((text) => {
-    const parsed = text.includes('/') ? null : parseAddress(text);
+    const parsed = text.includes('/') ? null : parseAddresses(text);
     return parsed?.ok ? parsed.value : [];
   });
 }

@@ -1,6 +1,6 @@
 /** The steps of a promotion that concern the primary. `kv/retire.ts` says why a switch then loses nothing. */
 
-import type { Address } from '../../base/address.ts';
+import { type Address, formatAddress } from '../../base/address.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
 import { isInFavourOf, type Retirement } from '../../base/retirement.ts';
 import type { Steps } from '../../io/steps.ts';
@@ -63,16 +63,27 @@ export function* retirePrimary(
  * @throws EnvelopeError `REFUSED` if it may take writes.
  */
 export function* isPrimaryLost(
-  addresses: readonly Address[],
-  [{ state: standby }]: Standbys,
+  named: readonly Address[],
+  nodes: Standbys,
   options: PromoteOptions,
 ): Steps<boolean> {
-  const state = yield* stateAt(addresses, options);
-  if (state?.role !== 'primary' || !isPrimaryOf(state, standby.moment?.history)) return true;
-  if (state.retirement !== null) return false;
-  throw refused(
-    'the primary still answers: leave out --primary-is-lost, so that no write is lost, or stop all its nodes',
+  const known = [...named.map(formatAddress), ...nodes.flatMap(({ state }) => state.primary ?? [])];
+  const states = yield* inParallel(options, addressesIn([...new Set(known)]), (address) =>
+    stateAt([address], options),
   );
+  const running = states.flatMap((state) =>
+    state?.role === 'primary' && isPrimaryOf(state, nodes[0].state.moment?.history) ? state : [],
+  );
+  if (running.some(({ retirement }) => retirement !== null)) return false;
+  // The tool may be cut off from a primary that the standby still reaches.
+  const isLost = (all: readonly StandbyState[]): boolean =>
+    all.every(({ hearsPrimary, retirement }) => hearsPrimary !== true || retirement !== null);
+  if (running.length > 0 || !isLost(yield* poll(nodes, options, REACH_MS, isLost)))
+    throw refused(
+      'the primary still answers: leave out --primary-is-lost, so that no write is lost, or stop all its nodes',
+    );
+  for (const { state } of nodes) if (state.retirement !== null) yield* assertGone(state.retirement, options);
+  return true;
 }
 
 /** Two clusters would take writes otherwise. */

@@ -3,6 +3,7 @@
  *
  * - `standby/STAGE`: how far a promotion has come. The directory is a standby's exactly while this file exists;
  * - `standby/ID`: tells this standby from any other at its address;
+ * - `standby/LOCKOUT`: see `lockout.ts`;
  * - `standby/copy`: the follower's;
  * - `standby/front`: those of the node that serves the copy;
  * - `standby/indexes`: the checkpoints of vector indexes, laid out as in a node's directory;
@@ -56,6 +57,7 @@ export class StandbyFiles {
   readonly front: string;
   readonly indexes: string;
   readonly next: string;
+  readonly lockout: string;
   readonly #own: string;
   readonly #disk: Disk;
 
@@ -66,6 +68,7 @@ export class StandbyFiles {
     this.copy = `${this.#own}/copy`;
     this.front = `${this.#own}/front`;
     this.indexes = `${this.#own}/indexes`;
+    this.lockout = `${this.#own}/LOCKOUT`;
     this.next = `${this.#own}/next`;
   }
 

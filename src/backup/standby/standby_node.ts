@@ -36,6 +36,7 @@ import type { ReplayOptions } from '../restore/replay.ts';
 import { Waits } from '../waits.ts';
 import { Following } from './following.ts';
 import { Preparation } from './preparation.ts';
+import { addressesIn } from './promotion_parts.ts';
 import { type Stage, StandbyFiles, type StandbySettings } from './standby_files.ts';
 
 const ID_BYTES = 12;
@@ -44,6 +45,8 @@ const REPORT_MS = 1000;
 const REQUESTS_MAX = 64;
 /** A promotion that has asked nothing for this long has probably been interrupted. */
 const HELD_AFTER_MS = 10_000;
+const REFUSED_BY_PRIMARY =
+  'the primary runs, and refuses the login of this standby: correct --standby-password-file';
 const HELD = 'a promotion holds this standby: repeat envelopedb promote, or end it with --cancel';
 
 export interface StandbyNodeOptions {
@@ -120,10 +123,10 @@ function* becomeStandby(
   const { hasNodeData, directory } = files;
   const promoted = files.readPromoted();
   const successor = files.readSuccessor();
+  const isSource = (one: string): boolean =>
+    addressesIn([settings.source]).some((named) => isSameStored(one, storedAddress(named)));
   // A left-over source is an earlier primary, which counts only if the cluster has switched back to it.
-  const isRetired =
-    successor !== null &&
-    (promoted?.source !== settings.source || successor.some((one) => isSameStored(one, settings.source)));
+  const isRetired = successor !== null && (promoted?.source !== settings.source || successor.some(isSource));
   const isGivenUp = isRetired || ![promoted?.setAside, ''].includes(settings.setAside);
   if (hasNodeData ? !isGivenUp : yield* hasPromotedPeer(options)) {
     if (!hasNodeData) yield* files.writePromoted(settings);
@@ -198,12 +201,14 @@ class StandbyNode {
       tuning: tuningOf(given),
       directory: this.#files.copy,
       indexes: this.#files.indexes,
+      lockout: this.#files.lockout,
       journalLimits: front.standby.journalLimits,
       front: front.standby,
     });
     this.#following = following;
     const report = (): void => {
       following.report();
+      front.standby?.expireOverdue();
       reporter = clock.after(REPORT_MS, report);
     };
     let reporter = clock.after(REPORT_MS, report);
@@ -301,6 +306,7 @@ class StandbyNode {
       retirement,
       committed,
       ...(this.#heldAtMs !== null && { heldAtMs: this.#heldAtMs }),
+      ...this.#following?.primary,
       trouble,
     };
   }
@@ -312,6 +318,8 @@ class StandbyNode {
     if (request.type === 'state') done({ ok: true, value: this.#state() });
     else if (this.#stage.name === 'committed') refuse('CONNECTION', 'this node is being promoted');
     else if (following?.shown.moment == null) refuse('REFUSED', 'this standby shows no moment yet');
+    // The caller's password may be one that the primary has replaced.
+    else if (following.isRefused && request.type !== 'resume') refuse('REFUSED', REFUSED_BY_PRIMARY);
     else if (this.#requests.length >= REQUESTS_MAX) refuse('CONNECTION', 'too many requests wait');
     else if (following.isTakingBase && ['flush', 'resume'].includes(request.type))
       done({ ok: true, value: null });
@@ -413,7 +421,12 @@ function needsRestart(error: Error): boolean {
 /** The replay divides one budget for memtables among its stores, unless the operator wants smaller ones. */
 function tuningOf({ store = {} }: StandbyNodeOptions['front']): ReplayOptions['tuning'] {
   const { memtableBytes = DEFAULTS.memtableBytes, reclaimAfterMs = DEFAULTS.reclaimAfterMs, ...rest } = store;
-  return { ...rest, reclaimAfterMs, ...(memtableBytes < DEFAULTS.memtableBytes && { memtableBytes }) };
+  return {
+    ...rest,
+    reclaimAfterMs,
+    damagedTables: 'quarantine',
+    ...(memtableBytes < DEFAULTS.memtableBytes && { memtableBytes }),
+  };
 }
 
 function never(): null {

@@ -69,7 +69,11 @@ export async function connect(url: string, options: ClusterOptions = NO_OPTIONS)
     clock: new NodeClock(),
     random: new NodeRandom(),
   };
-  const caller = new Caller(new Engine(settings, seams), seams, options.timeoutMs ?? TIMEOUT_MS);
+  const caller = new Caller(
+    new Engine({ ...settings, onMove() {} }, seams),
+    seams,
+    options.timeoutMs ?? TIMEOUT_MS,
+  );
   try {
     await firstConnection(caller, options);
   } catch (error) {

@@ -2,6 +2,7 @@
 
 import type { Rights } from '../../access/rights.ts';
 import { DEFAULT_USER, type UserTable } from '../../access/user.ts';
+import type { Timer } from '../../io/clock.ts';
 import type { Connection } from '../../io/network.ts';
 import type { RequestBatch } from '../../kv/operations/request_batch.ts';
 import type { ReadLevel, Request } from '../../kv/requests/request.ts';
@@ -34,6 +35,14 @@ export interface Share {
   taskFor(batch: RequestBatch, requester: Requester): Task<Result> | null;
 }
 
+/** The commands by which a follower or a backup gets the log. */
+export const FOLLOWING: ReadonlySet<string> = new Set([
+  'backup|mark',
+  'backup|confirm',
+  'backup|cut',
+  'backup|log',
+]);
+
 export class ClientState<Parser extends ParserState = ParserState> extends ConnectionState<Parser> {
   readonly wait: LeaderWait;
   readonly #shards: Shards;
@@ -48,6 +57,10 @@ export class ClientState<Parser extends ParserState = ParserState> extends Conne
   /** Null while the client must log in. */
   rights: Rights | null = null;
   login: Login | null = null;
+  /** It has run one of `FOLLOWING` since its login. */
+  isFollowing = false;
+  /** Set once such a client's user has changed. It may go on following until this timer closes it, and so gets that change. */
+  parting: Timer | null = null;
   /** The client is a proxy. Its certificate must lend its own clients no rights. */
   isRelaying = false;
   /** Null until the first subscription. */
@@ -124,6 +137,7 @@ export class ClientState<Parser extends ParserState = ParserState> extends Conne
   /** @param login Null logs the client out. */
   logIn(login: Login | null, users: KnownUsers): void {
     this.login = login;
+    this.isFollowing = false;
     this.review(users);
   }
 

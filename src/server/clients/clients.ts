@@ -13,6 +13,9 @@ import { ClientState, type KnownUsers } from './client_state.ts';
 import { ConnectionLimit } from './connection_limit.ts';
 import { SilentClients } from './silent_clients.ts';
 
+/** A follower takes a cut each second at the latest, and must also fetch its entries. */
+const PARTING_MS = 5000;
+
 export interface ClientEvents {
   /** The node is closing the client's connection, which may take as long as its pending replies. */
   clientKilled(client: ClientState): void;
@@ -100,6 +103,7 @@ export class Clients {
   /** Call it when the connection has closed, and the session holds no more memory. */
   remove(client: ClientState, session: ClientSession): void {
     this.sessions.delete(client);
+    client.parting?.cancel();
     this.memory.remove(session);
     this.#options.events.clientGone(client);
     this.connections.delete(client.connection);
@@ -115,10 +119,10 @@ export class Clients {
   /**
    * Updates every client's rights after the users changed. Closes clients whose user or password was removed. An anonymous
    * client stays connected, and may have to log in. A subscriber that has lost one of its channels is closed, and so is a
-   * client that protected mode would refuse now.
+   * client that protected mode would refuse now. A follower first gets the time to fetch the change.
    */
   review(users: KnownUsers & { readonly isOpen: boolean }): void {
-    const { security = {} } = this.#options.shards.options;
+    const { security = {}, clock } = this.#options.shards.options;
     for (const client of this.sessions.keys()) {
       if (clientRefusal(client.connection, security, users) === PROTECTED_MODE) {
         this.kill(client);
@@ -127,6 +131,15 @@ export class Clients {
       const { userName, rights } = client;
       client.review(users);
       if (client.rights !== rights) this.#options.events.rightsChange(client);
+      if (
+        client.isFollowing &&
+        (client.rights !== rights || client.parting !== null) &&
+        !client.isSubscribed &&
+        client.tracker === null
+      ) {
+        client.parting ??= clock.after(PARTING_MS, () => this.kill(client));
+        continue;
+      }
       const isLoggedOut = client.rights === null && typeof client.login?.hash === 'string';
       const isRenamed = userName !== DEFAULT_USER && userName !== client.userName;
       if (!isLoggedOut && !isRenamed && (client.rights === rights || client.mayKeepSubscriptions)) continue;

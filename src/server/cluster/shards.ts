@@ -4,6 +4,7 @@
  */
 
 import { toError } from '../../base/errors.ts';
+import type { Retirement } from '../../base/retirement.ts';
 import type { Timer } from '../../io/clock.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { Entry, GroupId } from '../../log/entry.ts';
@@ -61,6 +62,9 @@ export class Shards implements ShardContext {
   readonly writes: WriteAdmission;
   /** On a standby it has the keys, and the first group only the node's own sessions. Null on any other node. */
   readonly standby: Standby | null;
+  /** Set once any replica on this node has retired. The node then serves no data. */
+  retirement: Retirement | null = null;
+  onRetirement: () => void = () => {};
   readonly #parts: ShardsOptions;
   readonly #replicas: ShardReplicas;
   readonly #upkeep: ShardUpkeep;

@@ -19,9 +19,12 @@ export function refuseName(name: Uint8Array): Reply | null {
 
 export const ROLE = 'master';
 
-/** As HELLO names it. */
-export function roleOf({ standby }: { readonly standby?: object }): string {
-  return standby === undefined ? ROLE : 'replica';
+/** A standby and a retired node call themselves replicas, so that clients write elsewhere. */
+export function isReplica(node: {
+  readonly standby: object | null;
+  readonly retirement: object | null;
+}): boolean {
+  return node.standby !== null || node.retirement !== null;
 }
 
 export const NO_AUTH = codedReply('NOAUTH', 'Authentication required.');

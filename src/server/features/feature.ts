@@ -78,6 +78,8 @@ export interface Events extends ClientEvents {
   linkUp(peer: NodeId): void;
   /** The first group has another leader, or none. */
   leaderChange(): void;
+  /** `Shards.retirement` is set, or has changed. */
+  retirement(): void;
   /** The routers and replicas are about to stop. */
   stopping(): void;
   /** They have stopped, and the links and connections close next. Cancel all timers. */

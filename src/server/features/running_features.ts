@@ -46,6 +46,7 @@ export class RunningFeatures {
     moment: ignore,
     linkUp: ignore,
     leaderChange: ignore,
+    retirement: ignore,
     stopping: ignore,
     stop: ignore,
   };

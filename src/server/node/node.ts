@@ -239,7 +239,13 @@ export class Node {
       onFailure,
     });
     this.#followSystemValues(users);
-    if (shards.standby !== null) shards.standby.onMoment = (early) => events.moment(early);
+    shards.onRetirement = () => events.retirement();
+    if (shards.standby !== null) {
+      shards.standby.onMoment = (early) => events.moment(early);
+      shards.standby.onLockedOut = () => {
+        for (const client of clients.listed) clients.kill(client);
+      };
+    }
     shards.open(shardParts);
     this.#peers.linkMembers();
   }
@@ -304,6 +310,8 @@ export class Node {
       ),
     );
     if (this.#shardReadiness.isCatchingUp || this.standby?.moment === null) reasons.add('catching up');
+    if (this.#shards.retirement !== null) reasons.add('retired');
+    if (this.standby?.isLockedOut === true) reasons.add('locked out');
     if (reasons.size === 0) this.#shardReadiness.onReady();
     return [...reasons];
   }

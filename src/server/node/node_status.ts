@@ -17,6 +17,8 @@ type Status = Record<string, string | number>;
 
 export const NOT_READY = [
   'stopping',
+  'retired',
+  'locked out',
   'no leader',
   'not a member',
   'catching up',
@@ -67,7 +69,8 @@ export function nodeStatus(
   const { replica, log, store } = first;
   const { raft } = replica;
   const groups = hostedGroups(shards);
-  const statistics = groups.map((group) => group.store.statistics());
+  const stores = shards.standby?.stores ?? groups.map((group) => group.store);
+  const statistics = stores.map((one) => one.statistics());
   // All groups share the resident set.
   const { residentBytes, residentBytesMax, residentEvictions } = store.statistics();
   const maintenances = groups.map((group) => group.replica.maintenance);
@@ -104,7 +107,7 @@ export function nodeStatus(
     disk: disk.status.state,
     disk_wait_ms: Math.round(disk.waitMs),
     table_bytes: sum(statistics, ({ tableBytes }) => tableBytes),
-    damaged_tables: sum(groups, (group) => group.store.quarantined.length),
+    damaged_tables: sum(stores, ({ quarantined }) => quarantined.length),
     mending: tableRepairs.find(({ phase }) => phase !== 'idle')?.phase ?? 'idle',
     mending_bytes: sum(tableRepairs, ({ fetchedBytes }) => fetchedBytes),
     mended_tables: sum(tableRepairs, ({ repaired }) => repaired),

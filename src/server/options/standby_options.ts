@@ -14,6 +14,8 @@ export interface StandbyStatus {
   readonly source: string;
   /** How far the shown moment is behind the primary. Null while that is unknown. */
   readonly lagMs: number | null;
+  /** The age of that moment, also where the primary has retired. Default: `lagMs`. */
+  readonly ageMs?: number | null;
   /** Why no moments arrive, or null while they do. */
   readonly trouble: string | null;
   /** What the node does while it takes a base or catches up, otherwise null. */

@@ -34,6 +34,12 @@ export interface Marked {
   /** The groups of which the node has a usable replica that votes or leads. */
   readonly hosted: readonly GroupId[];
   readonly led: readonly MarkedEntry[];
+  /** Without it, a follower of the last release takes no CUT. */
+  readonly takesCuts: true;
+  /** The addresses of the cluster that serves in the place of this retired one. */
+  readonly successor?: readonly string[];
+  /** The history of the cluster that has retired in favour of this one. */
+  readonly predecessor?: string;
 }
 
 /** The answer to CONFIRM. */

@@ -92,6 +92,10 @@ export interface StandbyState {
   readonly committed: Plan | null;
   /** Its wall time when a promotion stopped it. Absent while it follows, and up to peer revision 21. */
   readonly heldAtMs?: number;
+  /** The primary's nodes, as far as it knows them. */
+  readonly primary?: readonly string[];
+  /** One of them has just answered it. */
+  readonly hearsPrimary?: boolean;
   readonly trouble: string | null;
 }
 

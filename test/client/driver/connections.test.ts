@@ -1,9 +1,48 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
+import { movedMessage, retiredMessage } from '../../../src/base/retirement.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { ErrorCode } from '../../../src/wire/envelopedb_pb.ts';
 import { encodeResponse } from '../../../src/wire/messages.ts';
 import { OK, refusal, Stage } from './stage.ts';
+
+describe('a retired cluster', () => {
+  function retired(successor: string): Stage {
+    const stage = new Stage(2);
+    const error = (message: string) =>
+      ({ case: 'error', value: { code: ErrorCode.UNAVAILABLE, message } }) as const;
+    const retirement = { successor: [successor], ids: [], isServing: true };
+    stage.onRequest = (seen) => {
+      if (seen.node === 2) return seen.answer(OK);
+      stage.leaders = [2];
+      stage.onHello = (hello) =>
+        hello.node === 1 ? hello.answer(error(movedMessage(retirement))) : stage.welcome(hello);
+      seen.answer(error(retiredMessage(retirement)));
+      seen.connection.write(encodeResponse({ id: 0, body: error(movedMessage(retirement)) }));
+    };
+    return stage;
+  }
+
+  it('sends the driver on, which repeats its write there under the same number', async () => {
+    const stage = retired('node2:9002');
+    const db = await stage.connect();
+    await stage.until(db.bucket().put('k', 'v'));
+    const [first, second] = stage.seen;
+    expect([second.node, stage.sessions]).toEqual([2, 1]);
+    expect(second.request.once?.number).toBe(first.request.once?.number);
+    await stage.close(db);
+  });
+
+  it("is dialled with pauses while the successor's name leads to it", async () => {
+    const stage = retired('node1:9001');
+    void (await stage.connect())
+      .bucket()
+      .put('k', 'v')
+      .catch(() => {});
+    await stage.pass(1000);
+    expect(stage.accepted.length).toBeLessThan(20);
+  });
+});
 
 describe('connecting', () => {
   it('succeeds if any address answers, and fails once all have failed', async () => {

@@ -215,9 +215,11 @@ function set(args: Arguments, db: Database): Expected {
   const [key, path] = [args.one('key'), args.one('path')];
   const operand = (): Json => operandOf(args.one('json'));
   const segments = segmentsOf(path);
-  const found = open(db, key);
+  // A whole value replaces any string, also one that is not JSON.
+  const isReplaced = segments.length === 0 && !args.has('JSON.MERGE') && db.get(key, 'string') !== undefined;
+  const found = isReplaced ? null : open(db, key);
   if (found === null) {
-    if (args.has('XX')) return null;
+    if (args.has(isReplaced ? 'NX' : 'XX')) return null;
     if (segments.length > 0) throw new Refusal('must be created at the root');
     new Document(db, key, operand()).save();
     return 'OK';

@@ -16,8 +16,8 @@ export const FOLLOWER_MUTANTS: readonly Mutant[] = [
     name: 'standby-shows-its-checkpoint',
     what: 'after a restart a standby shows older moments than it has shown',
     file: `${TOOL}/standby/following.ts`,
-    find: 'if (!this.#isShowing) yield* this.#drain(follower);',
-    replace: 'if (!this.#isShowing) yield* this.#show(follower);',
+    find: '(CONTACT_MS);\n      yield* this.#drain(follower);',
+    replace: '(CONTACT_MS);\n      yield* this.#show(follower);',
   },
   {
     name: 'standby-reads-past-its-moment',

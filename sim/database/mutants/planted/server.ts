@@ -227,8 +227,8 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     name: 'rule-unchecked-in-multi',
     what: 'commands after MULTI are not checked against the access rules',
     file: 'src/server/frontends/conversation/conversation.ts',
-    find: 'if (denial === null) return null;',
-    replace: 'if (denial === null || this.isQueueing) return null;',
+    find: 'if (denial === null) {',
+    replace: 'if (denial === null || this.isQueueing) {',
   },
   {
     name: 'rule-unchecked-at-exec',

@@ -98,7 +98,7 @@ export class Backups implements Actor {
   }
 
   *#backUp(host: string, fromUs: number): Steps<void> {
-    const { world, keys } = this.#audit;
+    const { world } = this.#audit;
     const { disk } = this.#seams;
     const path = `/backups/${++this.#count}`;
     const { positions } = yield* fetchBackup(new Target(disk, path), {
@@ -120,7 +120,12 @@ export class Backups implements Actor {
       disk.makeDirectory(parentOf(`${copy}/${name}`));
       disk.link(`${path}/${name}`, `${copy}/${name}`);
     }
-    const differences = yield* differencesOf(this.#seams, copy, keys, this.#order.recordsAt(positions));
+    const differences = yield* differencesOf(
+      this.#seams,
+      copy,
+      this.#audit,
+      this.#order.recordsAt(positions),
+    );
     sometimes('a backup of the audited world is checked');
     if (differences.length > 0) world.fail('backup', `in ${path}, ${differences.join('; ')}`);
   }

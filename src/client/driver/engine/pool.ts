@@ -3,7 +3,7 @@
  *
  * The pool dials only on demand: a leader when a key needs it, and every address when a call is retried or waits for any connection.
  */
-import { type Address, formatAddress, parseAddresses } from '../../../base/address.ts';
+import { type Address, formatAddress, isSameAddress, parseAddresses } from '../../../base/address.ts';
 import { RETIRED_MESSAGE, successorIn } from '../../../base/retirement.ts';
 import { slotOf } from '../../../codec/slots.ts';
 import type { Timer } from '../../../io/clock.ts';
@@ -242,7 +242,7 @@ export class Pool {
     if (this.#state === 'closed' || this.#endpoints.get(formatAddress(endpoint.address)) !== endpoint) return;
     endpoint.failure = failure;
     this.lastFailure = failure;
-    if (this.#followMove(failure)) return;
+    if (this.#followMove(endpoint, failure)) return;
     const pauseMs = pauseMsOf(REDIAL, endpoint.failures++, this.#seams.random);
     endpoint.pause = this.#seams.clock.after(pauseMs, () => {
       endpoint.pause = null;
@@ -253,10 +253,12 @@ export class Pool {
   }
 
   /** Leaves all nodes if the failure names their successor. That one has the sessions and lanes, so calls are simply repeated there. */
-  #followMove(failure: ChannelFailure): boolean {
+  #followMove({ address: from }: Endpoint, failure: ChannelFailure): boolean {
     const { onMove } = this.#options;
     const successor = parseAddresses(successorIn(failure.message) ?? '');
     if (onMove === undefined || !successor.ok) return false;
+    // The successor's name still leads to the retired cluster, so it is dialled again after a pause.
+    if (successor.value.some((one) => isSameAddress(one, from))) return false;
     const left = [...this.#endpoints.values()];
     this.#endpoints.clear();
     this.#shards = [];

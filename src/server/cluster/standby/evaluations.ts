@@ -35,6 +35,10 @@ export class Evaluations {
     this.#calls = calls;
   }
 
+  get isIdle(): boolean {
+    return this.#running.size === 0;
+  }
+
   get isFull(): boolean {
     return this.#running.size >= RUNNING_MAX;
   }

@@ -7,6 +7,10 @@ import { errorResult } from '../../../kv/requests/result.ts';
 /** Redis' words. */
 export const READ_ONLY = errorResult('invalid', "READONLY You can't write against a read only replica.");
 export const LOADING = 'LOADING this standby has no copy of its primary yet';
+export const LOCKED_OUT = errorResult(
+  'unavailable',
+  'the primary has refused the login of this standby, which serves nobody until it follows again: see INFO replication',
+);
 export const BEHIND = errorResult('unavailable', 'too stale: this standby has not reached that revision yet');
 export const NO_MESSAGES = errorResult(
   'invalid',

@@ -18,6 +18,7 @@ import { errorResult } from '../../../kv/requests/result.ts';
 import { Slices } from '../../../kv/slices.ts';
 import type { StateMachine } from '../../../kv/state_machine.ts';
 import { DEFAULT_SCRIPT_LIMITS } from '../../../kv/transactions/script_limits.ts';
+import type { Store } from '../../../lsm/store.ts';
 import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
 import type { StandbyOptions } from '../../options/standby_options.ts';
 import { interpreterOf, type SharedParts } from '../groups/host_group.ts';
@@ -26,7 +27,7 @@ import { isError, type Routing, type ShardCalls } from '../shards/shard_calls.ts
 import type { Copy, Moment } from './copy.ts';
 import { Evaluations } from './evaluations.ts';
 import { isFeedAhead, needsLaterMoment, refusalOfLevel, withoutBounds } from './read_levels.ts';
-import { BEHIND, changesPrimary, isOwn, LOADING, READ_ONLY, unwrapped } from './refusals.ts';
+import { BEHIND, changesPrimary, isOwn, LOADING, LOCKED_OUT, READ_ONLY, unwrapped } from './refusals.ts';
 import { ShownCopy } from './shown_copy.ts';
 import type { View } from './view.ts';
 
@@ -42,6 +43,8 @@ const JOURNAL_SHARES_MAX = 64;
 const REVISION_POLL_MS = 10;
 /** As long as a slice of the follower's work. */
 const TURN_MS = 8;
+/** With less lag than this, only the primary's log expires a key: it may have been prolonged at the last moment. */
+const EXPIRY_LAG_MS = 2000;
 const NO_COPY = errorResult('unavailable', LOADING);
 const NOBODY: Requester = { waitingSinceMs: Number.NEGATIVE_INFINITY, hasGivenUp: false };
 
@@ -57,6 +60,11 @@ export class Standby implements Routing {
   progress = 0;
   /** See `Events.moment`. */
   onMoment: (early: readonly FollowedChange[]) => void = () => {};
+  /** See `backup/standby/lockout.ts`. */
+  isLockedOut = false;
+  onLockedOut: () => void = () => {};
+  /** For how long after the shown moment keys have expired by this node's clock. */
+  overdueMs = 0;
   readonly #shared: SharedParts;
   readonly #calls: ShardCalls;
   readonly #evaluations: Evaluations;
@@ -85,6 +93,30 @@ export class Standby implements Routing {
   /** Likewise the one that has the users and the functions. */
   get system(): StateMachine | null {
     return this.#view?.system.machine ?? null;
+  }
+
+  /** Those of the shown copy, or null. */
+  get stores(): Store[] | null {
+    return this.#view?.groups.map(({ copied }) => copied.store) ?? null;
+  }
+
+  setLockedOut(isLockedOut: boolean): void {
+    const isNew = isLockedOut && !this.isLockedOut;
+    this.isLockedOut = isLockedOut;
+    if (isNew) this.onLockedOut();
+  }
+
+  /** Hides the keys that have expired while no moment came, as a replica of Redis does. Time stands still for a running script. */
+  expireOverdue(): void {
+    if (this.#evaluations.isIdle) this.#expireOverdue();
+  }
+
+  #expireOverdue(): void {
+    const { lagMs, ageMs = lagMs } = this.following.status();
+    const overdueMs = (ageMs ?? 0) - EXPIRY_LAG_MS;
+    if (overdueMs <= this.overdueMs) return;
+    for (const group of this.#view?.groups ?? []) group.passTime(overdueMs - this.overdueMs);
+    this.overdueMs = overdueMs;
   }
 
   /**
@@ -143,6 +175,7 @@ export class Standby implements Routing {
     const view = this.#view;
     const [first] = batch;
     if (isOwn(first)) this.#shared.first().router.route([first], done, 'nearest', requester);
+    else if (this.isLockedOut) done(batch.map(() => LOCKED_OUT));
     else if (view === null) done(batch.map(() => (this.#isStopped ? STOPPING : NO_COPY)));
     else {
       const again = (): void => this.route(batch, done, 'nearest', requester);
@@ -172,6 +205,8 @@ export class Standby implements Routing {
     this.journalLimits.keyBytes = Math.ceil(DEFAULT_JOURNAL_LIMITS.keyBytes / shares);
     view.hold();
     [this.#copy, this.#coming, this.#view, this.moment, this.offset] = [copy, null, view, moment, offset];
+    this.overdueMs = 0;
+    this.#expireOverdue();
     for (const group of oldView?.groups ?? []) group.outdate();
     oldView?.release();
     if (isNew) {

@@ -55,7 +55,7 @@ export class ViewGroup implements ReadShard {
   /** Takes over the pin of the group's present state. Call `prepare` before any read. */
   constructor(copied: CopiedGroup, pin: PinnedView, run: RunReads) {
     const { store, machine: live } = copied;
-    const state = { ...live.state, drops: new Map(live.state.drops) };
+    const state = { ...live.state, drops: new Map(live.state.drops), retirement: undefined };
     this.copied = copied;
     this.first = state.shard?.first ?? 0;
     this.end = state.shard?.end ?? SLOTS;
@@ -95,6 +95,11 @@ export class ViewGroup implements ReadShard {
     if (store instanceof EndedStore) yield* this.#end(store, finishes);
     this.machine.inheritJournal(this.copied.machine);
     this.#state.nowMs = timeOfView(this.#state, wallMs);
+  }
+
+  /** Reads then miss the keys that expire within that time, as they do between a deadline and the sweep. */
+  passTime(ms: number): void {
+    this.#state.nowMs += ms;
   }
 
   /** The feed's page of all that the ended transactions have changed, or null if that is nothing. */

@@ -27,6 +27,7 @@ import {
   ORIGIN_KEY,
   packEntries,
 } from '../../../wire/backup/history_transfer.ts';
+import { PROMOTION_KEY, type Promotion } from '../../../wire/backup/promotion.ts';
 import { OTHER_HISTORY } from '../../../wire/backup/table_transfer.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
@@ -59,6 +60,8 @@ export class HistorySource {
   #startTimer: Timer | null = null;
   #keptUntilMs = 0;
   #isNaming = false;
+  /** Null unless this cluster began as a standby. */
+  #promotion: Promotion | null = null;
 
   constructor(shards: ShardContext) {
     this.#shards = shards;
@@ -78,6 +81,9 @@ export class HistorySource {
     this.#marks.set(client, led);
     const history = this.#history();
     if (history === null && first.replica.isLeader) this.#nameHistory();
+    const { retirement } = first.stateMachine.state;
+    this.#promotion ??= JSON.parse(readSystemKey(this.#shards, PROMOTION_KEY) ?? 'null');
+    const plan = this.#promotion?.plan;
     return transferReply(options, {
       node: options.id,
       history,
@@ -87,6 +93,9 @@ export class HistorySource {
         .filter(isServing)
         .map(({ group }) => group),
       led,
+      takesCuts: true,
+      ...(retirement?.isServing === true && { successor: retirement.successor }),
+      ...(plan?.retired && { predecessor: plan.history }),
     });
   }
 

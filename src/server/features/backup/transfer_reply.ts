@@ -2,6 +2,7 @@
 
 import { codedReply, type Reply, replyOf } from '../../../protocol/reply.ts';
 import { encodeAnswer, type TransferAnswer } from '../../../wire/backup/table_transfer.ts';
+import { FOLLOWING } from '../../clients/client_state.ts';
 import { type NodeOptions, secretsOf } from '../../options/node_options.ts';
 import type { Feature, TaskHandler } from '../feature.ts';
 
@@ -12,10 +13,14 @@ export function forReadersOfAll<Own extends object, Parts>(
   feature: Feature<Own, Parts>,
 ): Feature<Own, Parts> {
   const guarded =
-    (task: TaskHandler<Parts>): TaskHandler<Parts> =>
-    (args, client, parts, done) =>
-      client.rights?.seesAll === true ? task(args, client, parts, done) : done(FORBIDDEN);
-  const tasks = Object.entries(feature.tasks ?? {}).map(([name, task]) => [name, guarded(task)]);
+    (name: string, task: TaskHandler<Parts>): TaskHandler<Parts> =>
+    (args, client, parts, done) => {
+      const follows = FOLLOWING.has(name);
+      if (client.rights?.seesAll !== true && !(follows && client.parting !== null)) return done(FORBIDDEN);
+      client.isFollowing ||= follows;
+      task(args, client, parts, done);
+    };
+  const tasks = Object.entries(feature.tasks ?? {}).map(([name, task]) => [name, guarded(name, task)]);
   return { ...feature, tasks: Object.fromEntries(tasks) };
 }
 

@@ -11,7 +11,7 @@ import type { ClientState } from '../../clients/client_state.ts';
 import { modeOf } from '../../clients/client_state.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import { hostedGroups } from '../../cluster/placement/shard_status.ts';
-import { ROLE } from '../../connection/hello.ts';
+import { isReplica, ROLE } from '../../connection/hello.ts';
 import type { Handler, Services } from '../feature.ts';
 import { type Fields, formatFields, hexId } from '../fields.ts';
 import type { CommandLines } from './command_lines.ts';
@@ -51,7 +51,7 @@ export const info: Handler<InfoParts> = (args, client, parts) => {
   if (counts instanceof Map && asking !== 'not') sections.set('Keyspace', keyspace(counts, parts));
   if (hasRedisRole)
     sections.set('Replication', {
-      role: parts.shards.standby === null ? ROLE : 'slave',
+      role: isReplica(parts.shards) ? 'slave' : ROLE,
       ...sections.get('Replication'),
     });
   const all: [string, Layout][] = [...sections];

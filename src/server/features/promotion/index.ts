@@ -5,7 +5,9 @@ import { EnvelopeError, type Outcome, toError } from '../../../base/errors.ts';
 import { fromUtf8 } from '../../../codec/bytes.ts';
 import { ADMIN, task } from '../../../protocol/node_commands.ts';
 import { codedReply, errorReply, failureReply, replyOf } from '../../../protocol/reply.ts';
+import { isSentinelChannel } from '../../../protocol/sentinel_command.ts';
 import { PROMOTION_REQUEST, type PromotionRequest } from '../../../wire/backup/promotion.ts';
+import type { ClientState } from '../../clients/client_state.ts';
 import { secretsOf } from '../../options/node_options.ts';
 import { BLOCKING } from '../blocking/index.ts';
 import { feature } from '../feature.ts';
@@ -17,9 +19,9 @@ const FORBIDDEN = codedReply(
 );
 
 export const PROMOTION = feature({
-  needs: ['options', 'shards'],
+  needs: ['options', 'shards', 'clients'],
   uses: [BLOCKING],
-  start: ({ shards, blocked }) => ({ primary: new Primary(shards, blocked) }),
+  start: ({ shards }) => ({ primary: new Primary(shards) }),
   commands: {
     STANDBY: {
       group: 'replication',
@@ -60,6 +62,18 @@ export const PROMOTION = feature({
     group: ({ primary, options }, hosted) => {
       if (options.standby === undefined) primary.onGroup(hosted);
     },
+    retirement({ blocked, clients }) {
+      blocked.onRetired();
+      for (const client of clients.listed) if (awaitsNews(client)) clients.kill(client);
+    },
     stop: ({ primary }) => primary.stop(),
   },
 });
+
+/** Whether the client would wait in vain for messages or invalidations. A proxy is sent on with all its clients. */
+function awaitsNews({ isRelaying, tracker, subscriber }: ClientState): boolean {
+  const { channel = new Map(), pattern, shard } = subscriber?.names ?? {};
+  const hearsMessages =
+    Boolean(pattern?.size || shard?.size) || ![...channel.values()].every(isSentinelChannel);
+  return !isRelaying && (tracker !== null || hearsMessages);
+}

@@ -20,17 +20,14 @@ import { routeAside } from '../../cluster/pipeline.ts';
 import type { Shard } from '../../cluster/shards/shard.ts';
 import { call, type Task } from '../../cluster/shards/shard_calls.ts';
 import type { Shards } from '../../cluster/shards.ts';
-import type { BlockedClients } from '../blocking/blocked_clients.ts';
 
 export class Primary {
   readonly #shards: Shards;
-  readonly #blocked: BlockedClients;
   #hasNoted = false;
   #isStopped = false;
 
-  constructor(shards: Shards, blocked: BlockedClients) {
+  constructor(shards: Shards) {
     this.#shards = shards;
-    this.#blocked = blocked;
   }
 
   /** As far as this node's replica of the first group knows. */
@@ -48,12 +45,16 @@ export class Primary {
   }
 
   onGroup({ stateMachine }: HostedGroup): void {
+    const shards = this.#shards;
     const review = (): void => {
-      if (this.#isStopped) return;
-      this.#blocked.onRetired();
-      if (this.retirement?.isServing === true) this.#note();
+      if (this.#isStopped || shards.retirement === null) return;
+      shards.onRetirement();
+      if (shards.retirement.isServing) this.#note();
     };
-    stateMachine.onRetirement = () => this.#shards.options.clock.later(review);
+    stateMachine.onRetirement = () => {
+      shards.retirement = this.retirement ?? stateMachine.state.retirement ?? shards.retirement;
+      shards.options.clock.later(review);
+    };
     if (stateMachine.state.retirement !== undefined) stateMachine.onRetirement();
   }
 

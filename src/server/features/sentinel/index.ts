@@ -11,9 +11,15 @@ import { SentinelSession } from './sentinel_session.ts';
 export const SENTINEL = feature({
   needs: ['options', 'bus', 'shards', 'clients', 'commands', 'onFailure'],
   uses: [USERS, PUBSUB],
-  start({ options, bus, shards: { first }, clients, pubsub }) {
+  start({ options, bus, shards, clients, pubsub }) {
     const sentinel = new Sentinel(
-      { options, first, bus, port: () => clients.firstPort },
+      {
+        options,
+        first: shards.first,
+        bus,
+        port: () => clients.firstPort,
+        retirement: () => shards.retirement,
+      },
       pubsub.subscriptions,
     );
     pubsub.onSubscribed = (connection) => sentinel.onSubscribed(connection);
@@ -47,6 +53,7 @@ export const SENTINEL = feature({
   on: {
     linkUp: ({ sentinel }, peer) => sentinel.onLinkUp(peer),
     leaderChange: ({ sentinel }) => sentinel.reviewMaster(),
+    retirement: ({ sentinel }) => sentinel.reviewMaster(),
     stop: ({ sentinel }) => sentinel.stop(),
   },
 });

@@ -1,7 +1,7 @@
 /**
  * The node as one of Redis' sentinels. Every node accepts every command, but clients ask several sentinels and take any
  * disagreement for a failover. So all name the leader of the first group, which exists with or without shards and which no
- * balancer moves.
+ * balancer moves. A retired cluster names its successor instead.
  *
  * Each node announces a new leader to its own subscribers, as each sentinel does (`sentinel_events.ts`). That bypasses
  * `pubsub/delivery.ts`, because the addresses in the message depend on the connection.
@@ -9,6 +9,7 @@
 
 import type { Address } from '../../../base/address.ts';
 import { Queue } from '../../../base/queue.ts';
+import { type Retirement, retiredMessage } from '../../../base/retirement.ts';
 import { utf8 } from '../../../codec/bytes.ts';
 import type { Timer } from '../../../io/clock.ts';
 import type { Connection } from '../../../io/network.ts';
@@ -38,6 +39,7 @@ interface SentinelNode {
   readonly first: HostedGroup;
   readonly bus: Bus;
   readonly port: () => number;
+  readonly retirement: () => Retirement | null;
 }
 
 export class Sentinel {
@@ -84,12 +86,14 @@ export class Sentinel {
     this.reviewMaster();
     const master = this.#master;
     const address = master && this.#addressOf(master, connection);
-    if (master === null || address === null || first.router.isLongLeaderless)
+    const [retirement, successor] = [this.#node.retirement(), this.#successor];
+    if (retirement?.isServing === false) return failureReply('unavailable', retiredMessage(retirement));
+    if (master === null || address === null || (successor === null && first.router.isLongLeaderless))
       return failureReply('unavailable', 'no leader');
-    const replicas = members
-      .filter(({ id }) => id !== master.id && (id === options.id || bus.isUp(id)))
+    const replicas = (successor ?? members.filter(({ id }) => id === options.id || bus.isUp(id)))
+      .filter(({ id }) => id !== master.id)
       .flatMap((member) => this.#addressOf(member, connection) ?? []);
-    const sentinels = members.flatMap((member) => {
+    const sentinels = (successor ?? members).flatMap((member) => {
       const other = member.id === options.id ? null : this.#addressOf(member, connection);
       const otherPort = port === 'client' ? other?.port : this.peers.portOf(member.id);
       return other && otherPort ? { host: other.host, port: otherPort } : [];
@@ -105,7 +109,8 @@ export class Sentinel {
   reviewMaster(): void {
     const { leader, raft } = this.#node.first.replica;
     const before = this.#master;
-    if (leader !== null) this.#master = memberOf(raft.configuration, leader) ?? before;
+    const own = leader === null ? undefined : memberOf(raft.configuration, leader);
+    this.#master = this.#successor?.[0] ?? own ?? before;
     if (before !== null) this.#planAnnouncement(before, null);
   }
 
@@ -127,6 +132,12 @@ export class Sentinel {
     this.#timer?.cancel();
   }
 
+  /** Its nodes, once it serves. Their ids are no member's. */
+  get #successor(): Member[] | null {
+    const { isServing, successor = [] } = this.#node.retirement() ?? {};
+    return isServing ? successor.map((address, at) => ({ id: -1 - at, address, identity: 0 })) : null;
+  }
+
   #addressOf({ address }: Member, connection: Connection): Address | null {
     const ownPort = this.#node.port();
     const found = memberAddress(address, connection, ownPort);
@@ -144,7 +155,12 @@ export class Sentinel {
     const isDown = from.id !== options.id && !bus.isUp(from.id);
     if (isDown) this.#down.add(from.id);
     this.#plan(
-      eventsOfFailover({ from, to, isDown, members: first.replica.raft.configuration.members }),
+      eventsOfFailover({
+        from,
+        to,
+        isDown,
+        members: this.#successor ?? first.replica.raft.configuration.members,
+      }),
       only,
     );
   }

@@ -2,24 +2,29 @@
  * ROLE, WAIT, WAITAOF and `INFO replication`, for clients that look for a master and its replicas.
  *
  * Every node accepts writes, and clients refuse to write to a replica, so every node calls itself the master. Every node
- * also serves reads, so it lists the other members as its replicas. Only a standby calls itself a replica.
+ * also serves reads, so it lists the other members as its replicas. Only a standby and a retired node call themselves replicas.
  */
 
 import { type Address, parseAddress } from '../../../base/address.ts';
 import { integerIn, NOT_AN_INTEGER } from '../../../protocol/arguments.ts';
 import { errorReply, type Reply, replyOf } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { Standby } from '../../cluster/standby/standby.ts';
 import { ROLE } from '../../connection/hello.ts';
 import type { Handler } from '../feature.ts';
 import { clusterNodesOf, type TopologyParts } from './cluster_nodes.ts';
 
+/** In the words of ROLE. */
+interface Master extends Address {
+  readonly state: 'connect' | 'sync' | 'connected';
+  readonly lagMs: number | null;
+  readonly offset: bigint;
+}
+
 export const role: Handler<TopologyParts> = (_none, client, parts) => {
-  const { standby } = parts.shards;
-  if (standby !== null) {
-    const { host, port, state } = masterOf(standby);
-    const items = ['slave', host, port, state].map(replyOf);
-    return { type: 'array', items: [...items, { type: 'integer', value: standby.offset }] };
+  const master = masterOf(parts.shards);
+  if (master !== null) {
+    const items = ['slave', master.host, master.port, master.state].map(replyOf);
+    return { type: 'array', items: [...items, { type: 'integer', value: master.offset }] };
   }
   const offset = parts.shards.first.replica.appliedIndex;
   const replicas = replicasOf(client, parts).map(({ host, port }) => [host, String(port), String(offset)]);
@@ -55,7 +60,8 @@ export function replicationFields(
   client: ClientState,
   parts: TopologyParts,
 ): Record<string, string | number> {
-  if (parts.shards.standby !== null) return standbyFields(parts.shards.standby);
+  const master = masterOf(parts.shards);
+  if (master !== null) return replicaFields(master);
   const offset = parts.shards.first.replica.appliedIndex;
   const replicas = replicasOf(client, parts).map(({ host, port }, at) => [
     `slave${at}`,
@@ -64,30 +70,34 @@ export function replicationFields(
   return { connected_slaves: replicas.length, ...Object.fromEntries(replicas), master_repl_offset: offset };
 }
 
-function standbyFields(standby: Standby): Record<string, string | number> {
-  const { host, port, state, lagMs } = masterOf(standby);
+function replicaFields({ host, port, state, lagMs, offset }: Master): Record<string, string | number> {
   return {
     master_host: host,
     master_port: port,
     master_link_status: state === 'connected' ? 'up' : 'down',
     master_last_io_seconds_ago: lagMs === null ? -1 : Math.floor(lagMs / 1000),
     master_sync_in_progress: Number(state === 'sync'),
-    slave_repl_offset: String(standby.offset),
+    slave_repl_offset: String(offset),
     // Sentinels and clients never promote such a replica.
     slave_priority: 0,
     slave_read_only: 1,
     standby_lag_ms: lagMs === null ? -1 : Math.round(lagMs),
     connected_slaves: 0,
-    master_repl_offset: String(standby.offset),
+    master_repl_offset: String(offset),
   };
 }
 
-/** The primary, in the words of ROLE. A history has no port. */
-function masterOf({ following }: Standby) {
-  const { source, lagMs, trouble, progress } = following.status();
-  const address = parseAddress(source.split(',')[0].replace(/^(redis|envelopedb)s?:\/\//, ''));
+/** A standby's primary, or a retired node's successor. Null on any other node. A history has no port. */
+function masterOf({ standby, retirement }: TopologyParts['shards']): Master | null {
+  const place = (source: string): Address => {
+    const address = parseAddress(source.split(',')[0].replace(/^(redis|envelopedb)s?:\/\//, ''));
+    return address.ok ? address.value : { host: source, port: 0 };
+  };
+  if (standby === null)
+    return retirement && { ...place(retirement.successor[0]), state: 'connect', lagMs: null, offset: 0n };
+  const { source, lagMs, trouble, progress } = standby.following.status();
   const state = trouble !== null ? 'connect' : progress !== null ? 'sync' : 'connected';
-  return { ...(address.ok ? address.value : { host: source, port: 0 }), state, lagMs };
+  return { ...place(source), state, lagMs, offset: standby.offset };
 }
 
 /** The other members that are reachable. */

@@ -10,7 +10,7 @@ import { printable } from '../../../protocol/arguments.ts';
 import { errorReply, OK, type Reply } from '../../../protocol/reply.ts';
 import type { ClientState, Login } from '../../clients/client_state.ts';
 import { modeOf } from '../../clients/client_state.ts';
-import { helloReply, NO_AUTH, parseHello, roleOf, WRONG_PASSWORD } from '../../connection/hello.ts';
+import { helloReply, isReplica, NO_AUTH, parseHello, ROLE, WRONG_PASSWORD } from '../../connection/hello.ts';
 import { secretsOf } from '../../options/node_options.ts';
 import type { Services, TaskHandler } from '../feature.ts';
 import type { Refusals } from './refusals.ts';
@@ -104,7 +104,14 @@ export const hello: TaskHandler<LoginParts> = (args, client, parts, done) => {
     }
     client.protocol = asked.protocol ?? client.protocol;
     client.name = asked.name ?? client.name;
-    done(helloReply(client, modeOf(client), parts.options.serverName, roleOf(parts.options)));
+    done(
+      helloReply(
+        client,
+        modeOf(client),
+        parts.options.serverName,
+        isReplica(parts.shards) ? 'replica' : ROLE,
+      ),
+    );
   };
   if (asked.login === undefined) greet(client.rights === null ? NO_AUTH : OK);
   else auth(asked.login, client, parts, greet);

@@ -1,5 +1,6 @@
 /** Tells a driver what an error means: its code, whether the write may have happened, and whether to try again. */
 
+import { RETIRED_MESSAGE } from '../../../base/retirement.ts';
 import { isAdministration, isWrite } from '../../../kv/operations/operation.ts';
 import { isFeedExpired } from '../../../kv/reads/feed.ts';
 import { DEFECT_MESSAGE } from '../../../kv/requests/defect.ts';
@@ -120,7 +121,8 @@ function settlesEarlierAttempts(
   session: bigint,
 ): boolean {
   if (code === ErrorCode.NO_SESSION) return session === 0n;
-  if (request?.type !== 'lane-write' || isUpgradeRefusal(message)) return false;
+  if (request?.type !== 'lane-write' || isUpgradeRefusal(message) || RETIRED_MESSAGE.test(message))
+    return false;
   // These come from the lane's record. A write over several shards can also be refused before its lane is read.
   return (
     code === ErrorCode.WRONG_TYPE ||

@@ -24,7 +24,7 @@ import {
   replyOf,
 } from '../../../protocol/reply.ts';
 import type { FurtherRows } from '../../../protocol/scan_cursor.ts';
-import type { ClientState } from '../../clients/client_state.ts';
+import { type ClientState, FOLLOWING } from '../../clients/client_state.ts';
 import { type CommandClass, classOf, reportsRevision } from '../../connection/command_class.ts';
 import { NO_AUTH } from '../../connection/hello.ts';
 import { breaksIfRefused, DISCARD_WITHOUT_MULTI, EXEC_WITHOUT_MULTI } from '../../connection/multi.ts';
@@ -32,6 +32,7 @@ import { replyWhileSubscribed } from '../../connection/subscribed_mode.ts';
 import { mayNameKeys } from '../../features/users/users.ts';
 import { bind, resume, unwrap } from './binder.ts';
 import type { FrontendParts } from './frontend_parts.ts';
+import { refusalWhenRetired } from './retired_refusals.ts';
 import { refusalOnStandby } from './standby_refusals.ts';
 import { TransactionQueue, withStamp } from './transaction_queue.ts';
 import { WatchRenewal } from './watch_renewal.ts';
@@ -263,10 +264,16 @@ export class Conversation {
     }
     const closed = this.parts.users.areKnown ? null : this.parts.users.refusalOf(used[0]);
     if (closed !== null) return failureReply('unavailable', closed);
+    if (client.parting !== null && FOLLOWING.has(used[0]?.name)) return null;
     if (client.rights === null) return ['auth', 'hello', 'quit'].includes(used[0].name) ? null : NO_AUTH;
     const denial = client.rights.check(command, used);
-    if (denial === null && this.parts.shards.standby !== null) return refusalOnStandby(command, client);
-    if (denial === null) return null;
+    if (denial === null) {
+      const { standby, retirement } = this.parts.shards;
+      if (standby !== null) return refusalOnStandby(standby, command, client);
+      return retirement === null || (this.isQueueing && command.verb !== 'exec')
+        ? null
+        : refusalWhenRetired(retirement, command, client);
+    }
     this.parts.refusals.onClient(client, {
       ...denial,
       context: this.isQueueing ? 'multi' : 'toplevel',

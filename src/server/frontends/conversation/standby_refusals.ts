@@ -5,7 +5,8 @@ import { plainAnswer } from '../../../protocol/answer.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
 import { errorReply, type Reply } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import { changesPrimary, NO_MESSAGES, READ_ONLY } from '../../cluster/standby/refusals.ts';
+import { changesPrimary, LOCKED_OUT, NO_MESSAGES, READ_ONLY } from '../../cluster/standby/refusals.ts';
+import type { Standby } from '../../cluster/standby/standby.ts';
 import { interestOf } from '../../features/pubsub/event_names.ts';
 
 /** Tasks that change the cluster. Those for users and functions may change nothing, and must fail even then. */
@@ -16,8 +17,15 @@ const OF_PRIMARY = /^((backup|sentinel)(\|.*)?|merge|flush|wait|waitaof|traffic\
 /** Libraries subscribe to such channels for themselves, as for invalidations, and may fail to connect if they cannot. */
 const LIBRARY_PREFIX = '__';
 const NO_OWN_EVENTS = errorReply('a standby sends keyspace events only at its first port');
+/** With these, an operator finds out why the standby is locked out, or promotes it. */
+const WHEN_LOCKED_OUT = /^(auth|hello|info|role|standby|client\|set(name|info))$/;
 
-export function refusalOnStandby(command: ClientCommand, client: ClientState): Reply | null {
+export function refusalOnStandby(
+  standby: Standby,
+  command: ClientCommand,
+  client: ClientState,
+): Reply | null {
+  if (standby.isLockedOut && showsAnything(command)) return plainAnswer(LOCKED_OUT);
   if ('request' in command) return changesPrimary(command.request) ? plainAnswer(READ_ONLY) : null;
   if (command.verb === 'publish') return plainAnswer(NO_MESSAGES);
   if (command.verb !== 'task' && command.verb !== 'node') return null;
@@ -27,6 +35,11 @@ export function refusalOnStandby(command: ClientCommand, client: ClientState): R
   // The events there are those of the terms that the node has led.
   if (client.share !== null && /^p?subscribe$/.test(name)) return NO_OWN_EVENTS;
   return awaitsMessages(name, args) ? plainAnswer(NO_MESSAGES) : null;
+}
+
+function showsAnything(command: ClientCommand): boolean {
+  if (command.verb === 'task' || command.verb === 'node') return !WHEN_LOCKED_OUT.test(command.name);
+  return 'request' in command;
 }
 
 /** Whether the command subscribes to something that only PUBLISH would send. */

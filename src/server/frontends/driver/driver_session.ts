@@ -8,7 +8,7 @@
 import { containDefect } from '../../../base/defects.ts';
 import { toError } from '../../../base/errors.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
-import { movedMessage } from '../../../base/retirement.ts';
+import { movedMessage, retiredMessage } from '../../../base/retirement.ts';
 import { size } from '../../../base/sizes.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
 import type { Connection } from '../../../io/network.ts';
@@ -306,6 +306,12 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
     else if (body.case === 'ping') this.send(id, PONG);
     else if (frame.length > ALLOWANCE_BYTES && this.#parts.clients.memory.readers.refuses(this))
       this.#refuse(id, NO_MEMORY, request);
+    else if (this.#relays !== null && this.#parts.shards.retirement !== null)
+      this.#refuse(
+        id,
+        { code: ErrorCode.UNAVAILABLE, message: retiredMessage(this.#parts.shards.retirement) },
+        request,
+      );
     else if (body.case === 'relay' && this.#relays !== null)
       this.#startRelay(request, body.value, frame.length, this.#relays);
     else if (body.case === 'listen' && this.#relays !== null) this.#relays.listen(id, body.value, this);
@@ -415,11 +421,9 @@ export class DriverSession extends ClientSession implements HubMember, StreamHos
     });
   }
 
-  /** A retired cluster sends a proxy away once the successor serves, since even its reads would be outdated here. */
+  /** A retired cluster sends its drivers and proxies on, once the successor serves. */
   #moved(): Problem | null {
-    const { options, first } = this.#parts.shards;
-    if (!this.client.isRelaying || options.standby !== undefined) return null;
-    const { retirement } = first.stateMachine.state;
+    const { retirement } = this.#parts.shards;
     return retirement?.isServing ? { code: ErrorCode.UNAVAILABLE, message: movedMessage(retirement) } : null;
   }
 

@@ -115,7 +115,7 @@ export class PlainCopy implements Actor {
     const isNew = (stored: Stored): boolean => !this.#compared.has(stored) && !!this.#compared.add(stored);
     const records = following.order.recordsAt(positions);
     const differences = following.machine.look(() =>
-      differencesIn(withTransactionsEnded(replay), this.#audit.keys, records, isNew),
+      differencesIn(withTransactionsEnded(replay), this.#audit, records, isNew),
     );
     sometimes("a follower's moment is compared with the oracle");
     if (differences.length > 0) following.fail(`is at ${describe(positions)}, and ${differences.join('; ')}`);

@@ -164,7 +164,7 @@ export class Promotion {
       store,
       machine: new StateMachine(store, NO_JOURNAL),
     }));
-    const differences = differencesIn(groups, this.#workload.audit.keys, records);
+    const differences = differencesIn(groups, this.#workload.audit, records);
     if (groups.some(({ machine }) => (machine.shard?.intents.size ?? 0) > 0))
       differences.push('a transaction is open');
     if (differences.length > 0)

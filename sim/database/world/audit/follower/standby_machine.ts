@@ -37,6 +37,8 @@ export interface ShownMoment {
   readonly positions: Ends;
   /** The time from which each shard counts times to live. */
   readonly times: readonly ShardTime[];
+  /** The node lags so far that keys expire at those times, and not by the log. */
+  readonly isOverdue: boolean;
 }
 
 export interface StandbyParts {
@@ -137,6 +139,13 @@ export class StandbyMachine {
     const compared = new WeakSet<Stored>();
     const onShown = (positions: Ends): void => this.#onShown(standby, positions, compared);
     const { following } = this;
+    const expireOverdue = standby.expireOverdue.bind(standby);
+    standby.expireOverdue = () => {
+      const { overdueMs, moment } = standby;
+      expireOverdue();
+      if (moment !== null && standby.overdueMs > overdueMs)
+        this.#note(standby, this.shown.at(-1)?.positions ?? []);
+    };
     let shows = 0;
     standby.show = function* (copy, moment) {
       const positions = [...copy.groups].map(([group, { store }]) => ({ group, index: store.appliedIndex }));
@@ -148,13 +157,16 @@ export class StandbyMachine {
     };
   }
 
-  #onShown({ machines }: Standby, positions: Ends, compared: WeakSet<Stored>): void {
+  #note({ machines, overdueMs }: Standby, positions: Ends): void {
+    const times = machines.map(({ shard, nowMs }) => ({ first: shard?.first ?? 0, nowMs }));
+    this.shown.push({ positions, times, isOverdue: overdueMs > 0 });
+  }
+
+  #onShown(standby: Standby, positions: Ends, compared: WeakSet<Stored>): void {
     const { following } = this;
     const { order } = following;
-    this.shown.push({
-      positions,
-      times: machines.map(({ shard, nowMs }) => ({ first: shard?.first ?? 0, nowMs })),
-    });
+    const { machines } = standby;
+    this.#note(standby, positions);
     following.onReached(positions);
     following.onShown(positions);
     if (!order.knows(positions)) return;
@@ -169,7 +181,7 @@ export class StandbyMachine {
     });
     const isNew = (stored: Stored): boolean => !compared.has(stored) && !!compared.add(stored);
     const differences = following.machine.look(() =>
-      differencesIn(groups, this.#parts.audit.keys, order.recordsAt(positions), isNew),
+      differencesIn(groups, this.#parts.audit, order.recordsAt(positions), isNew),
     );
     sometimes("a standby's moment is compared with the oracle");
     if (differences.length > 0) following.fail(`shows ${describe(positions)}, and ${differences.join('; ')}`);

@@ -198,8 +198,8 @@ export class StandbyReader {
     return make();
   }
 
-  /** Only the log expires a key, though times to live count from the moment's time. */
-  #drafterOf({ positions, times }: ShownMoment): () => Draft {
+  /** Unless the node is overdue, only the log expires a key, though times to live count from the moment's time. */
+  #drafterOf({ positions, times, isOverdue }: ShownMoment): () => Draft {
     const { order } = this.#standby.following;
     const [records, logTimes] = [order.recordsAt(positions), order.timesAt(positions)];
     const of = (all: readonly ShardTime[], key: string): ShardTime => shardAt(all, slotOfKey(key));
@@ -207,7 +207,7 @@ export class StandbyReader {
       new Draft(records, {
         ...TIMELESS,
         nowMs: (key) => of(times, key).nowMs,
-        expiredThroughMs: (key) => of(logTimes, key).nowMs,
+        expiredThroughMs: (key) => of(isOverdue ? times : logTimes, key).nowMs,
         wallOffsetMs: (key) => of(logTimes, key).wallOffsetMs ?? 0,
         earlierOffsetsMs: (key) => of(logTimes, key).earlierOffsetsMs,
         shard: (key) => of(logTimes, key).first,

@@ -306,7 +306,7 @@ export class ContinuousBackup implements Actor {
     const options = { ...QUIET, ...this.#seams, store, scratch: '/restore', memtableBytes };
     const { directory } = yield* restoreMoment(found, options);
     const records = this.#order.recordsAt(endsOf(copy, moment));
-    const differences = yield* differencesOf(this.#seams, directory, this.#audit.keys, records);
+    const differences = yield* differencesOf(this.#seams, directory, this.#audit, records);
     sometimes('a restored moment is compared with the oracle');
     if (differences.length > 0)
       this.#fail(`in the restored ${logName(moment.log)}, ${differences.join('; ')}`);

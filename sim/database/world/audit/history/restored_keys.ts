@@ -20,6 +20,7 @@ import { bytesOf, describe, matches, type Reply } from '../../../model/reply.ts'
 import type { Request } from '../../../model/request.ts';
 import { dumpOf } from '../../../model/table.ts';
 import { askOf, replyTo } from '../../../trials/storage/command_model.ts';
+import type { Audited } from '../audited.ts';
 
 const RECORDS_PER_STEP = 1000;
 
@@ -32,7 +33,7 @@ export interface Group {
 export function* differencesOf(
   seams: { readonly disk: Disk; readonly clock: Clock },
   backup: string,
-  keys: readonly string[],
+  audit: Audited,
   records: Records,
 ): Steps<string[]> {
   const differences: string[] = [];
@@ -49,7 +50,7 @@ export function* differencesOf(
       differences.push(`${directory} still has the transaction ${txn}`);
     groups.push({ store, machine });
   }
-  differences.push(...differencesIn(groups, keys, records));
+  differences.push(...differencesIn(groups, audit, records));
   for (const { store } of groups) store.close();
   return differences;
 }
@@ -57,10 +58,15 @@ export function* differencesOf(
 /** @param isRead Whether the contents of that record are compared, and not only its revision. */
 export function differencesIn(
   groups: readonly Group[],
-  keys: readonly string[],
+  { keys, oracle }: Audited,
   records: Records,
   isRead: (stored: Stored) => boolean = () => true,
 ): string[] {
+  // A promoted standby may have corrected the clocks since, and a point in time then stays that point.
+  const offsetsMs = oracle.timeline.latest.shards.flatMap((one) => [
+    one.wallOffsetMs ?? 0,
+    ...(one.earlierOffsetsMs ?? []),
+  ]);
   return keys.flatMap((text) => {
     const key = bytesOf(text);
     const owners = groups.filter(({ machine: { shard } }) => shard === null || hasKey(shard, key));
@@ -68,7 +74,11 @@ export function differencesIn(
     const [{ store, machine }] = owners;
     const { nowMs, wallOffsetMs } = machine.state;
     const moment = { nowMs: () => nowMs, expiredThroughMs: () => nowMs, wallOffsetMs: () => wallOffsetMs };
-    const draft = new Draft(records, { ...TIMELESS, ...moment });
+    const draft = new Draft(records, {
+      ...TIMELESS,
+      ...moment,
+      earlierOffsetsMs: () => offsetsMs.filter((ms) => ms !== wallOffsetMs),
+    });
     return DATABASES.flatMap((database) => {
       const [bucket, name] = [`db${database}`, nameOf(database, text)];
       const record = machine.has(bucket, key) ? store.get(storeKey(bucket, key)) : null;
