@@ -26,10 +26,10 @@ describe('a retired cluster', () => {
   it('sends the driver on, which repeats its write there under the same number', async () => {
     const stage = retired('node2:9002');
     const db = await stage.connect();
-    await stage.until(db.bucket().put('k', 'v'));
+    await stage.until(db.bucket().increment('k', 1));
     const [first, second] = stage.seen;
-    expect([second.node, stage.sessions]).toEqual([2, 1]);
-    expect(second.request.once?.number).toBe(first.request.once?.number);
+    expect([first.node, second.node]).toEqual([1, 2]);
+    expect(second.request.once).toEqual(first.request.once);
     await stage.close(db);
   });
 
