@@ -110,6 +110,7 @@ export class Hosts {
       hostOf(id),
       '--peers',
       ADDRESSES.join(),
+      '--trusted-network',
       '--data',
       `${directory}/${id}`,
     ];
