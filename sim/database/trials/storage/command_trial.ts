@@ -30,6 +30,7 @@ import { ANY_ERROR } from '../../model/execute.ts';
 import { ErrorReply } from '../../model/reply.ts';
 import { keysIn as keysNamedIn, type Request } from '../../model/request.ts';
 import { dumpOf } from '../../model/table.ts';
+import { isVersion } from '../../world/audit/feed_reader.ts';
 import { problemOfRecords } from '../../world/audit/records.ts';
 import { type Mark, runWithTinySizes } from '../trial.ts';
 import { answerAgain, askOf, CommandModel, compare, replyTo, type Session } from './command_model.ts';
@@ -318,8 +319,8 @@ class CommandTrial {
     }
     // An expired key stays in the copy until it is swept.
     const wrong =
-      stored.find((one) => this.#copy.get(one.key) !== one.revision)?.key ??
-      [...this.#copy].find(([key, at]) => records.get(nameOf(FED_DATABASE, key))?.revision !== at)?.[0];
+      stored.find((one) => !isVersion(one, this.#copy.get(one.key) ?? 0))?.key ??
+      [...this.#copy].find(([key, at]) => !isVersion(records.get(nameOf(FED_DATABASE, key)), at))?.[0];
     if (wrong !== undefined) throw new Error(`the feed has ${wrong} at revision ${this.#copy.get(wrong)}`);
   }
 

@@ -28,7 +28,7 @@ interface Feed {
 }
 
 /** When fields of a hash expire, the feed reports it again, at the revision of the sweep. */
-function isVersion(stored: Stored | undefined, revision: number): stored is Stored {
+export function isVersion(stored: Stored | undefined, revision: number): stored is Stored {
   if (stored === undefined) return false;
   return (
     stored.revision === revision || (stored.revision < revision && stored.content instanceof TimedFields)
