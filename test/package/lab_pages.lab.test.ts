@@ -14,14 +14,15 @@ beforeAll(() => {
 
 afterAll(() => consumer.remove());
 
-/** Hides what changes with the machine, or with any change to the server's timing. */
+/** Hides what changes with the machine, or with any change to the server's timing, such as the order of steps. */
 function shapeOf(output: string): string {
   return output
     .replace(/^hash \w+$/m, 'hash')
     .replaceAll(/^shrinking: .*\n/gm, '')
     .replaceAll(/\b(ann|bob|cy)\b/g, 'NAME')
     .replaceAll(/\d+(\.\d+)?(?! (steps on|nodes?|clients?|machines?|seeds|held|failed))/g, 'N')
-    .replaceAll(/ +/g, ' ');
+    .replaceAll(/ +/g, ' ')
+    .replace(/(^ ?N\. .*\n)+/m, (story) => story.split('\n').sort().join('\n'));
 }
 
 /** Runs the command in a block's first line, and compares its output with the rest. */
