@@ -61,6 +61,7 @@ try {
   await Promise.all(
     proxies.map(({ stdout, stderr }) => Promise.any([stdout, stderr].map((one) => one && once(one, 'data')))),
   );
+  await until(1, 'MEMBER FOUND', /^(?!.*(Error|not a member|no cluster is founded))/s);
   for (const command of ['SHARD SET REPLICAS 3', 'SHARD SPLIT INTO 6']) await until(1, command, /^OK/);
   await until(1, 'SHARD STATUS', /settled:yes/);
   const clients = new Clients(PROXIES);
