@@ -319,7 +319,7 @@ class CommandTrial {
     }
     // An expired key stays in the copy until it is swept.
     const wrong =
-      stored.find((one) => !isVersion(one, this.#copy.get(one.key) ?? 0))?.key ??
+      stored.find((one): boolean => !isVersion(one, this.#copy.get(one.key) ?? 0))?.key ??
       [...this.#copy].find(([key, at]) => !isVersion(records.get(nameOf(FED_DATABASE, key)), at))?.[0];
     if (wrong !== undefined) throw new Error(`the feed has ${wrong} at revision ${this.#copy.get(wrong)}`);
   }
