@@ -262,8 +262,10 @@ function asUser(
 function scanAsUser(call: Call, work: (client: LocalClient) => Promise<unknown>): Promise<unknown> {
   return asUser(call, async (client) => {
     const { send } = client;
-    if (call.node.internals.shards.map.all.length <= FEW_SHARDS) return await work(client);
-    // A user who may not change the read level keeps the default.
+    const { shards, commands } = call.node.internals;
+    // A user who may not change the read level keeps the default. Trying would fill the ACL LOG.
+    if (shards.map.all.length <= FEW_SHARDS || !mayRun(call.caller, 'consistency', commands))
+      return await work(client);
     await send('CONSISTENCY', 'STALE', 'MAXAGE', `${LISTING_AGE_MS}`);
     return await work(client).catch(async () => {
       // A stale read is refused while any shard changes its leader. A linearizable one waits.
