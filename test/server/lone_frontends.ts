@@ -34,6 +34,7 @@ export function loneFrontends(later: (task: () => void) => void, router: object,
     first,
     writes,
     standby: null,
+    retirement: null,
     peers: { bus },
     map: { isSplit: false, all: [] },
   } as unknown as Shards;
