@@ -35,6 +35,7 @@ export function loneFrontends(later: (task: () => void) => void, router: object,
     writes,
     standby: null,
     retirement: null,
+    standbys: [],
     peers: { bus },
     map: { isSplit: false, all: [] },
   } as unknown as Shards;

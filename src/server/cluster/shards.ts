@@ -65,6 +65,9 @@ export class Shards implements ShardContext {
   /** Set once any replica on this node has retired. The node then serves no data. */
   retirement: Retirement | null = null;
   onRetirement: () => void = () => {};
+  /** The addresses of the standbys' nodes that may take this cluster's place. Clients try them when no member answers. */
+  standbys: readonly string[] = [];
+  onStandbys: () => void = () => {};
   readonly #parts: ShardsOptions;
   readonly #replicas: ShardReplicas;
   readonly #upkeep: ShardUpkeep;

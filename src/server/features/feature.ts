@@ -80,6 +80,8 @@ export interface Events extends ClientEvents {
   leaderChange(): void;
   /** `Shards.retirement` is set, or has changed. */
   retirement(): void;
+  /** `Shards.standbys` has changed. */
+  standbys(): void;
   /** The routers and replicas are about to stop. */
   stopping(): void;
   /** They have stopped, and the links and connections close next. Cancel all timers. */

@@ -47,6 +47,7 @@ export class RunningFeatures {
     linkUp: ignore,
     leaderChange: ignore,
     retirement: ignore,
+    standbys: ignore,
     stopping: ignore,
     stop: ignore,
   };

@@ -240,6 +240,7 @@ export class Node {
     });
     this.#followSystemValues(users);
     shards.onRetirement = () => events.retirement();
+    shards.onStandbys = () => events.standbys();
     if (shards.standby !== null) {
       shards.standby.onMoment = (early) => events.moment(early);
       shards.standby.onLockedOut = () => {
